@@ -246,3 +246,9 @@ int address_format(char *out, size_t size, const char *host, unsigned port)
 {
     return snprintf(out, size, strchr(host, ':') ? "[%s]:%u" : "%s:%u", host, port);
 }
+
+size_t address_host_length(const char *address)
+{
+    const char *colon = memrchr(address, ':', strcspn(address, "/"));
+    return colon ? (size_t)(colon - address) : strcspn(address, "/");
+}

@@ -76,6 +76,9 @@ bool address_is_loopback(const char *host) MUST_CHECK;
  * all addresses, but other machines cannot use it as the server's address. */
 bool address_is_wildcard(const char *host) MUST_CHECK;
 
+/* Returns the length of the host in "HOST:PORT[/PATH]". */
+size_t address_host_length(const char *address);
+
 /* Writes "HOST:PORT", with brackets around an IPv6 address. Returns what snprintf() returns. */
 int address_format(char *out, size_t size, const char *host, unsigned port);
 

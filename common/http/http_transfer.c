@@ -897,7 +897,7 @@ static bool set_request(struct http_transfer *transfer)
     char *rest = transfer->call->request.data;
     const char *method = strsep(&rest, " "), *target = strsep(&rest, " ");
     transfer->now.buffer_size = download_buffer_size(transfer);
-    bool fresh = is_forwarded(transfer) && !transfer->call->repeatable;
+    bool fresh = spec->new_connection || (is_forwarded(transfer) && !transfer->call->repeatable);
     return SET(FRESH_CONNECT, (long)fresh) && set_target(transfer, target) &&
            set_headers(transfer, strchr(rest, '\n') + 1) && SET(CUSTOMREQUEST, method) &&
            SET(POSTFIELDS, NULL) && SET(HTTPGET, 1L) &&

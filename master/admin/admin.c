@@ -23,6 +23,7 @@
 #include "common/format/name.h"
 #include "common/http/http_server.h"
 #include "common/http/http_text.h"
+#include "master/cluster/peer_check.h"
 #include "master/context.h"
 #include "master/http/input.h"
 #include "master/index/index.h"
@@ -40,6 +41,9 @@
 
 void admin_health(struct worker *worker UNUSED, struct http_request *req)
 {
+    const char *padding = http_request_header(req, PADDING_HEADER);
+    if (padding)
+        http_reply_header(req, PADDING_HEADER, padding);
     http_reply_status(req, ST_OK, NULL);
 }
 

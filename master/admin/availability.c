@@ -58,24 +58,17 @@ void availability_read(struct master *master, struct availability_input *input)
 
 /* --- The volumes --- */
 
-/* Returns the length of the host in "HOST:PORT[/PATH]". */
-static size_t host_length(const char *address)
-{
-    const char *colon = memrchr(address, ':', strcspn(address, "/"));
-    return colon ? (size_t)(colon - address) : strcspn(address, "/");
-}
-
 /* A volume that the roster does not list counts for the machine with the same host. */
 static struct machine_state *machine_of(const struct availability *availability,
                                         const struct volume *volume)
 {
     struct machine_state *same_host = NULL;
-    size_t len = host_length(volume->facts.address);
+    size_t len = address_host_length(volume->facts.address);
     for (size_t i = 0; i < availability->count; i++) {
         const struct roster_machine *entry = availability->machines[i].entry;
         if (roster_has_volume(entry, volume->name))
             return &availability->machines[i];
-        if (host_length(entry->address) == len &&
+        if (address_host_length(entry->address) == len &&
             memcmp(entry->address, volume->facts.address, len) == 0)
             same_host = &availability->machines[i];
     }
@@ -84,7 +77,7 @@ static struct machine_state *machine_of(const struct availability *availability,
 
 static void add_unlisted(struct availability *availability, const char *address)
 {
-    size_t len = host_length(address);
+    size_t len = address_host_length(address);
     for (const char *at = buf_text(&availability->unlisted); *at; at += strspn(at, ", ")) {
         if (strcspn(at, ",") == len && memcmp(at, address, len) == 0)
             return;
@@ -143,14 +136,21 @@ static enum replica_state assess_replicas(const struct census_report *census,
 
 /* --- The masters and etcd --- */
 
+static bool is_too_sick(const struct cluster_master *master)
+{
+    return sickness_severity(master->sickness.kind) == SEVERITY_NO_WRITES;
+}
+
 static void survey_cluster(struct availability *availability, struct cluster *cluster)
 {
     struct cluster_master master;
     struct cluster_etcd member;
     availability->starting = cluster_is_starting(cluster);
     availability->quorum = cluster_reaches_etcd(cluster);
-    for (size_t i = 0; cluster_running_master(cluster, i, &master); i++)
-        availability->masters += master.has_index;
+    for (size_t i = 0; cluster_running_master(cluster, i, &master); i++) {
+        availability->masters += master.has_index && !is_too_sick(&master);
+        availability->impaired |= master.sickness.kind || master.unreachable_from[0];
+    }
     for (; cluster_etcd_member(cluster, availability->seats, &member); availability->seats++)
         availability->healthy += member.healthy;
 }
@@ -161,6 +161,8 @@ static enum master_state state_in_cluster(struct cluster *cluster, const char *a
     for (size_t i = 0; cluster_running_master(cluster, i, &master); i++) {
         if (!address_same(master.address, address))
             continue;
+        if (is_too_sick(&master))
+            return MASTER_SICK;
         if (master.has_index)
             return strcmp(master.role, "writer") == 0 ? MASTER_LEADER : MASTER_FOLLOWER;
         return strcmp(master.role, "refused") == 0 ? MASTER_REFUSED : MASTER_STARTING;
@@ -277,7 +279,7 @@ bool availability_assess(struct availability *availability, struct master *maste
     availability->ready = availability->quorum && availability->healthy >= ROSTER_SEATS &&
                           availability->healthy > availability->seats / 2 + 1 &&
                           availability->masters >= 2 && availability->replicas == REPLICAS_SPREAD &&
-                          !depends;
+                          !depends && !availability->impaired;
     return buf_ok(&availability->unlisted);
 }
 

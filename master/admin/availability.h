@@ -35,6 +35,7 @@ enum master_state {
     MASTER_DOWN,
     MASTER_STARTING,
     MASTER_REFUSED,
+    MASTER_SICK, /* It is too sick for any write. */
     MASTER_SINGLE,
     MASTER_FOLLOWER,
     MASTER_LEADER
@@ -63,10 +64,11 @@ struct availability {
     struct buf unlisted;
     size_t unlisted_count;
     unsigned writable;       /* All volumes that accept objects. */
-    unsigned masters;        /* The running masters that have the index. */
+    unsigned masters;        /* The running masters that have the index, and could lead. */
     unsigned seats, healthy; /* The members of etcd, and those that are healthy. */
     bool quorum;             /* This master reaches a majority of etcd's members. */
     bool starting;           /* It does not know that yet. */
+    bool impaired;           /* A master is sick, or cannot reach another. */
     enum replica_state replicas;
     bool rotating, sharded;
     bool shown;  /* The store has several machines or masters, so there is something to report. */

@@ -162,8 +162,13 @@ static void note_machine(const struct machine_state *machine, struct buf *out)
         note(out, "%s is down. Start it, or see larder-disks(7), 'Replace a machine'.", address);
         return;
     }
+    if (machine->master == MASTER_SICK) /* The status names the cause among its problems. */
+        return;
     if (machine->master == MASTER_DOWN)
-        note(out, "The master on %s is down; see the log of 'larder server' there.", address);
+        note(out,
+             "The master on %s is down, or cannot reach etcd; see the log of 'larder server' "
+             "there.",
+             address);
     else if (machine->master == MASTER_STARTING)
         note(out, "The master on %s does not have the current index yet.", address);
     else if (machine->master == MASTER_REFUSED)
@@ -248,9 +253,9 @@ static void add_notes(const struct availability *availability, struct buf *out)
 static void add_machine(const struct machine_state *machine, struct buf *out)
 {
     static const char *const masters[] = {
-        [MASTER_NONE] = "none",         [MASTER_UNKNOWN] = "unknown", [MASTER_DOWN] = "down",
-        [MASTER_STARTING] = "starting", [MASTER_REFUSED] = "refused", [MASTER_SINGLE] = "single",
-        [MASTER_FOLLOWER] = "follower", [MASTER_LEADER] = "leader"};
+        [MASTER_NONE] = "none",         [MASTER_UNKNOWN] = "unknown",   [MASTER_DOWN] = "down",
+        [MASTER_STARTING] = "starting", [MASTER_REFUSED] = "refused",   [MASTER_SINGLE] = "single",
+        [MASTER_SICK] = "sick",         [MASTER_FOLLOWER] = "follower", [MASTER_LEADER] = "leader"};
     static const char *const seats[] = {
         [SEAT_NONE] = "none", [SEAT_STARTING] = "starting", [SEAT_DOWN] = "down", [SEAT_UP] = "up"};
     json_break(out);

@@ -142,8 +142,10 @@ enum status cluster_new(struct cluster **to, const struct config *config, struct
 static enum status start_threads(struct cluster *cluster)
 {
     static void *(*const runs[])(void *) = {
-        [ELECTION] = election_run, [MAINTENANCE] = maintenance_run, [HANDOVER] = handover_run,
-        [LOG_GC] = log_gc_run,     [READ_INDEX] = read_index_run,   [FOLLOWER] = follower_run};
+        [ELECTION] = election_run, [MAINTENANCE] = maintenance_run,
+        [HANDOVER] = handover_run, [MEMBER_KEYS] = member_keys_run,
+        [LOG_GC] = log_gc_run,     [READ_INDEX] = read_index_run,
+        [FOLLOWER] = follower_run};
     for (int i = THREAD_COUNT; i--;) {
         if (i == MAINTENANCE && !cluster->config->cluster_maintain)
             continue;
@@ -223,6 +225,7 @@ void cluster_free(struct cluster *cluster)
     buf_free(&cluster->members);
     buf_free(&cluster->masters);
     buf_free(&cluster->difference);
+    buf_free(&cluster->unreachable);
     (void)pthread_mutex_destroy(&cluster->lock);
     free(cluster);
 }
@@ -272,6 +275,12 @@ bool cluster_reaches_etcd(struct cluster *cluster)
     /* This is read before the clock, because another thread may set it to a later time. */
     uint64_t polled_ms = cluster->polled_ms;
     return polled_ms && loop_now_ms() - polled_ms < POLL_STALE_MS;
+}
+
+bool cluster_is_behind(struct cluster *cluster)
+{
+    return cluster->state == FOLLOWER_ACTIVE &&
+           cluster->head > index_sequence(cluster->master->index);
 }
 
 bool cluster_is_starting(struct cluster *cluster)

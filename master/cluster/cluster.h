@@ -16,6 +16,7 @@
 #include "common/base/attr.h"
 #include "common/base/loop.h"
 #include "common/base/status.h"
+#include "master/cluster/sickness.h"
 
 struct buf;
 struct cluster;
@@ -67,6 +68,12 @@ enum status cluster_ready(struct cluster *cluster) MUST_CHECK;
 /* Returns true if this master has read the leader key and the head of the log from etcd in the last
  * few seconds. While those reads fail, the master can serve only stale reads. */
 bool cluster_reaches_etcd(struct cluster *cluster);
+/* Returns true if etcd is at its quota. */
+bool cluster_etcd_is_full(struct cluster *cluster);
+/* Returns true if the index follows the log, and the log has entries that it lacks. */
+bool cluster_is_behind(struct cluster *cluster);
+/* Returns true if this master's checks of another one keep failing (peer_check.h). */
+bool cluster_cannot_reach(struct cluster *cluster, const char *address);
 /* Returns true from the start until this master has first read the leader key, unless a request to
  * etcd has failed. */
 bool cluster_is_starting(struct cluster *cluster);
@@ -79,7 +86,7 @@ bool cluster_old_master(struct cluster *cluster, char address[CLUSTER_ADDRESS_MA
 /* A member of etcd, as it was at most about 3 seconds ago. */
 struct cluster_etcd {
     const char *url;  /* its entry in --cluster */
-    bool healthy;     /* it responds, and has a quorum */
+    bool healthy;     /* it has just served a read, which needs a quorum */
     char version[32]; /* "" if it has never responded */
 };
 /* Copies the member with the `i`th URL in --cluster. Returns false if there is none. Accepts
@@ -92,6 +99,9 @@ struct cluster_master {
     char address[CLUSTER_ADDRESS_MAX];
     char role[16];  /* "writer", "follower", "attaching", "joining" or "refused" */
     bool has_index; /* its index follows the log, so it can become the leader */
+    struct sickness sickness;
+    /* A master that cannot reach this one although both work otherwise, or "". */
+    char unreachable_from[CLUSTER_ADDRESS_MAX];
 };
 /* Copies the `i`th running master, which may be this one. Returns false if there is none. Accepts
  * NULL. */

@@ -8,6 +8,7 @@
  * 2. Read the leader key and the head of the log.
  * 3. If there is no leader and the index has the complete log, try to create the key.
  * 4. If this master holds the key, begin the term.
+ * 5. If this master is sick and another is not, end the term (step_down.h).
  *
  * After any failure during a term, the thread drops its lease and obtains a new one. The exception
  * is an etcd at its quota, which would grant none.
@@ -33,6 +34,7 @@
 #include "common/http/http_fetch.h"
 #include "master/cluster/etcd.h"
 #include "master/cluster/member.h"
+#include "master/cluster/step_down.h"
 #include "master/volumes/volumes.h"
 
 enum {
@@ -57,6 +59,7 @@ struct election {
     int64_t begun;       /* the term that this thread has begun and not yet ended, or 0 */
     uint64_t won_ms;     /* when a poll first showed `term` */
     struct oplog_view view;
+    struct step_down step_down;
 };
 
 /* Expiry is checked against the clock, because the election thread may be stuck in a request, or
@@ -280,13 +283,18 @@ static void poll_leader(struct election *election)
     /* A master that lacks entries does not campaign. If it won, all writes would wait until it had
      * caught up, whereas a master with the complete log can start at once. */
     bool up_to_date = index_sequence(index) == view->head;
-    if (election->begun && election->begun != election->term)
+    bool may_campaign = !view->leader[0] && up_to_date && cluster->lease &&
+                        cluster->state == FOLLOWER_ACTIVE &&
+                        !step_down_defers(&election->step_down, cluster);
+    if (step_down_is_due(&election->step_down, cluster))
+        drop_lease(election, election->step_down.reason.cause);
+    else if (election->begun && election->begun != election->term)
         drop_lease(election, "the leader key is gone");
     else if (election->begun && index_term(index) != (uint64_t)election->begun)
         end_or_park(election);
     else if (may_begin && !election->begun && up_to_date)
         begin_term(election, view->head);
-    else if (!view->leader[0] && up_to_date && cluster->lease && cluster->state == FOLLOWER_ACTIVE)
+    else if (may_campaign)
         campaign(election);
 }
 

@@ -2,28 +2,38 @@
  * Probes each member of etcd. Every member has its own thread, so a frozen member delays nothing
  * else.
  *
- * A probe asks for the member's status, which the member serves without the others. A member that
- * names a leader has a quorum: etcd's leader steps down, and its followers forget it, within two
- * election timeouts of losing the quorum.
+ * A probe asks for the member's status, which the member serves from memory, even if its disk
+ * hangs. It then makes a linearizable read, for which the member needs a quorum, and must have
+ * stored and applied all changes.
+ *
+ * A member with a slow disk passes that test, but delays every request that it handles, and all
+ * requests if it is etcd's leader. The master on the same host reports such a disk (sickness.h).
  */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <strings.h>
 
 #include "common/base/json.h"
 #include "common/base/json_writer.h"
+#include "common/base/log.h"
 #include "common/base/loop.h"
+#include "common/format/address.h"
 #include "master/cluster/etcd.h"
 #include "master/cluster/member.h"
+#include "master/cluster/self_check.h"
 
 /* A healthy member is probed less often, because every master probes every member. */
-enum { HEALTHY_MS = 4000, UNHEALTHY_MS = 1000, TIMEOUT_MS = 1500 };
+enum { HEALTHY_MS = 4000, UNHEALTHY_MS = 1000, TIMEOUT_MS = 1500, MOVE_MS = 5000 };
 
 struct etcd_probe {
     struct cluster *cluster;
     struct etcd *etcd; /* NULL if the thread was not started */
     struct thread thread;
-    struct cluster_etcd member; /* protected by the cluster's lock */
+    /* The cluster's lock protects these members. */
+    struct cluster_etcd member;
+    char id[24];
+    bool leads;
 };
 
 static bool has_space_alarm(const struct json *status)
@@ -37,6 +47,46 @@ static bool has_space_alarm(const struct json *status)
     return false;
 }
 
+static bool serves_read(struct etcd *etcd)
+{
+    struct json *response = etcd_call(etcd, "kv/range", "{\"key\":\"AA==\"}", TIMEOUT_MS);
+    bool serves = response != NULL;
+    json_free(response);
+    return serves;
+}
+
+static bool has_same_host(const char *a, const char *b)
+{
+    struct address first, second;
+    unsigned flags = ADDRESS_ANY_SCHEME | ADDRESS_EXTRAS | ADDRESS_PATH;
+    return !address_parse(&first, a, strlen(a), flags) &&
+           !address_parse(&second, b, strlen(b), flags) && !strcasecmp(first.host, second.host);
+}
+
+static bool slows_member(const struct etcd_probe *probe, const char *master,
+                         enum sickness_kind kind)
+{
+    return (kind == SICK_DISK_SLOW || kind == SICK_DISK_HANGS) &&
+           has_same_host(master, probe->member.url);
+}
+
+/* This master may be unable to publish its sickness, if that has slowed down etcd. */
+static bool shares_own_slow_disk(const struct etcd_probe *probe)
+{
+    const struct cluster *cluster = probe->cluster;
+    return slows_member(probe, cluster->address,
+                        self_check_result(cluster->master->self_check).kind);
+}
+
+static bool has_slow_disk(const struct etcd_probe *probe)
+{
+    struct cluster_master master;
+    for (size_t i = 0; cluster_running_master(probe->cluster, i, &master); i++)
+        if (slows_member(probe, master.address, master.sickness.kind))
+            return true;
+    return shares_own_slow_disk(probe);
+}
+
 /* Returns whether the member is healthy. */
 static bool probe_once(struct etcd_probe *probe)
 {
@@ -46,13 +96,16 @@ static bool probe_once(struct etcd_probe *probe)
         *unanswered_ms = loop_now_ms();
     struct json *status = etcd_call(probe->etcd, "maintenance/status", "{}", TIMEOUT_MS);
     const char *leader = string_member(status, "leader");
-    bool healthy = *leader && strcmp(leader, "0") != 0;
-    if (status)
-        *unanswered_ms = 0;
+    bool healthy = *leader && strcmp(leader, "0") != 0 && serves_read(probe->etcd);
+    const char *id = string_member(json_member(status, "header"), "member_id");
+    if (healthy && !has_slow_disk(probe))
+        *unanswered_ms = 0; /* Otherwise the clients avoid this member. */
     if (healthy)
         cluster->space_alarm = has_space_alarm(status);
     (void)pthread_mutex_lock(&cluster->lock);
     probe->member.healthy = healthy;
+    probe->leads = *id && strcmp(id, leader) == 0;
+    (void)snprintf(probe->id, sizeof probe->id, "%s", id);
     if (status)
         (void)snprintf(probe->member.version, sizeof probe->member.version, "%s",
                        string_member(status, "version"));
@@ -98,6 +151,34 @@ void etcd_health_wake(struct cluster *cluster)
 {
     for (size_t i = 0; i < probe_count(cluster); i++)
         thread_wake(&cluster->probes[i].thread);
+}
+
+/* No member passes its probe while etcd's leader is slow, so any that responds can succeed it. */
+bool etcd_health_move_leader(struct cluster *cluster, struct etcd *etcd)
+{
+    char request[48] = "";
+    size_t count = probe_count(cluster), leader = count;
+    for (size_t i = 0; i < count; i++) {
+        const struct etcd_probe *probe = &cluster->probes[i];
+        bool is_own = shares_own_slow_disk(probe), is_slow = has_slow_disk(probe);
+        (void)pthread_mutex_lock(&cluster->lock);
+        if (is_own && probe->leads)
+            leader = i;
+        else if (!is_slow && probe->id[0] && (probe->member.healthy || !*request))
+            (void)snprintf(request, sizeof request, "{\"targetID\":\"%s\"}", probe->id);
+        (void)pthread_mutex_unlock(&cluster->lock);
+    }
+    if (leader == count || !*request)
+        return false;
+    etcd_select(etcd, leader);
+    struct json *response = etcd_call(etcd, "maintenance/transfer-leadership", request, MOVE_MS);
+    if (!response)
+        return false;
+    json_free(response);
+    log_event(LOG_WARN, "etcd", "event=leader-moved from=%s reason=\"its disk is slow\"",
+              options_redact(cluster->probes[leader].member.url));
+    etcd_health_wake(cluster);
+    return true;
 }
 
 void etcd_health_stop(struct cluster *cluster)

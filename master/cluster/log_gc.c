@@ -1,7 +1,6 @@
 /*
- * Garbage collection for the log in etcd. On every master, a thread periodically syncs the index
- * and publishes its position, which is the sequence number up to which the index is on disk. Every
- * write makes all members of etcd sync their disks, so only changes are published. The leader
+ * Garbage collection for the log in etcd. On every master, a thread periodically syncs the index.
+ * member_keys.c publishes its position, which is the sequence number that is on disk. The leader
  * deletes the entries that no master needs any more. If there is no leader, the followers do so
  * (larder-design(7), 'Several masters').
  *
@@ -10,7 +9,6 @@
  * restart.
  */
 #include <inttypes.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -20,27 +18,17 @@
 
 enum {
     TICK_MS = 1000,
-    FIRST_MS = 100,                /* replaces TICK_MS until the position has been published once */
     SYNC_TICKS = 5,                /* the number of ticks between syncs, and between collections */
     SYNC_BYTES = 64 * 1024 * 1024, /* sync early after applying this many bytes */
     REQUEST_MS = 3000,             /* the timeout for a request to etcd */
     COMPACT_REVISIONS = 1000       /* revisions between compactions, unless etcd is full */
 };
 
-/* A master that supports object versions appends this to its position. Older releases read only the
- * number, and overwrite the key without it. */
-#define KNOWS_VERSIONS " versions"
-/* Likewise, this says that the master waits for its predecessor's read lease (election.c). */
-#define HONORS_LEASES " leases"
-
 struct log_gc {
     struct cluster *cluster;
     struct etcd *etcd;
     int64_t compacted;
-    uint64_t deleted;        /* the sequence number up to which this thread has deleted the log */
-    struct buf published;    /* the last value written to the member key */
-    int64_t published_lease; /* its lease, or 0 if the keys must be written again */
-    int64_t read_revision;   /* the revision of the cached members and releases, or 0 */
+    uint64_t deleted; /* the sequence number up to which this thread has deleted the log */
 };
 
 /* Also updates `marks` (member.h), which show where the last --log-retain bytes of the log begin.
@@ -58,7 +46,7 @@ void log_gc_count(struct cluster *cluster, uint64_t last, size_t bytes)
     (void)pthread_mutex_unlock(&cluster->lock);
 }
 
-/* --- syncing and publishing --- */
+/* --- syncing --- */
 
 /* Syncs the index, while entries continue to be applied. Each sync creates a table file, so syncs
  * are infrequent, but frequent enough that a restart has little to apply again. */
@@ -70,113 +58,6 @@ static void sync_index(struct cluster *cluster)
     cluster->unsynced_bytes = 0;
     if (st) /* the index has already logged the details of a failed write */
         log_event(LOG_WARN, "trim", "event=not-synced error=\"%s\"", status_text(st));
-}
-
-/* Writes this master's member key, which expires with the lease, and its position key, which does
- * not. Returns true on success. A failure is not logged, because the next tick retries. While
- * etcd is full, every tick writes, to find out when it has space again. */
-static bool publish_position(struct log_gc *gc)
-{
-    struct cluster *cluster = gc->cluster;
-    char member[OPLOG_KEY_MAX];
-    char position[OPLOG_KEY_MAX];
-    struct buf status = BUF_INIT;
-    char value[24 + sizeof KNOWS_VERSIONS HONORS_LEASES];
-    int64_t lease = election_lease(cluster);
-    if (!lease)
-        return false;
-    (void)snprintf(member, sizeof member, "%.220s%.280s", cluster->keys.members, cluster->address);
-    (void)snprintf(position, sizeof position, "%.220s%.280s", cluster->keys.positions,
-                   cluster->address);
-    uint64_t synced = cluster->synced;
-    roll_call_describe(cluster, synced, &status);
-    if (lease == gc->published_lease && buf_equal(&status, &gc->published) &&
-        !cluster_etcd_is_full(cluster)) {
-        buf_free(&status);
-        return true;
-    }
-    (void)snprintf(value, sizeof value, "%" PRIu64 KNOWS_VERSIONS HONORS_LEASES, synced);
-    const struct etcd_txn txn = {
-        .puts = {{member, buf_text(&status), 0, lease}, {position, value, 0, 0}}};
-    enum status st = buf_ok(&status) ? etcd_txn(gc->etcd, &txn, REQUEST_MS) : ST_NO_MEMORY;
-    buf_free(&gc->published);
-    gc->published = status;
-    gc->published_lease = st ? 0 : lease;
-    gc->read_revision = 0;
-    return !st;
-}
-
-/* The position under the former address would count as that of a master that is down, and that may
- * be too old for versions. */
-static void drop_former_position(struct log_gc *gc)
-{
-    struct cluster *cluster = gc->cluster;
-    char position[OPLOG_KEY_MAX];
-    (void)snprintf(position, sizeof position, "%.220s%.280s", cluster->keys.positions,
-                   cluster->former_address);
-    if (!etcd_delete(gc->etcd, position, NULL, REQUEST_MS))
-        cluster->former_address[0] = 0;
-}
-
-/* Refreshes the cached list of members, so that status requests need not wait for etcd. A stale
- * read is good enough, because collection uses the positions instead. Returns the revision that was
- * read, or 0. */
-static int64_t read_members(struct log_gc *gc)
-{
-    struct cluster *cluster = gc->cluster;
-    const struct etcd_range range = {
-        .key = cluster->keys.members, .end = cluster->keys.members_end, .local = true};
-    if (etcd_range(gc->etcd, &range, REQUEST_MS))
-        return 0;
-    roll_call_update(cluster, etcd_last(gc->etcd));
-    return etcd_last(gc->etcd)->revision;
-}
-
-/* Looks for old releases in the position keys, which also exist for masters that are down. Returns
- * the revision that was read, or 0. */
-static int64_t read_releases(struct log_gc *gc)
-{
-    struct cluster *cluster = gc->cluster;
-    const struct etcd_range range = {
-        .key = cluster->keys.positions, .end = cluster->keys.positions_end, .local = true};
-    if (etcd_range(gc->etcd, &range, REQUEST_MS))
-        return 0;
-    const struct etcd_response *response = etcd_last(gc->etcd);
-    const char *old = "";
-    bool all_honor = true;
-    size_t own = response->count;
-    for (size_t i = 0; i < response->count; i++) {
-        const struct etcd_kv *kv = &response->kvs[i];
-        const char *address = kv->key + strlen(range.key);
-        if (strcmp(address, cluster->address) == 0) {
-            own = i;
-            continue;
-        }
-        if (!*old && !strstr(kv->value, KNOWS_VERSIONS))
-            old = address;
-        all_honor = all_honor && strstr(kv->value, HONORS_LEASES);
-    }
-    if (own == response->count) /* the leader has dropped this master's position */
-        gc->published_lease = 0;
-    cluster->rank = own;
-    cluster->all_honor_read_leases = all_honor;
-    (void)pthread_mutex_lock(&cluster->lock);
-    (void)snprintf(cluster->old_master, sizeof cluster->old_master, "%s", old);
-    cluster->releases_known = true;
-    (void)pthread_mutex_unlock(&cluster->lock);
-    return response->revision;
-}
-
-bool cluster_old_master(struct cluster *cluster, char address[CLUSTER_ADDRESS_MAX])
-{
-    address[0] = 0;
-    if (!cluster)
-        return true;
-    (void)pthread_mutex_lock(&cluster->lock);
-    bool known = cluster->releases_known;
-    memcpy(address, cluster->old_master, CLUSTER_ADDRESS_MAX);
-    (void)pthread_mutex_unlock(&cluster->lock);
-    return known;
 }
 
 /* --- collecting --- */
@@ -288,28 +169,18 @@ static void collect(struct log_gc *gc)
         delete_entries(gc, lowest);
 }
 
-/* The thread syncs before it publishes, so that a published position is always on disk. */
 void *log_gc_run(void *arg)
 {
     struct cluster *cluster = arg;
     struct log_gc gc = {.cluster = cluster, .etcd = cluster->etcds[LOG_GC]};
-    bool published = false;
-    sync_index(cluster); /* otherwise the first published position would be 0 */
-    for (unsigned tick = 1;
-         !thread_pause(&cluster->threads[LOG_GC], published ? TICK_MS : FIRST_MS); tick++) {
+    sync_index(cluster);
+    cluster->has_synced = true;
+    for (unsigned tick = 1; !thread_pause(&cluster->threads[LOG_GC], TICK_MS); tick++) {
         if (tick % SYNC_TICKS == 0 || cluster->unsynced_bytes > SYNC_BYTES)
             sync_index(cluster);
-        published = publish_position(&gc) || published;
-        if (published && cluster->former_address[0])
-            drop_former_position(&gc);
-        if (!gc.read_revision || gc.read_revision != cluster->revision) {
-            int64_t revision = read_members(&gc);
-            gc.read_revision = read_releases(&gc) >= revision ? revision : 0;
-        }
         if ((tick % SYNC_TICKS == 0 || cluster_etcd_is_full(cluster)) && may_collect(cluster))
             collect(&gc);
     }
     sync_index(cluster); /* leave nothing for the next run to apply again */
-    buf_free(&gc.published);
     return NULL;
 }

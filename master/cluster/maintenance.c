@@ -6,6 +6,8 @@
  * A full etcd accepts no new key, so the masters cannot take a lock for this job. The leader starts
  * at once, and every other master waits for a different time. If two overlap nonetheless, two
  * members may be busy at the same time, which only delays reads.
+ *
+ * The same thread moves etcd's leader away from a slow disk (etcd_health.c).
  */
 #include <inttypes.h>
 #include <stdio.h>
@@ -25,6 +27,7 @@ enum {
     TRIM_MS = 2500,      /* the time for log_gc.c to delete entries first */
     RETRY_MS = 10000,    /* the pause after a round */
     RECURS_MS = 600000,  /* a round that follows another within this time deletes the whole log */
+    MOVED_MS = 30000, /* the least time between moves of etcd's leader, as all disks may be slow */
     REQUEST_MS = 5000,
     REWRITE_MS = 300000 /* the timeout for compacting, and for defragmenting one member */
 };
@@ -114,10 +117,12 @@ void *maintenance_run(void *arg)
     struct cluster *cluster = arg;
     struct thread *thread = &cluster->threads[MAINTENANCE];
     struct etcd *etcd = cluster->etcds[MAINTENANCE];
-    uint64_t since_ms = loop_now_ms(), round_ms = 0;
+    uint64_t since_ms = loop_now_ms(), round_ms = 0, moved_ms = 0;
     for (unsigned pause_ms = TICK_MS; !thread_pause(thread, pause_ms);) {
         uint64_t now = loop_now_ms();
         pause_ms = TICK_MS;
+        if ((!moved_ms || now - moved_ms >= MOVED_MS) && etcd_health_move_leader(cluster, etcd))
+            moved_ms = now;
         if (!cluster_etcd_is_full(cluster) || !cluster_reaches_etcd(cluster)) {
             since_ms = now;
             continue;

@@ -2,9 +2,10 @@
  * The state shared by the threads that make this master a member of a cluster. This header is
  * private to master/cluster.
  *
- * election.c, log_gc.c, read_index.c, follower.c, handover.c and maintenance.c each run a thread.
- * In addition, the index's committer thread appends to the log (cluster.c). The threads block on
- * etcd, so each has its own client. etcd_health.c runs one more thread for each member of etcd.
+ * election.c, member_keys.c, log_gc.c, read_index.c, follower.c, handover.c and maintenance.c each
+ * run a thread. In addition, the index's committer thread appends to the log (cluster.c). The
+ * threads block on etcd, so each has its own client. etcd_health.c runs one more thread for each
+ * member of etcd.
  */
 #ifndef LARDER_MASTER_MEMBER_H
 #define LARDER_MASTER_MEMBER_H
@@ -28,7 +29,16 @@
 /* The threads, in the order in which they are stopped. The election thread stops first, because no
  * other master can become the leader while it holds the lease. The lease is thus released before
  * the LOG_GC thread's final sync of the index, which can be slow. */
-enum cluster_thread { ELECTION, MAINTENANCE, HANDOVER, LOG_GC, READ_INDEX, FOLLOWER, THREAD_COUNT };
+enum cluster_thread {
+    ELECTION,
+    MAINTENANCE,
+    HANDOVER,
+    MEMBER_KEYS,
+    LOG_GC,
+    READ_INDEX,
+    FOLLOWER,
+    THREAD_COUNT
+};
 
 enum follower_state {
     FOLLOWER_ATTACHING, /* the index has not been compared with the log yet */
@@ -82,6 +92,7 @@ struct cluster {
     _Atomic bool awaits_log;
     /* true if the index has reached the head since the last change of state */
     _Atomic bool caught_up;
+    _Atomic bool has_synced; /* true once `synced` has been set */
     _Atomic uint64_t synced; /* the sequence number up to which the index is on disk */
     /* The size of the entries that were applied since the last sync. */
     _Atomic uint64_t unsynced_bytes;
@@ -101,7 +112,9 @@ struct cluster {
     struct buf masters;      /* the same masters, as an array of struct cluster_master */
     struct buf difference;   /* how their options differ; empty if they agree */
     uint64_t difference_ms;  /* when they began to differ */
-    bool releases_known;     /* true once `old_master` has been read from etcd */
+    /* The masters that peer_check.c cannot reach, in CLUSTER_ADDRESS_MAX bytes each. */
+    struct buf unreachable;
+    bool releases_known;                  /* true once `old_master` has been read from etcd */
     char old_master[CLUSTER_ADDRESS_MAX]; /* see cluster_old_master() */
 };
 
@@ -109,12 +122,11 @@ struct cluster {
 void *election_run(void *arg);
 void *follower_run(void *arg);
 void *read_index_run(void *arg);
+void *member_keys_run(void *arg);
 void *log_gc_run(void *arg);
 void *handover_run(void *arg);
 void *maintenance_run(void *arg);
 
-/* Returns true if etcd is at its quota. */
-bool cluster_etcd_is_full(struct cluster *cluster);
 /* Sends a GET to another master. Returns the HTTP status, or 0 if there was no response. */
 int handover_ask(struct http_fetcher *fetcher, const char *address, const char *path, unsigned ms);
 
@@ -160,6 +172,9 @@ void read_index_end(struct cluster *cluster);
 enum status etcd_health_start(struct cluster *cluster) MUST_CHECK;
 /* Probes all members now, so that a request that times out knows which one to try next. */
 void etcd_health_wake(struct cluster *cluster);
+/* If this master's disk is slow and etcd's leader is on the same host, asks it to hand over to
+ * another member. Returns true if it has done so. */
+bool etcd_health_move_leader(struct cluster *cluster, struct etcd *etcd);
 void etcd_health_stop(struct cluster *cluster);
 void etcd_health_free(struct cluster *cluster);
 /* Adds the member "etcd" to an open JSON object. */

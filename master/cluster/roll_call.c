@@ -1,8 +1,9 @@
 /*
- * Keeps the list of running masters, and compares their options. Each master describes itself in
- * the key PREFIX/members/ADDRESS, which log_gc.c writes and reads.
+ * Keeps the list of running masters, with their sickness, and compares their options. Each master
+ * describes itself in the key PREFIX/members/ADDRESS, which member_keys.c writes and reads.
  */
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "common/base/json.h"
@@ -10,11 +11,33 @@
 #include "common/base/loop.h"
 #include "master/cluster/etcd.h"
 #include "master/cluster/member.h"
+#include "master/cluster/self_check.h"
 
 enum {
     SETTINGS_MAX = 1024,
     DIFFERENCE_MS = 10000 /* a shorter difference is probably part of a rolling restart */
 };
+
+/* A running master, and the value of its key. */
+struct listed {
+    struct cluster_master master;
+    struct json *json;
+};
+
+static void describe_health(struct cluster *cluster, struct buf *out)
+{
+    struct sickness sickness = self_check_result(cluster->master->self_check);
+    if (sickness.kind) {
+        json_put_text(out, "sick", sickness_name(sickness.kind));
+        json_put_text(out, "cause", sickness.cause);
+    }
+    json_open_array(out, "unreachable");
+    (void)pthread_mutex_lock(&cluster->lock);
+    for (size_t at = 0; at < cluster->unreachable.len; at += CLUSTER_ADDRESS_MAX)
+        json_put_text(out, NULL, cluster->unreachable.data + at);
+    (void)pthread_mutex_unlock(&cluster->lock);
+    json_close_array(out);
+}
 
 void roll_call_describe(struct cluster *cluster, uint64_t synced, struct buf *out)
 {
@@ -33,6 +56,7 @@ void roll_call_describe(struct cluster *cluster, uint64_t synced, struct buf *ou
     json_put_text(out, "role", follower_role(cluster));
     if (buf_ok(&options))
         json_put_text(out, "options", buf_text(&options));
+    describe_health(cluster, out);
     json_close_object(out);
     buf_free(&options);
 }
@@ -69,6 +93,66 @@ static void compare(struct buf *out, const char *us, const char *ours, const cha
     }
 }
 
+/* Every master is compared with the first one that publishes options. Older releases publish
+ * none. */
+static void compare_all(struct buf *out, const struct listed *list, size_t count)
+{
+    const char *first = NULL, *expected = NULL;
+    buf_clear(out);
+    for (size_t i = 0; i < count; i++) {
+        const char *address = list[i].master.address;
+        const char *options = string_member(list[i].json, "options");
+        if (*options && !first) {
+            first = address;
+            expected = options;
+        } else if (*options) {
+            compare(out, address, options, first, expected, false);
+            compare(out, first, expected, address, options, true);
+        }
+    }
+}
+
+/* --- the links between the masters --- */
+
+static bool cannot_reach(const struct listed *from, const struct listed *to)
+{
+    const struct json *unreachable = json_member(from->json, "unreachable");
+    for (size_t i = 0; i < json_count(unreachable); i++) {
+        const char *address = json_text(json_item(unreachable, i));
+        if (address && strcmp(address, to->master.address) == 0)
+            return true;
+    }
+    return false;
+}
+
+static bool works(const struct listed *listed)
+{
+    return sickness_severity(listed->master.sickness.kind) < SEVERITY_NO_WRITES;
+}
+
+/* A master is cut off if most of the others cannot reach it. Older releases do not check that. */
+static void find_cut_off(struct listed *list, size_t count)
+{
+    for (size_t to = 0; to < count; to++) {
+        size_t checking = 0, failing = 0;
+        for (size_t from = 0; from < count; from++) {
+            checking += from != to && json_member(list[from].json, "unreachable");
+            failing += cannot_reach(&list[from], &list[to]);
+        }
+        if (2 * failing > checking && works(&list[to]))
+            list[to].master.sickness = sickness_of(SICK_CUT_OFF, 0);
+    }
+}
+
+static void find_broken_links(struct listed *list, size_t count)
+{
+    for (size_t to = 0; to < count; to++)
+        for (size_t from = 0; from < count; from++)
+            if (works(&list[from]) && works(&list[to]) && cannot_reach(&list[from], &list[to]))
+                memcpy(list[to].master.unreachable_from, list[from].master.address,
+                       CLUSTER_ADDRESS_MAX);
+}
+
 /* --- the list --- */
 
 static void add_json(struct buf *out, const char *address, const struct etcd_kv *kv)
@@ -82,45 +166,44 @@ static void add_json(struct buf *out, const char *address, const struct etcd_kv 
         json_close_object(out);
 }
 
-/* Every master is compared with the first one that publishes options. Older releases publish
- * none. */
+static void read_listed(struct listed *listed, const char *address, const struct etcd_kv *kv)
+{
+    struct cluster_master *master = &listed->master;
+    listed->json = json_parse(kv->value, kv->value_len, NULL);
+    const char *role = string_member(listed->json, "role");
+    (void)snprintf(master->address, sizeof master->address, "%s", address);
+    (void)snprintf(master->role, sizeof master->role, "%s", role);
+    master->has_index = !strcmp(role, "writer") || !strcmp(role, "follower");
+    master->sickness =
+        sickness_from(string_member(listed->json, "sick"), string_member(listed->json, "cause"));
+}
+
 void roll_call_update(struct cluster *cluster, const struct etcd_response *members)
 {
-    struct json *first = NULL;
-    const char *first_address = NULL;
+    size_t count = members->count;
+    struct listed *list = calloc(count + 1, sizeof *list);
+    if (!list)
+        return;
+    for (size_t i = 0; i < count; i++)
+        read_listed(&list[i], members->kvs[i].key + strlen(cluster->keys.members),
+                    &members->kvs[i]);
+    find_cut_off(list, count);
+    find_broken_links(list, count);
     (void)pthread_mutex_lock(&cluster->lock);
-    bool differed = cluster->difference.len;
-    cluster->member_count = members->count;
+    cluster->member_count = count;
     buf_clear(&cluster->members);
     buf_clear(&cluster->masters);
-    buf_clear(&cluster->difference);
-    for (size_t i = 0; i < members->count; i++) {
-        const struct etcd_kv *kv = &members->kvs[i];
-        const char *address = kv->key + strlen(cluster->keys.members);
-        struct json *json = json_parse(kv->value, kv->value_len, NULL);
-        const char *role = string_member(json, "role"), *options = string_member(json, "options");
-        struct cluster_master master = {.has_index =
-                                            !strcmp(role, "writer") || !strcmp(role, "follower")};
-        (void)snprintf(master.address, sizeof master.address, "%s", address);
-        (void)snprintf(master.role, sizeof master.role, "%s", role);
-        buf_add(&cluster->masters, &master, sizeof master);
-        add_json(&cluster->members, address, kv);
-        if (*options && !first) {
-            first = json;
-            first_address = address;
-            continue;
-        }
-        if (*options) {
-            const char *expected = string_member(first, "options");
-            compare(&cluster->difference, address, options, first_address, expected, false);
-            compare(&cluster->difference, first_address, expected, address, options, true);
-        }
-        json_free(json);
+    for (size_t i = 0; i < count; i++) {
+        buf_add(&cluster->masters, &list[i].master, sizeof list[i].master);
+        add_json(&cluster->members, list[i].master.address, &members->kvs[i]);
     }
-    if (!differed)
+    if (!cluster->difference.len)
         cluster->difference_ms = loop_now_ms();
+    compare_all(&cluster->difference, list, count);
     (void)pthread_mutex_unlock(&cluster->lock);
-    json_free(first);
+    for (size_t i = 0; i < count; i++)
+        json_free(list[i].json);
+    free(list);
 }
 
 bool cluster_running_master(struct cluster *cluster, size_t i, struct cluster_master *master)

@@ -521,6 +521,9 @@ static void summarize_volumes(struct volume_summary *summary, struct volumes *vo
             append_why(summary->notes[summary->note_count++], volume);
         if (volume_writable(state))
             summarize_disks(summary, volumes, volume);
+        else if (state == VOLUME_READ_ONLY && volume->subvolume_count &&
+                 volume->subvolumes[0].stalled_ms) /* A new leader cannot claim it. */
+            add_name(&summary->volumes[STALLED], volume->name, "");
         else
             add_name(&summary->volumes[state], volume->name, "");
     }
@@ -806,6 +809,7 @@ void health_of_master(struct master *master, struct health *health)
     if (sharded)
         check_shard(master, &view, health);
     check_index(master, health);
+    health_of_sickness(master, health);
     if (!sharded || !view.emptied)
         check_volumes(master, health);
     else

@@ -80,6 +80,8 @@ void health_json(const struct health *health, struct buf *out);
  * the least severe finding is dropped. */
 void health_add(struct health *health, enum health_effect effect, const char *advice,
                 const char *format, ...) PRINTF_LIKE(4, 5);
+/* Adds findings for this master's sickness, and for that of the others in its cluster. */
+void health_of_sickness(struct master *master, struct health *health);
 /* Adds a finding if a drain cannot finish because there are too few other volumes. */
 void health_of_draining(struct volumes *volumes, unsigned replicas, struct health *health);
 /* Adds findings for keys that are unreadable or under-replicated. */

@@ -18,6 +18,8 @@
 #include "master/volumes/stale.h"
 #include "master/volumes/votes.h"
 
+enum { SLOW_SYNC_MS = 2000 }; /* The least that a sync takes on a disk that is reported as slow. */
+
 static void restored_saved(void *arg, enum status st)
 {
     struct health_check *health = arg;
@@ -103,10 +105,27 @@ static void restrict_if_old(const struct master *master, const char *name,
     volume_explain_no_versions(name, report->kind, report->why, sizeof report->why);
 }
 
+/* A disk whose syncs take seconds would delay every write, so it counts as stalled. But if half of
+ * the volumes have such disks, the store is only busy, and writes must keep all their replicas. */
+static void stall_if_slow(struct check *check, struct volume_report *report)
+{
+    struct volumes *volumes = check_master(check)->volumes;
+    for (size_t i = 0; i < report->subvolume_count; i++) {
+        struct subvolume_report *disk = &report->subvolumes[i];
+        if (!disk->slow || disk->stalled_ms ||
+            2 * (volumes_with_slow_disks(volumes, check->volume) + 1) >= volumes_members(volumes))
+            continue;
+        disk->stalled_ms = SLOW_SYNC_MS;
+        if (disk->state == VOLUME_UP)
+            disk->state = VOLUME_SLOW;
+    }
+}
+
 void check_apply_report(struct check *check, struct volume_report *report)
 {
     struct master *master = check_master(check);
     const char *name = check_volume_name(check);
+    stall_if_slow(check, report);
     bool ours = judge_owners(check, name, report);
     restrict_if_old(master, name, report);
     warn_if_open(check, name, report);

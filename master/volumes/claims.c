@@ -432,7 +432,8 @@ static bool check_disks(struct claims *claims, const char *name, struct volume_r
                         : claims->all_claimed && !found->owner.store[0] && !is_refused(claim);
         if (just_created && owned == OWNERSHIP_FREE && root == OWNERSHIP_OURS)
             continue;
-        report->claims += usable && !why[0];
+        /* Writes do not wait for the claim on a stalled disk. */
+        report->claims += usable && !why[0] && !disk->stalled_ms;
         if (disk->state < state)
             disk->state = state;
     }

@@ -98,6 +98,7 @@ static void add_subvolume(void *arg, const char *name, const struct json *json)
     disk->stalled_ms = (uint64_t)json_int(json_member(json, "stalled_ms"), 0);
     if (disk->stalled_ms && disk->state == VOLUME_UP)
         disk->state = disk->stalled_ms < HUNG_MS ? VOLUME_SLOW : VOLUME_READ_ONLY;
+    disk->slow = json_bool(json_member(json, "slow"), false);
     const char *device = json_text(json_member(json, "device"));
     disk->device = device ? strtoull(device, NULL, 16) : 0;
     disk->no_xattrs = !json_bool(json_member(json, "attributes"), true);

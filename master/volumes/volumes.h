@@ -70,6 +70,7 @@ struct subvolume_report {
     uint64_t used, usable;
     uint64_t quarantined;       /* The number of objects that were set aside as corrupt. */
     uint64_t stalled_ms;        /* How long the disk's syncs have been stalled, or 0. */
+    bool slow;                  /* Its syncs complete, but take seconds. */
     char id[IDENTITY_SIZE + 1]; /* The disk's identity, or "" if none was reported. */
     struct disk_stamps stamps;
     /* Equal for disks that share a file system on one machine, even if they belong to different
@@ -222,6 +223,14 @@ const char *volumes_reach(struct volumes *volumes, const char *place, struct buf
 size_t volumes_count(struct volumes *volumes);
 /* Returns the number of volumes that have not been removed. */
 size_t volumes_members(struct volumes *volumes);
+/* Returns how many of those are not down. */
+size_t volumes_responding(struct volumes *volumes);
+/* Returns the number of volumes other than the one at position `except` that have a slow disk. */
+size_t volumes_with_slow_disks(struct volumes *volumes, size_t except);
+/* Returns true if more than half of the hosts in the volumes' addresses have a volume whose
+ * position passes `test`. */
+bool volumes_on_most_hosts(struct volumes *volumes, bool (*test)(const void *arg, size_t i),
+                           const void *arg);
 /* Returns the name of the volume at position `i`. The string lives as long as the table. */
 const char *volumes_name(struct volumes *volumes, size_t i);
 

@@ -132,6 +132,31 @@ size_t volumes_members(struct volumes *volumes)
     return count;
 }
 
+size_t volumes_responding(struct volumes *volumes)
+{
+    size_t count = 0;
+    (void)pthread_rwlock_rdlock(&volumes->lock);
+    for (size_t i = 0; i < volumes->count; i++)
+        count += !volumes->list[i]->facts.removed && volumes->list[i]->state != VOLUME_DOWN;
+    (void)pthread_rwlock_unlock(&volumes->lock);
+    return count;
+}
+
+size_t volumes_with_slow_disks(struct volumes *volumes, size_t except)
+{
+    size_t count = 0;
+    (void)pthread_rwlock_rdlock(&volumes->lock);
+    for (size_t i = 0; i < volumes->count; i++) {
+        const struct volume *volume = volumes->list[i];
+        bool is_slow = false;
+        for (size_t j = 0; j < volume->subvolume_count; j++)
+            is_slow = is_slow || volume->subvolumes[j].slow;
+        count += is_slow && i != except && !volume->facts.removed;
+    }
+    (void)pthread_rwlock_unlock(&volumes->lock);
+    return count;
+}
+
 const char *volumes_name(struct volumes *volumes, size_t i)
 {
     (void)pthread_rwlock_rdlock(&volumes->lock);

@@ -4,6 +4,7 @@
  */
 #include <string.h>
 
+#include "common/format/address.h"
 #include "common/format/record.h"
 #include "common/format/shares.h"
 #include "master/volumes/volumes_state.h"
@@ -195,4 +196,31 @@ bool volumes_can_spread(struct volumes *volumes, const struct key *key, const ch
         }
     (void)pthread_rwlock_unlock(&volumes->lock);
     return can;
+}
+
+static bool share_host(const struct volume *a, const struct volume *b)
+{
+    size_t len = address_host_length(a->facts.address);
+    return !a->facts.removed && !b->facts.removed && address_host_length(b->facts.address) == len &&
+           memcmp(a->facts.address, b->facts.address, len) == 0;
+}
+
+bool volumes_on_most_hosts(struct volumes *volumes, bool (*test)(const void *arg, size_t i),
+                           const void *arg)
+{
+    size_t hosts = 0, passing = 0;
+    (void)pthread_rwlock_rdlock(&volumes->lock);
+    for (size_t i = 0; i < volumes->count; i++) {
+        bool is_first = !volumes->list[i]->facts.removed, passes = false;
+        for (size_t j = 0; j < volumes->count && is_first; j++) {
+            if (!share_host(volumes->list[i], volumes->list[j]))
+                continue;
+            is_first = j >= i;
+            passes = passes || test(arg, j);
+        }
+        hosts += is_first;
+        passing += is_first && passes;
+    }
+    (void)pthread_rwlock_unlock(&volumes->lock);
+    return 2 * passing > hosts;
 }

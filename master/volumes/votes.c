@@ -14,6 +14,10 @@
  * only once its index contains all the changes that the volumes have recorded. It therefore needs
  * no new quorum when it becomes the leader.
  *
+ * In a cluster of `larder server`, a majority of the machines is a quorum too, however few of the
+ * volumes they have. A newer copy of such an index comes only from a forced takeover, after most
+ * machines were lost.
+ *
  * An empty index may belong to a new store, or to a store whose index was lost. In the second case,
  * the volumes have objects that the index does not know. These rules therefore apply:
  *
@@ -32,6 +36,7 @@
 #include <stdlib.h>
 
 #include "common/base/loop.h"
+#include "master/config.h"
 #include "master/context.h"
 #include "master/index/index.h"
 #include "master/index/index_cursor.h"
@@ -67,6 +72,7 @@ struct vote_count {
     size_t founders; /* Founders that belong to another store. */
     /* These count only volumes that take part in the quorum. */
     size_t voters, unchecked, unjudged, responded;
+    bool most_machines; /* Most machines of a managed cluster have a volume that responded. */
 };
 
 static bool has_keys(struct votes *votes)
@@ -77,6 +83,13 @@ static bool has_keys(struct votes *votes)
     index_cursor_begin(&cursor, votes->master->index, "/", 1, NULL);
     votes->has_keys = index_cursor_next(&cursor);
     return index_cursor_end(&cursor) || votes->has_keys;
+}
+
+/* Returns true if the volume at position `i` has responded. */
+static bool has_responded(const void *arg, size_t i)
+{
+    const struct votes *votes = arg;
+    return i < votes->count && votes->of[i] > VOTE_NO_RESPONSE;
 }
 
 /*
@@ -116,6 +129,9 @@ static struct vote_count count_votes(struct votes *votes)
         counts.unjudged += vote == VOTE_UNJUDGED;
         counts.responded += vote > VOTE_NO_RESPONSE;
     }
+    counts.most_machines = !votes->has_quorum && !counts.unchecked && votes->master->cluster &&
+                           votes->master->config->cluster_maintain &&
+                           volumes_on_most_hosts(volumes, has_responded, votes);
     return counts;
 }
 
@@ -126,6 +142,12 @@ static bool is_outdated(const struct master *master, const struct vote_count *co
     return counts->with[VOTE_NEWER_INDEX] && trust_would_be_outdated(master);
 }
 
+/* Returns true if the responses are no majority, but are accepted after TIE_MS. */
+static bool is_tie(const struct vote_count *counts)
+{
+    return 2 * counts->responded == counts->voters || counts->most_machines;
+}
+
 /* Returns true if the votes form a quorum. A restored index needs none: it claims nothing until it
  * is repaired, and the repair reads every volume that the operator has not excluded. */
 static bool reaches_quorum(const struct votes *votes, const struct vote_count *counts)
@@ -134,9 +156,9 @@ static bool reaches_quorum(const struct votes *votes, const struct vote_count *c
         return true;
     if (counts->unchecked || counts->unjudged || is_outdated(votes->master, counts))
         return false;
-    if (2 * counts->responded == counts->voters)
-        return !counts->voters || loop_now_ms() - votes->started_ms >= TIE_MS;
-    return 2 * counts->responded > counts->voters;
+    if (!counts->voters || 2 * counts->responded > counts->voters)
+        return true;
+    return is_tie(counts) && loop_now_ms() - votes->started_ms >= TIE_MS;
 }
 
 /* Returns the state of an empty index. A volume of another store is a reason to distrust it
@@ -178,7 +200,7 @@ static enum trust_state judge_quorum(const struct votes *votes, const struct vot
         return TRUST_FULL;
     if (counts->unchecked)
         return TRUST_CHECKING;
-    return 2 * counts->responded == counts->voters ? TRUST_FULL : TRUST_NO_QUORUM;
+    return is_tie(counts) ? TRUST_FULL : TRUST_NO_QUORUM;
 }
 
 static enum trust_state judge(struct votes *votes, const struct vote_count *counts)

@@ -45,6 +45,10 @@ uint64_t index_corrupt_count(struct index *index UNUSED)
     return 0;
 }
 
+void health_of_sickness(struct master *master UNUSED, struct health *health UNUSED)
+{
+}
+
 static bool is_starting;
 
 bool accounts_have_oversized_file(const struct master *master UNUSED)

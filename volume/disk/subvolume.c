@@ -279,6 +279,7 @@ void subvolume_report(struct subvolume *sub, struct subvolume_report *report)
         .files = sub->files,
         .errors = sub->errors,
         .quarantined = sub->quarantined,
+        .slow = sub->device && disk_queue_is_slow(subvolume_queue(sub)),
         .stalled_ms = sub->device ? disk_queue_stalled_ms(subvolume_queue(sub)) : 0,
         .stamp = sub->stamp,
         .device = sub->device,
@@ -817,6 +818,10 @@ static void write_pending(struct subvolume *sub)
     if (root < 0)
         return;
     if (subvolume_is_at(sub, root)) {
+        if (disk_queue_stamp_begin(queue)) {
+            disk_queue_test_freeze(queue, root);
+            disk_queue_stamp_end(queue);
+        }
         remove_leftovers(sub, root);
         update_stamp(sub, root);
         if (disk_queue_stamp_begin(queue)) {

@@ -52,6 +52,7 @@ struct subvolume_report {
     uint64_t errors;            /* errors since the process started */
     uint64_t quarantined;       /* corrupt replicas in the quarantine */
     uint64_t stalled_ms;        /* see disk_queue_stalled_ms() */
+    bool slow;                  /* See disk_queue_is_slow(). */
     char id[IDENTITY_SIZE + 1]; /* the expected identity; empty if there is none yet */
     struct write_stamp stamp;
     dev_t device;       /* equal for subvolumes on the same file system */

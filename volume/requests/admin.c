@@ -322,6 +322,8 @@ static void add_health(void *arg, struct subvolume *sub)
     json_put_uint(text, "quarantined", report.quarantined);
     if (report.no_attributes)
         json_put_bool(text, "attributes", false);
+    if (report.slow)
+        json_put_bool(text, "slow", true);
     if (report.stalled_ms)
         json_put_uint(text, "stalled_ms", report.stalled_ms);
     if (health->owners)

@@ -76,7 +76,8 @@ static void add_availability(struct buf *out, const struct json *availability)
         const char *master = string_member(machine, "master"),
                    *etcd = string_member(machine, "etcd");
         const char *tone = report_flag(machine, "serves") ? "good" : "busy";
-        if (!strcmp(master, "down") || !strcmp(master, "refused") || !strcmp(etcd, "down"))
+        if (!strcmp(master, "down") || !strcmp(master, "refused") || !strcmp(master, "sick") ||
+            !strcmp(etcd, "down"))
             tone = "bad";
         html(out, "<div class=work><p><b>$t</b><small>master: $t, etcd: $t</small></p>",
              string_member(machine, "address"), master, etcd);

@@ -1,0 +1,160 @@
+/*
+ * A thread writes this master's member key and position key to etcd, and reads those of the others
+ * (larder-protocol(7), 'Log in etcd'). Every write makes all members of etcd sync their disks, so
+ * only changes are published.
+ *
+ * The thread never uses the index disk, because it must be able to report that the disk hangs.
+ */
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "master/cluster/etcd.h"
+#include "master/cluster/member.h"
+
+enum {
+    TICK_MS = 1000,
+    FIRST_MS = 100,   /* replaces TICK_MS until the position has been published once */
+    REQUEST_MS = 3000 /* the timeout for a request to etcd */
+};
+
+/* A master that supports object versions appends this to its position. Older releases read only the
+ * number, and overwrite the key without it. */
+#define KNOWS_VERSIONS " versions"
+/* Likewise, this says that the master waits for its predecessor's read lease (election.c). */
+#define HONORS_LEASES " leases"
+
+struct publisher {
+    struct cluster *cluster;
+    struct etcd *etcd;
+    struct buf published;    /* the last value written to the member key */
+    int64_t published_lease; /* its lease, or 0 if the keys must be written again */
+    int64_t read_revision;   /* the revision of the cached members and releases, or 0 */
+};
+
+/* Writes this master's member key, which expires with the lease, and its position key, which does
+ * not. Returns true on success. A failure is not logged, because the next tick retries. While
+ * etcd is full, every tick writes, to find out when it has space again. */
+static bool publish_position(struct publisher *publisher)
+{
+    struct cluster *cluster = publisher->cluster;
+    char member[OPLOG_KEY_MAX];
+    char position[OPLOG_KEY_MAX];
+    struct buf status = BUF_INIT;
+    char value[24 + sizeof KNOWS_VERSIONS HONORS_LEASES];
+    int64_t lease = election_lease(cluster);
+    if (!lease)
+        return false;
+    (void)snprintf(member, sizeof member, "%.220s%.280s", cluster->keys.members, cluster->address);
+    (void)snprintf(position, sizeof position, "%.220s%.280s", cluster->keys.positions,
+                   cluster->address);
+    uint64_t synced = cluster->synced;
+    roll_call_describe(cluster, synced, &status);
+    if (lease == publisher->published_lease && buf_equal(&status, &publisher->published) &&
+        !cluster_etcd_is_full(cluster)) {
+        buf_free(&status);
+        return true;
+    }
+    (void)snprintf(value, sizeof value, "%" PRIu64 KNOWS_VERSIONS HONORS_LEASES, synced);
+    const struct etcd_txn txn = {
+        .puts = {{member, buf_text(&status), 0, lease}, {position, value, 0, 0}}};
+    enum status st = buf_ok(&status) ? etcd_txn(publisher->etcd, &txn, REQUEST_MS) : ST_NO_MEMORY;
+    buf_free(&publisher->published);
+    publisher->published = status;
+    publisher->published_lease = st ? 0 : lease;
+    publisher->read_revision = 0;
+    return !st;
+}
+
+/* The position under the former address would count as that of a master that is down, and that may
+ * be too old for versions. */
+static void drop_former_position(struct publisher *publisher)
+{
+    struct cluster *cluster = publisher->cluster;
+    char position[OPLOG_KEY_MAX];
+    (void)snprintf(position, sizeof position, "%.220s%.280s", cluster->keys.positions,
+                   cluster->former_address);
+    if (!etcd_delete(publisher->etcd, position, NULL, REQUEST_MS))
+        cluster->former_address[0] = 0;
+}
+
+/* Refreshes the cached list of members, so that status requests need not wait for etcd. A stale
+ * read is good enough, because collection uses the positions instead. Returns the revision that was
+ * read, or 0. */
+static int64_t read_members(struct publisher *publisher)
+{
+    struct cluster *cluster = publisher->cluster;
+    const struct etcd_range range = {
+        .key = cluster->keys.members, .end = cluster->keys.members_end, .local = true};
+    if (etcd_range(publisher->etcd, &range, REQUEST_MS))
+        return 0;
+    roll_call_update(cluster, etcd_last(publisher->etcd));
+    return etcd_last(publisher->etcd)->revision;
+}
+
+/* Looks for old releases in the position keys, which also exist for masters that are down. Returns
+ * the revision that was read, or 0. */
+static int64_t read_releases(struct publisher *publisher)
+{
+    struct cluster *cluster = publisher->cluster;
+    const struct etcd_range range = {
+        .key = cluster->keys.positions, .end = cluster->keys.positions_end, .local = true};
+    if (etcd_range(publisher->etcd, &range, REQUEST_MS))
+        return 0;
+    const struct etcd_response *response = etcd_last(publisher->etcd);
+    const char *old = "";
+    bool all_honor = true;
+    size_t own = response->count;
+    for (size_t i = 0; i < response->count; i++) {
+        const struct etcd_kv *kv = &response->kvs[i];
+        const char *address = kv->key + strlen(range.key);
+        if (strcmp(address, cluster->address) == 0) {
+            own = i;
+            continue;
+        }
+        if (!*old && !strstr(kv->value, KNOWS_VERSIONS))
+            old = address;
+        all_honor = all_honor && strstr(kv->value, HONORS_LEASES);
+    }
+    if (own == response->count) /* the leader has dropped this master's position */
+        publisher->published_lease = 0;
+    cluster->rank = own;
+    cluster->all_honor_read_leases = all_honor;
+    (void)pthread_mutex_lock(&cluster->lock);
+    (void)snprintf(cluster->old_master, sizeof cluster->old_master, "%s", old);
+    cluster->releases_known = true;
+    (void)pthread_mutex_unlock(&cluster->lock);
+    return response->revision;
+}
+
+bool cluster_old_master(struct cluster *cluster, char address[CLUSTER_ADDRESS_MAX])
+{
+    address[0] = 0;
+    if (!cluster)
+        return true;
+    (void)pthread_mutex_lock(&cluster->lock);
+    bool known = cluster->releases_known;
+    memcpy(address, cluster->old_master, CLUSTER_ADDRESS_MAX);
+    (void)pthread_mutex_unlock(&cluster->lock);
+    return known;
+}
+
+/* Nothing is published before the index has been synced once, because the position would be 0. */
+void *member_keys_run(void *arg)
+{
+    struct cluster *cluster = arg;
+    struct publisher publisher = {.cluster = cluster, .etcd = cluster->etcds[MEMBER_KEYS]};
+    bool published = false;
+    while (!thread_pause(&cluster->threads[MEMBER_KEYS], published ? TICK_MS : FIRST_MS)) {
+        if (cluster->has_synced && publish_position(&publisher))
+            published = true;
+        if (published && cluster->former_address[0])
+            drop_former_position(&publisher);
+        if (!publisher.read_revision || publisher.read_revision != cluster->revision) {
+            int64_t revision = read_members(&publisher);
+            publisher.read_revision = read_releases(&publisher) >= revision ? revision : 0;
+        }
+    }
+    buf_free(&publisher.published);
+    return NULL;
+}

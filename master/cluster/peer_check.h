@@ -1,0 +1,25 @@
+/*
+ * Checks that this master can reach the other masters of its cluster. A lease in etcd does not show
+ * that, because it needs only outgoing connections to other ports. The results are published
+ * (roll_call.c), so that every master knows of every broken link.
+ *
+ * The check is a background job on the first event loop.
+ */
+#ifndef LARDER_MASTER_PEER_CHECK_H
+#define LARDER_MASTER_PEER_CHECK_H
+
+#include <stdbool.h>
+
+#include "common/base/attr.h"
+
+struct peer_check;
+struct worker;
+
+/* A check is a GET /admin/health with this header, which the response repeats. */
+#define PADDING_HEADER "Larder-Padding"
+
+/* Returns NULL if memory runs out. The job does nothing in a master without a cluster. */
+struct peer_check *peer_check_new(struct worker *worker) MUST_CHECK;
+void peer_check_free(void *job);
+
+#endif

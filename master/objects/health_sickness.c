@@ -1,0 +1,71 @@
+/*
+ * Adds the findings about sick masters (cluster/sickness.h) to the health summary. A follower needs
+ * the leader for every write, so the leader's trouble makes it unready too.
+ */
+#include <string.h>
+
+#include "master/cluster/cluster.h"
+#include "master/cluster/self_check.h"
+#include "master/context.h"
+#include "master/objects/health.h"
+
+#define LINK_ADVICE                                                                                \
+    "Check the network between the two machines: the firewall, the MTU and the TLS certificates"
+
+static bool is_fatal(enum sickness_kind kind)
+{
+    return sickness_severity(kind) == SEVERITY_NO_WRITES;
+}
+
+/* A leader that is cut off may still be reachable from here. If it reaches too few volumes, it is
+ * either replaced soon, or this master reports the same volumes as down. */
+static bool stops_leader(enum sickness_kind kind)
+{
+    return kind == SICK_DISK_FULL || (is_fatal(kind) && kind != SICK_CUT_OFF);
+}
+
+/* Returns true if health.c, or health_of_sickness() itself, says the same in this master's own
+ * words. */
+static bool is_reported(const struct cluster_master *other, bool is_self, enum sickness_kind own)
+{
+    enum sickness_kind kind = other->sickness.kind;
+    if (is_self)
+        return kind != SICK_DISK_SLOW && kind != SICK_CUT_OFF;
+    return kind == SICK_NO_VOLUMES && own == SICK_NO_VOLUMES;
+}
+
+static void check_masters(struct cluster *cluster, enum sickness_kind own, struct health *health)
+{
+    char leader[CLUSTER_ADDRESS_MAX] = "";
+    struct cluster_master other;
+    bool follows = cluster_leader(cluster, leader);
+    if (follows && cluster_cannot_reach(cluster, leader))
+        health_add(health, HEALTH_WRITES, LINK_ADVICE, "this master cannot reach the leader (%s)",
+                   leader);
+    if (follows && cluster_etcd_is_full(cluster))
+        health_add(health, HEALTH_WRITES, "See the status of the leader", "etcd is out of space");
+    for (size_t i = 0; cluster_running_master(cluster, i, &other); i++) {
+        const struct sickness *sickness = &other.sickness;
+        bool is_self = strcmp(other.address, cluster_address(cluster)) == 0;
+        if (strcmp(other.address, leader) == 0 && stops_leader(sickness->kind))
+            health_add(health, HEALTH_WRITES, sickness_advice(sickness->kind),
+                       "the leader (%s) is sick: %s", other.address, sickness->cause);
+        else if (sickness->kind && !is_reported(&other, is_self, own))
+            health_add(health, HEALTH_WARNING, sickness_advice(sickness->kind),
+                       "the master on %s is sick: %s", other.address, sickness->cause);
+        if (other.unreachable_from[0])
+            health_add(health, HEALTH_WARNING, LINK_ADVICE,
+                       "the master on %s cannot reach the master on %s", other.unreachable_from,
+                       other.address);
+    }
+}
+
+void health_of_sickness(struct master *master, struct health *health)
+{
+    struct sickness own = self_check_result(master->self_check);
+    if (is_fatal(own.kind))
+        health_add(health, HEALTH_WRITES, sickness_advice(own.kind), "this master is sick: %s",
+                   own.cause);
+    if (master->cluster && cluster_reaches_etcd(master->cluster))
+        check_masters(master->cluster, own.kind, health);
+}
