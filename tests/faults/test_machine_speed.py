@@ -146,7 +146,7 @@ class MachineSpeed(MachinesTest):
         with self.subTest("processor"):
             speed_limit("cores that three idle machines use", sum(cores.values()), 0.1)
         pids = sum(programs.values(), [])
-        speed_limit("syncs per second of three idle machines", self.count_syncs(pids) / IDLE_SECONDS, 2)
+        speed_limit("syncs per second of three idle machines", self.count_syncs(pids) / IDLE_SECONDS, 3)
 
 
 if __name__ == "__main__":

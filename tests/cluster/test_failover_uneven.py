@@ -1,0 +1,28 @@
+"""Two of three machines serve after a power cut, even if the third has most of the disks."""
+import unittest
+
+from failover import FailoverTest, is_redundant
+from supervised import objects
+
+
+class UnevenMachines(FailoverTest):
+    def test_the_small_machines_serve_without_the_large_one(self):
+        large, *small = machines = self.new_hosts(3)
+        large.start("a", "b", "c", "--listen", "0.0.0.0")
+        for machine in small:
+            self.join(machine, large)
+        self.await_cluster(*machines)
+        self.stored = self.fill(large, objects(5))
+        large.until("every machine has every object", lambda: is_redundant(large, 3) and all(
+            machine.holds("a", self.stored) == set(self.stored) for machine in small))
+        for machine in machines:
+            machine.stop()
+        for machine in small:
+            machine.launch("a")
+        for machine in small:
+            machine.await_banner()
+            self.assert_serves(machine)
+
+
+if __name__ == "__main__":
+    unittest.main()

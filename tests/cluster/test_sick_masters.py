@@ -1,0 +1,71 @@
+"""Masters that respond but cannot work. faults/test_sick_machines.py has the cases that need root."""
+import random
+import unittest
+from concurrent.futures import ThreadPoolExecutor
+
+from harness import SLOW, ClusterTest, fetch, poll
+from masters import MastersTest
+from slow_index import FOREVER_MS, SlowIndex
+from timing import real_timeouts
+
+
+def readiness(master):
+    """Returns the response to /admin/ready, or None if it has reached an event loop that hangs."""
+    try:
+        return fetch("GET", master.url + "/admin/ready", timeout=1)
+    except OSError:
+        return None
+
+
+def await_refusal(master, cause):
+    def is_refused():
+        response = readiness(master)
+        return response and response.status == 503 and cause in response.body
+    poll(f"{master.name} is not ready", 60 * SLOW, is_refused, every=0.2)
+
+
+class SoleMasterTest(ClusterTest):
+    def test_an_event_loop_hangs(self):
+        c = self.new_cluster(volumes=1, replicas=1, volume_options=["--sync", "none"], master_options=[
+            "--threads", "2", "--cache", "1M", "--sync", "none", "--session-ttl", "3s"])
+        # The keys are long and random, so that they do not fit in the cache.
+        keys = [f"/{n:03}" + random.Random(n).randbytes(490).hex() for n in range(600)]
+        with ThreadPoolExecutor(8) as pool:
+            self.assertEqual(set(pool.map(lambda key: c.put(key, "value").status, keys)), {201})
+            c.master.stop()
+            disk = SlowIndex(c.path("slow"))
+            disk.govern(c.master)
+            c.start_master()
+            c.settle()
+            disk.delay(FOREVER_MS)
+            try:
+                read = pool.submit(fetch, "GET", c.key_url(keys[300]), timeout=300 * SLOW)
+                await_refusal(c.master, b"this master is sick: it has stopped handling some of its")
+            finally:
+                disk.delay(0)
+            self.expect(read.result(), 200)
+        c.wait_master_ready()
+
+
+@real_timeouts
+class FullLeaderTest(MastersTest):
+    def test_a_full_leader_gives_way_only_to_a_better_master(self):
+        c = self.new_masters(masters=3, start=False)
+        first, second, third = c.masters
+        for master in first, second:
+            master.argv += ["--reserve", "1000T"]
+        for server in *c.volumes, first:
+            server.start()
+        self.assertIs(c.writer(), first)
+        second.start()
+        await_refusal(second, b"is sick: its index disk is full")
+        self.expect(c.put_at(second, "/key", "value"), 507)
+        self.assertNotIn('reason="its index disk is full"', first.log_text() + second.log_text())
+        third.start()
+        for master in c.masters:
+            c.put_soon(master, "/" + master.name, "value", seconds=60)
+        self.assertIs(c.writer(), third)
+
+
+if __name__ == "__main__":
+    unittest.main()
