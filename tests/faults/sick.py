@@ -109,9 +109,8 @@ class SickMachinesTest(MachinesTest):
         return self.dropping(machine, "output", "oifname eth0 tcp dport 3001")
 
     def without_large_frames(self, machine, source):
-        """The limit lets a TLS handshake pass."""
         return self.dropping(machine, "input",
-                             f"ip saddr {source.host} tcp sport 3000 meta length > 4000")
+                             f"ip saddr {source.host} tcp sport 3000 meta length > 1400")
 
     # --- What the others do ---
 
