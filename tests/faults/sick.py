@@ -28,10 +28,10 @@ CAUSES = {"disk_hangs": "its index disk hangs",
           "without_descriptors": "it cannot write to its index disk (Too many open files)"}
 
 
-def timed_out_or_status(machine, method, key, body=None):
+def timed_out_or_status(machine, method, key, body=None, timeout=15):
     """Returns the status of a request, or None. It does not use the machine's disk, which may hang."""
     try:
-        return fetch(method, machine.url + key, body, secure.headers(key), timeout=15).status
+        return fetch(method, machine.url + key, body, secure.headers(key), timeout=timeout).status
     except OSError:
         return None
 

@@ -25,7 +25,9 @@ class SickMachines(SickMachinesTest):
         victim = self.choose(leading)
         with self.disk_hangs(victim):
             self.await_isolation(victim, "disk_hangs")
-            self.await_unready(victim)
+            # If LevelDB hangs while it holds its lock, the event loops hang with it.
+            victim.until("the victim is not ready",
+                         lambda: timed_out_or_status(victim, "GET", "/admin/ready", timeout=3) != 200)
             first, second = self.others(victim)
             self.says(first, f"stalled because syncs do not complete ({victim.host}:3001)",
                       f"etcd at https://{victim.host}:2998 is down",
