@@ -100,8 +100,7 @@ static void probe_disk(struct self_check *check)
     check->fast = was_slow ? 0 : check->fast + 1;
     if (check->slow == 1)
         check->slow_since_ms = began_ms;
-    if (check->slow > 1 &&
-        now - check->slow_since_ms >= sickness_onset_ms(check->master->config))
+    if (check->slow > 1 && now - check->slow_since_ms >= sickness_onset_ms(check->master->config))
         check->is_slow = true;
     else if (check->fast >= STREAK)
         check->is_slow = false;

@@ -128,7 +128,8 @@ int fdatasync(int fd)
 // NOLINTEND(readability-inconsistent-declaration-parameter-name)
 
 /* LevelDB 1.23 crashes if a sync of its log fails during a manual compaction, so a slow scan must
- * not start one. It would begin with three syncs for the memtable, and the next would be its own. */
+ * not start one. It would begin with three syncs for the memtable, and the next would be its own.
+ */
 START_TEST(a_failed_sync_after_a_slow_scan_is_survived)
 {
     open_with_deletions(true);
