@@ -1,7 +1,7 @@
 /*
  * Handles GET /admin/epoch?id=EPOCH&sequence=N. The response is 204 if this index has the changes
  * of that epoch up to that sequence number, and 409 if it does not. Only a leader has every change,
- * so any other master responds with 503.
+ * so any other master responds with 503. That includes a sole master, which may be from a snapshot.
  */
 #include "master/admin/epoch_route.h"
 
@@ -23,7 +23,8 @@ void epoch_route_start(struct worker *worker, struct http_request *req)
         key_query(query, len, "sequence", number, sizeof number) <= 0 ||
         !decimal_parse(number, &asked.number))
         http_reply_status(req, ST_BAD_REQUEST, "name an epoch: ?id=EPOCH&sequence=N");
-    else if (!master_may_write(worker->master) || !index_epoch(index, &own))
+    else if (!worker->master->cluster || !master_may_write(worker->master) ||
+             !index_epoch(index, &own))
         http_reply_status(req, ST_UNAVAILABLE, "only the leader knows the store's whole history");
     else if (index_knows_epoch(index, &asked))
         http_reply(req, 204, NULL, 0);

@@ -2,8 +2,8 @@
 import json
 import shutil
 
-from failover import FailoverTest
-from supervised import snapshot
+from failover import FailoverTest, status
+from supervised import objects, snapshot
 from timing import real_timeouts
 
 REFUSAL = "has files from before the store"
@@ -103,3 +103,43 @@ class Returns(FailoverTest):
         self.reuse(second)
         self.await_cluster(first, second, third)
         self.assert_has_only_stored(first)
+
+    @real_timeouts
+    def test_after_the_others_went_on_from_a_snapshot(self):
+        first, second, third = self.start_cluster()
+        third.stop()
+        second.stop()
+        shutil.copytree(second / "a", second / "snapshot")
+        second.start("a")
+        kept = dict(self.stored)
+        self.assert_serves(first)
+        self.soon(lambda: first.request("DELETE", "/photos/0"), 204)
+        self.fill(first, objects(10, "/abandoned/") | {"/photos/0": b"abandoned"})
+        first.stop()
+        second.stop()
+        files = object_files(first)
+
+        shutil.rmtree(second / "a")
+        (second / "snapshot").rename(second / "a")
+        second.launch("a")
+        third.start("a")
+        second.await_banner()
+        self.stored = kept
+        self.assert_serves(third)
+        self.delete(third, ["/photos/0"])
+        self.stored |= self.fill(third, objects(20, "/later/"))
+
+        first.launch("a")
+        first.await_output("this machine has changes that the store lacks")
+        self.await_cluster(first, second, third)
+        self.assertTrue((first / "a/index.old/CURRENT").exists())
+        self.assert_has_only_stored(first)
+        leader = next(machine for machine in (first, second, third)
+                      if status(machine)["cluster"]["role"] == "writer")
+        self.await_refusal(leader, "10.9.0.1:3001")
+        self.assertEqual(object_files(first), files)
+        third.larder("verify", "--masters")
+
+        self.reuse(first)
+        third.until("all volumes are up", lambda: all(v["state"] == "up" for v in third.volumes()))
+        self.await_replicas(first, "a", self.stored)

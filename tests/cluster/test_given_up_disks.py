@@ -4,6 +4,7 @@ import os
 import pathlib
 import shutil
 
+import procedures
 from harness import SLOW, poll
 from healing import HealingTest
 from masters import MastersTest
@@ -106,6 +107,15 @@ class GivenUpTest(HealingTest, BackupTest):
         poll("it has registered", 20 * SLOW, lambda: lost.address in self.states(c))
         self.repair(c)
         self.assert_stays_out(c, lost)
+
+        def start_empty():
+            lost.stop()
+            os.rename(lost.dir, lost.dir + ".old")
+            lost.start()
+            self.run_tool(c, 0, "add-volume", "--replace", lost.address)
+        procedures.run(c, "tools/manual/larder-recovery.7.md", "A disk returns too late",
+                       {"DIR": lost.dir}, {2: start_empty})
+        self.wait_healed(c, self.values, 3)
 
 
 class DivergedTest(MastersTest):

@@ -14,6 +14,7 @@ CHECK, SHARD = "Check that all is well", "A shard's index is lost"
 RESTORE, REBUILD = "Restore the index from a backup", "Rebuild the index of a separate master"
 REBUILD_SERVER = "Rebuild the index from the objects"  # clients/test_production.py runs this one.
 CLOCK = "The master does not trust its clock"  # test_wrong_clock.py runs this one.
+TOO_LATE = "A disk returns too late"  # test_given_up_disks.py runs this one.
 ETCD = ["etcd has reached its quota", "etcd was lost or rolled back"]  # No test follows their text.
 
 
@@ -73,7 +74,7 @@ class RecoveryPageTest(ShardsTest):
 
     def test_every_procedure_is_tested(self):
         self.assertEqual(procedures.headings(PAGE),
-                         [CLOCK, RESTORE, REBUILD_SERVER, REBUILD, SHARD, *ETCD, CHECK])
+                         [TOO_LATE, CLOCK, RESTORE, REBUILD_SERVER, REBUILD, SHARD, *ETCD, CHECK])
 
     def test_one_index(self):
         store = self.used_store(1)
