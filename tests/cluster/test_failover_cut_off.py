@@ -1,5 +1,7 @@
 """Machines that were only cut off during a takeover give way as soon as the survivor reaches them."""
+import os
 import time
+import unittest
 
 from failover import roster, status
 from namespaces import ip
@@ -43,6 +45,7 @@ class CutOff(SnapshotTest):
             self.assert_set_aside(machine)
             self.assert_unchanged(machine)
 
+    @unittest.skipUnless(os.environ.get("SOAK"), "this runs in make soak")
     def test_a_machine_that_was_given_up_knows_nobody(self):
         first, second, third = machines = self.new_hosts(3)
         self.found(first)

@@ -102,8 +102,9 @@ struct machine {
     bool was_left_out; /* The store has changed without this machine, so another master may have
                           used its disks. */
 
-    size_t asked;      /* How often another machine was asked for its roster. */
-    uint64_t asked_ms; /* When that last happened, from loop_now_ms(). */
+    bool has_met_older_log; /* A master that was asked for its roster is outranked. */
+    size_t asked;           /* How often another machine was asked for its roster. */
+    uint64_t asked_ms;      /* When that last happened, from loop_now_ms(). */
 
     struct security_paths paths;
     struct buf copied[SECURITY_FILES]; /* What was last copied to the other directories. */

@@ -92,6 +92,8 @@ static bool ask(struct machine *machine, const char *address)
     bool responded;
     struct roster *roster = roster_client_fetch(machine, address, &responded);
     bool found = roster && strcmp(roster->store, machine->members->store) == 0;
+    const struct roster *own = machine->members->roster;
+    machine->has_met_older_log |= found && own && roster->log < own->log;
     roster_client_adopt(machine, roster);
     return found;
 }

@@ -172,7 +172,8 @@ static bool start_servers(struct supervisor *supervisor)
     role_choose_master(machine, false);
     if (!start_volumes(supervisor) || !await_announcement(supervisor))
         return false;
-    divergence_check(machine);
+    if (!machine->has_met_older_log) /* An outranked master would deny the store's history. */
+        divergence_check(machine);
     if (roster_has_seat(members->roster, members->machine))
         etcd_program_examine(machine);
     supervisor->master_replicas = members->replicas;
