@@ -98,8 +98,8 @@ class QuotaCases:
         self.check_reads(c)
         for master in c.masters:
             self.assertEqual(c.put_at(master, "/during", "value").status, 507)
-            self.assertEqual(fetch("GET", master.url + "/admin/ready").status == 200,
-                             master is not c.writer(), master.name)
+            poll(f"{master.name} is not ready", 20 * SLOW,
+                 lambda master=master: fetch("GET", master.url + "/admin/ready").status == 503)
         self.assertGreater(c.log_keys(), 20)
         # One that starts now gets no lease, and follows all the same.
         other.stop()
