@@ -1,0 +1,118 @@
+"""Machines fall sick, or return from a snapshot, in a random order under S3 and native load. The history
+must be linearizable, and no acknowledged write, delete or revocation of an access key may be undone."""
+import json
+import random
+import shutil
+import unittest
+
+import means  # first: it says where the harness is
+from access import basic
+from harness import fetch
+from timing import real_timeouts
+
+from machine_store import MASTER_OPTIONS, MachineStore
+from sick import CAUSES, SickMachinesTest
+
+
+def status_for(machine, user):
+    """Returns the status of a read with the access key, or None if the master cannot serve it."""
+    status = fetch("GET", machine.url + "/?list&limit=1", None, basic(user)).status
+    return status if status < 500 else None
+
+
+@real_timeouts
+class SickHistory(SickMachinesTest):
+    maxDiff = None
+
+    # --- The ledger of access keys ---
+
+    def add_key(self, machine):
+        """Each attempt has a new name, because a failed one may have taken effect."""
+        def attempt():
+            name = f"user{next(self.numbers)}"
+            lines = machine.larder("key", "add", name, "--json", status=None).splitlines()
+            added = [json.loads(line) for line in lines if line.startswith("{")]
+            return added and f"{name}:{added[0]['secret_key']}"
+        user = machine.until("an access key is added", attempt)
+        self.valid[user] = True
+        return user
+
+    def revoke(self, machine, user):
+        """An attempt whose response was lost may have removed the access key."""
+        def is_revoked():
+            text = machine.larder("key", "remove", user.partition(":")[0], status=None)
+            return "from the store" in text or status_for(machine, user) == 403
+        machine.until("an access key is revoked", is_revoked)
+        self.valid[user] = False
+
+    def check_keys(self):
+        for machine in self.machines:
+            for user, is_valid in self.valid.items():
+                status = machine.until(f"{machine.host} responds", lambda m=machine, u=user: status_for(m, u))
+                self.assertEqual(status, 200 if is_valid else 403, (machine.host, user))
+
+    # --- The rounds ---
+
+    def work(self, load):
+        self.assertTrue(load.more(10), load.store.history.failures[:5])
+
+    def change_keys(self, witness, doomed):
+        self.revoke(witness, doomed)
+        self.add_key(witness)
+
+    def fall_sick(self, load, victim, fault):
+        witness = self.others(victim)[0]
+        doomed = self.add_key(witness)
+        with getattr(self, fault)(victim):
+            self.await_isolation(victim, fault)
+            self.change_keys(witness, doomed)
+            self.work(load)
+
+    def return_from_snapshot(self, load, victim):
+        """The snapshot is that of a running machine, as a hypervisor would take it."""
+        witness = self.others(victim)[0]
+        doomed = self.add_key(witness)
+        victim.until("its mirror has the access key",
+                     lambda: doomed.partition(":")[2] in (victim.home / "security/credentials").read_text())
+        with self.frozen(victim):
+            means.run("cp", "-a", victim / "a", victim / "snapshot")
+        self.await_health()
+        self.change_keys(witness, doomed)
+        self.work(load)
+        with self.killed(victim):
+            shutil.rmtree(victim / "a")
+            (victim / "snapshot").rename(victim / "a")
+            self.await_takeover(victim)
+            self.work(load)
+
+    def test_history(self):
+        rng, self.valid, self.numbers = random.Random(self.seed), {}, iter(range(10 ** 6))
+        faults = rng.sample(sorted(CAUSES), means.rounds(1, len(CAUSES))) + ["snapshot"] * means.rounds(1, 4)
+        rng.shuffle(faults)
+        for machine in self.machines:
+            machine.more["master"] = [*MASTER_OPTIONS, "--orphan-after=1s"]
+        self.start_all()
+        store = MachineStore(self)
+        with store.workload(self.seed) as load:
+            for fault in faults:
+                self.work(load)
+                victim = self.choose(rng.random() < 0.6)
+                print(fault, victim.host)
+                if fault == "snapshot":
+                    self.return_from_snapshot(load, victim)
+                else:
+                    self.fall_sick(load, victim, fault)
+                self.await_recovery()
+                self.check_keys()
+        # The manual advises a repair for a disk from a snapshot, and the audit removes its old files.
+        store.settle()
+        store.larder("verify", "--repair")
+        self.machines[0].larder("scrub", "--wait")
+        complaints = store.judge()
+        store.row("one of three machines is sick, or returns from a snapshot", len(faults), complaints,
+                  self.seed, ", ".join(faults))
+        self.assertEqual(complaints, [])
+
+
+if __name__ == "__main__":
+    unittest.main()
