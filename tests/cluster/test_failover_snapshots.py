@@ -143,7 +143,7 @@ class Snapshots(SnapshotTest):
         self.await_cluster(*machines)
         self.assert_unchanged(second)
 
-        first.restart("a", "--no-failover")
+        fourth.restart("a", "--no-failover")
         self.await_sole(*machines)
         self.restore(second, "seated")
         second.start("a")

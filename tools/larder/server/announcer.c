@@ -32,9 +32,9 @@ struct announcer {
 
 /* --- The thread --- */
 
-static void end_delivery(struct delivery *delivery)
+static void end_delivery(struct announcer *announcer, struct delivery *delivery)
 {
-    struct delivery **link = &delivery->announcer->deliveries;
+    struct delivery **link = &announcer->deliveries;
     while (*link != delivery)
         link = &(*link)->next;
     *link = delivery->next;
@@ -46,7 +46,8 @@ static void end_delivery(struct delivery *delivery)
 /* The result does not matter, because the roster is sent again anyway. */
 static void delivered(void *arg, struct http_call *call UNUSED, enum status st UNUSED)
 {
-    end_delivery(arg);
+    struct delivery *delivery = arg;
+    end_delivery(delivery->announcer, delivery);
 }
 
 static void deliver(struct announcer *announcer, const char *url)
@@ -72,7 +73,7 @@ static void deliver(struct announcer *announcer, const char *url)
                                         .timeout_ms = TIMEOUT_MS};
     if (!buf_ok(&delivery->url) || !buf_ok(&delivery->text) ||
         !http_call_start(announcer->client, &spec))
-        end_delivery(delivery);
+        end_delivery(announcer, delivery);
 }
 
 static void announce(void *arg)
@@ -100,7 +101,7 @@ static void release(struct announcer *announcer)
 {
     http_client_free(announcer->client);
     while (announcer->deliveries)
-        end_delivery(announcer->deliveries);
+        end_delivery(announcer, announcer->deliveries);
     loop_timer_free(announcer->timer);
     loop_free(announcer->loop);
     buf_free(&announcer->urls);
