@@ -136,11 +136,6 @@ static enum replica_state assess_replicas(const struct census_report *census,
 
 /* --- The masters and etcd --- */
 
-static bool is_too_sick(const struct cluster_master *master)
-{
-    return sickness_severity(master->sickness.kind) == SEVERITY_NO_WRITES;
-}
-
 static void survey_cluster(struct availability *availability, struct cluster *cluster)
 {
     struct cluster_master master;
@@ -148,7 +143,7 @@ static void survey_cluster(struct availability *availability, struct cluster *cl
     availability->starting = cluster_is_starting(cluster);
     availability->quorum = cluster_reaches_etcd(cluster);
     for (size_t i = 0; cluster_running_master(cluster, i, &master); i++) {
-        availability->masters += master.has_index && !is_too_sick(&master);
+        availability->masters += master.has_index && !sickness_stops_writes(master.sickness.kind);
         availability->impaired |= master.sickness.kind || master.unreachable_from[0];
     }
     for (; cluster_etcd_member(cluster, availability->seats, &member); availability->seats++)
@@ -161,7 +156,7 @@ static enum master_state state_in_cluster(struct cluster *cluster, const char *a
     for (size_t i = 0; cluster_running_master(cluster, i, &master); i++) {
         if (!address_same(master.address, address))
             continue;
-        if (is_too_sick(&master))
+        if (sickness_stops_writes(master.sickness.kind))
             return MASTER_SICK;
         if (master.has_index)
             return strcmp(master.role, "writer") == 0 ? MASTER_LEADER : MASTER_FOLLOWER;

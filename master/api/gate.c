@@ -111,7 +111,8 @@ static void read_now(const struct gate *gate)
         gate->done(gate->arg, true);
         return;
     }
-    add_sequence(master, gate->req, index_sequence(master->index));
+    if (is_read(gate->req))
+        add_sequence(master, gate->req, index_sequence(master->index));
     gate->serve(gate->worker, gate->req, gate->route);
 }
 

@@ -278,6 +278,14 @@ struct json *etcd_call(struct etcd *etcd, const char *path, const char *request,
     return json_parse(buf_text(&etcd->body), etcd->body.len, NULL);
 }
 
+bool etcd_succeeds(struct etcd *etcd, const char *path, const char *request, unsigned ms)
+{
+    struct json *response = etcd_call(etcd, path, request, ms);
+    bool succeeded = response != NULL;
+    json_free(response);
+    return succeeded;
+}
+
 /* Sends the request once to the current endpoint. Returns ST_CLOSED if it was interrupted. */
 static enum status try_endpoint(struct etcd *etcd, const char *path, uint64_t timeout_ms)
 {

@@ -134,6 +134,8 @@ enum status etcd_command(struct etcd *etcd, enum etcd_command command, int64_t n
  * one member. Returns the response, which the caller frees, or NULL if the request failed. */
 struct json *etcd_call(struct etcd *etcd, const char *path, const char *request,
                        unsigned ms) MUST_CHECK;
+/* Like etcd_call(), but only returns whether the request succeeded. */
+bool etcd_succeeds(struct etcd *etcd, const char *path, const char *request, unsigned ms);
 /* Makes endpoint `i` the current one. */
 void etcd_select(struct etcd *etcd, size_t i);
 

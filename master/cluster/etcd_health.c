@@ -47,14 +47,6 @@ static bool has_space_alarm(const struct json *status)
     return false;
 }
 
-static bool serves_read(struct etcd *etcd)
-{
-    struct json *response = etcd_call(etcd, "kv/range", "{\"key\":\"AA==\"}", TIMEOUT_MS);
-    bool serves = response != NULL;
-    json_free(response);
-    return serves;
-}
-
 static bool has_same_host(const char *a, const char *b)
 {
     struct address first, second;
@@ -96,7 +88,8 @@ static bool probe_once(struct etcd_probe *probe)
         *unanswered_ms = loop_now_ms();
     struct json *status = etcd_call(probe->etcd, "maintenance/status", "{}", TIMEOUT_MS);
     const char *leader = string_member(status, "leader");
-    bool healthy = *leader && strcmp(leader, "0") != 0 && serves_read(probe->etcd);
+    bool healthy = *leader && strcmp(leader, "0") != 0 &&
+                   etcd_succeeds(probe->etcd, "kv/range", "{\"key\":\"AA==\"}", TIMEOUT_MS);
     const char *id = string_member(json_member(status, "header"), "member_id");
     if (healthy && !has_slow_disk(probe))
         *unanswered_ms = 0; /* Otherwise the clients avoid this member. */
@@ -171,10 +164,8 @@ bool etcd_health_move_leader(struct cluster *cluster, struct etcd *etcd)
     if (leader == count || !*request)
         return false;
     etcd_select(etcd, leader);
-    struct json *response = etcd_call(etcd, "maintenance/transfer-leadership", request, MOVE_MS);
-    if (!response)
+    if (!etcd_succeeds(etcd, "maintenance/transfer-leadership", request, MOVE_MS))
         return false;
-    json_free(response);
     log_event(LOG_WARN, "etcd", "event=leader-moved from=%s reason=\"its disk is slow\"",
               options_redact(cluster->probes[leader].member.url));
     etcd_health_wake(cluster);

@@ -32,15 +32,6 @@ enum {
     REWRITE_MS = 300000 /* the timeout for compacting, and for defragmenting one member */
 };
 
-/* Returns true if the request succeeded. */
-static bool call(struct etcd *etcd, const char *path, const char *request, unsigned ms)
-{
-    struct json *response = etcd_call(etcd, path, request, ms);
-    bool succeeded = response != NULL;
-    json_free(response);
-    return succeeded;
-}
-
 /* "physical" delays the response until the space is free. An error usually means that the revision
  * has been compacted already. */
 static void compact(struct cluster *cluster, struct etcd *etcd)
@@ -54,7 +45,7 @@ static void compact(struct cluster *cluster, struct etcd *etcd)
     json_put_text(&request, "revision", digits);
     json_put_bool(&request, "physical", true);
     json_close_object(&request);
-    (void)call(etcd, "kv/compaction", buf_text(&request), REWRITE_MS);
+    (void)etcd_succeeds(etcd, "kv/compaction", buf_text(&request), REWRITE_MS);
     buf_free(&request);
 }
 
@@ -67,7 +58,7 @@ static bool defragment(struct cluster *cluster, struct etcd *etcd)
         if (!member.healthy)
             continue;
         etcd_select(etcd, i);
-        if (!call(etcd, "maintenance/defragment", "{}", REWRITE_MS)) {
+        if (!etcd_succeeds(etcd, "maintenance/defragment", "{}", REWRITE_MS)) {
             log_event(LOG_WARN, "etcd",
                       "event=not-defragmented member=%s advice=\"see that member's log, and make "
                       "sure that its disk has free space\"",
@@ -96,7 +87,7 @@ static bool clear_alarms(struct etcd *etcd)
         if (json_member(alarm, "memberID"))
             json_put_text(&request, "memberID", string_member(alarm, "memberID"));
         json_close_object(&request);
-        cleared = call(etcd, "maintenance/alarm", buf_text(&request), REQUEST_MS);
+        cleared = etcd_succeeds(etcd, "maintenance/alarm", buf_text(&request), REQUEST_MS);
     }
     buf_free(&request);
     json_free(response);

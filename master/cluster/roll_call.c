@@ -127,16 +127,27 @@ static bool cannot_reach(const struct listed *from, const struct listed *to)
 
 static bool works(const struct listed *listed)
 {
-    return sickness_severity(listed->master.sickness.kind) < SEVERITY_NO_WRITES;
+    return !sickness_stops_writes(listed->master.sickness.kind);
 }
 
-/* A master is cut off if most of the others cannot reach it. Older releases do not check that. */
+/* Older releases do not check the links. A master that cannot work, or cannot reach the volumes
+ * either, is probably itself the cause. */
+static bool is_witness(const struct listed *listed)
+{
+    enum sickness_kind kind = listed->master.sickness.kind;
+    return json_member(listed->json, "unreachable") && kind != SICK_NO_VOLUMES &&
+           (works(listed) || kind == SICK_CUT_OFF);
+}
+
+/* A master is cut off if most of the others cannot reach it. */
 static void find_cut_off(struct listed *list, size_t count)
 {
     for (size_t to = 0; to < count; to++) {
         size_t checking = 0, failing = 0;
         for (size_t from = 0; from < count; from++) {
-            checking += from != to && json_member(list[from].json, "unreachable");
+            if (from == to || !is_witness(&list[from]))
+                continue;
+            checking++;
             failing += cannot_reach(&list[from], &list[to]);
         }
         if (2 * failing > checking && works(&list[to]))

@@ -20,6 +20,7 @@
 #include "master/config.h"
 #include "master/context.h"
 #include "master/index/index.h"
+#include "master/index/trust.h"
 #include "master/volumes/volumes.h"
 
 #define PROBE_FILE "self-check"
@@ -148,8 +149,9 @@ static bool ping_loops(struct self_check *check)
 static bool lacks_volumes(const struct master *master)
 {
     size_t responding = volumes_responding(master->volumes);
-    return responding < master->config->min_replicas &&
-           responding < volumes_members(master->volumes);
+    return trust_voted(master) == TRUST_NO_QUORUM ||
+           (responding < master->config->min_replicas &&
+            responding < volumes_members(master->volumes));
 }
 
 /* --- The verdict --- */
@@ -167,7 +169,7 @@ static struct sickness examine(struct self_check *check)
         return sickness_of(SICK_LOOP_STUCK, 0);
     if (is_stuck)
         return sickness_of(SICK_INDEX_STUCK, lacks_space ? check->error : 0);
-    if (lacks_space || !index_has_spare(master->index, 0))
+    if (lacks_space || (!check->error && !index_has_spare(master->index, 0)))
         return sickness_of(SICK_DISK_FULL, 0);
     if (is_deserted)
         return sickness_of(SICK_NO_VOLUMES, 0);

@@ -6,6 +6,8 @@
 #ifndef LARDER_MASTER_SICKNESS_H
 #define LARDER_MASTER_SICKNESS_H
 
+#include <stdbool.h>
+
 struct config;
 
 enum sickness_kind {
@@ -38,6 +40,10 @@ struct sickness sickness_of(enum sickness_kind kind, int error);
 struct sickness sickness_from(const char *name, const char *cause);
 const char *sickness_name(enum sickness_kind kind);
 enum severity sickness_severity(enum sickness_kind kind);
+static inline bool sickness_stops_writes(enum sickness_kind kind)
+{
+    return sickness_severity(kind) == SEVERITY_NO_WRITES;
+}
 /* Returns what the operator should do, without a final period. */
 const char *sickness_advice(enum sickness_kind kind);
 

@@ -34,6 +34,11 @@ static bool is_outdone(struct cluster *cluster, struct sickness *own)
     return best < sickness_severity(own->kind);
 }
 
+static bool may_come_from_load(enum sickness_kind kind)
+{
+    return kind != SICK_DISK_FULL && kind != SICK_DISK_HANGS && kind != SICK_DISK_FAILS;
+}
+
 /* A full etcd would elect no successor. */
 bool step_down_is_due(struct step_down *step_down, struct cluster *cluster)
 {
@@ -46,7 +51,8 @@ bool step_down_is_due(struct step_down *step_down, struct cluster *cluster)
     }
     if (!step_down->outdone_ms)
         step_down->outdone_ms = now;
-    bool recurs = own.kind == step_down->reason.kind && now - step_down->last_ms < RECURS_MS;
+    bool recurs = may_come_from_load(own.kind) && own.kind == step_down->reason.kind &&
+                  now - step_down->last_ms < RECURS_MS;
     unsigned repeats = recurs ? step_down->repeats + (step_down->repeats < REPEATS_MAX) : 0;
     if (now - step_down->outdone_ms < (uint64_t)WAIT_MS << repeats)
         return false;

@@ -12,16 +12,11 @@
 #define LINK_ADVICE                                                                                \
     "Check the network between the two machines: the firewall, the MTU and the TLS certificates"
 
-static bool is_fatal(enum sickness_kind kind)
-{
-    return sickness_severity(kind) == SEVERITY_NO_WRITES;
-}
-
 /* A leader that is cut off may still be reachable from here. If it reaches too few volumes, it is
  * either replaced soon, or this master reports the same volumes as down. */
 static bool stops_leader(enum sickness_kind kind)
 {
-    return kind == SICK_DISK_FULL || (is_fatal(kind) && kind != SICK_CUT_OFF);
+    return kind == SICK_DISK_FULL || (sickness_stops_writes(kind) && kind != SICK_CUT_OFF);
 }
 
 /* Returns true if health.c, or health_of_sickness() itself, says the same in this master's own
@@ -63,7 +58,7 @@ static void check_masters(struct cluster *cluster, enum sickness_kind own, struc
 void health_of_sickness(struct master *master, struct health *health)
 {
     struct sickness own = self_check_result(master->self_check);
-    if (is_fatal(own.kind))
+    if (sickness_stops_writes(own.kind))
         health_add(health, HEALTH_WRITES, sickness_advice(own.kind), "this master is sick: %s",
                    own.cause);
     if (master->cluster && cluster_reaches_etcd(master->cluster))

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "master/buckets/any_versioned.h"
+#include "master/config.h"
 #include "master/context.h"
 #include "master/index/changes.h"
 #include "master/index/index.h"
@@ -90,6 +91,14 @@ bool stale_was_replaced(struct master *master, const struct volume_report *repor
     return true;
 }
 
+/* A newer copy of the index would have continued from this one's sequence number. In a cluster of
+ * `larder server`, a lower number comes from a machine that ran alone from a snapshot. */
+static bool has_branched_earlier(struct master *master, const struct volume_report *report)
+{
+    return master->cluster && master->config->cluster_maintain &&
+           report->owners->owner.epoch.number < index_sequence(master->index);
+}
+
 /* A restored index is known to lack changes, and `larder verify --repair` decides which volumes
  * belong to the store. A master without an epoch may merely be catching up with the log. */
 bool stale_member(struct master *master, const char *name, const struct volume_report *report,
@@ -102,8 +111,8 @@ bool stale_member(struct master *master, const char *name, const struct volume_r
         return false;
     if (facts.fresh) /* --volumes adds a server without asking what it is. */
         return shards_keep_volumes(master->shards) && stale_was_given_up(master, report, why);
-    if (!facts.local.left_behind || !index_epoch(master->index, &epoch) ||
-        !has_unknown_changes(master, report))
+    bool was_left = facts.local.left_behind || has_branched_earlier(master, report);
+    if (!was_left || !index_epoch(master->index, &epoch) || !has_unknown_changes(master, report))
         return false;
     explain(master, report, "went on without it", why);
     return true;

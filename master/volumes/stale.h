@@ -8,7 +8,7 @@
  * - The store has given it up, or has put another volume in its place.
  * - The store went on without it (`left_behind`), and it has since reported changes that the index
  *   lacks. Those come from a history that was abandoned, by a takeover or because a majority of
- *   etcd was restored from snapshots.
+ *   etcd was restored from snapshots, or from a snapshot that ran beside the cluster.
  *
  * The master never claims a stale volume, so it erases nothing on it, and the volume has no vote on
  * whether the index is outdated. A volume that is emptied loses its owner, and is no longer stale.

@@ -1,5 +1,6 @@
 """A machine that is restored from a snapshot, or wiped, never becomes a second store unnoticed."""
 import os
+import signal
 import time
 import unittest
 
@@ -76,6 +77,26 @@ class Snapshots(SnapshotTest):
         for machine in machines:
             self.assert_unchanged(machine)
             self.assert_revoked(machine)
+
+        # The same, but the leader sees that disk before the machine has heard of the cluster.
+        for machine in machines:
+            machine.stop()
+        self.restore(first, "alone")
+        self.found(first)
+        self.write_apart(first)
+        first.server.pause()
+        try:
+            os.kill(first.parts()["master"], signal.SIGKILL)
+            for machine in (second, third):
+                machine.launch("a")
+            for machine in (second, third):
+                machine.await_banner()
+            self.assert_unchanged(second)
+        finally:
+            first.server.resume()
+        first.await_output("was used apart from the store")
+        self.await_cluster(*machines)
+        self.assert_set_aside(first)
 
         # A snapshot without a roster creates one, which must not outrank that of the store.
         log = roster(second)["log"]

@@ -1,4 +1,5 @@
 """What the index knows of locks and settings outlasts the loss of attributes and of volumes."""
+import json
 import os
 
 from harness import SLOW, poll
@@ -63,7 +64,8 @@ class RepairedMetadata(RebuildTest):
         self.ok(self.s3.put(other + "/k", b"value"))
         member_list = os.path.join(c.volumes[1].dir, ".larder/members")
         poll("the other volume knows of the removal", 30 * SLOW,
-             lambda: os.path.exists(member_list) and lost.address.encode() not in self.read(member_list))
+             lambda: os.path.exists(member_list)
+             and lost.address not in str(json.loads(self.read(member_list))["volumes"]))
         self.lose_index(c)
         self.run_tool(c, 0, "rebuild", "--db", c.path("index"), "--replicas", "1",
                       "--subvolumes", str(c.subvolumes), "--volumes", c.names()[1])
