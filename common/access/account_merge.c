@@ -31,7 +31,7 @@ struct merge {
     struct account_stamp stamp;
     bool is_known; /* The stamp has a revision that this table has had. */
     /* The mirror was written from a table that has been lost, and knows names that this one never
-     * had. */
+     * had. A table that has removed or revoked anything is not taken for such a new one. */
     bool is_of_lost_table;
     size_t accounts;
 };
@@ -202,7 +202,7 @@ static void examine_history(struct merge *merge)
     merge->is_of_lost_table = !table->horizon;
     for (const struct account_entry *entry = table->first; entry; entry = entry->next) {
         merge->is_known |= entry->revision == revision;
-        merge->is_of_lost_table &= entry->revision > revision;
+        merge->is_of_lost_table &= entry->line && entry->revision > revision;
     }
 }
 

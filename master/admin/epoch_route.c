@@ -18,6 +18,7 @@ void epoch_route_start(struct worker *worker, struct http_request *req)
     struct epoch asked, own;
     char number[24];
     size_t len;
+    enum status st;
     const char *query = http_request_query(req, &len);
     if (key_query(query, len, "id", asked.id, sizeof asked.id) != IDENTITY_SIZE ||
         key_query(query, len, "sequence", number, sizeof number) <= 0 ||
@@ -28,6 +29,8 @@ void epoch_route_start(struct worker *worker, struct http_request *req)
         http_reply_status(req, ST_UNAVAILABLE, "only the leader knows the store's whole history");
     else if (index_knows_epoch(index, &asked))
         http_reply(req, 204, NULL, 0);
+    else if ((st = index_epoch_last(index, asked.id, &own.number)) && st != ST_NOT_FOUND)
+        http_reply_status(req, st, NULL);
     else
         http_reply_status(req, ST_CONFLICT, "the store's history does not have these changes");
 }

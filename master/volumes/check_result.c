@@ -60,13 +60,14 @@ static bool judge_owners(struct check *check, const char *name, struct volume_re
     /* The volume may have been removed during the check. */
     bool removed = volumes_is_removed(master->volumes, name);
     if (!removed && stale_member(master, name, report, report->why)) {
-        report->foreign = true;
+        report->foreign = report->stale = true;
         if (votes_record(health->votes, check->volume, VOTE_NO_RESPONSE))
             loop_timer_set(health->timer, 0);
         return false;
     }
     claims_hold(check->claims, votes_hold(health->votes));
     bool ours = !removed && claims_check(check->claims, name, report, !trust_is_accepted(master));
+    report->stale = report->foreign && claims_found_newer(check->claims);
     if (claims_found_newer(check->claims))
         mark_restored(health, report->unknown_shards ? report->why : NULL);
     if (!removed && votes_record(health->votes, check->volume, claims_vote(check->claims)))

@@ -28,6 +28,7 @@
 #include "master/volumes/plain_owner.h"
 #include "master/volumes/reach.h"
 #include "master/volumes/sharing.h"
+#include "master/volumes/stale.h"
 #include "master/volumes/volumes.h"
 
 enum {
@@ -448,19 +449,6 @@ static bool check_disks(struct claims *claims, const char *name, struct volume_r
     return !report->waits && !report->foreign;
 }
 
-/* Returns true if the index contains every change that the volume's disks have recorded. */
-static bool knows_owners(struct index *index, const char *store, const struct volume_report *report)
-{
-    for (size_t i = 0; i < report->subvolume_count; i++) {
-        const struct disk_owner *found = &report->owners[i];
-        if (strcmp(found->owner.store, store) == 0 && !found->other_shard &&
-            strcmp(found->owner.epoch.id, OWNER_NO_EPOCH) != 0 &&
-            !index_knows_epoch(index, &found->owner.epoch))
-            return false;
-    }
-    return true;
-}
-
 /* Returns what the report indicates about this index. A master without an epoch cannot distinguish
  * an outdated index from one that is still catching up with the log, so its result may be
  * VOTE_UNJUDGED. */
@@ -484,7 +472,7 @@ static enum vote find_vote(struct master *master, const char *name,
     if (outdated)
         return VOTE_NEWER_INDEX;
     struct epoch epoch;
-    bool judged = index_epoch(master->index, &epoch) || knows_owners(master->index, store, report);
+    bool judged = index_epoch(master->index, &epoch) || !stale_has_unknown_changes(master, report);
     return judged ? VOTE_ACCEPTS : VOTE_UNJUDGED;
 }
 

@@ -26,8 +26,7 @@ static const struct owner *our_owner(struct master *master, const struct volume_
     return strcmp(report->owners->owner.store, store) == 0 ? &report->owners->owner : NULL;
 }
 
-/* Returns true if a disk has recorded changes that this index lacks. */
-static bool has_unknown_changes(struct master *master, const struct volume_report *report)
+bool stale_has_unknown_changes(struct master *master, const struct volume_report *report)
 {
     const char *store = report->owners->owner.store;
     for (size_t i = 0; i < report->subvolume_count; i++) {
@@ -58,7 +57,7 @@ static void explain(struct master *master, const struct volume_report *report, c
                    "this disk has files from before the store %s, which could bring back deleted "
                    "or replaced objects.%s " ADVICE,
                    event,
-                   has_unknown_changes(master, report)
+                   stale_has_unknown_changes(master, report)
                        ? " It may also have writes that the store never received."
                        : "");
 }
@@ -85,7 +84,7 @@ bool stale_was_replaced(struct master *master, const struct volume_report *repor
     if (!owner || !volumes_facts(master->volumes, owner->place, &facts) || facts.removed)
         return false;
     bool has_successor = facts.id[0] && strcmp(facts.id, report->id) != 0;
-    if (!has_successor || (replaces && !has_unknown_changes(master, report)))
+    if (!has_successor || (replaces && !stale_has_unknown_changes(master, report)))
         return false;
     explain(master, report, "replaced it", why);
     return true;
@@ -112,7 +111,8 @@ bool stale_member(struct master *master, const char *name, const struct volume_r
     if (facts.fresh) /* --volumes adds a server without asking what it is. */
         return shards_keep_volumes(master->shards) && stale_was_given_up(master, report, why);
     bool was_left = facts.local.left_behind || has_branched_earlier(master, report);
-    if (!was_left || !index_epoch(master->index, &epoch) || !has_unknown_changes(master, report))
+    if (!was_left || !index_epoch(master->index, &epoch) ||
+        !stale_has_unknown_changes(master, report))
         return false;
     explain(master, report, "went on without it", why);
     return true;

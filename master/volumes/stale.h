@@ -23,6 +23,10 @@
 
 struct master;
 
+/* Returns true if a disk has recorded changes that this index lacks. The owner of the volume's own
+ * directory must be this store. */
+bool stale_has_unknown_changes(struct master *master, const struct volume_report *report);
+
 /* These functions take the report of a health check. If they return true, they write the reason and
  * the advice for the operator to `why`. */
 

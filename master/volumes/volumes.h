@@ -117,9 +117,10 @@ struct volume_report {
     bool takes_batches;      /* See larder-protocol(7), 'Batches'. */
     bool lacks_shards;       /* The server is too old for shards, or rejects their files. */
     bool unknown_shards; /* The volume says that the store has shards, but this index has none. */
-    /* The next two members describe the volume's own directory, and so also any disks that are yet
-     * to be created in it. */
+    /* The next three members describe the volume's own directory, and so also any disks that are
+     * yet to be created in it. */
     bool foreign;    /* The directory does not belong to this store and index. */
+    bool stale;      /* It is foreign because it has changes from another history of the store. */
     bool waits;      /* The directory must not be written to yet. */
     unsigned claims; /* The number of disks that are about to be claimed. */
     bool recent;     /* This WebDAV volume was just claimed, so garbage must not be removed yet. */

@@ -109,6 +109,8 @@ static void volume_json(const struct volume *volume, unsigned subvolumes, struct
     json_put_uint(out, "used", volume->used);
     json_put_uint(out, "usable", volume->usable);
     json_put_bool(out, "encrypted", volume->encrypted);
+    if (volume->stale)
+        json_put_bool(out, "stale", true);
     if (volume->displaced)
         json_put_bool(out, "displaced", true);
     json_put_text(out, "why", volume->why);

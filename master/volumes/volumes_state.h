@@ -57,6 +57,7 @@ struct volume {
     bool waits;               /* The volume must not be written to yet. */
     bool recent;    /* This WebDAV volume was just claimed, so garbage must not be removed yet. */
     bool refused;   /* This store must not use the server, regardless of its identity. */
+    bool stale;     /* See struct volume_report. */
     bool displaced; /* Another volume of the store responds at this one's address. */
     char why[VOLUMES_WHY]; /* The problem with the volume, for operators, or "". */
     struct subvolume_report *subvolumes;

@@ -618,6 +618,7 @@ static bool check_succeeded(struct volumes *volumes, struct volume *volume,
     volume->takes_batches = report->takes_batches;
     volume->recent = report->recent;
     volume->refused = report->foreign;
+    volume->stale = report->stale;
     memcpy(volume->why, report->why, sizeof volume->why);
     for (size_t i = 0; i < report->subvolume_count; i++)
         carry_down_time(volume, &report->subvolumes[i]);

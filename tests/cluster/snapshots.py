@@ -60,6 +60,7 @@ class SnapshotTest(FailoverTest):
                           and not (machine / "a/rejoining").exists())
 
     def assert_set_aside(self, machine):
+        machine.await_output("was used apart from the store")
         [kept] = (machine / "a").glob("volume.old-*")
         self.assertIn(f"was renamed to {kept.name}", machine.output())
         self.assertEqual((kept / file_path("/apart")[1:]).read_bytes(), b"apart")

@@ -69,7 +69,7 @@ class Snapshots(SnapshotTest):
         self.found(first)
         self.write_apart(first)
         second.launch("a")
-        first.await_output("was used apart from the store")
+        first.await_output(GAVE_WAY)
         third.start("a")
         second.await_banner()
         self.await_cluster(*machines)
@@ -94,7 +94,6 @@ class Snapshots(SnapshotTest):
             self.assert_unchanged(second)
         finally:
             first.server.resume()
-        first.await_output("was used apart from the store")
         self.await_cluster(*machines)
         self.assert_set_aside(first)
 

@@ -172,6 +172,14 @@ START_TEST(mirrors_stand_in_only_until_the_store_changes)
     change(&store, "admin", "admin 1 admin #+keys", LATER_MS);
     write_mirror(&far, NULL, true);
     ck_assert_str_eq(merge(SOURCE_MIRROR), START);
+
+    /* A table in which every account has changed since the stamp was not lost. */
+    start();
+    change(&far, "far", "far 4 read", NOW_MS);
+    change(&store, "app", NULL, LATER_MS);
+    change(&store, "admin", "admin 5 admin #+keys", LATER_MS);
+    write_mirror(&far, NULL, true);
+    ck_assert_str_eq(merge(SOURCE_MIRROR), "admin 5 admin #+keys\n");
     clear();
 }
 END_TEST

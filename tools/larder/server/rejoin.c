@@ -56,8 +56,9 @@ static void replace_volume(struct rejoin *rejoin, struct disk *disk)
         output_error("%s/volume was used apart from the store, so it was renamed to %s, and an "
                      "empty volume is being filled from the others. Writes that were acknowledged "
                      "apart from the store are not part of it, but their files are still in %s; "
-                     "see larder-recovery(7), 'A disk returns too late'. Delete that directory "
-                     "when you no longer need it",
+                     "see larder-recovery(7), 'A disk returns too late'. That directory may also "
+                     "have the last replica of an object, so keep it at least until 'larder repair "
+                     "--wait' has succeeded",
                      disk->path, name, name);
     } else {
         output_error("%s/volume was used apart from the store, but cannot be renamed: %s. Stop "
@@ -67,24 +68,11 @@ static void replace_volume(struct rejoin *rejoin, struct disk *disk)
     (void)!services_start_volume(services, disk);
 }
 
-/* A replacement would bring a volume that the store has given up back into it. */
-static bool is_expected(const struct membership *members, const struct disk *disk)
-{
-    const struct roster_machine *self = roster_find(members->roster, members->machine);
-    return self && roster_has_volume(self, disk->name);
-}
-
 void rejoin_give_way(struct rejoin *rejoin)
 {
     struct machine *machine = rejoin->services->machine;
-    struct membership *members = machine->members;
     if (!machine->was_left_out)
         return;
-    /* A sole master that ran beside a cluster has claimed its disks. That cluster may be starting
-     * just now, so it must not get to see them. */
-    bool ran_beside_cluster = machine->is_outranked && roster_is_clustered(members->roster) &&
-                              rejoin->services->parts->list[PART_MASTER].wanted &&
-                              !rejoin->services->master_log;
     if (machine->is_outranked) {
         (void)kill_master(rejoin->services);
         output_error(
@@ -96,9 +84,6 @@ void rejoin_give_way(struct rejoin *rejoin)
     (void)!files_write(directories_home(machine), REJOINING_FILE, &(struct buf)BUF_INIT,
                        FILE_PUBLIC);
     role_choose_master(machine, false);
-    for (size_t i = 0; i < members->disk_count && ran_beside_cluster; i++)
-        if (directories_uses(&members->disks[i]) && is_expected(members, &members->disks[i]))
-            replace_volume(rejoin, &members->disks[i]);
     directories_save(machine);
 }
 
@@ -207,7 +192,7 @@ static enum judgment judge(const struct machine *machine, const struct disk *dis
             return VOLUME_UNJUDGED;
         if (!strcmp(state, "up") || !strcmp(state, "full") || !strcmp(state, "draining"))
             return VOLUME_ACCEPTED;
-        return strcmp(state, "foreign") == 0 ? VOLUME_REFUSED : VOLUME_UNJUDGED;
+        return json_bool(json_member(entry, "stale"), false) ? VOLUME_REFUSED : VOLUME_UNJUDGED;
     }
     return VOLUME_ACCEPTED;
 }

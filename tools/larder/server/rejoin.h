@@ -6,8 +6,7 @@
  * 2. If that roster has another `log` than this machine's index, the machine is *outranked*. Its
  *    master is killed, and services.c then gives the machine its new role.
  * 3. The file DIR/rejoining exists until the store has judged the machine's volumes. A volume that
- *    an outranked master has claimed is set aside, and an empty one replaces it. A sole master
- *    that ran beside a cluster needs no judgment, so its volumes are set aside at once.
+ *    an outranked master has claimed is set aside, and an empty one replaces it.
  */
 #ifndef LARDER_TOOLS_REJOIN_H
 #define LARDER_TOOLS_REJOIN_H
