@@ -34,6 +34,7 @@
 #include "master/context.h"
 #include "master/http/input.h"
 #include "master/index/index.h"
+#include "master/index/lineage.h"
 #include "master/repair/janitor.h"
 #include "master/shards/restored.h"
 #include "master/shards/shard_requests.h"
@@ -148,6 +149,10 @@ static void change_state(struct reconcile *reconcile, bool restored)
         index_change_reconciling(&reconcile->change);
     else
         index_change_restored(&reconcile->change, false);
+    /* A lost volume may return with writes that its owner line does not show yet, because that is
+     * saved only every few seconds. The audit must not remove those as orphans. */
+    if (!restored && lineage_is_takeover(reconcile->worker->master->index))
+        index_change_owning(&reconcile->change);
     index_commit(reconcile->worker->master->index, &reconcile->change);
 }
 

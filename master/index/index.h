@@ -191,6 +191,8 @@ void index_change_restored(struct index_change *change, bool restored);
 /* Marks the index as restored (index_restored()) because an operator has asked to reconcile it with
  * the volumes. index_outdated() returns false for this mark. An existing mark is kept instead. */
 void index_change_reconciling(struct index_change *change);
+/* Sets index_owning_ms() to the current time. */
+void index_change_owning(struct index_change *change);
 /* Sets the roster, which is JSON. */
 void index_change_roster(struct index_change *change, const char *roster);
 /* Sets the shard map, which is JSON. */

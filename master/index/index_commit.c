@@ -136,6 +136,11 @@ void index_change_reconciling(struct index_change *change)
     add_text(change, INDEX_RESTORED, "", INDEX_REQUESTED);
 }
 
+void index_change_owning(struct index_change *change)
+{
+    add_number(change, INDEX_OWNING, "", loop_wall_ms());
+}
+
 void index_change_roster(struct index_change *change, const char *roster)
 {
     add_text(change, INDEX_ROSTER, "", roster);
@@ -162,7 +167,7 @@ void index_change_epoch(struct index *index, struct index_change *change,
     if (index->epoch[0])
         add_number(change, INDEX_EPOCHS, index->epoch, index->sequence);
     else
-        add_number(change, INDEX_OWNING, "", loop_wall_ms());
+        index_change_owning(change);
     (void)pthread_mutex_unlock(&index->lock);
     entry_add_op(&change->ops, INDEX_EPOCH, "", 0, id, IDENTITY_SIZE);
 }

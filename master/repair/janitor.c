@@ -385,6 +385,9 @@ static void begin_round(void *arg)
     round->first = round->pass = by_urgency ? 1 : master->config->replicas;
     janitor->pausing = janitor->round_requested = false;
     sweep_tick(janitor->sweep);
+    /* An older copy of a disk has the files of deleted keys, which a takeover would bring back. */
+    if (volumes_take_rollback(master->volumes))
+        audit_request(janitor->audit);
     audit_tick(janitor->audit);
     set_concurrency(janitor);
     key_walk_start(&janitor->walk);

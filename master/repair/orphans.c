@@ -130,7 +130,7 @@ static bool find_key(const struct lister *lister, const char *file)
  * - Files that were written without an epoch. The listing marks them as "loose".
  * - Files on a WebDAV volume, which cannot report who wrote them.
  * - Files created before index_owning_ms(), because they may belong to another store that used the
- *   same volume.
+ *   same volume, or to the lost side of a takeover.
  * - In a store with shards, files created before shards_since_ms(). That time serves the same
  *   purpose as index_owning_ms(), but all shards share it.
  * - All files, while keys are moving between shards.

@@ -261,6 +261,8 @@ bool disks_update(struct volumes *volumes, const char *name, bool decides,
         bool replaced = is_newly_replaced(volume, facts, i);
         bool swept = !replaced && disk->unswept && volumes->swept_loss_count == volumes->loss_count;
         bool returned = decides && facts->given_up[i] && mark != MARK_UNKNOWN;
+        if (decides && is_older_copy(&volume->stamps[i], current_memory(volume, facts, i).stamp))
+            volumes->rolled_back = true;
         if (replaced) {
             disk->replacements++;
             disk->mark = mark;
@@ -280,6 +282,11 @@ bool disks_update(struct volumes *volumes, const char *name, bool decides,
 }
 
 /* --- Queries --- */
+
+bool volumes_take_rollback(struct volumes *volumes)
+{
+    return atomic_exchange(&volumes->rolled_back, false);
+}
 
 bool volumes_in_doubt(struct volumes *volumes, const char *place, uint64_t suspect_ms)
 {

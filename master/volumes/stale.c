@@ -13,7 +13,8 @@
 
 #define ADVICE                                                                                     \
     "It is not used, and nothing on it is erased. Copy any objects that you need from its files. " \
-    "To reuse the disk, move the volume's directory away and start with an empty one; see "        \
+    "To reuse the disk, move the volume's directory away and start with an empty one, with "       \
+    "--replace; see "                                                                              \
     "larder-recovery(7), 'A disk returns too late'"
 
 /* Returns the owner of the volume's own directory if that is this store, and otherwise NULL. */

@@ -310,6 +310,8 @@ enum { VOLUMES_FIRST_LOSS_COUNT = 1 }; /* The counter's value when the master st
 bool volumes_in_doubt(struct volumes *volumes, const char *place, uint64_t suspect_ms);
 /* Returns true if a disk was replaced, and the keys on it have not all been flagged yet. */
 bool volumes_await_sweep(struct volumes *volumes);
+/* Returns true if a disk was found to be an older copy of itself since the last call. */
+bool volumes_take_rollback(struct volumes *volumes);
 /* Reports that a sweep has flagged every key that needed it. `loss_count` is the value of
  * volumes_loss_count() when the sweep began. */
 void volumes_swept(struct volumes *volumes, uint64_t loss_count);

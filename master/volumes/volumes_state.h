@@ -90,6 +90,7 @@ struct volumes {
     bool zoned;    /* There are several zones, and at least one of them has several volumes. */
     bool weighted; /* The effective weights are not all equal. */
     uint64_t zoning_changes;   /* The number of calls of volumes_apply_zoning(). */
+    atomic_bool rolled_back;   /* See volumes_take_rollback(). It needs no lock. */
     atomic_bool all_encrypted; /* It may be read without the lock. */
 };
 

@@ -1,8 +1,10 @@
 """Machines that return with an old past do not undo what the store has done since."""
 import json
 import shutil
+import signal
 
 from failover import FailoverTest, status
+from harness import file_path
 from supervised import objects, snapshot
 from timing import real_timeouts
 
@@ -38,6 +40,28 @@ class Returns(FailoverTest):
         (machine / "a/volume").rename(machine / "volume.old")
         machine.run("a", "--setup-only", "--replace", "a")
         machine.start("a")
+
+    @real_timeouts
+    def test_the_last_writes_before_a_takeover_are_not_erased(self):
+        """The lost volumes are killed before they have saved how far the index had come."""
+        machines = self.new_hosts(3)
+        for machine in machines:
+            machine.more["master"].append("--orphan-after=1ms")
+        first, second, third = self.start_cluster(*machines)
+        third.stop()
+        self.assert_serves(first)
+        first.until("the write is acknowledged", lambda: first.request("PUT", "/last", b"last").status == 201)
+        for machine in (first, second):
+            machine.stop(signal.SIGKILL)
+        third.run("a", "--sole-master", "--replicas", "1", "--setup-only")
+        third.start("a")
+        third.larder("verify", "--repair", "--without", "10.9.0.1:3001,10.9.0.2:3001", status=None)
+        for machine in (first, second):
+            machine.launch("a")
+        third.until("all volumes are up", lambda: all(v["state"] == "up" for v in third.volumes()))
+        third.until("an audit has ended", lambda: "unreferenced" in third.larder("scrub", "--wait", status=None))
+        for machine in (first, second):
+            self.assertTrue(list(machine.top.glob("a/volume*" + file_path("/last"))), machine.host)
 
     @real_timeouts
     def test_after_a_takeover(self):

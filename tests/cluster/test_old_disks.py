@@ -64,5 +64,27 @@ class OlderCopyTest(ClusterTest):
         self.assertNotIn("event=disk-replaced", self.c.master.log_text())
 
 
+class DeletedKeysTest(ClusterTest):
+    def test_their_files_are_removed_without_a_command(self):
+        c = self.new_cluster(volumes=3, subvolumes=1, master_options=["--orphan-after", "1ms"])
+        volume = c.volumes[0]
+        objects = replicas.fill(c, 10)
+        volume.stop()
+        subprocess.run(["cp", "-a", volume.dir, c.path("copy")], check=True)
+        volume.start()
+        c.settle()
+        for key in objects:
+            self.soon(lambda key=key: c.delete(key), 204)
+        self.soon(lambda: c.put("/later", "value"), 201)
+        c.wait_idle()
+        replicas.wait_recorded(c, [c.master])
+        volume.stop()
+        shutil.rmtree(volume.dir)
+        shutil.move(c.path("copy"), volume.dir)
+        self.assertEqual(len(c.files(volume)), len(objects))
+        volume.start()
+        poll("only the later object is left", 60, lambda: len(c.files(volume)) == 1, every=0.1)
+
+
 if __name__ == "__main__":
     unittest.main()

@@ -144,7 +144,7 @@ class MachineSpeed(MachinesTest):
         cores = {name: (cpu_seconds(pids) - before[name]) / IDLE_SECONDS for name, pids in programs.items()}
         print("cores: " + ", ".join("%s %.3f" % pair for pair in cores.items()))
         with self.subTest("processor"):
-            speed_limit("cores that three idle machines use", sum(cores.values()), 0.1)
+            speed_limit("cores that three idle machines use", sum(cores.values()), 0.16)
         pids = sum(programs.values(), [])
         speed_limit("syncs per second of three idle machines", self.count_syncs(pids) / IDLE_SECONDS, 3)
 

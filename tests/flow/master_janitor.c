@@ -209,6 +209,11 @@ void index_commit(struct index *index UNUSED, struct index_change *change)
     fake_probe = change;
 }
 
+bool volumes_take_rollback(struct volumes *volumes UNUSED)
+{
+    return false;
+}
+
 uint64_t volumes_loss_count(struct volumes *volumes UNUSED)
 {
     return loss_count;

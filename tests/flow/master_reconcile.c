@@ -1,5 +1,6 @@
 /* Who may bring a restored index and the volumes together, over fakes: one at a time. */
 #include "master/admin/admin.h"
+#include "master/index/lineage.h"
 #include "master/repair/janitor.h"
 #include "master/shards/restored.h"
 #include "master/shards/shard_requests.h"
@@ -10,6 +11,16 @@
 #include "tests/flow/fake_master.h"
 
 enum { MINUTE = 60000 };
+
+bool lineage_is_takeover(struct index *index UNUSED)
+{
+    return false;
+}
+
+void index_change_owning(struct index_change *change UNUSED)
+{
+    ck_abort_msg("only a takeover protects the older files");
+}
 
 void index_change_restored(struct index_change *change UNUSED, bool restored)
 {

@@ -91,12 +91,12 @@ void section_health(const struct json *status, unsigned columns)
         return;
     const char *separator = columns ? " " : "\n  ";
     section_line(columns, "note: each object has only one replica, so a failed disk loses data.");
-    section_line(
-        columns,
-        "  To keep more, give 'larder server' directories on further disks. With a separate%s"
-        "master, add volumes, raise the master's --replicas (as a service: in%s"
-        "/etc/larder/master.conf), and run 'larder repair'; see larder-services(7).",
-        separator, separator);
+    section_line(columns,
+                 "  To keep more, give 'larder server' directories on further disks, and%s"
+                 "'--replicas auto' if you have lowered that option. With a separate%s"
+                 "master, add volumes, raise the master's --replicas (as a service: in%s"
+                 "/etc/larder/master.conf), and run 'larder repair'; see larder-services(7).",
+                 separator, separator, separator);
 }
 
 /* --- Machines --- */
