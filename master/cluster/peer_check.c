@@ -9,7 +9,6 @@
 
 #include <stdlib.h>
 #include <string.h>
-#include <sys/queue.h>
 
 #include "common/base/log.h"
 #include "common/base/loop.h"
@@ -26,7 +25,7 @@ enum {
 };
 
 struct peer {
-    LIST_ENTRY(peer) entry;
+    struct peer *next;
     struct peer_check *check;
     char address[CLUSTER_ADDRESS_MAX];
     struct http_call *call;
@@ -41,7 +40,7 @@ struct peer_check {
     struct worker *worker;
     struct cluster *cluster;
     struct loop_timer *timer;
-    LIST_HEAD(, peer) peers;
+    struct peer *peers;
     char padding[PADDING + 1]; /* the header */
 };
 
@@ -50,12 +49,11 @@ struct peer_check {
 static void share_results(struct peer_check *check)
 {
     struct cluster *cluster = check->cluster;
-    const struct peer *peer;
     (void)pthread_mutex_lock(&cluster->lock);
     buf_clear(&cluster->unreachable);
-    LIST_FOREACH(peer, &check->peers, entry)
-    if (peer->is_unreachable)
-        buf_add(&cluster->unreachable, peer->address, sizeof peer->address);
+    for (const struct peer *peer = check->peers; peer; peer = peer->next)
+        if (peer->is_unreachable)
+            buf_add(&cluster->unreachable, peer->address, sizeof peer->address);
     (void)pthread_mutex_unlock(&cluster->lock);
 }
 
@@ -116,33 +114,36 @@ static void send_check(struct peer *peer)
 static struct peer *find_or_add(struct peer_check *check, const char address[CLUSTER_ADDRESS_MAX])
 {
     struct peer *peer;
-    LIST_FOREACH(peer, &check->peers, entry)
-    if (strcmp(peer->address, address) == 0)
-        return peer;
+    for (peer = check->peers; peer; peer = peer->next)
+        if (strcmp(peer->address, address) == 0)
+            return peer;
     if (!(peer = calloc(1, sizeof *peer)))
         return NULL;
     peer->check = check;
     memcpy(peer->address, address, sizeof peer->address);
-    LIST_INSERT_HEAD(&check->peers, peer, entry);
+    peer->next = check->peers;
+    check->peers = peer;
     return peer;
 }
 
-static void forget(struct peer *peer)
+static void forget(struct peer **link)
 {
+    struct peer *peer = *link;
+    *link = peer->next;
     if (peer->call)
         http_call_cancel(peer->call);
-    LIST_REMOVE(peer, entry);
     free(peer);
 }
 
 /* A leader that steps down leaves the list for a moment, so its result is kept for a while. */
 static void forget_stopped(struct peer_check *check, uint64_t now)
 {
-    for (struct peer *peer = LIST_FIRST(&check->peers), *next; peer; peer = next) {
-        next = LIST_NEXT(peer, entry);
-        if (now - peer->listed_ms < sickness_onset_ms(check->cluster->config))
+    for (struct peer **link = &check->peers; *link;) {
+        if (now - (*link)->listed_ms < sickness_onset_ms(check->cluster->config)) {
+            link = &(*link)->next;
             continue;
-        forget(peer);
+        }
+        forget(link);
         share_results(check);
     }
 }
@@ -185,10 +186,8 @@ struct peer_check *peer_check_new(struct worker *worker)
 void peer_check_free(void *job)
 {
     struct peer_check *check = job;
-    for (struct peer *peer = LIST_FIRST(&check->peers), *next; peer; peer = next) {
-        next = LIST_NEXT(peer, entry);
-        forget(peer);
-    }
+    while (check->peers)
+        forget(&check->peers);
     loop_timer_free(check->timer);
     free(check);
 }

@@ -59,7 +59,8 @@ class Returns(FailoverTest):
         for machine in (first, second):
             machine.launch("a")
         third.until("all volumes are up", lambda: all(v["state"] == "up" for v in third.volumes()))
-        third.until("an audit has ended", lambda: "unreferenced" in third.larder("scrub", "--wait", status=None))
+        third.until("an audit has ended",
+                    lambda: "unreferenced" in third.larder("scrub", "--wait", status=None))
         for machine in (first, second):
             self.assertTrue(list(machine.top.glob("a/volume*" + file_path("/last"))), machine.host)
 
