@@ -70,6 +70,8 @@ class GivenUpTest(HealingTest, BackupTest):
         c.master = c.new_master(volumes=[*members, moved.address])
         c.start_master(ready=False)
         self.wait_state(c, moved, "foreign")
+        poll("the member list names it", 20 * SLOW,
+             lambda: moved.address in member_list(c.volumes[0]).read_text())
         self.assertIn(REFUSAL, self.run_tool(c, 2, "verify", "--repair").stderr.decode())
         self.repair(c, "--adopt")
         self.assert_stays_out(c, moved)

@@ -259,7 +259,8 @@ static enum status remove_unlisted(struct client *client, const struct lists *li
     enum status st = ST_OK;
     for (size_t i = 0; members && i < lists->count && !st; i++) {
         const struct inventory_volume *volume = inventory_volume(lists->inventory, i);
-        if (is_listed(members, volume))
+        /* The list has a former member again if --volumes names its new address. */
+        if (is_listed(members, volume) && !is_former_member(lists, i))
             continue;
         bool was_added_earlier = volume->added_ms && volume->added_ms < version_of(lists->newest);
         if ((was_added_earlier || is_former_member(lists, i)) &&
