@@ -63,11 +63,13 @@ void parts_free(struct parts *parts)
 
 /* --- Starting and restarting --- */
 
+/* A signal to stop makes every part unwanted while it still runs. A check that is in progress may
+ * then try to start one, and a second process would take the first one's place in `child`. */
 bool parts_start(struct part *part)
 {
     part->wanted = true;
     part->delay_ms = 0;
-    return child_start(&part->child);
+    return part->child.pid || child_start(&part->child);
 }
 
 void parts_restart(struct part *part)
