@@ -1,0 +1,95 @@
+#!/usr/bin/env python3
+"""Runs clang-tidy on C files, except those that have passed with exactly the same inputs.
+
+Usage: tidy.py FILE... -- COMPILER-OPTION...
+The inputs are clang-tidy's version and configuration, the options, the file, and every header that it
+includes. A pass is an empty file in ~/.cache/larder-tests/tidy (or below XDG_CACHE_HOME), named after their
+hash. All clones share these files, and it is safe to delete them.
+"""
+import concurrent.futures
+import contextlib
+import hashlib
+import os
+import pathlib
+import subprocess
+import sys
+import time
+
+PASSES = pathlib.Path(os.environ.get("XDG_CACHE_HOME") or os.path.expanduser("~/.cache"), "larder-tests/tidy")
+KEEP_SECONDS = 30 * 86400
+
+
+def inputs(source: str, options: list[str]) -> list[pathlib.Path]:
+    """Returns the files that clang-tidy reads, or nothing if the source cannot be preprocessed."""
+    # gcc lists the headers in half of clang's time. The only ones that differ come with clang itself.
+    preprocessor = [option for option in options if option.startswith(("-D", "-I", "-std"))]
+    listed = subprocess.run(["gcc", "-M", *preprocessor, source], capture_output=True, text=True)
+    if listed.returncode:
+        return []
+    configurations = [folder / ".clang-tidy" for folder in pathlib.Path(source).parents]
+    return ([pathlib.Path(name) for name in listed.stdout.split()[1:] if name != "\\"]
+            + [path for path in configurations if path.exists()])
+
+
+def fingerprint(settings: list[str], files: list[pathlib.Path]) -> str:
+    digest = hashlib.sha256(repr(settings).encode())
+    for path in files:
+        content = path.read_bytes()
+        digest.update(b"%s\0%d\0%s" % (bytes(path), len(content), content))
+    return digest.hexdigest()
+
+
+def remember(name: str) -> None:
+    with contextlib.suppress(OSError):  # Without the cache, the file is checked again next time.
+        PASSES.mkdir(parents=True, exist_ok=True)
+        (PASSES / name).touch()
+
+
+def check(source: str, options: list[str], version: str) -> str:
+    """Returns "unchanged", "passed" or "failed"."""
+    settings, files = [version, *options], inputs(source, options)
+    name = fingerprint(settings, files)
+    if files and os.path.isfile(PASSES / name):
+        remember(name)
+        return "unchanged"
+    result = subprocess.run(["clang-tidy", "--quiet", source, "--", *options], capture_output=True,
+                            text=True, errors="replace")
+    if result.returncode:
+        print("FAIL %s\n%s" % (source, result.stdout or result.stderr), flush=True)
+        return "failed"
+    if files and fingerprint(settings, files) == name:  # Someone may have saved a file meanwhile.
+        remember(name)
+    return "passed"
+
+
+def forget_unused() -> None:
+    with contextlib.suppress(OSError):
+        for path in PASSES.iterdir():
+            if path.stat().st_mtime < time.time() - KEEP_SECONDS:
+                path.unlink()
+
+
+def main(arguments: list[str]) -> int:
+    if "--" not in arguments[1:]:
+        print(__doc__, file=sys.stderr)
+        return 2
+    sources, options = arguments[:arguments.index("--")], arguments[arguments.index("--") + 1:]
+    try:
+        version = subprocess.check_output(["clang-tidy", "--version"], text=True)
+        with concurrent.futures.ThreadPoolExecutor(len(os.sched_getaffinity(0))) as pool:
+            results = list(pool.map(lambda source: check(source, options, version), sources))
+    except FileNotFoundError as error:
+        print("tidy.py: cannot find %s; 'tools/deps.sh test' installs the programs" % error.filename,
+              file=sys.stderr)
+        return 2
+    forget_unused()
+    print("clang-tidy: %d files passed, %d failed, %d unchanged since they passed"
+          % (results.count("passed"), results.count("failed"), results.count("unchanged")))
+    return 1 if "failed" in results else 0
+
+
+if __name__ == "__main__":
+    try:
+        sys.exit(main(sys.argv[1:]))
+    except KeyboardInterrupt:
+        sys.exit(130)
