@@ -1,5 +1,5 @@
 #!/bin/sh
-# Builds the additional versions of etcd that tests/cluster/test_etcd_versions.py uses, into
+# Builds the additional versions of etcd that the test test_etcd_versions.py uses, into
 # ${XDG_CACHE_HOME:-~/.cache}/larder-tests. Versions that are there already are kept. If Go or its modules
 # are not available, the script prints a warning and succeeds. The timeouts are for machines that are offline.
 set -u

@@ -173,7 +173,8 @@ quick="OPT=-O1 -g1 -fno-omit-frame-pointer"
 sanitized=("${plain_addresses[@]}" make "$jobs" "SAN=address,undefined" "$quick")
 threads=("${plain_addresses[@]}" make "$jobs" SAN=thread "$quick")
 # Files with tests that do not go together with a sanitizer, and are skipped there.
-mapfile -t unsanitized < <(grep -lE 'skipIf\((SANITIZED|SMALL)' tests/cluster/test_*.py | xargs -n 1 basename -s .py)
+mapfile -t unsanitized < <(grep -rlE --include='test_*.py' 'skipIf\((SANITIZED|SMALL)' tests/cluster |
+    xargs -n 1 basename -s .py)
 
 # again STEP: succeeds if only the step's failed tests are to run.
 again()
@@ -224,7 +225,7 @@ wanted tsan-unit && step needed tsan-unit-build "${threads[@]}" unit-threads-bui
 wanted fuzz && step needed fuzz-build make "$jobs" fuzz-build
 wanted cluster && step needed earlier-releases make -s earlier-releases
 # The analyzer runs faster if malloc uses huge pages. `make soak` gives it ten times as many states.
-step one tidy env GLIBC_TUNABLES=glibc.malloc.hugetlb=1 make -k "$jobs" tidy TIDY_NODES=22500
+step one tidy env GLIBC_TUNABLES=glibc.malloc.hugetlb=1 make tidy TIDY_NODES=22500
 
 # Test. Steps that would leave a core idle while they wait for their slowest program run together.
 start step counted model make model

@@ -1,4 +1,4 @@
-"""Rows of the S3 door. Its requests are signed, as they are in use; those that it is compared with
+"""Rows of the S3 endpoint. Its requests are signed, as they are in use; those that it is compared with
 are not."""
 import os
 import random

@@ -1,4 +1,4 @@
-"""A store with an S3 door and credentials, and what the tests of all clients share.
+"""A store with an S3 endpoint and credentials, and what the tests of all clients share.
 
 Clients see nothing of the user's environment: they have a home of their own, no proxy, and are told the
 endpoint and the keys, so none of them asks another host.

@@ -9,7 +9,7 @@ from browser import ENTER, BrowserCase
 from console import Console
 from harness import fetch
 from lossy_relay import LossyRelay
-from s3 import door_of, text, texts, with_door
+from s3 import endpoint_of, text, texts, with_endpoint
 
 SECRET = Secret().options
 ROOT = basic("root:root-secret")
@@ -19,14 +19,14 @@ SCRIPT = "<script>document.title = 'ran'</script>"
 
 
 class DailyWorkTest(BrowserCase):
-    OPTIONS = with_door("--overwrite", "--credentials", file_with("root root-secret keys\n"), *SECRET,
-                        volume_options=SECRET, volumes=1, subvolumes=1)
+    OPTIONS = with_endpoint("--overwrite", "--credentials", file_with("root root-secret keys\n"), *SECRET,
+                            volume_options=SECRET, volumes=1, subvolumes=1)
 
     @classmethod
     def setUpClass(cls):
         super().setUpClass()
         cls.console = cls.enterClassContext(Console(cls.cluster, "--login"))
-        cls.s3 = door_of(cls.cluster.master, account=("root", "root-secret"))
+        cls.s3 = endpoint_of(cls.cluster.master, account=("root", "root-secret"))
 
     def setUp(self):
         self.browser.do("goog/cdp/execute", cmd="Network.clearBrowserCookies", params={})
@@ -82,7 +82,7 @@ class DailyWorkTest(BrowserCase):
         self.type("#add [name=name]", "shop")
         self.type("[name=buckets]", "invoices" + ENTER)
         b.shows("Save the secret key now")
-        shop = door_of(self.cluster.master, account=("shop", self.shown("Secret key")))
+        shop = endpoint_of(self.cluster.master, account=("shop", self.shown("Secret key")))
         key = f"/invoices/{ODD}/{ODD}.txt"
         self.expect(shop.put(key, b"paid"), 200)
 
@@ -91,7 +91,7 @@ class DailyWorkTest(BrowserCase):
         self.save()
         self.expect(shop.put("/website/index.html", b"x"), 403)
         self.put("/website/index.html", "hello")
-        self.assertEqual(door_of(self.cluster.master).get("/website/index.html").body, b"hello")
+        self.assertEqual(endpoint_of(self.cluster.master).get("/website/index.html").body, b"hello")
         self.click("nav [href='/buckets']")
         b.shows("of 10")
         row = "document.getElementById('bucket:%s').innerText"

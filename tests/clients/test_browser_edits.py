@@ -6,7 +6,7 @@ from browser import ENTER, BrowserCase
 from access import basic, file_with
 from console import Console
 from harness import SLOW, poll
-from s3 import door_of, texts, with_door
+from s3 import endpoint_of, texts, with_endpoint
 
 ACCOUNTS = "root root-secret admin\nteam s&cr+t%é read,write /team/\ndropper d write /inbox/\n"
 ROOT = basic("root:root-secret")
@@ -14,7 +14,7 @@ NAMES = ["a b.txt", "'\"quoted\".txt", "<b>bold.txt", "100%41+&#?.txt", "naïve 
 
 
 class BrowserEditTest(BrowserCase):
-    OPTIONS = with_door("--overwrite", "--credentials", file_with(ACCOUNTS), volumes=1, subvolumes=1)
+    OPTIONS = with_endpoint("--overwrite", "--credentials", file_with(ACCOUNTS), volumes=1, subvolumes=1)
 
     def setUp(self):
         self.console = self.enterContext(Console(self.cluster, "--login"))
@@ -41,7 +41,7 @@ class BrowserEditTest(BrowserCase):
         return self.cluster.get(key, **ROOT)
 
     def buckets(self):
-        s3 = door_of(self.cluster.master, account=("root", "root-secret"))
+        s3 = endpoint_of(self.cluster.master, account=("root", "root-secret"))
         return texts(s3.get("/"), "Buckets/Bucket/Name")
 
     def test_the_life_of_a_bucket(self):
@@ -86,7 +86,7 @@ class BrowserEditTest(BrowserCase):
         self.assertNotIn("photos", self.buckets())
 
     def test_one_choice_replaces_all_files_of_a_versioned_bucket(self):
-        b, s3 = self.browser, door_of(self.cluster.master, account=("root", "root-secret"))
+        b, s3 = self.browser, endpoint_of(self.cluster.master, account=("root", "root-secret"))
         self.expect(s3.put("/drafts"), 200)
         self.expect(s3.put("/drafts", b"<VersioningConfiguration><Status>Enabled</Status>"
                                       b"</VersioningConfiguration>", versioning=""), 200)

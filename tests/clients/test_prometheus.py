@@ -9,7 +9,7 @@ from urllib.parse import urlencode
 
 from certificates import Authority
 from harness import ROOT, SLOW, Server, fetch, free_port, poll
-from s3 import with_door
+from s3 import with_endpoint
 from shards import ShardsTest
 
 FILES = pathlib.Path(ROOT, "tools/monitoring")
@@ -51,7 +51,7 @@ class Prometheus(ShardsTest):
              lambda: text in str(c.admin("/api/v1/alerts", self.prometheus)))
 
     def test_dashboard_and_alerts(self):
-        c = self.new_cluster(**with_door())
+        c = self.new_cluster(**with_endpoint())
 
         def write():
             self.expect(c.put(self.key(), b"value"), 201)

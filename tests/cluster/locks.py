@@ -1,5 +1,5 @@
 """Requests and checks for buckets with object lock."""
-from s3 import S3Test, door_of
+from s3 import S3Test, endpoint_of
 
 BYPASS = {"x-amz-bypass-governance-retention": "true"}
 MODE, UNTIL, HOLD = ("x-amz-object-lock-" + name for name in ("mode", "retain-until-date", "legal-hold"))
@@ -18,7 +18,7 @@ def versioning(status):
 
 class LockTest(S3Test):
     def enter(self, master, **options):
-        self.s3, self.b = door_of(master, **options), "/bucket-%03d" % next(self._buckets)
+        self.s3, self.b = endpoint_of(master, **options), "/bucket-%03d" % next(self._buckets)
         self.k = self.b + "/k"
         # A master that has just started refuses this until it knows the releases of the other servers.
         self.patiently(lambda: self.s3.put(self.b, None, {"x-amz-bucket-object-lock-enabled": "true"}), 200)

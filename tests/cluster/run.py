@@ -2,9 +2,9 @@
 
 Files that measure memory or load the disk (ALONE) run one after the other, the rest CLUSTER_JOBS at a time:
 they wait for timers, disks and each other most of the time.
-Usage: run.py [OPTION]... [test_NAME[.CLASS[.METHOD]] | alone | together | quick]...   (--help lists them)
+Usage: run.py [OPTION]... [test_NAME[.CLASS[.METHOD]] | FOLDER | alone | together | quick]...
+--help lists the options.
 """
-import glob
 import json
 import os
 import sys
@@ -39,12 +39,13 @@ def run_here(name, result_path):
 
 
 def main(script, on_disk):
-    """Runs the tests that lie beside `script`; the files named in `on_disk` keep their data on a disk."""
+    """Runs the tests in and below `script`'s folder. The files in `on_disk` keep their data on a disk."""
     names, folder = sys.argv[1:], os.path.dirname(os.path.abspath(script))
+    found = selection.files_in(folder)
     if len(names) == 3 and names[0] == "--here":
+        sys.path.append(str(found[names[1].split(".")[0]].parent))
         return run_here(*names[1:])
     options = selection.parse(folder, names)
-    found = sorted(os.path.basename(p)[:-3] for p in glob.glob(folder + "/test_*.py"))
     together, alone = children.choose(options.names, found, ALONE)
     jobs = 1 if options.speed_limits else int(os.environ.get("CLUSTER_JOBS") or children.JOBS)
     total = {"passed": 0, "failed": 0, "skipped": 0, "names": []}

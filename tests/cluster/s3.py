@@ -1,4 +1,4 @@
-"""A small client of S3 that signs, and what the tests of the S3 door share."""
+"""A small client of S3 that signs, and what the tests of the S3 endpoint share."""
 import base64
 import hashlib
 import hmac
@@ -130,13 +130,13 @@ class S3:
         return self.post(path, parts_document(enumerate(parts, 1)), fields, uploadId=upload)
 
 
-def with_door(*master_options, **options):
+def with_endpoint(*master_options, **options):
     """The options of a Cluster."""
     return {"subvolumes": 2, **options,
             "master_options": ["--s3", str(free_port()), "--grace", "100ms", *master_options]}
 
 
-def door_of(master, **options):
+def endpoint_of(master, **options):
     return S3(int(master.argv[master.argv.index("--s3") + 1]), **options)
 
 
@@ -160,19 +160,19 @@ class S3Test(ClusterTest):
     @classmethod
     def setUpClass(cls):
         if cls.SHARED:
-            cls.cluster = Cluster(**with_door("--s3-domain", "s3.example"))
+            cls.cluster = Cluster(**with_endpoint("--s3-domain", "s3.example"))
 
     def setUp(self):
         if self.SHARED:
             self.enter(self.cluster.master)
 
     def store(self, *master_options, account=None, **options):
-        c = self.new_cluster(**with_door(*master_options, **options))
+        c = self.new_cluster(**with_endpoint(*master_options, **options))
         self.enter(c.master, account=account)
         return c
 
     def enter(self, master, **options):
-        self.s3, self.b = door_of(master, **options), "/bucket-%03d" % next(self._buckets)
+        self.s3, self.b = endpoint_of(master, **options), "/bucket-%03d" % next(self._buckets)
         self.ok(self.s3.put(self.b))
 
     def ok(self, answer):

@@ -5,7 +5,7 @@ import tempfile
 import access
 from harness import free_port
 from masters import Masters
-from s3 import PART, S3Test, delete_document, texts, with_door
+from s3 import PART, S3Test, delete_document, texts, with_endpoint
 from shards import Shards, ShardsTest, owner
 
 ROOT, ANN, READER = (("root", "the-secret-of-root"), ("ann", "the-secret-of-ann"),
@@ -42,7 +42,7 @@ class Guarded(Shards):
 class ShardedS3Test(S3Test, ShardsTest):
     def sharded(self, shards, *options, volumes=1, **more):
         """Only the first shard has an S3 endpoint."""
-        store = self.new_store(**with_door(*options, volumes=volumes, **more))
+        store = self.new_store(**with_endpoint(*options, volumes=volumes, **more))
         for _ in range(shards - 1):
             store.join([])
         self.enter(store.master)

@@ -10,10 +10,28 @@ import timing
 FAILED = pathlib.Path(__file__).resolve().parents[2] / "build/failed"
 
 
+def files_in(folder):
+    """Returns the path of each test file by its name, which must be unique across the subfolders."""
+    paths = {}
+    for path in sorted(pathlib.Path(folder).rglob("test_*.py")):
+        if paths.setdefault(path.stem, path) != path:
+            raise SystemExit("%s and %s have the same name; rename one." % (paths[path.stem], path))
+    return paths
+
+
+def _expand(folder, name):
+    """Returns the tests that a name on the command line stands for."""
+    name = os.path.basename(name.rstrip("/"))
+    if name == "quick":
+        return [line for line in pathlib.Path(folder, "quick.txt").read_text().splitlines()
+                if line and not line.startswith("#")]
+    return list(files_in(os.path.join(folder, name))) or [name.removesuffix(".py")]
+
+
 def parse(folder, arguments):
     """Returns the options. Those that concern the tests themselves also go into the environment."""
     parser = argparse.ArgumentParser(description="Runs the tests in %s." % folder, allow_abbrev=False)
-    parser.add_argument("names", nargs="*", metavar="test_FILE[.CLASS[.METHOD]]",
+    parser.add_argument("names", nargs="*", metavar="test_FILE[.CLASS[.METHOD]] | FOLDER",
                         help="the tests to run (default: all)")
     parser.add_argument("--repeat", type=int, default=1, metavar="N", help="run each of them N times")
     parser.add_argument("--failed", action="store_true", help="run the tests whose last run failed")
@@ -23,16 +41,13 @@ def parse(folder, arguments):
     options = parser.parse_intermixed_args(arguments)
     if options.repeat < 1:
         parser.error("--repeat needs a number of at least 1")
-    if "quick" in options.names:
-        options.names.remove("quick")
-        options.names += [line for line in pathlib.Path(folder, "quick.txt").read_text().splitlines()
-                          if line and not line.startswith("#")]
-    options.names = [os.path.basename(name).removesuffix(".py") for name in options.names]
+    options.names = [test for name in options.names for test in _expand(folder, name)]
+    files = files_in(folder)
     tests = [name for name in options.names if name not in ("alone", "together")]
     for name in tests:
-        path = pathlib.Path(folder, name.split(".")[0] + ".py")
-        if not path.exists():
-            parser.error("%s has no file %s" % (folder, path.name))
+        path = files.get(name.split(".")[0])
+        if not path:
+            parser.error("%s has no test file or folder called %s" % (folder, name.split(".")[0]))
         if options.speed_limits and not _has_speed_limit(path):
             parser.error("%s has no speed limit; run it without --speed-limits" % path.name)
     # tools/test.sh runs one folder in several steps, each with its own list. A run of the speed limits
@@ -47,8 +62,7 @@ def parse(folder, arguments):
         os.environ["TEST_STALL"] = "1"
     if options.speed_limits:
         os.environ["TEST_SPEED_LIMITS"] = "1"
-        options.names = options.names or sorted(path.stem for path in pathlib.Path(folder).glob("test_*.py")
-                                                if _has_speed_limit(path))
+        options.names = options.names or [name for name, path in files.items() if _has_speed_limit(path)]
     return options
 
 

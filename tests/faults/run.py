@@ -9,7 +9,6 @@ Usage: run.py [OPTION]... [test_NAME[.CLASS[.METHOD]]]...   (--help lists the op
 FAULTS_SEED repeats a run (its second pass has the next seed); LARDER_BIN: the programs; FAULTS_SECURE:
 see secure.py
 """
-import glob
 import json
 import os
 import sys
@@ -67,9 +66,8 @@ def run_all(files, limit, total, over):
 
 
 def main(names):
-    found = sorted(os.path.basename(p)[:-3] for p in glob.glob(HERE + "/test_*.py"))
     options = selection.parse(HERE, names)
-    found = [n for n in found if n not in BENCH_ONLY]
+    found = [n for n in selection.files_in(HERE) if n not in BENCH_ONLY]
     # Each planted fault takes as long as another file, so each gets a process of its own.
     found.remove("test_planted")
     found += [test.id() for test in selection.each(selection.load("test_planted"))]

@@ -6,13 +6,13 @@ import means  # The import makes the harness available, so it comes first.
 from harness import start_together
 from late_md5 import MD5, PARTS, EventTest
 from power import disks_for
-from s3 import with_door
+from s3 import with_endpoint
 
 
 class MasterPowerTest(EventTest):
     def test_the_index_disk_loses_power(self):
         disks, rng = disks_for(self, "ext4"), random.Random(means.seed())
-        c = self.new_cluster(**with_door(volumes=2, start=False))
+        c = self.new_cluster(**with_endpoint(volumes=2, start=False))
         c.master.argv[c.master.argv.index("--db") + 1] = disks.place("index")
         start_together(c.volumes)
         c.start_master()

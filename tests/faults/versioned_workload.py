@@ -5,7 +5,7 @@ import time
 
 import means  # noqa: F401  first: it says where the harness is
 from harness import Raw, fetch
-from s3 import door_of, text
+from s3 import endpoint_of, text
 
 import secure
 from ledger import COMPLIANCE, DENIED, DONE, GOVERNANCE, MISSING, NOT_DONE, UNKNOWN, Version
@@ -29,7 +29,7 @@ DATE = "%d-01-01T00:00:00Z"
 
 def s3_request(master, method, path, body=None, fields=None, **query):
     """Returns a complete response, or raises OSError."""
-    s3 = getattr(master, "endpoint", None) or door_of(master, account=secure.ADMIN)
+    s3 = getattr(master, "endpoint", None) or endpoint_of(master, account=secure.ADMIN)
     with Raw(s3.port, 10, s3.host.rpartition(":")[0], tls=secure.ON) as connection:
         connection.send(s3.request_head(method, path, body, fields, **query) + (body or b""))
         answer = connection.answer(method)

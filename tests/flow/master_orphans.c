@@ -27,7 +27,7 @@ uint64_t index_owning_ms(const struct index *index UNUSED)
     return BORN_MS;
 }
 
-/* tests/cluster/test_version_jobs.py covers keys that have a history. */
+/* tests/cluster/versions/test_version_jobs.py covers keys that have a history. */
 bool index_may_have_history(const struct index *index UNUSED, const struct key *key UNUSED)
 {
     return false;

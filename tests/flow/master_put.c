@@ -58,7 +58,7 @@ void reader_free(struct http_source *source UNUSED)
 {
 }
 
-/* No PUT in this file is a copy. tests/cluster/test_volume_copies.py tests those. */
+/* No PUT in this file is a copy. tests/cluster/repair/test_volume_copies.py tests those. */
 struct volume_copy *volume_copy_new(const struct volume_copy_spec *spec UNUSED)
 {
     return NULL;

@@ -1,0 +1,292 @@
+"""`larder bucket` lists, creates, changes and removes buckets, through the same settings as S3."""
+import base64
+import hashlib
+import json
+
+from access import Secret, basic, file_with
+from harness import SLOW, Cluster, build_release, fetch, from_release, poll
+from masters import MastersTest
+from s3 import S3Test, endpoint_of, with_endpoint
+from shards import Shards, ShardsTest
+
+ACCOUNTS = ("root secret admin\nreader secret read\nowner secret admin /owned/\n"
+            "partial secret read /listed/a/\nanonymous - download,write /by-account/ /by-prefix/in/\n")
+BLOCK = "<PublicAccessBlockConfiguration><{0}>true</{0}></PublicAccessBlockConfiguration>"
+
+
+def md5_header(body):
+    return {"Content-MD5": base64.b64encode(hashlib.md5(body).digest()).decode()}
+
+
+class BucketCommandTest(S3Test):
+    login = ()
+
+    def run_bucket(self, *args, status=0, user=None):
+        login = ("--credentials", file_with(user + " secret\n")) if user else self.login
+        done = self.cluster.larder(*login, "bucket", *args)
+        self.assertEqual(done.returncode, status, done)
+        return done.stdout.decode(), done.stderr.decode()
+
+    def bucket(self, *args, status=0, user=None):
+        """Returns the standard output, or the errors if the command is expected to fail."""
+        return self.run_bucket(*args, status=status, user=user)[bool(status)]
+
+    def listing(self, *args, user=None):
+        """Waits until the totals are current, and returns the buckets by name."""
+        def current():
+            page = json.loads(self.bucket("--json", *args, user=user))
+            return page["current"] and page
+        page = poll("the totals are current", 30 * SLOW, current, every=0.3)
+        return {bucket["name"]: bucket for bucket in page["buckets"]}
+
+    def settings(self, name):
+        return json.loads(self.bucket(name, "--json"))["settings"]
+
+
+class SecuredTest(BucketCommandTest):
+    @classmethod
+    def setUpClass(cls):
+        cls.secret = Secret()
+        cls.cluster = Cluster(**with_endpoint("--credentials", file_with(ACCOUNTS), *cls.secret.options,
+                                              volumes=1, volume_options=cls.secret.options))
+        cls.login = ("--credentials", file_with("root secret\n"))
+
+    def setUp(self):
+        self.enter(self.cluster.master, account=("root", "secret"))
+        self.name = self.b[1:]
+
+    def document(self, path, text, **query):
+        self.expect(self.s3.put(path, text.encode(), md5_header(text.encode()), **query), 200, 204)
+
+    def public(self, name):
+        shown = json.loads(self.bucket(name, "--json"))
+        return shown["public"], shown["public_writes"]
+
+    def test_a_new_bucket_gets_every_setting_and_loses_it_again(self):
+        said = self.bucket("create", "--create", "--retention", "Compliance: 2 Years", "--quota", "10 GB",
+                           "--expire", "30", "--expire-old", "1w", "--cors", "HTTPS://App.example:443/",
+                           "--public")
+        for sentence in ("created the bucket create\n", "quota: 10 GiB.", "versioning: on.",
+                         "not even an admin", "expiry: 30 days.", "remain as old versions"):
+            self.assertIn(sentence, said)
+        for setting, part in (("quota", f"<Bytes>{10 << 30}<"), ("versioning", "Enabled"),
+                              ("object-lock", "<Mode>COMPLIANCE</Mode><Years>2<"),
+                              ("lifecycle", "<Days>30<"), ("lifecycle", "<NoncurrentDays>7<")):
+            self.assertIn(part, self.ok(self.s3.get("/create", **{setting: ""})).body.decode())
+        self.assertRegex(self.bucket("create"),
+                         r"Quota: 10 GiB \(.*\)\nEncryption: not configured\nPublic: yes \(policy\)\n")
+        nobody = endpoint_of(self.cluster.master)
+        preflight = {"Origin": "https://app.example", "Access-Control-Request-Method": "PUT"}
+        self.ok(nobody.request("OPTIONS", "/create/a", None, preflight))
+        self.assertIn("object lock", self.bucket("create", "--quota", "1G", "--versioning", "off", status=1))
+        self.assertIn(str(10 << 30), self.settings("create")["quota"])
+
+        self.bucket("create", "--retention", "none")
+        self.assertIn("x-amz-expiration", self.ok(self.s3.put("/create/a", b"a")).headers)
+        self.assertEqual(self.ok(nobody.get("/create/a")).body, b"a")
+        self.expect(nobody.get("/create"), 403)
+        names = ("quota", "expire", "expire-old", "cors", "public")
+        self.bucket("create", *(f"--{name}=OFF" for name in names))
+        self.expect(nobody.get("/create/a"), 403)
+        settings = self.settings("create")
+        self.assertEqual([settings[name] for name in ("quota", "lifecycle", "cors", "policy")], [None] * 4)
+        self.assertNotIn("Rule", settings["object-lock"])
+
+    def test_creating_and_removing(self):
+        self.ok(self.s3.put(self.b + "/a", b"a"))
+        self.assertIn("already exists", self.bucket(self.name, "--create", "--expire", "1", status=1))
+        self.assertIsNone(self.settings(self.name)["lifecycle"])
+        self.assertIn("larder rm -r", self.bucket(self.name, "--remove", status=1))
+        self.expect(self.s3.delete(self.b + "/a"), 204)
+        self.bucket(self.name, "--remove")
+        self.expect(self.s3.head(self.b), 404)
+        self.assertIn("does not exist", self.bucket(self.name, "--versioning", "on", status=1))
+        self.assertIn("3 to 63 characters", self.bucket("My_Photos", "--create", status=1))
+
+    def test_turning_off_what_was_never_on_configures_nothing(self):
+        before = self.settings(self.name)
+        names = ("versioning", "retention", "expire", "expire-old", "cors", "public", "quota")
+        self.bucket(self.name, *(f"--{name}=off" for name in names))
+        self.assertEqual(self.settings(self.name), before)
+        self.assertIn("destroyed for good", self.bucket(self.name, "--expire", "5d"))
+        self.bucket(self.name, "--versioning", "ON")
+        self.bucket(self.name, "--versioning", "off")
+        self.assertIn("Suspended", self.settings(self.name)["versioning"])
+
+    def test_other_rules_and_statements_stay(self):
+        self.document(self.b, "<LifecycleConfiguration><Rule><ID>a &amp; é</ID><Prefix>&lt;tmp/</Prefix>"
+                              "<Status>Enabled</Status><Expiration><Days>3</Days></Expiration></Rule>"
+                              "</LifecycleConfiguration>", lifecycle="")
+        self.document(self.b, "<CORSConfiguration><CORSRule><AllowedOrigin>http://b</AllowedOrigin>"
+                              "<AllowedMethod>GET</AllowedMethod></CORSRule></CORSConfiguration>", cors="")
+        statement = {"Effect": "Deny", "Principal": {"AWS": ["reader"]}, "Action": "s3:GetObject",
+                     "Resource": f'arn:aws:s3:::{self.name}/é"/*',
+                     "Condition": {"Bool": {"aws:SecureTransport": False}}}
+        self.document(self.b, json.dumps({"Id": "mine", "Statement": statement}), policy="")
+        before = self.settings(self.name)
+        for days in ("8", "9"):
+            said = self.bucket(self.name, "--expire", days, "--cors", "http://a, *", "--public", "yes")
+        for others in ("other lifecycle rules", "other CORS rules", "Deny statements"):
+            self.assertIn(others, said)
+        during = self.settings(self.name)
+        self.assertEqual((during["lifecycle"].count("<Rule>"), during["cors"].count("<AllowedOrigin>"),
+                          len(json.loads(during["policy"])["Statement"])), (2, 3, 2))
+        self.bucket(self.name, "--expire", "off", "--cors", "off", "--public", "off")
+        after = self.settings(self.name)
+        self.assertEqual((after["lifecycle"], after["cors"]), (before["lifecycle"], before["cors"]))
+        self.assertEqual(json.loads(after["policy"]), {"Id": "mine", "Statement": [statement]})
+
+    def test_every_reason_to_be_public(self):
+        for name, reason in (("by-account", "anonymous"), ("by-prefix", "anonymous-prefix")):
+            self.bucket(name, "--create")
+            self.assertEqual(self.public(name), ([reason], True))
+            self.assertNotIn("private", self.bucket(name))
+            self.assertIn(b">true<", self.ok(self.s3.get("/" + name, policyStatus="")).body)
+            said, errors = self.run_bucket(name, "--public", "off", status=1)
+            self.assertEqual(said, "")
+            self.assertIn("larder key remove anonymous", errors)
+        self.assertRegex(self.bucket(), r"by-account .* yes, writable \(anonymous account\)\n")
+        self.document("/by-prefix", BLOCK.format("RestrictPublicBuckets"), publicAccessBlock="")
+        self.assertEqual(self.public("by-prefix"), ([], False))
+        self.assertIn("public access block", self.bucket("by-prefix", "--versioning", "--public", status=1))
+        self.assertIsNone(self.settings("by-prefix")["versioning"])
+
+        self.assertEqual(self.public(self.name), ([], False))
+        self.ok(self.s3.put(self.b, None, {"x-amz-acl": "public-read"}, acl=""))
+        self.assertEqual(self.public(self.name), (["acl"], False))
+        statement = {"Effect": "Allow", "Principal": "*", "Action": "s3:PutObject",
+                     "Resource": f"arn:aws:s3:::{self.name}/in/*"}
+        self.document(self.b, json.dumps({"Statement": [statement]}), policy="")
+        self.assertEqual(self.public(self.name), (["policy", "acl"], True))
+        self.assertRegex(self.bucket(self.name, "--public", "off", status=1), "another statement.*Its ACL")
+        self.document(self.b, BLOCK.format("IgnorePublicAcls"), publicAccessBlock="")
+        self.assertEqual(self.public(self.name), (["policy"], True))
+
+    def test_the_list_shows_what_the_access_key_may_see(self):
+        self.bucket("listed", "--create", "--versioning", "--quota", "1M")
+        self.assertEqual(self.listing()["listed"]["objects"], 0)  # This count will be outdated.
+        for body in (b"old", b"newer"):
+            self.ok(self.s3.put("/listed/a/x", body))
+        self.upload("/listed/open", [b"part"])
+        table, note = self.run_bucket()
+        row = next(line.split() for line in table.splitlines() if line.startswith("listed "))
+        self.assertTrue(row[1] == "1" or (row[1] in ("?", "~1") and "counted" in note), (row, note))
+
+        expected = {"name": "listed", "objects": 1, "bytes": 5, "version_bytes": 3, "upload_bytes": 4,
+                    "has_unsized": False, "quota": 1 << 20, "versioning": "on", "public": [],
+                    "public_writes": False}
+        listed = self.listing()
+        self.assertEqual((listed["listed"], listed[self.name]["bytes"]), (expected, 0))
+        self.assertRegex(self.bucket(), r"\nlisted +~?1 +~?5B +~?3B +~?4B +1.0M +on +no\n")
+        self.assertEqual(self.listing(user="reader")["listed"], {**expected, "upload_bytes": None})
+        hidden = dict.fromkeys(("objects", "bytes", "version_bytes", "upload_bytes"))
+        self.assertEqual(self.listing(user="partial"), {"listed": {**expected, **hidden}})
+        self.assertIn("may not list all of it", self.run_bucket(user="partial")[1])
+        self.expect(fetch("GET", self.cluster.url + "/admin/buckets/?summary&prefix=a/", None,
+                          basic("partial:secret")), 400)
+        self.assertRegex(self.bucket("listed"), r"\nQuota: 1 MiB \(~?12B used\)\n")
+        self.assertIn("Quota: 1 MiB (usage not known)\n", self.bucket("listed", user="reader"))
+        self.assertIn("quota: 1 byte.", self.bucket("listed", "--quota", "1"))
+        self.assertRegex(self.bucket("listed"), r"\nQuota: 1 byte \(~?12B used, over the quota\)\n")
+
+    def test_ls_names_the_slash_that_a_limited_access_key_needs(self):
+        login = ("--credentials", file_with("owner secret\n"))
+        for name in ("owned", "other"):
+            done = self.cluster.larder(*login, "ls", name)
+            self.assertEqual((done.returncode, f"'larder ls /{name}/'" in done.stderr.decode()),
+                             (1, name == "owned"), done)
+
+    def test_a_failure_names_what_was_not_applied(self):
+        said, errors = self.run_bucket("owned", "--create", "--quota", "1G", "--versioning", "on",
+                                       user="owner", status=1)
+        self.assertEqual(said, "created the bucket owned\n")
+        self.assertRegex(errors, "whole store. Failed: quota. Not attempted: versioning\n")
+        self.bucket("owned", "--public", "on", user="reader", status=1)
+        self.bucket("owned", "--versioning", "on", user="reader", status=1)
+        self.assertEqual([name for name, value in self.settings("owned").items() if value], ["acl"])
+
+    def test_invalid_options_change_nothing(self):
+        for options, cause in ((("--expire", "0"), "use 'off'"), (("--expire", "12h"), "number of days"),
+                               (("--expire-old", "9" * 30), "--expire-old: "), (("--expire", ""), "period"),
+                               (("--quota", "lots"), "is not a size"), (("--quota", "10", "GB"), "quotes"),
+                               (("--cors", "app.example"), "lacks a scheme"),
+                               (("--cors", "https://a/page"), "has a path"),
+                               (("--cors", "https://a<b"), "host name"),
+                               (("--retention", "compliance"), "such as 30d"),
+                               (("--retention", "1", "--versioning", "off"), "needs versioning"),
+                               (("--public", "maybe"), "neither"), (("--remove",), "cannot be combined")):
+            self.assertIn(cause, self.bucket("never-made", "--create", *options, status=2))
+        self.assertIn("name is missing", self.bucket("--create", status=2))
+        self.expect(self.s3.head("/never-made"), 404)
+
+    def test_the_cluster_secret_signs_the_document(self):
+        self.login = self.secret.options
+        self.bucket(self.name, "--quota", "5k")
+        target = f"/admin/buckets{self.b}?quota"
+        headers = md5_header(b"<BucketQuota><Bytes>1</Bytes></BucketQuota>")
+        headers.update(self.secret.sign("PUT", self.cluster.url.partition("//")[2], target, headers))
+        other = b"<BucketQuota><Bytes>2</Bytes></BucketQuota>"
+        self.refused(fetch("PUT", self.cluster.url + target, other, headers), 400, "BadDigest")
+        self.expect(fetch("PUT", self.cluster.url + target, other, {**headers, **md5_header(other)}), 403)
+        self.assertIn(">5120<", self.settings(self.name)["quota"])
+
+
+class ShardTest(BucketCommandTest, ShardsTest):
+    def test_pages_of_buckets_and_changes_over_shards(self):
+        store = self.cluster = self.new_store(Shards, **with_endpoint(volumes=1))
+        store.join([])
+        self.enter(store.master)
+        names = ["many", "many-a", *(f"many{n:03d}" for n in range(999))]
+        for name in names:
+            self.expect(store.put(f"/{name}/x", "1"), 201)
+        tags = b"<Tagging><TagSet><Tag><Key>a</Key><Value>b</Value></Tag></TagSet></Tagging>"
+        for number, shard in enumerate(store.shards, 1):
+            key = store.key_of(shard, self.b + "/key")
+            self.ok(self.s3.put(key, b"123"))
+            self.ok(fetch("PUT", f"{store.url}/admin/buckets{key}?tagging", tags, md5_header(tags)))
+            self.assertIn(b"<Value>b<", self.ok(self.s3.get(key, tagging="")).body)
+            self.bucket(self.b, "-m", shard.url, "--expire", str(number))
+            self.assertIn(f"<Days>{number}<".encode(), self.ok(self.s3.get(self.b, lifecycle="")).body)
+        self.assertEqual([(name, bucket["bytes"]) for name, bucket in self.listing().items()],
+                         [(self.b[1:], 6), *((name, 1) for name in names)])
+        self.assertIn("open to everyone", self.bucket(self.b, "--public", "off", status=1))
+
+
+class FollowerTest(BucketCommandTest, MastersTest):
+    def test_a_follower_passes_changes_on(self):
+        self.cluster = self.new_masters(masters=2, etcds=1, volumes=1)
+        self.cluster.writer()
+        follower = ("-m", self.cluster.followers()[0].url)
+        self.bucket("photos", *follower, "--create", "--expire", "3")
+        self.assertIn("Days: 3\n", self.bucket("photos", *follower))
+        self.assertEqual(list(self.listing(*follower)), ["photos"])
+
+        def larder(*args):
+            done = self.cluster.larder(*follower, *args, data=b"data")
+            self.assertEqual(done.returncode, 0, done)
+            return done.stdout.decode()
+        for command in ("put photos/a", "put photos/b", "unlink photos/a", "bucket photos --versioning on",
+                        "put photos/b", "rm photos/b", "undo -r photos", "undo photos/b",
+                        "rm -ry --old-versions photos"):
+            larder(*command.split())
+        self.assertEqual([line.split()[1] for line in larder("ls", "--versions", "photos/").splitlines()],
+                         ["current"] * 2)
+        larder("rm", "-ry", "--versions", "photos")
+        self.bucket("photos", *follower, "--remove")
+
+
+class OldMasterTest(BucketCommandTest):
+    def test_the_command_says_that_the_master_is_too_old(self):
+        earlier = build_release("d51e1cb")
+        self.cluster = self.new_cluster(volumes=1, start=False)
+        for server in (*self.cluster.volumes, self.cluster.master):
+            server.argv = from_release(earlier, server.argv)
+            server.start()
+        for args in ((), ("photos", "--create", "--versioning", "on")):
+            self.assertIn("master is too old", self.bucket(*args, status=1))
+        self.expect(self.cluster.put("/photos/a", "data"), 201)
+        self.cluster.larder("unlink", "photos/a").check_returncode()
+        for command in ("undo photos/a", "undo -r photos", "share photos/a"):
+            done = self.cluster.larder(*command.split())
+            self.assertEqual((done.returncode, b"master is too old" in done.stderr), (1, True), done)
+        self.assertEqual(self.cluster.larder("ls", "-u").stdout, b"/photos/a\n")

@@ -1,0 +1,253 @@
+"""Bucket settings are the same on every master and shard, and survive the loss of the index. Tags stand in
+for all settings, because they share the mechanism."""
+import hashlib
+import json
+import os
+import shutil
+import time
+from concurrent.futures import ThreadPoolExecutor
+
+from corruption import spoil
+from harness import SLOW, fetch, free_port, poll
+from masters import MastersTest
+from s3 import S3Test, b64, endpoint_of, files_of, texts, with_endpoint
+from shards import ShardsTest, owner
+from tool_cases import BackupTest
+
+
+def tag_elements(tags):
+    return "".join("<Tag><Key>%s</Key><Value>%s</Value></Tag>" % pair for pair in tags.items())
+
+
+def tagging(tags):
+    return ("<Tagging><TagSet>%s</TagSet></Tagging>" % tag_elements(tags)).encode()
+
+
+class SettingsTest(S3Test):
+    def set_tags(self, tags, s3=None, bucket=None):
+        self.expect((s3 or self.s3).put(bucket or self.b, tagging(tags), tagging=""), 204)
+
+    def tags(self, s3=None, bucket=None):
+        """Returns the bucket's tags, or the status of a failed request."""
+        response = (s3 or self.s3).get(bucket or self.b, tagging="")
+        if response.status != 200:
+            return response.status
+        return dict(zip(texts(response, "TagSet/Tag/Key"), texts(response, "TagSet/Tag/Value")))
+
+    def wait_tags(self, expected, s3=None, bucket=None):
+        """Until the settings are known, the master must refuse the request and not show others."""
+        def known():
+            tags = self.tags(s3, bucket)
+            return tags != 503 and [tags]
+        self.assertEqual(poll("the settings", 10 * SLOW, known), [expected])
+
+
+class OneMaster(SettingsTest):
+    SHARED = True
+
+    def test_documents(self):
+        self.assertEqual(self.tags(), 404)
+        body = '<?xml version="1.0" encoding="UTF-16"?>\r\n' + tagging({"größe": "1"}).decode()
+        self.expect(self.s3.put(self.b, body.encode("utf-16"), tagging=""), 204)
+        wrong_md5 = {"Content-MD5": b64(hashlib.md5(b"other").digest())}
+        for body, headers, code in (
+                (b"", None, "MalformedXML"), (b"<Tagging>", None, "MalformedXML"),
+                (b"<Other/>", None, "MalformedXML"), (b"<Tagging/>", None, "MalformedXML"),
+                (tagging({"": "v"}), None, "InvalidTag"), (tagging({"k" * 129: ""}), None, "InvalidTag"),
+                (tagging(dict.fromkeys(range(51), "v")), None, "InvalidTag"),
+                (tagging({"a": "1", "b": "2"}).replace(b">b<", b">a<"), None, "InvalidTag"),
+                (tagging({"a": "1"}) + b" " * 131072, None, "MaxMessageLengthExceeded"),
+                (tagging({"a": "1"}), wrong_md5, "BadDigest"),
+                (tagging({"a": "1"}), {"Content-MD5": "zz"}, "InvalidDigest"),
+                (tagging({"a": "1"}), {"x-amz-checksum-crc32": "AAAAAA=="}, "BadDigest")):
+            self.refused(self.s3.put(self.b, body, headers, tagging=""), 400, code)
+        self.assertEqual(self.tags(), {"größe": "1"})
+        self.refused(self.s3.put(self.b + "x", tagging({}), tagging=""), 404, "NoSuchBucket")
+
+    def test_largest_tag_set(self):
+        tags = {"%02d" % i + "字" * 126: "字" * 256 for i in range(50)}
+        self.set_tags(tags)
+        self.assertEqual(self.tags(), tags)
+
+    def test_settings_begin_and_end_with_the_bucket(self):
+        self.set_tags({"a": "1"})
+        self.ok(self.s3.put(self.b, b""))
+        self.assertEqual(self.tags(), {"a": "1"})
+        body = b"<CreateBucketConfiguration><Tags>%s</Tags></CreateBucketConfiguration>"
+        initial = body % tag_elements({"b": "2"}).encode()
+        self.refused(self.s3.put(self.b, initial), 409, "BucketAlreadyOwnedByYou")
+        self.expect(self.s3.delete(self.b), 204)
+        self.ok(self.s3.put(self.b, b""))
+        self.assertEqual(self.tags(), 404)
+        self.expect(self.s3.delete(self.b), 204)
+        self.refused(self.s3.put(self.b, body % tag_elements({"": "2"}).encode()), 400, "InvalidTag")
+        self.expect(self.s3.head(self.b), 404)
+        for _ in range(2):
+            self.ok(self.s3.put(self.b, initial))
+        self.assertEqual(self.tags(), {"b": "2"})
+
+    def test_concurrent_changes_keep_other_settings(self):
+        enabled = "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>"
+        url = self.cluster.master.url + "/admin/settings" + self.b
+        with ThreadPoolExecutor(8) as pool:
+            changes = [pool.submit(self.set_tags, {"n": str(i)}) for i in range(16)]
+            self.expect(fetch("PUT", url, json.dumps({"versioning": enabled}).encode()), 204)
+            for change in changes:
+                change.result()
+        self.assertEqual(texts(self.s3.get(self.b, versioning=""), "Status"), ["Enabled"])
+        self.assertEqual(list(self.tags()), ["n"])
+        for body in (b"{", b'{"unknown":"x"}', b'{"versioning":""}'):
+            self.expect(fetch("PUT", url, body), 400)
+
+
+class Recovery(SettingsTest, BackupTest):
+    def test_rebuild(self):
+        c = self.store(volumes=2)
+        self.set_tags({"a": "old"})
+        self.set_tags({"a": "new"})
+        lost = self.b + "-lost"
+        self.ok(self.s3.put(lost, b""))
+        self.set_tags({"b": "1"}, bucket=lost)
+        c.master.stop()
+        shutil.rmtree(c.path("index"))
+        stored = {}
+        for path in files_of(c, "/admin/s3/c" + self.b):
+            stored[path] = spoil(path, c.path("hidden%d" % len(stored)))
+        self.assertTrue(stored)
+        done = self.run_tool(c, 1, "rebuild", "--db", c.path("index"), "--replicas", "2", "--subvolumes", "2",
+                             "--volumes", ",".join(c.names()))
+        self.assertIn(b"/admin/s3/c%s: the bucket's settings cannot be read" % lost.encode(), done.stdout)
+        for path in stored:
+            os.remove(path)
+        c.start_master()
+        self.assertEqual(self.tags(), 503)
+        self.refused(self.s3.put(self.b + "/k", b"v"), 503, "ServiceUnavailable")
+        self.ok(self.s3.put(self.b + "-other", b""))
+        self.assertEqual(self.tags(bucket=lost), 503)
+        self.expect(fetch("DELETE", c.master.url + "/admin/stored/admin/s3/c" + lost), 200)
+        self.assertEqual(self.tags(bucket=lost), 404)
+        for path, hidden in stored.items():
+            shutil.move(hidden, path)
+        self.wait_tags({"a": "new"})
+        self.set_tags({"a": "newer"})
+
+    def test_restore(self):
+        c = self.store(volumes=2)
+        later = self.b + "-later"
+        self.set_tags({"a": "old"})
+        backup, _ = self.backup(c)
+        self.set_tags({"a": "new"})
+        self.ok(self.s3.put(later, b""))
+        self.set_tags({"b": "1"}, bucket=later)
+        self.lose_index(c)
+        self.start_restored(c, backup)
+        self.refused(self.s3.put(self.b, tagging({"a": "x"}), tagging=""), 503, "ServiceUnavailable")
+        self.repair(c)
+        self.wait_tags({"a": "new"})
+        self.wait_tags({"b": "1"}, bucket=later)
+
+
+class Sharded(SettingsTest, ShardsTest):
+    def join(self, store):
+        return store.join(["--s3", str(free_port())])
+
+    def rebuild(self, store, shard, other, status=0):
+        store.lose_index(shard)
+        done = store.larder("rebuild", "--db", shard.argv[shard.argv.index("--db") + 1],
+                            "--join", other.url, master=False)
+        self.assertEqual(done.returncode, status, done)
+
+    def assert_keeps_refusing(self, request):
+        """Repeats the request for as long as several heartbeats take."""
+        end = time.monotonic() + 2
+        while time.monotonic() < end:
+            self.expect(request(), 503)
+            time.sleep(0.05)
+
+    def bucket_at(self, shard, shards):
+        """Creates a bucket whose settings the given shard stores."""
+        name = next(name for name in map((self.b + "-{}").format, range(999))
+                    if owner("/admin/s3/c" + name, shards) == shard)
+        self.ok(self.s3.put(name, b""))
+        return name
+
+    def test_a_rebuilt_shard_waits_for_the_settings(self):
+        store = self.new_store(**with_endpoint(volumes=1))
+        second = self.join(store)
+        self.enter(store.master)
+        bucket = self.bucket_at(1, [1, 2])
+        self.set_tags({"a": "1"}, bucket=bucket)
+        key = store.key_of(second, bucket + "/k")
+        self.ok(self.s3.put(key, b"v"))
+        self.rebuild(store, second, store.master)
+        store.master.stop()
+        second.start()
+        self.expect(endpoint_of(second).get(key), 503)
+        store.master.start()
+        self.assertEqual(self.patiently(lambda: endpoint_of(second).get(key), 200).body, b"v")
+        self.assertEqual(self.tags(endpoint_of(second), bucket), {"a": "1"})
+
+    def test_a_rebuilt_shard_waits_while_another_reads_the_settings(self):
+        store = self.new_store(**with_endpoint(volumes=1))
+        second = self.join(store)
+        self.enter(store.master)
+        bucket = self.bucket_at(1, [1, 2])
+        self.set_tags({"a": "1"}, bucket=bucket)
+        self.rebuild(store, second, store.master)
+        store.master.stop()
+        second.start()
+        [path] = files_of(store, "/admin/s3/c" + bucket)
+        spoil(path, store.path("hidden"))
+        self.rebuild(store, store.master, second, status=1)
+        os.remove(path)
+        store.master.start()
+        self.assert_keeps_refusing(lambda: endpoint_of(second).get(bucket, tagging=""))
+        shutil.move(store.path("hidden"), path)
+        self.wait_tags({"a": "1"}, endpoint_of(second), bucket)
+
+    def test_changes_reach_all_shards(self):
+        store = self.new_store(**with_endpoint(volumes=1))
+        self.enter(store.master)
+        self.set_tags({"before": "join"})
+        second = self.join(store)
+        endpoints = [self.s3, endpoint_of(second)]
+        self.assertEqual(self.tags(endpoints[1]), {"before": "join"})
+        buckets = [self.bucket_at(shard, [1, 2]) for shard in (1, 2)]
+        for bucket in buckets:
+            for i, s3 in enumerate(endpoints):
+                self.set_tags({"via": str(i)}, s3, bucket)
+                self.assertEqual([self.tags(each, bucket) for each in endpoints], [{"via": str(i)}] * 2)
+                self.refused(s3.put(bucket, tagging({"": ""}), tagging=""), 400, "InvalidTag")
+
+        # A copy that has reached only one shard, as after a crash, spreads with the heartbeats.
+        value = json.dumps({"number": 1, "tagging": tagging({"late": "1"}).decode()})
+        lonely = self.b + "-lonely"
+        self.ok(self.s3.put(lonely, b""))
+        self.expect(fetch("PUT", second.url + "/admin/settings-copies",
+                          ("%s 0 %s\n%s 0 %s\n" % (lonely[1:], value, self.b[1:], value)).encode()), 204)
+        poll("the copy", 10 * SLOW, lambda: self.tags(bucket=lonely) == {"late": "1"})
+        self.assertEqual([self.tags(each) for each in endpoints], [{"before": "join"}] * 2)
+
+        self.ok(self.s3.put(store.key_of(store.master, buckets[0] + "/k"), b"v"))
+        second.stop()
+        poll("the shard to be down", 10 * SLOW, lambda: "event=down" in store.master.log_text())
+        self.refused(self.s3.put(buckets[0], tagging({"a": "1"}), tagging=""), 503, "ServiceUnavailable")
+        self.assertEqual(self.tags(bucket=buckets[0]), {"via": "1"})
+
+
+class Followers(SettingsTest, MastersTest):
+    def test_followers_have_each_change(self):
+        c = self.new_masters(masters=2, volumes=1)
+        for master in c.masters:
+            master.stop()
+            master.argv += ["--s3", str(free_port())]
+        c.start_master()
+        leader, follower = c.writer(), c.followers()[0]
+        self.enter(leader)
+        for i, master in enumerate((leader, follower)):
+            self.set_tags({"n": str(i)}, endpoint_of(master))
+            self.assertEqual([self.tags(endpoint_of(each)) for each in c.masters], [{"n": str(i)}] * 2)
+        follower.stop()
+        self.set_tags({"n": "2"})
+        follower.start()
+        self.wait_tags({"n": "2"}, endpoint_of(follower))

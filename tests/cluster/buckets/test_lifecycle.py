@@ -1,0 +1,148 @@
+"""The job that carries out lifecycle rules. Dates in the past and short days make things expire at once."""
+import os
+import shutil
+from concurrent.futures import ThreadPoolExecutor
+
+from harness import SLOW, free_port, poll
+from lifecycles import MARKERS, PAST, SHORT_DAY, TAG, TAGGED, LifecycleTest, abort, days, noncurrent, rule
+from masters import MastersTest
+from s3 import endpoint_of, files_of, texts, with_endpoint
+from shards import ShardsTest
+from tool_cases import BackupTest
+
+
+class OneMaster(LifecycleTest):
+    def test_filters_and_uploads(self):
+        c = self.store(*SHORT_DAY, volumes=1)
+        for name in ("age/1", "date/1", "future/1", "off/1", "old/1", "tag/plain", "tag/later"):
+            self.put(name)
+        for name in ("tag/first", "tag/removed"):
+            self.put(name, headers=TAGGED)
+        for size in (2, 3, 4):
+            self.put("size/%d" % size, b"x" * size)
+        self.expect(self.s3.delete(self.b + "/tag/removed", tagging=""), 204)
+        self.ok(self.s3.put(self.b + "/tag/later", b"<Tagging><TagSet>%s</TagSet></Tagging>" % TAG.encode(),
+                            tagging=""))
+        uploads = {name: self.upload(self.b + "/" + name, [b"part"]) for name in ("age/u", "old/u", "up/u")}
+        self.set_rules(
+            rule(days(1), "age/"), rule(PAST, "date/"), rule(PAST.replace("2020", "2999"), "future/"),
+            rule(PAST, "off/", status="Disabled"), rule(days(99999) + abort(99999), "old/"),
+            rule(PAST, "tag/", TAG), rule(abort(1), "up/"),
+            rule(PAST, "size/", "<ObjectSizeGreaterThan>2</ObjectSizeGreaterThan>"
+                                "<ObjectSizeLessThan>4</ObjectSizeLessThan>"))
+        self.ok(self.s3.get(self.b, lifecycle="", withUpdatedAt="true"))  # This is how mc reads the rules.
+        self.wait_listed(["future/1", "off/1", "old/1", "size/2", "size/4", "tag/plain", "tag/removed"])
+        poll("the parts to be deleted", 20 * SLOW, lambda: not files_of(c, "/admin/s3/p%s/up/" % self.b))
+        self.assertEqual(texts(self.s3.get(self.b, uploads=""), "Upload/UploadId"),
+                         [uploads["age/u"], uploads["old/u"]])
+        self.put("age/2")
+        poll("a later pass", 20 * SLOW, lambda: self.s3.head(self.b + "/age/2").status == 404)
+
+    def test_versions_and_locks(self):
+        c = self.store(*SHORT_DAY, volumes=1)
+        self.b += "-locked"
+        self.ok(self.s3.put(self.b, b"", {"x-amz-bucket-object-lock-enabled": "true"}))
+        self.put("all")
+        self.put("all")
+        held = self.put("held")
+        self.ok(self.s3.put(self.b + "/held", b"<LegalHold><Status>ON</Status></LegalHold>",
+                            **{"legal-hold": ""}))
+        self.put("held")
+        kept = [self.put("kept") for _ in range(5)]
+        hidden = self.put("marker/needed")
+        for name in ("marker/needed", "marker/lone"):
+            self.expect(self.s3.delete(self.b + "/" + name), 204)
+        expiring = days(1) + noncurrent(NoncurrentDays=1)
+        self.set_rules(rule(expiring, "all"), rule(expiring, "held"), rule(MARKERS, "marker/"),
+                       rule(noncurrent(NoncurrentDays=1, NewerNoncurrentVersions=2), "kept"))
+        self.wait_listed([held, *kept[:1:-1], hidden], "Version/VersionId")
+        self.wait_listed(["held", "marker/needed"], "DeleteMarker/Key")
+        self.wait_log(c.master, "expired=0 noncurrent=0 markers=0 uploads=0 locked=1 protected=0 failed=0")
+
+    def test_history_longer_than_a_page(self):
+        c = self.store(volumes=1)
+        self.versioning()
+        with ThreadPoolExecutor(8) as pool:
+            list(pool.map(self.put, ["a%d" % i for i in range(200)]))
+        versions = [self.put("k") for _ in range(70)]
+        self.set_rules(rule(noncurrent(NewerNoncurrentVersions=60)), rule(noncurrent(NoncurrentDays=1)))
+        self.wait_log(c.master, "event=pass buckets=1 checked=270 expired=0 noncurrent=9 ")
+        self.assertEqual(self.listed("Version/VersionId")[200:], versions[:8:-1])
+
+    def test_protect(self):
+        c = self.store("--protect", volumes=1)
+        self.put("k")
+        self.set_rules(rule(PAST))
+        self.wait_log(c.master, "expired=0 .* protected=1 failed=0")
+        self.has(self.b + "/k", b"v")
+        self.versioning()
+        self.wait_listed(["k"], "DeleteMarker/Key")
+        self.assertEqual(self.listed(), ["k"])
+
+
+class Recovery(LifecycleTest, BackupTest):
+    def test_rebuild(self):
+        c = self.store(volumes=1)
+        for name in ("a-lost", "b-tagged"):
+            self.put(name, headers=TAGGED)
+        self.put("c-plain")
+        self.set_rules(rule(days(1), terms=TAG))
+        c.master.stop()
+        shutil.rmtree(c.path("index"))
+        [path] = files_of(c, self.b + "/a-lost")
+        os.truncate(path, 0)  # The rebuild then records no metadata for it.
+        self.run_tool(c, 1, "rebuild", "--db", c.path("index"), "--replicas", "1", "--subvolumes", "2",
+                      "--volumes", ",".join(c.names()))
+        os.remove(path)
+        c.master.argv += SHORT_DAY
+        c.start_master()
+        self.wait_log(c.master, "expired=1 .* failed=1")
+        self.assertEqual([self.s3.head(self.b + name).status for name in ("/b-tagged", "/c-plain")],
+                         [404, 200])
+
+    def test_restored_rules_are_not_used(self):
+        c = self.store(volumes=1)
+        self.put("kept")
+        self.put("other")
+        self.set_rules(rule(days(1), "kept"))
+        backup, _ = self.backup(c)
+        self.set_rules(rule(days(1), "other"))
+        self.lose_index(c)
+        c.master.argv += SHORT_DAY
+        self.start_restored(c, backup)
+        self.repair(c)
+        self.wait_log(c.master, "expired=1 ")
+        self.assertEqual(self.listed(), ["kept"])
+
+
+class Sharded(LifecycleTest, ShardsTest):
+    def test_each_shard_expires_its_keys(self):
+        store = self.new_store(**with_endpoint(*SHORT_DAY, volumes=1))
+        self.enter(store.master)
+        store.join([])
+        self.set_rules(rule(days(99999) + abort(99999)), rule(days(2) + abort(1), "short/"))
+        for i in range(8):
+            self.assertIn("x-amz-expiration", self.ok(self.s3.put("%s/long/%d" % (self.b, i), b"v")).headers)
+            self.put("short/%d" % i)
+            self.ok(self.s3.post("%s/short/%d" % (self.b, i), uploads=""))
+        self.wait_listed(["long/%d" % i for i in range(8)])
+        poll("the uploads to end", 20 * SLOW,
+             lambda: not texts(self.s3.get(self.b, uploads=""), "Upload/Key"))
+
+
+class Clustered(LifecycleTest, MastersTest):
+    def test_only_the_leader_works(self):
+        c = self.new_masters(masters=2, volumes=1)
+        for master in c.masters:
+            master.stop()
+            master.argv += ["--s3", str(free_port())]
+        c.start_master()
+        leader, follower = c.writer(), c.followers()[0]
+        self.enter(follower)
+        self.put("k")
+        self.set_rules(rule(PAST, "k"), rule(days(1) + abort(1)))
+        self.assertIn("x-amz-expiration", self.ok(self.s3.put(self.b + "/new", b"v")).headers)
+        self.assertIn("x-amz-abort-date", self.ok(self.s3.post(self.b + "/new", uploads="")).headers)
+        self.wait_log(leader, "expired=1 ")
+        self.expect(endpoint_of(follower).head(self.b + "/k"), 404)
+        self.assertNotIn("expired=", follower.log_text())

@@ -1,0 +1,311 @@
+"""`larder undo` restores folders and unlinked keys, and `larder rm` destroys versions."""
+import base64
+import datetime
+import hashlib
+import json
+import os
+import pty
+import subprocess
+import time
+
+from access import file_with
+from harness import BIN, SLOW, Cluster, fetch, md5, poll
+from http11 import quote
+from rebuilds import RebuildTest, tagging
+from s3 import S3Test, with_endpoint
+from shards import Shards, ShardsTest
+
+NAMES = ["a", "a\x01", "a\x01g", "sub/<b> '\"%41+ü\\udc80"]
+
+
+class FolderTest(S3Test):
+    def document(self, path, text, **query):
+        digest = base64.b64encode(hashlib.md5(text.encode()).digest()).decode()
+        self.ok(self.s3.put(path, text.encode(), {"Content-MD5": digest}, **query))
+
+    def versioning(self, status="Enabled"):
+        self.document(self.b, f"<VersioningConfiguration><Status>{status}</Status></VersioningConfiguration>",
+                      versioning="")
+
+    def write(self, name, body, headers=None):
+        return self.ok(self.s3.put(f"{self.b}/{name}", body, headers)).headers.get("x-amz-version-id")
+
+    def larder(self, *args, status=0):
+        done = self.cluster.larder(*args)
+        self.assertEqual(done.returncode, status, done)
+        return (done.stdout + done.stderr).decode()
+
+    def versions(self, prefix=""):
+        return json.loads(self.larder("ls", "--versions", "--json", f"{self.b}/{prefix}"))["versions"]
+
+    def moment(self):
+        """Returns a time after all versions so far, and before all later ones."""
+        ms = max(version["time"] for version in self.versions()) + 1
+        poll("the clock passes the moment", 10, lambda: time.time() * 1000 > ms + 1, every=0.002)
+        zone = datetime.timezone(datetime.timedelta(hours=-3))
+        return datetime.datetime.fromtimestamp(ms / 1000, zone).isoformat(" ", "milliseconds")
+
+    def on_terminal(self, *args, answer=b"", at_prompt=None, status=0):
+        ours, theirs = pty.openpty()
+        self.addCleanup(os.close, ours)
+        self.addCleanup(os.close, theirs)
+
+        def read_until(end, screen=b""):
+            while end not in screen:
+                screen += os.read(ours, 4096)
+            return screen
+        with subprocess.Popen([BIN + "/larder", "-m", self.cluster.url, *args], stdin=theirs,
+                              stderr=theirs) as process:
+            prompt = read_until(b"[y/N]") if answer else b""
+            if at_prompt:
+                at_prompt()
+            os.write(ours, answer)
+            self.assertEqual(process.wait(60 * SLOW), status)
+        os.write(theirs, b"<end>")
+        return read_until(b"<end>", prompt).decode()
+
+
+class SharedStoreTest(FolderTest):
+    SHARED = True
+
+    @classmethod
+    def setUpClass(cls):
+        cls.cluster = Cluster(**with_endpoint(volumes=1))
+
+    def test_deleted_objects_come_back(self):
+        self.write("d/hidden", b"hidden")
+        self.larder("unlink", self.b + "/d/hidden")
+        self.versioning()
+        for name in ["d/" + name for name in NAMES] + ["d2/a"]:
+            self.write(name, b"old")
+            self.write(name, name.encode())
+        self.larder("rm", "-r", self.b + "/d", self.b + "/d2")
+        self.write("d/live", b"old")
+        self.write("d/live", b"new")
+        before = self.versions()
+        self.assertEqual(sorted(self.larder("undo", "-rn", "--raw", self.b + "/d").splitlines()),
+                         sorted(f"{self.b}/d/{name}" for name in NAMES + ["hidden"]))
+        self.assertEqual(self.versions(), before)
+        self.assertIn("5 restored", self.on_terminal("undo", "-r", "s3:/" + self.b + "/d"))
+        after = self.versions()
+        self.assertIn("Nothing had to be restored", self.larder("undo", "-r", self.b + "/d/"))
+        self.assertEqual(self.versions(), after)
+        for name in NAMES:
+            self.has(f"{self.b}/d/{name}", b"d/" + name.encode())
+        self.has(self.b + "/d/live", b"new")
+        self.has(self.b + "/d/hidden", b"hidden")
+        self.expect(self.s3.get(self.b + "/d2/a"), 404)
+        self.assertIn("no key begins", self.larder("undo", "-r", self.b + "/typo", status=1))
+
+    def test_a_point_in_time(self):
+        self.versioning()
+        names = ["deleted", "overwritten", "both", "retyped", "unchanged"]
+        for name in names + ["gone"]:
+            self.write(name, b"then", {"Content-Type": "text/then"})
+        self.larder("rm", self.b + "/gone")
+        then = self.moment()
+        for name in ("overwritten", "both", "new"):
+            self.write(name, b"late", {"Content-Type": "text/then"})
+        self.write("retyped", b"then", {"Content-Type": "text/late"})
+        self.larder("rm", self.b + "/deleted", self.b + "/both")
+        objects = {v["version"] + v["key"] for v in self.versions() if not v["marker"]}
+        self.assertIn("was copied", self.larder("undo", self.b + "/both", "--at", then))
+        self.assertIn("already as it was", self.larder("undo", self.b + "/both", "--at", then))
+        self.assertIn("no version from that time",
+                      self.larder("undo", self.b + "/new", "--at", then, status=1))
+        for _ in range(3):
+            self.assertIn("Kept 1 object without", self.larder("undo", "-r", self.b, "--at", then))
+            for name in names:
+                self.has(f"{self.b}/{name}", b"then", {"content-type": "text/then"})
+            self.has(self.b + "/new", b"late")
+            self.expect(self.s3.get(self.b + "/gone"), 404)
+            now = {v["version"] + v["key"] for v in self.versions() if not v["marker"]}
+            self.assertEqual((len(now), objects - now), (len(objects) + 3, set()))
+            self.larder("rm", self.b + "/overwritten")
+
+    def test_a_refused_key_does_not_stop_the_others(self):
+        self.versioning()
+        for name in "ab":
+            self.write(name, b"then")
+        then = self.moment()
+        self.larder("rm", self.b + "/b")
+        self.versioning("Suspended")
+        self.write("a", b"only copy")
+        self.assertRegex(self.larder("undo", "-r", self.b, "--at", then, status=1),
+                         "/a: versioning is suspended.*\n1 restored .*1 failed")
+        self.has(self.b + "/a", b"only copy")
+        self.has(self.b + "/b", b"then")
+
+    def test_without_versioning(self):
+        for name in "ab":
+            self.write(name, b"data")
+        self.larder("rm", self.b + "/a")
+        for args in (["-r", self.b], ["-r", self.b, "--at", "1h"], [self.b + "/a"]):
+            self.assertIn(f"'larder bucket {self.b[1:]} --versioning on'",
+                          self.larder("undo", *args, status=1))
+
+    def test_unlinked_keys_with_any_name(self):
+        keys = [b"/no bucket/" + name
+                for name in (b"\xff\xfe", b'%41 "+&\\udc80', "\u00fc\U0001f600".encode())]
+        for key in keys:
+            self.expect(self.cluster.put(key, key), 201)
+        self.larder("unlink", "-r", "no bucket")
+        self.assertIn("would be brought back", self.larder("undo", "-n", quote(keys[0])))
+        self.assertIn("the unlinked object is back", self.larder("undo", quote(keys[0])))
+        self.assertIn("no earlier version", self.larder("undo", quote(keys[0]), status=1))
+        self.larder("undo", "-r", "no bucket")
+        self.assertEqual([self.cluster.get(key).body for key in keys], keys)
+
+    def test_the_request_for_an_unlinked_key(self):
+        key, other = self.b + "/a", self.b + "/b"
+        self.write("a", b"data")
+        self.expect(fetch("PUT", f"{self.cluster.url}{key}?from={key}&unlinked", b""), 404)
+        self.larder("unlink", key)
+        self.expect(fetch("PUT", f"{self.cluster.url}{other}?from={key}&unlinked", b""), 400)
+        self.expect(fetch("PUT", f"{self.cluster.url}{key}?unlinked", b"new"), 400)
+        self.expect(fetch("PUT", f"{self.cluster.url}{key}?from={key}", b""), 404)
+
+    def test_usage_errors(self):
+        for args, cause in ((["undo", "-r", "/"], "--all"), (["undo", "a", "--at", "2026"], "not a time"),
+                            (["undo", "a", "--at", "9999-01-01"], "future"),
+                            (["undo", "a", "--at", "1h", "--version-id", "null"], "only one"),
+                            (["undo", "-r", "a", "--version-id", "null"], "single key"),
+                            (["rm", "-ry", "--versions", ""], "--all"),
+                            (["rm", "a", "--versions", "--old-versions"], "only one"),
+                            (["unlink", "a", "--versions"], "--versions")):
+            self.assertIn(cause, self.larder(*args, status=2))
+        for command in ("rm", "undo"):
+            self.assertRegex(self.larder(command, "--version"), r"^larder\b.* \d")
+
+    def test_destroying_needs_a_confirmation(self):
+        self.write("a", b"null")
+        self.versioning()
+        for name in ("a", "a", "a\x01", "ab"):
+            self.write(name, b"four")
+        self.larder("rm", self.b + "/a")
+        before, args = self.versions(), ["rm", "--versions", self.b + "/a"]
+        self.assertRegex(self.larder(*args, status=2), r"3 versions \(12B\) and 1 delete marker .*\n.*--yes")
+        self.assertIn(f"null {self.b}/a\n", self.larder(*args, "--dry-run"))
+        self.assertIn("nothing was destroyed", self.on_terminal(*args, answer=b"\n", status=1))
+        self.assertEqual(self.versions(), before)
+        self.assertIn("4 destroyed (12B)", self.on_terminal(
+            *args, answer=b"Yes\n", at_prompt=lambda: (self.moment(), self.write("a", b"not counted"))))
+        self.assertEqual(sorted(v["size"] for v in self.versions()), [4, 4, 11])
+        self.assertIn("needs -r", self.larder("rm", "-y", "--versions", self.b, status=1))
+
+    def test_destroying_a_folder(self):
+        self.versioning()
+        for name in 2 * (["d/" + name for name in NAMES] + ["d/gone", "d2"]):
+            self.write(name, b"old")
+        self.write("d/a", b"current")
+        self.larder("rm", self.b + "/d/gone")
+        self.larder("rm", "-r", "--old-versions", "--yes", self.b + "/d")
+        self.assertEqual([(v["latest"], v["marker"]) for v in self.versions("d/")],
+                         [(True, False)] * len(NAMES))
+        self.has(self.b + "/d/a", b"current")
+        self.assertIn("no old versions", self.larder("rm", "-r", "--old-versions", self.b + "/d"))
+        self.larder("rm", "-r", "--versions", "--yes", self.b + "/d")
+        self.assertEqual([v["key"] for v in self.versions()], [self.b + "/d2"] * 2)
+
+    def test_an_object_that_was_current_at_the_prompt_is_kept(self):
+        self.versioning()
+        for name in "aabbcc":
+            self.write(name, name.encode())
+        self.assertIn("3 destroyed", self.on_terminal(
+            "rm", "-r", "--old-versions", self.b, answer=b"y\n",
+            at_prompt=lambda: (self.moment(), self.larder("rm", self.b + "/a"), self.write("b", b"late"))))
+        self.assertEqual([v["size"] for v in self.versions()], [0, 1, 4, 1, 1])
+
+    def test_locked_versions_are_reported_and_stay_hidden(self):
+        self.b += "-locked"
+        self.ok(self.s3.put(self.b, None, {"x-amz-bucket-object-lock-enabled": "true"}))
+        for name in "abcdefghijkl":
+            version = self.write(name, b"held")
+            self.document(f"{self.b}/{name}", "<LegalHold><Status>ON</Status></LegalHold>", legal_hold="")
+            self.write(name, b"free")
+        self.larder("rm", "-r", self.b)
+        errors = self.larder("rm", "-ry", "--jobs", "1", "--versions", self.b, status=1)
+        self.assertRegex(errors, f"version {version} of {self.b}/l: .*legal hold")
+        self.assertIn("12 destroyed (48B), 12 failed", errors)
+        self.assertEqual([v["marker"] for v in self.versions()], [True, False] * 12)
+
+    def test_a_history_of_several_pages(self):
+        self.versioning()
+        self.write("a", b"first")
+        then = self.moment()
+        for _ in range(1001):
+            self.expect(self.s3.delete(self.b + "/a"), 204)
+        self.write("b", b"")
+        self.larder("rm", self.b + "/b")
+        self.assertEqual(self.larder("undo", "-rn", self.b), f"{self.b}/a\n{self.b}/b\n")
+        self.assertEqual(self.larder("undo", "-rn", self.b, "--at", then), f"{self.b}/a\n")
+
+
+class UnlinkedTest(FolderTest, RebuildTest):
+    def test_the_object_survives_a_failure_and_a_rebuild(self):
+        c = self.cluster = self.store("--min-replicas", "2", volumes=2, replicas=2)
+        self.b = self.plain_bucket("/plain")
+        bodies = {"small": b"data", "large": os.urandom(2 << 20), "empty": b""}
+        for name, body in bodies.items():
+            self.write(name, body, {"x-amz-meta-a": "b", "Content-Type": "text/css"})
+        self.ok(self.s3.put(self.b + "/small", tagging("v"), tagging=""))
+        self.larder("unlink", "-r", self.b)
+        c.volumes[0].stop()
+        key = self.b + "/small"
+        self.assertGreaterEqual(fetch("PUT", f"{c.url}{key}?from={key}&unlinked", b"").status, 502)
+        self.expect(self.s3.get(key), 404)
+        self.start_volumes(c, c.volumes[:1])
+        c.settle()
+        self.larder("undo", "-r", self.b)
+        self.rebuild(c)
+        c.settle()
+        for name, body in bodies.items():
+            self.has(f"{self.b}/{name}", body, {"x-amz-meta-a": "b", "content-type": "text/css"})
+        self.assertEqual(self.tags(key), ["v"])
+
+
+class AccessTest(FolderTest):
+    def test_permissions_and_unknown_md5s(self):
+        accounts = file_with("root secret admin\nreader secret read\nwriter secret write\n")
+        c = self.cluster = self.store("--credentials", accounts, "--no-md5sum", account=("root", "secret"),
+                                      volumes=1)
+        os.environ["LARDER_CREDENTIALS"] = accounts
+        self.addCleanup(os.environ.pop, "LARDER_CREDENTIALS")
+        key = self.b + "/a"
+        self.assertEqual(c.larder("put", key, "--no-md5", data=b"then").returncode, 0)
+        self.larder("unlink", key)
+        for name in ("reader", "writer"):
+            self.expect(c.curl(key, "-X", "PUT", "-d", "", "-u", name + ":secret",
+                               query=f"from={key}&unlinked"), 403)
+        self.larder("undo", key)
+        self.versioning()
+        self.assertEqual(c.larder("put", key + "2", "--no-md5", data=b"then").returncode, 0)
+        then = self.moment()
+        self.write("a2", b"late")
+        for _ in range(2):
+            self.larder("undo", "-r", self.b, "--at", then)
+            self.assertEqual([v["md5"] for v in self.versions("a2")], [md5(b"then"), md5(b"late"), ""])
+        for number in range(12):
+            self.write(str(number), b"data")
+        self.assertRegex(self.larder("rm", "-ry", "--versions", "--jobs", "1", self.b, "--credentials",
+                                     file_with("reader secret\n"), status=1), "10 failed.*\n.*gave up")
+
+
+class ShardTest(FolderTest, ShardsTest):
+    def test_keys_of_both_shards(self):
+        self.cluster = self.new_store(Shards, **with_endpoint(volumes=1))
+        self.cluster.join([])
+        self.enter(self.cluster.master)
+        hidden, deleted = ([self.cluster.key_of(shard, self.b + name) for shard in self.cluster.shards]
+                           for name in ("/hidden", "/deleted"))
+        for key in hidden + deleted:
+            self.ok(self.s3.put(key, b"data"))
+        self.larder("unlink", *hidden)
+        self.versioning()
+        self.larder("rm", *deleted)
+        self.larder("undo", "-r", self.b)
+        for key in hidden + deleted:
+            self.has(key, b"data")
+            self.assertEqual(fetch("GET", self.larder("share", key).split()[0]).body, b"data")
+        self.larder("rm", "-ry", "--versions", self.b)
+        self.assertEqual(self.versions(), [])

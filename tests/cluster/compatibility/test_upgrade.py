@@ -1,0 +1,334 @@
+"""Checks that the data and command lines of earlier releases still work. They are built from git."""
+import os
+import subprocess
+import unittest
+import zlib
+
+from batches import Objects
+from harness import BIN, SLOW, build_release, fetch, free_port, from_release, poll, start_together
+from histories import HistoryTest
+from masters import have_etcd
+from s3 import b64, endpoint_of, files_of, joined_etag, text, with_endpoint
+from shards import Groups, Shards, ShardsTest
+from timing import no_stalls
+
+VALUES = {**{"/k%02d" % n: b"value %d" % n for n in range(20)},
+          "/ü /%41?": b"odd", "/" + "long" * 200: b"long", "/large": bytes(range(256)) * 8000}
+ENABLED = b"<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>"
+
+
+class EveryRelease:
+    """The tests that apply to every earlier release, which EARLIER names."""
+
+    @classmethod
+    def setUpClass(cls):
+        cls.earlier = build_release(cls.EARLIER)
+
+    def start(self, store, programs):
+        for server in store.master, *store.volumes:
+            server.stop()
+            server.argv = from_release(programs, server.argv)
+        store.client.close()
+        start_together(store.volumes)
+        store.master.start()
+
+    def old_store(self, kind=Shards, **options):
+        store = self.new_store(kind, volumes=2, subvolumes=2, start=False,
+                               master_options=["--overwrite"], **options)
+        self.start(store, self.earlier)
+        store.wait_master_ready()
+        for key in "/k00", "/deleted", "/unlinked":
+            self.expect(store.put(key, "before"), 201)
+        for key, value in VALUES.items():
+            self.soon(lambda key=key, value=value: store.put(key, value, Content_Type="text/odd"), 201)
+        self.soon(lambda: store.delete("/deleted"), 204)
+        self.soon(lambda: store.request("UNLINK", "/unlinked"), 204)
+        return store
+
+    def tool(self, store, *args):
+        done = store.larder(*args)
+        self.assertEqual(done.returncode, 0, done.stdout + done.stderr)
+
+    def assert_whole(self, store):
+        store.wait_master_ready()
+        for key, value in VALUES.items():
+            answer = self.expect(store.get(key), 200)
+            self.assertEqual((answer.body, answer.headers["content-type"]), (value, "text/odd"), key)
+        tail = self.expect(store.get("/large", Range="bytes=-300"), 206)
+        self.assertEqual(tail.body, VALUES["/large"][-300:])
+        self.assertEqual(set(store.list()["keys"]), set(VALUES))
+        self.assertEqual(store.list(what="unlinked")["keys"], ["/unlinked"])
+        store.wait_idle()
+        self.tool(store, "verify", "--deep")
+
+    def test_index_and_volumes(self):
+        store = self.old_store()
+        self.start(store, BIN)
+        self.assert_whole(store)
+        self.assertTrue(store.own_keys(store.join()))
+        self.assert_whole(store)
+
+    def test_backup(self):
+        store = self.old_store()
+        subprocess.run([self.earlier + "/larder", "backup", "-m", store.url, store.path("backup")],
+                       check=True)
+        store.lose_index(store.master)
+        self.tool(store, "restore", store.path("backup"), "--db", store.path("index"))
+        self.start(store, BIN)
+        self.tool(store, "verify", "--repair")
+        self.assert_whole(store)
+
+    @unittest.skipUnless(have_etcd(), "no etcd")
+    def test_log_in_etcd(self):
+        """A new master follows the old one, and takes over."""
+        store = self.old_store(Groups, masters=1, etcds=1)
+        self.soon(lambda: store.put("/k01", "meanwhile"), 201)
+        new = store.add_master().start()
+        store.wait_master_ready()
+        self.soon(lambda: store.put("/k01", VALUES["/k01"], Content_Type="text/odd"), 201)
+        store.master.stop()
+        self.assertIs(store.writer(), new)
+        store.url = new.url
+        self.assert_whole(store)
+
+
+class UpgradeTest(EveryRelease, ShardsTest):
+    EARLIER = "78e279e"  # index records 1, checkpoint 1, volume layout 1, log entries 1
+
+    def versioned_store(self, kind=Shards, **options):
+        store = self.new_store(kind, volumes=1, replicas=1, **options,
+                               master_options=["--s3", str(free_port())])
+        s3 = endpoint_of(store.master)
+        self.expect(s3.put("/bucket"), 200)
+        self.soon(lambda: s3.put("/bucket", ENABLED, versioning=""), 200)
+        for value in b"old", b"new":
+            self.expect(s3.put("/bucket/key", value), 200)
+        return store
+
+    def as_earlier(self, master):
+        """Returns the master's command line for the earlier release, without --s3."""
+        argv = from_release(self.earlier, master.argv)
+        return argv[:argv.index("--s3")] + argv[argv.index("--s3") + 2:] if "--s3" in argv else argv
+
+    def assert_refuses_index(self, store):
+        done = subprocess.run(self.as_earlier(store.master), capture_output=True, text=True,
+                              timeout=20 * SLOW)
+        self.assertNotEqual(done.returncode, 0)
+        self.assertIn("open-failed", done.stderr)
+
+    def test_no_downgrade_after_versioning(self):
+        store = self.versioned_store()
+        self.tool(store, "backup", store.path("backup"))
+        store.master.stop()
+        self.assert_refuses_index(store)
+        store.start_master()
+        self.assertEqual(self.expect(store.get("/bucket/key"), 200).body, b"new")
+        store.lose_index(store.master)
+        restore = ["restore", store.path("backup"), "--db", store.path("index")]
+        done = subprocess.run([self.earlier + "/larder", *restore], capture_output=True, text=True)
+        self.assertNotEqual(done.returncode, 0)
+        self.assertIn("version 2", done.stderr)
+        self.tool(store, *restore)
+        self.assert_refuses_index(store)
+
+    @unittest.skipUnless(have_etcd(), "no etcd")
+    def test_old_master_cannot_follow_versions(self):
+        store = self.versioned_store(Groups, masters=1, etcds=1)
+        old = store.add_master()
+        old.argv = self.as_earlier(old)
+        old.start(wait=False)
+        poll("the old master refuses the log or the checkpoint", 20 * SLOW,
+             lambda: "damaged-entry" in old.log_text() or "version 2" in old.log_text())
+        self.assertNotEqual(store.get_at(old, "/bucket/key", "stale", follow=False).status, 302)
+
+    def test_new_master_with_old_volume_servers(self):
+        """Old volume servers know no batches, so they must get one request at a time."""
+        store = self.old_store()
+        store.master.stop()
+        store.master.argv = from_release(BIN, store.master.argv)
+        store.start_master()
+        for volume in store.volumes:
+            self.assertNotIn("batch_base", store.admin("/admin/health", volume))
+        done = store.larder("bench", "--op", "cycle", "--count", "300", "--clients", "32")
+        self.assertEqual(done.returncode, 0, done.stdout + done.stderr)
+        self.assertNotIn(" replicate ", store.master.log_text())
+        self.assert_whole(store)
+
+
+class ShardedUpgradeTest(UpgradeTest):
+    EARLIER = "d0d497b"  # It added disk owners, epochs, stored headers, S3 and shards.
+
+    def test_concurrent_requests_with_metadata_to_old_volume_servers(self):
+        store = self.old_store()
+        store.master.stop()
+        store.master.argv = from_release(BIN, store.master.argv)
+        store.start_master()
+        Objects(self, store).cycle()
+
+    def test_s3_objects_and_uploads(self):
+        store = self.new_store(volumes=2, subvolumes=2, start=False,
+                               master_options=["--s3", str(free_port())])
+        self.start(store, self.earlier)
+        store.wait_master_ready()
+        s3, parts = endpoint_of(store.master), [b"a" * (5 << 20), b"end"]
+        headers = {"x-amz-meta-owner": "ann", "cache-control": "max-age=7"}
+        self.expect(s3.put("/bucket"), 200)
+        uploads = {key: text(self.expect(s3.post(key, None, headers, uploads=""), 200), "UploadId")
+                   for key in ("/bucket/completed", "/bucket/open")}
+        for key, upload in uploads.items():
+            for number, part in enumerate(parts, 1):
+                self.expect(s3.put(key, part, uploadId=upload, partNumber=number), 200)
+        self.expect(s3.complete("/bucket/completed", uploads["/bucket/completed"], parts), 200)
+
+        self.start(store, BIN)
+        store.wait_master_ready()
+        self.expect(s3.complete("/bucket/open", uploads["/bucket/open"], parts), 200)
+        for key in uploads:
+            response = self.expect(s3.get(key), 200)
+            self.assertTrue(response.body == b"".join(parts), key)
+            self.assertLessEqual({**headers, "etag": joined_etag(parts)}.items(), response.headers.items())
+            self.assertEqual(self.expect(s3.get(key, partNumber=2), 206).body, b"end")
+
+    def test_shards_and_their_backup(self):
+        store = self.old_store()
+        shard = store.new_shard()
+        shard.argv = from_release(self.earlier, shard.argv)
+        shard.start()
+        store.wait_settled()
+        own_keys = store.own_keys(shard)
+        self.assertTrue(own_keys)
+        subprocess.run([self.earlier + "/larder", "backup", "-m", store.url, store.path("backup")],
+                       check=True)
+        self.start(store, BIN)
+        poll("the old shard makes the statement unknown", 30 * SLOW,
+             lambda: "too old" in store.admin("/admin/status")["survives"]["text"])
+        shard.stop()
+        shard.argv = from_release(BIN, shard.argv)
+        shard.start()
+        poll("both shards are up", 30 * SLOW, lambda: store.larder("status").returncode == 0)
+        self.assertEqual(store.own_keys(shard), own_keys)
+        self.assert_whole(store)
+
+        store.lose_index(shard)
+        self.tool(store, "restore", store.path("backup"), "--shard", "2", "--db", shard.dir)
+        shard.start()
+        self.tool(store, "verify", "--repair")
+        self.assertEqual(store.own_keys(shard), own_keys)
+        self.assert_whole(store)
+
+
+class VersionedUpgradeTest(EveryRelease, HistoryTest, ShardsTest):
+    EARLIER = "d51e1cb"  # It added bucket settings, policies, versions, tags, locks and sidecars.
+    ATTRIBUTES = ("fields", "info", "type")  # Those of a small object with a checksum.
+    VOLUME_OPTIONS = ()
+    SETTINGS = {
+        "object-lock": b"<ObjectLockConfiguration><ObjectLockEnabled>Enabled</ObjectLockEnabled>"
+                       b"</ObjectLockConfiguration>",
+        "lifecycle": b"<LifecycleConfiguration><Rule><ID>old</ID><Status>Enabled</Status><Filter/>"
+                     b"<Expiration><Days>90</Days></Expiration></Rule></LifecycleConfiguration>",
+        "policy": b'{"Version": "2012-10-17", "Statement": [{"Effect": "Allow", "Principal": "*",'
+                  b' "Action": "s3:GetObject", "Resource": "arn:aws:s3:::BUCKET/public/*"}]}'}
+    PROPERTIES = {
+        "tagging": b"<Tagging><TagSet><Tag><Key>owner</Key><Value>ann</Value></Tag></TagSet></Tagging>",
+        "legal-hold": b"<LegalHold><Status>ON</Status></LegalHold>",
+        "retention": b"<Retention><Mode>COMPLIANCE</Mode>"
+                     b"<RetainUntilDate>2140-01-01T00:00:00Z</RetainUntilDate></Retention>"}
+
+    def test_checksums_in_both_forms_of_the_compact_attribute(self):
+        """Each release serves the other's replicas, and takes none of them for corrupt."""
+        store = self.new_store(**with_endpoint(volumes=1, replicas=1, start=False))
+        s3, objects = endpoint_of(store.master), {}
+
+        def put(key):
+            crc = b64(zlib.crc32(key.encode()).to_bytes(4, "big"))
+            self.ok(s3.put(key, key.encode(), {"x-amz-checksum-crc32": crc, "content-type": "text/odd"}))
+            objects[key] = {"x-amz-checksum-crc32": crc, "content-type": "text/odd"}
+            return sorted(os.listxattr(*files_of(store, key)))
+
+        def assert_served():
+            self.tool(store, "scrub", "--wait")
+            self.tool(store, "verify", "--deep")
+            for key, headers in objects.items():
+                response = self.ok(s3.get(key, {"x-amz-checksum-mode": "ENABLED"}))
+                self.assertEqual(response.body, key.encode())
+                self.assertLessEqual(headers.items(), response.headers.items())
+
+        self.start(store, self.earlier)
+        store.settle()
+        self.ok(s3.put("/bucket"))
+        self.assertEqual(put("/bucket/text"), ["user.larder." + name for name in self.ATTRIBUTES])
+        self.start(store, BIN)
+        store.settle()
+        self.assertEqual(put("/bucket/packed"), ["user.larder.info"])
+        store.lose_index(store.master)
+        self.tool(store, "rebuild", "--db", store.path("index"), "--volumes", ",".join(store.names()),
+                  "--replicas", "1", "--subvolumes", "2")
+        store.start_master()
+        assert_served()
+        volume = store.volumes[0]
+        volume.stop()
+        volume.argv = from_release(self.earlier, volume.argv)
+        volume.start()
+        store.settle()
+        assert_served()
+
+    def test_versions_locks_and_settings(self):
+        store = self.new_store(**with_endpoint(volumes=2, subvolumes=2, start=False,
+                                               volume_options=self.VOLUME_OPTIONS))
+        self.start(store, self.earlier)
+        store.settle()
+        self.enter(store.master)
+        key = self.fill()[0]
+        documents = [(self.b, *item) for item in self.SETTINGS.items()]
+        documents += [(key, *item) for item in self.PROPERTIES.items()]
+        for path, name, body in documents:
+            body = body.replace(b"BUCKET", self.b[1:].encode())
+            self.expect(self.s3.put(path, body, **{name: ""}), 200, 204)
+
+        def read_documents():
+            return [self.ok(self.s3.get(path, **{name: ""})).body for path, name, _ in documents]
+        before = read_documents()
+
+        def assert_unchanged():
+            store.settle()
+            self.assert_histories()
+            self.assertEqual(read_documents(), before)
+            self.expect(self.s3.delete(key, versionId=list(self.histories[key])[-1]), 403)
+        self.start(store, BIN)
+        assert_unchanged()
+        store.lose_index(store.master)
+        self.tool(store, "rebuild", "--db", store.path("index"), "--volumes", ",".join(store.names()),
+                  "--replicas", "2", "--subvolumes", "2")
+        store.start_master()
+        assert_unchanged()
+
+
+class FailoverUpgradeTest(VersionedUpgradeTest):
+    """test_server_upgrade.py covers the directories of this release's `larder server`."""
+
+    EARLIER = "86706ca"  # It added quotas, encryption settings, the packed attribute and the audit position.
+    ATTRIBUTES = ("info",)
+    VOLUME_OPTIONS = ("--encrypted-disks",)
+    SETTINGS = {
+        **VersionedUpgradeTest.SETTINGS,
+        "quota": b"<BucketQuota><Bytes>1000000000</Bytes></BucketQuota>",
+        "encryption": b"<ServerSideEncryptionConfiguration><Rule><ApplyServerSideEncryptionByDefault>"
+                      b"<SSEAlgorithm>AES256</SSEAlgorithm></ApplyServerSideEncryptionByDefault></Rule>"
+                      b"</ServerSideEncryptionConfiguration>"}
+
+    @no_stalls
+    def test_audit_position(self):
+        """The audit resumes a minute after the start, so only `make soak` waits for that."""
+        store = self.old_store()
+        store.volumes[0].pause()
+        self.expect(fetch("POST", store.url + "/admin/scrub"), 204)
+        poll("the audit runs", 20 * SLOW, lambda: store.admin("/admin/status")["audit"]["running"])
+        store.master.ask_to_end()
+        poll("the master stops", 20 * SLOW, lambda: "event=stopping" in store.master.log_text())
+        store.volumes[0].resume()
+        store.master.stop()
+        self.assertIn("event=interrupted", store.master.log_text())
+        self.start(store, BIN)
+        self.assert_whole(store)
+        if os.environ.get("SOAK"):
+            poll("the audit resumes", 120 * SLOW, lambda: "event=resumed" in store.master.log_text())

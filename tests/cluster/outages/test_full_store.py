@@ -1,0 +1,88 @@
+"""Whatever frees space or protects data works on a full store."""
+import json
+import os
+
+from harness import SLOW, poll
+from lifecycles import PAST, LifecycleTest, rule
+from locks import LockTest
+from namespaces import NetworkTest
+from s3 import endpoint_of
+from s3_stores import READER, ROOT, credentials
+
+HUGE_RESERVE = ["--reserve", "1000T"]
+DENY = {"Version": "2012-10-17", "Statement": [
+    {"Effect": "Deny", "Principal": "*", "Action": "s3:GetObject", "Resource": "arn:aws:s3:::%s/secret"}]}
+
+
+class LargeReserve(LockTest, LifecycleTest):
+    def test_full_volumes(self):
+        self.can_be_emptied(lambda c: c.volumes)
+
+    def test_a_full_index_disk(self):
+        self.can_be_emptied(lambda c: [c.master])
+
+    def test_a_deny_can_be_added(self):
+        c = self.store(*credentials(self), account=ROOT, volumes=1)
+        self.make_full(c.volumes)
+        policy = (json.dumps(DENY) % self.b[1:]).encode()
+        self.patiently(lambda: self.s3.put(self.b, policy, policy=""), 200, 204)
+        self.denied(endpoint_of(c.master, account=READER).get(self.b + "/secret"))
+
+    def test_a_delete_waits_for_an_offline_volume(self):
+        """Clients retry after a 503, but not after a 507."""
+        c = self.store(volumes=2)
+        self.put()
+        full, offline = c.volumes
+        offline.stop()
+        self.make_full([full])
+        for state in ('"full"', '"down"'):
+            poll("a volume is " + state, 20 * SLOW,
+                 lambda s=state: s in json.dumps(c.admin("/admin/volumes")))
+        self.expect(self.s3.delete(self.k), 503)
+        offline.start()
+        self.patiently(lambda: self.s3.delete(self.k), 204)
+
+    def make_full(self, servers):
+        for server in servers:
+            server.stop()
+            server.argv += HUGE_RESERVE
+            server.start()
+        poll("the store is full", 20 * SLOW, lambda: self.s3.put(self.b + "/new", b"value").status == 507)
+
+    def can_be_emptied(self, servers_of):
+        c = self.store(volumes=2)
+        held = self.put({"x-amz-object-lock-legal-hold": "ON"})
+        for name in ("/cli", "/expires"):
+            self.ok(self.s3.put(self.b + name, b"value"))
+        self.expect(c.put("/unversioned", b"value"), 201)
+        self.make_full(servers_of(c))
+        c.client.close()
+        self.patiently(lambda: self.s3.delete(self.k), 204)
+        self.expect(self.s3.get(self.k), 404)
+        self.assertEqual(c.larder("rm", self.b + "/cli").returncode, 0)
+        self.expect(c.delete("/unversioned"), 204)
+        self.is_locked(held)
+        self.ok(self.hold("OFF", versionId=held))
+        self.expect(self.s3.delete(self.k, versionId=held), 204)
+        self.set_rules(rule(PAST, "expires"))
+        poll("the object expires", 20 * SLOW, lambda: self.s3.get(self.b + "/expires").status == 404)
+        self.expect(self.s3.put(self.b + "/new", b"value"), 507)
+        self.expect(c.put("/empty", b"", Larder_Empty="1"), 507)
+
+
+class SmallDisk(NetworkTest):
+    def test_uploads_stop_before_the_reserve_of_the_index(self):
+        store = self.host()
+        (store / "disk").mkdir()
+        self.inside(store, "mount", "-t", "tmpfs", "-o", "size=64m", "none", store / "disk")
+        store.start("disk", "--listen", "0.0.0.0")
+        keys = []
+        for size in (8 << 20, 1 << 20):
+            while (status := store.request("PUT", "/%d" % len(keys), os.urandom(size)).status) == 201:
+                keys.append("/%d" % len(keys))
+            self.assertEqual(status, 507)
+        disk = os.statvfs(store.seen(store / "disk"))
+        self.assertGreater(disk.f_bavail * disk.f_frsize, 16 << 20)
+        for key in keys:
+            self.expect(store.request("DELETE", key), 204)
+        store.until("uploads work again", lambda: store.request("PUT", "/again", b"value").status == 201)

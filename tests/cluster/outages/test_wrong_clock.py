@@ -1,0 +1,247 @@
+"""A wrong clock may delay expiry, but never destroys data, ends a lock, reorders writes or reuses an ID."""
+import datetime
+import os
+import re
+import shutil
+import subprocess
+import time
+
+import procedures
+from clocks import DAY, YEAR, Clock
+from harness import BIN, SLOW, fetch, poll
+from lifecycles import LifecycleTest, days, noncurrent, rule
+from locks import MODE, UNTIL, LockTest, configuration
+from masters import MastersTest
+from s3 import text, texts, with_endpoint
+
+ONE_YEAR = configuration("<Mode>COMPLIANCE</Mode><Years>1</Years>")
+EXPIRY = rule(days(30) + noncurrent(NoncurrentDays=1))
+
+
+def seconds(iso):
+    return datetime.datetime.fromisoformat(iso).timestamp()
+
+
+class OneMaster(LockTest, LifecycleTest):
+    def start(self, shift=0, volumes_too=True):
+        self.c = c = self.new_cluster(**with_endpoint(volumes=1), start=False)
+        self.clock = Clock(c.path("clock"))
+        self.clock.govern(*(c.servers() if volumes_too else [c.master]))
+        self.clock.shift(shift)
+        c.volumes[0].start()
+        c.start_master()
+        self.enter(c.master)
+
+    def restart(self, shift):
+        self.c.master.stop()
+        self.clock.shift(shift)
+        self.c.start_master()
+
+    def warning(self):
+        return " ".join(str(p) for p in self.c.admin("/admin/status")["problems"] if "clock" in str(p))
+
+    def wait_warning(self, pattern):
+        poll("a warning like %r" % pattern, 20 * SLOW, lambda: re.search(pattern, self.warning()))
+
+    def wait_trusted(self):
+        poll("the warning ends", 20 * SLOW, lambda: not self.warning())
+
+    def apply_rules(self):
+        """Returns after a pass that began later than this call."""
+        def passes():
+            return self.c.master.log_text().count("event=pass ")
+        for _ in range(2):
+            before = passes()
+            self.set_rules(EXPIRY, rule(days(1000 + before), "other"))
+            poll("a pass", 20 * SLOW, lambda before=before: passes() > before)
+
+    def is_kept(self, version):
+        self.apply_rules()
+        self.is_locked(version)
+        self.denied(self.retain("GOVERNANCE", "2140-01-01T00:00:00Z", versionId=version))
+        self.assertEqual(self.ok(self.s3.get(self.k)).headers["x-amz-version-id"], version)
+
+    def locked_version(self):
+        self.ok(self.s3.put(self.b, ONE_YEAR, object_lock=""))
+        return self.put()
+
+    def test_a_jump_ahead_destroys_nothing_and_leaves_no_trace(self):
+        self.start()
+        version = self.locked_version()
+        self.clock.shift(5 * YEAR)
+        self.wait_warning("jumped ahead.*confirm-clock")
+        self.is_kept(version)
+        self.restart(5 * YEAR)
+        self.is_kept(version)
+        self.clock.shift(0)
+        self.wait_trusted()
+        self.put()
+        self.assertLess(seconds(self.listed("Version/LastModified")[0]), time.time() + 60)
+
+    def test_a_small_jump_does_not_end_a_lock(self):
+        self.start()
+        until = datetime.datetime.now(datetime.timezone.utc) + datetime.timedelta(minutes=40)
+        version = self.put({MODE: "COMPLIANCE", UNTIL: until.strftime("%Y-%m-%dT%H:%M:%SZ")})
+        self.clock.shift(50 * 60)
+        self.is_kept(version)
+
+    def test_a_restart_does_not_turn_a_jump_into_downtime(self):
+        self.start()
+        self.ok(self.s3.put(self.b, configuration("<Mode>COMPLIANCE</Mode><Days>1</Days>"), object_lock=""))
+        version = self.put()
+        self.clock.shift(10 * DAY)
+        poll("the jump is noticed", 20 * SLOW, lambda: "clock-distrusted" in self.c.master.log_text())
+        self.restart(10 * DAY)
+        self.is_kept(version)
+
+    def test_ordinary_downtime_counts_and_a_long_one_needs_confirming(self):
+        self.start()
+        self.ok(self.s3.put(self.b, configuration("<Mode>COMPLIANCE</Mode><Days>1</Days>"), object_lock=""))
+        short, long = self.put(), self.locked_version()
+        self.restart(2 * DAY)
+        self.assertEqual(self.warning(), "")
+        self.expect(self.s3.delete(self.k, versionId=short), 204)
+        self.restart(2 * YEAR)
+        self.is_kept(long)
+        procedures.run(self.c, "tools/manual/larder-recovery.7.md", "The master does not trust its clock",
+                       {"URL": self.c.url}, instead={1: lambda: None})
+        self.c.master.kill()
+        self.c.start_master()
+        self.assertEqual(self.warning(), "")
+        self.expect(self.s3.delete(self.k, versionId=long), 204)
+
+    def test_what_is_written_behind_time_is_not_old(self):
+        self.start()
+        first = self.locked_version()
+        self.restart(-400 * DAY)
+        self.wait_warning("already reached")
+        self.assertIn("set the clock", text(self.expect(self.s3.put(self.k, b"value"), 503), "Message"))
+        second = self.put({MODE: "COMPLIANCE", UNTIL: "2140-01-01T00:00:00Z"})
+        self.clock.shift(0)
+        self.wait_trusted()
+        self.is_kept(second)
+        self.assertEqual(self.listed("Version/VersionId"), [second, first])
+        newer, older = self.listed("Version/LastModified")
+        self.assertGreater(newer, older)
+
+    def test_a_jump_back_does_not_shorten_a_default_retention(self):
+        self.start()
+        self.put()
+        self.clock.shift(-400 * DAY)
+        version = self.locked_version()
+        self.clock.shift(0)
+        self.is_kept(version)
+
+    def test_a_clock_that_was_never_set(self):
+        self.start(DAY - time.time())
+        self.wait_warning("1970")
+        self.put()
+        self.ok(self.s3.put(self.b, ONE_YEAR, object_lock=""))
+        self.assertIn("set the clock", text(self.expect(self.s3.put(self.k, b"value"), 503), "Message"))
+        self.assertEqual(self.c.larder("confirm-clock").returncode, 1)
+        self.clock.shift(0)
+        self.wait_trusted()
+        self.apply_rules()
+        self.has(self.k, b"value")
+        self.is_locked(self.put())
+
+    def test_an_id_is_not_used_again(self):
+        self.start()
+        self.clock.shift(600)
+        ids = [self.put()]
+        self.clock.shift(0)
+        for _ in range(3):
+            ids.append(self.put())
+            self.assertEqual(self.listed("Version/VersionId"), [ids[-1], ids[0]])
+            self.expect(self.s3.delete(self.k, versionId=ids[-1]), 204)
+            self.c.wait_idle()
+        self.assertEqual(len(set(ids)), len(ids), ids)
+
+    def test_an_open_upload_is_not_abandoned(self):
+        self.start()
+        upload = self.upload(self.k, [b"part"])
+        self.set_rules(rule("<AbortIncompleteMultipartUpload><DaysAfterInitiation>1</DaysAfterInitiation>"
+                            "</AbortIncompleteMultipartUpload>"))
+        self.restart(YEAR)
+        self.wait_log(self.c.master, "(?s)clock-distrusted.*event=pass ")
+        self.assertEqual(texts(self.ok(self.s3.get(self.b, uploads="")), "Upload/UploadId"), [upload])
+
+    def test_the_volumes_contradict_a_rebuilt_index(self):
+        self.start(volumes_too=False)
+        version = self.locked_version()
+        self.rebuild(5 * YEAR)
+        self.is_kept(version)
+        self.assertEqual(self.c.larder("confirm-clock").returncode, 0)
+        self.wait_warning("volume servers' clocks")
+        self.is_kept(version)
+
+    def lose_index(self, shift):
+        self.c.master.stop()
+        shutil.rmtree(self.c.path("index"))
+        self.clock.shift(shift)
+
+    def run_with_clock(self, *arguments):
+        subprocess.run([BIN + "/larder", *arguments], env={**os.environ, **self.clock.environment()},
+                       capture_output=True, check=True)
+
+    def rebuild(self, shift):
+        self.lose_index(shift)
+        self.run_with_clock("rebuild", "--db", self.c.path("index"), "--volumes", self.c.names()[0],
+                            "--replicas", "1")
+        self.c.start_master()
+
+    def test_a_restore_under_a_clock_that_is_ahead(self):
+        self.start()
+        version = self.locked_version()
+        self.run_with_clock("backup", "--master", self.c.url, self.c.path("backup"))
+        self.lose_index(10 * YEAR)
+        self.run_with_clock("restore", self.c.path("backup"), "--db", self.c.path("index"))
+        self.c.start_master(ready=False)
+        self.run_with_clock("verify", "--repair", "--master", self.c.url)
+        self.is_kept(version)
+
+    def test_a_rebuild_does_not_believe_objects_from_the_future(self):
+        self.start()
+        version = self.locked_version()
+        for shift in 5 * YEAR, 10 * YEAR:
+            self.clock.shift(shift)
+            self.ok(self.s3.put(self.b + "/%d" % shift, b"value"))
+        self.rebuild(10 * YEAR)
+        self.is_kept(version)
+
+    def test_a_rebuild_under_a_clock_that_is_behind(self):
+        self.start()
+        self.put()
+        self.rebuild(-10 * YEAR)
+        self.wait_warning("already reached")
+        self.put()
+        newer, older = self.listed("Version/LastModified")
+        self.assertGreaterEqual(newer, older)
+
+    def test_an_empty_store_follows_its_clock(self):
+        c = self.c = self.new_cluster(volumes=1, start=False)
+        clock = Clock(c.path("clock"))
+        clock.govern(*c.servers())
+        clock.shift(YEAR)
+        c.volumes[0].start()
+        c.start_master()
+        clock.shift(0)
+        self.wait_trusted()
+
+
+class Followers(MastersTest):
+    def test_a_follower_confirms_its_own_clock(self):
+        c = self.new_masters()
+        self.expect(c.put("/a", b"a"), 201)
+        follower = c.followers()[0]
+        follower.stop()
+        clock = Clock(c.path("clock"))
+        clock.govern(follower)
+        clock.shift(-YEAR)
+        follower.start()
+
+        def warns():
+            return "already reached" in str(c.admin("/admin/status", follower)["problems"])
+        poll("the follower warns", 20 * SLOW, warns)
+        self.expect(fetch("POST", follower.url + "/admin/confirm-clock"), 204)
+        self.assertFalse(warns())

@@ -1,0 +1,265 @@
+"""A Deny stops every request that has its effect, on both APIs and however it is spelled."""
+import hmac
+import json
+
+from access import Secret, basic, file_with
+from harness import Cluster, fetch
+from locks import HOLD, LATE, MODE, UNTIL
+from s3 import S3, S3Test, b64, delete_document, endpoint_of, text, texts, with_endpoint
+
+ROOT, ANN, BOB = ((name, name + "-secret") for name in ("root", "ann", "bob"))
+ACCOUNTS = "root root-secret admin\nann ann-secret read,write\nbob bob-secret read,write\n"
+EVERYONE = "http://acs.amazonaws.com/groups/global/AllUsers"
+TAGS = "<Tagging><TagSet><Tag><Key>public</Key><Value>yes</Value></Tag></TagSet></Tagging>"
+RETENTION = "<Retention><Mode>GOVERNANCE</Mode><RetainUntilDate>%s</RetainUntilDate></Retention>" % LATE
+OWNERSHIP = (b"<OwnershipControls><Rule><ObjectOwnership>ObjectWriter</ObjectOwnership></Rule>"
+             b"</OwnershipControls>")
+
+
+def acl(grants=""):
+    return ("<AccessControlPolicy><AccessControlList>%s</AccessControlList></AccessControlPolicy>"
+            % grants).encode()
+
+
+PUBLIC_ACL = acl("<Grant><Grantee><URI>%s</URI></Grantee><Permission>READ</Permission></Grant>" % EVERYONE)
+
+
+class Sender:
+    """Sends one account's requests for `key`. If `version` is set, they name that version."""
+
+    def __init__(self, test, account, key, version=None):
+        self.test, self.account, self.key = test, account, key
+        self.s3 = endpoint_of(test.cluster.master, account=account)
+        self.bucket, self.name = key[1:].split("/")
+        self.version = {"versionId": version} if version else {}
+        self.source = key + ("?versionId=" + version if version else "")
+        self.elsewhere = test.other + "/" + self.name
+
+    def send(self, method, body=None, fields=None, **query):
+        return self.s3.request(method, self.key, body, fields, **self.version, **query)
+
+    def native(self, method, *query, path=None, body=None):
+        query += tuple("%s=%s" % pair for pair in self.version.items())
+        url = "%s%s?%s" % (self.test.cluster.url, path or self.key, "&".join(query))
+        return fetch(method, url, body, basic(":".join(self.account)))
+
+    def copy_out(self, fields=None, **query):
+        fields = {"x-amz-copy-source": self.source, **(fields or {})}
+        return self.s3.put(self.elsewhere, None, fields, **query)
+
+    def native_copy_out(self):
+        return self.native("PUT", "from=" + self.key, path=self.elsewhere)
+
+    def copy_in(self, source, fields=None, **query):
+        return self.s3.copy(self.test.other + source, self.key, fields, **query)
+
+    def native_copy_in(self, source):
+        return self.native("PUT", "from=" + self.test.other + source)
+
+    def part_of(self, key, parts=()):
+        return {"uploadId": self.test.upload(key, parts), "partNumber": 1}
+
+    def delete_objects(self):
+        version = "".join("<VersionId>%s</VersionId>" % each for each in self.version.values())
+        document = delete_document([self.name]).replace(b"</Key>", b"</Key>" + version.encode())
+        response = self.test.ok(self.s3.post("/" + self.bucket, document, delete=""))
+        response.status = {None: 200, "AccessDenied": 403}[text(response, "Error/Code")]
+        return response
+
+    def form(self, fields):
+        part = '--B\r\nContent-Disposition: form-data; name="%s"\r\n\r\n%s\r\n'
+        body = "".join(part % field for field in {"key": self.name, **fields, "file": "new"}.items())
+        headers = {"Content-Type": "multipart/form-data; boundary=B"}
+        return S3(self.s3.port).post("/" + self.bucket, (body + "--B--\r\n").encode(), headers)
+
+    def signed_form(self, fields):
+        from_fields = [{name: value} for name, value in fields.items()]
+        return self.form({**fields, **sign_form(self.account, self.bucket, self.name, from_fields)})
+
+
+def sign_form(account, bucket, name, conditions):
+    policy = {"expiration": LATE, "conditions": [{"bucket": bucket}, {"key": name}, *conditions]}
+    encoded = b64(json.dumps(policy).encode())
+    return {"AWSAccessKeyId": account[0], "policy": encoded,
+            "signature": b64(hmac.digest(account[1].encode(), encoded.encode(), "sha1"))}
+
+
+def uploads_with(fields):
+    """Returns every way to create an object with these headers."""
+    replace = {"x-amz-tagging-directive": "REPLACE", **fields}
+    return {
+        "PutObject": lambda s: s.send("PUT", b"new", fields),
+        "presigned PUT": lambda s: s.send("PUT", b"new", expires=600, **fields),
+        "CopyObject": lambda s: s.copy_in("/plain", replace),
+        "CreateMultipartUpload": lambda s: s.send("POST", None, fields, uploads=""),
+        "form": lambda s: s.signed_form(fields)}
+
+
+INHERITING = {
+    "CopyObject of a tagged object": lambda s: s.copy_in("/tagged"),
+    "CopyObject with new metadata": lambda s: s.copy_in("/tagged", {"x-amz-metadata-directive": "REPLACE"}),
+    "native copy of a tagged object": lambda s: s.native_copy_in("/tagged")}
+TAGGING = {**uploads_with({"x-amz-tagging": "public=yes"}), **INHERITING,
+           "form with a document": lambda s: s.signed_form({"tagging": TAGS})}
+CANNED = {**uploads_with({"x-amz-acl": "public-read"}),
+          "another letter case": lambda s: s.send("PUT", b"new", {"x-amz-acl": "Public-Read"}),
+          "form with acl": lambda s: s.signed_form({"acl": "public-read"})}
+GRANT = {"x-amz-grant-read": 'uri="%s"' % EVERYONE}
+
+# For each action: the ways that can name a version, and those that cannot.
+WAYS = {
+    "GetObject": ({
+        "GetObject": lambda s: s.send("GET"),
+        "HeadObject": lambda s: s.send("HEAD"),
+        "range": lambda s: s.send("GET", None, {"Range": "bytes=0-1"}),
+        "part": lambda s: s.send("GET", partNumber=1),
+        "presigned GET": lambda s: s.send("GET", expires=600),
+        "attributes": lambda s: s.send("GET", None, {"x-amz-object-attributes": "ETag"}, attributes=""),
+        "CopyObject": lambda s: s.copy_out({"x-amz-tagging-directive": "REPLACE"}),
+        "UploadPartCopy": lambda s: s.copy_out(**s.part_of(s.elsewhere)),
+        "native GET": lambda s: s.native("GET"),
+        "native HEAD": lambda s: s.native("HEAD"),
+        "relayed GET": lambda s: s.native("GET", "relay"),
+        "native copy": Sender.native_copy_out}, {}),
+    "PutObject": ({}, {
+        **uploads_with({}),
+        "PUT of the null version": lambda s: s.send("PUT", b"new", versionId="null"),
+        "UploadPart": lambda s: s.send("PUT", b"new", **s.part_of(s.key)),
+        "UploadPartCopy": lambda s: s.copy_in("/plain", **s.part_of(s.key)),
+        "CompleteMultipartUpload": lambda s: s.s3.complete(s.key, s.test.upload(s.key, [b"new"]), [b"new"]),
+        "native PUT": lambda s: s.native("PUT", body=b"new"),
+        "native PUT of the null version": lambda s: s.native("PUT", "versionId=null", body=b"new"),
+        "native copy": lambda s: s.native_copy_in("/plain")}),
+    "DeleteObject": ({
+        "DeleteObject": lambda s: s.send("DELETE"),
+        "DeleteObjects": Sender.delete_objects,
+        "native DELETE": lambda s: s.native("DELETE")}, {
+        "UNLINK": lambda s: s.native("UNLINK"),
+        "?unlink": lambda s: s.native("DELETE", "unlink")}),
+    "GetObjectTagging": ({
+        "GetObjectTagging": lambda s: s.send("GET", tagging=""),
+        "the console's route": lambda s: s.native("GET", "tagging", path="/admin/buckets" + s.key),
+        "CopyObject": Sender.copy_out,
+        "native copy": Sender.native_copy_out}, {}),
+    "PutObjectTagging": ({"PutObjectTagging": lambda s: s.send("PUT", TAGS.encode(), tagging="")}, TAGGING),
+    "DeleteObjectTagging": ({"DeleteObjectTagging": lambda s: s.send("DELETE", tagging="")}, {}),
+    "GetObjectAcl": ({"GetObjectAcl": lambda s: s.send("GET", acl="")}, {}),
+    "PutObjectAcl": ({
+        "canned ACL": lambda s: s.send("PUT", None, {"x-amz-acl": "public-read"}, acl=""),
+        "grant": lambda s: s.send("PUT", None, GRANT, acl=""),
+        "document": lambda s: s.send("PUT", PUBLIC_ACL, acl="")}, {
+        **CANNED, **{name + " with a grant": way for name, way in uploads_with(GRANT).items()}})}
+LOCKING_WAYS = {
+    "PutObjectRetention": ({"PutObjectRetention": lambda s: s.send("PUT", RETENTION.encode(), retention="")},
+                           uploads_with({MODE: "GOVERNANCE", UNTIL: LATE})),
+    "PutObjectLegalHold": ({
+        "PutObjectLegalHold": lambda s: s.send("PUT", b"<LegalHold><Status>ON</Status></LegalHold>",
+                                               legal_hold="")}, uploads_with({HOLD: "ON"}))}
+
+
+class DenialTest(S3Test):
+    @classmethod
+    def setUpClass(cls):
+        secret = Secret()
+        cls.cluster = Cluster(**with_endpoint("--credentials", file_with(ACCOUNTS), "--overwrite",
+                                              *secret.options, volumes=1, volume_options=secret.options))
+
+    def setUp(self):
+        self.enter(self.cluster.master, account=ROOT)
+        self.other, self.count = self.b + "-other", 0
+        self.ok(self.s3.put(self.other))
+        self.ok(self.s3.put(self.other + "/plain", b"new"))
+        self.ok(self.s3.put(self.other + "/tagged", b"new", {"x-amz-tagging": "public=yes"}))
+        self.ok(self.s3.put(self.b, OWNERSHIP, ownershipControls=""))
+
+    def deny(self, *actions, **more):
+        statement = {"Effect": "Deny", "Principal": {"AWS": "ann"},
+                     "Resource": "arn:aws:s3:::%s/*" % self.b[1:],
+                     "Action": ["s3:" + action for action in actions], **more}
+        self.expect(self.s3.put(self.b, json.dumps({"Statement": [statement]}).encode(), policy=""), 204)
+
+    def state(self, key):
+        headers = self.ok(self.s3.head(key)).headers
+        return ([headers.get(name) for name in ("etag", "x-amz-version-id", MODE, HOLD)],
+                [self.ok(self.s3.get(key, **{name: ""})).body for name in ("tagging", "acl")])
+
+    def check(self, title, ways, names_version=False):
+        """Each way is refused for ann and changes nothing, although it works for bob."""
+        for name, way in ways.items():
+            with self.subTest(title, way=name, names_version=names_version):
+                self.count += 1
+                key = "%s/k%d" % (self.b, self.count)
+                stored = self.ok(self.s3.put(key, b"old", {"x-amz-tagging": "old=1"}))
+                version = stored.headers.get("x-amz-version-id", "null") if names_version else None
+                before = self.state(key)
+                self.expect(way(Sender(self, ANN, key, version)), 403)
+                self.assertEqual(self.state(key), before)
+                self.expect(way(Sender(self, BOB, key, version)), 200, 201, 204, 206)
+
+    def test_without_versioning(self):
+        for action, (on_version, others) in WAYS.items():
+            self.deny(action)
+            self.check(action, {**on_version, **others})
+            self.check(action, on_version, names_version=True)
+        self.deny("DeleteObject")
+        self.check("DeleteObject", {"UNLINK": WAYS["DeleteObject"][1]["UNLINK"]}, names_version=True)
+
+    def test_with_versioning_and_locks(self):
+        self.b += "-locked"
+        self.patiently(lambda: self.s3.put(self.b, None, {"x-amz-bucket-object-lock-enabled": "true",
+                                                          "x-amz-object-ownership": "ObjectWriter"}), 200)
+        for action, (on_version, others) in {**WAYS, **LOCKING_WAYS}.items():
+            self.deny(action)
+            self.check(action, {**on_version, **others})
+            if on_version:
+                self.deny(action if action in LOCKING_WAYS else action.replace("Object", "ObjectVersion"))
+                self.check(action, on_version, names_version=True)
+
+    def test_with_conditions(self):
+        self.deny("GetObject", Condition={"StringEquals": {"s3:ExistingObjectTag/old": "1"}})
+        self.check("existing tag", WAYS["GetObject"][0], names_version=True)
+        self.deny("PutObject", Condition={"StringEquals": {"s3:RequestObjectTag/public": "yes"}})
+        self.check("requested tag", TAGGING)
+        self.deny("PutObject", Condition={"StringEquals": {"s3:x-amz-acl": "public-read"}})
+        self.check("canned ACL", CANNED)
+
+    def test_a_missing_object_has_no_tags(self):
+        """The tags of another version, or of an unlinked object, do not decide about the request."""
+        self.deny("GetObject", "GetObjectVersion",
+                  Condition={"StringEquals": {"s3:ExistingObjectTag/old": "1"}})
+        ann = Sender(self, ANN, self.b + "/k")
+        self.ok(self.s3.put(ann.key, b"v", {"x-amz-tagging": "old=1"}))
+        self.expect(ann.copy_out(), 403)
+        self.refused(Sender(self, ANN, ann.key, "1v").copy_out(), 404, "NoSuchVersion")
+        self.expect(Sender(self, BOB, ann.key).native("UNLINK"), 204)
+        self.refused(ann.copy_out(), 404, "NoSuchKey")
+
+    def test_requests_without_the_effect_still_work(self):
+        self.deny("PutObjectTagging", "DeleteObject")
+        ann = Sender(self, ANN, self.b + "/k")
+        self.ok(ann.copy_in("/plain"))
+        self.expect(ann.native_copy_in("/plain"), 201)
+        self.ok(ann.copy_in("/tagged", {"x-amz-tagging-directive": "REPLACE"}))
+        self.assertEqual(texts(self.s3.get(ann.key, tagging=""), "TagSet/Tag/Key"), [])
+        self.ok(ann.send("GET", versionId="null"))
+        self.expect(ann.native("POST"), 405)  # `larder put` finds a key's shard in this way.
+
+    def test_a_read_does_not_reveal_tags(self):
+        self.deny("GetObjectTagging")
+        ann = Sender(self, ANN, self.b + "/k")
+        self.ok(self.s3.put(ann.key, b"v", {"x-amz-tagging": "hidden=1"}))
+        for response in (ann.send("GET"), ann.native("GET"), ann.native("GET", "relay"),
+                         ann.native("GET", "record")):
+            self.assertNotRegex(repr((self.ok(response).headers, response.body)), "hidden|tagging")
+
+    def test_an_acl_in_both_a_document_and_a_header(self):
+        key = self.b + "/k"
+        self.ok(self.s3.put(key, b"v"))
+        for path in (self.b, key):
+            for fields in ({"x-amz-acl": "public-read"}, GRANT):
+                self.refused(self.s3.put(path, acl(), fields, acl=""), 400, "InvalidRequest")
+            self.expect(S3(self.s3.port).get(path), 403)
+            chunked = {"x-amz-acl": "public-read", "Transfer-Encoding": "chunked",
+                       "x-amz-content-sha256": "UNSIGNED-PAYLOAD"}
+            self.ok(self.s3.put(path, b"0\r\n\r\n", chunked, acl=""))
+            self.ok(S3(self.s3.port).get(path))

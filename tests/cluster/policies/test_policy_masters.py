@@ -1,0 +1,120 @@
+"""Bucket policies on followers, across shards, on a restored index, and in a store without credentials."""
+import json
+import os
+import shutil
+
+from access import Secret
+from corruption import spoil
+from harness import SLOW, curl, free_port, poll
+from masters import MastersTest
+from s3 import S3Test, endpoint_of, files_of, with_endpoint
+from s3_stores import ROOT, S3Masters, Guarded, credentials
+from shards import ShardsTest
+from tool_cases import BackupTest
+
+ADMIN = ("-u", ":".join(ROOT))
+
+
+class PolicyTest(S3Test):
+    def put_policy(self, effect, action, **more):
+        statement = {"Effect": effect, "Principal": "*", "Action": action,
+                     "Resource": "arn:aws:s3:::%s/*" % self.b[1:], **more}
+        return self.s3.put(self.b, json.dumps({"Statement": statement}).encode(), policy="")
+
+    def expect_address_decides(self, master, keys):
+        """The masters connect to each other from 127.0.0.1, so a lost address would be noticed."""
+        self.expect(self.put_policy("Allow", "s3:PutObject",
+                                    Condition={"IpAddress": {"aws:SourceIp": "127.0.0.2"}}), 204)
+        s3_url = "http://127.0.0.1:" + master.argv[master.argv.index("--s3") + 1]
+        for key in keys:
+            for url, source, status in ((s3_url, "127.0.0.2", 200), (s3_url, "127.0.0.1", 403),
+                                        (master.url, "127.0.0.2", 201), (master.url, "127.0.0.1", 401)):
+                self.expect(self.s3.delete(key), 204)
+                self.expect(curl("-L", "--interface", source, "-X", "PUT", "-d", "v", url + key), status)
+
+
+class Followers(PolicyTest, MastersTest):
+    cluster_class = S3Masters
+
+    def test_a_follower_decides_by_the_current_policy(self):
+        secret = Secret().options
+        c = self.new_masters(masters=2, volumes=1, master_options=credentials(self) + secret,
+                             volume_options=secret)
+        leader, follower = sorted(
+            c.masters, key=lambda master: curl(*ADMIN, "-X", "DELETE", master.url + "/k").status == 307)
+        self.enter(leader, account=ROOT)
+        key = self.b + "/k"
+        self.expect_address_decides(follower, [key])
+        self.ok(self.s3.put(key, b"v"))
+        for _ in range(3):
+            self.expect(self.put_policy("Allow", "s3:GetObject"), 204)
+            self.ok(endpoint_of(follower).get(key))
+            self.expect(curl("-L", follower.url + key), 200)
+            self.expect(self.put_policy("Deny", "s3:*"), 204)
+            # A redirect would carry a ticket, with which the leader would accept the request.
+            self.expect(curl(*ADMIN, "-X", "DELETE", follower.url + key + "?stale"), 403)
+            self.expect(curl(follower.url + key + "?avoid=x"), 401)
+            self.refused(endpoint_of(follower).get(key), 403, "AccessDenied")
+
+
+class Shards(PolicyTest, ShardsTest):
+    def test_every_shard_decides_alike(self):
+        secret = Secret().options
+        options = credentials(self) + secret
+        store = self.new_store(Guarded, **with_endpoint(*options, volumes=1, volume_options=secret))
+        self.enter(store.master, account=ROOT)
+        second = store.join([*options, "--s3", str(free_port())])
+        keys = [store.key_of(master, self.b + "/k") for master in (store.master, second)]
+        self.expect_address_decides(store.master, keys)
+        for key in keys:
+            self.ok(self.s3.put(key, b"v"))
+            for acl, status in (("public-read", 200), ("private", 403)):
+                self.ok(self.s3.put(key, None, {"x-amz-acl": acl}, acl=""))
+                for master in (store.master, second):
+                    self.expect(endpoint_of(master).get(key), status)
+
+
+class OneMaster(PolicyTest, BackupTest):
+    def test_an_open_store_refuses_a_deny(self):
+        self.store(volumes=1)
+        self.refused(self.put_policy("Deny", "s3:GetObject"), 501, "NotImplemented")
+        self.expect(self.put_policy("Allow", "s3:GetObject"), 204)
+
+    def test_a_restored_policy_grants_nothing(self):
+        c = self.store(volumes=1)
+        key = self.b + "/k"
+        self.ok(self.s3.put(key, b"v"))
+        self.expect(self.put_policy("Allow", "s3:GetObject"), 204)
+        backup, _ = self.backup(c)
+        self.lose_index(c)
+        self.restore(c, backup)
+        c.master.argv += credentials(self)
+        c.start_master(ready=False)
+        poll("a signed read", 10 * SLOW, lambda: endpoint_of(c.master, account=ROOT).get(key).status == 200)
+        self.refused(self.s3.get(key), 403, "AccessDenied")
+        self.expect(curl(c.master.url + key), 401)
+
+    def test_a_listing_across_buckets_obeys_each_bucket(self):
+        options = credentials(self)
+        with open(options[1], "a") as file:
+            file.write("anonymous - read\n")
+        c = self.store(*options, account=ROOT, volumes=1)
+        everything = c.master.url + "/?list"
+        self.expect(curl(everything), 200)
+        self.ok(self.s3.put(self.b, b"<PublicAccessBlockConfiguration><RestrictPublicBuckets>true"
+                            b"</RestrictPublicBuckets></PublicAccessBlockConfiguration>",
+                            publicAccessBlock=""))
+        self.expect(curl(everything), 401)
+        self.expect(curl(*ADMIN, everything), 200)
+        # The settings that the master cannot read might contain a Deny.
+        c.master.stop()
+        shutil.rmtree(c.path("index"))
+        for path in files_of(c, "/admin/s3/c" + self.b):
+            spoil(path, c.path("hidden"))
+        self.run_tool(c, 1, "rebuild", "--db", c.path("index"), "--replicas", "1", "--subvolumes", "2",
+                      "--volumes", ",".join(c.names()))
+        for path in files_of(c, "/admin/s3/c" + self.b):
+            os.remove(path)
+        c.start_master()
+        self.expect(curl(*ADMIN, everything), 503)
+        self.expect(curl(*ADMIN, c.master.url + "/other?list"), 200)

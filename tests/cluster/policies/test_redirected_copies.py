@@ -1,0 +1,43 @@
+"""The ticket of a redirected copy does not let it inherit tags that its sender may not set."""
+import json
+
+from access import Secret, basic
+from harness import fetch, free_port
+from s3 import S3Test, texts, with_endpoint
+from s3_stores import ROOT, Guarded, credentials
+from shards import ShardsTest
+
+TAGGED = {"x-amz-tagging": "public=yes"}
+
+
+class RedirectedCopies(S3Test, ShardsTest):
+    def test_the_source_is_tagged_after_the_redirect(self):
+        secret = Secret().options
+        options = credentials(self) + secret
+        with open(options[1], "w") as file:
+            file.write("%s %s admin\nann ann-secret read,write\nbob bob-secret read,write\n" % ROOT)
+        store = self.new_store(Guarded, **with_endpoint(*options, volumes=1, volume_options=secret))
+        self.enter(store.master, account=ROOT)
+        second = store.join([*options, "--s3", str(free_port())])
+        source, copy = self.b + "/source", store.key_of(second, self.b + "/copy")
+        deny = {"Effect": "Deny", "Principal": {"AWS": "ann"}, "Action": "s3:PutObjectTagging",
+                "Resource": "arn:aws:s3:::%s/*" % self.b[1:]}
+        self.expect(self.s3.put(self.b, json.dumps({"Statement": deny}).encode(), policy=""), 204)
+        self.ok(self.s3.put(source, b"v"))
+
+        def redirect(name, query=""):
+            url = "%s%s?%sfrom=%s" % (store.master.url, copy, query, source)
+            response = fetch("PUT", url, b"", basic("%s:%s-secret" % (name, name)), follow=False)
+            return self.expect(response, 307).headers["location"]
+
+        ann, bob = redirect("ann"), redirect("bob")
+        as_bob = redirect("ann", "larder-ticket=for.bob&")
+        self.expect(fetch("PUT", ann, b""), 201)
+        self.expect(self.s3.delete(copy), 204)
+        self.ok(self.s3.put(source, b"v", TAGGED))
+        edited = [ann.replace("for.ann", "for.bob"), ann.replace("larder-ticket=for.ann&", "")]
+        for url in (ann, as_bob, *edited):
+            self.expect(fetch("PUT", url, b""), 403)
+        self.expect(self.s3.head(copy), 404)
+        self.expect(fetch("PUT", bob, b""), 201)
+        self.assertEqual(texts(self.ok(self.s3.get(copy, tagging="")), "TagSet/Tag/Value"), ["yes"])

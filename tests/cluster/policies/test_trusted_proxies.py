@@ -1,0 +1,84 @@
+"""X-Forwarded-For names the client only if it comes from an address in --trusted-proxy."""
+import json
+import subprocess
+
+from access import Secret
+from harness import BIN, SLOW, curl, free_port, poll
+from masters import MastersTest
+from s3 import S3Test, with_endpoint
+from s3_stores import ROOT, Guarded, S3Masters, credentials
+from shards import ShardsTest
+
+PROXY, STRANGER = "127.0.0.2", "127.0.0.3"
+TRUST = ["--trusted-proxy", PROXY + ",10.0.0.0/8,fd00::/8,::ffff:172.16.0.0/108"]
+# Each case has the peer, its headers, and whether the client is in one of the denied networks or unknown.
+BRIEF = [(PROXY, ["192.0.2.1"], True), (PROXY, ["198.51.100.1"], False), (PROXY, ["unknown"], True),
+         (STRANGER, ["192.0.2.1"], False)]
+CASES = BRIEF + [
+    (PROXY, [], False),
+    (STRANGER, ["unknown"], False),
+    (PROXY, ["198.51.100.1, 192.0.2.1"], True),
+    (PROXY, ["192.0.2.1, 198.51.100.1"], False),
+    (PROXY, ["nonsense, 198.51.100.1"], False),
+    (PROXY, ["198.51.100.1", "192.0.2.1:4711 , 10.1.1.1", "[fd00::1]:80,172.16.0.9"], True),
+    (PROXY, ["192.0.2.1", "198.51.100.1:4711", "::ffff:10.1.1.1"], False),
+    (PROXY, ["::ffff:192.0.2.1"], True),
+    (PROXY, ["[2001:db8::1]:4711"], True),
+    (PROXY, ["2001:db9::1"], False),
+    (PROXY, ["10.1.1.1, 10.2.2.2"], False),
+    (PROXY, ["198.51.100.1,"], True),
+    (PROXY, ["198.51.100.0/24"], True),
+    (PROXY, ["198.51.100.1:http"], True),
+]
+
+
+class ProxyTest(S3Test):
+    def check(self, master, key, cases):
+        everyone = {"Principal": "*", "Action": "s3:PutObject", "Resource": f"arn:aws:s3:::{self.b[1:]}/*"}
+        denied = {"IpAddress": {"aws:SourceIp": ["192.0.2.0/24", "2001:db8::/32"]}}
+        policy = [{"Effect": "Allow", **everyone}, {"Effect": "Deny", "Condition": denied, **everyone}]
+        self.expect(self.s3.put(self.b, json.dumps({"Statement": policy}).encode(), policy=""), 204)
+        s3_url = "http://127.0.0.1:" + master.argv[master.argv.index("--s3") + 1]
+        for peer, values, is_denied in cases:
+            headers = [word for value in values for word in ("-H", "X-Forwarded-For: " + value)]
+            for url, statuses in ((s3_url, (200, 403)), (master.url, (201, 401))):
+                with self.subTest(peer=peer, values=values, url=url):
+                    self.expect(curl("-L", "--interface", peer, *headers, "-X", "PUT", "-d", "v", url + key),
+                                statuses[is_denied])
+
+    def await_log(self, masters):
+        poll("the log names the client", 10 * SLOW,
+             lambda: any("peer=192.0.2.1 event=refused" in master.log_text() for master in masters))
+
+
+class Followers(ProxyTest, MastersTest):
+    cluster_class = S3Masters
+
+    def test_a_follower_passes_the_client_on(self):
+        secret = Secret().options
+        c = self.new_masters(masters=2, volumes=1, volume_options=secret,
+                             master_options=[*credentials(self), *secret, *TRUST, "--overwrite"])
+        leader, follower = sorted(c.masters, key=lambda master: curl(
+            "-u", ":".join(ROOT), "-X", "DELETE", master.url + "/k").status == 307)
+        self.enter(leader, account=ROOT)
+        self.check(follower, self.b + "/k", BRIEF)
+        self.await_log(c.masters)
+
+
+class Shards(ProxyTest, ShardsTest):
+    def test_the_rightmost_untrusted_address_counts_on_every_shard(self):
+        secret = Secret().options
+        options = [*credentials(self), *secret, *TRUST, "--overwrite"]
+        store = self.new_store(Guarded, **with_endpoint(*options, volumes=1, volume_options=secret))
+        self.enter(store.master, account=ROOT)
+        second = store.join([*options, "--s3", str(free_port())])
+        self.check(store.master, store.key_of(store.master, self.b + "/k"), CASES)
+        self.await_log([store.master])
+        self.check(store.master, store.key_of(second, self.b + "/k"), BRIEF)
+
+    def test_an_invalid_proxy_is_refused(self):
+        for text in ("proxy.example", "10.0.0.0/33", "10.0.0.1:80", "::/129"):
+            argv = [BIN + "/larder-master", "--db", "/dev/null/index", "--trusted-proxy", text]
+            done = subprocess.run(argv, capture_output=True, text=True, timeout=60 * SLOW)
+            self.assertEqual(done.returncode, 2)
+            self.assertIn(f"--trusted-proxy: '{text}' is not a valid address", done.stderr)

@@ -1,0 +1,164 @@
+"""A lock or a bucket's settings do not vanish with the last replica of the object that stores them."""
+import glob
+import os
+
+from harness import SLOW, key_of_path, poll, start_together
+from locks import versioning
+from rebuilds import RebuildTest, tagging
+from s3 import damage, endpoint_of, files_of, text
+from s3_stores import ROOT, credentials
+
+SETTINGS, SIDECARS = "/admin/s3/c/", "/admin/s3/h"
+
+
+class LostSidecars(RebuildTest):
+    def setUp(self):
+        self.c = self.store(volumes=1)
+        self.version = self.put()
+        self.ok(self.hold("ON"))
+        self.other = self.plain_bucket("/other")
+        self.ok(self.s3.put(self.other, versioning("Enabled"), versioning=""))
+        self.ok(self.s3.put(self.other + "/k", b"value"))
+        self.c.settle()
+        self.files = files_of(self.c, SIDECARS) + files_of(self.c, SETTINGS + "other")
+        self.assertEqual(len(self.files), 2)
+
+    def quarantine(self, paths):
+        """The volume server finds the corruption when it reads a file."""
+        volume = self.c.volumes[0]
+        for path in paths:
+            damage(path)
+            self.c.client.request("GET", volume.url + path[len(volume.dir):], follow=False)
+
+    def wait_gone(self, paths):
+        poll("the files are in quarantine", 30 * SLOW, lambda: not any(map(os.path.exists, paths)))
+
+    def test_the_scrub_rewrites_them_from_the_index(self):
+        contents = list(map(self.read, self.files))
+        for path in self.files:
+            damage(path)
+        self.c.larder("scrub", "--wait")
+        poll("the files are intact", 30 * SLOW,
+             lambda: all(map(os.path.exists, self.files)) and list(map(self.read, self.files)) == contents)
+        self.verify(self.c)
+        self.rebuild(self.c)
+        self.assertEqual(text(self.read_back(self.other, versioning=""), "Status"), "Enabled")
+        self.read_back(self.k)
+        self.is_locked(self.version)
+
+    def check_protected_until_set_again(self):
+        c = self.c
+        self.assertEqual(self.read_back(self.k).body, b"value")
+        self.ok(self.s3.put(self.k, tagging("t"), tagging=""))
+        self.assertIn(b"lock was lost", self.expect(self.s3.delete(self.k, versionId=self.version), 503).body)
+        self.expect(self.s3.put(self.other + "/k", b"overwritten"), 503)
+        self.expect(c.delete(self.other + "/k"), 503)
+        self.run_tool(c, 1, "verify")
+
+        self.ok(self.hold("ON"))
+        self.is_locked(self.version)
+        self.ok(self.s3.put(self.other, versioning("Enabled"), versioning=""))
+        self.has(self.other + "/k", b"value")
+        self.verify(c)
+
+    def test_a_rebuild_finds_them_only_in_the_quarantine(self):
+        self.c.master.stop()
+        self.quarantine(self.files)
+        self.wait_gone(self.files)
+        self.assertIn("in quarantine", self.rebuild(self.c, 1))
+        self.check_protected_until_set_again()
+        self.rebuild(self.c)
+        self.assertEqual(text(self.read_back(self.other, versioning=""), "Status"), "Enabled")
+
+    def test_deleting_a_setting_replaces_lost_settings_with_credentials_too(self):
+        c = self.c
+        c.master.stop()
+        self.quarantine(self.files)
+        self.wait_gone(self.files)
+        self.rebuild(c, 1)
+        c.master.stop()
+        c.master.argv += credentials(self)
+        c.start_master()
+        admin = endpoint_of(c.master, account=ROOT)
+        self.patiently(lambda: admin.delete(self.other, lifecycle=""), 204)
+        self.ok(admin.get(self.other, versioning=""))
+
+    def test_a_restore_finds_that_they_have_vanished(self):
+        backup, _ = self.backup(self.c)
+        self.lose_index(self.c)
+        for path in self.files:
+            os.remove(path)
+        self.start_restored(self.c, backup)
+        self.assertRegex(self.repair(self.c, status=1), r"lost +2 ")
+        self.check_protected_until_set_again()
+
+    def test_the_sidecar_of_an_earlier_object_with_the_same_file_name(self):
+        c, plain = self.c, self.plain_bucket("/plain")
+        again, lost = plain + "/again", plain + "/lost"
+
+        def tag(key):
+            self.ok(self.s3.put(key, b"value", {"x-amz-tagging": "t=first"}))
+            self.ok(self.s3.put(key, tagging("changed"), tagging=""))
+            paths = files_of(c, SIDECARS + key)
+            self.assertEqual(len(paths), 1)
+            return paths
+
+        paths = tag(again) + tag(lost)
+        self.quarantine(paths)
+        poll("the sidecars are rewritten", 30 * SLOW,
+             lambda: c.master.log_text().count("rewrite-from-index") >= 2 and all(map(os.path.exists, paths)))
+        c.wait_idle()
+        for key in (again, lost):
+            self.expect(self.s3.delete(key), 204)
+        c.wait_idle()
+        self.ok(self.s3.put(again, b"value", {"x-amz-tagging": "t=second"}))
+        paths = tag(lost)
+        c.master.stop()
+        self.quarantine(paths)
+        self.wait_gone(paths)
+        self.rebuild(c, 1)
+        self.assertEqual(self.tags(again), ["second"])
+        self.assertEqual(self.tags(lost), [])
+
+    def test_the_sidecar_of_a_deleted_version_is_not_missed(self):
+        self.quarantine(files_of(self.c, SIDECARS))
+        poll("the sidecar is rewritten", 30 * SLOW, lambda: "rewrite-from-index" in self.c.master.log_text())
+        self.ok(self.hold("OFF"))
+        self.expect(self.s3.delete(self.k, versionId=self.version), 204)
+        self.c.wait_idle()
+        self.rebuild(self.c)
+        self.verify(self.c)
+
+
+class DeletedSidecars(RebuildTest):
+    def restore_with_a_leftover(self):
+        """The delete is acknowledged before the janitor removes the sidecar or stores its tombstone."""
+        c = self.store(volumes=2, replicas=2)
+        version = self.put()
+        self.ok(self.s3.put(self.k, tagging("changed"), tagging=""))
+        c.settle()
+        c.volumes[0].stop()
+        self.expect(self.s3.delete(self.k, versionId=version), 204)
+        backup, _ = self.backup(c)
+        self.lose_index(c)
+        c.volumes[1].stop()
+        for path in glob.glob(c.volumes[1].dir + "/*/.larder/tombstones/*/*/*"):
+            if key_of_path("/".join(path.split("/")[-3:]))[0].endswith(b"s"):
+                os.remove(path)
+        start_together(c.volumes)
+        self.assertTrue(files_of(c, SIDECARS + self.k))
+        self.start_restored(c, backup)
+        return c
+
+    def test_a_restore_without_a_volume_keeps_it(self):
+        """Its version might be on that volume."""
+        c = self.restore_with_a_leftover()
+        self.assertIn("uncertain", self.repair(c, "--without", c.names()[1], status=1))
+        self.assertTrue(files_of(c, SIDECARS + self.k))
+
+    def test_a_restore_removes_one_that_the_janitor_had_not_reached(self):
+        c = self.restore_with_a_leftover()
+        self.assertNotIn("uncertain", self.repair(c))
+        c.settle()
+        self.assertEqual(files_of(c, SIDECARS + self.k), [])
+        self.verify(c)

@@ -1,0 +1,83 @@
+"""A pending MD5 is completed on every replica after a shard move, a change of leader or a drain."""
+import unittest
+
+from harness import SLOW, free_port, poll
+from late_md5 import MD5, EventTest
+from masters import Masters, MastersTest, have_etcd
+from s3 import endpoint_of, with_endpoint
+from shards import ShardsTest, owner
+from timing import real_timeouts
+
+
+class ShardMoveTest(EventTest, ShardsTest):
+    def test_a_shard_joins_and_leaves(self):
+        c = self.new_store(**with_endpoint(volumes=2))
+        self.enter(c.master)
+        second = c.new_shard([])
+        busy = [self.keep_busy(master) for master in (c.master, second)]
+        names = [name for name in map("k{:02}".format, range(99)) if owner(self.b + "/" + name, [1, 2]) == 2]
+        requested, returning = keys = [self.pending(c, name) for name in names[:2]]
+        second.start()
+        c.wait_settled()
+        for key in keys:
+            self.assertIn(key, c.own_keys(second))
+            self.assertNotIn(key, c.own_keys(c.master))
+            self.assert_pending_everywhere(c, key)
+        # The new shard computes one MD5 for a request. The first shard's janitor computes the other.
+        self.assertEqual(c.at(c.master, "HEAD", requested, query="relay").headers["content-md5"], MD5)
+        c.remove(second)
+        self.assertIn(returning, c.own_keys(c.master))
+        self.assert_pending_everywhere(c, returning)
+        for event in busy:
+            event.set()
+        for key in keys:
+            self.assert_intact(c, key)
+        self.tool(c, "verify", "--deep")
+
+
+class MastersWithS3(Masters):
+    def add_master(self, options=None, volumes=None):
+        return super().add_master([*self.master_options, "--s3", str(free_port())], volumes)
+
+
+@unittest.skipUnless(have_etcd(), "needs etcd")
+@real_timeouts
+class LeaderChangeTest(EventTest, MastersTest):
+    cluster_class = MastersWithS3
+
+    def test_the_leader_is_killed(self):
+        c = self.new_masters(masters=2, volumes=2, subvolumes=2)
+        old, new = c.writer(), c.followers()[0]
+        self.enter(old)
+        self.keep_busy(old)
+        self.keep_busy(new)
+        c.url = old.url
+        key = self.pending(c)
+        old.kill()
+        self.assertEqual(self.stored_md5s(c, key), [None, None])
+        self.assertIs(c.writer(), new)
+        c.url, self.s3 = new.url, endpoint_of(new)
+        old.start()
+        c.wait_master_ready()
+        # The janitor of a new leader waits for ten seconds, so a request starts the computation here.
+        self.assertEqual(c.get_at(old, key, follow=False).headers["content-md5"], MD5)
+        self.assert_intact(c, key)
+        self.wait_same(c)
+        self.tool(c, "verify", "--deep")
+
+
+class DrainTest(EventTest):
+    def test_a_volume_with_a_replica_is_drained(self):
+        c = self.store(volumes=3, replicas=2)
+        self.keep_busy(c.master)
+        key = self.pending(c)
+        volume = c.volume_of(self.work(c, key)["volumes"][0])
+        self.assert_pending_everywhere(c, key)
+        self.tool(c, "drain", "--no-wait", volume.address)
+        poll("the volume has no files", 20 * SLOW, lambda: not c.files(volume))
+        self.assert_intact(c, key)
+        self.tool(c, "verify", "--deep")
+
+
+if __name__ == "__main__":
+    unittest.main()

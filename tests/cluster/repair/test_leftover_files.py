@@ -1,0 +1,58 @@
+"""Garbage is removed, and corruption is reported, even under awkward conditions."""
+import base64
+import os
+import shutil
+
+from clocks import YEAR, Clock
+from harness import SLOW, poll
+from rebuilds import RebuildTest
+from s3 import damage, files_of, with_endpoint
+from timing import no_stalls
+
+
+class LeftoverFiles(RebuildTest):
+    def test_a_location_has_an_old_version_under_both_namings(self):
+        c = self.store(volumes=1)
+        key = self.plain_bucket("/plain") + "/k?k?k?"
+        name = base64.b64encode(key.encode()).decode()
+        self.assertIn("/", name)
+        self.ok(self.s3.put(key, b"old"))
+        path = self.path_at(c, c.record(key)["volumes"][0], key)
+        other_path = os.path.join(os.path.dirname(path), name)
+        shutil.copy(other_path, c.path("old"))
+        self.ok(self.s3.put(key, b"new"))
+        c.settle()
+        for old in (path, other_path):
+            os.makedirs(os.path.dirname(old), exist_ok=True)
+            shutil.copy(c.path("old"), old)
+        self.rebuild(c)
+        self.verify(c)
+        self.has(key, b"new")
+
+    def test_garbage_dated_by_a_clock_that_was_years_ahead(self):
+        c = self.new_cluster(**with_endpoint("--grace", "1h", "--overwrite", volumes=1), start=False)
+        clock = Clock(c.path("clock"))
+        clock.govern(c.master)
+        c.volumes[0].start()
+        c.start_master()
+        self.expect(c.put("/k", b"old"), 201)
+        clock.shift(5 * YEAR)
+        self.expect(c.put("/k", b"new"), 201)
+        clock.shift(0)
+        poll("the old file is gone", 20 * SLOW, lambda: len(files_of(c, "/k")) == 1)
+
+    @no_stalls
+    def test_a_report_of_corruption_is_repeated_after_a_timeout(self):
+        c = self.new_cluster(volumes=2, replicas=2)
+        self.expect(c.put("/k", b"value"), 201)
+        volume, path = c.volumes[0], files_of(c, "/k")[0]
+        poll("the volume knows where to report", 20 * SLOW,
+             lambda: c.admin("/admin/health", volume).get("master"))
+        c.master.pause()
+        damage(path)
+        c.client.request("GET", volume.url + path[len(volume.dir):], follow=False)
+        poll("the report has timed out", 30 * SLOW, lambda: "trying again" in volume.log_text())
+        c.master.kill()  # It would otherwise still find the first report in its socket.
+        c.start_master()
+        poll("the replica is repaired", 60 * SLOW,
+             lambda: os.path.exists(path) and self.read(path) == b"value")

@@ -1,0 +1,218 @@
+"""Files without extended attributes are verified against the MD5 in the index."""
+import json
+import os
+import shutil
+import subprocess
+import time
+from concurrent.futures import ThreadPoolExecutor
+
+import minikeyvalue
+from access import Secret
+from corruption import LARGE, SMALL, attributes, flip_in_file, forget_checksums, start, strip, url_of
+from harness import SLOW, Cluster, fetch, md5, mkv_path, placement, poll
+from s3 import MIB, S3Test, files_of, with_endpoint
+from shards import Shards
+
+HEADERS = {"content-type": "text/x-kept", "x-amz-meta-colour": "red"}
+
+
+def holds(path, data):
+    try:
+        with open(path, "rb") as file:
+            return file.read() == data
+    except FileNotFoundError:
+        return False
+
+
+class AttributesTest(S3Test):
+    def new_cluster(self, **options):
+        return start(super().new_cluster(start=False, **options))
+
+    def stripped(self, c, name, data):
+        """Stores an object, removes the attributes of all replicas, and returns its key and files."""
+        key = self.b + "/" + name
+        self.ok(self.s3.put(key, data, HEADERS))
+        paths = files_of(c, key)
+        strip(*paths)
+        return key, paths
+
+    def wait_repaired(self, c, key, data):
+        def repaired():
+            paths = files_of(c, key)
+            return len(paths) == c.replicas and all(holds(path, data) for path in paths)
+        poll("%s is repaired" % key, 60 * SLOW, repaired)
+
+
+class ReplicasTest(AttributesTest):
+    SHARED = True
+
+    @classmethod
+    def setUpClass(cls):
+        cls.cluster = start(Cluster(start=False, **with_endpoint()))
+
+    def test_a_read_restores_the_attributes(self):
+        for name, data, method in (("small", SMALL, "GET"), ("large", LARGE, "GET"),
+                                   ("empty", b"", "HEAD"), ("head", SMALL, "HEAD")):
+            _, (path, *_) = self.stripped(self.cluster, name, data)
+            forget_checksums(self.cluster)
+            modified = os.stat(path).st_mtime_ns
+            response = self.ok(fetch(method, url_of(self.cluster, path), follow=False))
+            self.assertTrue(response.body == (data if method == "GET" else b""))
+            self.assertEqual({name: response.headers.get(name) for name in HEADERS}, HEADERS)
+            self.assertEqual(attributes(path), {"md5": md5(data), "size": str(len(data)),
+                                                "type": "text/x-kept", "fields": "x-amz-meta-colour: red\n"})
+            self.assertEqual(os.stat(path).st_mtime_ns, modified)
+
+    def test_a_verified_range_does_not_restore_the_attributes(self):
+        _, (path, *_) = self.stripped(self.cluster, "partly", LARGE)
+        flip_in_file(path, 2 * MIB)
+        url = url_of(self.cluster, path)
+        self.expect(fetch("GET", url, None, {"Range": "bytes=0-99"}, follow=False), 206)
+        self.assertEqual(attributes(path), {})
+        flip_in_file(path, 2 * MIB)
+
+    def test_a_reader_of_a_bad_replica_gets_another(self):
+        c = self.cluster
+        spoilers = {"flip": lambda path: flip_in_file(path, 5000), "cut": lambda path: os.truncate(path, 500),
+                    "cut-late": lambda path: os.truncate(path, os.path.getsize(path) - 1)}
+        objects = []
+        for data in (SMALL, LARGE):
+            for how, spoil in spoilers.items():
+                for fields, wanted in (({}, data), ({"Range": "bytes=4000-5999"}, data[4000:6000])):
+                    key, (path, *_) = self.stripped(c, "%02d-%s" % (len(objects), how), data)
+                    spoil(path)
+                    response = fetch("GET", url_of(c, path), None, fields, follow=True)
+                    self.expect(response, 200, 206)
+                    self.assertTrue(response.body == wanted, key)
+                    objects.append((key, data))
+        for key, data in objects:
+            self.wait_repaired(c, key, data)
+
+    def test_head_does_not_report_a_truncated_size(self):
+        for name, data in (("small", SMALL), ("large", LARGE)):
+            _, (path, *_) = self.stripped(self.cluster, name, data)
+            os.truncate(path, len(data) - 1)
+            response = self.ok(fetch("HEAD", url_of(self.cluster, path), follow=True))
+            self.assertEqual(response.headers["content-length"], str(len(data)))
+
+    def test_the_scrub_repairs_files_and_restores_attributes(self):
+        c = self.cluster
+        key, paths = self.stripped(c, "scrubbed", LARGE)
+        flip_in_file(paths[0], 5000)
+        os.truncate(paths[1], 500)
+        c.larder("scrub", "--wait")
+        self.wait_repaired(c, key, LARGE)
+        self.assertEqual([attributes(path).get("md5") for path in files_of(c, key)], [md5(LARGE)] * 3)
+        self.has(key, LARGE, HEADERS)
+
+    def test_the_master_describes_only_the_replicas_in_its_record(self):
+        c = self.cluster
+        _, (path, *_) = self.stripped(c, "asked", SMALL)
+        disk, _, name = path[len(c.volumes[0].dir) + 1:].partition("/")
+        question = {"id": c.admin("/admin/health", c.volumes[0])["id"], "place": "/" + disk, "path": name}
+        for change, status in (({}, 200), ({"place": "/sv09"}, 204), ({"path": name + ".7"}, 204),
+                               ({"id": "0" * 32}, 503), ({"id": ""}, 400), ({"path": "x"}, 400)):
+            body = json.dumps(question | change).encode()
+            self.expect(fetch("PUT", c.url + "/admin/replica-info", body), status)
+
+
+class SingleReplicaTest(AttributesTest):
+    def test_reads_and_copies_fail_in_a_store_with_a_secret(self):
+        secret = Secret()
+        c = self.store(*secret.options, volumes=1, volume_options=secret.options)
+        target = self.b + "/target"
+        part = {"uploadId": self.upload(target), "partNumber": 1}
+        requests = (self.s3.get, lambda key: self.s3.get(key, {"Range": "bytes=4000-5999"}),
+                    lambda key: self.s3.copy(key, target), lambda key: self.s3.copy(key, target, **part),
+                    lambda key: self.s3.copy(key, target, {"x-amz-copy-source-range": "bytes=0-9999"},
+                                             **part))
+        for i, request in enumerate(requests):
+            key, (path,) = self.stripped(c, "source%d" % i, LARGE)
+            flip_in_file(path, 5000)
+            response = request(key)
+            self.assertTrue(response.status >= 500 or b"<Error>" in response.body[:200], (i, response.status))
+        self.expect(self.s3.get(target), 404)
+        self.has(self.stripped(c, "intact", LARGE)[0], LARGE, HEADERS)
+
+    def test_a_file_that_cannot_be_changed_is_verified(self):
+        c = self.store(volumes=1)
+        for name, data in (("small", SMALL), ("large", LARGE)):
+            _, (good,) = self.stripped(c, "good-" + name, data)
+            _, (bad,) = self.stripped(c, "bad-" + name, data)
+            flip_in_file(bad, 5000)
+            if subprocess.run(["chattr", "+i", good, bad], capture_output=True, check=False).returncode:
+                self.skipTest("chattr +i is not available")
+            self.addCleanup(subprocess.run, ["chattr", "-i", good, bad], check=True)
+            for _ in range(2):
+                response = self.ok(fetch("GET", url_of(c, good)))
+                self.assertTrue(response.body == data)
+                self.assertEqual({name: response.headers.get(name) for name in HEADERS}, HEADERS)
+                self.expect(fetch("GET", url_of(c, bad), follow=False), 302, 404)
+
+    def test_a_restored_index_is_not_used(self):
+        c = self.store(volumes=1)
+        _, (path,) = self.stripped(c, "object", SMALL)
+        self.assertEqual(c.larder("backup", c.path("backup")).returncode, 0)
+        c.master.stop()
+        shutil.rmtree(c.path("index"))
+        restored = c.larder("restore", c.path("backup"), "--db", c.path("index"), master=False)
+        self.assertEqual(restored.returncode, 0, restored)
+        c.start_master(ready=False)
+        flip_in_file(path, 5000)  # It stands for a newer object under the same name.
+        self.ok(fetch("GET", url_of(c, path), follow=False))
+        self.assertEqual(attributes(path), {})
+
+    def test_a_frozen_master_delays_only_the_first_reads(self):
+        c = self.store(volumes=1)
+        url = url_of(c, self.stripped(c, "object", SMALL)[1][0])
+        c.master.pause()
+        try:
+            began = time.monotonic()
+            with ThreadPoolExecutor(4) as pool:
+                bodies = list(pool.map(lambda _: self.ok(fetch("GET", url)).body, range(200)))
+            self.assertLess(time.monotonic() - began, 60)  # Waiting for the master each time takes 125 s.
+        finally:
+            c.master.resume()
+        self.assertTrue(bodies == [SMALL] * 200)
+
+
+class OtherStoresTest(AttributesTest):
+    def test_minikeyvalue(self):
+        c = S3Test.new_cluster(self, volumes=2, start=False)
+        records, paths = {}, {}
+        for key, known in ((b"/corrupt", SMALL), (b"/truncated", SMALL), (b"/a???", SMALL),
+                           (b"/no-md5", None)):
+            places = placement(key, c.names(), c.subvolumes)[:2]
+            records[key] = minikeyvalue.record(places, known)
+            paths[key] = [c.volume_of(place).dir + "/" + place.partition("/")[2] + mkv_path(key)
+                          for place in places]
+            for path in paths[key]:
+                os.makedirs(os.path.dirname(path), exist_ok=True)
+                with open(path, "wb") as file:
+                    file.write(SMALL)
+        minikeyvalue.write_index(c.path("index"), records)
+        flip_in_file(paths[b"/corrupt"][0], 5000)
+        os.truncate(paths[b"/truncated"][0], 500)
+        start(c)
+        poll("the master trusts its index", 30 * SLOW, lambda: c.get("/absent").status == 404)
+        for key, (path, _) in paths.items():
+            url = url_of(c, path).replace("+", "%2B")
+            self.assertTrue(self.ok(fetch("GET", url, follow=True)).body == SMALL, key)
+            poll("the replica is intact", 60 * SLOW, lambda path=path: holds(path, SMALL))
+        self.assertEqual(attributes(paths[b"/a???"][0]), {"md5": md5(SMALL), "size": str(len(SMALL))})
+        self.assertEqual(attributes(paths[b"/no-md5"][0]), {})
+        c.wait_idle()
+        c.master.stop()
+        self.assertEqual(minikeyvalue.read_index(c.path("index")), records)
+
+    def test_shards(self):
+        c = Shards(shards=2, volumes=1, subvolumes=2)
+        self.addCleanup(self._close, c)
+        c.wait_settled()
+        for i, shard in enumerate(c.shards):
+            key = c.key_of(shard, "/key%d-" % i)
+            self.patiently(lambda: c.put(key, SMALL), 201)
+            path, = files_of(c, key)
+            strip(path)
+            poll("the attributes are back", 30 * SLOW,
+                 lambda: self.ok(fetch("GET", url_of(c, path))) and "md5" in attributes(path))

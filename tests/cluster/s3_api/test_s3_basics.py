@@ -1,0 +1,335 @@
+"""The S3 endpoint: buckets, values and lists."""
+import hashlib
+import random
+import zlib
+from concurrent.futures import ThreadPoolExecutor
+from urllib.parse import unquote_to_bytes
+
+import harness
+from s3 import MIB, PART, S3Test, b64, delete_document, endpoint_of, etag, files_of, sha256, text, texts
+
+FIELDS = {"content-type": "text/x-odd", "cache-control": "no-cache", "content-language": "de",
+          "content-disposition": "inline", "content-encoding": "gzip", "expires": "0",
+          "x-amz-meta-mtime": "17.5", "x-amz-meta-empty": ""}
+PAST, FUTURE = "Sat, 29 Oct 1994 19:43:31 GMT", "Fri, 29 Oct 2100 19:43:31 GMT"
+REPLACE = {"x-amz-metadata-directive": "REPLACE"}
+
+
+class BucketTest(S3Test):
+    SHARED = True
+
+    def test_life(self):
+        s3, b = self.s3, self.b
+        self.ok(s3.put(b, b"<CreateBucketConfiguration/>"))
+        self.ok(s3.head(b))
+        self.ok(s3.put(b + "/k", b"v"))
+        self.assertEqual(texts(s3.get("/"), "Buckets/Bucket/Name").count(b[1:]), 1)
+        self.refused(s3.delete(b), 409, "BucketNotEmpty")
+        for path in (b + "/k", b + "/k", b):
+            self.expect(s3.delete(path), 204)
+        self.assertNotIn(b[1:], texts(s3.get("/"), "Buckets/Bucket/Name"))
+        for answer in (s3.get(b), s3.delete(b), s3.get(b + "/k"), s3.put(b + "/k", b"v"),
+                       s3.delete(b + "/k"), s3.post(b + "/k", uploads="")):
+            self.refused(answer, 404, "NoSuchBucket")
+
+    def test_names(self):
+        for name in ("ab", "Upper", "a_b", "a..b", "-ab", "ab-", "10.0.0.1", "a" * 64, "admin"):
+            self.refused(self.s3.put("/" + name), 400, "InvalidBucketName")
+        self.refused(self.s3.get("/admin/s3/b" + self.b), 400, "InvalidBucketName")
+
+    def test_pages_of_buckets(self):
+        for name in ("/page-a", "/page-b"):
+            self.ok(self.s3.put(name))
+        first = self.s3.get("/", prefix="page", max_buckets=1)
+        rest = self.s3.get("/", prefix="page", continuation_token=text(first, "ContinuationToken"))
+        self.assertEqual([texts(page, "Buckets/Bucket/Name") for page in (first, rest)],
+                         [["page-a"], ["page-b"]])
+
+    def test_both_endpoints(self):
+        c, s3 = self.cluster, self.s3
+        self.expect(c.put("/plain/k", "v", Content_Type="a/b"), 201)
+        self.assertIn("plain", texts(s3.get("/"), "Buckets/Bucket/Name"))
+        self.has("/plain/k", b"v", {"content-type": "a/b"})
+        self.ok(s3.put("/plain/k", b""))
+        self.assertEqual(self.ok(c.get("/plain/k")).body, b"")
+        self.soon(lambda: c.put("/plain/k", "w"), 403)
+        self.expect(s3.delete("/plain/k"), 204)
+        self.ok(s3.head("/plain"))
+        self.assertEqual(c.list("/adm")["keys"], [])
+
+    def test_bucket_in_the_host(self):
+        hosted = endpoint_of(self.cluster.master, host=self.b[1:] + ".S3.example:9000")
+        self.ok(hosted.put("/a/b", b"v"))
+        self.assertEqual(texts(hosted.get("/"), "Contents/Key"), ["a/b"])
+        self.ok(endpoint_of(self.cluster.master, host="s3.example").get(self.b + "/a/b"))
+
+    def test_settings_are_not_taken_for_the_thing(self):
+        s3, b, key = self.s3, self.b, self.b + "/k"
+        self.ok(s3.put(key, b"v"))
+        for name in ("website", "encryption", "logging", "attributes"):
+            for path in (b, key):
+                self.refused(s3.put(path, b"<x/>", **{name: ""}), 501, "NotImplemented")
+                unset = path == b and name in ("website", "encryption")
+                self.expect(s3.delete(path, **{name: ""}), 204 if unset else 501)
+        self.refused(s3.put(key, b"w", {"Content-Range": "bytes 1-1/2"}), 501, "NotImplemented")
+        self.refused(s3.put(key, b"", x_amz_copy_source="a/b"), 404, "NoSuchBucket")
+        self.refused(s3.put(key, b"w", partNumber=1), 404, "NoSuchUpload")
+        self.refused(s3.delete(key, uploadId=""), 404, "NoSuchUpload")
+        self.refused(s3.delete(key, versionId="3"), 400, "InvalidArgument")
+        self.refused(s3.get(b, policy=""), 404, "NoSuchBucketPolicy")
+        self.assertIn(b"<LocationConstraint", s3.get(b, location="").body)
+        self.assertIn(b"<VersioningConfiguration", s3.get(b, versioning="").body)
+        for path in (b, key):
+            self.ok(s3.put(path, self.ok(s3.get(path, acl="")).body, acl=""))
+            self.ok(s3.put(path, None, {"x-amz-acl": "private"}, acl=""))
+            self.expect(s3.put(path, None, {"x-amz-acl": "log-delivery-write"}, acl=""), 501)
+        self.has(key, b"v")
+
+    def walk(self, kind, marker, **query):
+        """All pages of a list: its keys and its folders."""
+        found = []
+        query.update({"v1": {"marker": marker}, "v2": {"list_type": 2, "start_after": marker},
+                      "versions": {"versions": "", "key_marker": marker}}[kind])
+        while True:
+            page = self.ok(self.s3.get(self.b, encoding_type="url", **query))
+            keys = [unquote_to_bytes(key) for key in texts(page, "*/Key")]
+            folders = [unquote_to_bytes(name) for name in texts(page, "CommonPrefixes/Prefix")]
+            self.assertEqual((keys, folders), (sorted(keys), sorted(folders)))
+            found += sorted([(key, False) for key in keys] + [(name, True) for name in folders])
+            if text(page, "IsTruncated") == "false":
+                return found
+            self.assertEqual(len(keys + folders), query["max_keys"])
+            if kind == "v2":
+                self.assertEqual(int(text(page, "KeyCount")), query["max_keys"])
+                query["continuation_token"] = text(page, "NextContinuationToken")
+            elif kind == "v1":
+                query["marker"] = unquote_to_bytes(text(page, "NextMarker") or "") or keys[-1]
+            else:
+                query["key_marker"] = unquote_to_bytes(text(page, "NextKeyMarker"))
+
+    def test_lists_against_a_model(self):
+        seed = harness.seed(31)
+        rng = random.Random(seed)
+
+        def word(*lengths):
+            return bytes(rng.choices(b"aaa///0.+ %&\n\x01\xff\xff", k=rng.choice(lengths)))
+        names = sorted({word(1, 2, 3, 4, 5) for _ in range(90)})
+        with ThreadPoolExecutor(8) as pool:
+            for answer in pool.map(lambda n: self.s3.put(self.b.encode() + b"/" + n, n), names):
+                self.ok(answer)
+        for _ in range(150):
+            prefix, delimiter, marker = word(0, 0, 1, 2), word(0, 1, 1, 2), word(0, 0, 1, 2, 3)
+            model = set()
+            for name in (n for n in names if n.startswith(prefix)):
+                at = name.find(delimiter, len(prefix)) if delimiter else -1
+                model.add((name, False) if at < 0 else (name[:at + len(delimiter)], True))
+            kind = rng.choice(["v1", "v2", "versions"])
+            self.assertEqual(self.walk(kind, marker, prefix=prefix, delimiter=delimiter,
+                                       max_keys=rng.choice([1, 2, 7, 7, 1000])),
+                             sorted(entry for entry in model if entry[0] > marker),
+                             (seed, kind, prefix, delimiter, marker))
+
+    def test_what_a_list_says(self):
+        s3, b = self.s3, self.b
+        self.ok(s3.put(b + "/<ä&\r\n", b"abc"))
+        page = s3.get(b, list_type=2, continuation_token="")
+        self.assertEqual([text(page, "Contents/" + e) for e in ("Key", "Size", "ETag", "Owner")],
+                         ["<ä&\r\n", "3", etag(b"abc"), None])
+        self.assertEqual(text(page, "ContinuationToken"), "")
+        self.assertTrue(text(s3.get(b, list_type=2, fetch_owner="true"), "Contents/Owner/ID"))
+        self.assertEqual(self.walk("v1", "", max_keys=0), [])
+        for query in ({"max_keys": "x"}, {"max_keys": -1}, {"continuation_token": "!"}):
+            self.refused(s3.get(b, list_type=2, **query), 400, "InvalidArgument")
+
+    def test_delete_many(self):
+        s3, b = self.s3, self.b
+        for name in (" a&b ", "c", "stays"):
+            self.ok(s3.put(b + "/" + name, b"v"))
+        names = [" a&b ", "c", "c"] + ["%01024d" % i for i in range(997)]
+        for body in (delete_document(["stays", *names]), delete_document(["stays"])[:-1], b"",
+                     b"<!DOCTYPE Delete>" + delete_document(["stays"]), delete_document([""])):
+            self.refused(s3.post(b, body, delete=""), 400, "MalformedXML")
+        self.refused(s3.post(b, delete_document(["stays"]), {"Content-MD5": b64(bytes(16))},
+                             delete=""), 400, "BadDigest")
+        answer = self.ok(s3.post(b, delete_document(names), delete=""))
+        self.assertCountEqual(texts(answer, "Deleted/Key"), names)
+        answer = s3.post(b, delete_document(["c"], "<Quiet>true</Quiet>"), delete="")
+        self.assertEqual(texts(answer, "*"), [])
+        self.assertEqual(texts(s3.get(b), "Contents/Key"), ["stays"])
+
+
+class ValueTest(S3Test):
+    SHARED = True
+
+    def test_sizes_and_fields(self):
+        key = self.b + "/k"
+        for size in (0, 1, 65536, 65537, 0, 2 * MIB):
+            answer = self.ok(self.s3.put(key, PART[:size], FIELDS, x_id="PutObject"))
+            self.assertEqual(answer.headers["etag"], etag(PART[:size]))
+            self.has(key, PART[:size], {**FIELDS, "etag": etag(PART[:size])})
+            self.assertEqual(self.s3.head(key).headers["content-length"], str(size))
+        self.assertEqual(self.s3.head(key, response_content_type="a/b").headers["content-type"], "a/b")
+        answer = self.expect(self.s3.head(key, response_expires="1\r\nMore: x"), 400)
+        self.assertNotIn("more", answer.headers)
+
+    def test_limits(self):
+        s3, key = self.s3, "/%s/%s" % ("b" * 63, "ÿ" * 512)
+        most = {"x-amz-meta-%02d" % i: "v" * 30 for i in range(64)}
+        self.ok(s3.put(key[:64]))
+        self.ok(s3.put(key, b"v", most))
+        self.has(key, b"v", most)
+        self.ok(s3.copy(key, key, REPLACE))
+        self.put_in_parts(key, [b"w"], most)
+        self.has(key, b"w", most)
+        self.refused(s3.put(key + "x", b"v"), 400, "KeyTooLongError")
+        self.refused(s3.put(key, b"v", {"x-amz-meta-a": "v" * 2048}), 400, "MetadataTooLarge")
+        self.refused(s3.put(key), 411, "MissingContentLength")
+        self.refused(s3.get(self.b + "/\0"), 400, "InvalidURI")
+
+    def test_ranges_and_conditions(self):
+        s3, key, tag = self.s3, self.b + "/k", etag(b"012345")
+        self.refused(s3.get(key), 404, "NoSuchKey")
+        self.refused(s3.put(key, b"v", {"If-Match": tag}), 404, "NoSuchKey")
+        self.ok(s3.put(key, b"012345", {"If-None-Match": "*"}))
+        for asked, body in (("1-2", b"12"), ("4-", b"45"), ("-1", b"5"), ("0-99", b"012345")):
+            self.assertEqual(self.expect(s3.get(key, {"Range": "bytes=" + asked}), 206).body, body)
+        self.refused(s3.get(key, {"Range": "bytes=6-"}), 416, "InvalidRange")
+        for name, value, status in (
+                ("Match", tag, 200), ("Match", tag[1:-1], 200), ("Match", "x", 412),
+                ("None-Match", tag, 304), ("None-Match", "x", 200), ("Modified-Since", PAST, 200),
+                ("Modified-Since", s3.head(key).headers["last-modified"], 304),
+                ("Unmodified-Since", PAST, 412), ("Unmodified-Since", FUTURE, 200)):
+            self.expect(s3.get(key, {"If-" + name: value}), status)
+            self.expect(s3.copy(key, key + "2", {"x-amz-copy-source-if-" + name: value}),
+                        200 if status == 200 else 412)
+        for fields in ({"If-None-Match": "*"}, {"If-None-Match": tag}, {"If-Match": "x"}):
+            with s3.begin("PUT", key, b"v", {"Expect": "100-continue", **fields}) as connection:
+                self.refused(connection.answer(), 412, "PreconditionFailed")
+        self.ok(s3.put(key, b"", {"If-Match": tag}))
+        self.refused(s3.get(key, {"Range": "bytes=0-"}), 416, "InvalidRange")
+        self.refused(s3.delete(key, {"If-Match": tag}), 412, "PreconditionFailed")
+        self.expect(s3.delete(key, {"If-Match": etag(b"")}), 204)
+        self.refused(s3.delete(key, {"If-Match": etag(b"")}), 404, "NoSuchKey")
+
+    def test_copies(self):
+        s3, key, copy = self.s3, self.b + "/a +?%", self.b + "/copy"
+        self.refused(s3.copy(key, copy), 404, "NoSuchKey")
+        self.refused(s3.copy("/nowhere/k", copy), 404, "NoSuchBucket")
+        self.refused(s3.copy("/admin/s3/b" + self.b, copy), 400, "InvalidArgument")
+        for value in (b"", PART[:MIB]):
+            self.ok(s3.put(key, value, FIELDS))
+            self.assertEqual(text(s3.copy(key[1:], copy), "ETag"), etag(value))
+            self.has(copy, value, FIELDS)
+            self.refused(s3.copy(key, key), 400, "InvalidRequest")
+            self.ok(s3.copy(key, key, {**REPLACE, "x-amz-meta-new": "1"}))
+            self.has(key, value, {"x-amz-meta-new": "1", "x-amz-meta-mtime": None})
+
+    def test_copy_onto_itself_undoes_no_write(self):
+        key = self.b + "/k"
+        self.ok(self.s3.put(key, b"old"))
+        writer = self.held(key, b"new")
+        with self.s3.begin("PUT", key, None, {"x-amz-copy-source": key, **REPLACE}) as copier:
+            self.has(key, b"old")
+            self.ok(writer.send(b"w").answer())
+            self.expect(copier.answer(), 200, 503)
+        self.has(key, b"new")
+
+    def test_bad_checksums_store_nothing(self):
+        for value in (b"", b"v", PART[:MIB]):
+            for name, wrong, code in (
+                    ("Content-MD5", b64(bytes(16)), "BadDigest"),
+                    ("Content-MD5", "", "InvalidDigest"),
+                    ("x-amz-checksum-crc32", b64(b"1234"), "BadDigest"),
+                    ("x-amz-content-sha256", sha256(b"x"), "XAmzContentSHA256Mismatch")):
+                self.refused(self.s3.put(self.b + "/k", value, {name: wrong}), 400, code)
+        self.expect(self.s3.get(self.b + "/k"), 404)
+        self.assertEqual(files_of(self.cluster, self.b), [])
+
+    def test_chunks_and_their_checksum(self):
+        s3, key, value = self.s3, self.b + "/k", PART[:MIB]
+        name, crc = "x-amz-checksum-crc32", b64(zlib.crc32(value).to_bytes(4, "big"))
+        body = b"%x\r\n%s\r\n0\r\n%s:%s\r\n\r\n" % (MIB, value, name.encode(), crc.encode())
+        fields = {"x-amz-content-sha256": "STREAMING-UNSIGNED-PAYLOAD-TRAILER",
+                  "x-amz-trailer": name, "x-amz-decoded-content-length": MIB,
+                  "Content-Encoding": "gzip, aws-chunked",
+                  "Content-MD5": b64(hashlib.md5(value).digest())}
+        self.refused(s3.put(key, body[:-99], fields), 400, "IncompleteBody")
+        self.ok(s3.put(key, b"%x\r\n%s\r\n0\r\n\r\n" % (len(body), body),
+                       {**fields, "Transfer-Encoding": "chunked"}))
+        self.has(key, value, {"content-encoding": "gzip", name: None})
+        mode = {"x-amz-checksum-mode": "ENABLED"}
+        self.assertEqual(s3.head(key, mode).headers[name], crc)
+        self.assertNotIn(name, s3.get(key, {**mode, "Range": "bytes=1-2"}).headers)
+        told = s3.get(key, {"x-amz-object-attributes": "ETag,Checksum,ObjectParts"}, attributes="")
+        self.assertEqual([text(told, e) for e in ("ETag", "*/ChecksumCRC32", "ObjectParts")],
+                         [etag(value)[1:-1], crc, None])
+
+    def test_writers_at_the_same_time(self):
+        key, values = self.b + "/k", [bytes([i]) * 20000 * i for i in range(8)]
+
+        def write_and_read(value):
+            self.ok(self.s3.put(key, value))
+            answer = self.ok(self.s3.get(key))
+            return answer.body in values and answer.headers["etag"] == etag(answer.body)
+        with ThreadPoolExecutor(8) as pool:
+            ends = [*pool.map(lambda v: self.s3.put(key, v, {"If-None-Match": "*"}).status, values)]
+            self.assertEqual(sorted(ends), [200] + [412] * 7)
+            self.has(key, values[ends.index(200)])
+            self.assertTrue(all(pool.map(write_and_read, values * 3)))
+
+    def test_clients_that_leave(self):
+        s3, key = self.s3, self.b + "/k"
+        self.ok(s3.put(key, PART))
+        for value in (b"short", bytes(MIB)):
+            self.held(key, value).close()
+        body = delete_document(["k"]) + b" "
+        s3.begin("POST", self.b, body, delete="").send(body[:-1]).close()
+        s3.begin("PUT", key + "2", None, {"x-amz-copy-source": key}).close()
+        for path in (key, self.b, "/") * 3:
+            s3.begin("GET", path).close()
+            with s3.begin("GET", path) as connection:
+                connection.head()
+        self.has(key, PART)
+        self.expect(s3.delete(key), 204)
+
+
+class PauseTest(S3Test):
+    """A writer who pauses is in nobody's way."""
+
+    def test_who_ends_last_wins(self):
+        c = self.store()
+        values = {self.b + "/" + name: PART[:size] for name, size in (
+            ("alone", MIB), ("new", MIB), ("small", 9), ("old", MIB))}
+        self.ok(self.s3.put(self.b + "/old", b"before"))
+        writers = {key: self.held(key, value, FIELDS) for key, value in values.items()}
+        second = self.held(self.b + "/old", b"second")
+        for key in list(values)[1:]:
+            self.ok(self.s3.put(key, b"between"))
+            self.has(key, b"between")
+        self.ok(second.send(b"d").answer())
+        self.has(self.b + "/old", b"second")
+        for key, value in values.items():
+            self.assertEqual(self.ok(writers[key].send(value[-1:]).answer()).headers["etag"],
+                             etag(value))
+        c.wait_idle()
+        for key, value in values.items():
+            self.has(key, value, {**FIELDS, "etag": etag(value)})
+            self.assertEqual(len(files_of(c, key)), 3)
+
+    def test_what_happened_meanwhile_counts(self):
+        self.store(volumes=2)
+        s3, value = self.s3, PART[:MIB]
+        made, changed, deleted, left = keys = [self.b + "/%d" % i for i in range(4)]
+        for key in (changed, deleted):
+            self.ok(s3.put(key, b"before"))
+        writers = [(self.held(made, value, {"If-None-Match": "*"}), 412),
+                   (self.held(changed, value, {"If-Match": etag(b"before")}), 412),
+                   (self.held(deleted, value), 503)]
+        with self.held(left, value):
+            self.expect(s3.delete(deleted), 204)
+            for key in keys:
+                self.ok(s3.put(key, b"between"))
+        for writer, status in writers:
+            self.expect(writer.send(value[-1:]).answer(), status)
+        for key in keys:
+            self.has(key, b"between")

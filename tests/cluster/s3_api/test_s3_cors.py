@@ -1,0 +1,111 @@
+"""The CORS rules of a bucket."""
+from access import basic, file_with
+from harness import Cluster
+from s3 import S3Test, endpoint_of, texts, with_endpoint
+from shards import ShardsTest, owner
+
+ROOT = ("root", "the-secret-of-root")
+APP, STOREWIDE = "https://app.test", "https://storewide.test"
+
+
+def rule(origin, *methods, **more):
+    items = [("AllowedOrigin", origin), *(("AllowedMethod", method) for method in methods), *more.items()]
+    return "<CORSRule>%s</CORSRule>" % "".join("<%s>%s</%s>" % (name, value, name) for name, value in items)
+
+
+def granted(answer):
+    return {name.removeprefix("access-control-"): value for name, value in answer.headers.items()
+            if name.startswith("access-control-")}
+
+
+class CorsTest(S3Test):
+    def configure(self, *rules, encoding="utf-8"):
+        document = "<CORSConfiguration>%s</CORSConfiguration>" % "".join(rules)
+        return self.s3.put(self.b, document.encode(encoding), cors="")
+
+    def preflight(self, origin, method, headers=None, **query):
+        fields = {"Origin": origin, "Access-Control-Request-Method": method,
+                  "Access-Control-Request-Headers": headers}
+        return type(self.s3)(self.s3.port).request(
+            "OPTIONS", self.b + "/k", None, {name: value for name, value in fields.items() if value}, **query)
+
+
+class Rules(CorsTest):
+    @classmethod
+    def setUpClass(cls):
+        cls.cluster = Cluster(**with_endpoint("--credentials", file_with("%s %s admin\n" % ROOT), "--cors",
+                                              STOREWIDE, "--s3-domain", "s3.example", volumes=1))
+
+    def setUp(self):
+        self.enter(self.cluster.master, account=ROOT)
+
+    def test_rules_replace_the_option_until_they_are_deleted(self):
+        self.ok(self.s3.put(self.b + "/k", b"v", {"x-amz-meta-a": "1"}))
+        self.refused(self.s3.get(self.b, cors=""), 404, "NoSuchCORSConfiguration")
+        self.ok(self.configure(rule(APP, "GET", "PUT", ID="first"), encoding="utf-16"))
+        self.assertEqual(texts(self.s3.get(self.b, cors=""), "CORSRule/AllowedMethod"), ["GET", "PUT"])
+        self.refused(self.preflight(STOREWIDE, "GET"), 403, "AccessForbidden")
+        self.assertEqual(granted(self.ok(self.s3.get(self.b + "/k", {"Origin": STOREWIDE}))), {})
+        self.expect(self.s3.delete(self.b, cors=""), 204)
+        self.ok(self.preflight(STOREWIDE, "GET"))
+        self.expect(self.preflight(APP, "GET"), 403)
+
+    def test_preflight_requests(self):
+        self.ok(self.configure(rule("https://*.test", "PUT", AllowedHeader="x-amz-*", MaxAgeSeconds=30),
+                               rule("*", "GET", "HEAD")))
+        self.assertEqual(granted(self.ok(self.preflight(APP, "PUT", "X-Amz-Date, x-amz-acl", Signature="x"))),
+                         {"allow-origin": APP, "allow-methods": "PUT", "allow-credentials": "true",
+                          "allow-headers": "X-Amz-Date, x-amz-acl", "max-age": "30"})
+        self.assertEqual(granted(self.ok(self.preflight("null", "GET"))),
+                         {"allow-origin": "*", "allow-methods": "GET, HEAD"})
+        for request in ((APP + ".other", "PUT"), (APP, "DELETE"), (APP, "PUT", "x-amz-date,range"),
+                        (APP, "GET", "range")):
+            answer = self.preflight(*request)
+            self.refused(answer, 403, "AccessForbidden")
+            self.assertEqual(granted(answer), {})
+        for request in ((None, "GET"), (APP, None)):
+            self.refused(self.preflight(*request), 400, "BadRequest")
+
+    def test_responses_and_errors(self):
+        self.ok(self.configure(rule(APP, "GET", ExposeHeader="ETag")))
+        key, origin = self.b + "/k", {"Origin": APP}
+        self.assertEqual(granted(self.ok(self.s3.put(key, b"v", origin))), {})
+        self.assertIn("Origin", self.ok(self.s3.get(key)).headers["vary"])
+        hosted = endpoint_of(self.cluster.master, account=ROOT, host=self.b[1:] + ".s3.example")
+        for answer, status in ((self.s3.get(key, origin, expires=60), 200), (hosted.get("/k", origin), 200),
+                               (self.s3.get(self.b, origin), 200), (self.s3.get(key + "2", origin), 404),
+                               (self.s3.get(key + "\0", origin), 400),
+                               (endpoint_of(self.cluster.master).get(key, origin), 403)):
+            self.assertEqual(granted(self.expect(answer, status)),
+                             {"allow-origin": APP, "allow-methods": "GET", "allow-credentials": "true",
+                              "expose-headers": "ETag"})
+
+    def test_rules_do_not_lend_a_password(self):
+        self.ok(self.configure(rule(APP, "PUT"), rule(STOREWIDE, "PUT"), rule("null", "PUT")))
+        self.assertNotIn("allow-credentials", granted(self.ok(self.preflight("null", "PUT"))))
+        browser, password = endpoint_of(self.cluster.master), basic(":".join(ROOT))
+        for origin, status in ((APP, 403), ("null", 403), (STOREWIDE, 200)):
+            self.expect(browser.put(self.b + "/k", b"v", {"Origin": origin, **password}), status)
+
+    def test_invalid_rules(self):
+        for rules in ("", "<", rule(APP), rule(APP, "GET") * 101, rule(APP, "GET", Other="x"),
+                      rule(APP, "GET", MaxAgeSeconds="soon")):
+            self.refused(self.configure(rules), 400, "MalformedXML")
+        for rules in (rule(APP, "PATCH"), rule("*.*", "GET"), rule(APP + ", " + APP, "GET"),
+                      rule(APP, "GET", ExposeHeader="a\nb: c"), rule(APP, "GET", ExposeHeader="*")):
+            self.refused(self.configure(rules), 400, "InvalidRequest")
+        self.expect(self.configure(rule("x" * 70000, "GET")), 400)
+        self.refused(self.s3.get(self.b, cors=""), 404, "NoSuchCORSConfiguration")
+
+
+class Sharded(CorsTest, ShardsTest):
+    def test_forwarded_requests(self):
+        store = self.new_store(**with_endpoint(volumes=1))
+        store.join([])
+        self.enter(store.master)
+        self.refused(self.preflight(APP, "PUT"), 403, "AccessForbidden")
+        self.ok(self.configure(rule(APP, "PUT")))
+        self.ok(self.preflight(APP, "PUT"))
+        for shard in (1, 2):
+            key = next(k for k in map((self.b + "/{}").format, range(99)) if owner(k, [1, 2]) == shard)
+            self.assertEqual(granted(self.ok(self.s3.put(key, b"v", {"Origin": APP})))["allow-origin"], APP)

@@ -1,0 +1,258 @@
+"""Uploads from HTML forms (PostObject)."""
+import hashlib
+import hmac
+import json
+import time
+import unittest
+from xml.etree import ElementTree
+
+from access import basic, file_with
+from harness import SLOW, Cluster, free_port, md5, poll
+from masters import have_etcd
+from s3 import MIB, PART, V4, S3Test, b64, endpoint_of, etag, text, with_endpoint
+from shards import Groups, ShardsTest, owner
+
+ROOT, READER = ("root", "the-secret-of-root"), ("reader", "the-secret-of-reader")
+FORM = {"Content-Type": "multipart/form-data; boundary=BOUNDARY"}
+NEAR_MISSES = b"\r\n--BOUNDAR\r\r\n--\r\n-"
+
+
+def part(name, value, filename=None):
+    disposition = 'form-data; name="%s"' % name + ('; filename="%s"' % filename if filename else "")
+    content = value if isinstance(value, bytes) else value.encode()
+    return b"--BOUNDARY\r\nContent-Disposition: %s\r\n\r\n%s\r\n" % (disposition.encode(), content)
+
+
+def body_of(fields, file=b"content", filename="a.txt", after=b""):
+    return (b"".join(part(*field) for field in fields.items()) + part("file", file, filename) + after +
+            b"--BOUNDARY--\r\n")
+
+
+def sign_v2(policy, account=ROOT):
+    encoded = b64((policy if isinstance(policy, str) else json.dumps(policy)).encode())
+    return {"AWSAccessKeyId": account[0], "policy": encoded,
+            "signature": b64(hmac.digest(account[1].encode(), encoded.encode(), "sha1"))}
+
+
+class FormTest(S3Test):
+    def policy(self, *conditions, seconds=600):
+        return {"expiration": time.strftime("%Y-%m-%dT%H:%M:%S.000Z", time.gmtime(time.time() + seconds)),
+                "conditions": [{"bucket": self.b[1:]}, ["starts-with", "$key", ""], *conditions]}
+
+    def signed(self, *conditions, account=ROOT, **fields):
+        """The fields of a form with a version 4 signature. Its policy allows each of `fields`."""
+        date = time.strftime("%Y%m%dT%H%M%SZ", time.gmtime())
+        scope, key = date[:8] + "/anywhere/s3/aws4_request", b"AWS4" + account[1].encode()
+        fields.update({"x-amz-algorithm": V4, "x-amz-credential": account[0] + "/" + scope,
+                       "x-amz-date": date})
+        exact = ({name: value} for name, value in fields.items())
+        encoded = b64(json.dumps(self.policy(*conditions, *exact)).encode())
+        for step in (*scope.split("/"), encoded):
+            key = hmac.digest(key, step.encode(), "sha256")
+        return {"key": "k", **fields, "policy": encoded, "x-amz-signature": key.hex()}
+
+    def post(self, body, headers=FORM, path=None):
+        return type(self.s3)(self.s3.port).post(path or self.b, body, headers)
+
+    def submit(self, *form, **more):
+        return self.post(body_of(*form, **more))
+
+
+class Forms(FormTest):
+    @classmethod
+    def setUpClass(cls):
+        credentials = file_with("%s %s admin\n%s %s read\nanonymous - write /dropbox/\n" % (*ROOT, *READER))
+        cls.cluster = Cluster(**with_endpoint("--credentials", credentials, "--s3-domain", "s3.example"))
+
+    def setUp(self):
+        self.enter(self.cluster.master, account=ROOT)
+
+    def test_both_signature_versions(self):
+        for fields in (self.signed(), {"key": "k", **sign_v2(self.policy())}):
+            for content in (b"", NEAR_MISSES, PART + NEAR_MISSES * 50000):
+                answer = self.expect(self.submit(fields, content, after=part("submit", "Upload")), 204)
+                self.assertEqual(answer.headers["etag"], etag(content))
+                self.assertEqual(answer.headers["location"], "http://%s%s/k" % (self.s3.host, self.b))
+                self.has(self.b + "/k", content)
+
+    def test_signatures_and_permissions(self):
+        for sign in (self.signed, lambda account: {"key": "k", **sign_v2(self.policy(), account)}):
+            self.refused(self.submit(sign(account=("root", "wrong"))), 403, "SignatureDoesNotMatch")
+            self.refused(self.submit(sign(account=("nobody", "x"))), 403, "InvalidAccessKeyId")
+            self.refused(self.submit(sign(account=READER)), 403, "AccessDenied")
+            fields = sign(account=ROOT)
+            for missing in fields:
+                rest = {name: value for name, value in fields.items() if name != missing}
+                self.refused(self.submit(rest), 400, "InvalidArgument")
+        self.refused(self.s3.get(self.b + "/k"), 404, "NoSuchKey")
+
+    def test_anonymous_forms(self):
+        self.refused(self.submit({"key": "k"}), 403, "AccessDenied")
+        with_password = {**FORM, **basic(":".join(ROOT)), "Origin": "https://elsewhere.test"}
+        self.refused(self.post(body_of({"key": "k"}), with_password), 403, "AccessDenied")
+        self.ok(self.s3.put("/dropbox"))
+        self.expect(self.post(body_of({"key": "k"}), path="/dropbox"), 204)
+        self.has("/dropbox/k", b"content")
+
+    def test_acls_and_bucket_policies(self):
+        anonymous = endpoint_of(self.cluster.master)
+        self.b += "-open"
+        self.ok(self.s3.put(self.b, None, {"x-amz-acl": "public-read-write",
+                                           "x-amz-object-ownership": "ObjectWriter"}))
+        self.expect(self.submit({"key": "k", "acl": "public-read"}), 204)
+        self.ok(self.s3.put(self.b, None, {"x-amz-acl": "private"}, acl=""))
+        self.refused(self.submit({"key": "k"}), 403, "AccessDenied")
+        self.assertEqual(self.ok(anonymous.get(self.b + "/k")).body, b"content")
+        statements = [{"Effect": effect, "Principal": "*", "Action": "s3:PutObject",
+                       "Resource": "arn:aws:s3:::%s/%s/*" % (self.b[1:], effect)}
+                      for effect in ("Allow", "Deny")]
+        policy = json.dumps({"Version": "2012-10-17", "Statement": statements}).encode()
+        self.expect(self.s3.put(self.b, policy, policy=""), 204)
+        self.expect(self.submit({"key": "Allow/k"}), 204)
+        self.refused(self.submit(self.signed(key="Deny/k")), 403, "AccessDenied")
+
+    def test_conditions(self):
+        fields = self.signed(["StArTs-WiTh", "$CoNtEnT-tYpE", "image/"], ["eq", "$x-amz-meta-a", "1"],
+                             ["starts-with", "$key", "up/"])
+        fields.update({"key": "up/k", "content-type": "image/png", "X-Amz-Meta-A": "1", "x-ignore-me": "x"})
+        for change in ({"key": "other"}, {"content-type": "text/html"}, {"X-Amz-Meta-A": "12"},
+                       {"content-type": "image/png, text/html"}, {"extra": "x"}, {"bucket": "other"}):
+            self.refused(self.submit({**fields, **change}), 403, "AccessDenied")
+        self.refused(self.submit({**fields, "KEY": "other"}), 400, "InvalidArgument")
+        self.refused(self.post(body_of(fields), path="/dropbox"), 403, "AccessDenied")
+        self.expect(self.submit(fields), 204)
+        self.has(self.b + "/up/k", b"content", {"content-type": "image/png", "x-amz-meta-a": "1"})
+
+    def test_policy_documents(self):
+        def submit(policy):
+            return self.submit({"key": "$k", **sign_v2(policy)})
+
+        good = self.policy()
+        for bad in ("{", {"conditions": good["conditions"]}, {"expiration": good["expiration"]},
+                    {**good, "expiration": "2099-01-01 00:00:00+00:00"}, {**good, "other": 1},
+                    self.policy({}), self.policy(["ends-with", "$key", "k"]), self.policy({"key": 1}),
+                    self.policy(["content-length-range", 0]), self.policy(["content-length-range", -1, 9])):
+            self.refused(submit(bad), 400, "InvalidPolicyDocument")
+        self.refused(submit(self.policy(seconds=-5)), 403, "AccessDenied")
+        self.refused(submit({**good, "conditions": good["conditions"][1:]}), 403, "AccessDenied")
+        self.expect(submit(json.dumps(good)[:-2] + r', {"key": "\$k"}, ]}'), 204)
+
+    def test_size_range(self):
+        fields = self.signed(["content-length-range", 3, "100000"])
+        for size in (3, 100000):
+            self.expect(self.submit(fields, PART[:size]), 204)
+        for content, code, element, limit in ((b"12", "EntityTooSmall", "MinSizeAllowed", "3"),
+                                              (PART[:100001], "EntityTooLarge", "MaxSizeAllowed", "100000")):
+            response = self.submit(fields, content)
+            self.refused(response, 400, code)
+            self.assertEqual(text(response, element), limit)
+        body = body_of(fields, PART)
+        with type(self.s3)(self.s3.port).begin("POST", self.b, body, FORM) as connection:
+            self.refused(connection.send(body[:5000]).answer(), 400, "EntityTooLarge")
+        self.has(self.b + "/k", PART[:100000])
+
+    def test_file_names(self):
+        fields = {**self.signed(["starts-with", "$x-amz-meta-name", ""]), "key": "up/${filename}",
+                  "x-amz-meta-name": "${filename}"}
+        for sent, name in (("C:\\Users\\me\\a.txt", "a.txt"), ("grüße 100%;+?.txt", "grüße 100%;+?.txt")):
+            self.expect(self.submit(fields, filename=sent), 204)
+            self.has(self.b + "/up/" + name, b"content")
+        self.has(self.b + "/up/a.txt", b"content", {"x-amz-meta-name": "a.txt"})
+        self.refused(self.submit({**fields, "key": "${filename}"}, filename=None), 400, "InvalidArgument")
+        exact = self.submit(self.signed(key="${filename}"), filename="a.txt")
+        self.assertIn("use starts-with", text(self.expect(exact, 403), "Message"))
+        self.refused(self.submit({**fields, "key": "k" * 1025}), 400, "KeyTooLongError")
+
+    def test_responses(self):
+        for asked, status in (("200", 200), ("404", 204)):
+            self.assertEqual(self.expect(self.submit(self.signed(success_action_status=asked)), status).body,
+                             b"")
+        answer = self.expect(self.submit(self.signed(key="a&b", success_action_status="201")), 201)
+        self.assertEqual({e.tag: e.text for e in ElementTree.fromstring(answer.body)},
+                         {"Location": "http://%s%s/a%%26b" % (self.s3.host, self.b), "Bucket": self.b[1:],
+                          "Key": "a&b", "ETag": etag(b"content")})
+        answer = self.submit(self.signed(key="a/b&c", success_action_redirect="https://app.test/?x=1#top"))
+        self.assertEqual(self.expect(answer, 303).headers["location"],
+                         "https://app.test/?x=1&bucket=%s&key=a%%2Fb%%26c&etag=%%22%s%%22#top" % (
+                             self.b[1:], md5(b"content")))
+        self.expect(self.submit(self.signed(redirect="https://app.test/\r\nSet-Cookie: x")), 204)
+
+    def test_headers_and_checksums(self):
+        headers = {"cache-control": "no-store", "content-disposition": "inline", "content-language": "de"}
+        checksum = b64(hashlib.sha256(b"content").digest())
+        fields = {**self.signed(**headers), "x-amz-checksum-sha256": checksum}
+        self.assertEqual(self.expect(self.submit(fields), 204).headers["x-amz-checksum-sha256"], checksum)
+        self.refused(self.submit(fields, b"other"), 400, "BadDigest")
+        self.refused(self.submit(self.signed(**{"Content-MD5": b64(bytes(16))})), 400, "BadDigest")
+        self.has(self.b + "/k", b"content", headers)
+        self.refused(self.submit(self.signed(**{"x-amz-meta-a": "1\r\nb: 2"})), 400, "InvalidArgument")
+        self.refused(self.submit(self.signed(tagging="a=b")), 400, "MalformedXML")
+        for name in ("x-amz-copy-source", "x-amz-server-side-encryption-customer-key"):
+            self.refused(self.submit(self.signed(**{name: self.b + "/k"})), 501, "NotImplemented")
+
+    def test_versions_and_locks(self):
+        self.b += "-locked"
+        self.ok(self.s3.put(self.b, None, {"x-amz-bucket-object-lock-enabled": "true"}))
+        answer = self.expect(self.submit(self.signed(**{"x-amz-object-lock-legal-hold": "ON"})), 204)
+        version = answer.headers["x-amz-version-id"]
+        self.expect(self.submit(self.signed(), b"newer"), 204)
+        self.refused(self.s3.delete(self.b + "/k", versionId=version), 403, "AccessDenied")
+        self.assertEqual(self.s3.get(self.b + "/k", versionId=version).body, b"content")
+
+    def test_malformed_bodies(self):
+        fields = self.signed()
+        body = body_of(fields)
+        for bad in (b"", body[:-6], body[:100], body.replace(b"\r\n", b"\n"), body.replace(b"name", b"x")):
+            self.refused(self.post(bad), 400, "MalformedPOSTRequest")
+        for bad in (body.replace(b'"file"', b'"x"'), body_of(fields, after=part("file", PART[:MIB // 8]))):
+            self.refused(self.post(bad), 400, "IncorrectNumberOfFilesInPostRequest")
+        self.refused(self.submit({**fields, "x-ignore-a": "x" * 21000}), 400,
+                     "MaxPostPreDataLengthExceededError")
+        self.refused(self.post(body, {"Content-Type": "multipart/form-data"}), 400, "MalformedPOSTRequest")
+        self.refused(self.post(b"key=k", {"Content-Type": "text/plain"}), 412, "PreconditionFailed")
+        self.refused(self.s3.get(self.b + "/k"), 404, "NoSuchKey")
+
+    def test_clients_that_stop(self):
+        body = body_of(self.signed())
+        file_at = body.index(b"content\r\n")
+        for end in (10, file_at - 1, file_at, file_at + 3, len(body) - 5):
+            with type(self.s3)(self.s3.port).begin("POST", self.b, body, FORM) as connection:
+                connection.send(body[:end])
+        self.refused(self.s3.get(self.b + "/k"), 404, "NoSuchKey")
+        chunks = b"".join(b"1\r\n%c\r\n" % byte for byte in body) + b"0\r\n\r\n"
+        self.expect(self.post(chunks, {**FORM, "Transfer-Encoding": "chunked"}), 204)
+        self.has(self.b + "/k", b"content")
+
+    def test_the_bucket(self):
+        hosted = endpoint_of(self.cluster.master, host=self.b[1:] + ".s3.example")
+        answer = self.expect(hosted.post("/", body_of(self.signed()), FORM), 204)
+        self.assertEqual(answer.headers["location"], "http://%s/k" % hosted.host)
+        self.has(self.b + "/k", b"content")
+        self.b = "/missing"
+        self.refused(self.submit(self.signed()), 404, "NoSuchBucket")
+
+
+class Forwarded(FormTest, ShardsTest):
+    @unittest.skipUnless(have_etcd(), "no etcd")
+    def test_through_a_follower_to_each_shard_without_credentials(self):
+        store = self.new_store(Groups, masters=2, etcds=1, volumes=1, subvolumes=1)
+        leader = store.writer()
+        follower = next(m for m in store.join_group() if not store.report(m)["writes"])
+        follower.stop()
+        follower.argv += ["--s3", str(free_port())]
+        follower.start()
+        poll("it serves", 30 * SLOW, lambda: endpoint_of(follower).put("/ready").status == 200)
+        # Until its first heartbeat, it may forward to a follower of shard 1. When it then learns who leads
+        # that shard, it fails the requests in progress with 503, as after a change of leader.
+        poll("it knows the leader of shard 1", 30 * SLOW, lambda: store.at(
+            follower, "GET", store.key_of(leader), follow=False).headers.get("location", "").startswith(
+                leader.url + "/"))
+        self.enter(follower)
+        for shard in (1, 2):
+            key = next(k for k in map("k{}".format, range(99)) if owner(self.b + "/" + k, [1, 2]) == shard)
+            self.expect(self.submit({"key": key, "redirect": "https://app.test/"}), 303)
+            fields = self.signed(["content-length-range", 1, len(PART)], key=key, success_action_status="201")
+            self.assertEqual(text(self.expect(self.submit(fields, PART), 201), "ETag"), etag(PART))
+            self.refused(self.submit(fields, b""), 400, "EntityTooSmall")
+            self.refused(self.submit(fields, PART + b"x"), 400, "EntityTooLarge")
+            self.has(self.b + "/" + key, PART)

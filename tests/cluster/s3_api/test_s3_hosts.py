@@ -1,0 +1,77 @@
+"""Buckets in host names (--s3-domain), and the origins of web pages (--cors)."""
+import subprocess
+
+from harness import SLOW
+from s3 import S3Test, endpoint_of, text, texts
+
+
+class HostTest(S3Test):
+    def test_bucket_in_a_host_that_is_not_configured(self):
+        c = self.store(volumes=1)
+        web = endpoint_of(c.master, host="web.store.test")
+        for answer in (web.put("/report.pdf", b"%PDF", x_id="PutObject"),
+                       web.put("/report.pdf", b"", x_id="PutObject"),
+                       web.put("/report.pdf", b"", {"x-amz-meta-a": "1"}), web.copy("a/b", "/report.pdf"),
+                       web.post("/report.pdf", uploads=""), web.get(self.b, x_id="GetObject"),
+                       web.delete(self.b, x_id="DeleteObject"), web.get("/", list_type=2), web.put("/")):
+            self.refused(answer, 400, "InvalidRequest")
+            self.assertRegex(text(answer, "Message"), "path style.*--s3-domain")
+        self.assertIn("--s3-domain", text(self.expect(web.put("/folder/report.pdf", b"v"), 404), "Message"))
+        self.assertEqual(texts(web.get("/"), "Buckets/Bucket/Name"), [self.b[1:]])
+        self.ok(web.put(self.b + "/path-style", b"v", x_id="PutObject"))
+
+    def test_empty_uploads_to_a_host_that_is_not_configured(self):
+        c = self.store(volumes=1)
+        unknown = endpoint_of(c.master, host="web.store.test")
+        known = endpoint_of(c.master, host=self.b[1:].upper() + ".store.test:9000")
+        for answer in (unknown.put("/empty.txt", b"", {"Content-Type": "text/plain"}),
+                       unknown.put("/folder/", b"", {"Content-Type": "application/x-directory"}),
+                       unknown.put("/empty", b"", {"x-amz-checksum-crc32": "AAAAAA=="}),
+                       unknown.put("/empty", b"", {"Content-Disposition": "inline"}),
+                       known.put("/empty.txt", b"")):
+            self.refused(answer, 400, "InvalidRequest")
+            self.assertRegex(text(answer, "Message"), "path style.*--s3-domain")
+        self.assertEqual(texts(self.s3.get("/"), "Buckets/Bucket/Name"), [self.b[1:]])
+
+    def test_buckets_are_created_at_a_host_name(self):
+        c = self.store("--s3-domain", "backup.test", volumes=1)
+        named = endpoint_of(c.master, host="s3.store.test")
+        for number, kind in enumerate(("", "application/xml", "application/octet-stream",
+                                       "application/x-www-form-urlencoded; charset=utf-8")):
+            self.ok(named.put("/new.%d/" % number, b"", {"Content-Type": kind}))
+        self.ok(named.put("/backup"))
+        like_a_bucket = endpoint_of(c.master, host="backup.other.test")
+        self.ok(like_a_bucket.put("/plain"))
+        self.ok(like_a_bucket.put("/backup/"))
+        self.ok(like_a_bucket.put("/with-slash/", b""))  # as mc and s3cmd send it
+        self.ok(like_a_bucket.put("/with.body/", b"<CreateBucketConfiguration/>"))
+        self.ok(endpoint_of(c.master, host="backup.test").put("/in.domain/"))
+
+    def test_spellings_of_the_domain(self):
+        c = self.store("--s3-domain", "https://S3.Test.:9000/", volumes=1)
+        self.ok(self.s3.put(self.b + "/k", b"v"))
+        for host in ("%s.s3.test", "%s.s3.test.", "%s.s3.test.:9000"):
+            for spelled in (host % self.b[1:], (host % self.b[1:]).upper()):
+                self.assertEqual(self.ok(endpoint_of(c.master, host=spelled).get("/k")).body, b"v")
+
+    def test_origins(self):
+        c = self.store("--cors", "HTTPS://App.Test:443/,http://other.test.:8080,app://.,*", volumes=1)
+        self.ok(self.s3.put(self.b + "/k", b"v"))
+        for origin, named in (("https://app.test", True), ("http://other.test:8080", True), ("app://.", True),
+                              ("http://app.test", False), ("https://app.test:444", False), ("null", False)):
+            for api in (c, self.s3):
+                for method in ("OPTIONS", "GET"):
+                    headers = self.ok(api.request(method, self.b + "/k", None, {"Origin": origin})).headers
+                    self.assertEqual(headers.get("access-control-allow-credentials"),
+                                     "true" if named else None, origin)
+                    self.assertEqual("ETag" in headers["access-control-expose-headers"], named)
+
+    def test_options_that_could_never_match(self):
+        c = self.new_cluster(volumes=1, start=False)
+        master = c.master or c.new_master()
+        for option, value in (("--s3-domain", "a.test,b.test"), ("--s3-domain", "https://s3.test/path"),
+                              ("--cors", "https://*.app.test"), ("--cors", "https://app.test/page"),
+                              ("--cors", "app.test")):
+            done = subprocess.run([*master.argv, option, value], capture_output=True, timeout=10 * SLOW)
+            self.assertEqual(done.returncode, 2, value)
+            self.assertIn(option.encode(), done.stderr)

@@ -1,0 +1,163 @@
+"""The S3 endpoint: uploads in parts, also where volumes and masters fail."""
+import os
+import shutil
+import unittest
+from concurrent.futures import ThreadPoolExecutor
+
+from harness import SLOW, poll
+from s3 import PART, S3Test, damage, etag, files_of, joined_etag, parts_document, text, texts
+
+PARTS = [PART, b"the end"]
+WHOLE = b"".join(PARTS)
+FIELDS = {"content-type": "a/b", "x-amz-meta-a": "b"}
+
+
+class UploadTest(S3Test):
+    SHARED = True
+
+    def test_joined_on_the_volumes(self):
+        s3, key, parts = self.s3, self.b + "/k", [PART, PART[::-1], b"the end"]
+        upload = self.upload(key, [*parts[:2], b"sent again", b"not named"], FIELDS)
+        self.ok(s3.put(key, parts[2], uploadId=upload, partNumber=3))
+        self.assertEqual(texts(s3.get(self.b), "Contents"), [])
+        with ThreadPoolExecutor(3) as pool:
+            answers = list(pool.map(lambda _: s3.complete(key, upload, parts), range(3)))
+        self.wait_no_uploads(self.cluster)
+        for answer in (*answers, s3.complete(key, upload, parts, {"If-None-Match": "*"})):
+            self.assertEqual(text(self.ok(answer), "ETag"), joined_etag(parts))
+        self.refused(s3.complete(key, upload, parts[:1]), 404, "NoSuchUpload")
+        self.has(key, b"".join(parts), {**FIELDS, "etag": joined_etag(parts)})
+        self.assertEqual(text(s3.get(self.b), "Contents/ETag"), joined_etag(parts))
+        self.assertNotIn("parts-through-master", self.cluster.master.log_text())
+        for number, part in enumerate(parts, 1):
+            answer = self.expect(s3.get(key, partNumber=number), 206)
+            self.assertEqual((etag(answer.body), answer.headers["x-amz-mp-parts-count"]),
+                             (etag(part), "3"))
+        self.refused(s3.get(key, partNumber=4), 400, "InvalidPart")
+        self.refused(s3.get(key, partNumber=0), 400, "InvalidArgument")
+        told = s3.get(key, {"x-amz-object-attributes": "ObjectParts",
+                            "x-amz-part-number-marker": 1}, attributes="")
+        self.assertEqual(texts(told, "ObjectParts/Part/Size"), [str(len(PART)), "7"])
+        self.ok(s3.put(key, b"v", {"If-Match": joined_etag(parts)}))
+        self.assertEqual(s3.get(key, partNumber=1).body, b"v")
+        self.refused(s3.get(key, partNumber=2), 400, "InvalidPart")
+
+    def test_refusals_and_abort(self):
+        s3, key = self.s3, self.b + "/k"
+        upload = self.upload(key, [b"a", b"b"])
+        for parts, code in (([], "MalformedXML"), ([(1, b"x")], "InvalidPart"),
+                            ([(3, b"a")], "InvalidPart"),
+                            ([(2, b"b"), (1, b"a")], "InvalidPartOrder"),
+                            ([(1, b"a"), (2, b"b")], "EntityTooSmall")):
+            self.refused(s3.post(key, parts_document(parts), uploadId=upload), 400, code)
+        for number in (0, 10001, "x"):
+            self.refused(s3.put(key, b"", uploadId=upload, partNumber=number), 400,
+                         "InvalidArgument")
+        self.refused(s3.complete(key + "2", upload, [b"a"]), 404, "NoSuchUpload")
+        self.put_in_parts(key, [b""])
+        self.refused(s3.complete(key, upload, [b"a"], {"If-None-Match": "*"}), 412,
+                     "PreconditionFailed")
+        late = self.held(key, b"late", uploadId=upload, partNumber=3)
+        self.expect(s3.delete(key, uploadId=upload), 204)
+        self.wait_no_uploads(self.cluster)
+        for answer in (s3.delete(key, uploadId=upload), s3.get(key, uploadId=upload),
+                       s3.put(key, b"", uploadId=upload, partNumber=1),
+                       s3.complete(key, upload, [b"a"]), late.send(b"e").answer()):
+            self.refused(answer, 404, "NoSuchUpload")
+        self.wait_no_uploads(self.cluster)
+        self.has(key, b"")
+
+    def test_copied_parts(self):
+        s3, key = self.s3, self.b + "/k"
+        self.ok(s3.put(key, PART))
+        upload = self.upload(key)
+
+        def copy(span):
+            return s3.copy(key, key, {"x-amz-copy-source-range": span}, uploadId=upload,
+                           partNumber=10000)
+        self.ok(s3.copy(key, key, uploadId=upload, partNumber=7))
+        self.refused(copy("bytes=1-"), 400, "InvalidArgument")
+        self.refused(copy("bytes=0-%d" % len(PART)), 416, "InvalidRange")
+        self.assertEqual(text(copy("bytes=2-4"), "ETag"), etag(PART[2:5]))
+        page = s3.get(key, uploadId=upload, max_parts=1)
+        self.assertEqual([text(page, e) for e in ("IsTruncated", "NextPartNumberMarker")],
+                         ["true", "7"])
+        page = s3.get(key, uploadId=upload, part_number_marker=7)
+        self.assertEqual(texts(page, "Part/Size"), ["3"])
+        self.ok(s3.post(key, parts_document([(7, PART), (10000, PART[2:5])]), uploadId=upload))
+        self.has(key, PART + PART[2:5])
+
+    def test_list_of_uploads(self):
+        made = sorted((n, self.upload(self.b + "/" + n)) for n in ("a", "a", "a/b", "a b", "c"))
+        at = ("", "")
+        for upload in made:
+            page = self.s3.get(self.b, uploads="", max_uploads=1, key_marker=at[0],
+                               upload_id_marker=at[1])
+            self.assertEqual((text(page, "Upload/Key"), text(page, "Upload/UploadId")), upload)
+            at = text(page, "NextKeyMarker"), text(page, "NextUploadIdMarker")
+        self.assertEqual(text(page, "IsTruncated"), "false")
+        page = self.s3.get(self.b, uploads="", prefix="a", delimiter="/", key_marker="a")
+        self.assertEqual((texts(page, "Upload/Key"), texts(page, "*/Prefix")), (["a b"], ["a/"]))
+
+
+class FailureTest(S3Test):
+    def part_files(self, c, key, upload, number):
+        return files_of(c, "/admin/s3/p%s\1%s/%05d" % (key, upload, number))
+
+    def test_master_killed(self):
+        c = self.store()
+        key, body = self.b + "/k", parts_document(enumerate(PARTS, 1))
+        upload = self.upload(key, PARTS, FIELDS)
+        self.held(key, PART[::-1], uploadId=upload, partNumber=1)
+        with self.s3.begin("POST", key, body, uploadId=upload).send(body):
+            poll("the join has begun", 20 * SLOW, lambda: c.record(key), every=0.002)
+            c.master.kill()
+        c.start_master()
+        self.ok(self.s3.complete(key, upload, PARTS))
+        self.has(key, WHOLE, FIELDS)
+        self.wait_no_uploads(c)
+
+    def test_abandoned(self):
+        c = self.store(volumes=1)
+        upload = self.upload(self.b + "/k", [b"v"] * 140)  # more than are removed at a time
+        c.master.stop()
+        c.master.argv += ["--abandon-after", "100ms"]
+        c.start_master()
+        self.wait_no_uploads(c)
+        self.refused(self.s3.get(self.b + "/k", uploadId=upload), 404, "NoSuchUpload")
+        self.ok(self.s3.head(self.b))
+
+    def test_damaged_parts_and_a_volume_down(self):
+        c = self.store()
+        key = self.b + "/k"
+        for damaged in (1, 2):
+            upload = self.upload(key, PARTS)
+            for path in self.part_files(c, key, upload, 2)[:damaged]:
+                damage(path)
+            poll("it is completed", 20 * SLOW,
+                 lambda u=upload: self.s3.complete(key, u, PARTS).status == 200)
+            self.has(key, WHOLE)
+        upload = self.upload(key, [b"all damaged"])
+        for path in self.part_files(c, key, upload, 1):
+            damage(path)
+        self.refused(self.s3.complete(key, upload, [b"all damaged"]), 400, "InvalidPart")
+        self.has(key, WHOLE)
+        upload = self.upload(key, [b"on two"])
+        c.volumes[0].kill()
+        self.ok(self.s3.complete(key, upload, [b"on two"]))
+        self.has(key, b"on two")
+
+    @unittest.skipUnless(shutil.which("nginx") or os.path.exists("/usr/sbin/nginx"), "no nginx")
+    def test_nginx(self):
+        c = self.store(nginx=True, volumes=2)
+        key = self.b + "/k"
+        for parts in ([b""], PARTS):
+            self.put_in_parts(key, parts, FIELDS)
+            self.has(key, b"".join(parts), {**FIELDS, "etag": joined_etag(parts)})
+        self.assertEqual(self.s3.get(key, partNumber=2).body, PARTS[1])
+        self.wait_no_uploads(c)
+        upload = self.upload(key, PARTS)
+        for path in self.part_files(c, key, upload, 1):
+            damage(path)
+        self.refused(self.s3.complete(key, upload, PARTS), 503, "ServiceUnavailable")
+        self.has(key, WHOLE)

@@ -1,0 +1,77 @@
+"""What the S3 endpoint says and logs when it refuses a request."""
+from access import basic, file_with
+from harness import SLOW, Raw, poll
+from s3 import S3Test, endpoint_of, text
+
+ROOT = ("root", "the-secret-of-root")
+
+
+class RefusalTest(S3Test):
+    def setUp(self):
+        accounts = file_with("%s %s admin\nanonymous - read /pub/\n" % ROOT)
+        self.c = self.store("--credentials", accounts, account=ROOT, volumes=1)
+        self.anonymous, self.k = endpoint_of(self.c.master), self.b + "/k"
+        for path, body in ((self.k, b"v"), ("/pub", None), ("/pub/a.png", b"<script>")):
+            self.ok(self.s3.put(path, body))
+
+    def test_overrides_need_a_signature(self):
+        for name in ("response-content-type", "response-content-disposition"):
+            for headers in ({}, basic(":".join(ROOT))):
+                answer = self.anonymous.get("/pub/a.png", headers, **{name: "text/html"})
+                self.refused(answer, 400, "InvalidRequest")
+        answer = self.ok(self.s3.get("/pub/a.png", expires=60, response_content_type="a/b"))
+        self.assertEqual(answer.headers["content-type"], "a/b")
+
+    def test_an_override_is_never_dropped(self):
+        for value in ("attachment; filename=a\nb", "attachment; filename=" + "a" * 5000):
+            self.refused(self.s3.get(self.k, response_content_disposition=value), 400, "InvalidArgument")
+
+    def test_a_private_acl_on_what_stays_public(self):
+        private = {"x-amz-acl": "private"}
+        for path in ("/pub", "/pub/a.png"):
+            self.refused(self.s3.put(path, None, private, acl=""), 501, "NotImplemented")
+        for path in (self.b, self.k):
+            self.ok(self.s3.put(path, None, private, acl=""))
+
+    def test_failed_condition_is_named(self):
+        s3, k = self.s3, self.k
+        for answer, condition in (
+                (s3.put(k, b"w", {"If-None-Match": "*"}), "If-None-Match"),
+                (s3.delete(k, {"If-Match": '"0"'}), "If-Match"),
+                (s3.get(k, {"If-Match": '"0"', "If-None-Match": '"1"'}), "If-Match"),
+                (s3.copy(k, k + "2", {"x-amz-copy-source-if-match": '"0"'}), "x-amz-copy-source-If-Match")):
+            self.assertEqual(text(self.expect(answer, 412), "Condition"), condition)
+
+    def test_deleting_settings_that_are_not_set(self):
+        for name in ("policy", "tagging", "cors", "lifecycle"):
+            self.expect(self.s3.delete(self.b, **{name: ""}), 204)
+        self.expect(self.s3.delete(self.k, tagging=""), 204)
+        self.has(self.k, b"v")
+        self.refused(self.s3.delete(self.k + "2", tagging=""), 404, "NoSuchKey")
+        self.refused(self.s3.delete("/pub", policy=""), 501, "NotImplemented")
+        self.store("--cors", "*", volumes=1)
+        self.refused(self.s3.delete(self.b, cors=""), 501, "NotImplemented")
+
+    def test_advice_fits_the_cause(self):
+        head = self.s3.request_head("GET", self.k, None, {"accept-encoding": "gzip"})
+        for port in (self.s3.port, self.c.port):
+            for changed, name in ((b"", b"'accept-encoding' is missing"),
+                                  (b"accept-encoding: gzip\r\nx-amz-te: 1\r\n", b"'x-amz-te' is not signed")):
+                with Raw(port) as connection:
+                    answer = connection.send(head.replace(b"accept-encoding: gzip\r\n", changed)).answer()
+                self.assertIn(name, self.expect(answer, 403).body)
+        self.store("--credentials", file_with("%s %s admin\n" % ROOT), account=ROOT, volumes=1)
+        unsigned = type(self.s3)(self.s3.port)
+        for answer in (unsigned.get(self.b), self.anonymous.get(self.k)):
+            self.assertIn("not signed", text(self.expect(answer, 403), "Message"))
+            self.assertNotIn(b"LARDER_", answer.body)
+
+    def test_refusals_are_logged_within_limits(self):
+        wrong = endpoint_of(self.c.master, account=("root", "wrong"))
+        ids = [wrong.get(self.k, expires=60).headers["x-amz-request-id"] for _ in range(200)]
+        poll("the refusal is logged", 10 * SLOW, every=0.05,
+             condition=lambda: "request=%s " % ids[0] in self.c.master.log_text())
+        log = self.c.master.log_text()
+        self.assertIn("code=SignatureDoesNotMatch", log)
+        self.assertLess(log.count("event=refused"), 100)
+        self.assertNotIn("X-Amz-", log)

@@ -1,0 +1,359 @@
+"""Credentials at the plain API, and volumes that obey only their masters."""
+import base64
+import hashlib
+import hmac
+import http.server
+import os
+import random
+import signal
+import subprocess
+import threading
+import time
+import unittest
+from unittest import mock
+
+from access import Secret, basic, file_with
+from harness import (BIN, SLOW, ClusterTest, curl, fetch, file_path, free_port, md5, poll,
+                     start_together)
+from http11 import SIGNERS
+from masters import MastersTest
+
+ACCOUNTS = """root pw admin
+app pw read,write /app/
+reader pw read
+writer pw write
+local pw admin /a
+anonymous - read /public/
+"""
+SECRET = Secret()
+CREDENTIALS = ["--credentials", file_with(ACCOUNTS)]
+STORE = {"volumes": 2, "subvolumes": 1, "volume_options": SECRET.options,
+         "master_options": [*SECRET.options, *CREDENTIALS]}
+SIGV4 = ["--aws-sigv4", "aws:amz:us-east-1:s3"]
+
+
+def ask(c, who, method, target, body=None, follow=True):
+    return fetch(method, c.url + target, body, basic(who + ":pw") if who else {}, follow)
+
+
+def location(c, key, method="GET"):
+    return ask(c, "root", method, key, follow=False).headers["location"]
+
+
+def tool(c, who, *args, status=0, password="pw", **how):
+    """All that it says."""
+    keys = {"LARDER_ACCESS_KEY": who, "LARDER_SECRET_KEY": password} if who else {}
+    with mock.patch.dict(os.environ, keys):
+        done = c.larder(*args, **how)
+    said = (done.stdout + done.stderr).decode(errors="replace")
+    assert status in (None, done.returncode), (args, done.returncode, said)
+    return said
+
+
+def presigned(host, path):
+    """The target of a GET, signed by root."""
+    date = time.strftime("%Y%m%dT%H%M%SZ", time.gmtime())
+    scope = [date[:8], "us-east-1", "s3", "aws4_request"]
+    query = ("X-Amz-Algorithm=AWS4-HMAC-SHA256&X-Amz-Credential=%s&X-Amz-Date=%s&X-Amz-Expires=900"
+             "&X-Amz-SignedHeaders=host" % ("%2F".join(["root", *scope]), date))
+    request = "GET\n%s\n%s\nhost:%s\n\nhost\nUNSIGNED-PAYLOAD" % (path, query, host)
+    lines = ["AWS4-HMAC-SHA256", date, "/".join(scope), hashlib.sha256(request.encode()).hexdigest()]
+    mac = b"AWS4pw"
+    for text in (*scope, "\n".join(lines)):
+        mac = hmac.digest(mac, text.encode(), "sha256")
+    return "%s?%s&X-Amz-Signature=%s" % (path, query, mac.hex())
+
+
+def wait_log(server, text):
+    poll("%s logs '%s'" % (server.name, text), 30 * SLOW, lambda: text in server.log_text())
+
+
+class StoreTest(ClusterTest):
+    OPTIONS = {**STORE, "master_options": STORE["master_options"] + ["--cors", "*"]}
+
+    def stored(self):
+        key = self.key()
+        self.expect(ask(self.cluster, "root", "PUT", key, b"value"), 201)
+        return key
+
+    def test_rights(self):
+        for line in """
+                app PUT /app/a 201, root PUT /other 201, writer PUT /public/a 201,
+                app PUT /apple 403, reader PUT /b 403, - PUT /public/b 401, nobody GET /public/a 403,
+                app GET /%61pp/a 200, app HEAD /app/a 200, app GET /app/a?record 200,
+                app GET /app/a?relay 200, app GET /other 403, app GET /other?record 403,
+                writer GET /other 403, - GET /public/a 200, - GET /other 401, - GET /missing 401,
+                app GET /app/?list 200, app GET /app?list 403, app GET /?unlinked 403,
+                app GET /?watch 403, reader GET /?list&sizes 200, app GET /%zz 400,
+                app PUT /app/b?from=/app/a 201, app PUT /app/c?from=other 403,
+                writer PUT /c?from=/other 403, app DELETE /other 403, reader UNLINK /other 403,
+                app REBALANCE /app/a 403, root REBALANCE /app/a 204, app DELETE /app/b 204,
+                - GET /admin/health 200, - GET /admin/ready 200, - GET /admin/status 401,
+                - POST /admin/damaged 401, reader GET /admin/keys 403, local GET /admin/keys 403,
+                reader GET /admin/s3/x?record 403, reader GET /%61dmin/s3/?list 403,
+                writer POST /admin/repair 403, root GET /admin/metrics 200""".split(","):
+            who, method, target, status = line.split()
+            body = b"value" if method == "PUT" and "?" not in target else None
+            with self.subTest(line.strip()):
+                self.expect(ask(self.cluster, who.strip("-"), method, target, body), int(status))
+        for query in ("list&start=/", "list&start=/other", "list&sizes&start=/o"):
+            self.assertNotIn(b"/other", ask(self.cluster, "app", "GET", "/app/?" + query).body)
+
+    def test_cors_for_all_origins_does_not_lend_them_a_password(self):
+        post = ("/admin/repair", "-X", "POST", "-u", "root:pw")
+        self.expect(self.cluster.curl(*post), 204)
+        self.expect(self.cluster.curl(*post, "-H", "Origin: http://other.test"), 403)
+
+    def test_curl(self):
+        c = self.cluster
+        for how in ([], SIGV4):
+            key = self.key(" ü+?")
+            self.expect(c.curl(key, *how, "-u", "root:pw", "-T", "-", data=b"value"), 201)
+            self.assertEqual(c.curl(key, *how, "-u", "reader:pw", "-L").body, b"value")
+            self.expect(c.curl(key, *how, "-u", "reader:wrong"), 403)
+        self.assertIn("Basic", self.expect(c.curl(key), 401).headers["www-authenticate"])
+        self.expect(c.curl(key, "-X", "OPTIONS", "-H", "Origin: https://app.example"), 200)
+
+    def test_version_2_is_refused(self):
+        date = time.strftime("%a, %d %b %Y %H:%M:%S GMT", time.gmtime())
+        mac = hmac.digest(b"pw", b"GET\n\n\n%s\n/a/b" % date.encode(), "sha1")
+        answer = self.cluster.get("/a/b", Date=date,
+                                  Authorization="AWS root:" + base64.b64encode(mac).decode())
+        self.assertIn(b"version 2", self.expect(answer, 403).body)
+
+    def test_a_presigned_url_is_refused(self):
+        host = "bucket.s3.test"  # to S3 these paths are keys in that bucket
+        for path in ("/admin/keys", self.stored()):
+            answer = curl("-H", "Host: " + host, self.cluster.url + presigned(host, path))
+            self.assertIn(b"presigned", self.expect(answer, 403).body)
+
+    def test_volumes_refuse_the_unsigned(self):
+        url, path = self.cluster.volumes[0].url, file_path(self.stored())
+        for method, target in (("GET", path), ("DELETE", path), ("PUT", "/new"), ("GET", "/"),
+                               ("GET", "/admin/owner"), ("POST", "/admin/scrub")):
+            self.assertIn(b"--secret", self.expect(fetch(method, url + target), 403).body)
+        self.expect(fetch("GET", url + "/admin/metrics"), 200)
+        self.assertNotIn(b"owner", self.expect(fetch("GET", url + "/admin/health?owners"), 200).body)
+
+    def test_a_ticket_reads_one_path(self):
+        c, key, other = self.cluster, self.stored(), self.stored()
+        url = location(c, key, "HEAD")
+        bare, _, ticket = url.partition("?")
+        self.assertEqual(fetch("GET", url).body, b"value")
+        self.expect(fetch("HEAD", url), 200)
+        for method, wrong in (("DELETE", url), ("PUT", url), ("GET", bare + "?meta&" + ticket),
+                              ("GET", location(c, other).partition("?")[0] + "?" + ticket),
+                              ("GET", c.url + file_path(key) + "?" + ticket)):
+            self.expect(fetch(method, wrong), 403)
+        old = SECRET.proof("volume", "GET", file_path(key), life=-5)
+        self.assertIn(b"expired", self.expect(fetch("GET", bare + "?larder-ticket=" + old), 403).body)
+        rng = random.Random(1)
+        for _ in range(200):
+            at = rng.randrange(len(ticket))
+            changed = ticket[:at] + rng.choice(["", *"019af.&=%-"]) + ticket[at + rng.randrange(3):]
+            self.expect(c.client.request("GET", bare + "?" + changed),
+                        200 if changed in (ticket, "&" + ticket) else 403)
+
+    def test_a_signature_is_for_one_request(self):
+        (volume, other), path = self.cluster.volumes, file_path(self.stored())
+        signed = SECRET.sign("GET", volume.address, path, {})
+        self.expect(fetch("GET", volume.url + path, None, signed), 200)
+        self.expect(fetch("DELETE", volume.url + path, None, signed), 403)
+        self.expect(fetch("GET", volume.url + "/", None, signed), 403)
+        self.expect(fetch("GET", other.url + path, None, signed), 403)
+        self.expect(fetch("GET", volume.url + path, None, {**signed, "Larder-Check": "none"}), 403)
+        for life in (-5, 3600):
+            skewed = SECRET.sign("GET", volume.address, path, {}, life)
+            self.assertIn(b"clock", self.expect(fetch("GET", volume.url + path, None, skewed), 403).body)
+
+    def test_the_signature_decides_who_asks_for_copies(self):
+        (volume, other), path = self.cluster.volumes, file_path(self.stored())
+        os.unlink(volume.dir + path)
+        fields = {"Larder-Copy-From": "%s %s" % (md5(b"value"), other.url + path),
+                  "Larder-Copy-Timeout": "60000"}
+        self.expect(fetch("PUT", volume.url + path, b"", fields), 403)
+        fields.update(SECRET.sign("PUT", volume.address, path, fields))
+        self.expect(curl("--interface", "127.0.0.2", "-X", "PUT", volume.url + path,
+                         *("-H%s: %s" % field for field in fields.items())), 201)
+
+    def test_a_reader_is_sent_back_and_the_copy_repaired(self):
+        c, path = self.cluster, file_path(self.stored())
+        volume = c.volumes[0]
+        poll("it knows its master", 30 * SLOW, lambda: c.master.address.encode() in fetch(
+            "GET", volume.url + "/admin/health", None,
+            SECRET.sign("GET", volume.address, "/admin/health", {})).body)
+        os.unlink(volume.dir + path)
+        proof = SECRET.proof("volume", "GET", path, life=300)
+        answer = curl("-L", volume.url + path + "?larder-ticket=" + proof)
+        self.assertEqual((answer.body, len(answer.hops)), (b"value", 2))
+        for _, headers in answer.hops:  # it gains no time by that
+            self.assertIn("larder-ticket=" + proof.partition(".")[0], headers["location"])
+        poll("the copy is back", 30 * SLOW, lambda: os.path.exists(volume.dir + path))
+
+
+class ToolTest(ClusterTest):
+    OPTIONS = STORE
+
+    def test_commands(self):
+        c = self.cluster
+        tool(c, "app", "put", "/app/a b+%25", "-", data=b"value")
+        self.assertEqual(tool(c, "app", "get", "/app/a b+%25"), "value")
+        self.assertIn("/app/a", tool(c, "app", "ls", "/app/"))
+        tool(c, "root", "status")
+        tool(c, "root", "backup", c.path("backup"))
+        for command in (["stat", "/app/a b+%25"], ["verify"], ["scrub"]):
+            self.assertIn("--secret", tool(c, "root", *command, status=None))
+            tool(c, None, *SECRET.options, *command)
+        self.assertRegex(tool(c, "root", "stat", "--json", "/app/a b+%25", status=1),
+                         '"state":"unreachable","reason":"[^"]*--secret')
+        tool(c, "app", "rm", "/app/a b+%25")
+        tool(c, "root", "bench", "--op", "cycle", "--count", "5", c.url)
+
+    def test_refusals_are_explained(self):
+        c = self.cluster
+        for command in (["ls"], ["watch"], ["status"], ["get", "/a"], ["backup", c.path("b")],
+                        ["put", "/a", file_with(bytes(8 << 20))], ["bench", "--count", "1", c.url]):
+            with self.subTest(command[0]):
+                self.assertIn("LARDER_ACCESS_KEY", tool(c, None, *command, status=1))
+        self.assertIn("may not read", tool(c, "app", "ls", status=1))
+        self.assertIn("secret key is wrong", tool(c, "root", "ls", password="x", status=1))
+        self.assertIn("LARDER_SECRET_KEY is not set", tool(c, "root", "ls", password="", status=2))
+        self.assertIn("different cluster secret", tool(c, None, "ls", *Secret().options, status=1))
+
+    def test_files(self):
+        c = self.cluster
+        wrapped = "%s\r\n%s\r\n" % (SECRET.text[:20], SECRET.text[20:])
+        for encoding in ("ascii", "utf-8-sig", "utf-16"):
+            for text in ("root:pw", "# mine\r\n\r\nanonymous - read\r\nroot  pw admin\r\n"):
+                tool(c, None, "ls", "--credentials", file_with(text.encode(encoding)))
+            tool(c, None, "ls", "--secret", file_with(wrapped.encode(encoding)))
+        self.assertIn("ACCESS-KEY SECRET", tool(c, None, "ls", "--credentials", SECRET.path, status=2))
+        for path, why in ((file_with(""), b"fewer than 16"), (c.path("none"), b"No such file")):
+            for program in ("/larder-master", "/larder-volume"):
+                done = subprocess.run([BIN + program, "-p", "0", "-d", c.path("d"), "--secret", path],
+                                      capture_output=True, timeout=60)
+                self.assertEqual(done.returncode, 2)
+                self.assertIn(why, done.stderr)
+
+
+class SetUpTest(ClusterTest):
+    def test_credentials_alone_and_sighup(self):
+        path = file_with(ACCOUNTS)
+        c = self.new_cluster(volumes=1, master_options=["--credentials", path])
+        self.expect(ask(c, "root", "PUT", "/a", b"value"), 201)
+        volume = c.new_volume(options=["--master", c.url])
+        wait_log(volume, "same --secret")
+        tool(c, "root", "add-volume", volume.url)
+        for text, event, good, bad in (("new pw", "bad-credentials", "root", "new"),
+                                       ("new pw read", "credentials-read", "new", "root")):
+            with open(path, "w") as f:
+                f.write(text)
+            for count in (1, 2):  # The changed file alone would cause one reload.
+                c.master.process.send_signal(signal.SIGHUP)
+                poll(event, 30 * SLOW, lambda e=event, n=count: c.master.log_text().count(e) >= n)
+            self.expect(ask(c, good, "GET", "/a"), 200)
+            self.expect(ask(c, bad, "GET", "/a"), 403)
+        self.assertEqual(c.master.log_text().count("event=open-volumes"), 1)
+
+    def test_lines_that_would_mean_something_else(self):
+        c = self.new_cluster(volumes=1, start=False)
+        for line, why in (("me pw read /my files/", b"%20"), ("me pw read /a/,/b/", b"separated by spaces"),
+                          ("me pw read s3://a/", b"without s3://"), ("me pw read /a/*.jpg", b"'*'"),
+                          ('me "pw" read', b"without quotes")):
+            done = subprocess.run([*c.master.argv, "--credentials", file_with(line)],
+                                  capture_output=True, timeout=120 * SLOW)
+            self.assertIn(why, done.stderr)
+
+    def test_other_and_missing_secrets_are_named(self):
+        for master, volume, text in (([], SECRET.options, "only signed requests"),
+                                     (SECRET.options, Secret().options, "different cluster secret"),
+                                     (SECRET.options, [], "open to anyone")):
+            c = self.new_cluster(volumes=1, master_options=master, volume_options=volume, start=False)
+            c.volumes[0].start()
+            c.master.start()
+            wait_log(c.master, text)
+            poll("the status has it", 30 * SLOW,
+                 lambda c=c, text=text: text in tool(c, None, "status", status=None))
+            if volume:
+                wait_log(c.new_volume(options=["--master", c.url]), text)
+
+    def test_nginx(self):
+        c = self.new_cluster(**{**STORE, "volumes": 1}, nginx=True)
+        self.expect(ask(c, "root", "PUT", "/a", b"value"), 201)
+        self.assertEqual(tool(c, "reader", "get", "/a"), "value")
+        wait_log(c.master, "event=open-volume ")
+
+    def test_rebuild_and_rebalance(self):
+        c = self.new_cluster(**STORE)
+        self.expect(ask(c, "root", "PUT", "/a", b"value"), 201)
+        c.master.stop()
+        os.rename(c.path("index"), c.path("lost"))
+        self.assertIn("--secret", tool(c, None, "rebuild", "--db", c.path("index"), "--volumes",
+                                       ",".join(c.names()), "--replicas", "2", status=None))
+        for command in ("rebuild", "rebalance"):
+            done = subprocess.run([*c.master.argv, command], capture_output=True, timeout=120 * SLOW)
+            self.assertEqual(done.returncode, 0, done)
+        c.start_master()
+        self.assertEqual(tool(c, "reader", "get", "/a"), "value")
+
+    def test_parts_are_joined(self):
+        endpoint = "127.0.0.1:%d" % free_port()
+        c = self.new_cluster(**{**STORE, "master_options": STORE["master_options"] + ["--s3", endpoint]})
+
+        def s3(method, target, body=b""):
+            return self.expect(fetch(method, "http://" + endpoint + target, body, basic("root:pw")), 200)
+        s3("PUT", "/bucket")
+        upload = s3("POST", "/bucket/a?uploads").body.decode().split("UploadId>")[1][:-2]
+        parts, listed = [os.urandom(5 << 20), b"end"], ""
+        for n, part in enumerate(parts, 1):
+            tag = s3("PUT", "/bucket/a?partNumber=%d&uploadId=%s" % (n, upload), part).headers["etag"]
+            listed += "<Part><PartNumber>%d</PartNumber><ETag>%s</ETag></Part>" % (n, tag)
+        s3("POST", "/bucket/a?uploadId=" + upload,
+           b"<CompleteMultipartUpload>%s</CompleteMultipartUpload>" % listed.encode())
+        self.assertTrue(ask(c, "reader", "GET", "/bucket/a").body == b"".join(parts))
+
+    def test_the_fallback_gets_no_signature(self):
+        class Echo(http.server.BaseHTTPRequestHandler):
+            def do_GET(self):
+                self.wfile.write(("HTTP/1.0 200 OK\r\n\r\n%s %s" % (self.path, self.headers)).encode())
+        server = http.server.HTTPServer(("127.0.0.1", 0), Echo)
+        threading.Thread(target=server.serve_forever, daemon=True).start()
+        self.addCleanup(server.server_close)
+        self.addCleanup(server.shutdown)
+        c = self.new_cluster(**{**STORE, "master_options": STORE["master_options"] + [
+            "--fallback", "127.0.0.1:%d" % server.server_port]})
+        self.assertNotRegex(tool(c, "root", "get", "/a", *SECRET.options), "Signature|ticket")
+
+
+class SeveralMastersTest(MastersTest):
+    def test_through_a_follower(self):
+        c = self.new_masters(masters=2, **STORE)
+        with mock.patch.dict(SIGNERS, {m.port: SECRET.sign for m in c.masters}):
+            follower = c.followers()[0]
+        for key, how in (("/app/a", []), ("/app/b", SIGV4)):
+            answer = curl(*how, "-L", "-u", "app:pw", "-T", file_with("value"), follower.url + key)
+            self.assertEqual((answer.hops[0][0], answer.status), (307, 201))
+        self.expect(fetch("DELETE", answer.hops[0][1]["location"]), 403)
+        self.expect(c.put_at(follower, "/app/c", "value", follow=False), 401)
+        tool(c, "app", "put", "/app/c", "-", "-m", follower.url, data=b"other")
+        self.assertEqual(tool(c, "app", "get", "/app/c", "-m", follower.url), "other")
+        wait_log(c.new_volume(options=["--master", follower.url]), "result=registered")
+
+    def test_a_master_fetches_the_index(self):
+        c = self.new_masters(masters=2, start=False, **STORE)
+        first, second = c.masters
+        several, first.argv = first.argv, first.argv[:first.argv.index("--cluster")]
+        start_together([*c.volumes, first])
+        c.wait_master_ready()
+        self.expect(ask(first, "root", "PUT", "/a", b"value"), 201)
+        first.stop()
+        first.argv = several
+        for master in c.masters:
+            master.start()
+            c.wait_master_ready()
+        wait_log(second, "checkpoint-loaded")
+        self.assertEqual(ask(second, "reader", "GET", "/a").body, b"value")
+
+
+if __name__ == "__main__":
+    unittest.main()

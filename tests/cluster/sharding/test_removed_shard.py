@@ -1,0 +1,74 @@
+"""A removed shard cannot know the current bucket policies, so it must not allow any request."""
+import json
+import os
+import unittest
+from unittest import mock
+
+from access import Secret
+from harness import SLOW, curl, free_port, poll
+from masters import Masters, have_etcd
+from s3 import S3Test, endpoint_of, with_endpoint
+from s3_stores import ROOT, Guarded, credentials
+from shards import ShardsTest
+
+ADMIN = ("-u", ":".join(ROOT))
+
+
+class RemovedShard(S3Test, ShardsTest):
+    def public_store(self):
+        secret = Secret().options
+        self.options = credentials(self) + secret
+        store = self.new_store(Guarded, **with_endpoint(*self.options, volumes=1, volume_options=secret))
+        self.enter(store.master, account=ROOT)
+        self.key = self.b + "/k"
+        self.ok(self.s3.put(self.key, b"v"))
+        statement = {"Effect": "Allow", "Principal": "*", "Action": "s3:*",
+                     "Resource": ["arn:aws:s3:::" + self.b[1:] + end for end in ("", "/*")]}
+        self.expect(self.s3.put(self.b, json.dumps({"Statement": statement}).encode(), policy=""), 204)
+        return store
+
+    def remove(self, store, masters):
+        for master in masters:
+            poll("the object is public", 30 * SLOW,
+                 lambda master=master: curl("-L", master.url + self.key).status == 200)
+        with mock.patch.dict(os.environ, LARDER_ACCESS_KEY=ROOT[0], LARDER_SECRET_KEY=ROOT[1]):
+            done = store.larder("remove-shard", "2")
+        self.assertEqual(done.returncode, 0, done.stderr)
+
+    def expect_refusals(self, master):
+        """The policy is still public, so these requests would succeed at any other master."""
+        url = master.url + self.key
+        for args in ((url,), (url + "?relay",), ("-X", "DELETE", url), ("-X", "PUT", "-d", "w", url + "2"),
+                     (master.url + self.b + "/?list",), (*ADMIN, url)):
+            self.assertIn(b"shard 2 was removed", self.expect(curl("-L", *args), 503).body)
+        for path in (self.b, self.key):
+            self.expect(endpoint_of(master).get(path), 503)
+
+    def test_a_single_master(self):
+        store = self.public_store()
+        second = store.join([*self.options, "--s3", str(free_port())])
+        self.remove(store, [second])
+        self.expect_refusals(second)
+        poll("it is not ready", 30 * SLOW, lambda: curl(second.url + "/admin/ready").status == 503)
+        self.assertEqual(self.expect(curl("-L", store.url + self.key), 200).body, b"v")
+        self.expect(self.s3.delete(self.b, policy=""), 204)
+        self.expect(endpoint_of(second).put(self.key, b"w"), 503)
+        store.master.stop()
+        second.stop()
+        second.start()
+        self.expect(curl(second.url + self.key), 503)
+
+    @unittest.skipUnless(have_etcd(), "etcd is not installed")
+    def test_its_followers(self):
+        store = self.public_store()
+        etcd = self.new_store(Masters, masters=1, etcds=1, volumes=0, start=False).etcds[0]
+        group = [store.new_shard([*self.options, "--s3", str(free_port()), "--cluster", etcd.url]).start()
+                 for _ in range(2)]
+        store.wait_settled()
+        self.remove(store, group)
+        for master in group:
+            self.expect_refusals(master)
+
+
+if __name__ == "__main__":
+    unittest.main()

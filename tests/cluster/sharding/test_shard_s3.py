@@ -1,0 +1,214 @@
+"""Clients that follow no redirects, in a store with shards: S3, relayed reads, copies."""
+import itertools
+import os
+import shutil
+import tempfile
+import threading
+import unittest
+from concurrent.futures import ThreadPoolExecutor
+
+from harness import SLOW, fetch, free_port, poll
+from masters import have_etcd
+from s3 import PART, endpoint_of, etag, files_of, parts_document, text, texts, with_endpoint
+from s3_stores import FIELDS, READER, ROOT, Guarded, ShardedS3Test, basic
+from shards import Groups, owner
+
+
+class AtRest(ShardedS3Test):
+    def test_one_endpoint_for_all(self):
+        store = self.sharded(3)
+        self.use_all([1, 2, 3])
+        self.wait_no_uploads(store)
+
+    def test_credentials_and_a_domain(self):
+        folder, options = self.enterContext(tempfile.TemporaryDirectory()), []
+        accounts = "%s %s admin\n%s %s read\n" % (*ROOT, *READER)
+        for name, content in ("secret", "s" * 32), ("credentials", accounts):
+            options += ["--" + name, os.path.join(folder, name)]
+            with open(os.open(options[-1], os.O_CREAT | os.O_WRONLY, 0o600), "w") as file:
+                file.write(content)
+        store = self.new_store(Guarded, **with_endpoint(
+            *options, "--s3-domain", "s3.example", volumes=1, volume_options=options[:2]))
+        second = store.join(options)
+        self.enter(store.master, account=ROOT)
+        self.use_all([1, 2])
+        self.ok(self.s3.put(self.b))
+        key = next(self.keys_at(2, [1, 2]))
+        hosted = endpoint_of(store.master, account=ROOT, host=self.b[1:] + ".s3.example")
+        self.ok(hosted.put(key[len(self.b):], b"v", expires=600))
+        self.s3 = endpoint_of(store.master, account=READER)
+        self.refused(self.s3.delete(key), 403, "AccessDenied")
+        self.expect(store.at(second, "DELETE", "/admin/stored" + key, headers=basic(READER)), 403)
+        self.expect(store.at(second, "DELETE", "/admin/forwarded" + key, headers={
+            "Larder-Hops": "1", "Larder-Bucket": "/", "S3-Authorization": basic(ROOT)["Authorization"]}), 401)
+        self.expect(fetch("GET", store.url + key + "?relay"), 401)
+        self.has(key, b"v")
+
+    def test_a_shard_that_is_down(self):
+        store, names = self.sharded(3), [1, 2, 3]
+        while owner("/admin/s3/b" + self.b, names) != 3:
+            self.enter(store.master)
+        keys = [next(self.keys_at(name, names)) for name in names]
+        for key in keys:
+            self.ok(self.s3.put(key, b"v"))
+        upload = next(u for u in map(self.upload, itertools.repeat(keys[0]))
+                      if owner("/admin/s3/u%s\1%s" % (keys[0], u), names) == 3)
+        for number in range(1, 21):
+            self.ok(self.s3.put(keys[0], b"part", uploadId=upload, partNumber=number))
+        store.shards[2].kill()
+        store.master.stop()
+        store.start_master()  # and looks for parts without an upload
+        for method in "GET", "PUT", "DELETE":
+            self.refused(self.s3.request(method, keys[2], b""), 503, "ServiceUnavailable")
+        self.refused(self.s3.get(keys[0], uploadId=upload), 503, "ServiceUnavailable")
+        for key in keys[:2]:
+            self.ok(self.s3.put(key, b"new"))
+            self.has(key, b"new")
+        poll("it has run for a while", 20 * SLOW, lambda: store.admin("/admin/status")["uptime"] >= 1)
+        store.shards[2].start()
+        poll("it is back", 20 * SLOW, lambda: self.s3.get(keys[0], uploadId=upload).status == 200)
+        self.assertEqual(len(texts(self.s3.get(keys[0], uploadId=upload), "Part")), 20)
+
+    def test_an_old_copy_of_an_index_ends_no_upload(self):
+        store = self.sharded(2)
+        second, key = store.shards[1], self.b + "/large"
+        second.stop()
+        shutil.copytree(second.dir, store.path("copy"))
+        second.start()
+        poll("it writes", 20 * SLOW, lambda: self.s3.put(next(self.keys_at(2, [1, 2])), b"v").status == 200)
+        upload = next(u for u in map(self.upload, itertools.repeat(key))
+                      if owner("/admin/s3/u%s\1%s" % (key, u), [1, 2]) == 2)
+        for number in range(1, 21):
+            self.ok(self.s3.put(key, b"part", uploadId=upload, partNumber=number))
+        for server in second, store.volumes[0]:
+            server.stop()
+        second.argv[second.argv.index("--db") + 1] = store.path("copy")
+        second.start()
+        poll("it answers", 20 * SLOW, lambda: self.s3.get(self.b, uploads="").status == 200)
+        self.refused(self.s3.get(key, uploadId=upload), 503, "ServiceUnavailable")  # as expiry is told
+
+    def test_a_bucket_is_found_without_its_volumes(self):
+        """It has no mark, and a rebuilt index has no metadata."""
+        store = self.sharded(1)
+        self.expect(store.put("/plain/key", "v"), 201)
+        store.lose_index(store.master)
+        done = store.larder("rebuild", "--db", store.path("index"), "--volumes", store.volumes[0].address,
+                            "--replicas", "1", "--subvolumes", "2", master=False)
+        self.assertEqual(done.returncode, 0, done.stderr)
+        store.start_master()
+        store.join([])
+        store.volumes[0].stop()
+        self.ok(self.s3.head("/plain"))
+
+    def test_abandoned_uploads_expire(self):
+        store = self.sharded(3, "--abandon-after", "2s")
+        for n in range(9):
+            key = "%s/%d" % (self.b, n)
+            self.s3.put(key, b"part", uploadId=self.upload(key), partNumber=1)
+        self.wait_no_uploads(store)
+
+    def test_a_reader_has_another_shard_repair(self):
+        store = self.sharded(2, volumes=2)
+        key = next(self.keys_at(2, [1, 2]))
+        self.ok(self.s3.put(key, b"v"))
+        os.remove(files_of(store, key)[0])
+        poll("the copy is back", 30 * SLOW, lambda: self.has(key, b"v") or len(files_of(store, key)) == 2)
+
+    def test_plain_copies_and_relayed_reads(self):
+        store = self.sharded(3, "--cors", "https://app.example")
+        first, second, third = map(store.key_of, store.shards)
+        self.expect(store.put(second, "v", Content_Type="text/odd"), 201)
+        self.expect(store.at(store.master, "PUT", third, b"", "from=" + first), 404)
+        self.expect(store.at(store.master, "PUT", third, b"", "from=" + second), 201)
+        for query, headers in ("relay", None), ("", {"Origin": "https://app.example"}):
+            answer = self.expect(store.at(store.master, "GET", third, None, query, headers, False), 200)
+            self.assertEqual((answer.body, answer.headers["content-type"]), (b"v", "text/odd"))
+        self.assertEqual(answer.headers["access-control-allow-origin"], "https://app.example")
+        for command in ("mv", third, first), ("cp", first, third), ("rm", second), ("mv", third, second):
+            done = store.larder(*command)
+            self.assertEqual(done.returncode, 0, done.stderr)
+        self.assertEqual([store.get(key).status for key in (first, second, third)], [200, 200, 404])
+
+    @unittest.skipUnless(have_etcd(), "no etcd")
+    def test_the_endpoint_of_a_master_that_does_not_write(self):
+        store = self.new_store(Groups, masters=2, etcds=1, volumes=1, subvolumes=1)
+        follower = next(m for m in store.join_group() if not store.report(m)["writes"])
+        follower.stop()
+        follower.argv += ["--s3", str(free_port())]
+        follower.start()
+        poll("it serves", 30 * SLOW, lambda: endpoint_of(follower).put("/ready").status == 200)
+        self.enter(follower)
+        self.use_all([1, 2])
+
+
+class Moving(ShardedS3Test):
+    def test_an_upload_spans_a_join_and_a_removal(self):
+        store = self.sharded(1)
+        key, parts = self.b + "/large", [PART, PART[::-1], PART + b"3", b"end"]
+        upload = self.upload(key, parts[:1], FIELDS)
+        for number, change in enumerate(
+                [lambda: store.join([]), lambda: store.join([]), lambda: store.remove(store.master)], 2):
+            change()
+            self.ok(self.s3.put(key, parts[number - 1], uploadId=upload, partNumber=number))
+        self.assertEqual(texts(self.s3.get(key, uploadId=upload), "Part/ETag"), list(map(etag, parts)))
+        self.assertEqual(text(self.s3.get(self.b, uploads=""), "Upload/UploadId"), upload)
+        for _ in range(2):
+            self.ok(self.s3.complete(key, upload, parts))
+        self.has(key, b"".join(parts), FIELDS)
+        self.wait_no_uploads(store)
+
+    def test_a_complete_follows_its_key(self):
+        store = self.sharded(1)
+        key, body = next(self.keys_at(2, [1, 2])), parts_document([(1, b"v")])
+        upload = self.upload(key, [b"v"])
+        with self.s3.begin("POST", key, body, {"Expect": "100-continue"}, uploadId=upload) as connection:
+            self.expect(connection.answer(), 100)
+            store.join([])
+            self.ok(connection.send(body).answer())
+        self.has(key, b"v")
+
+    def test_an_upload_that_hangs_gives_way(self):
+        store = self.sharded(1)
+        key, body = next(self.keys_at(2, [1, 2])), bytearray(100000)
+
+        def move_waits():
+            connection.send(bytes([body.pop()]))
+            state = store.map(store.master)
+            # If this process was paused, the upload has given way already, and the move may be over.
+            return state["given"] or state["number"] == 2
+
+        with self.s3.begin("PUT", key, bytes(body), {"Expect": "100-continue"}) as connection:
+            self.expect(connection.answer(), 100)
+            second = store.new_shard([]).start(wait=False)
+            poll("the move has come to the key", 30 * SLOW, move_waits)
+            second.wait_ready()
+            store.wait_settled(20)
+            self.ok(self.s3.put(key, b"again"))
+            self.refused(connection.send(bytes(body)).answer(), 503, "ServiceUnavailable")
+        self.has(key, b"again")
+
+    def test_clients_see_no_errors(self):
+        store, over = self.sharded(1), threading.Event()
+
+        def work(client):
+            for n in itertools.takewhile(lambda _: not over.is_set(), itertools.count()):
+                key, value = "%s/%d-%d" % (self.b, n % 20, client), b"%d" % n
+                if client % 2:
+                    self.put_in_parts(key, [value])
+                else:
+                    self.ok(self.s3.put(key, value))
+                self.ok(self.s3.copy(key, key + "c"))
+                self.has(key + "c", value)
+                self.expect(self.s3.delete(key + "c"), 204)
+
+        with ThreadPoolExecutor(4) as pool:
+            clients = pool.map(work, range(4))
+            try:
+                second = store.join([])
+                store.join([])
+                store.remove(store.master)
+                store.remove(second)
+            finally:
+                over.set()
+            list(clients)
+        self.wait_no_uploads(store)

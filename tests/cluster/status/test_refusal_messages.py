@@ -1,0 +1,63 @@
+"""A refusal names the policy or the reserve that caused it."""
+import json
+import re
+
+from harness import SLOW, poll
+from locks import HOLD, LATE, MODE, UNTIL
+from rebuilds import RebuildTest
+from s3 import endpoint_of
+from s3_stores import ANN, READER, ROOT, credentials
+
+
+class RefusalMessages(RebuildTest):
+    def test_a_denied_tag_or_lock_names_the_policy(self):
+        self.store(*credentials(self), account=ROOT, volumes=1)
+        extras = {"s3:PutObjectTagging": {"x-amz-tagging": "a=b"}, "s3:PutObjectLegalHold": {HOLD: "ON"},
+                  "s3:PutObjectRetention": {MODE: "GOVERNANCE", UNTIL: LATE}}
+        statement = {"Effect": "Deny", "Principal": "*", "Action": list(extras),
+                     "Resource": "arn:aws:s3:::%s/*" % self.b[1:]}
+        self.expect(self.s3.put(self.b, json.dumps({"Statement": statement}).encode(), policy=""), 204)
+        for fields in extras.values():
+            response = self.s3.put(self.k, b"v", fields)
+            self.denied(response)
+            self.assertIn(b"policy denies", response.body)
+
+    def test_a_refused_access_key_is_told_which_permission_it_lacks(self):
+        c = self.store(*credentials(self), account=ROOT, volumes=1)
+        ann, reader = endpoint_of(c.master, account=ANN), endpoint_of(c.master, account=READER)
+        self.ok(self.s3.put("/home"))
+        for response, reason in ((reader.put(self.k, b"v"), "lacks the write permission"),
+                                 (reader.put("/new"), "lacks the write permission"),
+                                 (reader.put(self.b, b"{}", policy=""), "lacks the admin permission"),
+                                 (ann.put("/home/bob/k", b"v"), "write permission is limited to other"),
+                                 (ann.get("/home"), "read permission is limited to other"),
+                                 (ann.copy("/home/bob/k", "/home/ann/k"), "read permission is limited"),
+                                 (ann.get(self.b, location=""), "is limited to other buckets")):
+            self.denied(response)
+            self.assertIn(reason, response.body.decode())
+
+    def test_mc_is_told_what_to_use_instead(self):
+        self.store(*credentials(self), account=ROOT, volumes=1)
+        admin, mc = "/minio/admin/v3/", {"User-Agent": "MinIO (linux; amd64) madmin-go/3.0.70 mc/RELEASE"}
+        self.ok(self.s3.put("/minio"))
+        for response, advice in ((self.s3.get(admin + "info", mc), "larder status"),
+                                 (self.s3.put(admin + "add-user", b"x", mc), "larder key"),
+                                 (self.s3.put(admin + "set-bucket-quota", b"x", mc, bucket="b"), "--quota"),
+                                 (self.s3.put(admin + "set-remote-target", b"x", mc, bucket="b"), "rclone"),
+                                 (self.s3.put(self.b, b"<Replication/>", replication=""), "rclone"),
+                                 (self.s3.get(admin + "tier", mc), "larder-migration(7)")):
+            self.refused(response, 501, "NotImplemented")
+            self.assertIn(advice, response.body.decode())
+        # For other clients, these paths name objects.
+        self.refused(self.s3.get(admin + "add-user"), 404, "NoSuchKey")
+
+    def test_a_full_volume_is_shown_as_full(self):
+        c = self.store(volumes=1)
+        volume, = c.volumes
+        volume.stop()
+        volume.argv += ["--reserve", "1000T"]
+        volume.start()
+        poll("the upload is refused", 20 * SLOW, lambda: self.s3.put(self.k, b"v").status == 507)
+        poll("the master knows", 20 * SLOW, lambda: '"full"' in json.dumps(c.admin("/admin/volumes")))
+        self.assertIn(b"--reserve", self.s3.put(self.k, b"v").body)
+        self.assertRegex(self.run_tool(c, 1, "status").stdout.decode(), re.escape(volume.address) + " +full ")

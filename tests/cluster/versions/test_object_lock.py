@@ -1,0 +1,202 @@
+"""Object lock: retention, legal hold and the default retention, through S3 and the native API."""
+import datetime
+import shutil
+import time
+import unittest
+from concurrent.futures import ThreadPoolExecutor
+
+from access import Secret, basic, file_with
+from harness import SLOW, Cluster, patience, poll
+from locks import BYPASS, EARLY, HOLD, LATE, MODE, UNTIL, LockTest, configuration, versioning
+from masters import have_etcd
+from s3 import endpoint_of, text, texts, with_endpoint
+from s3_stores import S3Masters
+from shards import Joining, ShardsTest
+
+
+class Requests(LockTest):
+    SHARED = True
+
+    def test_configuration(self):
+        self.assertEqual(text(self.s3.get(self.b, object_lock=""), "ObjectLockEnabled"), "Enabled")
+        self.assertEqual(text(self.s3.get(self.b, versioning=""), "Status"), "Enabled")
+        self.refused(self.s3.put(self.b, versioning("Suspended"), versioning=""), 409, "InvalidBucketState")
+        for retention, code in (("<Mode>GOVERNANCE</Mode><Days>1</Days><Years>1</Years>", "MalformedXML"),
+                                ("<Mode>GOVERNANCE</Mode>", "MalformedXML"),
+                                ("<Mode>governance</Mode><Days>1</Days>", "MalformedXML"),
+                                ("<Mode>GOVERNANCE</Mode><Days>0</Days>", "InvalidRetentionPeriod"),
+                                ("<Mode>GOVERNANCE</Mode><Years>-1</Years>", "InvalidRetentionPeriod"),
+                                ("<Mode>GOVERNANCE</Mode><Years>101</Years>", "InvalidRetentionPeriod")):
+            self.refused(self.s3.put(self.b, configuration(retention), object_lock=""), 400, code)
+        disabled = configuration().replace(b">Enabled<", b">Disabled<")
+        self.refused(self.s3.put(self.b, disabled, object_lock=""), 400, "MalformedXML")
+        self.assertGreaterEqual(self.s3.delete(self.b, object_lock="").status, 400)
+        self.ok(self.s3.get(self.b, object_lock=""))
+
+    def test_enabling_it_later(self):
+        self.b += "-plain"
+        self.k = self.b + "/k"
+        self.ok(self.s3.put(self.b))
+        self.ok(self.s3.put(self.k, b"value", {HOLD: "OFF"}))
+        self.refused(self.s3.get(self.b, object_lock=""), 404, "ObjectLockConfigurationNotFoundError")
+        for answer in (self.retain("GOVERNANCE", EARLY), self.hold("ON"), self.s3.get(self.k, retention=""),
+                       self.s3.get(self.k, legal_hold=""), self.s3.put(self.k, b"", {HOLD: "ON"}),
+                       self.s3.post(self.k, None, {MODE: "GOVERNANCE", UNTIL: EARLY}, uploads="")):
+            self.refused(answer, 400, "InvalidRequest")
+        self.refused(self.s3.put(self.b, configuration(), object_lock=""), 409, "InvalidBucketState")
+        self.ok(self.s3.put(self.b, versioning("Enabled"), versioning=""))
+        self.ok(self.s3.put(self.b, configuration(), object_lock=""))
+        self.ok(self.hold("ON"))
+        self.is_locked("null")
+        self.put()
+        self.is_locked("null")
+
+    def test_a_write_during_delete_bucket_keeps_the_bucket_locked(self):
+        for _ in range(60):  # DeleteBucket aborts these after it has found the bucket empty.
+            self.upload(self.k)
+        self.ok(self.s3.put(self.b, configuration("<Mode>COMPLIANCE</Mode><Days>1</Days>"), object_lock=""))
+        writing = self.held(self.k, b"value")
+        with ThreadPoolExecutor() as pool:
+            deletion = pool.submit(endpoint_of(self.cluster.master).delete, self.b)
+            while not deletion.done() and len(texts(self.s3.get(self.b, uploads=""), "Upload")) == 60:
+                pass
+            written = writing.send(b"e").answer()
+        if written.status == 200:
+            self.refused(deletion.result(), 409, "BucketNotEmpty")
+            self.assertEqual(text(self.s3.get(self.b, object_lock=""), "ObjectLockEnabled"), "Enabled")
+            self.is_locked(written.headers["x-amz-version-id"])
+        else:  # The settings were removed first.
+            self.assertEqual((written.status, deletion.result().status), (503, 204))
+
+    def test_invalid_locks(self):
+        for fields in ({MODE: "GOVERNANCE"}, {UNTIL: EARLY}, {MODE: "NEVER", UNTIL: EARLY}, {HOLD: "YES"},
+                       {MODE: "GOVERNANCE", UNTIL: "tomorrow"},
+                       {MODE: "GOVERNANCE", UNTIL: "2001-01-01T00:00:00Z"}):
+            self.refused(self.s3.put(self.k, b"", fields), 400, "InvalidArgument")
+        self.refused(self.hold("ON"), 404, "NoSuchKey")
+        self.put()
+        self.refused(self.hold("on and off"), 400, "MalformedXML")
+        self.refused(self.retain("governance", EARLY), 400, "MalformedXML")
+        self.refused(self.hold("ON", versionId="1v"), 404, "NoSuchVersion")
+        self.refused(self.s3.get(self.k, retention=""), 404, "NoSuchObjectLockConfiguration")
+        self.refused(self.s3.get(self.k, legal_hold=""), 404, "NoSuchObjectLockConfiguration")
+        marker = self.s3.delete(self.k).headers["x-amz-version-id"]
+        self.refused(self.hold("ON", versionId=marker), 405, "MethodNotAllowed")
+
+    def test_governance(self):
+        version = self.put({MODE: "GOVERNANCE", UNTIL: EARLY})
+        self.is_locked(version)
+        self.ok(self.retain("GOVERNANCE", LATE))
+        for change in (("GOVERNANCE", EARLY), ("COMPLIANCE", LATE), (None, None)):
+            self.denied(self.retain(*change))
+        self.ok(self.retain("GOVERNANCE", EARLY, BYPASS))
+        self.assertEqual(self.lock_of(self.k), ("GOVERNANCE", EARLY, None))
+        self.ok(self.retain(None, None, BYPASS))
+        self.expect(self.s3.delete(self.k, versionId=version), 204)
+        version = self.put({MODE: "GOVERNANCE", UNTIL: EARLY})
+        self.expect(self.s3.delete(self.k, BYPASS, versionId=version), 204)
+
+    def test_compliance_binds_every_route(self):
+        version = self.put()
+        self.ok(self.retain("COMPLIANCE", LATE))
+        for change in (("COMPLIANCE", EARLY), ("GOVERNANCE", LATE), (None, None)):
+            self.denied(self.retain(*change, BYPASS))
+        self.expect(self.s3.delete(self.k, tagging=""), 204)
+        self.is_locked(version, BYPASS)
+        self.expect(self.cluster.request("DELETE", self.k, query="versionId=" + version), 403)
+        self.assertEqual(self.cluster.larder("rm", self.k).returncode, 0)  # This adds a delete marker.
+        batch = "<Delete><Object><Key>k</Key><VersionId>%s</VersionId></Object></Delete>" % version
+        answer = self.s3.post(self.b, batch.encode(), BYPASS, delete="")
+        self.assertEqual(texts(answer, "Error/Code"), ["AccessDenied"])
+        self.refused(self.s3.delete(self.b), 409, "BucketNotEmpty")
+        self.is_locked(version, BYPASS)
+
+    def test_a_retention_ends_but_a_hold_stays(self):
+        until = time.time() + 0.5 * SLOW * patience()
+        date = datetime.datetime.fromtimestamp(until, datetime.timezone.utc).isoformat()
+        version = self.put({MODE: "COMPLIANCE", UNTIL: date, HOLD: "ON"})
+        poll("the retention has ended", 10 * SLOW, lambda: time.time() > until)
+        self.is_locked(version, BYPASS)
+        self.ok(self.hold("OFF", versionId=version))
+        self.expect(self.s3.delete(self.k, versionId=version), 204)
+
+    def test_default_retention(self):
+        self.ok(self.s3.put(self.b, configuration("<Mode>COMPLIANCE</Mode><Days>2</Days>"), object_lock=""))
+        self.put({MODE: "GOVERNANCE", UNTIL: EARLY, HOLD: "ON"})
+        self.assertEqual(self.lock_of(self.k), ("GOVERNANCE", EARLY, "ON"))
+        self.ok(self.s3.put(self.k + "-s3", b"value"))
+        self.ok(self.s3.copy(self.k, self.k + "-copy"))
+        self.put_in_parts(self.k + "-parts", [b"part"])
+        forged = {"Larder-Retention": "GOVERNANCE 1"}
+        self.expect(self.cluster.request("PUT", self.k + "-native", b"value", forged), 201)
+        self.expect(self.cluster.request("PUT", self.k + "-from", None, forged, "from=" + self.k), 201)
+        for name in ("-s3", "-copy", "-parts", "-native", "-from"):
+            mode, until, hold = self.lock_of(self.k + name)
+            self.assertEqual((mode, hold), ("COMPLIANCE", None), name)
+            self.assertAlmostEqual(datetime.datetime.fromisoformat(until).timestamp(),
+                                   time.time() + 2 * 86400, delta=600)
+        self.put_in_parts(self.k, [b"part"], {MODE: "GOVERNANCE", UNTIL: LATE, HOLD: "ON"})
+        self.assertEqual(self.lock_of(self.k), ("GOVERNANCE", LATE, "ON"))
+        marker = self.s3.delete(self.k).headers["x-amz-version-id"]
+        self.expect(self.s3.delete(self.k, versionId=marker), 204)
+
+
+class S3Groups(Joining, S3Masters):
+    """The first shard has several masters, each with an S3 endpoint."""
+
+
+class Stores(LockTest, ShardsTest):
+    def test_rebuild(self):
+        c = self.store(volumes=1)
+        stamped, changed, unlocked = (self.put({MODE: "GOVERNANCE", UNTIL: EARLY}) for _ in range(3))
+        self.ok(self.retain("COMPLIANCE", LATE, BYPASS, versionId=changed))
+        self.ok(self.retain(None, None, BYPASS, versionId=unlocked))
+        c.master.kill()
+        shutil.rmtree(c.path("index"))
+        done = c.larder("rebuild", "--db", c.path("index"), "--replicas", "1", "--subvolumes", "2",
+                        "--volumes", c.names()[0], master=False)
+        self.assertEqual(done.returncode, 0, done)
+        c.start_master()
+        self.is_locked(stamped)
+        self.expect(self.s3.delete(self.k, versionId=unlocked), 204)
+        c.volumes[0].stop()
+        self.denied(self.s3.delete(self.k, BYPASS, versionId=changed))
+        c.volumes[0].start()
+        poll("the volume is back", 20 * SLOW, lambda: self.s3.get(self.k).status == 200)
+        self.assertEqual(self.lock_of(self.k), ("COMPLIANCE", LATE, None))
+        self.is_locked(changed, BYPASS)
+
+    def test_permissions(self):
+        root, app = ("root", "secret-1"), ("app", "secret-2")
+        secret = Secret()
+        accounts = file_with("%s %s admin\n%s %s read,write\n" % (*root, *app))
+        c = Cluster(**with_endpoint("--credentials", accounts, *secret.options, volumes=1,
+                                    volume_options=secret.options))
+        self.addCleanup(self._close, c)
+        self.enter(c.master, account=root)
+        admin, self.s3 = self.s3, endpoint_of(c.master, account=app)
+        version = self.put({MODE: "GOVERNANCE", UNTIL: LATE})
+        self.is_locked(version, BYPASS)
+        self.denied(self.retain("GOVERNANCE", EARLY, BYPASS))
+        self.denied(self.s3.put(self.b, configuration(), object_lock=""))
+        redirected = self.ok(c.request("GET", self.k, None, basic(":".join(app))))
+        self.assertNotIn("larder-retention", redirected.headers)
+        self.expect(admin.delete(self.k, BYPASS, versionId=version), 204)
+
+    @unittest.skipUnless(have_etcd(), "etcd is not installed")
+    def test_masters_and_shards(self):
+        store = self.new_store(S3Groups, masters=2, etcds=1, volumes=1, subvolumes=1)
+        self.enter(next(master for master in store.masters if not store.report(master)["writes"]))
+        versions = {}
+        for n in range(8):
+            self.k = "%s/k%d" % (self.b, n)
+            versions[self.k] = self.put()
+            self.ok(self.retain("GOVERNANCE", EARLY))
+            self.put()
+        store.join([])
+        for self.k, version in versions.items():
+            self.is_locked(version)
+            self.ok(self.hold("ON", versionId=version))
+            self.is_locked(version, BYPASS)
+            self.ok(self.hold("OFF", versionId=version))
+            self.expect(self.s3.delete(self.k, BYPASS, versionId=version), 204)

@@ -1,0 +1,160 @@
+"""Object tags, and the sidecars that hold later changes to them."""
+import shutil
+
+from harness import SLOW, poll
+from s3 import S3Test, files_of, texts, with_endpoint
+from shards import Shards, ShardsTest
+
+SIDECARS = "/admin/s3/h"
+LARGEST = {str(n) + "€" * 127: "€" * 256 for n in range(10)}
+LARGE = {"%0128d" % n: "%0256d" % n for n in range(10)}  # Too large for a file's attributes.
+LARGE_HEADERS = {"x-amz-tagging": "&".join("%s=%s" % tag for tag in LARGE.items()),
+                 "x-amz-meta-m": "m" * 2000}
+
+
+def tagging(pairs):
+    tags = "".join("<Tag><Key>%s</Key><Value>%s</Value></Tag>" % pair for pair in pairs)
+    return ("<Tagging><TagSet>%s</TagSet></Tagging>" % tags).encode()
+
+
+class TagsTest(S3Test):
+    def tag(self, key, tags, **query):
+        return self.ok(self.s3.put(key, tagging(tags.items()), tagging="", **query))
+
+    def has_tags(self, key, tags, **query):
+        answer = self.ok(self.s3.get(key, tagging="", **query))
+        self.assertEqual(dict(zip(texts(answer, "TagSet/Tag/Key"), texts(answer, "TagSet/Tag/Value"))), tags)
+        count = self.ok(self.s3.head(key, **query)).headers.get("x-amz-tagging-count")
+        self.assertEqual(count, str(len(tags)) if tags else None)
+
+    def rebuild(self, c):
+        c.master.kill()
+        shutil.rmtree(c.path("index"))
+        done = c.larder("rebuild", "--db", c.path("index"), "--replicas", str(len(c.volumes)),
+                        "--subvolumes", "2", "--volumes", ",".join(c.names()), master=False)
+        self.assertEqual(done.returncode, 0, done)
+        c.start_master()
+
+
+class Requests(TagsTest):
+    SHARED = True
+
+    def test_a_change_leaves_the_object_as_it_is(self):
+        key = self.b + "/k"
+        self.ok(self.s3.put(key, b"value", {"x-amz-tagging": "a=1&b=2", "x-amz-meta-m": "kept"}))
+        before = self.s3.head(key).headers
+        self.has_tags(key, {"a": "1", "b": "2"})
+        for tags in ({"c": "3"}, LARGEST, {}, {"d": "4"}):
+            self.tag(key, tags)
+            self.has_tags(key, tags)
+        self.expect(self.s3.delete(key, tagging=""), 204)
+        self.has_tags(key, {})
+        self.has(key, b"value", {name: before[name] for name in ("etag", "last-modified", "x-amz-meta-m")})
+
+    def test_copies_and_multipart_uploads(self):
+        key, copy = self.b + "/k", self.b + "/copy"
+        self.put_in_parts(key, [b"part"], {"x-amz-tagging": "a=1"})
+        self.has_tags(key, {"a": "1"})
+        self.tag(key, {"b": "2"})
+        for fields, tags in (({}, {"b": "2"}),
+                             ({"x-amz-metadata-directive": "REPLACE", "x-amz-tagging": "c=3"}, {"b": "2"}),
+                             ({"x-amz-tagging-directive": "REPLACE", "x-amz-tagging": "c=3"}, {"c": "3"}),
+                             ({"x-amz-tagging-directive": "REPLACE"}, {})):
+            self.ok(self.s3.copy(key, copy, fields))
+            self.has_tags(copy, tags)
+        self.refused(self.s3.copy(key, copy, {"x-amz-tagging-directive": "MERGE"}), 400, "InvalidArgument")
+        self.expect(self.cluster.request("PUT", copy + "2", query="from=" + key), 201)
+        self.has_tags(copy + "2", {"b": "2"})
+
+    def test_refusals(self):
+        key = self.b + "/k"
+        self.refused(self.s3.put(key, tagging([("a", "1")]), tagging=""), 404, "NoSuchKey")
+        self.refused(self.s3.get("/no-bucket/k", tagging=""), 404, "NoSuchBucket")
+        self.refused(self.s3.put(key, b"", {"x-amz-tagging": "a=1&a=2"}), 400, "InvalidTag")
+        self.expect(self.s3.head(key), 404)
+        self.ok(self.s3.put(key, b"", {"x-amz-tagging": "a=1"}))
+        for pairs in ([(n, n) for n in range(11)], [("k" * 129, "")], [("k", "v" * 257)], [("", "v")],
+                      [("a", 1), ("a", 2)], [("aws:a", 1)], [("a", "line&#10;break")]):
+            self.refused(self.s3.put(key, tagging(pairs), tagging=""), 400, "InvalidTag")
+        for body in (b"", b"<Tagging/>", b"<Other><TagSet/></Other>", b"<Tagging><TagSet>",
+                     b"<Tagging><TagSet><Tag><Key>a</Key></Tag></TagSet></Tagging>"):
+            self.refused(self.s3.put(key, body, tagging=""), 400, "MalformedXML")
+        self.has_tags(key, {"a": "1"})
+
+    def test_clients_cannot_send_the_internal_header(self):
+        self.ok(self.s3.put(self.b + "/s3", b"1", {"Larder-Tags": "a=1"}))
+        self.expect(self.cluster.request("PUT", self.b + "/native", b"1", {"Larder-Tags": "a=1"}), 201)
+        self.has_tags(self.b + "/s3", {})
+        self.has_tags(self.b + "/native", {})
+        self.ok(self.s3.put(self.b + "/k", b"1", {"x-amz-tagging": "a=1"}))
+        relayed = self.ok(self.cluster.request("GET", self.b + "/k", query="relay"))
+        self.assertNotIn("larder-tags", relayed.headers)
+
+    def test_the_sidecar_goes_with_its_object(self):
+        key = self.b + "/k"
+
+        def unlink():
+            self.expect(self.cluster.request("UNLINK", key), 204)
+        self.ok(self.s3.put(key, b"same"))
+        for remove in (lambda: self.expect(self.s3.delete(key), 204), lambda: None, unlink):
+            self.tag(key, {"a": "1"})
+            self.assertTrue(files_of(self.cluster, SIDECARS + key))
+            remove()
+            self.ok(self.s3.put(key, b"same"))
+            self.has_tags(key, {})
+            poll("the sidecar is removed", 20 * SLOW, lambda: not files_of(self.cluster, SIDECARS + key))
+
+
+class Recovery(TagsTest, ShardsTest):
+    def test_rebuild(self):
+        c = self.store(volumes=2)
+        expected = {"/put": {"a": "1"}, "/changed": {"b": "2"}, "/largest": LARGEST, "/removed": {}}
+        for name, tags in expected.items():
+            self.ok(self.s3.put(self.b + name, b"value", {"x-amz-tagging": "a=1"}))
+            self.tag(self.b + name, tags)
+        self.rebuild(c)
+        for name, tags in expected.items():
+            self.has_tags(self.b + name, tags)
+
+    def test_new_objects_with_large_tags(self):
+        c = self.store(volumes=1)
+        put, joined, copy, native = keys = [self.b + name for name in ("/put", "/joined", "/copy", "/native")]
+        self.ok(self.s3.put(put, b"value", LARGE_HEADERS))
+        self.put_in_parts(joined, [b"value"], LARGE_HEADERS)
+        self.ok(self.s3.copy(put, copy))
+        self.expect(c.request("PUT", native, query="from=" + put), 201)
+        for step in (lambda: None, lambda: self.rebuild(c)):
+            step()
+            for key in keys:
+                self.has_tags(key, LARGE)
+                self.has(key, b"value", {"x-amz-meta-m": LARGE_HEADERS["x-amz-meta-m"]})
+
+    def test_a_new_object_does_not_inherit_a_sidecar_that_has_survived(self):
+        c = self.store(volumes=1)
+        key = self.b + "/k"
+        self.ok(self.s3.put(key, b"same"))
+        self.tag(key, {"a": "1"})
+        (sidecar,) = files_of(c, SIDECARS + key)
+        shutil.copy2(sidecar, c.path("saved"))
+        self.expect(self.s3.delete(key), 204)
+        c.wait_idle()
+        shutil.copy2(c.path("saved"), sidecar)
+        self.rebuild(c)
+        self.ok(self.s3.put(key, b"same"))
+        self.has_tags(key, {})
+
+    def test_shards(self):
+        store = self.new_store(Shards, **with_endpoint(volumes=1))
+        self.enter(store.master)
+        keys = ["%s/k%d" % (self.b, n) for n in range(12)]
+        for key in keys:
+            self.ok(self.s3.put(key, b"value"))
+            self.tag(key, {"before": key})
+        store.join([])
+        for key in keys:
+            self.has_tags(key, {"before": key})
+            self.tag(key, {"after": key})
+            self.ok(self.s3.copy(key, key + "-copy"))
+            self.has_tags(key + "-copy", {"after": key})
+            self.put_in_parts(key, [b"part"], LARGE_HEADERS)
+            self.has_tags(key, LARGE)

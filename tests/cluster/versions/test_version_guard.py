@@ -1,0 +1,101 @@
+"""Versioning needs servers that support it. The old release is built from git."""
+import shutil
+import subprocess
+import unittest
+
+from harness import BIN, SLOW, build_release, fetch, from_release, poll
+from histories import HistoryTest, files_by_version, versioning
+from masters import have_etcd
+from s3 import text, with_endpoint
+from shards import Groups, ShardsTest
+
+
+class GuardTest(HistoryTest, ShardsTest):
+    @classmethod
+    def setUpClass(cls):
+        cls.earlier = build_release("d0d497b")
+
+    def open_store(self, *kind, **options):
+        store = self.new_store(*kind, **with_endpoint(replicas=1, **options))
+        self.enter(store.master)
+        return store
+
+    def run_from(self, server, programs):
+        server.stop()
+        server.argv = from_release(programs, server.argv)
+        return server.start()
+
+    def assert_refused(self, server, cause, status=409):
+        """Waits for a refusal that names the server. Versioning must stay off meanwhile."""
+        def refused():
+            response = self.expect(versioning(self.s3, self.b), 400, 409, 503)
+            message = text(response, "Message")
+            return response.status == status and server.address in message and cause in message
+        poll("the refusal says '%s'" % cause, 20 * SLOW, refused, every=0.1)
+        self.assertIsNone(text(self.ok(self.s3.get(self.b, versioning="")), "Status"))
+
+    def enable_after_upgrade(self):
+        """The master goes on refusing until it has heard from the upgraded server."""
+        poll("versioning can be enabled", 20 * SLOW, every=0.1,
+             condition=lambda: self.expect(versioning(self.s3, self.b), 200, 409, 503).status == 200)
+
+    def test_volumes(self):
+        store = self.open_store(volumes=1)
+        old = self.run_from(store.new_volume(start=False), self.earlier)
+        self.expect(fetch("POST", store.url + "/admin/add-volume", old.url.encode()), 200)
+        self.assert_refused(old, "too old")
+        old.stop()
+        self.run_from(store.master, BIN)
+        self.assert_refused(old, "has not responded", 503)
+        self.run_from(old, BIN)
+        self.set_versioning()
+
+        another = self.run_from(store.new_volume(start=False), self.earlier)
+        response = self.expect(fetch("POST", store.url + "/admin/add-volume", another.url.encode()), 409)
+        self.assertIn(another.address + " runs a larder-volume that is too old", response.body.decode())
+
+        self.run_from(old, self.earlier)
+        poll("the status names the downgraded volume", 20 * SLOW, every=0.1,
+             condition=lambda: b"too old for object versions" in store.larder("status").stdout)
+        for n in range(12):
+            key = "%s/%d" % (self.b, n)
+            self.write(key, b"data")
+            self.assertFalse(files_by_version(store, key, [old]))
+
+    @unittest.skipUnless(shutil.which("nginx"), "no nginx")
+    def test_nginx(self):
+        store = self.open_store(volumes=1)
+        nginx = store.new_volume(nginx=True)
+        self.expect(fetch("POST", store.url + "/admin/add-volume", nginx.url.encode()), 200)
+        self.assert_refused(nginx, "WebDAV")
+
+    def test_shards(self):
+        store = self.open_store(volumes=1)
+        shard = self.run_from(store.new_shard([]), self.earlier)
+        store.wait_settled()
+        self.assert_refused(shard, "too old")
+        self.run_from(shard, BIN)
+        self.enable_after_upgrade()
+        another = store.new_shard([])
+        store.joined.remove(another)
+        ended = subprocess.run(from_release(self.earlier, another.argv), capture_output=True,
+                               text=True, timeout=20 * SLOW)
+        self.assertEqual(ended.returncode, 1)
+        self.assertIn(another.address + " is too old for object versions", ended.stderr)
+        self.assertEqual(len(store.map(store.master)["shards"]), 2)
+
+    @unittest.skipUnless(have_etcd(), "no etcd")
+    def test_masters_of_a_cluster(self):
+        store = self.open_store(Groups, masters=1, etcds=1, volumes=1)
+        old = store.add_master(options=[])
+        self.run_from(old, self.earlier)
+        poll("the old master has published its position", 20 * SLOW,
+             lambda: len(store.state(store.master)["members"]) == 2)
+        old.stop()
+        self.assert_refused(old, "too old")
+        self.run_from(old, BIN)
+        self.enable_after_upgrade()
+
+
+if __name__ == "__main__":
+    unittest.main()

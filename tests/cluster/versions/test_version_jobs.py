@@ -1,0 +1,236 @@
+"""Repairs, audits, drains and shard moves keep every version, delete marker and sidecar."""
+import os
+import shutil
+import threading
+import time
+import unittest
+from concurrent.futures import ThreadPoolExecutor
+
+from harness import SLOW, fetch, free_port, poll
+from histories import HistoryTest, files_by_version
+from late_md5 import MD5, PARTS, WHOLE, LateTest
+from masters import MastersTest, have_etcd
+from s3 import damage, endpoint_of, text, with_endpoint
+from shards import ShardsTest, owner
+
+FAST = ["--grace", "10ms", "--orphan-after", "1ms"]
+TAGS = b"<Tagging><TagSet><Tag><Key>colour</Key><Value>red</Value></Tag></TagSet></Tagging>"
+
+
+class JobTest(HistoryTest):
+    def tag(self, key):
+        """Gives the key's null version a sidecar."""
+        self.ok(self.s3.put(key, TAGS, tagging="", versionId="null"))
+
+    def assert_tagged(self, key):
+        response = self.ok(self.s3.get(key, tagging="", versionId="null"))
+        self.assertEqual(text(response, "TagSet/Tag/Value"), "red")
+
+    def audit(self, c, master):
+        """Returns the report of a new pass. An automatic pass may end before that one begins."""
+        rounds = c.admin("/admin/status", master)["audit"]["rounds"]
+        self.expect(fetch("POST", master.url + "/admin/scrub"), 204)
+
+        def ended():
+            report = c.admin("/admin/status", master)["audit"]
+            return report["rounds"] > rounds and not report["running"] and report
+        return poll("the audit ends", 30 * SLOW, ended)
+
+
+class RepairTest(JobTest, LateTest):
+    def test_bad_replicas_of_noncurrent_versions(self):
+        c = self.store(*FAST, volumes=2, replicas=2)
+        self.audit(c, c.master)  # This postpones the automatic pass, which would find the problems first.
+        key, missing, stripped, deleted = self.fill()
+        for volume in c.volumes:
+            poll("the volume knows its master", 20 * SLOW,
+                 lambda volume=volume: c.admin("/admin/health", volume).get("master"))
+
+        with self.subTest("a volume reports corruption"):
+            for version in list(self.histories[key])[:2]:
+                path = files_by_version(c, key, c.volumes[:1])[version][0]
+                damage(path)
+                url = c.volumes[0].url + path.removeprefix(c.volumes[0].dir)
+                self.expect(fetch("GET", url, None, {"Larder-Internal": "1"}, follow=False), 404, 500)
+            self.wait_replicas(c)
+
+        with self.subTest("a reader finds a replica missing"):
+            for version, data in list(self.histories[missing].items())[:2]:
+                path = files_by_version(c, missing)[version][0]
+                os.unlink(path)
+
+                def repaired(version=version, data=data, path=path):
+                    self.assertEqual(self.ok(self.s3.get(missing, versionId=version)).body, data)
+                    return os.path.exists(path)
+                poll("the reads cause a repair", 20 * SLOW, repaired)
+
+        with self.subTest("a volume sends a reader of the current version back"):
+            url = c.request("GET", key, follow=False).headers["location"]
+            version, data = list(self.histories[key].items())[-1]
+            os.unlink(files_by_version(c, key, [c.volume_of(url)])[version][0])
+            self.assertEqual(self.ok(fetch("GET", url, follow=True)).body, data)
+            self.wait_replicas(c)
+
+        with self.subTest("a volume asks for lost attributes"):
+            for version, data in list(self.histories[stripped].items())[:2]:
+                path = files_by_version(c, stripped, c.volumes[:1])[version][0]
+                for name in os.listxattr(path):
+                    os.removexattr(path, name)
+                url = c.volumes[0].url + path.removeprefix(c.volumes[0].dir)
+                self.assertEqual(self.ok(fetch("GET", url, follow=False)).body, data)
+                self.assertTrue(os.listxattr(path), version)
+
+        with self.subTest("the audit finds what is missing, and removes only orphans"):
+            self.tag(key)
+            files = files_by_version(c, deleted)
+            original = files[list(self.histories[deleted])[1]][0]
+            orphan = original.rpartition(".")[0] + ".77v"
+            shutil.copy2(original, orphan)
+            for paths in files.values():
+                os.unlink(paths[0])
+            second = int(time.time())  # Listings give the files' times in whole seconds.
+            poll("all files are old enough to be orphans", 5, lambda: time.time() > second + 1.01)
+            report = self.audit(c, c.master)
+            self.assertEqual((report["suspects"], report["orphans"]), (len(files), 1))
+            self.wait_replicas(c)
+            self.assert_tagged(key)
+
+        with self.subTest("a rebalance replaces what is missing"):
+            for paths in files_by_version(c, missing).values():
+                os.unlink(paths[0])
+            self.tool(c, "rebalance", "--all")
+            self.wait_replicas(c)
+        self.assert_histories()
+
+    def test_a_lost_disk_and_a_drain(self):
+        c = self.store(*FAST, volumes=4, replicas=2)
+        keys = self.fill()
+        self.tag(keys[0])
+        self.set_versioning("Suspended")
+        self.write(keys[1], None)
+        lost, drained, *others = c.volumes
+        lost.kill()
+        self.tool(c, "remove-volume", "--lost", lost.address)
+        self.wait_replicas(c, [drained, *others])
+        self.tool(c, "drain", drained.address)
+        poll("the volume can be removed", 30 * SLOW, every=0.2, condition=lambda: fetch(
+            "POST", c.url + "/admin/remove-volume", drained.url.encode()).status == 200)
+        self.assertEqual(c.files(drained), [])
+        drained.stop()
+        self.wait_replicas(c, others)
+        self.assert_histories()
+        self.assert_tagged(keys[0])
+
+    def test_the_tombstone_of_a_version_spares_the_null_version(self):
+        c = self.store(*FAST, volumes=2, replicas=2)
+        (key,) = self.fill(1)
+        c.volumes[0].stop()
+        for version in list(self.histories[key])[1:]:
+            self.expect(self.s3.delete(key, versionId=version), 204)
+            del self.histories[key][version]
+        self.assert_histories()
+        tombstones = [name for folder, _, names in os.walk(c.volumes[1].dir) for name in names
+                      if "/tombstones/" in folder]
+        self.assertEqual(len(tombstones), 3)
+        c.volumes[0].start()
+        c.wait_idle()
+        self.wait_replicas(c)
+        self.assert_histories()
+
+    def test_a_version_with_a_pending_md5_becomes_noncurrent(self):
+        c = self.store(volumes=2)
+        self.set_versioning()
+        busy = self.keep_busy(c.master)
+        keys, versions = [self.b + "/asked", self.b + "/left"], []
+        for key in keys:
+            versions.append(self.note(key, self.put_in_parts(key, PARTS), WHOLE))
+            self.assert_pending(c, key)
+            self.write(key, b"newer")
+        response = c.request("GET", keys[0], query="versionId=" + versions[0], follow=False)
+        self.assertEqual(response.headers["content-md5"], MD5)
+        busy.set()
+        c.wait_idle()
+        for path in files_by_version(c, keys[1])[versions[1]]:
+            volume = next(v for v in c.volumes if path.startswith(v.dir + "/"))
+            response = fetch("HEAD", volume.url + path.removeprefix(volume.dir))
+            self.assertEqual(response.headers["etag"], '"%s"' % MD5)
+        self.assert_histories()
+
+
+@unittest.skipUnless(have_etcd(), "no etcd")
+class LeaderTest(JobTest, MastersTest):
+    def test_a_new_leader_continues_the_histories(self):
+        c = self.new_masters(masters=2, etcds=1, volumes=2, master_options=FAST, start=False)
+        for master in c.masters:
+            master.argv += ["--s3", str(free_port())]
+        for server in c.volumes:
+            server.start()
+        c.start_master()
+        old = c.writer()
+        self.enter(old)
+        keys = self.fill(2)
+        old.stop()
+        leader = c.writer()
+        c.wait_master_ready()
+        self.s3 = endpoint_of(leader)
+        self.write(keys[0], b"from the new leader")
+        marker, _ = self.histories[keys[1]].popitem()
+        self.expect(self.s3.delete(keys[1], versionId=marker), 204)
+        self.assert_histories()
+
+
+class MoveTest(JobTest, ShardsTest):
+    LONG = 300  # With their metadata, this many versions do not fit in one batch.
+
+    def keep_writing(self, key, stop):
+        """Adds, reads and deletes versions. A 503 means that nothing was done."""
+        oldest, data = next(iter(self.histories[key].items()))
+        count = 0
+        while not stop.wait(0.01):
+            count += 1
+            value = None if count % 4 == 0 else b"%d" % count
+            response = self.patiently(
+                lambda value=value: self.s3.put(key, value) if value else self.s3.delete(key), 200, 204)
+            version = self.note(key, response, value)
+            self.assertEqual(self.patiently(lambda: self.s3.get(key, versionId=oldest), 200).body, data)
+            if count % 3:
+                self.patiently(lambda version=version: self.s3.delete(key, versionId=version), 204)
+                del self.histories[key][version]
+
+    def test_a_shard_joins_and_leaves_while_clients_write(self):
+        store = self.new_store(**with_endpoint(*FAST, volumes=1))
+        self.enter(store.master)
+        keys = self.fill(8)
+        moving = [key for key in keys if owner(key, [1, 2]) == 2]
+        self.assertTrue(1 < len(moving) < len(keys))
+        self.tag(moving[0])
+        self.write(moving[0] + "!", b"sorts right after the history of another key")
+        padding = {"x-amz-meta-padding": "x" * 1900}
+        with ThreadPoolExecutor(8) as pool:
+            responses = list(pool.map(lambda _: self.s3.put(moving[1], b"long", padding), range(self.LONG)))
+        for response in responses:
+            self.note(moving[1], self.ok(response), b"long")
+
+        stop = threading.Event()
+        with ThreadPoolExecutor(4) as pool:
+            writers = [pool.submit(self.keep_writing, key, stop) for key in {*moving[:2], *keys[:2]}]
+            try:
+                shard = store.join([])
+                self.assertEqual(store.map(store.master)["number"], 2)
+                self.assert_tagged(moving[0])
+                for master, name in (store.master, 1), (shard, 2):
+                    records = store.admin("/admin/keys?own&limit=10000", master)["records"]
+                    names = {r["key"].removeprefix("/admin/s3/h").partition("%01")[0] for r in records}
+                    self.assertEqual(names & set(keys), {key for key in keys if owner(key, [1, 2]) == name})
+                store.remove(shard)
+            finally:
+                stop.set()
+            for writer in writers:
+                writer.result()
+        self.assertEqual(self.audit(store, store.master)["orphans"], 0)
+        self.assert_histories()
+        self.assert_tagged(moving[0])
+
+
+if __name__ == "__main__":
+    unittest.main()

@@ -1,0 +1,81 @@
+"""aws:SourceIp is the browser's address for a user of the console, and nobody else can choose it."""
+import http.client
+import json
+
+from access import Secret, basic, file_with
+from console import Console
+from console_user import User
+from harness import Cluster
+from s3 import S3Test, with_endpoint
+
+ROOT = ("root", "root-secret")
+HERE, OFFICE = "127.0.0.1", "127.0.0.2"
+
+
+def status_from(address, port, path, headers):
+    connection = http.client.HTTPConnection(HERE, port, timeout=60, source_address=(address, 0))
+    try:
+        connection.request("GET", path, headers=headers)
+        return connection.getresponse().status
+    finally:
+        connection.close()
+
+
+class AddressTest(S3Test):
+    @classmethod
+    def setUpClass(cls):
+        cls.secret = Secret()
+        cls.cluster = Cluster(**with_endpoint("--credentials", file_with("%s %s admin\n" % ROOT),
+                                              *cls.secret.options, volumes=1,
+                                              volume_options=cls.secret.options))
+
+    def setUp(self):
+        self.enter(self.cluster.master, account=ROOT)
+        self.key = self.b + "/k"
+        self.ok(self.s3.put(self.key, b"v"))
+
+    def deny(self, operator):
+        statement = {"Effect": "Deny", "Principal": "*", "Action": "s3:GetObject",
+                     "Resource": "arn:aws:s3:::" + self.key[1:],
+                     "Condition": {operator: {"aws:SourceIp": OFFICE}}}
+        self.expect(self.s3.put(self.b, json.dumps({"Statement": [statement]}).encode(), policy=""), 204)
+
+    def downloads(self, console):
+        """Returns the statuses of a download from HERE and of one from OFFICE."""
+        cookie = User(console, *ROOT).cookie
+        return [status_from(address, console.port, "/download?key=" + self.key,
+                            {**cookie, "Larder-Browser": other + ":1", "X-Forwarded-For": other})
+                for address, other in ((HERE, OFFICE), (OFFICE, HERE))]
+
+    def test_a_console_with_the_secret(self):
+        with Console(self.cluster, "--login", *self.secret.options) as console:
+            self.deny("IpAddress")
+            self.assertEqual(self.downloads(console), [200, 502])
+            self.deny("NotIpAddress")
+            self.assertEqual(self.downloads(console), [502, 200])
+
+    def test_a_console_without_the_secret_can_only_restrict(self):
+        with Console(self.cluster, "--login") as console:
+            self.deny("IpAddress")
+            self.assertEqual(self.downloads(console), [200, 502])
+            self.deny("NotIpAddress")
+            self.assertEqual(self.downloads(console), [502, 502])
+
+    def test_a_client_cannot_choose_its_address(self):
+        self.deny("NotIpAddress")
+        address, target = OFFICE + ":1", self.key + "?relay"
+
+        def status(proof):
+            return status_from(HERE, self.cluster.master.port, target, {
+                **basic(":".join(ROOT)), "Larder-Browser": address, "Larder-Client": address,
+                "X-Forwarded-For": OFFICE, **({"Larder-Browser-Proof": proof} if proof else {})})
+
+        kind = "browser " + address
+        self.assertEqual(status(self.secret.proof(kind, "GET", target)), 200)
+        for proof in (None, "x", Secret().proof(kind, "GET", target),
+                      self.secret.proof(kind, "GET", self.key),
+                      self.secret.proof(kind, "GET", target, life=-60),
+                      self.secret.proof("master", "GET", target),
+                      self.secret.proof("browser %s:1" % HERE, "GET", target)):
+            self.assertEqual(status(proof), 403, proof)
+        self.expect(self.s3.get(self.key, {"Larder-Browser": address}), 403)
