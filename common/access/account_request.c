@@ -49,7 +49,7 @@ static const char *parse_object(struct account_request *request, const struct js
     if (why || (action == ACCOUNT_ADD && (why = account_text_check_name(name))))
         return why;
     if (anonymous && (rotates || request->wanted.secret.len))
-        return "the account 'anonymous' has no secret key";
+        return "the access key 'anonymous' has no secret key";
     if (anonymous && action == ACCOUNT_ADD && !request->wanted.prefixes.len)
         return "name what becomes public in 'prefixes'";
     bool generates = (action == ACCOUNT_ADD || rotates) && !request->wanted.secret.len;
@@ -95,7 +95,7 @@ bool account_request_read_line(struct account_text *account, const char *line, s
     struct buf text = BUF_INIT;
     buf_addf(&text, "%s\n", line);
     bool ok = buf_ok(&text) &&
-              !credentials_scan_eager(&text, "the account", read_account, account, why) &&
+              !credentials_scan_eager(&text, "the access key", read_account, account, why) &&
               account_text_ok(account) && account->permissions;
     buf_free(&text);
     return ok;
@@ -118,7 +118,7 @@ static bool count(struct census *census, const struct account_table *table, stru
     struct buf lines = BUF_INIT;
     account_table_add_lines(table, false, &lines);
     bool ok = buf_ok(&lines) &&
-              !credentials_scan_eager(&lines, "the accounts", count_account, census, why);
+              !credentials_scan_eager(&lines, "the access keys", count_account, census, why);
     buf_free(&lines);
     return ok;
 }
@@ -140,8 +140,8 @@ static enum status edit(const struct account_request *request, struct account_ta
                  : ST_OK;
     if (st == ST_CONDITION)
         buf_addf(why,
-                 "the store already has the account '%s'. To change it, use --update and give all "
-                 "the prefixes that it should have; for a new secret key, use --rotate",
+                 "the store already has the access key '%s'. To change it, use --update and give "
+                 "all the prefixes that it should have; for a new secret key, use --rotate",
                  name);
     if (!st)
         account_table_set(table, name, request->action == ACCOUNT_REMOVE ? NULL : line.data);
@@ -166,7 +166,7 @@ enum status account_request_apply(const struct account_request *request,
         return ST_CONDITION;
     }
     if (request->action != ACCOUNT_ADD && !account_table_line(table, name)) {
-        buf_addf(why, "the store has no account '%s'; see 'larder key list'", name);
+        buf_addf(why, "the store has no access key '%s'; see 'larder key list'", name);
         return ST_CONDITION;
     }
     if (!count(&before, table, why))
@@ -176,17 +176,17 @@ enum status account_request_apply(const struct account_request *request,
         return st ? st : ST_BAD_REQUEST;
     if (!after.accounts)
         buf_addf(why,
-                 "'%s' is the last account. Add another one first, or replace its secret key with "
-                 "'larder key add %s --rotate'",
+                 "'%s' is the last access key. Add another one first, or replace its secret key "
+                 "with 'larder key add %s --rotate'",
                  name, name);
     else if (before.admins && !after.admins && !request->force)
         buf_addf(why,
-                 "'%s' is the last account that can administer the store. Add another one first "
+                 "'%s' is the last access key that can administer the store. Add another one first "
                  "with 'larder key add NAME --permissions admin', or use --force",
                  name);
     else if (before.key_managers && !after.key_managers && !request->force)
         buf_addf(why,
-                 "'%s' is the last account that can manage access keys. Add another one first "
+                 "'%s' is the last access key that can manage access keys. Add another one first "
                  "with 'larder key add NAME --permissions keys', or use --force",
                  name);
     else

@@ -117,5 +117,5 @@ const char *object_lock_refusal(const struct object_lock *lock, uint64_t now_ms,
                "its retention period has ended";
     return "the version cannot be deleted, because it is locked in governance mode. Wait until its "
            "retention period has ended, or send x-amz-bypass-governance-retention to the S3 "
-           "endpoint with an account that has the admin permission";
+           "endpoint with an access key that has the admin permission";
 }

@@ -11,7 +11,7 @@ static bool parse(const char *bucket, const char *text, size_t len UNUSED, void 
 {
     uint64_t base;
     return (strcmp(bucket, ACCOUNTS_BUCKET) == 0 && decimal_next(&text, &base) && *text == ' ') ||
-           setting_refuse(error, "InvalidArgument", "These are not the store's sealed accounts");
+           setting_refuse(error, "InvalidArgument", "These are not the store's sealed access keys");
 }
 
 static bool check(const struct bucket_settings *before, const struct bucket_settings *after,
@@ -19,7 +19,7 @@ static bool check(const struct bucket_settings *before, const struct bucket_sett
 {
     const char *text = after->text[SETTING_ACCOUNTS];
     return !text || strtoull(text, NULL, 10) == before->number ||
-           setting_refuse(error, ACCOUNTS_CONFLICT, "The accounts have changed meanwhile");
+           setting_refuse(error, ACCOUNTS_CONFLICT, "The access keys have changed meanwhile");
 }
 
 const struct setting_kind sealed_accounts_kind = {.parse = parse, .check = check};

@@ -757,8 +757,9 @@ static void check_reloads(const struct master *master, struct health *health)
 {
     static const char advice[] = "Find the cause in the master's log, and correct the file";
     if (atomic_load(&master->credentials_reload_failed))
-        health_add(health, HEALTH_WARNING, advice,
-                   "the credentials file could not be reloaded, so the old accounts still apply");
+        health_add(
+            health, HEALTH_WARNING, advice,
+            "the credentials file could not be reloaded, so the old access keys still apply");
     if (http_tls_reload_failed())
         health_add(health, HEALTH_WARNING, advice,
                    "the TLS files could not be reloaded, so the old certificates are still in use");

@@ -141,7 +141,7 @@ static enum status check_retention(const struct sidecar_edit *sidecar, const cha
     *why = old.retention.mode == RETENTION_COMPLIANCE
                ? "the version is locked in compliance mode, so its retention can only be extended"
                : "the version is locked in governance mode, so its retention can only be extended. "
-                 "For any other change, send x-amz-bypass-governance-retention with an account "
+                 "For any other change, send x-amz-bypass-governance-retention with an access key "
                  "that has the admin permission";
     return ST_OBJECT_LOCKED;
 }

@@ -233,7 +233,7 @@ static void warn_of_ignored_acl(const struct s3 *s3)
     if (canned && strcasecmp(canned, "private") != 0 && !atomic_flag_test_and_set(&warned))
         log_event(LOG_WARN, "s3",
                   "request=%s account=%s warning=\"The x-amz-acl of a CreateBucket was ignored, "
-                  "because the account lacks the admin permission. To share the bucket, call "
+                  "because the access key lacks the admin permission. To share the bucket, call "
                   "PutBucketAcl as an admin. This is logged only once.\"",
                   http_request_id(s3->req), account_name(s3->signer.account));
 }

@@ -145,7 +145,7 @@ class SecuredTest(BucketCommandTest):
             said, errors = self.run_bucket(name, "--public", "off", status=1)
             self.assertEqual(said, "")
             self.assertIn("larder key remove anonymous", errors)
-        self.assertRegex(self.bucket(), r"by-account .* yes, writable \(anonymous account\)\n")
+        self.assertRegex(self.bucket(), r"by-account .* yes, writable \(anonymous access key\)\n")
         self.document("/by-prefix", BLOCK.format("RestrictPublicBuckets"), publicAccessBlock="")
         self.assertEqual(self.public("by-prefix"), ([], False))
         self.assertIn("public access block", self.bucket("by-prefix", "--versioning", "--public", status=1))

@@ -26,7 +26,7 @@ class Growth(FailoverTest):
         self.join(fourth, second)
         self.await_cluster(*machines)
         fourth.larder("key", "add", "monitor", "--permissions", "admin")
-        self.assertIn("last account that can manage", fourth.larder("key", "remove", "admin", status=1))
+        self.assertIn("last access key that can manage", fourth.larder("key", "remove", "admin", status=1))
         self.assertEqual(["etcd" in machine.parts() for machine in machines], [True, True, True, False])
         for machine in machines:
             self.assert_serves(machine)

@@ -89,9 +89,9 @@ class KeyCommandTest(unittest.TestCase):
 
     def test_mistakes_change_nothing(self):
         self.file.write_text("root hush admin\napp hush read\n")
-        self.refused(1, "already has the account", "add", "app")
+        self.refused(1, "already has the access key", "add", "app")
         for args in (["remove", "ap"], ["add", "ap", "--rotate"], ["add", "ap", "--update", "--bucket", "b"]):
-            self.refused(1, "has no account 'ap'", *args)
+            self.refused(1, "has no access key 'ap'", *args)
         for name in ("", "a b", "a\nb - admin", "#a", "a:b", "a" * 129):
             self.refused(2, "a name must have", "add", name)
         for option, value, message in (
@@ -122,7 +122,7 @@ class KeyCommandTest(unittest.TestCase):
         self.refused(1, "--force", "remove", "root")
         self.refused(1, "--force", "add", "root", "--update", "--bucket", "b")
         self.key("remove", "root", "--force")
-        self.refused(1, "is the last account", "remove", "partial", "--force")
+        self.refused(1, "is the last access key", "remove", "partial", "--force")
 
     def test_concurrent_edits_lose_nothing(self):
         names = ["user%d" % i for i in range(12)]

@@ -83,7 +83,7 @@ class OneMaster(KeysTest, BackupTest):
                        "expires": "2999-01-31T00:00:00Z"}, json.loads(listed))
         response = self.expect(curl("-u", OWNER, m.url + "/admin/accounts"), 200)
         self.assertNotIn(shop.split(":")[1].encode(), response.body)
-        self.assertIn("already has the account", self.keys(m, "add", "shop", status=1))
+        self.assertIn("already has the access key", self.keys(m, "add", "shop", status=1))
         for status in (0, 1):
             self.keys(m, "add", "anonymous", "--bucket", "public", status=status)
         self.keys(m, "remove", "anonymous")

@@ -107,7 +107,7 @@ class DailyWorkTest(ClusterTest):
         user = User(self.enterContext(Console(store, *SECRET)))
         self.expect(user.post("/add-access-key", name="boss", permissions="keys"), 200)
         refusal = text_of(self.expect(user.post("/remove-access-key", name="boss"), 409))
-        self.assertIn("is the last account that can administer", refusal)
+        self.assertIn("is the last access key that can administer", refusal)
         self.assertNotIn("--force", refusal)
 
     def test_a_bucket_that_cannot_be_deleted_keeps_its_objects(self):

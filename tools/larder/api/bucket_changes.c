@@ -192,7 +192,7 @@ static void explain_public(const struct change *change, unsigned reasons)
     if (reasons & PUBLIC_BY_ACL)
         buf_adds(why, ". Its ACL is public; set the ACL 'private' with an S3 client");
     if (reasons & (PUBLIC_BY_ANONYMOUS | PUBLIC_BY_ANONYMOUS_PREFIX))
-        buf_adds(why, ". The account 'anonymous' covers it; limit that with 'larder key add "
+        buf_adds(why, ". The access key 'anonymous' covers it; limit that with 'larder key add "
                       "anonymous --update --bucket LIST', or run 'larder key remove anonymous'");
     if (reasons & PUBLIC_BY_OPEN_STORE)
         buf_adds(why, ". The store is open to everyone until it has an access key; see 'larder "

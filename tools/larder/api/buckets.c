@@ -14,8 +14,8 @@
 const struct bucket_public_reason bucket_public_reasons[BUCKET_PUBLIC_REASONS] = {
     {PUBLIC_BY_POLICY, "policy", "policy"},
     {PUBLIC_BY_ACL, "acl", "ACL"},
-    {PUBLIC_BY_ANONYMOUS, "anonymous", "anonymous account"},
-    {PUBLIC_BY_ANONYMOUS_PREFIX, "anonymous-prefix", "anonymous account, for a prefix"},
+    {PUBLIC_BY_ANONYMOUS, "anonymous", "anonymous access key"},
+    {PUBLIC_BY_ANONYMOUS_PREFIX, "anonymous-prefix", "anonymous access key, for a prefix"},
     {PUBLIC_BY_OPEN_STORE, "open", "the store has no access keys"}};
 
 const char *buckets_versioning_name(enum bucket_versioning state)

@@ -88,7 +88,7 @@ static void add_text(struct buf *out, const struct shown_settings *settings,
             continue;
         }
         if (by_account && !strcmp(text, "private\n"))
-            text = "only the owner, but the account 'anonymous' needs no ACL\n";
+            text = "only the owner, but the access key 'anonymous' needs no ACL\n";
         buf_addf(out, "%s:%s", setting->title, configured ? "\n" : "");
         for (const char *line = text, *end; (end = strchr(line, '\n')); line = end + 1)
             buf_addf(out, "%s%.*s\n", configured ? "  " : " ", (int)(end - line), line);

@@ -126,7 +126,8 @@ static bool load(struct key_command *key, bool must_exist)
 static bool require_account(struct key_command *key)
 {
     if (!key->before.line)
-        buf_addf(&key->why, "%s has no account '%s'; see 'larder key list'", key->path, key->name);
+        buf_addf(&key->why, "%s has no access key '%s'; see 'larder key list'", key->path,
+                 key->name);
     return key->before.line != 0;
 }
 
@@ -139,13 +140,13 @@ static bool is_acceptable(struct key_command *key, bool removing)
                  key->path);
     else if (!after->accounts)
         buf_addf(&key->why,
-                 "'%s' is the last account, and a master does not accept a file without accounts. "
-                 "Add another one first, or replace its secret key with 'larder key add %s "
+                 "'%s' is the last access key, and a master does not accept a file without access "
+                 "keys. Add another one first, or replace its secret key with 'larder key add %s "
                  "--rotate'",
                  key->name, key->name);
     else if (before->admins && !after->admins && !key->force)
         buf_addf(&key->why,
-                 "'%s' is the last account that can administer the store. Add another one first "
+                 "'%s' is the last access key that can administer the store. Add another one first "
                  "with 'larder key add NAME --permissions admin', or use --force",
                  key->name);
     else
@@ -257,9 +258,9 @@ static void warn_of_own_line(const struct key_command *key)
     if (key->path && !is_mirror(key->path) && mirror_read(&own) &&
         !account_merge(&table, &own.content, SOURCE_SEPARATE, &own.why) &&
         account_table_line(&table, key->name))
-        output_note("Your own credentials file still has the old line of this account. Delete or "
-                    "change it too, because that file applies while the stored access keys cannot "
-                    "be read.");
+        output_note("Your own credentials file still has the old line of this access key. Delete "
+                    "or change it too, because that file applies while the stored access keys "
+                    "cannot be read.");
     account_table_free(&table);
     mirror_free(&own);
 }
@@ -301,7 +302,7 @@ static bool load_store(struct key_command *key)
     }
     json_free(json);
     if (!buf_ok(lines))
-        buf_adds(&key->why, "the master's list of accounts is invalid");
+        buf_adds(&key->why, "the master's list of access keys is invalid");
     return ok && buf_ok(lines) && survey_content(key, lines, &key->before);
 }
 
@@ -461,8 +462,8 @@ static void print_notes(const struct key_command *key)
                     "client needs an access key, on loopback too. 'larder server' uses its file "
                     "automatically; larder-master needs --credentials FILE and a restart.");
     if (is_whole && !key->before.accounts && !key->after.admins)
-        output_note("No account can administer the store yet. Add one with 'larder key add admin "
-                    "--permissions admin'.");
+        output_note("No access key can administer the store yet. Add one with 'larder key add "
+                    "admin --permissions admin'.");
     if (key->buckets.count && !key->json)
         note_missing_buckets(key);
     const char *prefixes = buf_text(&key->wanted.prefixes);
@@ -478,8 +479,8 @@ static bool check_is_new(struct key_command *key)
 {
     if (key->before.line)
         buf_addf(&key->why,
-                 "%s already has the account '%s' for %s. To change it, use --update and give all "
-                 "the prefixes that it should have%s",
+                 "%s already has the access key '%s' for %s. To change it, use --update and give "
+                 "all the prefixes that it should have%s",
                  key->path, key->name, shown_prefixes(&key->before.account.prefixes),
                  is_anonymous(key->name) ? "" : "; for a new secret key, use --rotate");
     return !key->before.line;
@@ -515,7 +516,7 @@ static bool add_account(struct key_command *key)
         return !changes || check_is_everywhere(key);
     }
     buf_clear(&key->why);
-    buf_addf(&key->why, "the account '%s' was saved, but could not be printed%s", key->name,
+    buf_addf(&key->why, "the access key '%s' was saved, but could not be printed%s", key->name,
              generates ? "; use --rotate to get another secret key" : "");
     return false;
 }
@@ -566,9 +567,9 @@ static bool parse_add_options(struct key_command *key)
          !account_options_expiry("--expires", key->expires, &wanted->expires_ms, why)))
         return refuse_value(key);
     if (is_anonymous(key->name) && key->expires)
-        return refuse("the account 'anonymous' cannot expire");
+        return refuse("the access key 'anonymous' cannot expire");
     if (is_anonymous(key->name) && (key->rotate || key->import_secret))
-        return refuse("the account 'anonymous' has no secret key");
+        return refuse("the access key 'anonymous' has no secret key");
     if (is_anonymous(key->name) && !changes && !wanted->prefixes.len)
         return refuse("name what becomes public with --bucket or --prefix ('--prefix /' for the "
                       "whole store)");
@@ -589,7 +590,7 @@ static bool check_options(struct key_command *key, key_action *action)
         return parse_add_options(key);
     if (key->permissions.count || key->prefixes.count || key->buckets.count || key->update ||
         key->rotate || key->import_secret || key->expires)
-        return refuse("the options that describe an account apply only to 'add'");
+        return refuse("the options that describe an access key apply only to 'add'");
     if (action == discard_accounts)
         return (key->force && !key->json) || refuse("'discard' loses the stored access keys for "
                                                     "good, so it needs --force; it has no --json");
@@ -658,7 +659,7 @@ static int choose_place(struct key_command *key, bool needs_store)
 {
     key->path = key->file ? key->file : default_file;
     if (!!key->path + !!key->store + !!key->master > 1)
-        return usage("--file, --store and --master each select the accounts; use only one");
+        return usage("--file, --store and --master each select the access keys; use only one");
     if (key->path && needs_store)
         return usage("'discard' applies to a store, not to a file");
     if (key->path)
@@ -724,7 +725,7 @@ int key_run(int argc, char **argv)
         {"permissions", 0, OPTION_LIST, &key.permissions, 0, 0, NULL, "LIST",
          "download, read, write, admin or keys (default: read,write)"},
         {"bucket", 0, OPTION_LIST, &key.buckets, 0, 0, NULL, "LIST",
-         "limit the account to these buckets"},
+         "limit the access key to these buckets"},
         {"prefix", 0, OPTION_LIST, &key.prefixes, 0, 0, NULL, "LIST",
          "limit it to these prefixes, such as s3://photos/2024/"},
         {"expires", 0, OPTION_TEXT, &key.expires, 0, 0, NULL, "WHEN",
@@ -732,11 +733,11 @@ int key_run(int argc, char **argv)
         {"import-secret", 0, OPTION_TEXT, &key.import_secret, 0, 0, NULL, "FILE",
          "read an existing secret key from FILE (-: standard input)"},
         {"update", 0, OPTION_FLAG, &key.update, 0, 0, NULL, NULL,
-         "change an existing account; what is not given stays"},
+         "change an existing access key; what is not given stays"},
         {"rotate", 0, OPTION_FLAG, &key.rotate, 0, 0, NULL, NULL,
-         "give an existing account a new secret key"},
+         "give an existing access key a new secret key"},
         {"force", 0, OPTION_FLAG, &key.force, 0, 0, NULL, NULL,
-         "allow removing or restricting the last admin or keys account"},
+         "allow removing or restricting the last access key with admin or keys"},
         {"json", 0, OPTION_FLAG, &key.json, 0, 0, NULL, NULL, "print JSON (add and list)"},
     };
     const struct option_program program = {
