@@ -1,14 +1,17 @@
 #!/usr/bin/env python3
 """Runs clang-tidy on C files, except those that have passed with exactly the same inputs.
 
-Usage: tidy.py FILE... -- COMPILER-OPTION...
+Usage: tidy.py [--for-seconds N] FILE... -- COMPILER-OPTION...
 The inputs are clang-tidy's version and configuration, the options, the file, and every header that it
 includes. A pass is an empty file in ~/.cache/larder-tests/tidy (or below XDG_CACHE_HOME), named after their
 hash. All clones share these files, and it is safe to delete them.
 """
+import argparse
+import collections
 import concurrent.futures
 import contextlib
 import hashlib
+import math
 import os
 import pathlib
 import subprocess
@@ -45,8 +48,10 @@ def remember(name: str) -> None:
         (PASSES / name).touch()
 
 
-def check(source: str, options: list[str], version: str) -> str:
-    """Returns "unchanged", "passed" or "failed"."""
+def check(source: str, options: list[str], version: str, deadline: float) -> str:
+    """Returns "unchanged", "passed", "failed" or "not reached"."""
+    if time.monotonic() > deadline:
+        return "not reached"
     settings, files = [version, *options], inputs(source, options)
     name = fingerprint(settings, files)
     if files and os.path.isfile(PASSES / name):
@@ -70,21 +75,24 @@ def forget_unused() -> None:
 
 
 def main(arguments: list[str]) -> int:
-    if "--" not in arguments[1:]:
-        print(__doc__, file=sys.stderr)
-        return 2
-    sources, options = arguments[:arguments.index("--")], arguments[arguments.index("--") + 1:]
+    parser = argparse.ArgumentParser(description="Runs clang-tidy. Options after -- go to the compiler.")
+    parser.add_argument("--for-seconds", type=int, default=math.inf, metavar="N",
+                        help="begin no further file after N seconds")
+    parser.add_argument("sources", nargs="+", metavar="FILE")
+    split = arguments.index("--") if "--" in arguments else len(arguments)
+    wanted, options = parser.parse_args(arguments[:split]), arguments[split + 1:]
+    deadline = time.monotonic() + wanted.for_seconds
     try:
         version = subprocess.check_output(["clang-tidy", "--version"], text=True)
         with concurrent.futures.ThreadPoolExecutor(len(os.sched_getaffinity(0))) as pool:
-            results = list(pool.map(lambda source: check(source, options, version), sources))
+            results = collections.Counter(
+                pool.map(lambda source: check(source, options, version, deadline), wanted.sources))
     except FileNotFoundError as error:
         print("tidy.py: cannot find %s; 'tools/deps.sh test' installs the programs" % error.filename,
               file=sys.stderr)
         return 2
     forget_unused()
-    print("clang-tidy: %d files passed, %d failed, %d unchanged since they passed"
-          % (results.count("passed"), results.count("failed"), results.count("unchanged")))
+    print("clang-tidy:", ", ".join("%d %s" % (count, result) for result, count in sorted(results.items())))
     return 1 if "failed" in results else 0
 
 

@@ -5,6 +5,7 @@ import concurrent.futures
 import ctypes
 import json
 import os
+import random
 import re
 import resource
 import shutil
@@ -22,6 +23,22 @@ JOBS = 4 * len(os.sched_getaffinity(0))
 _running, _lock, _ending = set(), threading.Lock(), False
 
 
+def has_deadline():
+    """True in a run with --for-seconds, and in its children."""
+    return "TEST_DEADLINE" in os.environ
+
+
+def has_time_left():
+    return not has_deadline() or time.monotonic() < float(os.environ["TEST_DEADLINE"])
+
+
+def rounds():
+    """Yields once, or again and again until the deadline."""
+    yield
+    while has_deadline() and has_time_left():
+        yield
+
+
 class TimedResult(unittest.TextTestResult):
     """Notes the duration of a slow test. One that takes a minute usually lacks @real_timeouts."""
 
@@ -33,6 +50,8 @@ class TimedResult(unittest.TextTestResult):
         if time.monotonic() - self.began > 10:
             self.stream.writeln("slow: %s took %.0f s" % (test.id(), time.monotonic() - self.began))
         super().stopTest(test)
+        if not has_time_left():
+            self.stop()
 
 
 def processor_seconds():
@@ -139,17 +158,22 @@ def choose(names, found, alone):
 
 def in_turns(names, jobs, first, play, report):
     """play(name) for all of them, so many at a time, those of the files in `first` before the others;
-    report(name, result) as each ends. A name may occur several times."""
+    report(name, result) as each ends. A name may occur several times. With a deadline, the order is
+    random, and none begins after it."""
     def turn(name):
+        if has_deadline():
+            return random.random()
         stem = name.split(".")[0]
         return first.index(stem) if stem in first else len(first)
 
     signal.signal(signal.SIGTERM, signal.default_int_handler)  # Either way, the children are cleaned up.
     with concurrent.futures.ThreadPoolExecutor(jobs) as pool:
         try:
-            running = {pool.submit(play, n): n for n in sorted(names, key=turn)}
+            running = {pool.submit(lambda name: has_time_left() and play(name), n): n
+                       for n in sorted(names, key=turn)}
             for ended in concurrent.futures.as_completed(running):
-                report(running[ended], ended.result())
+                if ended.result():
+                    report(running[ended], ended.result())
         except KeyboardInterrupt:
             end_all()
             sys.exit(130)

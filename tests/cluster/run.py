@@ -55,8 +55,9 @@ def main(script, on_disk):
 
     def report(name, result):
         children.tell(name, result, total, os.environ.get("CLUSTER_VERBOSE"))
-    children.in_turns(together * options.repeat, jobs, LONG, play, report)
-    children.in_turns(alone * options.repeat, 1, (), play, report)
+    for _ in children.rounds():
+        children.in_turns(together * options.repeat, jobs, LONG, play, report)
+        children.in_turns(alone * options.repeat, 1, (), play, report)
     selection.update_failed(options, together + alone, total["names"])
     print("%s: %d passed, %d failed" % (os.path.basename(folder), total["passed"], total["failed"]))
     return 1 if total["failed"] or not total["passed"] else 0

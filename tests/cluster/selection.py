@@ -3,6 +3,7 @@ import argparse
 import os
 import pathlib
 import re
+import time
 import unittest
 
 import timing
@@ -34,6 +35,8 @@ def parse(folder, arguments):
     parser.add_argument("names", nargs="*", metavar="test_FILE[.CLASS[.METHOD]] | FOLDER",
                         help="the tests to run (default: all)")
     parser.add_argument("--repeat", type=int, default=1, metavar="N", help="run each of them N times")
+    parser.add_argument("--for-seconds", type=int, metavar="N",
+                        help="repeat them in random order, and begin no further test after N seconds")
     parser.add_argument("--failed", action="store_true", help="run the tests whose last run failed")
     parser.add_argument("--stall", action="store_true", help="pause servers at random")
     parser.add_argument("--speed-limits", action="store_true",
@@ -58,6 +61,8 @@ def parse(folder, arguments):
         options.names = [name for name in _read(options.list) if _is_among(name, tests)]
         if not options.names:
             parser.exit(0, "%s lists no such failed test, so there is nothing to run.\n" % options.list)
+    if options.for_seconds is not None:
+        os.environ["TEST_DEADLINE"] = str(time.monotonic() + options.for_seconds)
     if options.stall:
         os.environ["TEST_STALL"] = "1"
     if options.speed_limits:
@@ -80,7 +85,9 @@ def _read(path):
 
 def update_failed(options, ran, failed):
     """Replaces the entries for the tests that ran. Entries for other tests stay."""
-    names = {name for name in _read(options.list) if not _is_among(name, ran)} | set(failed)
+    may_be_incomplete = options.for_seconds is not None
+    names = {name for name in _read(options.list) if may_be_incomplete or not _is_among(name, ran)}
+    names |= set(failed)
     if names:
         options.list.parent.mkdir(parents=True, exist_ok=True)
         options.list.write_text("".join(name + "\n" for name in sorted(names)))

@@ -101,7 +101,8 @@ def need_namespaces():
 
 def seed():
     """The seed of this run: FAULTS_SEED if it is set, a new one in the soak, and otherwise a fixed one."""
-    default = int.from_bytes(os.urandom(4), "little") if os.environ.get("FAULTS_FULL") else 1590997629
+    is_soak = os.environ.get("FAULTS_FULL") or os.environ.get("TEST_DEADLINE")
+    default = int.from_bytes(os.urandom(4), "little") if is_soak else 1590997629
     return int(os.environ.get("FAULTS_SEED") or default)
 
 

@@ -57,8 +57,7 @@ def run_all(files, limit, total, over):
         return None if over() else children.run_apart(__file__, name, limit)
 
     def report(name, result):
-        if result:
-            children.tell(name, result, total, os.environ.get("FAULTS_VERBOSE"))
+        children.tell(name, result, total, os.environ.get("FAULTS_VERBOSE"))
     jobs = 1 if os.environ.get("TEST_SPEED_LIMITS") else int(os.environ.get("FAULTS_JOBS") or children.JOBS)
     together, alone = files
     children.in_turns(together, jobs, LONG, play_one, report)
@@ -80,7 +79,8 @@ def main(names):
         os.environ["FAULTS_FULL"] = "1"
     total, end = {"passed": 0, "failed": 0, "skipped": 0, "names": []}, time.monotonic() + hours * 3600
     try:
-        run_all(files, FULL_LIMIT if hours else SHORT_LIMIT, total, lambda: False)
+        for _ in children.rounds():
+            run_all(files, FULL_LIMIT if os.environ.get("FAULTS_FULL") else SHORT_LIMIT, total, lambda: False)
         while time.monotonic() < end:
             if FIXED_SEED:
                 os.environ["FAULTS_SEED"] = str(means.seed() + 1)
