@@ -28,6 +28,32 @@ static bool has_lasted(uint64_t *since_ms, bool condition, uint64_t ms)
     return condition && now_ms - *since_ms >= ms;
 }
 
+/* --- Transitions --- */
+
+/* Each caller runs in only one mode, so a transition that is not in the table is a bug, whatever
+ * roster has arrived. The assertion stops the process before the other machines act on it. Only
+ * roster_client_make_sole() ends a dissolution, or ends a cluster without one. */
+static void move_mode(struct roster *next, enum roster_mode to)
+{
+    static const bool moves[ROSTER_DISSOLVING + 1][ROSTER_DISSOLVING + 1] = {
+        [ROSTER_SINGLE] = {[ROSTER_FORMING] = true},
+        [ROSTER_FORMING] = {[ROSTER_CLUSTER] = true, [ROSTER_SINGLE] = true},
+        [ROSTER_CLUSTER] = {[ROSTER_DISSOLVING] = true},
+    };
+    assert(moves[next->mode][to]);
+    next->mode = to;
+    if (to == ROSTER_SINGLE)
+        memset(next->seats, 0, sizeof next->seats);
+}
+
+/* An empty seat is filled only while forming, and an occupied one moves only in a cluster. */
+static void give_seat(struct roster *next, size_t seat, const struct roster_machine *machine)
+{
+    assert(next->mode == (next->seats[seat][0] ? ROSTER_CLUSTER : ROSTER_FORMING));
+    assert(machine && roster_can_seat(machine) && !roster_has_seat(next, machine->id));
+    memcpy(next->seats[seat], machine->id, sizeof next->seats[seat]);
+}
+
 /* --- The state of the machines --- */
 
 enum presence {
@@ -134,21 +160,11 @@ static void begin_forming(const struct planner *planner, const struct membership
     if (!can_form(members, next) || loop_now_ms() < planner->retry_ms ||
         !json_bool(json_member(status, "ready"), false))
         return;
-    next->mode = ROSTER_FORMING;
+    move_mode(next, ROSTER_FORMING);
     next->log++;
     const struct roster_machine *founder = roster_find(next, next->founder);
-    for (size_t i = 0; i < ROSTER_SEATS; i++) {
-        const struct roster_machine *chosen =
-            is_spare(members, next, founder) ? founder : find_spare(members, next);
-        assert(chosen);
-        memcpy(next->seats[i], chosen->id, sizeof next->seats[i]);
-    }
-}
-
-static void stop_forming(struct roster *next)
-{
-    next->mode = ROSTER_SINGLE;
-    memset(next->seats, 0, sizeof next->seats);
+    for (size_t i = 0; i < ROSTER_SEATS; i++)
+        give_seat(next, i, is_spare(members, next, founder) ? founder : find_spare(members, next));
 }
 
 static void continue_forming(struct planner *planner, struct machine *machine, struct roster *next)
@@ -156,13 +172,13 @@ static void continue_forming(struct planner *planner, struct machine *machine, s
     bool is_late = has_lasted(&planner->forming_ms, true, FORMING_MS);
     struct buf why = BUF_INIT;
     if (next->failover != FAILOVER_ON) {
-        stop_forming(next);
+        move_mode(next, ROSTER_SINGLE);
     } else if (etcd_seat_all_healthy(machine, next, &why)) {
-        next->mode = ROSTER_CLUSTER;
+        move_mode(next, ROSTER_CLUSTER);
         next->remembers_options = true;
         next->failure[0] = 0;
     } else if (is_late) {
-        stop_forming(next);
+        move_mode(next, ROSTER_SINGLE);
         (void)snprintf(next->failure, sizeof next->failure, "%s", buf_text(&why));
         planner->retry_ms = loop_now_ms() + RETRY_MS;
     }
@@ -197,7 +213,7 @@ static void move_seat(struct planner *planner, const struct membership *members,
     }
     if (!spare || vacant == ROSTER_SEATS || healthy - is_healthy[vacant] < ROSTER_SEATS - 1)
         return;
-    memcpy(next->seats[vacant], spare->id, sizeof next->seats[vacant]);
+    give_seat(next, vacant, spare);
     planner->seat_down_ms[vacant] = 0;
 }
 
@@ -229,7 +245,7 @@ static void begin_dissolving(const struct membership *members, const struct json
     }
     if (!chosen)
         return;
-    next->mode = ROSTER_DISSOLVING;
+    move_mode(next, ROSTER_DISSOLVING);
     memcpy(next->founder, chosen->id, sizeof next->founder);
 }
 
