@@ -34,9 +34,9 @@ static const struct {
     {sizes, 1, "is not a size such as 4096, 64k, 512 MiB or 1.5G"},
 };
 
-static const char ambiguous[] =
+const char quantity_ambiguous[] =
     "is ambiguous: '.' or ',' could be a thousands separator; write 1500 or 1.5";
-static const char too_large[] = "is too large";
+const char quantity_too_large[] = "is too large";
 
 /* Returns the unit that `word` names, searching from `next` onward, or NULL if there is none. A
  * capital "M" is not accepted for minutes, because it could mean months. */
@@ -64,7 +64,7 @@ static const char *parse_number(const char **at, const char *end, const char *ma
     while (text < end && isdigit((unsigned char)*text))
         text++;
     if (!decimal_parse_bytes(begin, (size_t)(text - begin), &number->whole))
-        return text == begin ? malformed : too_large;
+        return text == begin ? malformed : quantity_too_large;
     if (text < end && (*text == '.' || *text == ',')) {
         const char *fraction = ++text;
         for (; text < end && isdigit((unsigned char)*text); text++) {
@@ -77,7 +77,7 @@ static const char *parse_number(const char **at, const char *end, const char *ma
             return malformed;
         if ((text - fraction == 3 && number->whole) ||
             (text < end && (*text == '.' || *text == ',')))
-            return ambiguous;
+            return quantity_ambiguous;
     }
     *at = text;
     return NULL;
@@ -130,7 +130,7 @@ const char *quantity_parse(enum quantity kind, const char *text, size_t len, uns
             return malformed;
         }
         if (!add_scaled(&sum, &number, scale))
-            return too_large;
+            return quantity_too_large;
         at = skip_spaces(at, end);
         if (at == word && at < end)
             return malformed;

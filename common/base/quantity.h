@@ -14,6 +14,9 @@ enum quantity {
     QUANTITY_SIZE      /* The result is in bytes. All units are powers of 1024. */
 };
 
+/* The two results of quantity_parse() that a caller may want to tell from a malformed text. */
+extern const char quantity_ambiguous[], quantity_too_large[];
+
 /* Parses all `len` bytes of the text, and rounds the result up to a whole millisecond or byte.
  * Returns NULL on success. Otherwise, returns a phrase such as "is too large", which the caller can
  * print after the quoted text. */

@@ -53,9 +53,9 @@ const char *zoning_parse_weight(struct zoning *zoning, const char *text)
     bool pads = *unit && len > 4 && text[len - 4] == '.';
     (void)snprintf(size, sizeof size, "%.*s%s%s", (int)len, text, pads ? "0" : "", unit);
     const char *problem = quantity_parse(QUANTITY_SIZE, size, strlen(size), &bytes);
-    if (problem && strstr(problem, "ambiguous"))
+    if (problem == quantity_ambiguous)
         return problem;
-    if (problem && !strstr(problem, "too large"))
+    if (problem && problem != quantity_too_large)
         return malformed;
     if (problem || bytes > (weight_max / WEIGHT_ONE) << TIB_BITS)
         return "is above the largest weight, 1000000; a size needs a unit, as in 4T";

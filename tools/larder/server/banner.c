@@ -41,7 +41,6 @@ static void say_state(const struct machine *machine, const struct json *status, 
     size_t volumes = (size_t)json_int(json_member(status, "volumes"), 0);
     size_t disks = volumes > members->disk_count ? volumes : members->disk_count;
     size_t replicas = (size_t)json_int(json_member(status, "replicas"), members->replicas);
-    const char *verdict = string_member(status, "verdict");
     if (!status) {
         say("larder is running, but the master at %s does not respond: %s.\n", machine->master,
             master_client_why(machine));
@@ -59,8 +58,8 @@ static void say_state(const struct machine *machine, const struct json *status, 
         : machine->is_new && !machine->options->token    ? "has created a new store"
                                                          : "is running",
         disks, plural(disks), replicas, plural(replicas));
-    if (strcmp(verdict, "ready") != 0)
-        say("Status: %s. 'larder status' has the details.\n", verdict);
+    if (json_count(json_member(status, "problems")))
+        say("Status: %s. 'larder status' has the details.\n", string_member(status, "verdict"));
     if (machine->provisions.is_pending)
         say("The root access key and the buckets will be confirmed once the store accepts "
             "writes.\n");
