@@ -323,9 +323,11 @@ static bool read_key(const char *option, const char *path, unsigned char derived
 {
     struct buf raw = BUF_INIT;
     enum status st = durable_read(AT_FDCWD, path, &raw);
-    const char *error = st == ST_CORRUPT ? "it is larger than 1 MiB"
-                        : st             ? file_advice_unreadable(path, errno)
-                                         : derive_key(&raw, derived);
+    const char *error = "it is larger than 1 MiB";
+    if (st == ST_OK)
+        error = derive_key(&raw, derived);
+    else if (st != ST_CORRUPT)
+        error = file_advice_unreadable(path, errno);
     buf_free(&raw);
     if (error)
         (void)snprintf(

@@ -91,7 +91,10 @@ enum status meta_votes_count(const struct meta_votes *votes, const struct record
             winner = vote;
         }
     }
-    *verdict = !winner->has_attributes ? META_NO_ATTRIBUTES : tied ? META_DISPUTED : META_CERTAIN;
+    if (winner->has_attributes)
+        *verdict = tied ? META_DISPUTED : META_CERTAIN;
+    else
+        *verdict = META_NO_ATTRIBUTES;
     buf_clear(text);
     buf_adds(text, votes->text.data + winner->headers);
     *meta = (struct meta){.size = winner->size,

@@ -88,5 +88,7 @@ const char *past_time_parse(const char *text, uint64_t now_ms, uint64_t *ms)
     const char *why = parse_any(text_trim(copy), now_ms, ms);
     if (why)
         return why;
-    return !*ms ? "is before 1970" : *ms > now_ms + SKEW_MS ? "is in the future" : NULL;
+    if (!*ms)
+        return "is before 1970";
+    return *ms > now_ms + SKEW_MS ? "is in the future" : NULL;
 }

@@ -26,11 +26,11 @@ static bool read_password_file(const char *path, struct buf *secret)
 {
     struct buf content = BUF_INIT, text = BUF_INIT;
     enum status st = durable_read(AT_FDCWD, path, &content);
-    const char *why = st == ST_CORRUPT ? "it is too large"
-                      : st             ? file_advice_unreadable(path, errno)
-                                       : NULL;
-    if (!why && (!text_decode(&text, buf_text(&content), content.len) ||
-                 strlen(buf_text(&text)) != text.len))
+    const char *why = NULL;
+    if (st)
+        why = st == ST_CORRUPT ? "it is too large" : file_advice_unreadable(path, errno);
+    else if (!text_decode(&text, buf_text(&content), content.len) ||
+             strlen(buf_text(&text)) != text.len)
         why = "it is not text";
     if (why)
         output_error(PASSWORD_FILE " must name a file that contains the secret key, but that file "

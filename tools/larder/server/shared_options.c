@@ -131,8 +131,10 @@ const char *shared_options_value(const struct machine *machine, enum roster_opti
     const struct membership *members = machine->members;
     const struct roster *roster = members->roster;
     const char *given = machine->given[option];
+    if (option == SHARED_NAME && members->has_new_name)
+        return members->new_name;
     if (option == SHARED_NAME)
-        return members->has_new_name ? members->new_name : roster ? roster->options[option] : NULL;
+        return roster ? roster->options[option] : NULL;
     if (!roster || (role_of(members) == ROLE_SOLE && !roster->remembers_options))
         return given;
     return given && machine->has_new_options ? given : roster->options[option];

@@ -69,9 +69,11 @@ bool token_read(struct token *token, const char *path)
 {
     struct buf text = BUF_INIT;
     enum status st = durable_read(AT_FDCWD, path, &text);
-    const char *why = st == ST_CORRUPT ? not_a_token
-                      : st             ? file_advice_unreadable(path, errno)
-                                       : token_parse(token, buf_text(&text), text.len);
+    const char *why = not_a_token;
+    if (st == ST_OK)
+        why = token_parse(token, buf_text(&text), text.len);
+    else if (st != ST_CORRUPT)
+        why = file_advice_unreadable(path, errno);
     if (why)
         output_file_error("cannot use the token", path, why);
     buf_free(&text);
