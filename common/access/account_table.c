@@ -40,12 +40,9 @@ bool account_lines_match(const char *a, const char *b, enum account_part part)
 uint64_t account_line_digest(const char *line, enum account_part part)
 {
     unsigned char digest[SHA256_SIZE];
-    uint64_t number = 0;
     if (!crypto_digest(CRYPTO_SHA256, line, account_line_length(line, part), digest))
         return 0;
-    for (size_t i = 0; i < sizeof number; i++)
-        number = number << 8 | digest[i];
-    return number | 1;
+    return big_endian_decode(digest, sizeof(uint64_t)) | 1;
 }
 
 /* --- Entries --- */

@@ -8,6 +8,7 @@
 #include <zlib.h>
 
 #include "common/base/crc.h"
+#include "common/base/text.h"
 #include "common/http/http_head.h"
 
 enum { PARTS_DIGITS = 5 };
@@ -211,9 +212,7 @@ void checksum_add_part(struct checksum *sum, enum checksum_type type,
         sum->parts++;
         return;
     }
-    uint64_t crc = 0;
-    for (long i = 0; i < len; i++)
-        crc = crc << 8 | (unsigned char)bytes[i];
+    uint64_t crc = big_endian_decode(bytes, len > 0 ? (size_t)len : 0);
     if (sum->algorithm == CHECKSUM_CRC32)
         sum->crc = crc32_combine((uLong)sum->crc, (uLong)crc, (z_off_t)size);
     else if (sum->algorithm == CHECKSUM_CRC32C)

@@ -149,6 +149,11 @@ const char *json_text(const struct json *value)
     return json_string_value(unwrap(value));
 }
 
+bool json_copy_text(const struct json *object, const char *name, char *to, size_t size)
+{
+    return (size_t)snprintf(to, size, "%s", string_member(object, name)) < size;
+}
+
 int64_t json_int(const struct json *value, int64_t fallback)
 {
     return json_is_integer(unwrap(value)) ? (int64_t)json_integer_value(unwrap(value)) : fallback;

@@ -44,6 +44,8 @@ struct json *json_item(const struct json *array, size_t i);
 const char *json_text(const struct json *value); /* Returns a string value as UTF-8. */
 int64_t json_int(const struct json *value, int64_t fallback);
 bool json_bool(const struct json *value, bool fallback);
+/* Copies a string member, or "" if it is missing. Returns false if it does not fit. */
+bool json_copy_text(const struct json *object, const char *name, char *to, size_t size) MUST_CHECK;
 /* Calls fn for each member of an object. */
 void json_each(const struct json *object,
                void (*fn)(void *arg, const char *name, const struct json *value), void *arg);

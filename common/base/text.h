@@ -59,6 +59,15 @@ static inline MUST_CHECK bool decimal_next(const char **text, uint64_t *number)
     return true;
 }
 
+/* Returns the number in `len` bytes, of which the first is the most significant. */
+static inline uint64_t big_endian_decode(const void *bytes, size_t len)
+{
+    uint64_t number = 0;
+    for (size_t i = 0; i < len; i++)
+        number = number << 8 | ((const unsigned char *)bytes)[i];
+    return number;
+}
+
 /* Writes two lower-case hex digits per byte, followed by a NUL. */
 static inline void hex_encode(char *to, const unsigned char *bytes, size_t len)
 {

@@ -60,14 +60,6 @@ static void put_number(unsigned char *to, size_t size, uint64_t number)
         to[i] = (unsigned char)number;
 }
 
-static uint64_t get_number(const char *from, size_t size)
-{
-    uint64_t number = 0;
-    for (size_t i = 0; i < size; i++)
-        number = number << 8 | (unsigned char)from[i];
-    return number;
-}
-
 static void add_number(struct buf *out, size_t size, uint64_t number)
 {
     unsigned char bytes[8];
@@ -173,7 +165,7 @@ static enum status fault(struct checkpoint_reader *reader, size_t at, const char
 
 static enum status check_start(struct checkpoint_reader *reader, const char *bytes)
 {
-    uint64_t version = get_number(bytes + MAGIC_SIZE, 4);
+    uint64_t version = big_endian_decode(bytes + MAGIC_SIZE, 4);
     if (memcmp(bytes, magic, MAGIC_SIZE) != 0)
         return fault(reader, 0, "this is not a larder checkpoint");
     reader->head.has_versions = version == VERSION_WITH_VERSIONS;
@@ -199,8 +191,8 @@ static enum status read_head(struct checkpoint_reader *reader, const char *paylo
         return fault(reader, FRAME_SIZE, "the header is malformed");
     memcpy(head->id, payload, IDENTITY_SIZE);
     memcpy(head->store, payload + IDENTITY_SIZE, IDENTITY_SIZE);
-    head->sequence = get_number(payload + (size_t)2 * IDENTITY_SIZE, 8);
-    head->made_ms = get_number(payload + (size_t)2 * IDENTITY_SIZE + 8, 8);
+    head->sequence = big_endian_decode(payload + (size_t)2 * IDENTITY_SIZE, 8);
+    head->made_ms = big_endian_decode(payload + (size_t)2 * IDENTITY_SIZE + 8, 8);
     reader->phase = PHASE_DATA;
     return reader->sink->header ? reader->sink->header(reader->arg, head) : ST_OK;
 }
@@ -212,8 +204,8 @@ static enum status read_entry(struct checkpoint_reader *reader, const char *payl
     struct buf *last_key = &reader->last_key;
     if (len - *at < ENTRY_SIZE)
         return fault(reader, FRAME_SIZE + *at, "a block ends in the middle of an entry");
-    size_t key_len = (size_t)get_number(payload + *at, 2);
-    size_t value_len = (size_t)get_number(payload + *at + 2, 4);
+    size_t key_len = (size_t)big_endian_decode(payload + *at, 2);
+    size_t value_len = (size_t)big_endian_decode(payload + *at + 2, 4);
     const char *key = payload + *at + ENTRY_SIZE;
     if (key_len == 0 || key_len > len - *at - ENTRY_SIZE ||
         value_len > len - *at - ENTRY_SIZE - key_len)
@@ -241,8 +233,8 @@ static enum status read_data(struct checkpoint_reader *reader, const char *paylo
 static enum status read_end(struct checkpoint_reader *reader, const char *payload, size_t len)
 {
     const struct checkpoint_position *point = &reader->point;
-    if (len != END_SIZE || get_number(payload, 8) != point->entries ||
-        get_number(payload + 8, 8) != point->bytes)
+    if (len != END_SIZE || big_endian_decode(payload, 8) != point->entries ||
+        big_endian_decode(payload + 8, 8) != point->bytes)
         return fault(reader, FRAME_SIZE, "the final counts do not match the entries");
     reader->phase = PHASE_COMPLETE;
     return ST_OK;
@@ -262,7 +254,7 @@ static enum status block_size(struct checkpoint_reader *reader, const char *byte
     if (st || len < start + FRAME_SIZE)
         return st;
     char type = bytes[start];
-    uint64_t payload = get_number(bytes + start + 1, 4);
+    uint64_t payload = big_endian_decode(bytes + start + 1, 4);
     if (first ? type != 'H' : type != 'D' && type != 'E')
         return fault(reader, start, "the block type is invalid");
     if (payload > CHECKPOINT_BLOCK_MAX)

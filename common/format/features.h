@@ -35,6 +35,8 @@ enum feature {
 #define HEADER_COPY_TIMEOUT "Larder-Copy-Timeout"
 enum { COPY_TIMEOUT_MIN_MS = 3000, COPY_TIMEOUT_MAX_MS = 600000 };
 
+enum { SLOW_SYNC_MS = 2000 }; /* A disk whose syncs take this long is reported as `slow`. */
+
 /* In the response to /admin/replica-info, this header says that the key is unlinked. */
 #define HEADER_UNLINKED "Larder-Unlinked"
 

@@ -191,18 +191,13 @@ void roster_free(struct roster *roster)
 
 /* --- Reading --- */
 
-static bool read_id(const struct json *value, char id[IDENTITY_SIZE + 1])
+bool roster_read_id(const struct json *value, char id[IDENTITY_SIZE + 1])
 {
     const char *text = json_text(value);
     if (!text || strlen(text) != IDENTITY_SIZE || strspn(text, "0123456789abcdef") != IDENTITY_SIZE)
         return false;
     memcpy(id, text, IDENTITY_SIZE + 1);
     return true;
-}
-
-static bool read_text(const struct json *object, const char *name, char *to, size_t size)
-{
-    return (size_t)snprintf(to, size, "%s", string_member(object, name)) < size;
 }
 
 static bool read_number(const struct json *object, const char *name, int64_t min, int64_t max,
@@ -218,14 +213,14 @@ static bool read_machine(struct roster *roster, const struct json *json)
     struct roster_machine m = {.volumes = (char *)string_member(json, "volumes"),
                                .stopped = json_bool(json_member(json, "stopped"), false)};
     const char *address = string_member(json, "address");
-    return read_id(json_member(json, "id"), m.id) && !roster_find(roster, m.id) &&
+    return roster_read_id(json_member(json, "id"), m.id) && !roster_find(roster, m.id) &&
            !address_volume_name(address, strlen(address), m.address) && !strchr(m.address, '/') &&
            strchr(m.address, ':') && read_number(json, "s3", 0, PORT_MAX, &m.s3_port) &&
            read_number(json, "console", 0, PORT_MAX, &m.console_port) &&
-           read_text(json, "release", m.release, sizeof m.release) &&
-           read_text(json, "etcd", m.etcd, sizeof m.etcd) &&
-           read_text(json, "no_master", m.no_master, sizeof m.no_master) &&
-           read_text(json, "no_etcd", m.no_etcd, sizeof m.no_etcd) && roster_put(roster, &m);
+           json_copy_text(json, "release", m.release, sizeof m.release) &&
+           json_copy_text(json, "etcd", m.etcd, sizeof m.etcd) &&
+           json_copy_text(json, "no_master", m.no_master, sizeof m.no_master) &&
+           json_copy_text(json, "no_etcd", m.no_etcd, sizeof m.no_etcd) && roster_put(roster, &m);
 }
 
 static bool read_former(struct roster *roster, const struct json *list)
@@ -248,7 +243,7 @@ static bool read_mode(struct roster *roster, const struct json *json)
             return false;
     bool ok = json_count(seats) == (roster->mode == ROSTER_SINGLE ? 0 : ROSTER_SEATS);
     for (size_t i = 0; i < json_count(seats) && ok; i++)
-        ok = read_id(json_item(seats, i), roster->seats[i]);
+        ok = roster_read_id(json_item(seats, i), roster->seats[i]);
     return ok;
 }
 
@@ -267,9 +262,10 @@ struct roster *roster_read(const struct json *json)
         roster->failover = json_bool(failover, false) ? FAILOVER_ON : FAILOVER_OFF;
     roster->fixed_replicas = json_bool(json_member(json, "fixed_replicas"), false);
     roster->remembers_options = json_bool(json_member(json, "remembers_options"), false);
-    bool ok = read_id(json_member(json, "store"), roster->store) &&
-              read_id(json_member(json, "founder"), roster->founder) && read_mode(roster, json) &&
-              read_text(json, "failure", roster->failure, sizeof roster->failure) &&
+    bool ok = roster_read_id(json_member(json, "store"), roster->store) &&
+              roster_read_id(json_member(json, "founder"), roster->founder) &&
+              read_mode(roster, json) &&
+              json_copy_text(json, "failure", roster->failure, sizeof roster->failure) &&
               read_number(json, "replicas", 1, PLACEMENT_BEST_MAX, &roster->replicas) &&
               read_former(roster, json_member(json, "former"));
     for (enum roster_option i = 0; i < ROSTER_OPTIONS && ok; i++)

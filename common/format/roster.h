@@ -2,6 +2,9 @@
  * The roster lists the machines of a store that `larder server` runs, and says which of them run a
  * master and etcd. It is one JSON entry in the index (larder-files(5), 'Roster'). The machines read
  * and change it at /admin/machines, and keep copies in their membership records and tokens.
+ *
+ * A machine has a *seat* if it runs one of the three members of etcd. The *founder* is the machine
+ * that runs the only master, or whose index began the cluster's log.
  */
 #ifndef LARDER_COMMON_ROSTER_H
 #define LARDER_COMMON_ROSTER_H
@@ -18,8 +21,7 @@ struct buf;
 struct json;
 
 #define ROSTER_PATH "/admin/machines"
-/* A volume server stores the roster that is sent to this path as the file ROSTER_FILE in .larder.
- */
+/* A volume server stores the roster that is sent to this path as .larder/ROSTER_FILE. */
 #define ROSTER_VOLUME_PATH "/admin/roster"
 #define ROSTER_FILE        "roster"
 
@@ -82,9 +84,8 @@ struct roster {
     uint64_t log, revision;
     enum roster_mode mode;
     enum roster_failover failover;
-    char
-        founder[IDENTITY_SIZE + 1]; /* The machine whose index is the only one, or began the log. */
-    char seats[ROSTER_SEATS][IDENTITY_SIZE + 1]; /* The machines that run etcd, or all "". */
+    char founder[IDENTITY_SIZE + 1];             /* The founder's ID. */
+    char seats[ROSTER_SEATS][IDENTITY_SIZE + 1]; /* The machines' IDs, or all "". */
     char failure[ROSTER_REASON_SIZE]; /* Why the last attempt to form a cluster failed, or "". */
     unsigned replicas;
     bool fixed_replicas;
@@ -103,8 +104,9 @@ struct roster {
 struct roster *roster_read(const struct json *json) MUST_CHECK;
 struct roster *roster_parse(const char *text, size_t len) MUST_CHECK;
 struct roster *roster_copy(const struct roster *roster) MUST_CHECK;
-/* Adds the roster to the open JSON object as the member `name`, or begins a text if that is NULL.
- */
+/* Copies the ID of a store, a machine or a directory. Returns false if `value` is not an ID. */
+bool roster_read_id(const struct json *value, char id[IDENTITY_SIZE + 1]) MUST_CHECK;
+/* Adds the roster to the open JSON object as the member `name`. If that is NULL, begins a text. */
 void roster_format(const struct roster *roster, const char *name, struct buf *out);
 void roster_free(struct roster *roster); /* Accepts NULL. */
 

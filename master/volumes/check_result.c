@@ -11,14 +11,13 @@
 
 #include "common/access/secret.h"
 #include "common/base/log.h"
+#include "common/format/features.h"
 #include "master/buckets/any_versioned.h"
 #include "master/index/trust.h"
 #include "master/volumes/check_state.h"
 #include "master/volumes/claims.h"
 #include "master/volumes/stale.h"
 #include "master/volumes/votes.h"
-
-enum { SLOW_SYNC_MS = 2000 }; /* The least that a sync takes on a disk that is reported as slow. */
 
 static void restored_saved(void *arg, enum status st)
 {

@@ -80,14 +80,6 @@ static bool pack_number(char *to, size_t bytes, const char *text)
     return number == 0;
 }
 
-static uint64_t unpack_number(const char *from, size_t bytes)
-{
-    uint64_t number = 0;
-    for (size_t i = 0; i < bytes; i++)
-        number = number << 8 | (unsigned char)from[i];
-    return number;
-}
-
 /* Writes the checksum's bytes and returns its algorithm, or 0 if `headers` holds anything else.
  * Only canonical base64 is accepted, so unpacking gives the same line. */
 static unsigned pack_checksum(char *to, const char *headers)
@@ -135,8 +127,8 @@ static void unpack(struct compact_content *content, const char *value, size_t le
         return;
     size_t bytes = algorithms[algorithm].bytes, at_type = AT_CHECKSUM + bytes;
     md5_hex((const unsigned char *)value + AT_MD5, md5);
-    format_text(content->text, md5, unpack_number(value + AT_SIZE, SIZE_BYTES), !(flags & NO_EPOCH),
-                unpack_number(value + AT_CREATED, CREATED_BYTES));
+    format_text(content->text, md5, big_endian_decode(value + AT_SIZE, SIZE_BYTES),
+                !(flags & NO_EPOCH), big_endian_decode(value + AT_CREATED, CREATED_BYTES));
     char *end = stpcpy(content->headers, algorithms[algorithm].prefix);
     end += base64_encode(end, value + AT_CHECKSUM, bytes);
     memcpy(end, "\n", sizeof "\n");

@@ -65,11 +65,6 @@ bool addresses_has_other_volumes(const struct membership *members)
 
 /* --- Choosing the addresses --- */
 
-static void set_host(char to[NETWORK_HOST_SIZE], const char *host)
-{
-    (void)snprintf(to, NETWORK_HOST_SIZE, "%.*s", NETWORK_HOST_SIZE - 1, host);
-}
-
 /* A store on one machine is exposed only while --listen says so. A store on several machines cannot
  * work on loopback, so it listens where it did before, and a token implies all addresses. */
 static void choose_listen(struct machine *machine, const char *master_host)
@@ -80,11 +75,11 @@ static void choose_listen(struct machine *machine, const char *master_host)
                                            : network_is_numeric_loopback(members->host);
     bool has_other_machines = members->joined || addresses_has_other_volumes(members);
     if (*stored && (machine->options->settings[SETTING_LISTEN] || has_other_machines))
-        set_host(machine->listen, stored);
+        network_copy_host(machine->listen, stored);
     else if (!*master_host || master_is_local)
-        set_host(machine->listen, "127.0.0.1");
+        network_copy_host(machine->listen, "127.0.0.1");
     else
-        set_host(machine->listen, strchr(master_host, ':') ? "::" : "0.0.0.0");
+        network_copy_host(machine->listen, strchr(master_host, ':') ? "::" : "0.0.0.0");
     machine->is_exposed = !network_is_loopback(machine->listen);
     if (machine->is_exposed)
         memcpy(stored, machine->listen, sizeof machine->listen);
@@ -99,13 +94,13 @@ static bool fit_certificate(const struct machine *machine, char host[NETWORK_HOS
     const char *why = NULL;
     network_host_name(name);
     if (!machine->is_exposed)
-        set_host(name, "localhost");
+        network_copy_host(name, "localhost");
     if (durable_read(AT_FDCWD, path, &pem))
         why = file_advice_unreadable(path, errno);
     bool fits = !why && certificates_cover(&pem, host);
     if (!why && !fits && !own_address_is_given(machine) &&
         (certificates_cover(&pem, name) || certificates_first_name(&pem, name, sizeof name))) {
-        set_host(host, name);
+        network_copy_host(host, name);
         fits = true;
     }
     if (why)

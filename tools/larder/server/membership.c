@@ -107,22 +107,6 @@ void member_volumes_free(struct member_volumes *list)
 
 /* --- Reading a record --- */
 
-/* Copies a string member, or "" if it is missing. Returns false if it does not fit. */
-static bool read_text(const struct json *object, const char *name, char *to, size_t size)
-{
-    const char *text = string_member(object, name);
-    if (strlen(text) >= size)
-        return false;
-    memcpy(to, text, strlen(text) + 1);
-    return true;
-}
-
-static bool read_id(const struct json *object, const char *name, char id[IDENTITY_SIZE + 1])
-{
-    return read_text(object, name, id, IDENTITY_SIZE + 1) &&
-           strspn(id, "0123456789abcdef") == IDENTITY_SIZE;
-}
-
 static bool read_number(const struct json *object, const char *name, int64_t min, int64_t max,
                         unsigned *to)
 {
@@ -142,9 +126,10 @@ static bool read_disk(const struct json *json, struct disk *disk)
                           .initialized = read_flag(json, "initialized"),
                           .replaces = read_flag(json, "replaces"),
                           .fd = -1};
-    return read_id(json, "id", disk->id) && read_number(json, "slot", 0, SLOT_MAX, &disk->slot) &&
-           read_text(json, "path", disk->path, sizeof disk->path) &&
-           read_text(json, "name", disk->name, sizeof disk->name);
+    return roster_read_id(json_member(json, "id"), disk->id) &&
+           read_number(json, "slot", 0, SLOT_MAX, &disk->slot) &&
+           json_copy_text(json, "path", disk->path, sizeof disk->path) &&
+           json_copy_text(json, "name", disk->name, sizeof disk->name);
 }
 
 static bool read_failover(const struct json *json, struct membership *m)
@@ -161,9 +146,9 @@ static bool read_failover(const struct json *json, struct membership *m)
     m->seat.is_founding = read_flag(seat, "founding");
     m->seat.has_begun = read_flag(seat, "begun");
     return (m->roster || !roster) && m->index_log <= INT64_MAX && m->seat.log <= INT64_MAX &&
-           read_text(json, "name", m->new_name, sizeof m->new_name) &&
-           read_text(seat, "address", m->seat.address, sizeof m->seat.address) &&
-           read_text(seat, "peers", m->seat.peers, sizeof m->seat.peers);
+           json_copy_text(json, "name", m->new_name, sizeof m->new_name) &&
+           json_copy_text(seat, "address", m->seat.address, sizeof m->seat.address) &&
+           json_copy_text(seat, "peers", m->seat.peers, sizeof m->seat.peers);
 }
 
 static bool read_record(const struct json *json, struct membership *m)
@@ -180,16 +165,17 @@ static bool read_record(const struct json *json, struct membership *m)
     m->needs_rebuild = read_flag(json, "needs_rebuild");
     m->needs_rebalance = read_flag(json, "needs_rebalance");
     m->takes_over = read_flag(json, "takes_over");
-    bool ok = revision >= 0 && read_failover(json, m) && read_id(json, "store", m->store) &&
-              read_id(json, "machine", m->machine) &&
+    bool ok = revision >= 0 && read_failover(json, m) &&
+              roster_read_id(json_member(json, "store"), m->store) &&
+              roster_read_id(json_member(json, "machine"), m->machine) &&
               read_number(json, "replicas", 1, PLACEMENT_BEST_MAX, &m->replicas) &&
               read_number(json, "next_slot", 0, SLOT_MAX, &m->next_slot) &&
-              read_text(json, "host", m->host, sizeof m->host) &&
+              json_copy_text(json, "host", m->host, sizeof m->host) &&
               member_volumes_parse(&m->volumes, json_member(json, "volumes")) &&
               json_count(disks) >= 1 && json_count(disks) <= DISKS_MAX;
     for (size_t i = 0; i < SETTINGS && ok; i++)
-        ok = read_text(json_member(json, "settings"), setting_names[i], m->settings[i],
-                       sizeof m->settings[i]);
+        ok = json_copy_text(json_member(json, "settings"), setting_names[i], m->settings[i],
+                            sizeof m->settings[i]);
     size_t indexes = 0;
     for (; ok && m->disk_count < json_count(disks); m->disk_count++) {
         ok = read_disk(json_item(disks, m->disk_count), &m->disks[m->disk_count]);
@@ -208,7 +194,7 @@ struct membership *membership_parse(const char *text, size_t len, char self[IDEN
         *why = "there is not enough memory";
     else if (format > FORMAT)
         *why = "a newer release of larder wrote it";
-    else if (format < FIRST_FORMAT || !read_id(json, "self", self) ||
+    else if (format < FIRST_FORMAT || !roster_read_id(json_member(json, "self"), self) ||
              !read_record(json, membership))
         *why = "it is corrupt";
     else

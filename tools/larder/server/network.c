@@ -61,11 +61,16 @@ bool network_is_valid_host(const char *host)
            (network_is_numeric(host) || (len && !host[strspn(host, allowed)]));
 }
 
+bool network_copy_host(char to[NETWORK_HOST_SIZE], const char *host)
+{
+    return snprintf(to, NETWORK_HOST_SIZE, "%.*s", NETWORK_HOST_SIZE - 1, host) > 0;
+}
+
 void network_numeric(const char *host, char address[NETWORK_HOST_SIZE])
 {
     struct addrinfo *list = resolve(host, 0);
     if (!list || !format(list->ai_addr, address))
-        (void)snprintf(address, NETWORK_HOST_SIZE, "%s", host);
+        network_copy_host(address, host);
     release(list);
 }
 

@@ -22,6 +22,8 @@ bool network_is_loopback(const char *host) MUST_CHECK;
  * loopback address. */
 bool network_is_numeric_loopback(const char *host) MUST_CHECK;
 
+/* Copies as much of `host` as fits. Returns false if it is empty. */
+bool network_copy_host(char to[NETWORK_HOST_SIZE], const char *host);
 /* Copies the first IP address of `host`, or `host` itself if it does not resolve. */
 void network_numeric(const char *host, char address[NETWORK_HOST_SIZE]);
 

@@ -38,11 +38,6 @@ static struct watch {
 
 /* --- Choosing --- */
 
-static bool copy_host(char to[NETWORK_HOST_SIZE], const char *host)
-{
-    return snprintf(to, NETWORK_HOST_SIZE, "%.*s", NETWORK_HOST_SIZE - 1, host) > 0;
-}
-
 static bool is_external(const char *host)
 {
     return *host && !network_is_numeric_loopback(host);
@@ -83,7 +78,7 @@ static void find_known(const struct membership *members, char host[NETWORK_HOST_
     if (self)
         (void)addresses_split(self->address, host);
     else
-        (void)copy_host(host, members->host);
+        network_copy_host(host, members->host);
 }
 
 /* Copies the address to which the machine returns whenever it can, and returns whether it has it. A
@@ -113,7 +108,7 @@ static bool pick_for_sole_master(const struct machine *machine, char host[NETWOR
 {
     const struct membership *members = machine->members;
     if (is_usable(members->host))
-        return copy_host(host, members->host);
+        return network_copy_host(host, members->host);
     bool had_network = is_external(members->host) && network_is_numeric(members->host);
     if (had_network && network_address_near(members->host, host))
         return true;
@@ -128,9 +123,9 @@ static bool pick(const struct machine *machine, char host[NETWORK_HOST_SIZE])
     const struct membership *members = machine->members;
     char peer[NETWORK_HOST_SIZE];
     if (own_address_is_given(machine))
-        return copy_host(host, members->settings[SETTING_ADVERTISE]);
+        return network_copy_host(host, members->settings[SETTING_ADVERTISE]);
     if (!address_is_wildcard(machine->listen))
-        return copy_host(host, machine->listen) &&
+        return network_copy_host(host, machine->listen) &&
                (strcmp(host, members->host) != 0 || network_has_address(host));
     if (find_preferred(members, host))
         return true;
@@ -138,7 +133,7 @@ static bool pick(const struct machine *machine, char host[NETWORK_HOST_SIZE])
         return pick_for_sole_master(machine, host);
     (void)addresses_split(find_peer(machine), peer);
     return network_address_towards(peer, host) ||
-           (is_usable(members->host) && copy_host(host, members->host));
+           (is_usable(members->host) && network_copy_host(host, members->host));
 }
 
 static void explain_failure(const struct machine *machine)
@@ -165,7 +160,7 @@ static void explain_change(const struct machine *machine, const char *host)
     const struct membership *members = machine->members;
     char known[NETWORK_HOST_SIZE];
     if (leads_alone(machine))
-        (void)copy_host(known, members->host);
+        network_copy_host(known, members->host);
     else
         find_known(members, known);
     if (!network_is_numeric(known) || network_has_address(known))

@@ -29,12 +29,11 @@ static bool read_secret(struct buf *secret, const char *text)
 
 static bool read_members(struct token *token, const struct json *json)
 {
-    const char *store = string_member(json, "store"), *master = string_member(json, "master");
+    const char *master = string_member(json, "master");
     int64_t replicas = json_int(json_member(json, "replicas"), 0);
-    if (strlen(store) != IDENTITY_SIZE || strspn(store, "0123456789abcdef") != IDENTITY_SIZE ||
-        replicas < 1 || replicas > PLACEMENT_BEST_MAX)
+    if (!roster_read_id(json_member(json, "store"), token->store) || replicas < 1 ||
+        replicas > PLACEMENT_BEST_MAX)
         return false;
-    memcpy(token->store, store, sizeof token->store);
     token->replicas = (unsigned)replicas;
     token->fixed_replicas = json_bool(json_member(json, "fixed_replicas"), false);
     token->tls = json_bool(json_member(json, "tls"), false);
