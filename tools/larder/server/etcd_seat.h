@@ -1,5 +1,5 @@
 /*
- * Makes this machine a member of etcd.
+ * Takes this machine's *seat*, which means that it runs one of the three members of etcd.
  *
  * etcd holds nothing that the masters do not have, so its data is never repaired or restored. A
  * member that has lost its data or changed its address comes back as a new one. The old member is

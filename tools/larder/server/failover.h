@@ -1,4 +1,4 @@
-/* One round of the work that keeps a store highly available. machine.h lists the parts. */
+/* One round of the work that keeps a store highly available. machine.h lists the steps. */
 #ifndef LARDER_TOOLS_FAILOVER_H
 #define LARDER_TOOLS_FAILOVER_H
 
@@ -26,8 +26,8 @@ struct failover {
     enum roster_mode mode;
 };
 
-/* Follows the roster, adds this machine's part to it, and makes the programs match. Returns true if
- * the master is starting, so that `seen` is out of date. */
+/* Follows the roster, adds this machine's entry to it, and makes the programs match. Returns true
+ * if the master is starting, so that `seen` is out of date. */
 bool failover_check(struct failover *failover, const struct observation *seen) MUST_CHECK;
 
 #endif

@@ -1,21 +1,21 @@
 /*
  * The state of `larder server`, which runs this machine's part of a store. The machine that created
  * the store is called the first machine, and the others have joined it. role.h says which of them
- * run a master.
+ * run a master. common/format/roster.h defines the *roster*, a *seat* and the *founder*.
  *
- * The command is a supervisor: the master, the volume servers and the console do all the work. It
- * makes blocking calls, and has one thread apart from that of announcer.c. A start takes these
- * steps, and nothing is written before step 4:
+ * The command is a supervisor: child processes, its *parts*, do all the work. It makes blocking
+ * calls, and has one thread apart from that of announcer.c. A start takes these steps, and nothing
+ * is written before step 4:
  *
  * 1. directories.c compares the directories with their membership records.
  * 2. addresses.c chooses the addresses, and checks the ports.
  * 3. join.c contacts the master, if this machine is new to the store.
  * 4. directories.c writes the records, and security.c the credentials and certificates.
- * 5. supervisor.c runs the programs, with the command lines from programs.c. Meanwhile, monitor.c
+ * 5. supervisor.c runs the parts, with the command lines from programs.c. Meanwhile, monitor.c
  *    keeps the record and the master's list of volumes in agreement, and roster_client.c follows
  *    the roster. planner.c decides on failover, and services.c carries that out.
  *    rejoin.c brings the machine back if the store has continued without it.
- *    provisions.c creates the root access key and the buckets that the start was given.
+ *    provisions.c creates the *provisions*: the root access key and the buckets that were given.
  *
  * Functions that return false have printed an error, unless their comment says otherwise.
  */

@@ -1,6 +1,7 @@
 /*
- * Keeps a set of child processes running, and handles the signals of `larder server`. A part that
- * exits is started again, after a delay that grows if it keeps failing.
+ * A *part* is a child process of `larder server`: the master, a volume server, the console, etcd or
+ * a job. This module runs the parts, and handles the signals. A part that exits is started again,
+ * after a delay that grows if it keeps failing.
  */
 #ifndef LARDER_TOOLS_PARTS_H
 #define LARDER_TOOLS_PARTS_H

@@ -1,7 +1,7 @@
 /*
- * Decides when the store forms a cluster, moves a seat, or returns to one master (larder-design(7),
- * 'Failover'). Only the machine with the sole master or with the leader makes these decisions. It
- * puts them into the roster, and every machine then does its part (services.h).
+ * Decides when the store forms a cluster, moves a seat (a member of etcd), or returns to one master
+ * (larder-design(7), 'Failover'). Only the machine with the sole master or with the leader decides.
+ * It puts its decisions into the roster, and every machine then acts on them (services.h).
  */
 #ifndef LARDER_TOOLS_PLANNER_H
 #define LARDER_TOOLS_PLANNER_H

@@ -1,5 +1,5 @@
 /*
- * Provides what a start was asked for: the root access key (root_key.h) and the buckets.
+ * The *provisions* are the root access key (root_key.h) and the buckets that a start must create.
  *
  * The file DIR/pending exists until the running store has confirmed both. Meanwhile, this machine's
  * master reports that it is not ready. The file lists the buckets, so those of --setup-only are
