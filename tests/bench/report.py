@@ -95,6 +95,7 @@ def markdown(bench, seconds):
                time.strftime("%Y-%m-%d %H:%M"), machine(bench), bench.turns, bench.seconds, seconds,
                "" if bench.full or bench.base else
                ". The quick form: `make bench FULL=1` has the large rows"), "",
+           *(["The earlier build is %s." % (os.environ.get("BASE") or bench.base), ""] if bench.base else []),
            "%d of %d targets reached, %d skipped." % (
                sum(r.reached() is True for r in judged), len(judged),
                sum(r.skipped is not None for r in judged)), "",

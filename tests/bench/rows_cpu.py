@@ -48,6 +48,7 @@ class Workload(NamedTuple):
     sync: str = "none"
 
 
+# d0d497b has neither libcurl nor block checksums, so it needs limits of its own.
 # Client counts have two digits so that no row name is a prefix of another.
 WORKLOADS = [
     Workload("put-1K-c01", "put", "1K", 1, 500, {"d0d497b": 1.3}),

@@ -76,6 +76,16 @@ class Results:
         lines.append(line("turns", "", lambda c: str(len(self.memory(c)))))
         return table(["Row", "Unit", *(heading(*column) for column in self.columns)], lines)
 
+    def ratio(self, row, store, setup):
+        """Returns larder's rate divided by that of the other store, or None if either is missing."""
+        own, other = (self.median((name, setup), row.name, row.rate) for name in ("larder", store))
+        return own / other if own and other else None
+
+    def ratios(self, others):
+        lines = [[f"`{row.name}`", *(figure(self.ratio(row, *column)) for column in others)]
+                 for row in self.rows]
+        return table(["Row", *(heading(*column) for column in others)], lines)
+
     def limit_lines(self):
         for title, unit in self.limits[0]:
             values = [turn[title, unit] for turn in self.limits]
@@ -89,8 +99,7 @@ class Results:
         for row in self.rows:
             target = row.targets[SETUPS.index(column[1])]
             if target:
-                own, minio = (self.median((s, column[1]), row.name, row.rate) for s in ("larder", "minio"))
-                yield line(f"{row.title}, ratio to MinIO", own / minio if own and minio else None,
+                yield line(f"{row.title}, ratio to MinIO", self.ratio(row, "minio", column[1]),
                            f"at least {target}", lambda ratio, target=target: ratio >= target)
         if self.rows:
             yield line("peak memory, MiB", max(self.memory(column), default=None),
@@ -105,6 +114,9 @@ class Results:
             parts += ["## Measurements", self.measurements(),
                       "The figures are medians, and ± is half the range of the turns. Memory is the highest "
                       "of all turns. tests/bench/README.md describes the method."]
+        others = [c for c in self.columns if c[0] != "larder" and ("larder", c[1]) in self.columns]
+        if self.rows and others:
+            parts += ["## larder's rate divided by the other store's", self.ratios(others)]
         targets = [line for c in self.columns if c[0] == "larder" for line in self.target_lines(c)]
         if targets:
             parts += ["## Targets", table(["Row", "Store", "Result", "Target", "Outcome"], targets)]
