@@ -55,6 +55,7 @@
 #include "master/buckets/any_versioned.h"
 #include "master/context.h"
 #include "master/index/index.h"
+#include "master/index/trust.h"
 #include "master/shards/broadcast.h"
 #include "master/volumes/probe.h"
 #include "master/volumes/registry.h"
@@ -351,13 +352,12 @@ static void add(struct join *join)
     }
 }
 
-/* Checks a server whose identity no member has. A restored index may be wrong about which volumes
- * have left, so it lets `larder verify --repair` and the operator decide. */
+/* Checks a server whose identity no member has. */
 static bool is_stale(const struct join *join, const struct volume_report *report,
                      char why[VOLUMES_WHY])
 {
     struct master *master = join->worker->master;
-    if (index_restored(master->index) && !join->registers)
+    if (!trust_may_judge_volumes(master) && !join->registers)
         return false;
     char name[VOLUME_NAME_MAX + 1];
     bool replaces = http_request_has(join->req, "replace");

@@ -50,6 +50,7 @@
 #include "master/http/input.h"
 #include "master/index/index.h"
 #include "master/index/index_cursor.h"
+#include "master/index/trust.h"
 #include "master/objects/health.h"
 #include "master/repair/flush_loops.h"
 #include "master/repair/janitor.h"
@@ -338,7 +339,7 @@ static void member_count(struct member *member)
     member->with_work = member->action == ACTION_REMOVE || http_request_has(member->req, "work");
     if (is_for_all_shards(member))
         count_on_shards(member);
-    else if (sharded && index_restored(master->index))
+    else if (sharded && trust_needs_reconciling(master))
         member_finish(member, ST_SHARD_UNAVAILABLE,
                       "its index is out of date: run 'larder verify --repair'");
     else if (sharded && member->with_work && !master_may_write(master))

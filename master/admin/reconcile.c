@@ -34,7 +34,7 @@
 #include "master/context.h"
 #include "master/http/input.h"
 #include "master/index/index.h"
-#include "master/index/lineage.h"
+#include "master/index/trust.h"
 #include "master/repair/janitor.h"
 #include "master/shards/restored.h"
 #include "master/shards/shard_requests.h"
@@ -151,7 +151,7 @@ static void change_state(struct reconcile *reconcile, bool restored)
         index_change_restored(&reconcile->change, false);
     /* A lost volume may return with writes that its owner line does not show yet, because that is
      * saved only every few seconds. The audit must not remove those as orphans. */
-    if (!restored && lineage_is_takeover(reconcile->worker->master->index))
+    if (!restored && index_is_takeover(reconcile->worker->master->index))
         index_change_owning(&reconcile->change);
     index_commit(reconcile->worker->master->index, &reconcile->change);
 }
@@ -340,7 +340,7 @@ void reconcile_start(struct worker *worker, struct http_request *req)
     if (http_request_has(req, "leave")) {
         release_lease(req);
         http_reply(req, 204, NULL, 0);
-    } else if (!begins && !index_restored(worker->master->index)) {
+    } else if (!begins && !trust_needs_reconciling(worker->master)) {
         http_reply_status(req, ST_CONFLICT, "this index is not marked as restored");
     } else if (!acquire_lease(req)) {
         http_reply_status(req, ST_CONFLICT,
@@ -376,7 +376,7 @@ static void reconcile_committed(void *arg, enum status st)
     const struct master *master = reconcile->worker->master;
     /* The repair has ended. Restored records may refer to volumes that have since been drained or
      * lost, so start a scan of the index that finds those records (sweep.h). */
-    if (!st && !index_restored(master->index)) {
+    if (!st && !trust_needs_reconciling(master)) {
         volumes_will_be_claimed(master->volumes); /* Writes wait until the disks are claimed. */
         janitor_request_sweep(master->janitor);
         release_lease(reconcile->req);

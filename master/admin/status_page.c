@@ -73,7 +73,7 @@
 #include "master/context.h"
 #include "master/index/index.h"
 #include "master/index/keylock.h"
-#include "master/index/lineage.h"
+#include "master/index/trust.h"
 #include "master/objects/health.h"
 #include "master/repair/census.h"
 #include "master/repair/janitor.h"
@@ -288,9 +288,9 @@ static void add_store(struct master *master, struct buf *out)
     json_put_text(out, "id", id);
     json_put_uint(out, "sequence", index_sequence(master->index));
     json_put_uint(out, "uptime", (loop_now_ms() - master->started_ms) / 1000);
-    json_put_bool(out, "restored", index_restored(master->index));
+    json_put_bool(out, "restored", trust_needs_reconciling(master));
     json_put_uint(out, "restored_made", index_restored_made_ms(master->index));
-    if (lineage_is_takeover(master->index))
+    if (index_is_takeover(master->index))
         json_put_bool(out, "takeover", true);
     json_break(out);
     json_put_uint(out, "replicas", config->replicas);

@@ -336,11 +336,15 @@ enum status index_digest(struct index *index, uint64_t *sequence, uint64_t *keys
 /* Returns true if the index is marked as restored. The mark is set if the index was restored from a
  * backup, if it was found to be an outdated copy, or if an operator asked for a reconciliation. It
  * stays until the index has been reconciled with the volumes. Until then, the records may list the
- * wrong replicas and garbage, so no object may be written or removed. Thread-safe. */
+ * wrong replicas and garbage, so no object may be written or removed. Code outside this folder asks
+ * trust.h instead. Thread-safe. */
 bool index_restored(const struct index *index);
 /* Returns true if the index is marked as restored because a master found it to be an outdated copy,
  * rather than at an operator's request. Thread-safe. */
 bool index_outdated(const struct index *index);
+/* Returns true if the index was taken from a cluster that may have been ahead of it, and has not
+ * been reconciled with the volumes yet. Thread-safe. */
+bool index_is_takeover(const struct index *index);
 /* Returns when the restored backup was made, in Unix milliseconds. Returns 0 if the time is unknown
  * or the index is not restored. Thread-safe. */
 uint64_t index_restored_made_ms(const struct index *index);

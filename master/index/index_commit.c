@@ -220,11 +220,9 @@ static bool apply_internal(struct index *index, const struct entry_op *op)
     index->shards_changed |= is_entry(op, SHARD_MAP_ENTRY) || is_entry(op, INDEX_RESTORED);
     if (is_entry(op, INDEX_RESTORED)) {
         /* Keep an existing value, because it may hold the time of the backup. */
-        bool kept = index->restored_next && op->value;
-        if (op->value && !kept)
-            index->requested = op->value_len > strlen(INDEX_OUTDATED);
-        index->restored_next = op->value != NULL;
-        return kept;
+        if (op->value && index->mark_next != MARK_NONE)
+            return true;
+        index->mark_next = index_mark_parse(op->value, op->value_len);
     }
     return false;
 }
@@ -308,9 +306,9 @@ static void notify_shards(struct index *index)
     if (!index->options.shards)
         return;
     enum status st = ldb_get(index->db, SHARD_MAP_ENTRY, strlen(SHARD_MAP_ENTRY), &map);
-    index->shards_changed =
-        !index->options.shards(index->options.shards_arg,
-                               st && st != ST_NOT_FOUND ? NULL : buf_text(&map), index->restored);
+    index->shards_changed = !index->options.shards(index->options.shards_arg,
+                                                   st && st != ST_NOT_FOUND ? NULL : buf_text(&map),
+                                                   index_restored(index));
     buf_free(&map);
 }
 
@@ -401,10 +399,10 @@ enum status index_write_changes(struct index *index, bool sync, uint64_t sequenc
     if (index->record_cache)
         record_cache_changed(index->record_cache);
     if (st)
-        index->restored_next = index->restored;
+        index->mark_next = index->mark;
     else
-        index->restored = index->restored_next;
-    if (!index->restored)
+        index->mark = index->mark_next;
+    if (!index_restored(index))
         index->restored_made_ms = 0;
     if (index->db && (index->shards_changed || index->reopened))
         notify_shards(index);

@@ -130,8 +130,20 @@ static void load_log(struct index *index, struct buf *text, enum status *st)
               index->path);
     remove_value(index, INDEX_CLUSTER);
     remove_value(index, INDEX_SYNCED);
-    if (load_text(index, INDEX_RESTORED, text, st) && strcmp(buf_text(text), INDEX_REQUESTED) == 0)
+    if (load_text(index, INDEX_RESTORED, text, st) && !strcmp(buf_text(text), INDEX_REQUESTED)) {
         index_put_text(index, INDEX_RESTORED, INDEX_TAKEOVER);
+        index->mark_next = MARK_TAKEOVER;
+    }
+}
+
+enum index_mark index_mark_parse(const char *value, size_t len)
+{
+    if (!value)
+        return MARK_NONE;
+    if (len == strlen(INDEX_TAKEOVER) && !memcmp(value, INDEX_TAKEOVER, len))
+        return MARK_TAKEOVER;
+    bool outdated = len == strlen(INDEX_OUTDATED) && !memcmp(value, INDEX_OUTDATED, len);
+    return outdated ? MARK_OUTDATED : MARK_BY_OPERATOR;
 }
 
 /* Returns the time of the backup from the value of INDEX_RESTORED, or 0 if the value has none. */
@@ -185,10 +197,10 @@ enum status index_load(struct index *index)
     index->owning_ms = load_number(index, INDEX_OWNING, &text, &st);
     bool has_epoch = load_text(index, INDEX_EPOCH, &text, &st) && text.len == IDENTITY_SIZE;
     (void)snprintf(index->epoch, sizeof index->epoch, "%s", has_epoch ? buf_text(&text) : "");
-    index->restored_next = load_text(index, INDEX_RESTORED, &text, &st);
-    index->requested = text.len > strlen(INDEX_OUTDATED);
-    index->restored = index->restored_next;
-    index->restored_made_ms = index->restored ? made_ms(&text) : 0;
+    if (load_text(index, INDEX_RESTORED, &text, &st)) {
+        index->mark_next = index_mark_parse(buf_text(&text), text.len);
+        index->restored_made_ms = made_ms(&text);
+    }
     /* INDEX_CLOSED must be removed in a cluster too. Log entries are applied without a sync, so a
      * power failure could take the index back to exactly the sequence number in INDEX_CLOSED. If a
      * single master then opened the index, it would assume a clean shutdown and not skip ahead. It
@@ -199,6 +211,7 @@ enum status index_load(struct index *index)
     if (!st && !index->options.log)
         st = begin_epoch(index, text.len && closed == index->recorded);
     load_log(index, &text, &st);
+    index->mark = index->mark_next;
     buf_free(&text);
     if (!st)
         st = ldb_write(index->db, index->batch, true, NULL);

@@ -3,12 +3,17 @@
 
 bool index_restored(const struct index *index)
 {
-    return index->restored;
+    return index->mark != MARK_NONE;
 }
 
 bool index_outdated(const struct index *index)
 {
-    return index->restored && !index->requested;
+    return index->mark == MARK_OUTDATED;
+}
+
+bool index_is_takeover(const struct index *index)
+{
+    return index->mark == MARK_TAKEOVER;
 }
 
 uint64_t index_restored_made_ms(const struct index *index)

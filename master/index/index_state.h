@@ -18,6 +18,14 @@ enum { INDEX_CORRUPT_MAX = 64 };
 
 enum { INDEX_SUSPECT_WORDS = 1024 };
 
+/* What the value of INDEX_RESTORED says (index_keys.h). */
+enum index_mark {
+    MARK_NONE,
+    MARK_OUTDATED,
+    MARK_BY_OPERATOR, /* An operator restored a backup, or asked for a reconciliation. */
+    MARK_TAKEOVER
+};
+
 struct index {
     struct index_options options;
     char *path;
@@ -25,11 +33,8 @@ struct index {
     _Atomic uint64_t born_ms;
     _Atomic uint64_t owning_ms;
     _Atomic uint64_t restored_made_ms; /* When the restored backup was made, or 0 if unknown. */
-    _Atomic bool restored;
+    _Atomic enum index_mark mark;
     _Atomic bool has_versions; /* See index_has_versions(). */
-    /* The index is marked as restored because an operator restored a backup or asked for a
-     * reconciliation; see index_outdated(). */
-    _Atomic bool requested;
 
     /* `suspicions` is incremented when the database is opened, and after a write that makes a key
      * suspect or marks a replica as bad. A scan that finds no such key copies `suspicions` to
@@ -94,8 +99,8 @@ struct index {
     bool buckets_stale;  /* options.buckets needs to be called for all buckets. */
     bool id_marked;      /* The stored INDEX_ID ends with INDEX_ID_VERSIONS. */
     bool suspects_next;  /* Writing the batch must increment `suspicions`. */
-    bool restored_next;  /* The value that `restored` has once the batch is written. */
-    struct buf buckets;  /* The buckets that the batch concerns, each followed by a NUL. */
+    enum index_mark mark_next; /* The value that `mark` has once the batch is written. */
+    struct buf buckets;        /* The buckets that the batch concerns, each followed by a NUL. */
     struct staged_size *sizes; /* The metadata that the batch changes in the ledger's buckets. */
     size_t size_count, size_capacity;
     _Atomic uint64_t space_ok_until_ms; /* Until this loop_now_ms(), free space is not rechecked. */
@@ -137,6 +142,8 @@ void index_put_id(struct index *index, const char *id);
 /* Reads the entries that describe the index, and durably creates any that are missing. On a single
  * master, also starts a new epoch. */
 enum status index_load(struct index *index) MUST_CHECK;
+/* Interprets a value of INDEX_RESTORED. `value` is NULL if the entry does not exist. */
+enum index_mark index_mark_parse(const char *value, size_t len);
 /* Records a clean shutdown after the last commit, so that sequence numbers continue without a gap.
  * If this or the previous write fails, the next start skips ahead, which is harmless. */
 void index_note_shutdown(struct index *index);

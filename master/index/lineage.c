@@ -1,4 +1,4 @@
-/* Reads and writes INDEX_ENTRY, and reads the mark of a takeover. See lineage.h. */
+/* Reads and writes INDEX_ENTRY. See lineage.h. */
 #include "master/index/lineage.h"
 
 #include <inttypes.h>
@@ -9,14 +9,6 @@
 #include "common/base/text.h"
 #include "common/format/entry.h"
 #include "master/index/index_state.h"
-
-static enum status read_value(struct index *index, const char *key, struct buf *value)
-{
-    (void)pthread_rwlock_rdlock(&index->db_lock);
-    enum status st = index->db ? ldb_get(index->db, key, strlen(key), value) : ST_IO;
-    (void)pthread_rwlock_unlock(&index->db_lock);
-    return st;
-}
 
 struct entry_mark lineage_mark(const struct entry *entry)
 {
@@ -39,20 +31,14 @@ void lineage_put_entry(struct index *index, const struct entry *entry)
 bool lineage_last_entry(struct index *index, struct entry_mark *mark)
 {
     struct buf value = BUF_INIT;
-    const char *space =
-        read_value(index, INDEX_ENTRY, &value) ? NULL : strchr(buf_text(&value), ' ');
+    (void)pthread_rwlock_rdlock(&index->db_lock);
+    enum status st =
+        index->db ? ldb_get(index->db, INDEX_ENTRY, strlen(INDEX_ENTRY), &value) : ST_IO;
+    (void)pthread_rwlock_unlock(&index->db_lock);
+    const char *space = st ? NULL : strchr(buf_text(&value), ' ');
     bool found = space &&
                  decimal_parse_bytes(value.data, (size_t)(space - value.data), &mark->first) &&
                  decimal_parse(space + 1, &mark->hash);
     buf_free(&value);
     return found;
-}
-
-bool lineage_is_takeover(struct index *index)
-{
-    struct buf value = BUF_INIT;
-    bool is_takeover = index_restored(index) && !read_value(index, INDEX_RESTORED, &value) &&
-                       strcmp(buf_text(&value), INDEX_TAKEOVER) == 0;
-    buf_free(&value);
-    return is_takeover;
 }

@@ -24,8 +24,4 @@ void lineage_put_entry(struct index *index, const struct entry *entry);
 /* Reads the mark of the entry that was applied last. Returns false if the index has none. */
 bool lineage_last_entry(struct index *index, struct entry_mark *mark) MUST_CHECK;
 
-/* Returns true if the index was taken from a cluster that may have been ahead of it, and has not
- * been reconciled with the volumes yet. */
-bool lineage_is_takeover(struct index *index) MUST_CHECK;
-
 #endif

@@ -13,9 +13,11 @@ enum permission {
     LIST = 8,      /* Serve listings. */
     WRITE = 16,    /* Change keys for clients. */
     MAINTAIN = 32, /* Run the background jobs. */
-    EVERYTHING = 63,
-    /* The votes never withhold these two. */
-    BASIC = BELIEVE | MAINTAIN
+    ASSUME = 64,   /* Serve an object that the volumes can neither confirm nor rule out. */
+    JUDGE = 128,   /* Claim disks, and decide which volumes are stale. */
+    EVERYTHING = 255,
+    /* The votes never withhold these. */
+    BASIC = BELIEVE | MAINTAIN | ASSUME | JUDGE
 };
 
 #define WRONG_INDEX_ADVICE                                                                         \
@@ -66,7 +68,7 @@ static const struct {
                           "--join URL"},
     [TRUST_MARKING] = {EVERYTHING & ~WRITE, NULL, NULL},
     [TRUST_OUTDATED] = {READ, RESTORED_CAUSE, RESTORED_ADVICE},
-    [TRUST_RESTORED] = {READ | LIST, RESTORED_CAUSE, RESTORED_ADVICE},
+    [TRUST_RESTORED] = {READ | LIST | ASSUME, RESTORED_CAUSE, RESTORED_ADVICE},
 };
 
 enum trust_state trust_voted(const struct master *master)
@@ -99,6 +101,11 @@ bool trust_must_confirm(const struct master *master)
     return !allows(master, BELIEVE);
 }
 
+bool trust_may_serve_in_doubt(const struct master *master)
+{
+    return allows(master, ASSUME);
+}
+
 enum status trust_miss(const struct master *master)
 {
     return allows(master, MISS) ? ST_NOT_FOUND : ST_LAGGING;
@@ -119,6 +126,16 @@ enum status trust_check_write(const struct master *master)
 bool trust_may_maintain(const struct master *master)
 {
     return allows(master, MAINTAIN);
+}
+
+bool trust_may_judge_volumes(const struct master *master)
+{
+    return allows(master, JUDGE);
+}
+
+bool trust_needs_reconciling(const struct master *master)
+{
+    return index_restored(master->index);
 }
 
 bool trust_is_accepted(const struct master *master)
@@ -162,7 +179,7 @@ void trust_note_write(struct master *master)
 
 bool trust_would_be_outdated(const struct master *master)
 {
-    return !master->trust.accepted && !index_restored(master->index);
+    return !master->trust.accepted && !trust_needs_reconciling(master);
 }
 
 bool trust_begin_marking(struct master *master)

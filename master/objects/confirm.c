@@ -38,6 +38,15 @@ enum { TIMEOUT_MS = 5000 };
 
 enum step { LIST_NEWER, LIST_CURRENT, HEAD_CURRENT };
 
+/* What the check has found at one replica's location. */
+enum finding {
+    UNKNOWN, /* The volume has not been asked, or has not responded. */
+    PRESENT,
+    UNREADABLE,
+    MISSING,
+    MAYBE_DELETED /* The replica is missing, and its disk's tombstones have not been read yet. */
+};
+
 struct confirmation {
     struct worker *worker;
     struct stored object;
@@ -48,15 +57,13 @@ struct confirmation {
     struct buf newer;          /* the path that a newer version would have, up to its generation */
     struct buf path;           /* a scratch path that starts with the directory being listed */
     size_t directory_len;
-    const char *place; /* the replica that is being checked */
+    const char *place;     /* the replica that is being checked */
+    enum finding *finding; /* its element of `findings` */
+    bool has_lower_null;   /* Its location has a null version of a lower generation. */
     enum step step;
-    /* Each of these has one bit per replica of the record: those tried so far, the current one,
-     * those that hold the object, and those whose file cannot be read. */
-    uint64_t tried, place_bit, holding, unreadable;
-    uint64_t emptied; /* bits for missing replicas whose disks' tombstones have not been read yet */
-    uint64_t restarted; /* bits for locations that have a null version of a lower generation */
-    bool restored;      /* The index was marked as restored when the check began. */
-    bool missing;       /* At least one replica is missing. */
+    uint64_t tried; /* for stored_next_place() */
+    enum finding findings[RECORD_REPLICAS_MAX];
+    bool must_confirm;  /* trust_must_confirm() was true when the check began. */
     bool changed;       /* The object was unlinked, replaced or deleted. */
     enum status lookup; /* the result of reading the record */
     struct loop_message message;
@@ -64,9 +71,19 @@ struct confirmation {
     void *arg;
 };
 
+/* Returns one bit for each replica that has this finding. */
+static uint64_t replicas_with(const struct confirmation *check, enum finding finding)
+{
+    uint64_t replicas = 0;
+    for (size_t i = 0; i < check->object.rec.place_count; i++)
+        if (check->findings[i] == finding)
+            replicas |= (uint64_t)1 << i;
+    return replicas;
+}
+
 static void finish(struct confirmation *check, enum status st)
 {
-    check->done(check->arg, st, check->holding);
+    check->done(check->arg, st, replicas_with(check, PRESENT));
     stored_free(&check->object);
     buf_free(&check->current);
     buf_free(&check->newer);
@@ -84,11 +101,13 @@ static void finish(struct confirmation *check, enum status st)
  */
 static enum status conclusion(const struct confirmation *check)
 {
-    if (check->restored &&
-        (check->changed ||
-         (check->missing && (!check->holding || index_outdated(check->worker->master->index)))))
+    bool some_present = replicas_with(check, PRESENT);
+    bool some_missing = replicas_with(check, MISSING) || replicas_with(check, MAYBE_DELETED);
+    bool may_be_deleted =
+        some_missing && !(some_present && trust_may_serve_in_doubt(check->worker->master));
+    if (check->must_confirm && (check->changed || may_be_deleted))
         return ST_LAGGING;
-    return check->holding ? ST_OK : ST_UNAVAILABLE;
+    return some_present ? ST_OK : ST_UNAVAILABLE;
 }
 
 /* Returns true if a later file with this naming takes the place of the object. */
@@ -121,17 +140,15 @@ static void read_entry(struct confirmation *check, const struct json *entry)
         return;
     if (generation < object->rec.generation && naming_is_null(naming) &&
         naming_is_null(object->rec.naming))
-        check->restarted |= check->place_bit;
+        check->has_lower_null = true;
     if (generation < object->rec.generation ||
         (generation > object->rec.generation && !is_replaced_by(check, naming)))
         return;
     if (generation > object->rec.generation || json_bool(json_member(entry, "unlinked"), false) ||
         (md5 && *md5 && *object->rec.md5 && strcmp(md5, object->rec.md5) != 0))
         check->changed = true;
-    else if (check->step == LIST_CURRENT && json_bool(json_member(entry, "unreadable"), false))
-        check->unreadable |= check->place_bit;
-    else if (check->step == LIST_CURRENT)
-        check->holding |= check->place_bit;
+    else if (check->step == LIST_CURRENT && *check->finding != PRESENT)
+        *check->finding = json_bool(json_member(entry, "unreadable"), false) ? UNREADABLE : PRESENT;
 }
 
 static size_t directory_len(const struct buf *path)
@@ -174,12 +191,14 @@ static void check_tombstones(struct confirmation *check)
 {
     const struct http_call_spec spec = {
         .method = "GET", .done = tombstones_done, .arg = check, .timeout_ms = TIMEOUT_MS};
-    if (!check->restored || !check->emptied || conclusion(check)) {
+    uint64_t unread = replicas_with(check, MAYBE_DELETED);
+    if (!check->must_confirm || !unread || conclusion(check)) {
         finish(check, conclusion(check));
         return;
     }
-    const char *place = check->object.rec.places[__builtin_ctzll(check->emptied)];
-    check->emptied &= check->emptied - 1;
+    int replica = __builtin_ctzll(unread);
+    const char *place = check->object.rec.places[replica];
+    check->findings[replica] = MISSING;
     const char *disk = strrchr(place, '/');
     if (!disk || !disks_number(disk + 1))
         disk = place + strlen(place);
@@ -201,16 +220,19 @@ static void check_next_replica(struct confirmation *check)
     bool same =
         len == directory_len(&check->newer) && !memcmp(check->current.data, check->newer.data, len);
     check->place = stored_next_place(check->worker, &check->object, false, &check->tried);
-    check->place_bit = check->tried ^ before;
-    if (!check->place)
+    if (!check->place) {
         check_tombstones(check);
-    else
-        send_step(check, same ? LIST_CURRENT : LIST_NEWER);
+        return;
+    }
+    check->finding = &check->findings[__builtin_ctzll(check->tried ^ before)];
+    check->has_lower_null = false;
+    send_step(check, same ? LIST_CURRENT : LIST_NEWER);
 }
 
 static void listing_done(void *arg, struct http_call *call, enum status st)
 {
     struct confirmation *check = arg;
+    const struct master *master = check->worker->master;
     size_t len = 0;
     int status = st ? 0 : http_call_status(call);
     const char *body = status == 200 ? http_call_body(call, &len) : NULL;
@@ -222,19 +244,18 @@ static void listing_done(void *arg, struct http_call *call, enum status st)
     json_free(listing);
     if (!buf_ok(&check->path)) {
         finish(check, ST_NO_MEMORY);
-    } else if (cannot_list && check->restored && index_outdated(check->worker->master->index)) {
+    } else if (cannot_list && check->must_confirm && !trust_may_serve_in_doubt(master)) {
         finish(check, ST_LAGGING);
     } else if (cannot_list) {
         send_step(check, HEAD_CURRENT);
     } else if (known && check->step == LIST_NEWER) {
         send_step(check, LIST_CURRENT);
     } else {
-        if (known && !((check->holding | check->unreadable) & check->place_bit)) {
-            check->missing = true;
+        if (known && *check->finding == UNKNOWN) {
+            bool keeps_tombstones = volumes_kind(master->volumes, check->place) == VOLUME_LARDER;
+            *check->finding = keeps_tombstones ? MAYBE_DELETED : MISSING;
             /* A key that was deleted and written again starts over at generation 0. */
-            check->changed |= (check->restarted & check->place_bit) != 0;
-            if (volumes_kind(check->worker->master->volumes, check->place) == VOLUME_LARDER)
-                check->emptied |= check->place_bit;
+            check->changed |= check->has_lower_null;
         }
         check_next_replica(check);
     }
@@ -245,9 +266,9 @@ static void head_done(void *arg, struct http_call *call, enum status st)
     struct confirmation *check = arg;
     int status = st ? 0 : http_call_status(call);
     if (status == 200)
-        check->holding |= check->place_bit;
+        *check->finding = PRESENT;
     else if (status == 404)
-        check->missing = true;
+        *check->finding = MISSING;
     check_next_replica(check);
 }
 
@@ -302,7 +323,7 @@ enum status confirm_start(struct worker *worker, const struct key *key, confirm_
     if (!check)
         return ST_NO_MEMORY;
     *check = (struct confirmation){.worker = worker, .object.key = *key, .done = done, .arg = arg};
-    check->restored = trust_must_confirm(worker->master);
+    check->must_confirm = trust_must_confirm(worker->master);
     struct record *rec = &check->object.rec;
     enum status st = index_get(worker->master->index, key, rec);
     if (!st && rec->state != KEY_LIVE)

@@ -141,7 +141,7 @@ enum { AWAITED_MS = 3000, STILL_MS = 60 * 1000 };
 static void check_shard(struct master *master, const struct shard_view *view, struct health *health)
 {
     char why[SHARDS_WHY];
-    if (!view->serves && !index_restored(master->index))
+    if (!view->serves && !trust_needs_reconciling(master))
         health_add(health, HEALTH_ALL, "Use another master for now", "%s",
                    shards_why(master->shards, 0, why));
     if (view->removed)
@@ -172,7 +172,7 @@ static void check_shard(struct master *master, const struct shard_view *view, st
 
 static void check_restored(struct master *master, struct health *health)
 {
-    if (!index_restored(master->index))
+    if (!trust_needs_reconciling(master))
         return;
     if (shards_are_unknown(master->shards))
         health_add(health, HEALTH_ALL, SHARDS_UNKNOWN_ADVICE, SHARDS_UNKNOWN);

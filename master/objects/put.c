@@ -24,6 +24,7 @@
  * one fsync. However, a power failure would then leave files that no record lists, and a rebuild of
  * the index could confuse them with a later object of the same generation.
  */
+#include <assert.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -43,6 +44,25 @@
 
 /* A PUT is refused if the key has more replicas than this waiting to be removed. */
 enum { GARBAGE_MAX = 2000 };
+
+/* A transition that is not in the table is a bug. Failures and timeouts need none, because
+ * put_end() ends a PUT in the state that it has. */
+void put_move(struct put *put, enum put_state to)
+{
+    static const bool moves[PUT_STATES][PUT_STATES] = {
+        [PUT_WRITING] = {[PUT_YIELDING] = true, [PUT_STAGED] = true},
+        [PUT_YIELDING] = {[PUT_YIELDED] = true},
+        [PUT_YIELDED] = {[PUT_RELOCKING] = true},
+        [PUT_RELOCKING] = {[PUT_WRITING] = true, [PUT_OVERTAKEN] = true},
+        /* The source paused again, or the replicas are complete and get a new generation. */
+        [PUT_OVERTAKEN] = {[PUT_YIELDING] = true, [PUT_WRITING] = true},
+        /* The staged object is kept if a step fails. */
+        [PUT_STAGED] = {[PUT_COPYING_STAGED] = true, [PUT_KEEPING_STAGED] = true},
+        [PUT_COPYING_STAGED] = {[PUT_KEEPING_STAGED] = true},
+    };
+    assert(moves[put->state][to]);
+    put->state = to;
+}
 
 static bool undoes_change(const struct put *put)
 {

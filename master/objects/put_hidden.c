@@ -38,7 +38,7 @@
 
 void put_keep_staged(struct put *put)
 {
-    put->state = PUT_KEEPING_STAGED;
+    put_move(put, PUT_KEEPING_STAGED);
     reader_free(put->reader);
     put->reader = NULL;
     replicate_free(put->rep);
@@ -70,7 +70,7 @@ static void put_copy_staged(void *arg, enum status st)
                                      .request_id = put->edit.op.request_id,
                                      .object = put->staged,
                                      .length = put->received};
-    put->state = PUT_COPYING_STAGED;
+    put_move(put, PUT_COPYING_STAGED);
     if (st || !(put->reader = reader_new(&spec)) || put_start_replicas(put))
         put_keep_staged(put);
     else
@@ -169,7 +169,7 @@ bool put_has_fewer_replicas_than_staged(const struct put *put)
 void put_staged(struct put *put)
 {
     struct record *rec = &put->edit.rec;
-    put->state = PUT_STAGED;
+    put_move(put, PUT_STAGED);
     enum status st = describe_staged(put);
     if (!st)
         st = record_mark_deleted(rec);

@@ -12,17 +12,9 @@
 /* A write can abandon two versions: `op.abandoned` and `overtaken_id`. */
 enum { ABANDONED_MAX = 2 };
 
-/*
- * Most PUTs stay in PUT_WRITING until they end. The other states belong to two detours:
- *
- *     The source pauses (put_yield.c):
- *     WRITING or OVERTAKEN -> YIELDING -> YIELDED -> RELOCKING -> WRITING or OVERTAKEN
- *     OVERTAKEN -> WRITING, under a new generation, when the replicas are complete
- *
- *     The key has a hidden object (put_hidden.c):
- *     WRITING -> STAGED -> COPYING_STAGED
- *     STAGED or COPYING_STAGED -> KEEPING_STAGED, if a step fails
- */
+/* Most PUTs stay in PUT_WRITING until they end. The other states belong to two detours: the source
+ * pauses (put_yield.c), or the key has a hidden object (put_hidden.c). put_move() has the table of
+ * transitions. */
 enum put_state {
     PUT_WRITING,        /* The key is locked, and the new generation is the highest. */
     PUT_YIELDING,       /* The intent's due time is being committed. The key is still locked. */
@@ -31,7 +23,8 @@ enum put_state {
     PUT_OVERTAKEN,      /* The key is locked again, but another write used a later generation. */
     PUT_STAGED,         /* The new object is durable, and the hidden one is being removed. */
     PUT_COPYING_STAGED, /* The staged object is being copied to generation 0, and published. */
-    PUT_KEEPING_STAGED  /* The staged object itself is being published. */
+    PUT_KEEPING_STAGED, /* The staged object itself is being published. */
+    PUT_STATES
 };
 
 struct put {
@@ -96,6 +89,7 @@ static inline bool put_has_yielded(const struct put *put)
 }
 
 /* --- put.c --- */
+void put_move(struct put *put, enum put_state to);
 enum status put_set_headers(struct put *put, const char *headers);
 void put_begin(void *arg);
 void put_end(struct put *put, enum status st);

@@ -35,7 +35,7 @@ enum {
 static void put_yielded(void *arg, enum status st)
 {
     struct put *put = arg;
-    put->state = PUT_YIELDED;
+    put_move(put, PUT_YIELDED);
     edit_yield(&put->edit);
     if (st || put->failure)
         put_end(put, st ? st : put->failure);
@@ -61,7 +61,7 @@ static void put_paused(void *arg)
     } else if (!put->ended) {
         (void)put_set_due(put, loop_wall_ms() + put->edit.worker->master->config->upload_pause_ms +
                                    RELOCK_MS);
-        put->state = PUT_YIELDING;
+        put_move(put, PUT_YIELDING);
         put->wants_lock = false;
         edit_commit(&put->edit, true, put_yielded);
     }
@@ -80,7 +80,7 @@ void put_request_lock(struct put *put)
 {
     put->wants_lock = true;
     if (put->state == PUT_YIELDED) {
-        put->state = PUT_RELOCKING;
+        put_move(put, PUT_RELOCKING);
         edit_restart(&put->edit);
     }
 }
@@ -94,7 +94,7 @@ void put_relocked(struct put *put)
                   !deleted_meanwhile;
     uint64_t next = 0;
     enum status st = put_next_generation(put, 0, &next);
-    put->state = next > put->generation + 1 ? PUT_OVERTAKEN : PUT_WRITING;
+    put_move(put, next > put->generation + 1 ? PUT_OVERTAKEN : PUT_WRITING);
     if (!put->failure)
         put->failure = st;
     if (put->failure) {
@@ -126,7 +126,7 @@ void put_to_next_generation(struct put *put)
     put->rep = NULL;
     put->ranked = NULL;
     put->candidate_count = 0;
-    put->state = PUT_WRITING;
+    put_move(put, PUT_WRITING);
     put->overtaken_id = version_id_of(put->generation, put->naming);
     put->length = (int64_t)put->received;
     put->op.parts = put->part.data;

@@ -123,9 +123,10 @@ static bool is_same_store(const struct shards *shards, const struct shard_report
 static bool predates_rebuild(const struct shards *shards, const struct shard_map *map,
                              const struct shard_map *theirs)
 {
-    const struct index *index = shards->master->index;
-    uint64_t since_ms =
-        map->number || index_restored(index) ? map->since_ms : index_owning_ms(index);
+    const struct master *master = shards->master;
+    uint64_t since_ms = map->number || trust_needs_reconciling(master)
+                            ? map->since_ms
+                            : index_owning_ms(master->index);
     return theirs->number > map->number && theirs->since_ms < since_ms;
 }
 

@@ -20,6 +20,7 @@
 #include "master/buckets/table.h"
 #include "master/config.h"
 #include "master/index/index_cursor.h"
+#include "master/index/trust.h"
 #include "master/shards/internal.h"
 
 enum { CONTACT_MS = 10000, RESPONSE_MS = 2000, RETRY_US = 100000 };
@@ -140,8 +141,9 @@ static enum status prepare_join(struct shards *shards, struct config *config)
     index_store(index, store);
     shards->wants_to_join = !report.map->number || strcmp(store, report.store) != 0;
     free(report.map);
-    if (shards->wants_to_join && (has_entries(index, "/") || has_entries(index, INDEX_WORK) ||
-                                  has_entries(index, INDEX_VOLUME) || index_restored(index)))
+    if (shards->wants_to_join &&
+        (has_entries(index, "/") || has_entries(index, INDEX_WORK) ||
+         has_entries(index, INDEX_VOLUME) || trust_needs_reconciling(shards->master)))
         return refuse(shards, "the index in --db belongs to a different store",
                       "start a new shard with an empty directory");
     if (!config_adopt(config, report.settings))

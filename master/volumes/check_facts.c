@@ -3,7 +3,6 @@
 #include <string.h>
 
 #include "common/base/log.h"
-#include "master/index/lineage.h"
 #include "master/index/trust.h"
 #include "master/shards/map/shards.h"
 #include "master/volumes/check_state.h"
@@ -119,7 +118,7 @@ static bool leaves_behind(const struct check *check, const struct volume_report 
 {
     struct master *master = check_master(check);
     if (!master->cluster)
-        return lineage_is_takeover(master->index);
+        return index_is_takeover(master->index);
     return !report->responded && check->owned_term != master_term(master) &&
            trust_is_accepted(master) && trust_may_maintain(master);
 }

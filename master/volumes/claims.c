@@ -24,6 +24,7 @@
 #include "master/config.h"
 #include "master/context.h"
 #include "master/index/index.h"
+#include "master/index/trust.h"
 #include "master/volumes/ownership.h"
 #include "master/volumes/plain_owner.h"
 #include "master/volumes/reach.h"
@@ -348,7 +349,7 @@ static bool check_disks(struct claims *claims, const char *name, struct volume_r
                                         * releases recorded no owner on them, so one without an
                                         * owner may hold this store's objects. */
                                        .fresh = facts.fresh && !plain,
-                                       .restored = index_restored(master->index)};
+                                       .restored = !trust_may_judge_volumes(master)};
     disk_case.has_epoch = index_epoch(master->index, &disk_case.epoch);
     self->epoch = disk_case.epoch;
     enum ownership root = OWNERSHIP_OTHER, best = OWNERSHIP_OURS;

@@ -20,6 +20,7 @@
 #include "common/format/shard_map.h"
 #include "master/context.h"
 #include "master/index/index.h"
+#include "master/index/trust.h"
 #include "master/shards/map/shards.h"
 
 _Static_assert((int)SHARDS_MAX <= (int)OWNER_SHARDS_MAX, "a list has room for every map");
@@ -88,7 +89,8 @@ static enum ownership judge_without_shards(const struct judgment *judgment, stru
     if (judgment->root == OWNERSHIP_OURS)
         return OWNERSHIP_OURS;
     bool listed = list->count > 1 || owner_has_left(list, 1);
-    bool older = listed && (judgment->root == OWNERSHIP_OLDER || index_restored(index));
+    bool may_judge = trust_may_judge_volumes(judgment->master);
+    bool older = listed && (judgment->root == OWNERSHIP_OLDER || !may_judge);
     bool active = false;
     unsigned last = list->last_name;
     for (size_t i = 0; i < found->other_count; i++) {
@@ -106,7 +108,7 @@ static enum ownership judge_without_shards(const struct judgment *judgment, stru
                        "%s says that " SHARDS_UNKNOWN ". " SHARDS_UNKNOWN_ADVICE, judgment->name);
         report->unknown_shards = true;
         shards_note_unknown(judgment->master->shards);
-        return index_restored(index) ? OWNERSHIP_WAIT : OWNERSHIP_OLDER;
+        return may_judge ? OWNERSHIP_OLDER : OWNERSHIP_WAIT;
     }
     if (!list->number && last == list->last_name)
         return OWNERSHIP_OURS;

@@ -9,6 +9,7 @@
 #include "master/context.h"
 #include "master/index/changes.h"
 #include "master/index/index.h"
+#include "master/index/trust.h"
 #include "master/shards/map/shards.h"
 
 #define ADVICE                                                                                     \
@@ -99,14 +100,13 @@ static bool has_branched_earlier(struct master *master, const struct volume_repo
            report->owners->owner.epoch.number < index_sequence(master->index);
 }
 
-/* A restored index is known to lack changes, and `larder verify --repair` decides which volumes
- * belong to the store. A master without an epoch may merely be catching up with the log. */
+/* A master without an epoch may merely be catching up with the log. */
 bool stale_member(struct master *master, const char *name, const struct volume_report *report,
                   char why[VOLUMES_WHY])
 {
     struct volume_facts facts;
     struct epoch epoch;
-    if (!our_owner(master, report) || index_restored(master->index) ||
+    if (!our_owner(master, report) || !trust_may_judge_volumes(master) ||
         !volumes_facts(master->volumes, name, &facts))
         return false;
     if (facts.fresh) /* --volumes adds a server without asking what it is. */

@@ -152,7 +152,7 @@ static bool is_tie(const struct vote_count *counts)
  * is repaired, and the repair reads every volume that the operator has not excluded. */
 static bool reaches_quorum(const struct votes *votes, const struct vote_count *counts)
 {
-    if (index_restored(votes->master->index))
+    if (trust_needs_reconciling(votes->master))
         return true;
     if (counts->unchecked || counts->unjudged || is_outdated(votes->master, counts))
         return false;
@@ -214,7 +214,7 @@ static enum trust_state judge(struct votes *votes, const struct vote_count *coun
      * not apply in a cluster: a former leader gets the same reports, but it catches up from the
      * log. */
     if (trust_is_accepted(master) && !master->cluster &&
-        with[VOTE_NEWER_INDEX] > with[VOTE_ACCEPTS] && !index_restored(master->index))
+        with[VOTE_NEWER_INDEX] > with[VOTE_ACCEPTS] && trust_may_judge_volumes(master))
         return TRUST_SUPERSEDED;
     bool unsharded = !shards_active(master->shards);
     bool empty = unsharded && !has_keys(votes);

@@ -1,6 +1,5 @@
 /* Who may bring a restored index and the volumes together, over fakes: one at a time. */
 #include "master/admin/admin.h"
-#include "master/index/lineage.h"
 #include "master/repair/janitor.h"
 #include "master/shards/restored.h"
 #include "master/shards/shard_requests.h"
@@ -12,7 +11,7 @@
 
 enum { MINUTE = 60000 };
 
-bool lineage_is_takeover(struct index *index UNUSED)
+bool index_is_takeover(const struct index *index UNUSED)
 {
     return false;
 }
