@@ -119,7 +119,9 @@ const char *ownership_document(const char *ownership)
 enum acl_use bucket_acl_use(const struct bucket_settings *settings)
 {
     const enum acl_use *use = settings->parsed[SETTING_OWNERSHIP];
-    return use ? *use : acl_is_private(stored_acl(settings)) ? ACLS_UNDECIDED : ACLS_ON;
+    if (use)
+        return *use;
+    return acl_is_private(stored_acl(settings)) ? ACLS_UNDECIDED : ACLS_ON;
 }
 
 static bool parse_ownership(const char *bucket UNUSED, const char *text, size_t len, void **parsed,

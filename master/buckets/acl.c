@@ -75,9 +75,11 @@ bool acl_next(struct acl acl, size_t *at, struct acl_grant *grant)
     const char *name = acl.text + colon + 1;
     size_t len = end - colon - 1;
     grant->permission = acl_permission_parse(acl.text + start, colon - start);
-    grant->grantee = is_word(name, len, ACL_EVERYONE)        ? ACL_GROUP_EVERYONE
-                     : is_word(name, len, ACL_AUTHENTICATED) ? ACL_GROUP_AUTHENTICATED
-                                                             : ACL_ACCOUNT;
+    grant->grantee = ACL_ACCOUNT;
+    if (is_word(name, len, ACL_EVERYONE))
+        grant->grantee = ACL_GROUP_EVERYONE;
+    else if (is_word(name, len, ACL_AUTHENTICATED))
+        grant->grantee = ACL_GROUP_AUTHENTICATED;
     bool named = decode_name(grant->name, name, len);
     if (!grant->permission || (grant->grantee == ACL_ACCOUNT && !named))
         return false;

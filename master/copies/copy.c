@@ -276,8 +276,9 @@ static void copy_source_ended(void *arg, struct http_call *call, enum status st)
               source(job), http, status_text(st));
     if (st == ST_UNAVAILABLE || st == ST_PEER_TIMEOUT)
         volumes_failed(job->spec.worker->master->volumes, source(job));
-    /* ST_CLOSED means that copy_arrived() aborted the transfer. */
-    job->st = st && st != ST_CLOSED ? st : http_call_status(call) == 404 ? ST_NOT_FOUND : ST_PEER;
+    job->st = st;
+    if (!st || st == ST_CLOSED) /* ST_CLOSED means that copy_arrived() aborted the transfer. */
+        job->st = http_call_status(call) == 404 ? ST_NOT_FOUND : ST_PEER;
     copy_from_next(job);
 }
 

@@ -170,7 +170,9 @@ const char *accounts_read_stored(const struct master *master, struct stored_acco
     stored->number = settings->number;
     if (!bucket_settings_trusted(master))
         return RESTORED;
-    return settings->unknown ? NOT_READ : bucket_settings_incomplete(master) ? NOT_RECEIVED : why;
+    if (settings->unknown)
+        return NOT_READ;
+    return bucket_settings_incomplete(master) ? NOT_RECEIVED : why;
 }
 
 /* --- The accounts in force --- */

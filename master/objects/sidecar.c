@@ -39,9 +39,9 @@ static enum status override_from_headers(struct stored *object, const struct met
 {
     struct buf properties = BUF_INIT;
     properties_select(&properties, sidecar->headers);
-    enum status st = !buf_ok(&properties)              ? ST_NO_MEMORY
-                     : properties.len != sidecar->size ? ST_NO_METADATA
-                                                       : override(object, buf_text(&properties));
+    enum status st = buf_ok(&properties) ? ST_NO_METADATA : ST_NO_MEMORY;
+    if (buf_ok(&properties) && properties.len == sidecar->size)
+        st = override(object, buf_text(&properties));
     buf_free(&properties);
     return st;
 }

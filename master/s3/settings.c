@@ -75,7 +75,9 @@ const char *s3_named_setting(const struct s3 *s3)
 enum action s3_setting_action(const struct s3 *s3)
 {
     const struct unset_setting *setting = find(s3);
-    return !setting ? S3_NO_ACTION : s3_reads(s3) ? setting->get : setting->remove;
+    if (!setting)
+        return S3_NO_ACTION;
+    return s3_reads(s3) ? setting->get : setting->remove;
 }
 
 static bool is_configured(const struct s3 *s3)
