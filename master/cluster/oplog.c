@@ -96,13 +96,6 @@ enum status oplog_update_view(const struct oplog_keys *keys, struct etcd *etcd, 
     return st;
 }
 
-enum status oplog_read_view(const struct oplog_keys *keys, struct etcd *etcd, unsigned ms,
-                            struct oplog_view *view)
-{
-    view->revision = 0;
-    return oplog_update_view(keys, etcd, ms, view);
-}
-
 /* --- appending --- */
 
 /* An append, which is sent unchanged in every attempt. */

@@ -42,8 +42,7 @@ enum status oplog_head(const struct oplog_keys *keys, struct etcd *etcd, int64_t
                        unsigned ms, uint64_t *head) MUST_CHECK;
 
 /* The leader and the head at a single moment. If the view names this master as the leader, its head
- * includes every entry of earlier leaders, because they can no longer append. oplog_read_view()
- * reads the view linearizably, and returns the same errors as oplog_head(). */
+ * includes every entry of earlier leaders, because they can no longer append. */
 struct oplog_view {
     char leader[CLUSTER_ADDRESS_MAX]; /* the leader's address; "" if there is no leader */
     int64_t term;                     /* the create revision of PREFIX/writer */
@@ -51,11 +50,8 @@ struct oplog_view {
     uint64_t head;
     int64_t revision; /* etcd's revision; 0 if the view could not be read */
 };
-enum status oplog_read_view(const struct oplog_keys *keys, struct etcd *etcd, unsigned ms,
-                            struct oplog_view *view) MUST_CHECK;
-
-/* Like oplog_read_view(), but `view` is zeroed or holds an earlier view. That saves a request if
- * nothing in etcd has changed. */
+/* Reads the view linearizably, and returns the same errors as oplog_head(). `view` is zeroed or
+ * holds an earlier view, which saves a request if nothing in etcd has changed. */
 enum status oplog_update_view(const struct oplog_keys *keys, struct etcd *etcd, unsigned ms,
                               struct oplog_view *view) MUST_CHECK;
 

@@ -256,10 +256,7 @@ enum status index_epoch_last(struct index *index, const char *id, uint64_t *last
 {
     char key[EPOCH_KEY];
     struct buf number = BUF_INIT;
-    (void)epoch_key(key, id);
-    (void)pthread_rwlock_rdlock(&index->db_lock);
-    enum status st = index->db ? ldb_get(index->db, key, strlen(key), &number) : ST_IO;
-    (void)pthread_rwlock_unlock(&index->db_lock);
+    enum status st = index_get_text(index, epoch_key(key, id), &number);
     *last = st ? 0 : strtoull(buf_text(&number), NULL, 10);
     buf_free(&number);
     return st;

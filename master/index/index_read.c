@@ -136,13 +136,17 @@ enum status index_get_all(struct index *index, const struct key *key, struct rec
     return st;
 }
 
-enum status index_get_roster(struct index *index, struct buf *text)
+enum status index_get_text(struct index *index, const char *key, struct buf *text)
 {
     (void)pthread_rwlock_rdlock(&index->db_lock);
-    enum status st =
-        index->db ? ldb_get(index->db, INDEX_ROSTER, strlen(INDEX_ROSTER), text) : ST_IO;
+    enum status st = index->db ? ldb_get(index->db, key, strlen(key), text) : ST_IO;
     (void)pthread_rwlock_unlock(&index->db_lock);
     return st;
+}
+
+enum status index_get_roster(struct index *index, struct buf *text)
+{
+    return index_get_text(index, INDEX_ROSTER, text);
 }
 
 enum status index_get_meta(struct index *index, const struct key *key, const struct record *rec,

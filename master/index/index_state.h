@@ -142,6 +142,8 @@ void index_put_id(struct index *index, const char *id);
 /* Reads the entries that describe the index, and durably creates any that are missing. On a single
  * master, also starts a new epoch. */
 enum status index_load(struct index *index) MUST_CHECK;
+/* Appends the value of an internal entry to `text`. It takes db_lock. */
+enum status index_get_text(struct index *index, const char *key, struct buf *text) MUST_CHECK;
 /* Interprets a value of INDEX_RESTORED. `value` is NULL if the entry does not exist. */
 enum index_mark index_mark_parse(const char *value, size_t len);
 /* Records a clean shutdown after the last commit, so that sequence numbers continue without a gap.

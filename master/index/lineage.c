@@ -31,10 +31,7 @@ void lineage_put_entry(struct index *index, const struct entry *entry)
 bool lineage_last_entry(struct index *index, struct entry_mark *mark)
 {
     struct buf value = BUF_INIT;
-    (void)pthread_rwlock_rdlock(&index->db_lock);
-    enum status st =
-        index->db ? ldb_get(index->db, INDEX_ENTRY, strlen(INDEX_ENTRY), &value) : ST_IO;
-    (void)pthread_rwlock_unlock(&index->db_lock);
+    enum status st = index_get_text(index, INDEX_ENTRY, &value);
     const char *space = st ? NULL : strchr(buf_text(&value), ' ');
     bool found = space &&
                  decimal_parse_bytes(value.data, (size_t)(space - value.data), &mark->first) &&

@@ -94,6 +94,14 @@ enum replica_end put_result_of(const struct put *put, size_t candidate)
     return end == REPLICA_UNUSED && put->asked[candidate] ? REPLICA_FAILED : end;
 }
 
+size_t put_count_stored(const struct put *put)
+{
+    size_t stored = 0;
+    for (size_t i = 0; i < put->candidate_count; i++)
+        stored += replicate_result(put->rep, i) == REPLICA_STORED;
+    return stored;
+}
+
 static void start_writing(struct put *put, enum status st)
 {
     if (!st)
@@ -135,10 +143,7 @@ void put_intent_saved(void *arg, enum status st)
  * share unverified blocks with a corrupt one, and a move would then delete the intact ones. */
 static bool is_lone_copy(const struct put *put)
 {
-    size_t stored = 0;
-    for (size_t i = 0; i < put->candidate_count; i++)
-        stored += replicate_result(put->rep, i) == REPLICA_STORED;
-    return stored == 1 && put->op.original->rec.place_count > 1;
+    return put_count_stored(put) == 1 && put->op.original->rec.place_count > 1;
 }
 
 /* Continues after the volumes have tried to copy the object. If one of them could not, all replicas

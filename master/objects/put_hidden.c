@@ -158,14 +158,6 @@ bool put_should_stage(const struct put *put)
     return true;
 }
 
-bool put_has_fewer_replicas_than_staged(const struct put *put)
-{
-    size_t stored = 0;
-    for (size_t i = 0; i < put->candidate_count; i++)
-        stored += replicate_result(put->rep, i) == REPLICA_STORED;
-    return stored < put->staged->rec.place_count;
-}
-
 void put_staged(struct put *put)
 {
     struct record *rec = &put->edit.rec;

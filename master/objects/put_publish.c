@@ -159,7 +159,7 @@ void put_replicated(void *arg, enum status st)
 {
     struct put *put = arg;
     if (put->state == PUT_COPYING_STAGED) {
-        if (st || put_has_fewer_replicas_than_staged(put))
+        if (st || put_count_stored(put) < put->staged->rec.place_count)
             put_keep_staged(put);
         else
             put_publish(put);

@@ -108,6 +108,7 @@ size_t put_set_due(struct put *put, uint64_t due);
 void put_resume(void *arg);
 enum status put_start_replicas(struct put *put) MUST_CHECK;
 enum replica_end put_result_of(const struct put *put, size_t candidate);
+size_t put_count_stored(const struct put *put);
 void put_intent_saved(void *arg, enum status st);
 void put_end_replicas(struct put *put);
 
@@ -120,7 +121,6 @@ void put_to_next_generation(struct put *put);
 /* --- put_hidden.c --- */
 void put_keep_staged(struct put *put);
 bool put_should_stage(const struct put *put) MUST_CHECK;
-bool put_has_fewer_replicas_than_staged(const struct put *put) MUST_CHECK;
 void put_staged(struct put *put);
 void put_remove_staged(struct put *put);
 

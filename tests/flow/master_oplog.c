@@ -224,6 +224,12 @@ START_TEST(entries_are_fetched_and_damaged_ones_refused)
 }
 END_TEST
 
+static enum status read_view(struct oplog_view *view)
+{
+    view->revision = 0;
+    return oplog_update_view(&keys, &etcd, 0, view);
+}
+
 /* Between the two reads another master becomes the writer, and appends. */
 START_TEST(the_writer_and_the_head_are_of_one_moment)
 {
@@ -231,12 +237,12 @@ START_TEST(the_writer_and_the_head_are_of_one_moment)
     int64_t term = fake_key_find(keys.leader)->created;
     fake_etcd.usurp = usurp;
     fake_etcd.script[1] = FAULT_USURPED;
-    ck_assert_int_eq(oplog_read_view(&keys, &etcd, 0, &view), ST_OK);
+    ck_assert_int_eq(read_view(&view), ST_OK);
     ck_assert_str_eq(view.leader, WRITER);
     ck_assert_int_eq(view.term, term);
     ck_assert_int_eq(view.lease, 77);
     ck_assert_uint_eq(view.head, 10);
-    ck_assert_int_eq(oplog_read_view(&keys, &etcd, 0, &view), ST_OK);
+    ck_assert_int_eq(read_view(&view), ST_OK);
     ck_assert_int_ne(view.term, term);
     ck_assert_uint_eq(view.head, 11);
 
@@ -244,10 +250,10 @@ START_TEST(the_writer_and_the_head_are_of_one_moment)
         fake_etcd.requests = 0;
         fake_etcd.script[i] = FAULT_AWAY;
         fake_etcd.script[1 - i] = FAULT_NONE;
-        ck_assert_int_eq(oplog_read_view(&keys, &etcd, 0, &view), ST_UNAVAILABLE);
+        ck_assert_int_eq(read_view(&view), ST_UNAVAILABLE);
     }
     put_text(keys.head, "x", 0);
-    ck_assert_int_eq(oplog_read_view(&keys, &etcd, 0, &view), ST_CORRUPT);
+    ck_assert_int_eq(read_view(&view), ST_CORRUPT);
 }
 END_TEST
 
