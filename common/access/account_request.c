@@ -191,5 +191,5 @@ enum status account_request_apply(const struct account_request *request,
                  name);
     else
         return ST_OK;
-    return ST_CONDITION;
+    return after.accounts ? ST_LAST_ADMIN : ST_CONDITION;
 }

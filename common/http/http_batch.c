@@ -93,13 +93,16 @@ static void send_all_alone(struct http_batch *batch)
     batch_free(batch);
 }
 
-static void fail_all(struct http_batch *batch, enum status st, const char *why)
+static void fail_all(struct http_batch *batch, enum status st, const struct http_call *carrier)
 {
     for (unsigned i = 0; i < batch->count; i++) {
         struct http_call *call = take_call(batch, i);
         if (!call)
             continue;
-        memcpy(call->why, why, strlen(why) + 1);
+        if (carrier) {
+            memcpy(call->why, carrier->why, sizeof call->why);
+            call->fault = carrier->fault;
+        }
         http_call_finish(call, st);
     }
     batch_free(batch);
@@ -171,7 +174,7 @@ static void timer_fired(void *arg)
     if (batch->review_ms && loop_now_ms() >= batch->review_ms) {
         batch->review_ms = 0;
         if (!batch->remaining || !http_transfer_has_reached_server(batch->carrier->transfer)) {
-            fail_all(batch, ST_PEER, "");
+            fail_all(batch, ST_PEER, NULL);
             return;
         }
     }
@@ -237,7 +240,7 @@ static void carrier_done(void *arg, struct http_call *carrier, enum status st)
     if (!st && ((status >= 300 && status < 500) || status == 501 || status == 503))
         send_all_alone(batch);
     else
-        fail_all(batch, st && st != ST_CLOSED ? st : ST_PEER, http_call_why(carrier));
+        fail_all(batch, st && st != ST_CLOSED ? st : ST_PEER, carrier);
 }
 
 /* --- Sending --- */

@@ -37,6 +37,7 @@ struct http_call {
     struct http_transfer *transfer;
     struct http_response response;
     char why[200]; /* See http_call_why(). */
+    enum http_fault fault;
 };
 
 struct http_client {

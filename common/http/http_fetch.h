@@ -40,9 +40,9 @@ void http_fetcher_resume(struct http_fetcher *fetcher);
  * thread-safe. */
 void http_fetch_set_stop(bool (*stop)(void));
 /* Returns a message that says why the last call failed, such as "no connection (Connection
- * refused)". Returns "" if the call succeeded. The larder command classifies failures by parts of
- * this text. */
+ * refused)". Returns "" if the call succeeded. */
 const char *http_fetch_why(const struct http_fetcher *fetcher);
+enum http_fault http_fetch_fault(const struct http_fetcher *fetcher);
 /* Returns the HTTP status, or 0 if there was no response. It may also be called from `write`. */
 int http_fetch_status(const struct http_fetcher *fetcher);
 /* Returns the first response header with that name in any letter case, or NULL. */

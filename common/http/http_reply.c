@@ -168,6 +168,17 @@ void http_reply(struct http_request *req, int status, const void *body, size_t l
     finish(req, true);
 }
 
+/* Returns the value of Larder-Error. Clients decide by these codes, so they must not change. */
+static const char *error_code(enum status st)
+{
+    static const char *const codes[] = {
+        [ST_DENIED] = "NoPermission",         [ST_EXISTS] = "KeyExists",
+        [ST_PROTECTED] = "Protected",         [ST_QUOTA] = "QuotaExceeded",
+        [ST_LAST_ADMIN] = "LastAdmin",        [ST_SHARD_UNAVAILABLE] = "ShardUnavailable",
+        [ST_WRONG_SHARD] = "ShardUnavailable"};
+    return st < sizeof codes / sizeof *codes && codes[st] ? codes[st] : "Other";
+}
+
 void http_reply_status(struct http_request *req, enum status st, const char *detail)
 {
     int status = status_http(st);
@@ -184,6 +195,8 @@ void http_reply_status(struct http_request *req, enum status st, const char *det
         http_reply(req, status, NULL, 0);
         return;
     }
+    if (status >= 400 && !has_header(req, "Larder-Error: "))
+        http_reply_header(req, "Larder-Error", error_code(st));
     struct buf text = BUF_INIT;
     buf_adds(&text, detail ? detail : status_text(st));
     buf_addc(&text, '\n');

@@ -123,7 +123,8 @@ void http_reply(struct http_request *req, int status, const void *body, size_t l
 
 /* Responds with the HTTP status for `st` and one line of plain text. The text is `detail`, or
  * status_text(st) if `detail` is NULL. ST_NOT_FOUND has no body, as in minikeyvalue. A 503 gets a
- * Retry-After header and a 405 gets an Allow header, unless the caller has added one. */
+ * Retry-After header, a 405 an Allow header, and a text a Larder-Error header, unless the caller
+ * has added one. */
 void http_reply_status(struct http_request *req, enum status st, const char *detail);
 
 /*

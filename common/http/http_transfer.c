@@ -289,15 +289,20 @@ static void explain(struct http_transfer *transfer, CURLcode code)
     long number = 0;
     if (transfer->now.stage == HANDSHAKING) {
         (void)curl_easy_getinfo(transfer->easy, CURLINFO_SSL_VERIFYRESULT, &number);
+        call->fault = HTTP_FAULT_HANDSHAKE;
         (void)snprintf(call->why, sizeof call->why, HTTP_TLS_FAULT "%.190s",
                        code == CURLE_OPERATION_TIMEDOUT ? "the handshake timed out"
                        : code == CURLE_PEER_FAILED_VERIFICATION && number
-                           ? http_tls_certificate_fault(number)
-                           : http_tls_handshake_fault(detail));
+                           ? http_tls_certificate_fault(number, &call->fault)
+                           : http_tls_handshake_fault(detail, &call->fault));
         return;
     }
     if (code == CURLE_COULDNT_CONNECT)
         (void)curl_easy_getinfo(transfer->easy, CURLINFO_OS_ERRNO, &number);
+    if (proxy)
+        call->fault = HTTP_FAULT_PROXY;
+    else if (number == ECONNREFUSED)
+        call->fault = HTTP_FAULT_PORT_CLOSED;
     (void)snprintf(call->why, sizeof call->why, "%s%.190s", proxy ? HTTP_PROXY_FAULT : "",
                    number  ? strerror((int)number)
                    : proxy ? detail
@@ -332,6 +337,7 @@ static void handle_result(struct http_transfer *transfer, CURLcode code)
     } else if (now->socket_error) { /* The failure is local, not the server's. */
         finish(transfer, status_of_errno(now->socket_error));
     } else if (now->stage == EXCHANGING && call->response.status == 407 && is_forwarded(transfer)) {
+        call->fault = HTTP_FAULT_PROXY;
         (void)snprintf(call->why, sizeof call->why,
                        HTTP_PROXY_FAULT "it requires a valid user name and password (HTTP 407)");
         finish(transfer, ST_UNAVAILABLE);
@@ -795,6 +801,7 @@ static void resolve(struct http_transfer *transfer)
     } else if (name == HTTP_NAME_PENDING && loop_now_ms() < now->resolve_deadline_ms) {
         loop_timer_set(transfer->timer, RESOLVE_POLL_MS);
     } else {
+        transfer->call->fault = HTTP_FAULT_NAME;
         (void)snprintf(transfer->call->why, sizeof transfer->call->why, "%s",
                        gai_strerror(name == HTTP_NAME_PENDING ? EAI_AGAIN : error));
         fail_later(transfer, ST_UNAVAILABLE);

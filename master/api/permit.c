@@ -76,6 +76,8 @@ static void refuse(const struct permit *permit, enum status st, const char *why)
         /* Basic authentication is offered only if others cannot read the connection. */
         http_reply_headerf(req, "WWW-Authenticate", "%s realm=\"larder\"",
                            http_request_is_private(req) ? "Basic" : "AWS4-HMAC-SHA256");
+    } else if (st == ST_DENIED && permit->explained) {
+        http_reply_header(req, "Larder-Error", "DeniedByBucket");
     }
     http_reply_status(req, st, why);
 }

@@ -478,12 +478,15 @@ static void search_contents(struct s3 *s3, void (*found)(struct s3 *s3, enum sta
 /* Refuses the request after a search that has found something, or has failed. */
 static void refuse_deletion(struct s3 *s3, enum status st)
 {
-    if (s3_check(s3, st, NULL))
-        s3_refuse(
-            s3, S3_BucketNotEmpty,
-            s3_is_versioned(s3, &s3->key)
-                ? "The bucket is not empty. Delete all of its versions and delete markers first"
-                : NULL);
+    if (!s3_check(s3, st, NULL))
+        return;
+    bool is_versioned = s3_is_versioned(s3, &s3->key);
+    http_reply_header(s3->req, "Larder-Error",
+                      is_versioned ? "BucketHasVersions" : "BucketHasObjects");
+    s3_refuse(s3, S3_BucketNotEmpty,
+              is_versioned
+                  ? "The bucket is not empty. Delete all of its versions and delete markers first"
+                  : NULL);
 }
 
 static void settings_restored(struct s3 *s3)

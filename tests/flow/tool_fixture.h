@@ -267,6 +267,11 @@ const char *http_fetch_why(const struct http_fetcher *fetcher UNUSED)
     return "no connection";
 }
 
+enum http_fault http_fetch_fault(const struct http_fetcher *fetcher)
+{
+    return fetcher->status ? HTTP_FAULT_NONE : HTTP_FAULT_UNREACHABLE;
+}
+
 void http_fetch_set_stop(bool (*stop)(void) UNUSED)
 {
 }

@@ -232,10 +232,8 @@ enum batch_result batch_check_readable(const struct batch_job *job, const struct
 enum batch_result batch_not_stored(const struct batch_job *job, enum status st,
                                    const struct key *key, const char *md5)
 {
-    size_t len;
     struct listed_object existing;
-    if (st || client_status(job->client) != 403 ||
-        !strstr(client_body(job->client, &len), status_text(ST_EXISTS)))
+    if (st || client_status(job->client) != 403 || !client_refused(job->client, REFUSAL_KEY_EXISTS))
         return batch_explain(job, st, "store", key);
     bool known =
         *md5 && object_list_find(job->client, key, &existing, &st) == OBJECT_FOUND && *existing.md5;

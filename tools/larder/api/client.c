@@ -19,8 +19,6 @@
 #include "tools/larder/api/client.h"
 
 #include <ctype.h>
-#include <errno.h>
-#include <netdb.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -38,7 +36,6 @@
 #include "common/http/http_client.h"
 #include "common/http/http_fetch.h"
 #include "tools/larder/terminal/arguments.h"
-#include "tools/larder/terminal/failure.h"
 #include "tools/larder/terminal/interrupt.h"
 #include "tools/larder/terminal/local_config.h"
 #include "tools/larder/terminal/output.h"
@@ -68,12 +65,17 @@ enum {
     WHY_SIZE = 300
 };
 
+struct failure {
+    enum http_fault fault;
+    char why[WHY_SIZE];
+};
+
 struct client {
     struct http_fetcher *fetcher;
     char *masters[MASTERS_MAX + 1]; /* URLs such as "http://host:port", followed by NULL. */
     size_t count;
-    size_t current;                  /* The index of the current master. */
-    char why[MASTERS_MAX][WHY_SIZE]; /* The reason for each master's most recent failure. */
+    size_t current;                       /* The index of the current master. */
+    struct failure failures[MASTERS_MAX]; /* Each master's most recent failure. */
     /* The current master needs no probe until this time, on the clock of loop_now_ms(). */
     uint64_t alive_until;
     uint64_t down_until; /* All masters are assumed to be down until this time. */
@@ -85,7 +87,7 @@ struct client {
     /* The URL of the other shard's master that got the last request, or "" if the current master
      * got it. */
     char other[WHY_SIZE];
-    char other_why[WHY_SIZE]; /* The reason why the last probe of `other` failed, or "". */
+    struct failure other_failure; /* The failure of the last probe of `other`, if any. */
     /* The URLs of other shards' masters that passed a probe, each followed by '/'. */
     struct buf alive_others;
     uint64_t alive_others_until; /* The time at which `alive_others` expires. */
@@ -241,22 +243,24 @@ static enum found identify_server(struct client *client, char why[WHY_SIZE])
     return found;
 }
 
-/* Returns true, and writes the reason to `why`, if a probe did not reach its server. */
-static bool health_failed(const struct client *client, enum status st, char why[WHY_SIZE])
+/* Returns true, and fills in `failure`, if a probe did not reach its server. */
+static bool health_failed(const struct client *client, enum status st, struct failure *failure)
 {
-    int http = client_status(client);
-    if (st)
-        (void)snprintf(why, WHY_SIZE, "%s%s", http_fetch_why(client->fetcher),
-                       proxy_is_used() && (st == ST_PEER || st == ST_PEER_TIMEOUT)
-                           ? " (" HTTP_PROXY_FAULT "it sent no valid response)"
-                       : st == ST_PEER ? "; is another program listening on that port?"
-                                       : "");
-    else if (proxy_sent_error(client->fetcher))
-        (void)snprintf(why, WHY_SIZE,
-                       "no connection (" HTTP_PROXY_FAULT "it responded with HTTP %d)", http);
-    else
-        return false;
-    return true;
+    const char *why = http_fetch_why(client->fetcher);
+    failure->fault = HTTP_FAULT_PROXY;
+    if (proxy_is_used() && (st == ST_PEER || st == ST_PEER_TIMEOUT)) {
+        (void)snprintf(failure->why, WHY_SIZE, "%s (" HTTP_PROXY_FAULT "it sent no valid response)",
+                       why);
+    } else if (!st && proxy_sent_error(client->fetcher)) {
+        (void)snprintf(failure->why, WHY_SIZE,
+                       "no connection (" HTTP_PROXY_FAULT "it responded with HTTP %d)",
+                       client_status(client));
+    } else {
+        failure->fault = http_fetch_fault(client->fetcher);
+        (void)snprintf(failure->why, WHY_SIZE, "%s%s", why,
+                       st == ST_PEER ? "; is another program listening on that port?" : "");
+    }
+    return failure->fault != HTTP_FAULT_NONE;
 }
 
 /* Probes master `i`, and makes it the current master if the probe succeeds. Even a busy master
@@ -268,12 +272,11 @@ static enum found probe_master(struct client *client, size_t i)
                                         .name_timeout_ms = alone ? 0 : PROBE_DNS_MS,
                                         .connect_timeout_ms = alone ? CONNECT_MS : PROBE_CONNECT_MS,
                                         .timeout_ms = alone ? PROBE_ALONE_MS : PROBE_MS};
-    char *why = client->why[i];
     enum status st = send_to(client, client->masters[i], spec, "/admin/health");
     client->alive_until = 0;
-    if (health_failed(client, st, why))
+    if (health_failed(client, st, &client->failures[i]))
         return FOUND_NOTHING;
-    enum found found = identify_server(client, why);
+    enum found found = identify_server(client, client->failures[i].why);
     if (found == FOUND_MASTER) {
         client->current = i;
         client->sharded = client_header(client, "Larder-Shard") != NULL;
@@ -319,7 +322,7 @@ struct client *client_new(const char *masters)
     if (find_master(client) == FOUND_OTHER_SERVER) {
         for (size_t i = 0; i < client->count; i++)
             output_error("%s: %s. Specify the master with -m URL or LARDER_MASTER",
-                         client->masters[i], client->why[i]);
+                         client->masters[i], client->failures[i].why);
         client_free(client);
         return NULL;
     }
@@ -355,9 +358,9 @@ static enum status send_to_current(struct client *client, const struct http_call
     if (!st)
         client->sharded = client_header(client, "Larder-Shard") != NULL;
     client->alive_until = st ? 0 : loop_now_ms() + ALIVE_MS;
-    if (st)
-        (void)snprintf(client->why[client->current], WHY_SIZE, "%s",
-                       http_fetch_why(client->fetcher));
+    struct failure *failure = &client->failures[client->current];
+    failure->fault = http_fetch_fault(client->fetcher);
+    (void)snprintf(failure->why, WHY_SIZE, "%s", http_fetch_why(client->fetcher));
     return st;
 }
 
@@ -402,7 +405,7 @@ static bool switch_shard(struct client *client, unsigned long home)
     const char *url = client_header(client, "Location");
     size_t scheme = url ? url_scheme_length(url) : 0;
     char entry[WHY_SIZE + 1];
-    client->other_why[0] = 0;
+    client->other_failure.fault = HTTP_FAULT_NONE;
     if (!scheme)
         return false;
     (void)snprintf(client->other, WHY_SIZE, "%s%.*s", url_scheme(),
@@ -415,7 +418,7 @@ static bool switch_shard(struct client *client, unsigned long home)
     if (strstr(buf_text(&client->alive_others), entry))
         return true;
     enum status st = send_to(client, client->other, health, "/admin/health");
-    if (health_failed(client, st, client->other_why))
+    if (health_failed(client, st, &client->other_failure))
         return false;
     if (shard_of_response(client) == home)
         return switch_to(client, entry);
@@ -507,7 +510,7 @@ bool client_should_retry(const struct client *client, enum status st, unsigned *
     bool expired = client->down_since && loop_now_ms() - client->down_since >= GIVE_UP_MS;
     bool misconfigured = st == ST_UNAVAILABLE;
     for (size_t i = 0; i < client->count; i++)
-        misconfigured = misconfigured && failure_is_misconfiguration(client->why[i]);
+        misconfigured = misconfigured && http_fault_is_misconfiguration(client->failures[i].fault);
     if (!transient || client->outcome_unknown || expired || misconfigured || *tries == RETRIES)
         return false;
     interrupt_sleep((unsigned)RETRY_PAUSE_MS << (*tries)++);
@@ -636,6 +639,28 @@ const char *client_body(const struct client *client, size_t *len)
     return http_fetch_body(client->fetcher, len);
 }
 
+/* The code decides. Masters of earlier releases send none, so their words stand in for it. Those
+ * releases do not change, so neither do these words when a message is reworded. */
+bool client_refused(const struct client *client, enum refusal refusal)
+{
+    static const struct {
+        const char *code, *old_words;
+    } refusals[] = {
+        [REFUSAL_KEY_EXISTS] = {"KeyExists", "the key exists, and this master runs without"},
+        [REFUSAL_NO_PERMISSION] = {"NoPermission", "this access key"},
+        [REFUSAL_PROTECTED] = {"Protected", "--protect"},
+        [REFUSAL_QUOTA] = {"QuotaExceeded", "the write would exceed the"},
+        [REFUSAL_LAST_ADMIN] = {"LastAdmin", ", or use --force"},
+        [REFUSAL_BUCKET_HAS_OBJECTS] = {"BucketHasObjects", "not empty; delete its objects"},
+        [REFUSAL_BUCKET_HAS_VERSIONS] = {"BucketHasVersions", "Delete all of its versions"},
+        [REFUSAL_SHARD_UNAVAILABLE] = {"ShardUnavailable", "shard"}};
+    size_t len;
+    const char *code = client_header(client, "Larder-Error");
+    if (code)
+        return strcmp(code, refusals[refusal].code) == 0;
+    return strstr(client_body(client, &len), refusals[refusal].old_words) != NULL;
+}
+
 struct json *client_json(const struct client *client)
 {
     size_t len;
@@ -667,20 +692,17 @@ bool client_reason(const struct client *client, struct buf *out)
     return true;
 }
 
-/* Returns the advice for a failed connection. `why` contains the text of http_fetch_why(). */
-static const char *advice_for(const char *why)
+static const char *advice_for(enum http_fault fault)
 {
-    static const int lookup_errors[] = {EAI_NONAME, EAI_AGAIN, EAI_FAIL, EAI_NODATA};
-    if (strstr(why, strerror(ECONNREFUSED)))
+    if (fault == HTTP_FAULT_PORT_CLOSED)
         return ". Start it, or specify its address with -m URL or LARDER_MASTER";
-    for (size_t i = 0; i < sizeof lookup_errors / sizeof *lookup_errors; i++)
-        if (strstr(why, gai_strerror(lookup_errors[i])))
-            return ". The host name could not be resolved: check its spelling in -m URL or "
-                   "LARDER_MASTER, and this machine's DNS settings";
-    if (strstr(why, "no connection"))
+    if (fault == HTTP_FAULT_NAME)
+        return ". The host name could not be resolved: check its spelling in -m URL or "
+               "LARDER_MASTER, and this machine's DNS settings";
+    if (fault == HTTP_FAULT_UNREACHABLE)
         return ". Check the address in -m URL or LARDER_MASTER, that its machine is up, and that "
                "no firewall blocks the port";
-    if (strstr(why, "no response in time"))
+    if (fault == HTTP_FAULT_TIMEOUT)
         return ". It accepts connections but does not respond: check whether it is suspended or "
                "overloaded, or name another master with -m URL";
     return ". Check the address in -m URL or LARDER_MASTER, and the master's log";
@@ -689,24 +711,24 @@ static const char *advice_for(const char *why)
 static void explain_no_master(const struct client *client, struct buf *out)
 {
     const char *advice = "";
+    enum http_fault first = client->failures[0].fault;
     bool proxy_failed = false, running = false;
     for (size_t i = 0; i < client->count; i++) {
-        proxy_failed |= proxy_is_at_fault(client->why[i]);
-        running |= failure_is_rejection(client->why[i]);
-        advice = *advice ? advice : proxy_advice(client->why[i]);
+        proxy_failed |= client->failures[i].fault == HTTP_FAULT_PROXY;
+        running |= http_fault_is_rejection(client->failures[i].fault);
+        advice = *advice ? advice : proxy_advice(client->failures[i].fault);
     }
     buf_adds(out, proxy_failed ? ": the request failed at the proxy for"
                   : running    ? ": cannot use the master at"
                                : ": no master responds at");
     for (size_t i = 0; i < client->count; i++)
-        buf_addf(out, "%s %s: %s", i ? "," : "", client->masters[i], client->why[i]);
+        buf_addf(out, "%s %s: %s", i ? "," : "", client->masters[i], client->failures[i].why);
     if (!proxy_failed && !running)
-        buf_adds(out, advice_for(client->why[0]));
+        buf_adds(out, advice_for(first));
     buf_adds(out, advice);
     if (running)
         local_config_advise(out);
-    if (!local_config_master() &&
-        (strstr(client->why[0], "TLS only") || strstr(client->why[0], "unknown CA")))
+    if (!local_config_master() && (first == HTTP_FAULT_TLS_ONLY || first == HTTP_FAULT_UNKNOWN_CA))
         buf_adds(out, ". If 'larder server' runs the store on this machine, use --store DIR");
 }
 
@@ -714,6 +736,7 @@ void client_why(const struct client *client, enum status st, struct buf *out)
 {
     struct buf reason = BUF_INIT;
     const char *master = client_responder(client);
+    const struct failure *other = &client->other_failure;
     if (st == ST_UNAVAILABLE) {
         explain_no_master(client, out);
     } else if (st == ST_PEER_TIMEOUT) {
@@ -722,14 +745,14 @@ void client_why(const struct client *client, enum status st, struct buf *out)
         buf_addf(out, ": the connection to %s was lost%s", master,
                  client->outcome_unknown ? "" : "; try again");
     } else if (st == ST_SHARD_UNAVAILABLE &&
-               (proxy_is_at_fault(client->other_why) || failure_is_rejection(client->other_why))) {
-        buf_addf(out, ": the request was redirected to the master at %s: %s%s", master,
-                 client->other_why, proxy_advice(client->other_why));
+               (other->fault == HTTP_FAULT_PROXY || http_fault_is_rejection(other->fault))) {
+        buf_addf(out, ": the request was redirected to the master at %s: %s%s", master, other->why,
+                 proxy_advice(other->fault));
     } else if (st == ST_SHARD_UNAVAILABLE) {
         buf_addf(out,
                  ": the request was redirected to the master at %s, which is unreachable from here "
                  "or keeps redirecting; check 'larder status' and that master's --advertise%s",
-                 master, proxy_advice(client->other_why));
+                 master, proxy_advice(other->fault));
     } else if (st) {
         buf_addf(out, ": %s", status_text(st));
     } else {
@@ -741,7 +764,7 @@ void client_why(const struct client *client, enum status st, struct buf *out)
             local_config_advise(out);
         else if (http == 307 || http == 409)
             buf_adds(out, "; try again in a moment");
-        else if (http == 503 && !strstr(buf_text(&reason), "shard"))
+        else if (http == 503 && !client_refused(client, REFUSAL_SHARD_UNAVAILABLE))
             buf_adds(out, "; check the volumes with 'larder status'");
     }
     const char *unknown = status_text(ST_OUTCOME_UNKNOWN);

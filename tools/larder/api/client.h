@@ -93,6 +93,20 @@ void client_each_header(const struct client *client,
                         void (*fn)(void *arg, const char *name, const char *value), void *arg);
 const char *client_body(const struct client *client, size_t *len);
 
+/* The refusals that need to be told apart, although they share their HTTP status with others. */
+enum refusal {
+    REFUSAL_KEY_EXISTS,
+    REFUSAL_NO_PERMISSION,
+    REFUSAL_PROTECTED,
+    REFUSAL_QUOTA,
+    REFUSAL_LAST_ADMIN,
+    REFUSAL_BUCKET_HAS_OBJECTS,
+    REFUSAL_BUCKET_HAS_VERSIONS,
+    REFUSAL_SHARD_UNAVAILABLE
+};
+/* Returns whether the last response, which must be an error, is this refusal. */
+bool client_refused(const struct client *client, enum refusal refusal) MUST_CHECK;
+
 /* Parses the body as JSON, or returns NULL if it is not valid JSON. Free the result with
  * json_free(). */
 struct json *client_json(const struct client *client) MUST_CHECK;

@@ -40,7 +40,9 @@ static enum outcome destroy_one(const struct destruction *destruction,
         client_why(destruction->client, st, &why);
     bool continues = destruction->report(destruction->arg, version, gone ? NULL : &why);
     buf_free(&why);
-    return !continues ? STOPPED : gone ? DESTROYED : REMAINS;
+    if (!continues)
+        return STOPPED;
+    return gone ? DESTROYED : REMAINS;
 }
 
 bool destroy_versions(const struct destruction *destruction, const struct key *key, struct buf *why)

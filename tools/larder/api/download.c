@@ -476,7 +476,7 @@ static enum get_outcome get_fetch(struct get *get)
     bool from_proxy = !st && proxy_sent_error(get->fetcher);
     if (st)
         (void)snprintf(get->why, sizeof get->why, "%.200s: %.200s%s", buf_text(&get->location),
-                       http_fetch_why(get->fetcher), proxy_advice(http_fetch_why(get->fetcher)));
+                       http_fetch_why(get->fetcher), proxy_advice(http_fetch_fault(get->fetcher)));
     else if (http == 404 && !from_proxy)
         (void)snprintf(get->why, sizeof get->why,
                        "no intact replica is available. The last one tried, %.200s, is missing "

@@ -85,7 +85,9 @@ static enum presence find_listed(struct client *client, const struct key *prefix
         return failure_of(client, *st);
     struct json *page = client_json(client);
     const struct json *keys = json_member(page, "keys");
-    enum presence presence = !json_is_list(keys) ? FAILED : json_count(keys) ? PRESENT : ABSENT;
+    enum presence presence = FAILED;
+    if (json_is_list(keys))
+        presence = json_count(keys) ? PRESENT : ABSENT;
     json_free(page);
     return presence;
 }
@@ -117,9 +119,9 @@ static enum s3_url_meaning decide_unread(struct client *client, const char *url,
     if (!key_from_bytes(&key, bytes.data, bytes.len) && !key_is_admin(key.bytes, key.len))
         writable = find_permission(client, &key, st);
     buf_free(&bytes);
-    return writable == PRESENT  ? S3_URL_UNKNOWN
-           : writable == DENIED ? S3_URL_LITERAL
-                                : S3_URL_FAILED;
+    if (writable == PRESENT)
+        return S3_URL_UNKNOWN;
+    return writable == DENIED ? S3_URL_LITERAL : S3_URL_FAILED;
 }
 
 static enum s3_url_meaning decide(struct client *client, const char *url, const struct key *literal,
@@ -128,10 +130,12 @@ static enum s3_url_meaning decide(struct client *client, const char *url, const 
     enum status st;
     enum presence presence =
         use == S3_URL_KEY ? find_key(client, literal, &st) : find_prefix(client, literal, &st);
-    enum s3_url_meaning meaning = presence == PRESENT  ? S3_URL_LITERAL
-                                  : presence == ABSENT ? S3_URL_BUCKET
-                                  : presence == DENIED ? decide_unread(client, url, literal, &st)
-                                                       : S3_URL_FAILED;
+    if (presence == PRESENT)
+        return S3_URL_LITERAL;
+    if (presence == ABSENT)
+        return S3_URL_BUCKET;
+    enum s3_url_meaning meaning =
+        presence == DENIED ? decide_unread(client, url, literal, &st) : S3_URL_FAILED;
     if (meaning == S3_URL_FAILED)
         client_explain(client, st, "check whether the store has the literal name", literal);
     return meaning;

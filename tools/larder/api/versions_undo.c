@@ -257,7 +257,9 @@ enum undo_result versions_undo_unlink(struct undo *undo)
     int http = st ? 0 : client_status(undo->client);
     if (http == 400)
         return refuse(undo, ": it is unlinked, and the master is too old to undo that. Upgrade it");
-    return http == 201 ? UNDO_DONE : http == 404 ? refuse(undo, changed) : fail(undo, st);
+    if (http == 404)
+        return refuse(undo, changed);
+    return http == 201 ? UNDO_DONE : fail(undo, st);
 }
 
 /* Returns ST_OK if the key is unlinked, and ST_NOT_FOUND if it is not. */

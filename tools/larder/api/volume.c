@@ -24,7 +24,6 @@
 #include "common/http/http_client.h"
 #include "common/http/http_fetch.h"
 #include "tools/larder/api/client.h"
-#include "tools/larder/terminal/failure.h"
 #include "tools/larder/terminal/interrupt.h"
 #include "tools/larder/terminal/proxy.h"
 
@@ -78,12 +77,12 @@ static enum status fetch(struct http_fetcher *fetcher, const struct http_call_sp
         *http = st ? 0 : http_fetch_status(fetcher);
         bool unresponsive = st == ST_PEER_TIMEOUT && spec->timeout_ms == PROMPT_MS;
         if (!is_transient(st, *http) || unresponsive || interrupt_seen() ||
-            (st && failure_is_misconfiguration(http_fetch_why(fetcher))))
+            http_fault_is_misconfiguration(http_fetch_fault(fetcher)))
             break;
     }
     if (st)
         (void)snprintf(why, VOLUME_WHY, "%s %.200s: %s%s", spec->method, spec->url,
-                       http_fetch_why(fetcher), proxy_advice(http_fetch_why(fetcher)));
+                       http_fetch_why(fetcher), proxy_advice(http_fetch_fault(fetcher)));
     return st;
 }
 

@@ -178,7 +178,8 @@ static bool remove_bucket(struct job *job)
     bool removed = buckets_remove(job->client, job->bucket, &job->why);
     if (removed)
         buf_addf(&job->out, "removed the bucket %s\n", job->bucket);
-    else if (strstr(buf_text(&job->why), "not empty"))
+    else if (client_refused(job->client, REFUSAL_BUCKET_HAS_OBJECTS) ||
+             client_refused(job->client, REFUSAL_BUCKET_HAS_VERSIONS))
         buf_addf(&job->why,
                  ". To destroy its objects and versions, run 'larder rm -r --versions %s/'",
                  job->bucket);
@@ -247,10 +248,15 @@ static bool keep_trying(struct job *job, bool (*attempt)(struct job *job))
 static int run_job(struct job *job)
 {
     const struct bucket_options *options = job->options;
-    bool done = !*job->bucket                         ? keep_trying(job, list_buckets)
-                : options->remove                     ? keep_trying(job, remove_bucket)
-                : options->create || job->has_changes ? keep_trying(job, change_bucket)
-                                                      : show_bucket(job);
+    bool done;
+    if (!*job->bucket)
+        done = keep_trying(job, list_buckets);
+    else if (options->remove)
+        done = keep_trying(job, remove_bucket);
+    else if (options->create || job->has_changes)
+        done = keep_trying(job, change_bucket);
+    else
+        done = show_bucket(job);
     bool complete = buf_ok(&job->out);
     if (complete)
         output_bytes(buf_text(&job->out), job->out.len);

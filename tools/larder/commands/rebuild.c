@@ -132,7 +132,9 @@ static enum status choose_shard(const struct rebuild *rebuild, unsigned *chosen)
         output_error("the master of shard %u is running at %s; stop it first", *chosen,
                      running->address);
     buf_free(&all);
-    return found != 1 ? ST_BAD_REQUEST : running ? ST_BUSY : ST_OK;
+    if (found != 1)
+        return ST_BAD_REQUEST;
+    return running ? ST_BUSY : ST_OK;
 }
 
 /* Gets --replicas, --subvolumes and the volumes from the running shards. */

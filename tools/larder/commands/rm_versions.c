@@ -189,7 +189,8 @@ static bool report(void *arg, const struct listed_object *version, const struct 
     (void)snprintf(action, sizeof action, "destroy version %s of",
                    version_id_text(version->version, id));
     work->result = batch_fail_request(work->job, action, why);
-    if (client_status(work->job->client) == 403 && !strstr(buf_text(why), "this access key"))
+    if (client_status(work->job->client) == 403 &&
+        !client_refused(work->job->client, REFUSAL_NO_PERMISSION))
         work->result = BATCH_FAILED;
     return work->result == BATCH_FAILED && !interrupt_seen();
 }

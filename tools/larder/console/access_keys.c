@@ -67,14 +67,6 @@ void route_access_keys(struct visit *visit)
     json_free(list);
 }
 
-/* The master ends some refusals with an option of `larder key` that the console lacks. */
-static void drop_force_advice(struct buf *why)
-{
-    const char *advice = strstr(buf_text(why), ", or use --force");
-    if (advice)
-        buf_truncate(why, (size_t)(advice - why->data));
-}
-
 /* Applies the change, and renders the new secret key or redirects to the list. */
 static bool apply(struct visit *visit, enum account_action action, const char *name,
                   struct account_text *wanted, struct buf *why)
@@ -99,7 +91,14 @@ static bool apply(struct visit *visit, enum account_action action, const char *n
         visit_redirect(visit, "/access-keys?done=remove");
     else
         visit->request->status = call.was_unavailable ? 502 : 409;
-    drop_force_advice(why);
+    /* The master's own message advises --force, which the console lacks. */
+    if (!ok && client_refused(visit->session.client, REFUSAL_LAST_ADMIN)) {
+        buf_clear(why);
+        buf_addf(why,
+                 "'%s' is the last access key that can administer the store or its access keys. "
+                 "Add another one first",
+                 name);
+    }
     permissions_free(&may);
     account_text_free(&stored);
     buf_free(&missing);

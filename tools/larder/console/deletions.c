@@ -163,13 +163,13 @@ static bool try_remove_bucket(struct visit *visit, const char *name, bool emptie
     struct client *client = visit->session.client;
     struct buf why = BUF_INIT;
     bool gone = buckets_remove(client, name, &why) || client_status(client) == 404;
-    bool has_content = !gone && client_status(client) == 409 && strstr(buf_text(&why), "not empty");
+    bool conflicts = client_status(client) == 409;
     bool responds = true;
     if (gone)
         visit_redirect(visit, "/buckets?done=delete");
-    else if (has_content && strstr(buf_text(&why), "versions"))
+    else if (conflicts && client_refused(client, REFUSAL_BUCKET_HAS_VERSIONS))
         refuse_versioned_bucket(visit);
-    else if (has_content && !emptied)
+    else if (conflicts && client_refused(client, REFUSAL_BUCKET_HAS_OBJECTS) && !emptied)
         responds = false;
     else
         visit_fail_with(

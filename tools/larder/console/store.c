@@ -148,8 +148,7 @@ void session_end(struct session *session)
 
 bool session_exceeds_quota(const struct session *session)
 {
-    return session->status == 403 && strstr(buf_text(&session->why), "exceed") &&
-           strstr(buf_text(&session->why), "quota");
+    return session->status == 403 && client_refused(session->client, REFUSAL_QUOTA);
 }
 
 bool store_send(struct session *session, const struct http_call_spec *spec, const char *path)

@@ -36,7 +36,7 @@ void visit_fail(struct visit *visit, const char *doing)
         title = "The bucket is full";
     } else if (status == 401 || status == 403) {
         title = "The master denied access";
-        if (!visit->console->logins && !strstr(buf_text(&text), "--protect"))
+        if (!visit->console->logins && !client_refused(visit->session.client, REFUSAL_PROTECTED))
             buf_adds(&text, " Run 'larder console --credentials FILE' with an access key that "
                             "permits this.");
     }

@@ -33,10 +33,8 @@
 #include "tools/larder/api/volume.h"
 #include "tools/larder/recovery/response.h"
 #include "tools/larder/terminal/arguments.h"
-#include "tools/larder/terminal/failure.h"
 #include "tools/larder/terminal/interrupt.h"
 #include "tools/larder/terminal/output.h"
-#include "tools/larder/terminal/proxy.h"
 
 struct name {
     char text[VOLUME_NAME_MAX + 1];
@@ -606,7 +604,8 @@ static enum status probe_volume(struct inventory *inventory, size_t i, struct ht
     enum status st = fetch_health(&probe, &health, why);
     if (!st)
         st = volume_list(fetcher, volume->address, "", 0, &root, why);
-    if (st && (proxy_is_at_fault(why) || failure_is_rejection(why)))
+    enum http_fault fault = http_fetch_fault(fetcher);
+    if (st && (fault == HTTP_FAULT_PROXY || http_fault_is_rejection(fault)))
         output_error("the volume %s cannot be read: %s", volume->name, why);
     else if (st && *why)
         output_error(

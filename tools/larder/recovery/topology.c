@@ -17,7 +17,6 @@
 #include "common/format/url.h"
 #include "common/http/http_fetch.h"
 #include "tools/larder/api/client.h"
-#include "tools/larder/terminal/failure.h"
 #include "tools/larder/terminal/interrupt.h"
 #include "tools/larder/terminal/output.h"
 #include "tools/larder/terminal/proxy.h"
@@ -104,6 +103,7 @@ static enum status fetch_reports(struct topology *topology, const struct buf *he
     for (size_t next = 0; next < map->count && !interrupt_seen();) {
         char address[SHARD_ADDRESS];
         const char *why = "its address is not known";
+        enum http_fault fault = HTTP_FAULT_NONE;
         size_t i = next++;
         struct shard *shard = &map->shards[i];
         struct shard_report *report = &topology->reports[i];
@@ -112,11 +112,15 @@ static enum status fetch_reports(struct topology *topology, const struct buf *he
             topology->why[0] = 0;
         if (heartbeat && shard->name == map->self)
             continue;
-        for (size_t j = 0; why && shard_master(shard, j, address); j++)
+        for (size_t j = 0; why && shard_master(shard, j, address); j++) {
             why = fetch_report(topology, fetcher, i, address, heartbeat);
-        if (why && !topology->why[0])
+            fault = proxy_sent_error(fetcher) ? HTTP_FAULT_PROXY : http_fetch_fault(fetcher);
+        }
+        if (why && !topology->why[0]) {
+            topology->fault = fault;
             (void)snprintf(topology->why, sizeof topology->why, "shard %u (%.100s): %.*s",
                            shard->name, shard->masters, (int)strcspn(why, "\r\n"), why);
+        }
         if (!report->map)
             continue;
         const struct shard *itself = shard_map_find(report->map, shard->name);
@@ -168,13 +172,13 @@ enum status topology_require_all(struct topology *topology, struct client *clien
     if (!topology->map->number)
         output_error("could not %s: this master has not joined the store yet; use another one",
                      doing);
-    else if (proxy_is_at_fault(topology->why) || failure_is_rejection(topology->why))
+    else if (topology->fault == HTTP_FAULT_PROXY || http_fault_is_rejection(topology->fault))
         output_error("could not %s, which requires all shards: %s%s", doing, topology->why,
-                     proxy_advice(topology->why));
+                     proxy_advice(topology->fault));
     else
         output_error("could not %s, which requires all shards: %s. Start its master. If its index "
                      "is lost, use 'larder restore' or 'larder rebuild --join URL'%s",
-                     doing, topology->why, proxy_advice(topology->why));
+                     doing, topology->why, proxy_advice(topology->fault));
     return ST_SHARD_UNAVAILABLE;
 }
 

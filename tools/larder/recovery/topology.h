@@ -7,6 +7,7 @@
 
 #include "common/base/status.h"
 #include "common/format/shard_map.h"
+#include "common/http/http_client.h"
 
 struct client;
 struct owner_list;
@@ -19,7 +20,8 @@ struct topology {
     struct shard_report *reports;
     char store[IDENTITY_SIZE + 1];
     struct json *volume_list; /* The last report that included the volume list, or NULL. */
-    char why[300]; /* The reason why the first unresponsive shard has no report, or "". */
+    char why[300];         /* The reason why the first unresponsive shard has no report, or "". */
+    enum http_fault fault; /* The cause of `why`, if that shard sent no response. */
 };
 
 /* Gets the shard list from the client's master, and then a report from each shard. Prints an error

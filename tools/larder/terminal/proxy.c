@@ -15,7 +15,6 @@
 #include "common/format/address.h"
 #include "common/http/http_client.h"
 #include "common/http/http_fetch.h"
-#include "tools/larder/terminal/failure.h"
 #include "tools/larder/terminal/output.h"
 
 enum { DEFAULT_PORT = 1080 }; /* This is libcurl's default for every kind of proxy. */
@@ -93,15 +92,9 @@ bool proxy_sent_error(const struct http_fetcher *fetcher)
     return !server || strncmp(server, "larder", strlen("larder")) != 0;
 }
 
-bool proxy_is_at_fault(const char *why)
+const char *proxy_advice(enum http_fault fault)
 {
-    return proxy_is_used() && strstr(why, "(" HTTP_PROXY_FAULT);
-}
-
-/* A TLS error or a refused signature shows that the server is reachable, so neither leads to the
- * advice to use a proxy. */
-const char *proxy_advice(const char *why)
-{
-    bool unreachable = strstr(why, "no connection") && !failure_is_rejection(why);
-    return (proxy_is_used() ? proxy_is_at_fault(why) : unreachable) ? advice : "";
+    bool unreachable = fault == HTTP_FAULT_NAME || fault == HTTP_FAULT_PORT_CLOSED ||
+                       fault == HTTP_FAULT_UNREACHABLE;
+    return fault == HTTP_FAULT_PROXY || (unreachable && !proxy_is_used()) ? advice : "";
 }

@@ -5,6 +5,7 @@
 #include <stdbool.h>
 
 #include "common/base/attr.h"
+#include "common/http/http_client.h"
 
 struct http_fetcher;
 
@@ -18,14 +19,9 @@ bool proxy_is_used(void);
  * reports that it cannot reach a server, or is not allowed to. */
 bool proxy_sent_error(const struct http_fetcher *fetcher);
 
-/* In the functions below, `why` is any text that contains the result of http_fetch_why(). */
-
-/* Returns whether the request failed at the proxy, so that the server may well be running. */
-bool proxy_is_at_fault(const char *why);
-
 /* Returns advice to append to an error message, or "" if there is none. There is advice if the
  * request failed at the proxy, or if a direct connection failed while http_proxy or a similar
  * variable is set. The advice starts with ". ", and never contains a password. */
-const char *proxy_advice(const char *why);
+const char *proxy_advice(enum http_fault fault);
 
 #endif

@@ -1,0 +1,148 @@
+"""The CLI and the console decide by a refusal's code, and by its words only if the master sends no code."""
+import re
+import threading
+import unittest
+from contextlib import closing
+from http.client import HTTPConnection
+from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from pathlib import Path
+from tempfile import TemporaryDirectory
+
+from access import file_with
+from console import Console
+from console_user import User, text_of
+from harness import ClusterTest, build_release, fetch, from_release
+from masters import MastersTest, have_etcd
+from shards import ShardsTest
+
+SECRET = ("--secret", file_with("the secret of this test's cluster\n"))
+
+
+class Decisions:
+    """The cases. A subclass defines reach(), which returns the URL of a started master."""
+
+    def begin(self, *options, **more):
+        self.cluster = self.new_cluster(volumes=1, subvolumes=1, master_options=options, start=False, **more)
+        self.url = self.reach()
+        console = Console(self.cluster, "-m", self.url, *more.get("volume_options", ()))
+        self.user = User(self.enterContext(console))
+
+    def larder(self, *args, status=0):
+        done = self.cluster.larder(*args, "-m", self.url)
+        self.assertEqual(done.returncode, status, done.stderr)
+        return done.stderr.decode()
+
+    def test_only_a_bucket_without_versions_is_emptied(self):
+        self.begin()
+        for bucket, options in (("versions", ()), ("history", ("--versioning", "on"))):
+            self.larder("bucket", bucket, "--create", *options)
+            self.expect(self.cluster.put(f"/{bucket}/a", "x"), 201)
+            self.assertIn("larder rm -r --versions", self.larder("bucket", bucket, "--remove", status=1))
+        self.assertIn("It keeps versions", text_of(self.expect(self.user.delete_folder("/history/"), 409)))
+        self.expect(self.cluster.get("/history/a"), 200)
+        self.expect(self.user.delete_folder("/versions/"), 303)
+        self.expect(self.cluster.get("/versions/a"), 404)
+
+    def test_existing_keys_protection_and_quotas(self):
+        self.begin("--protect")
+        self.larder("bucket", "small", "--create", "--quota", "1K")
+        self.patiently(lambda: self.cluster.put("/small/a", "x"), 201)
+        folder = self.enterContext(TemporaryDirectory())
+        Path(folder, "a").write_text("x")
+        self.larder("put", "-r", folder, "/small/")
+        refusal = self.expect(self.user.post("/delete", key="/small/a"), 502)
+        self.assertNotIn("--credentials", text_of(refusal))
+        self.assertIn("The bucket is full", text_of(self.user.upload("/small/b", bytes(2048))))
+
+    def test_a_missing_permission_stops_the_removal_of_versions(self):
+        self.begin("--overwrite", "--credentials", file_with("reader reader-secret read\n"), *SECRET,
+                   volume_options=SECRET)
+        self.larder("bucket", "history", "--create", "--versioning", "on", *SECRET)
+        for _ in range(3):
+            self.larder("put", "/history/a", file_with("x"), *SECRET)
+        said = self.larder("rm", "--versions", "--yes", "/history/a", "--credentials",
+                           file_with("reader reader-secret\n"), status=1)
+        self.assertEqual(said.count("could not destroy"), 1, said)
+
+    def test_the_last_admin_stays(self):
+        self.begin("--credentials", file_with("reader reader-secret read\n"), *SECRET, volume_options=SECRET)
+        self.expect(self.user.post("/add-access-key", name="boss", permissions="keys"), 200)
+        refusal = text_of(self.expect(self.user.post("/remove-access-key", name="boss"), 409))
+        self.assertIn("Add another one first", refusal)
+        self.assertNotIn("--force", refusal)
+
+
+def reword(body):
+    """Replaces an error's message. For a bucket, it is an earlier master's message for the opposite case."""
+    if b"<Message>" not in body:
+        return b"no\n"
+    opposite = (b"the bucket is not empty; delete its objects first" if b"of its versions" in body else
+                b"The bucket is not empty. Delete all of its versions and delete markers first")
+    return re.sub(rb"(?<=<Message>)[^<]*", opposite, body)
+
+
+class Rewording(BaseHTTPRequestHandler):
+    def relay(self):
+        with closing(HTTPConnection("127.0.0.1", self.server.master_port)) as master:
+            sent = self.rfile.read(int(self.headers.get("Content-Length", 0)))
+            master.request(self.command, self.path, sent or None, dict(self.headers))
+            response = master.getresponse()
+            body = response.read()
+        headers = {name.lower(): value for name, value in response.getheaders()} | {"connection": "close"}
+        headers.pop("transfer-encoding", None)
+        if response.status >= 400 and body:
+            body = reword(body)
+            headers["content-length"] = len(body)
+        self.send_response_only(response.status)
+        for name, value in headers.items():
+            self.send_header(name, value)
+        self.end_headers()
+        self.wfile.write(body)
+
+    do_GET = do_HEAD = do_PUT = do_POST = do_DELETE = relay
+
+
+class RewordedTest(Decisions, ClusterTest):
+
+    def reach(self):
+        self.cluster.volumes[0].start()
+        self.cluster.start_master()
+        proxy = self.enterContext(ThreadingHTTPServer(("127.0.0.1", 0), Rewording))
+        proxy.master_port = self.cluster.port
+        threading.Thread(target=proxy.serve_forever, args=(0.01,)).start()
+        self.addCleanup(proxy.shutdown)
+        return f"http://127.0.0.1:{proxy.server_port}"
+
+
+class EarlierMasterTest(Decisions, ClusterTest):
+
+    def reach(self):
+        self.cluster.master.argv = from_release(build_release("86706ca"), self.cluster.master.argv)
+        self.cluster.volumes[0].start()
+        self.cluster.start_master()
+        return self.cluster.url
+
+
+def check_codes(test, store, masters):
+    test.patiently(lambda: fetch("PUT", store.url + "/admin/buckets/full", b""), 200)
+    test.expect(store.put("/full/a", "x"), 201)
+    for master in masters:
+        for response, code in ((fetch("PUT", master.url + "/full/a", b"y"), "KeyExists"),
+                               (fetch("DELETE", master.url + "/admin/buckets/full"), "BucketHasObjects")):
+            test.assertEqual(response.headers.get("larder-error"), code)
+
+
+class ShardedTest(ShardsTest):
+
+    def test_every_shard_returns_the_code(self):
+        store = self.new_store(shards=2, volumes=1, master_options=[])
+        check_codes(self, store, store.shards)
+
+
+@unittest.skipUnless(have_etcd(), "etcd is not installed")
+class FollowerTest(MastersTest):
+
+    def test_a_follower_returns_the_code(self):
+        store = self.new_masters(masters=2, volumes=1, master_options=[])
+        store.writer()
+        check_codes(self, store, store.followers())
