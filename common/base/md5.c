@@ -163,6 +163,15 @@ void md5_hex(const unsigned char digest[MD5_SIZE], char hex[MD5_HEX + 1])
     hex_encode(hex, digest, MD5_SIZE);
 }
 
+enum status md5_finish_hex(struct md5 *md5, char hex[MD5_HEX + 1])
+{
+    unsigned char digest[MD5_SIZE];
+    enum status st = md5_finish(md5, digest);
+    if (!st)
+        md5_hex(digest, hex);
+    return st;
+}
+
 int md5_parse(const char *text, char hex[MD5_HEX + 1])
 {
     size_t len = strlen(text);

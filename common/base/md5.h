@@ -27,6 +27,8 @@ void md5_free(struct md5 *md5);
 void md5_update(struct md5 *md5, const void *data, size_t len);
 /* Returns ST_OK or ST_INTERNAL. Afterwards, only md5_free() may be called. */
 enum status md5_finish(struct md5 *md5, unsigned char digest[MD5_SIZE]) MUST_CHECK;
+/* Works like md5_finish(), followed by md5_hex() if that succeeds. */
+enum status md5_finish_hex(struct md5 *md5, char hex[MD5_HEX + 1]) MUST_CHECK;
 
 /* Computes the digest of `a` followed by `b`, which may be NULL if b_len is 0. Returns ST_OK or
  * ST_INTERNAL. */

@@ -172,11 +172,9 @@ uint64_t hasher_position(const struct hasher *hasher)
 
 enum status hasher_finish(struct hasher *hasher, struct trailer *trailer)
 {
-    unsigned char md5[MD5_SIZE];
-    enum status st = md5_finish(hasher->md5, md5);
+    enum status st = md5_finish_hex(hasher->md5, trailer->md5);
     if (st)
         return st;
-    md5_hex(md5, trailer->md5);
     block_digest_finish(hasher->digest, trailer->digest);
     return ST_OK;
 }

@@ -118,7 +118,6 @@ static bool is_expected_response(const struct reader *reader, const struct http_
  */
 static bool verify_md5(struct reader *reader, const char *data, size_t len)
 {
-    unsigned char digest[MD5_SIZE];
     char hex[MD5_HEX + 1];
     if (!reader->received) {
         md5_free(reader->md5);
@@ -131,10 +130,9 @@ static bool verify_md5(struct reader *reader, const char *data, size_t len)
     md5_update(reader->md5, data, len);
     if (reader->received + len < reader->spec.length)
         return true;
-    reader->md5_error = md5_finish(reader->md5, digest);
+    reader->md5_error = md5_finish_hex(reader->md5, hex);
     if (reader->md5_error)
         return false;
-    md5_hex(digest, hex);
     return !strcmp(hex, reader->spec.object->rec.md5);
 }
 

@@ -145,10 +145,8 @@ void backfill_leave(struct backfill *backfill)
 static enum check_result finish_pending(struct backfill *backfill, const struct store_op *op,
                                         const struct store_object *object)
 {
-    unsigned char md5[MD5_SIZE];
-    if (md5_finish(backfill->md5, md5))
+    if (md5_finish_hex(backfill->md5, backfill->late_md5))
         return CHECK_FAILED;
-    md5_hex(md5, backfill->late_md5);
     checksums_finish_pending(backfill->sums);
     return check_digest(op, object, backfill->sums);
 }

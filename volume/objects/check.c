@@ -25,11 +25,9 @@ void check_log(const struct store_op *op, uint64_t offset, const char *error, co
 enum check_result check_md5(const struct store_op *op, const struct store_object *object,
                             struct md5 *md5)
 {
-    unsigned char digest[MD5_SIZE];
     char hex[MD5_HEX + 1];
-    if (md5_finish(md5, digest))
+    if (md5_finish_hex(md5, hex))
         return CHECK_FAILED;
-    md5_hex(digest, hex);
     if (!strcmp(hex, object->attributes.md5) || planted("skip-read-check"))
         return CHECK_GOOD;
     check_log(op, object->size, "the object is corrupt and is not sent. Its MD5 is ", hex);

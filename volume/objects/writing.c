@@ -380,15 +380,13 @@ static enum status set_time(struct writing *w, uint64_t time_ms)
 
 static enum status check_digest(struct writing *w, struct writing_end *end)
 {
-    unsigned char digest[MD5_SIZE];
     checksums_digest(w->sums, end->digest);
     if (end->expected_digest && strcmp(end->expected_digest, end->digest) != 0)
         return ST_DIGEST;
     if (w->md5) {
-        enum status st = md5_finish(w->md5, digest);
+        enum status st = md5_finish_hex(w->md5, end->md5);
         if (st)
             return st;
-        md5_hex(digest, end->md5);
     } else if (w->pending) {
         end->md5[0] = '\0';
         return w->written > CHECKSUMS_ABOVE ? ST_OK : ST_DIGEST; /* A part may have shrunk. */

@@ -128,11 +128,9 @@ static ssize_t read_some(const struct disk *disk, int fd, char *buffer, uint64_t
 static enum examine_result compare(struct examine *examine, struct md5 *md5,
                                    const struct store_attributes *attributes)
 {
-    unsigned char digest[MD5_SIZE];
     char hex[MD5_HEX + 1];
-    if (md5_finish(md5, digest))
+    if (md5_finish_hex(md5, hex))
         return EXAMINE_LATER;
-    md5_hex(digest, hex);
     if (attributes->malformed) {
         (void)snprintf(examine->reason, sizeof examine->reason,
                        "its MD5 or size attribute is malformed");
@@ -151,7 +149,6 @@ static enum examine_result compare(struct examine *examine, struct md5 *md5,
 static enum examine_result complete_pending(struct examine *examine, struct pass *pass,
                                             const char *expected)
 {
-    unsigned char md5[MD5_SIZE];
     char hex[MD5_HEX + 1], digest[BLOCK_DIGEST_HEX + 1];
     checksums_digest(pass->sums, digest);
     if (strcmp(digest, expected) != 0) {
@@ -159,9 +156,8 @@ static enum examine_result complete_pending(struct examine *examine, struct pass
                        "its block digest is %s but should be %s", digest, expected);
         return EXAMINE_CORRUPT;
     }
-    if (md5_finish(pass->md5, md5))
+    if (md5_finish_hex(pass->md5, hex))
         return EXAMINE_LATER;
-    md5_hex(md5, hex);
     checksums_finish_pending(pass->sums);
     pass->sums_file.durable = true;
     (void)checksum_file_commit(&pass->sums_file, examine->op, checksums_output(pass->sums));

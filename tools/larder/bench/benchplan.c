@@ -201,7 +201,6 @@ bool benchobject_matches(const struct benchplan *plan, const struct benchobject 
 bool benchobject_md5(const struct benchplan *plan, const struct benchobject *object, uint64_t size,
                      char hex[MD5_HEX + 1])
 {
-    unsigned char digest[MD5_SIZE];
     struct md5 *md5 = md5_new();
     if (!md5)
         return false;
@@ -210,10 +209,7 @@ bool benchobject_md5(const struct benchplan *plan, const struct benchobject *obj
         offset += piece.iov_len;
         md5_update(md5, piece.iov_base, piece.iov_len);
     }
-    enum status st = md5_finish(md5, digest);
+    enum status st = md5_finish_hex(md5, hex);
     md5_free(md5);
-    if (st)
-        return false;
-    md5_hex(digest, hex);
-    return true;
+    return st == ST_OK;
 }
