@@ -17,11 +17,13 @@ run_one()
     corpus=build/fuzz/corpus/$name
     amount=-max_total_time=$2
     seed=0 # libFuzzer chooses one
+    hang=60
     if [ "$2" = fixed ]; then
         corpus=$1/$name.corpus amount=-runs=50000 seed=1
+        hang=900 # tools/test.sh gives these runs only the processor time that other tests leave.
         mkdir "$corpus"
     fi
-    if "$3" "$amount" -seed="$seed" -max_len=20000 -timeout=60 -rss_limit_mb=1024 \
+    if "$3" "$amount" -seed="$seed" -max_len=20000 -timeout="$hang" -rss_limit_mb=1024 \
         -artifact_prefix="build/fuzz/crash-$name-" "$corpus" "$seeds" >"$log" 2>&1; then
         : >"$1/$name.passed"
         runs=$(sed -n 's/^Done \([0-9]*\) runs.*/\1/p' "$log")

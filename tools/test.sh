@@ -1,6 +1,6 @@
 #!/bin/bash
-# Runs every test of correctness, from a bare Debian on. It installs what is missing, compiles and checks
-# the style, and only then runs the tests, with fixed seeds. The last line is "N passed, N failed"; a check
+# Runs every test of correctness, from a bare Debian on. It installs what is missing, compiles, checks
+# the style, and runs the tests with fixed seeds. The last line is "N passed, N failed"; a check
 # of the style or a run under ThreadSanitizer counts as one test. The logs stay in build/logs.
 #
 # A failed test is never retried. The programs have AddressSanitizer and UBSan in them, except in the fault
@@ -152,8 +152,10 @@ summarize()
         lines || (traced && /^[A-Za-z_]/) { message[++lines] = $0 }' "$1"
 }
 
+# In the background, it leaves the summary to the main shell.
 finish()
 {
+    [ "$BASHPID" = $$ ] || exit 1
     cat "$failures"
     [ ! -s "$failures" ] || echo "To run only what has not passed: tools/test.sh --failed"
     awk '{passed += $1; failed += $2}
@@ -210,31 +212,41 @@ suite()
         "${prefix[@]}" python3 -B "tests/$4/run.py" "${options[@]}" "${@:5}"
 }
 
-# Compile. Nothing here runs beside a test.
+# These steps only compute, so they cannot fail by being slow. They get the processor time that the cluster
+# tests leave, and do not delay those.
+# shellcheck disable=SC2317 # called by start
+compute()
+{
+    chrt --idle --pid 0 "$BASHPID" 2>/dev/null
+    step one format make -s format-check
+    step one includes make includes
+    step one scripts make scripts
+    step one pages make pages
+    wanted unit && step needed unit-build "${sanitized[@]}" unit-build
+    wanted faults && step needed planted-build make "$jobs" PLANTED=1 all
+    wanted tsan-cluster && step needed tsan-build "${threads[@]}" programs
+    wanted tsan-unit && step needed tsan-unit-build "${threads[@]}" unit-threads-build
+    wanted fuzz && step needed fuzz-build make "$jobs" fuzz-build
+    # The analyzer runs faster if malloc uses huge pages. `make soak` gives it ten times as many states.
+    step one tidy env GLIBC_TUNABLES=glibc.malloc.hugetlb=1 make tidy TIDY_NODES=22500
+    step counted model make model
+    step counted fuzz make fuzz FUZZ_SECONDS=fixed
+    return 0
+}
+
 step needed deps tools/deps.sh test
 step needed build make "$jobs" programs
-step one format make -s format-check
-step one includes make includes
-step one scripts make scripts
-step one pages make pages
-wanted faults && step needed planted-build make "$jobs" PLANTED=1 all
-wanted cluster cluster-alone && step needed asan-build "${sanitized[@]}" programs
-wanted unit && step needed unit-build "${sanitized[@]}" unit-build
-wanted tsan-cluster && step needed tsan-build "${threads[@]}" programs
-wanted tsan-unit && step needed tsan-unit-build "${threads[@]}" unit-threads-build
-wanted fuzz && step needed fuzz-build make "$jobs" fuzz-build
+wanted cluster && step needed asan-build "${sanitized[@]}" programs
 wanted cluster && step needed earlier-releases make -s earlier-releases
-# The analyzer runs faster if malloc uses huge pages. `make soak` gives it ten times as many states.
-step one tidy env GLIBC_TUNABLES=glibc.malloc.hugetlb=1 make tidy TIDY_NODES=22500
+start compute
+computing=$!
+suite counted cluster san-address,undefined cluster together
+wait "$computing" || finish
 
-# Test. Steps that would leave a core idle while they wait for their slowest program run together.
-start step counted model make model
-start step counted fuzz make fuzz FUZZ_SECONDS=fixed
-wait
+# Steps that would leave a core idle while they wait for their slowest program run together.
 start unit counted unit "${sanitized[@]}" unit
 start unit one tsan-unit "${threads[@]}" unit-threads
 wait
-suite counted cluster san-address,undefined cluster together
 start suite counted cluster-installed release cluster "${unsanitized[@]}"
 # These files have the most concurrency. `make tsan` runs all of them.
 start suite one tsan-cluster san-thread cluster test_06_overwrite test_07_crash test_shard_lists
