@@ -1,7 +1,6 @@
 /* A change reads the table, edits it, and stores it unless another change has come first. */
 #include "master/objects/accounts_change.h"
 
-#include <stdlib.h>
 #include <string.h>
 
 #include "common/access/secret.h"
@@ -15,6 +14,7 @@
 #include "master/objects/accounts.h"
 #include "master/objects/health.h"
 #include "master/objects/settings_change.h"
+#include "master/timed_job.h"
 
 enum { RETRY_MS = 20, GIVE_UP_MS = 20000, RESEAL_MS = 500, DOCUMENT_MAX = SETTINGS_BYTES_MAX - 64 };
 /* A table of this size fits into a document after sealing and base64. */
@@ -130,20 +130,19 @@ enum status accounts_change(struct accounts_change *change)
 /* --- Sealing with a new secret --- */
 
 struct reseal {
+    struct timed_job timed;
     struct accounts_change change;
-    struct loop_timer *timer;
-    bool running, stopped;
 };
 
 static void resealed(void *arg, enum status st, const char *why UNUSED,
                      const struct account_table *table UNUSED)
 {
     struct reseal *reseal = arg;
-    reseal->running = false;
+    reseal->timed.running = false;
     if (!st)
         log_event(LOG_INFO, "master", "event=accounts-resealed");
-    if (!reseal->stopped)
-        loop_timer_set(reseal->timer, RESEAL_MS);
+    if (!reseal->timed.stopped)
+        loop_timer_set(reseal->timed.timer, RESEAL_MS);
 }
 
 static void tick(void *arg)
@@ -151,43 +150,21 @@ static void tick(void *arg)
     struct reseal *reseal = arg;
     const struct master *master = reseal->change.worker->master;
     struct stored_accounts stored = {0};
-    reseal->running = master_may_write(master) && !accounts_read_stored(master, &stored) &&
-                      stored.needs_reseal && !accounts_change(&reseal->change);
+    reseal->timed.running = master_may_write(master) && !accounts_read_stored(master, &stored) &&
+                            stored.needs_reseal && !accounts_change(&reseal->change);
     account_table_free(&stored.table);
-    if (!reseal->running)
-        loop_timer_set(reseal->timer, RESEAL_MS);
+    if (!reseal->timed.running)
+        loop_timer_set(reseal->timed.timer, RESEAL_MS);
 }
 
 struct reseal *reseal_new(struct worker *worker)
 {
-    struct reseal *reseal = calloc(1, sizeof *reseal);
-    if (!reseal || !(reseal->timer = loop_timer_new(worker->loop, tick, reseal))) {
-        free(reseal);
+    struct reseal *reseal = timed_job_new(sizeof *reseal, worker->loop, tick);
+    if (!reseal)
         return NULL;
-    }
     reseal->change = (struct accounts_change){
         .worker = worker, .request_id = "reseal", .done = resealed, .arg = reseal};
     if (worker->master->config->previous_secret)
-        loop_timer_set(reseal->timer, 0);
+        loop_timer_set(reseal->timed.timer, 0);
     return reseal;
-}
-
-void reseal_stop(void *job)
-{
-    struct reseal *reseal = job;
-    reseal->stopped = true;
-    loop_timer_clear(reseal->timer);
-}
-
-bool reseal_idle(const void *job)
-{
-    const struct reseal *reseal = job;
-    return !reseal->running;
-}
-
-void reseal_free(void *job)
-{
-    struct reseal *reseal = job;
-    loop_timer_free(reseal->timer);
-    free(reseal);
 }

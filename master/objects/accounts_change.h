@@ -34,8 +34,5 @@ enum status accounts_change(struct accounts_change *change) MUST_CHECK;
 /* A background job that seals the accounts with the current secret if they have the previous one.
  * It runs on the first event loop. */
 struct reseal *reseal_new(struct worker *worker) MUST_CHECK;
-void reseal_stop(void *job);
-bool reseal_idle(const void *job) MUST_CHECK;
-void reseal_free(void *job);
 
 #endif

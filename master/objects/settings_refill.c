@@ -3,7 +3,6 @@
 #include "master/objects/settings_refill.h"
 
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "common/base/log.h"
@@ -13,18 +12,18 @@
 #include "master/objects/reader.h"
 #include "master/objects/stored.h"
 #include "master/shards/settings_copies.h"
+#include "master/timed_job.h"
 
 enum { TICK_MS = 100, LOG_MS = 10000 };
 
 struct settings_refill {
+    struct timed_job timed;
     struct worker *worker;
-    struct loop_timer *timer;
     char bucket[KEY_BUCKET_MAX + 1]; /* The bucket that is being refilled, or was last. */
     struct stored object;
     struct http_source *reader;
     struct buf json;
     uint64_t log_ms; /* No failure is logged before this time. */
-    bool running, stopped;
 };
 
 static void refilled(void *arg, enum status st)
@@ -40,9 +39,9 @@ static void refilled(void *arg, enum status st)
                   "larder-recovery(7)\"",
                   refill->bucket, status_text(st));
     }
-    refill->running = false;
-    if (!refill->stopped)
-        loop_timer_set(refill->timer, st ? TICK_MS : 0);
+    refill->timed.running = false;
+    if (!refill->timed.stopped)
+        loop_timer_set(refill->timed.timer, st ? TICK_MS : 0);
 }
 
 /* If the volumes have lost the newest object, the index's copy is newer than the one that was read.
@@ -99,48 +98,32 @@ static void tick(void *arg)
         next = bucket_settings_next(master, next->bucket);
     if (!next) {
         refill->bucket[0] = '\0';
-        loop_timer_set(refill->timer, TICK_MS);
+        loop_timer_set(refill->timed.timer, TICK_MS);
         return;
     }
     struct key *key = &refill->object.key;
     memcpy(refill->bucket, next->bucket, sizeof refill->bucket);
     key->len = (size_t)snprintf(key->bytes, sizeof key->bytes, KEY_SETTINGS "%s", next->bucket);
-    refill->running = true;
+    refill->timed.running = true;
     stored_find_eager(refill->worker, &refill->object, found, refill);
 }
 
 struct settings_refill *settings_refill_new(struct worker *worker)
 {
-    struct settings_refill *refill = calloc(1, sizeof *refill);
-    if (!refill || !(refill->timer = loop_timer_new(worker->loop, tick, refill))) {
-        free(refill);
+    struct settings_refill *refill = timed_job_new(sizeof *refill, worker->loop, tick);
+    if (!refill)
         return NULL;
-    }
     refill->worker = worker;
     refill->log_ms = loop_now_ms() + SHARDS_WAIT_MS; /* The volumes have not been checked yet. */
-    loop_timer_set(refill->timer, 0);
+    loop_timer_set(refill->timed.timer, 0);
     return refill;
-}
-
-void settings_refill_stop(void *job)
-{
-    struct settings_refill *refill = job;
-    refill->stopped = true;
-    loop_timer_clear(refill->timer);
-}
-
-bool settings_refill_idle(const void *job)
-{
-    const struct settings_refill *refill = job;
-    return !refill->running;
 }
 
 void settings_refill_free(void *job)
 {
     struct settings_refill *refill = job;
-    loop_timer_free(refill->timer);
     reader_free(refill->reader);
     stored_free(&refill->object);
     buf_free(&refill->json);
-    free(refill);
+    timed_job_free(refill);
 }

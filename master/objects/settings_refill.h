@@ -6,15 +6,12 @@
 #ifndef LARDER_MASTER_SETTINGS_REFILL_H
 #define LARDER_MASTER_SETTINGS_REFILL_H
 
-#include <stdbool.h>
-
 #include "common/base/attr.h"
 
 struct worker;
 
+/* Creates the job (timed_job.h) on `worker`'s event loop. Returns NULL if out of memory. */
 struct settings_refill *settings_refill_new(struct worker *worker) MUST_CHECK;
-void settings_refill_stop(void *job);
-bool settings_refill_idle(const void *job) MUST_CHECK;
 void settings_refill_free(void *job);
 
 #endif

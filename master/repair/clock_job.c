@@ -19,14 +19,14 @@
 #include "master/index/index.h"
 #include "master/index/index_cursor.h"
 #include "master/shards/map/shards.h"
+#include "master/timed_job.h"
 
 enum { IDLE_SAVE_MS = 3600 * 1000 };
 
 struct clock_job {
+    struct timed_job timed;
     struct worker *worker;
-    struct loop_timer *timer;
     struct pool_job save;
-    bool saving;
     enum status result; /* of the last save */
     /* These describe the last save. */
     enum clock_state state;
@@ -90,7 +90,7 @@ static void save(void *arg)
 static void saved(void *arg)
 {
     struct clock_job *job = arg;
-    job->saving = false;
+    job->timed.running = false;
     if (job->result)
         job->due_ms = 0;
 }
@@ -111,12 +111,12 @@ static void tick(void *arg)
 {
     struct clock_job *job = arg;
     struct master *master = job->worker->master;
-    loop_timer_set(job->timer, CLOCK_TICK_MS);
+    loop_timer_set(job->timed.timer, CLOCK_TICK_MS);
     clock_tick(master);
     enum clock_state state = clock_state(master);
     uint64_t sequence = index_sequence(master->index);
     bool has_changed = state != job->state || sequence != job->sequence;
-    if (job->saving || (!has_changed && loop_now_ms() < job->due_ms))
+    if (job->timed.running || (!has_changed && loop_now_ms() < job->due_ms))
         return;
     if (state != job->state)
         log_state(master, state);
@@ -124,35 +124,16 @@ static void tick(void *arg)
     job->sequence = sequence;
     job->save =
         (struct pool_job){.run = save, .done = saved, .arg = job, .loop = job->worker->loop};
-    job->saving = pool_submit(master->pool, &job->save);
-    job->due_ms = job->saving ? loop_now_ms() + IDLE_SAVE_MS : 0;
+    job->timed.running = pool_submit(master->pool, &job->save);
+    job->due_ms = job->timed.running ? loop_now_ms() + IDLE_SAVE_MS : 0;
 }
 
 struct clock_job *clock_job_new(struct worker *worker)
 {
-    struct clock_job *job = calloc(1, sizeof *job);
-    if (!job || !(job->timer = loop_timer_new(worker->loop, tick, job))) {
-        free(job);
+    struct clock_job *job = timed_job_new(sizeof *job, worker->loop, tick);
+    if (!job)
         return NULL;
-    }
     job->worker = worker;
-    loop_timer_set(job->timer, 0);
+    loop_timer_set(job->timed.timer, 0);
     return job;
-}
-
-void clock_job_stop(void *arg)
-{
-    loop_timer_clear(((struct clock_job *)arg)->timer);
-}
-
-bool clock_job_idle(const void *arg)
-{
-    return !((const struct clock_job *)arg)->saving;
-}
-
-void clock_job_free(void *arg)
-{
-    struct clock_job *job = arg;
-    loop_timer_free(job->timer);
-    free(job);
 }

@@ -16,10 +16,7 @@ struct worker;
 enum status clock_load(struct master *master) MUST_CHECK;
 enum status clock_save(struct master *master, bool sync) MUST_CHECK;
 
-/* Returns NULL if memory runs out. */
+/* Creates the job (timed_job.h) on `worker`'s event loop. Returns NULL if out of memory. */
 struct clock_job *clock_job_new(struct worker *worker) MUST_CHECK;
-void clock_job_stop(void *arg);
-bool clock_job_idle(const void *arg);
-void clock_job_free(void *arg);
 
 #endif

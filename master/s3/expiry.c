@@ -16,7 +16,6 @@
 #include "master/s3/expiry.h"
 
 #include <pthread.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "master/config.h"
@@ -29,6 +28,7 @@
 #include "master/s3/names.h"
 #include "master/s3/removal.h"
 #include "master/shards/map/shards.h"
+#include "master/timed_job.h"
 
 enum {
     TICK_MS = 500,
@@ -39,8 +39,8 @@ enum {
 };
 
 struct expiry {
+    struct timed_job timed;
     struct worker *worker;
-    struct loop_timer *timer;
     struct catalog page;
     size_t next;       /* The index of the next entry of `page` to process. */
     struct key upload; /* The upload marker that was checked last. */
@@ -53,7 +53,6 @@ struct expiry {
     size_t taken_at;
     unsigned batched; /* The number of uploads listed since the last deletion. */
     uint64_t due_ms;  /* When the next periodic scan is due, from loop_now_ms(). */
-    bool running, stopped;
 };
 
 static bool is_abandoned(const struct expiry *expiry, const struct key *upload)
@@ -79,7 +78,7 @@ static void marker_checked(void *arg, enum status st)
 static void process_page(struct expiry *expiry)
 {
     struct catalog *page = &expiry->page;
-    for (; expiry->next < page->count && !expiry->stopped; expiry->next++) {
+    for (; expiry->next < page->count && !expiry->timed.stopped; expiry->next++) {
         const struct catalog_entry *entry = &page->entries[expiry->next];
         struct key upload;
         bool known = names_upload_of(&upload, entry->key, entry->len);
@@ -98,7 +97,7 @@ static void process_page(struct expiry *expiry)
         if (expiry->next + 1 == page->count && page->next.len)
             buf_addf(&page->start, "%.*s0", (int)(open ? upload.len : entry->len), entry->key);
     }
-    if (!page->start.len && expiry->taken_at < expiry->taken.len && !expiry->stopped &&
+    if (!page->start.len && expiry->taken_at < expiry->taken.len && !expiry->timed.stopped &&
         ++expiry->batched < UPLOADS_AT_ONCE) {
         read_next_page(expiry, ST_OK);
     } else {
@@ -141,8 +140,8 @@ static void read_next_page(void *arg, enum status st UNUSED)
     struct expiry *expiry = arg;
     while (!expiry->page.start.len && expiry->taken_at < expiry->taken.len)
         begin_next_upload(expiry);
-    expiry->running = !expiry->stopped && expiry->page.start.len;
-    if (expiry->running)
+    expiry->timed.running = !expiry->timed.stopped && expiry->page.start.len;
+    if (expiry->timed.running)
         catalog_start(&expiry->page, expiry->worker, page_read, expiry);
 }
 
@@ -168,8 +167,8 @@ static void tick(void *arg)
     struct expiry *expiry = arg;
     const struct master *master = expiry->worker->master;
     unsigned max_age_ms = master->config->abandon_after_ms;
-    loop_timer_set(expiry->timer, TICK_MS);
-    if (expiry->running || (!master->config->s3 && !shards_active(master->shards)) ||
+    loop_timer_set(expiry->timed.timer, TICK_MS);
+    if (expiry->timed.running || (!master->config->s3 && !shards_active(master->shards)) ||
         !master_may_write(master) || !trust_may_maintain(master))
         return;
     if (shards_active(master->shards) && !trust_is_accepted(master))
@@ -190,11 +189,9 @@ static void tick(void *arg)
 
 struct expiry *expiry_new(struct worker *worker)
 {
-    struct expiry *expiry = calloc(1, sizeof *expiry);
-    if (!expiry || !(expiry->timer = loop_timer_new(worker->loop, tick, expiry))) {
-        free(expiry);
+    struct expiry *expiry = timed_job_new(sizeof *expiry, worker->loop, tick);
+    if (!expiry)
         return NULL;
-    }
     expiry->worker = worker;
     expiry->page = (struct catalog){.limit = PAGE, .names_only = true, .internal = true};
     expiry->removal = (struct removal){.worker = worker,
@@ -203,7 +200,7 @@ struct expiry *expiry_new(struct worker *worker)
                                        .done = read_next_page,
                                        .arg = expiry};
     (void)pthread_mutex_init(&expiry->lock, NULL);
-    loop_timer_set(expiry->timer, TICK_MS);
+    loop_timer_set(expiry->timed.timer, TICK_MS);
     return expiry;
 }
 
@@ -217,26 +214,12 @@ void expiry_upload_ended(struct expiry *expiry, const struct key *upload)
     (void)pthread_mutex_unlock(&expiry->lock);
 }
 
-void expiry_stop(void *job)
-{
-    struct expiry *expiry = job;
-    expiry->stopped = true;
-    loop_timer_clear(expiry->timer);
-}
-
-bool expiry_idle(const void *job)
-{
-    const struct expiry *expiry = job;
-    return !expiry->running;
-}
-
 void expiry_free(void *job)
 {
     struct expiry *expiry = job;
-    loop_timer_free(expiry->timer);
     catalog_free(&expiry->page);
     buf_free(&expiry->ended);
     buf_free(&expiry->taken);
     (void)pthread_mutex_destroy(&expiry->lock);
-    free(expiry);
+    timed_job_free(expiry);
 }

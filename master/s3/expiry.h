@@ -5,24 +5,18 @@
 #ifndef LARDER_MASTER_S3_EXPIRY_H
 #define LARDER_MASTER_S3_EXPIRY_H
 
-#include <stdbool.h>
-
 #include "common/base/attr.h"
 
 struct expiry;
 struct key;
 struct worker;
 
-/* Creates the job, which runs on `worker`'s event loop. Returns NULL if out of memory. */
+/* Creates the job (timed_job.h) on `worker`'s event loop. Returns NULL if out of memory. */
 struct expiry *expiry_new(struct worker *worker) MUST_CHECK;
 /* Schedules the deletion of an upload's parts. `upload` is the key of the upload marker, which
  * exists while the upload is open (names.h). The parts are deleted only if that marker is gone. May
  * be called from any thread. */
 void expiry_upload_ended(struct expiry *expiry, const struct key *upload);
-/* expiry_stop() prevents further scans, and expiry_idle() returns true once the current one has
- * ended. Call both on the job's event loop. Call expiry_free() after that loop has stopped. */
-void expiry_stop(void *job);
-bool expiry_idle(const void *job);
 void expiry_free(void *job);
 
 #endif

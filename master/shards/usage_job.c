@@ -13,6 +13,7 @@
 #include "master/index/index.h"
 #include "master/index/ledger.h"
 #include "master/shards/broadcast.h"
+#include "master/timed_job.h"
 
 enum {
     TICK_MS = 250,
@@ -22,14 +23,13 @@ enum {
 };
 
 struct usage_job {
+    struct timed_job timed;
     struct worker *worker;
-    struct loop_timer *timer;
     uint64_t changes; /* The value of buckets->changes to which the ledger's buckets belong. */
     struct pool_job count;
     uint64_t count_ms, ask_ms; /* The earliest times for the next of each, from loop_now_ms(). */
     bool counting, asking;
     bool failed; /* A bucket could not be counted. */
-    atomic_bool stopped;
 };
 
 /* --- This shard --- */
@@ -57,9 +57,10 @@ static void count_buckets(void *arg)
     struct usage_job *job = arg;
     const struct master *master = job->worker->master;
     job->failed = false;
-    for (struct usage usage = {0}; !job->stopped && ledger_next(master->ledger, &usage);)
+    for (struct usage usage = {0}; !job->timed.stopped && ledger_next(master->ledger, &usage);)
         if (usage.state == USAGE_UNCOUNTED)
-            job->failed |= index_count_usage(master->index, usage.bucket, &job->stopped) != ST_OK;
+            job->failed |=
+                index_count_usage(master->index, usage.bucket, &job->timed.stopped) != ST_OK;
 }
 
 static void buckets_counted(void *arg)
@@ -139,7 +140,7 @@ static void tick(void *arg)
 {
     struct usage_job *job = arg;
     const struct master *master = job->worker->master;
-    loop_timer_set(job->timer, TICK_MS);
+    loop_timer_set(job->timed.timer, TICK_MS);
     choose_buckets(job);
     if (!job->counting && loop_now_ms() >= job->count_ms && ledger_take_uncounted(master->ledger)) {
         job->counting = true;
@@ -153,32 +154,16 @@ static void tick(void *arg)
 
 struct usage_job *usage_job_new(struct worker *worker)
 {
-    struct usage_job *job = calloc(1, sizeof *job);
-    if (!job || !(job->timer = loop_timer_new(worker->loop, tick, job))) {
-        free(job);
+    struct usage_job *job = timed_job_new(sizeof *job, worker->loop, tick);
+    if (!job)
         return NULL;
-    }
     job->worker = worker;
-    loop_timer_set(job->timer, 0);
+    loop_timer_set(job->timed.timer, 0);
     return job;
-}
-
-void usage_job_stop(void *arg)
-{
-    struct usage_job *job = arg;
-    job->stopped = true;
-    loop_timer_clear(job->timer);
 }
 
 bool usage_job_idle(const void *arg)
 {
     const struct usage_job *job = arg;
     return !job->counting && !job->asking;
-}
-
-void usage_job_free(void *arg)
-{
-    struct usage_job *job = arg;
-    loop_timer_free(job->timer);
-    free(job);
 }

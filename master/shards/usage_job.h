@@ -17,11 +17,9 @@ struct worker;
 /* The parameter of GET /admin/totals with which a shard asks for usage_json(). */
 #define USAGE_PARAMETER "quotas"
 
-/* Creates the job, which runs on `worker`'s event loop. Returns NULL if out of memory. */
+/* Creates the job (timed_job.h) on `worker`'s event loop. Returns NULL if out of memory. */
 struct usage_job *usage_job_new(struct worker *worker) MUST_CHECK;
-void usage_job_stop(void *arg);
 bool usage_job_idle(const void *arg);
-void usage_job_free(void *arg);
 
 /* Appends a JSON document with this shard's bytes in each bucket that it has counted. */
 void usage_json(struct ledger *ledger, struct buf *out);
