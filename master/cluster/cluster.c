@@ -25,6 +25,7 @@
 #include "master/cluster/etcd.h"
 #include "master/cluster/member.h"
 #include "master/cluster/own_address.h"
+#include "master/index/clock.h"
 #include "master/volumes/volumes.h"
 
 enum {
@@ -65,7 +66,7 @@ static enum status append(void *arg, uint64_t term, uint64_t first, uint32_t cou
     if (!claim.lease || !may_try(&context, false))
         return ST_NOT_LEADER;
     cluster->proposed = entry_last(&entry);
-    uint64_t sent_ms = election_clock_ms();
+    uint64_t sent_ms = clock_boot_ms();
     enum status st = oplog_append(&cluster->keys, cluster->etcd, &claim, &entry);
     if (!st)
         election_extend_read_lease(cluster, sent_ms);

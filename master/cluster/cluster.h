@@ -121,7 +121,7 @@ struct read_index_wait {
     void *arg;
     /* Private to read_index.c and handover.c: */
     uint64_t sequence, until_ms;
-    uint64_t arrived_ms; /* when a write arrived, by election_clock_ms() */
+    uint64_t arrived_ms; /* when a write arrived, by clock_boot_ms() */
     uint64_t requested;  /* the sequence number that the caller asked for */
     bool leased;         /* `sequence` is the end of an append that may still fail */
     enum status st;

@@ -27,7 +27,6 @@
  */
 #include <inttypes.h>
 #include <string.h>
-#include <time.h>
 
 #include "common/base/log.h"
 #include "common/base/loop.h"
@@ -35,6 +34,7 @@
 #include "master/cluster/etcd.h"
 #include "master/cluster/member.h"
 #include "master/cluster/step_down.h"
+#include "master/index/clock.h"
 #include "master/volumes/volumes.h"
 
 enum {
@@ -77,13 +77,6 @@ bool election_is_parked(struct cluster *cluster)
     return cluster->parked && election_lease(cluster);
 }
 
-uint64_t election_clock_ms(void)
-{
-    struct timespec now;
-    (void)clock_gettime(CLOCK_BOOTTIME, &now);
-    return (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
-}
-
 /* Requests renew the lease, so an idle leader polls no more often than a follower. */
 bool election_leads_at(struct cluster *cluster, uint64_t ms)
 {
@@ -101,7 +94,7 @@ void election_extend_read_lease(struct cluster *cluster, uint64_t sent_ms)
 bool election_has_read_lease(struct cluster *cluster)
 {
     return cluster->all_honor_read_leases && cluster_may_write(cluster) &&
-           election_leads_at(cluster, election_clock_ms());
+           election_leads_at(cluster, clock_boot_ms());
 }
 
 /* --- the lease --- */
@@ -248,7 +241,7 @@ static void poll_leader(struct election *election)
      * applied, so a head below `applied` can only mean that etcd was rolled back. */
     uint64_t applied = index_sequence(index);
     bool following = cluster->state == FOLLOWER_ACTIVE;
-    uint64_t sent_ms = election_clock_ms();
+    uint64_t sent_ms = clock_boot_ms();
     enum status st =
         oplog_update_view(&cluster->keys, election->etcd, election->ttl_ms / 2, &election->view);
     cluster->revision = view->revision;

@@ -15,6 +15,7 @@
 #include "common/format/url.h"
 #include "common/http/http_fetch.h"
 #include "master/cluster/member.h"
+#include "master/index/clock.h"
 
 enum { RETRY_MS = 100, IDLE_MS = 60000, RESPONSE_MS = 1500 };
 
@@ -31,12 +32,12 @@ static bool takes_write(struct cluster *cluster, uint64_t arrived_ms)
 
 bool handover_may_skip(struct cluster *cluster)
 {
-    return takes_write(cluster, election_clock_ms());
+    return takes_write(cluster, clock_boot_ms());
 }
 
 void handover_await(struct cluster *cluster, struct read_index_wait *wait)
 {
-    wait->arrived_ms = election_clock_ms();
+    wait->arrived_ms = clock_boot_ms();
     wait->until_ms = loop_now_ms() + CLUSTER_HOLD_MS;
     (void)pthread_mutex_lock(&cluster->lock);
     bool first = !cluster->awaiting_leader;

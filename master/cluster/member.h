@@ -132,11 +132,9 @@ int handover_ask(struct http_fetcher *fetcher, const char *address, const char *
 
 /* Returns this master's lease, or 0 if there is none or it may have expired. */
 int64_t election_lease(struct cluster *cluster);
-/* Returns the clock of read leases. Unlike loop_now_ms(), it includes the time during which the
- * machine was suspended. */
-uint64_t election_clock_ms(void);
-/* Returns true if this master's read lease lasts beyond the time `ms`. If it ends soon after that
- * time, or has ended, asks for a poll, after which the HANDOVER thread is woken. */
+/* Returns true if this master's read lease lasts beyond `ms`, which is by clock_boot_ms(). If it
+ * ends soon after that time, or has ended, asks for a poll, after which the HANDOVER thread is
+ * woken. */
 bool election_leads_at(struct cluster *cluster, uint64_t ms);
 /* Notes that a request to etcd, which was sent at that time, has found this master's leader key. */
 void election_extend_read_lease(struct cluster *cluster, uint64_t sent_ms);

@@ -1,4 +1,4 @@
-/* See clock.h. Times are kept as offsets from boot_ms(), in arithmetic modulo 2^64. */
+/* See clock.h. Times are kept as offsets from clock_boot_ms(), in arithmetic modulo 2^64. */
 #include "master/index/clock.h"
 
 #include <time.h>
@@ -14,8 +14,7 @@ enum {
 };
 static const uint64_t DOWNTIME_MAX_MS = UINT64_C(31) * 24 * 3600 * 1000;
 
-/* Unlike loop_now_ms(), this keeps counting while the machine is suspended. */
-static uint64_t boot_ms(void)
+uint64_t clock_boot_ms(void)
 {
     struct timespec now;
     (void)clock_gettime(CLOCK_BOOTTIME, &now);
@@ -25,12 +24,12 @@ static uint64_t boot_ms(void)
 /* Returns 0 for the offset 0, which stands for an unknown time. */
 static uint64_t time_of(uint64_t offset)
 {
-    return offset ? boot_ms() + offset : 0;
+    return offset ? clock_boot_ms() + offset : 0;
 }
 
 static uint64_t offset_of(uint64_t time_ms)
 {
-    return time_ms ? time_ms - boot_ms() : 0;
+    return time_ms ? time_ms - clock_boot_ms() : 0;
 }
 
 struct clock_reading clock_read(const struct master *master)

@@ -68,4 +68,7 @@ bool clock_confirm(struct master *master) MUST_CHECK;
 /* Reports the time on the volume servers, or 0 if none has responded. */
 void clock_set_volumes(struct master *master, uint64_t time_ms);
 
+/* Unlike loop_now_ms(), this keeps counting while the machine is suspended. */
+uint64_t clock_boot_ms(void);
+
 #endif

@@ -107,24 +107,17 @@ void s3_get_object_acl(struct s3 *s3)
 
 /* --- Reading the ACL in a request --- */
 
-/* Some clients send headers without a value, which count as absent. */
-static const char *header(const struct s3 *s3, const char *name)
-{
-    const char *value = s3_header(s3, name);
-    return value && *value ? value : NULL;
-}
-
 static bool has_grant_header(const struct s3 *s3)
 {
     bool found = false;
     for (size_t i = 0; i < sizeof grant_headers / sizeof grant_headers[0]; i++)
-        found |= header(s3, grant_headers[i].name) != NULL;
+        found |= s3_nonempty_header(s3, grant_headers[i].name) != NULL;
     return found;
 }
 
 static bool has_acl_header(const struct s3 *s3)
 {
-    return header(s3, "x-amz-acl") || has_grant_header(s3);
+    return s3_nonempty_header(s3, "x-amz-acl") || has_grant_header(s3);
 }
 
 static bool grantees_exist(const struct s3 *s3, struct acl acl, const char *owner,
@@ -152,7 +145,7 @@ static bool parse_acl(const struct s3 *s3, const struct xml *document, struct ac
 {
     char buffers[2][ACL_NAME_SIZE];
     const char *owner = owner_of(s3, previous, buffers[0]);
-    const char *canned = header(s3, "x-amz-acl");
+    const char *canned = s3_nonempty_header(s3, "x-amz-acl");
     int forms = (canned != NULL) + has_grant_header(s3) + (document != NULL);
     bool valid = true;
     if (forms != 1)
@@ -167,9 +160,9 @@ static bool parse_acl(const struct s3 *s3, const struct xml *document, struct ac
     if (document)
         valid = acl_add_document(out, document, owner, error);
     for (size_t i = 0; valid && i < sizeof grant_headers / sizeof grant_headers[0]; i++)
-        if (header(s3, grant_headers[i].name))
+        if (s3_nonempty_header(s3, grant_headers[i].name))
             valid = acl_add_header(out, grant_headers[i].permission,
-                                   header(s3, grant_headers[i].name), error);
+                                   s3_nonempty_header(s3, grant_headers[i].name), error);
     if (valid && !acl_is_valid(acl_in(out)))
         return setting_refuse(error, "InvalidArgument", "an ACL can have at most 100 grants");
     return valid && grantees_exist(s3, acl_in(out), owner, error);
@@ -229,7 +222,7 @@ bool s3_collect_acl(struct s3 *s3, struct buf *lines)
 static void warn_of_ignored_acl(const struct s3 *s3)
 {
     static atomic_flag warned = ATOMIC_FLAG_INIT;
-    const char *canned = header(s3, "x-amz-acl");
+    const char *canned = s3_nonempty_header(s3, "x-amz-acl");
     if (canned && strcasecmp(canned, "private") != 0 && !atomic_flag_test_and_set(&warned))
         log_event(LOG_WARN, "s3",
                   "request=%s account=%s warning=\"The x-amz-acl of a CreateBucket was ignored, "
@@ -243,7 +236,7 @@ static void warn_of_ignored_acl(const struct s3 *s3)
  * BucketOwnerEnforced always does, because it can only restrict access. */
 bool s3_collect_bucket_access(struct s3 *s3, struct settings_change *change, struct buf *acl)
 {
-    const char *ownership = header(s3, "x-amz-object-ownership");
+    const char *ownership = s3_nonempty_header(s3, "x-amz-object-ownership");
     const char *document = ownership ? ownership_document(ownership) : NULL;
     if (ownership && !document) {
         s3_refuse(s3, S3_InvalidArgument,
@@ -262,7 +255,7 @@ bool s3_collect_bucket_access(struct s3 *s3, struct settings_change *change, str
         warn_of_ignored_acl(s3);
         return true;
     }
-    const char *canned = header(s3, "x-amz-acl");
+    const char *canned = s3_nonempty_header(s3, "x-amz-acl");
     /* Earlier releases accepted any value, so an unknown one leaves the bucket private. */
     if (!has_grant_header(s3) && !(canned && acl_is_canned(canned)))
         return true;

@@ -22,6 +22,7 @@
 #include "master/context.h"
 #include "master/s3/lifecycle_page.h"
 #include "master/s3/names.h"
+#include "master/timed_job.h"
 
 enum { TICK_MS = 500, PASSES_PER_DAY = 24 };
 
@@ -46,9 +47,9 @@ struct bucket {
 };
 
 struct lifecycle_job {
-    struct loop_timer *timer;
+    struct timed_job timed; /* It is running while a page is being processed. */
     struct lifecycle_page page;
-    struct bucket *buckets; /* Sorted by name. It does not change while `busy` is set. */
+    struct bucket *buckets; /* Sorted by name. It does not change while the job is running. */
     size_t count;
     size_t turn;      /* The bucket that had the last page, unless the list has changed since. */
     uint64_t changes; /* The state of the table of settings that `buckets` reflects. */
@@ -56,7 +57,6 @@ struct lifecycle_job {
     uint64_t pass_began_ms, page_began_ms;
     uint64_t removed_before; /* The value of removed() when the page began. */
     bool in_pass;
-    bool busy; /* A page is being processed. */
 };
 
 /* --- The list of buckets --- */
@@ -171,7 +171,7 @@ static bool start_page(struct lifecycle_job *job)
         job->turn = (job->turn + 1) % job->count;
         if (!take_turn(&job->page, &job->buckets[job->turn]))
             continue;
-        job->busy = true;
+        job->timed.running = true;
         job->page_began_ms = loop_now_ms();
         job->removed_before = removed(&job->page.counts);
         lifecycle_page_start(&job->page);
@@ -205,10 +205,10 @@ static void page_done(void *arg)
     uint64_t pause_ms = loop_now_ms() - job->page_began_ms;
     if (removed(&job->page.counts) != job->removed_before)
         pause_ms /= 8;
-    job->busy = false;
+    job->timed.running = false;
     set_bookmark(&job->page, &job->buckets[job->turn]);
     if (!job->page.stopped)
-        loop_timer_set(job->timer, 1 + (pause_ms < TICK_MS ? pause_ms : TICK_MS));
+        loop_timer_set(job->timed.timer, 1 + (pause_ms < TICK_MS ? pause_ms : TICK_MS));
 }
 
 /* --- Passes --- */
@@ -262,22 +262,20 @@ static void tick(void *arg)
         if (job->in_pass)
             end_pass(job, "pass");
     }
-    loop_timer_set(job->timer, TICK_MS);
+    loop_timer_set(job->timed.timer, TICK_MS);
 }
 
 struct lifecycle_job *lifecycle_job_new(struct worker *worker)
 {
-    struct lifecycle_job *job = calloc(1, sizeof *job);
-    if (!job || !(job->timer = loop_timer_new(worker->loop, tick, job))) {
-        free(job);
+    struct lifecycle_job *job = timed_job_new(sizeof *job, worker->loop, tick);
+    if (!job)
         return NULL;
-    }
     job->page.worker = worker;
     job->page.done = page_done;
     job->page.arg = job;
     job->page.catalog.limit = LIFECYCLE_PAGE;
     job->page.catalog.local = true;
-    loop_timer_set(job->timer, TICK_MS);
+    loop_timer_set(job->timed.timer, TICK_MS);
     return job;
 }
 
@@ -285,20 +283,13 @@ void lifecycle_job_stop(void *arg)
 {
     struct lifecycle_job *job = arg;
     job->page.stopped = true;
-    loop_timer_clear(job->timer);
-}
-
-bool lifecycle_job_idle(const void *arg)
-{
-    const struct lifecycle_job *job = arg;
-    return !job->busy;
+    timed_job_stop(job);
 }
 
 void lifecycle_job_free(void *arg)
 {
     struct lifecycle_job *job = arg;
-    loop_timer_free(job->timer);
     catalog_free(&job->page.catalog);
     forget_buckets(job);
-    free(job);
+    timed_job_free(job);
 }

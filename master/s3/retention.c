@@ -72,17 +72,11 @@ static bool is_hold_status(const char *text)
     return !strcmp(text, "ON") || !strcmp(text, "OFF");
 }
 
-static const char *nonempty_header(const struct s3 *s3, const char *name)
-{
-    const char *value = s3_header(s3, name);
-    return value && *value ? value : NULL;
-}
-
 bool s3_collect_lock(struct s3 *s3, struct buf *lines)
 {
-    const char *mode = nonempty_header(s3, S3_LOCK_MODE);
-    const char *until = nonempty_header(s3, S3_LOCK_UNTIL);
-    const char *hold = nonempty_header(s3, S3_LOCK_LEGAL_HOLD);
+    const char *mode = s3_nonempty_header(s3, S3_LOCK_MODE);
+    const char *until = s3_nonempty_header(s3, S3_LOCK_UNTIL);
+    const char *hold = s3_nonempty_header(s3, S3_LOCK_LEGAL_HOLD);
     char retention[RETENTION_TEXT];
     /* Some clients turn the legal hold off for every object, whatever the bucket. */
     if (!mode && !until && (!hold || (!strcasecmp(hold, "OFF") && !bucket_has_lock(s3))))

@@ -95,6 +95,12 @@ bool s3_reads(const struct s3 *s3)
     return s3->head->method == HTTP_GET || s3->head->method == HTTP_HEAD;
 }
 
+const char *s3_nonempty_header(const struct s3 *s3, const char *name)
+{
+    const char *value = s3_header(s3, name);
+    return value && *value ? value : NULL;
+}
+
 const char *s3_header(const struct s3 *s3, const char *name)
 {
     return http_head_header(s3->head, name);
