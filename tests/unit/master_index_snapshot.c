@@ -238,20 +238,43 @@ START_TEST(the_mark_is_kept)
 }
 END_TEST
 
-/* What it says of its backup outlives another beginning, but not the end. */
-START_TEST(the_time_of_the_backup_is_kept)
+/* Stores an entry while the index is closed. */
+static void plant(const char *key, const char *value)
 {
-    const char value[] = "{\"made\":1700000000000,\"sequence\":7}";
     struct ldb_options options = {0};
     struct ldb *db;
     struct ldb_batch *batch = ldb_batch_new();
     ck_assert_ptr_nonnull(batch);
-    close_index();
     ck_assert_int_eq(ldb_open(&db, path, &options, NULL), ST_OK);
-    ldb_batch_put(batch, "!mrestored", 10, value, sizeof value - 1);
+    ldb_batch_put(batch, key, strlen(key), value, strlen(value));
     ck_assert_int_eq(ldb_write(db, batch, true, NULL), ST_OK);
     ldb_batch_free(batch);
     ldb_close(db);
+}
+
+START_TEST(a_takeover_lasts_until_the_mark_is_removed)
+{
+    close_index();
+    plant(INDEX_CLUSTER, "1");
+    plant(INDEX_RESTORED, INDEX_REQUESTED);
+    for (int i = 0; i < 2; i++) {
+        open_index();
+        ck_assert_int_eq(mark(true), ST_OK);
+        ck_assert(index_is_takeover(tested) && index_restored(tested) && !index_outdated(tested));
+        close_index();
+    }
+    open_index();
+    ck_assert_int_eq(mark(false), ST_OK);
+    ck_assert_int_eq(mark(true), ST_OK);
+    ck_assert(!index_is_takeover(tested) && index_outdated(tested));
+}
+END_TEST
+
+/* What it says of its backup outlives another beginning, but not the end. */
+START_TEST(the_time_of_the_backup_is_kept)
+{
+    close_index();
+    plant("!mrestored", "{\"made\":1700000000000,\"sequence\":7}");
     for (int i = 0; i < 2; i++) {
         open_index();
         ck_assert_uint_eq(index_restored_made_ms(tested), 1700000000000);
@@ -275,6 +298,7 @@ int main(void)
                                   a_write_that_failed_is_not_told,
                                   the_ring_begins_where_the_index_is,
                                   the_mark_is_kept,
+                                  a_takeover_lasts_until_the_mark_is_removed,
                                   the_time_of_the_backup_is_kept,
                                   NULL};
     Suite *suite = suite_create("master_index_snapshot");
