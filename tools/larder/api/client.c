@@ -517,8 +517,8 @@ bool client_should_retry(const struct client *client, enum status st, unsigned *
     return !interrupt_seen();
 }
 
-static enum status send_for_key(struct client *client, const struct http_call_spec *spec,
-                                const struct key *key, const char *query)
+enum status client_key_send(struct client *client, const struct http_call_spec *spec,
+                            const struct key *key, const char *query)
 {
     struct buf path = BUF_INIT;
     key_encode(&path, key->bytes, key->len);
@@ -534,7 +534,7 @@ enum status client_send_retrying(struct client *client, const struct http_call_s
     enum status st;
     unsigned tries = 0;
     do
-        st = send_for_key(client, spec, key, query);
+        st = client_key_send(client, spec, key, query);
     while (client_should_retry(client, st, &tries));
     return st;
 }
@@ -609,7 +609,7 @@ enum status client_key_request(struct client *client, const char *method, const 
                                const char *query)
 {
     const struct http_call_spec spec = {.method = method, .timeout_ms = RESPONSE_MS};
-    return send_for_key(client, &spec, key, query);
+    return client_key_send(client, &spec, key, query);
 }
 
 uint64_t client_map_number(const struct client *client)

@@ -60,6 +60,8 @@ void client_set_post_header(struct client *client, const char *header);
  * client_find_leader() before sending one. */
 enum status client_send(struct client *client, const struct http_call_spec *spec,
                         const char *path) MUST_CHECK;
+enum status client_key_send(struct client *client, const struct http_call_spec *spec,
+                            const struct key *key, const char *query) MUST_CHECK;
 
 /* Records that the last request cannot have been carried out, because part of its body was never
  * sent. */
@@ -69,8 +71,7 @@ void client_note_incomplete(struct client *client);
  * up to about 25 seconds. Set *tries to 0 before the first call. A change that may have been
  * carried out is not retried, unless its spec is `repeatable`. */
 bool client_should_retry(const struct client *client, enum status st, unsigned *tries) MUST_CHECK;
-/* Calls client_send() for `key` and `query`, and retries as long as client_should_retry() allows.
- */
+/* Calls client_key_send(), and retries as long as client_should_retry() allows. */
 enum status client_send_retrying(struct client *client, const struct http_call_spec *spec,
                                  const struct key *key, const char *query) MUST_CHECK;
 

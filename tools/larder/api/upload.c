@@ -104,9 +104,7 @@ enum status upload_send(struct upload *upload, struct client *client, const stru
     char md5[64];
     const char *headers[4] = {NULL};
     size_t count = 0;
-    struct buf path = BUF_INIT;
     struct buf type_header = BUF_INIT;
-    key_encode(&path, key->bytes, key->len);
     (void)snprintf(md5, sizeof md5, "Content-MD5: %s", upload->md5);
     if (upload->md5[0])
         headers[count++] = md5;
@@ -125,12 +123,9 @@ enum status upload_send(struct upload *upload, struct client *client, const stru
                                         .read = read_piece,
                                         .arg = upload,
                                         .stall_ms = STALL_MS};
-    enum status st = ST_NO_MEMORY;
-    if (buf_ok(&path) && buf_ok(&type_header))
-        st = client_send(client, &spec, buf_text(&path));
+    enum status st = buf_ok(&type_header) ? client_key_send(client, &spec, key, "") : ST_NO_MEMORY;
     if (upload->sent < upload->length)
         client_note_incomplete(client);
     buf_free(&type_header);
-    buf_free(&path);
     return st;
 }

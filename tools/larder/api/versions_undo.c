@@ -118,13 +118,10 @@ static enum undo_result read_likeness(struct undo *undo, const struct listed_obj
                                         .write = add_to_md5,
                                         .arg = md5,
                                         .stall_ms = TIMEOUT_MS};
-    struct buf path = BUF_INIT;
-    key_encode(&path, undo->key->bytes, undo->key->len);
-    buf_adds(&path, versions_query(version->version, query));
-    enum status st =
-        md5 && buf_ok(&path) ? client_send(undo->client, &spec, path.data) : ST_NO_MEMORY;
+    enum status st = md5 ? client_key_send(undo->client, &spec, undo->key,
+                                           versions_query(version->version, query))
+                         : ST_NO_MEMORY;
     st = st ? st : md5_finish(md5, digest);
-    buf_free(&path);
     md5_free(md5);
     if (st || client_status(undo->client) != 200)
         return fail(undo, st);

@@ -150,11 +150,7 @@ static enum outcome request_move(struct mover *mover, const struct key *key, boo
 {
     const struct http_call_spec spec = {
         .method = "REBALANCE", .repeatable = true, .timeout_ms = TIMEOUT_MS};
-    struct buf path = BUF_INIT;
-    key_encode(&path, key->bytes, key->len);
-    enum status st =
-        buf_ok(&path) ? client_send(mover->client, &spec, buf_text(&path)) : ST_NO_MEMORY;
-    buf_free(&path);
+    enum status st = client_key_send(mover->client, &spec, key, "");
     int http = st ? 0 : client_status(mover->client);
     if (http == 404)
         return OUTCOME_DELETED;
