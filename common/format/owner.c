@@ -59,7 +59,7 @@ bool owner_parse_epoch(struct epoch *to, const char *text)
 bool owner_parse(struct owner *to, const char *text)
 {
     if (next_identity(&text, to->store) && next_epoch(&text, &to->epoch) &&
-        next_word(&text, to->place, sizeof to->place) &&
+        next_word(&text, to->location, sizeof to->location) &&
         next_word(&text, to->master, sizeof to->master) && at_end(text))
         return true;
     memset(to, 0, sizeof *to);
@@ -75,7 +75,7 @@ void owner_write(const struct owner *owner, struct buf *out)
 {
     buf_addf(out, "%s ", owner->store);
     owner_write_epoch(&owner->epoch, out);
-    buf_addf(out, " %s %s", owner->place, owner->master);
+    buf_addf(out, " %s %s", owner->location, owner->master);
 }
 
 /* --- Shards --- */

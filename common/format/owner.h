@@ -38,7 +38,7 @@ struct epoch {
 struct owner {
     char store[IDENTITY_SIZE + 1]; /* The store's identity, or "" if the disk has no owner. */
     struct epoch epoch;
-    char place[VOLUME_NAME_MAX + 16]; /* The disk's location in the store: VOLUME[/svXX]. */
+    char location[VOLUME_NAME_MAX + 16]; /* The disk's location in the store: VOLUME[/svXX]. */
     /* The master's "host:port", or OWNER_RELEASED if it has released the disk. */
     char master[VOLUME_NAME_MAX + 1];
 };

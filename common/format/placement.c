@@ -96,27 +96,27 @@ static void write_subvolume(char *to, unsigned number)
     *to = 0;
 }
 
-static void place_name(struct place *place, const char *volume, const unsigned char *score,
+static void place_name(struct location *location, const char *volume, const unsigned char *score,
                        unsigned subvolumes)
 {
     size_t len = strnlen(volume, VOLUME_NAME_MAX);
-    char *end = mempcpy(place->name, volume, len);
+    char *end = mempcpy(location->name, volume, len);
     *end = 0;
     if (subvolumes > 1)
         write_subvolume(end, subvolume_of(score, subvolumes));
 }
 
 enum status placement_rank(const struct key *key, const char *const *volumes, size_t count,
-                           unsigned subvolumes, struct place *places)
+                           unsigned subvolumes, struct location *locations)
 {
-    return placement_rank_weighted(key, volumes, NULL, count, subvolumes, places);
+    return placement_rank_weighted(key, volumes, NULL, count, subvolumes, locations);
 }
 
 /* The whole list is sorted, although only the first few volumes get replicas, because callers skip
  * volumes that are down. */
 enum status placement_rank_weighted(const struct key *key, const char *const *volumes,
                                     const uint64_t *weights, size_t count, unsigned subvolumes,
-                                    struct place *places)
+                                    struct location *locations)
 {
     if (count == 0)
         return ST_OK;
@@ -131,8 +131,8 @@ enum status placement_rank_weighted(const struct key *key, const char *const *vo
     if (!st) {
         qsort(list, count, sizeof *list, compare);
         for (size_t i = 0; i < count; i++) {
-            places[i].volume = list[i].volume;
-            place_name(&places[i], volumes[list[i].volume], list[i].rating.score, subvolumes);
+            locations[i].volume = list[i].volume;
+            place_name(&locations[i], volumes[list[i].volume], list[i].rating.score, subvolumes);
         }
     }
     free(list);
@@ -179,14 +179,14 @@ enum status placement_offer(struct placement_best *best, const struct key *key,
 }
 
 bool placement_matches(const struct placement_best *best, size_t i, unsigned subvolumes,
-                       const char *place)
+                       const char *location)
 {
     const struct placement_volume *volume = &best->list[i].volume;
     char subvolume[16] = "";
     if (subvolumes > 1)
         write_subvolume(subvolume, subvolume_of(best->list[i].rating.score, subvolumes));
-    return strncmp(place, volume->name, volume->len) == 0 &&
-           strcmp(place + volume->len, subvolume) == 0;
+    return strncmp(location, volume->name, volume->len) == 0 &&
+           strcmp(location + volume->len, subvolume) == 0;
 }
 
 enum status placement_volume_name(const char *text, size_t len, char name[VOLUME_NAME_MAX + 1])

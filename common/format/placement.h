@@ -25,28 +25,28 @@ enum {
 enum { PLACEMENT_SUBVOLUMES_MAX = 0x1000 };
 
 /* A replica location, which is a volume and one of its disks. */
-struct place {
+struct location {
     size_t volume; /* The volume's index in the caller's list. */
     /* The volume's name, followed by "/svXX" if volumes have several disks. */
     char name[VOLUME_NAME_MAX + 16];
 };
 
 /*
- * Ranks all `count` volumes for `key`, and writes their replica locations to `places`, best first.
- * `subvolumes` is the number of disks per volume, and is at least 1. Returns ST_NO_MEMORY, or
- * ST_INTERNAL if an MD5 could not be computed. This function is thread-safe.
+ * Ranks all `count` volumes for `key`, and writes their replica locations to `locations`, best
+ * first. `subvolumes` is the number of disks per volume, and is at least 1. Returns ST_NO_MEMORY,
+ * or ST_INTERNAL if an MD5 could not be computed. This function is thread-safe.
  *
  * The ranking depends only on the names, and not on their order in the list. All masters therefore
  * compute the same ranking, and a new volume takes over only the keys for which it ranks high.
  */
 enum status placement_rank(const struct key *key, const char *const *volumes, size_t count,
-                           unsigned subvolumes, struct place *places) MUST_CHECK;
+                           unsigned subvolumes, struct location *locations) MUST_CHECK;
 /* Like placement_rank(), with each volume's effective weight (shares.h) in `weights`. A volume
  * ranks first for a share of the keys that is proportional to its weight. If the weights are equal,
  * or `weights` is NULL, the result is that of placement_rank(). */
 enum status placement_rank_weighted(const struct key *key, const char *const *volumes,
                                     const uint64_t *weights, size_t count, unsigned subvolumes,
-                                    struct place *places) MUST_CHECK;
+                                    struct location *locations) MUST_CHECK;
 
 /* What decides a volume's rank for a key. The lower cost wins, and then the higher score. */
 struct placement_rating {
@@ -78,9 +78,9 @@ struct placement_best {
  * MD5 could not be computed. */
 enum status placement_offer(struct placement_best *best, const struct key *key,
                             const struct placement_volume *volume) MUST_CHECK;
-/* Returns whether `place` is the replica location of entry `i` in `best`. */
+/* Returns whether `location` is the replica location of entry `i` in `best`. */
 bool placement_matches(const struct placement_best *best, size_t i, unsigned subvolumes,
-                       const char *place) MUST_CHECK;
+                       const char *location) MUST_CHECK;
 
 /* Works like address_volume_name(), but returns a status: ST_OK, ST_BAD_REQUEST or ST_NO_MEMORY. */
 enum status placement_volume_name(const char *text, size_t len,

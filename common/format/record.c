@@ -60,11 +60,11 @@ static void free_strings(char **list, size_t count)
 
 void record_free(struct record *rec)
 {
-    free_strings(rec->places, rec->place_count);
+    free_strings(rec->locations, rec->location_count);
     free_strings(rec->holders, rec->holder_count);
     free_strings(rec->maybes, rec->maybe_count);
     for (size_t i = 0; i < rec->garbage.count; i++)
-        free(rec->garbage.list[i].place);
+        free(rec->garbage.list[i].location);
     free(rec->garbage.list);
     record_init(rec);
 }
@@ -108,51 +108,51 @@ static void drop_string(char **list, size_t *count, const char *text)
 }
 
 /* The new list is built first, so that the old one survives a failure. */
-enum status record_set_places(struct record *rec, const char *const *places, size_t count)
+enum status record_set_locations(struct record *rec, const char *const *locations, size_t count)
 {
     char **list = NULL;
     size_t n = 0;
     for (size_t i = 0; i < count; i++)
-        if (add_string(&list, &n, places[i])) {
+        if (add_string(&list, &n, locations[i])) {
             free_strings(list, n);
             return ST_NO_MEMORY;
         }
-    free_strings(rec->places, rec->place_count);
-    rec->places = list;
-    rec->place_count = n;
+    free_strings(rec->locations, rec->location_count);
+    rec->locations = list;
+    rec->location_count = n;
     rec->bad = (struct bad_replicas){0};
     return ST_OK;
 }
 
-enum status record_add_place(struct record *rec, const char *place)
+enum status record_add_location(struct record *rec, const char *location)
 {
-    return add_string(&rec->places, &rec->place_count, place);
+    return add_string(&rec->locations, &rec->location_count, location);
 }
 
 /* Returns the garbage entry for a file, or NULL. The list has at most one. */
 static struct garbage_entry *find_garbage(const struct record *rec, uint64_t generation,
-                                          enum naming naming, const char *place)
+                                          enum naming naming, const char *location)
 {
     for (size_t i = 0; i < rec->garbage.count; i++) {
         struct garbage_entry *copy = &rec->garbage.list[i];
         if (copy->generation == generation && copy->naming == naming &&
-            strcmp(copy->place, place) == 0)
+            strcmp(copy->location, location) == 0)
             return copy;
     }
     return NULL;
 }
 
 enum status record_add_garbage(struct record *rec, uint64_t generation, enum naming naming,
-                               const char *place)
+                               const char *location)
 {
-    return record_add_late_garbage(rec, generation, naming, place, 0);
+    return record_add_late_garbage(rec, generation, naming, location, 0);
 }
 
 enum status record_add_late_garbage(struct record *rec, uint64_t generation, enum naming naming,
-                                    const char *place, uint64_t due)
+                                    const char *location, uint64_t due)
 {
     struct garbage_list *garbage = &rec->garbage;
-    struct garbage_entry *listed = find_garbage(rec, generation, naming, place);
+    struct garbage_entry *listed = find_garbage(rec, generation, naming, location);
     if (listed) {
         listed->due = due > listed->due ? due : listed->due;
         return ST_OK;
@@ -160,7 +160,7 @@ enum status record_add_late_garbage(struct record *rec, uint64_t generation, enu
     struct garbage_entry *grown = realloc(garbage->list, (garbage->count + 1) * sizeof *grown);
     if (grown)
         garbage->list = grown;
-    char *copy = strdup(place);
+    char *copy = strdup(location);
     if (!grown || !copy) {
         free(copy);
         return ST_NO_MEMORY;
@@ -192,18 +192,18 @@ static enum status add_once(char ***list, size_t *count, const char *text)
 }
 
 /* A location is either a holder or a maybe, not both. */
-enum status record_add_holder(struct record *rec, const char *place)
+enum status record_add_holder(struct record *rec, const char *location)
 {
-    enum status st = add_once(&rec->holders, &rec->holder_count, place);
+    enum status st = add_once(&rec->holders, &rec->holder_count, location);
     if (!st)
-        drop_string(rec->maybes, &rec->maybe_count, place);
+        drop_string(rec->maybes, &rec->maybe_count, location);
     return st;
 }
 
-enum status record_add_maybe(struct record *rec, const char *place)
+enum status record_add_maybe(struct record *rec, const char *location)
 {
-    bool known = has_string(rec->holders, rec->holder_count, place);
-    return known ? ST_OK : add_once(&rec->maybes, &rec->maybe_count, place);
+    bool known = has_string(rec->holders, rec->holder_count, location);
+    return known ? ST_OK : add_once(&rec->maybes, &rec->maybe_count, location);
 }
 
 /* Turns all holders into maybes, because the tombstone now covers a later generation than their
@@ -224,34 +224,34 @@ static enum status demote_holders(struct record *rec)
 void record_drop_file(struct record *rec, const struct garbage_entry *file)
 {
     struct garbage_list *garbage = &rec->garbage;
-    struct garbage_entry *copy = find_garbage(rec, file->generation, file->naming, file->place);
+    struct garbage_entry *copy = find_garbage(rec, file->generation, file->naming, file->location);
     if (!copy)
         return;
-    free(copy->place);
+    free(copy->location);
     garbage->count--;
     memmove(copy, copy + 1, (size_t)(garbage->list + garbage->count - copy) * sizeof *copy);
 }
 
-/* Nothing is freed until all entries have been compared, because `place` may belong to one. */
-void record_drop_garbage(struct record *rec, uint64_t generation, const char *place)
+/* Nothing is freed until all entries have been compared, because `location` may belong to one. */
+void record_drop_garbage(struct record *rec, uint64_t generation, const char *location)
 {
     struct garbage_entry *list = rec->garbage.list;
     size_t kept = 0;
     for (size_t i = 0; i < rec->garbage.count; i++) {
         struct garbage_entry file = list[i];
-        if (file.generation == generation && strcmp(file.place, place) == 0)
+        if (file.generation == generation && strcmp(file.location, location) == 0)
             continue;
         list[i] = list[kept];
         list[kept++] = file;
     }
     while (rec->garbage.count > kept)
-        free(list[--rec->garbage.count].place);
+        free(list[--rec->garbage.count].location);
 }
 
-void record_drop_holder(struct record *rec, const char *place)
+void record_drop_holder(struct record *rec, const char *location)
 {
-    drop_string(rec->holders, &rec->holder_count, place);
-    drop_string(rec->maybes, &rec->maybe_count, place);
+    drop_string(rec->holders, &rec->holder_count, location);
+    drop_string(rec->maybes, &rec->maybe_count, location);
 }
 
 enum status record_fingerprint(const struct record *rec, char hex[MD5_HEX + 1])
@@ -259,8 +259,8 @@ enum status record_fingerprint(const struct record *rec, char hex[MD5_HEX + 1])
     struct buf text = BUF_INIT;
     unsigned char digest[MD5_SIZE];
     buf_addf(&text, "%s\n", rec->md5);
-    for (size_t i = 0; i < rec->place_count; i++)
-        buf_addf(&text, "%s\n", rec->places[i]);
+    for (size_t i = 0; i < rec->location_count; i++)
+        buf_addf(&text, "%s\n", rec->locations[i]);
     enum status st = buf_ok(&text) ? md5_pair(text.data, text.len, NULL, 0, digest) : ST_NO_MEMORY;
     if (!st)
         md5_hex(digest, hex);
@@ -268,10 +268,10 @@ enum status record_fingerprint(const struct record *rec, char hex[MD5_HEX + 1])
     return st;
 }
 
-uint64_t record_place_bit(const struct record *rec, const char *place)
+uint64_t record_location_bit(const struct record *rec, const char *location)
 {
-    for (size_t i = 0; i < rec->place_count && i < RECORD_REPLICAS_MAX; i++)
-        if (strcmp(rec->places[i], place) == 0)
+    for (size_t i = 0; i < rec->location_count && i < RECORD_REPLICAS_MAX; i++)
+        if (strcmp(rec->locations[i], location) == 0)
             return UINT64_C(1) << i;
     return 0;
 }
@@ -283,10 +283,10 @@ uint64_t record_bad_bits(const struct record *rec)
 
 bool record_is_lost(const struct record *rec)
 {
-    for (size_t i = 0; i < rec->place_count; i++)
+    for (size_t i = 0; i < rec->location_count; i++)
         if (!(record_bad_bits(rec) >> i & 1))
             return false;
-    return rec->place_count > 0;
+    return rec->location_count > 0;
 }
 
 uint64_t record_suspect_since(const struct record *rec)
@@ -301,9 +301,9 @@ bool bad_replicas_equal(struct bad_replicas a, struct bad_replicas b)
     return a.missing == b.missing && a.corrupt == b.corrupt;
 }
 
-bool record_has_place(const struct record *rec, const char *place)
+bool record_has_location(const struct record *rec, const char *location)
 {
-    return has_string(rec->places, rec->place_count, place);
+    return has_string(rec->locations, rec->location_count, location);
 }
 
 /* Tombstone files from an earlier deletion name an older generation, so they would not cover this
@@ -320,12 +320,12 @@ enum status record_entomb(struct record *rec, uint64_t generation)
 enum status record_mark_deleted(struct record *rec)
 {
     enum status st = ST_OK;
-    for (size_t i = 0; i < rec->place_count && !st; i++)
-        st = record_add_garbage(rec, rec->generation, rec->naming, rec->places[i]);
+    for (size_t i = 0; i < rec->location_count && !st; i++)
+        st = record_add_garbage(rec, rec->generation, rec->naming, rec->locations[i]);
     for (size_t i = 0; i < rec->garbage.count && !st; i++)
         st = record_entomb(rec, rec->garbage.list[i].generation);
     if (!st)
-        st = record_set_places(rec, NULL, 0);
+        st = record_set_locations(rec, NULL, 0);
     record_move(rec, KEY_DELETED);
     rec->generation = 0;
     rec->md5[0] = 0;
@@ -360,7 +360,7 @@ static bool lists_current_replica_as_garbage(const struct record *rec, const str
 {
     for (size_t i = 0; i < rec->garbage.count; i++) {
         const struct garbage_entry *copy = &rec->garbage.list[i];
-        if (copy->generation == rec->generation && record_has_place(rec, copy->place) &&
+        if (copy->generation == rec->generation && record_has_location(rec, copy->location) &&
             (copy->naming == rec->naming || (!rec->generation && name_is_same_in_both(key))))
             return true;
     }
@@ -370,9 +370,9 @@ static bool lists_current_replica_as_garbage(const struct record *rec, const str
 unsigned record_violations(const struct record *rec, const struct key *key)
 {
     if (rec->state != KEY_LIVE && rec->state != KEY_UNLINKED)
-        return rec->place_count ? 1U << 2 : 0;
+        return rec->location_count ? 1U << 2 : 0;
     unsigned violations = 0;
-    if (rec->place_count == 0 || rec->place_count > RECORD_REPLICAS_MAX)
+    if (rec->location_count == 0 || rec->location_count > RECORD_REPLICAS_MAX)
         violations |= 1U << 1;
     if (lists_current_replica_as_garbage(rec, key))
         violations |= 1U << 3;

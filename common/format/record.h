@@ -5,14 +5,14 @@
  * - The entry KEY describes the current version of the object. It uses minikeyvalue's format (the
  *   first line below) if possible, and otherwise larder's own:
  *
- *     [DELETED][HASH<32 hex digits>]place,place,...
- *     L1 STATE GENERATION NAMING MD5 place,place,...
+ *     [DELETED][HASH<32 hex digits>]location,location,...
+ *     L1 STATE GENERATION NAMING MD5 location,location,...
  *
  * - The entry "!w" KEY, such as "!w/a.jpg", describes the key's "work": garbage to remove, a
  *   tombstone, replicas to repair, or an MD5 to compute. It exists only while there is work, so the
  *   janitor can find all work by scanning the prefix "!w".
  *
- * A "place" is a replica location: a volume server and one of its disks. A "generation" is the
+ * A replica's "location" is a volume server and one of its disks. A "generation" is the
  * number of a version. A "tombstone" records that all generations up to a given one are deleted.
  * Until all replicas of those generations have been removed, some volumes keep a tombstone file, so
  * that a rebuild of the index does not bring the object back.
@@ -68,7 +68,7 @@ enum { RECORD_INVARIANTS = 4 };
 struct garbage_entry {
     uint64_t generation;
     enum naming naming;
-    char *place; /* The location, as "host:port[/path][/svXX]". */
+    char *location; /* The location, as "host:port[/path][/svXX]". */
     /* The file must be kept until this time, in Unix milliseconds, because a client may still need
      * it. 0 means that it can be removed at once. */
     uint64_t due;
@@ -80,7 +80,7 @@ struct garbage_list {
 };
 
 /*
- * Replicas that are known to be bad. Bit N stands for the record's place N.
+ * Replicas that are known to be bad. Bit N stands for the record's location N.
  *
  * A replica is marked when the janitor cannot replace it, or when `larder verify` reports it. Every
  * master can therefore tell when an object has no good replica left. A report from `larder verify`
@@ -100,8 +100,8 @@ struct record {
     uint64_t generation;   /* The generation of the current version. */
     enum naming naming;    /* How the current version's files are named. */
     char md5[MD5_HEX + 1]; /* The object's MD5, or "" if unknown (--no-md5sum, old data). */
-    char **places;         /* The locations of the current replicas, best first. */
-    size_t place_count;
+    char **locations;      /* The locations of the current replicas, best first. */
+    size_t location_count;
     struct bad_replicas bad;
     struct garbage_list
         garbage;        /* Files to remove: old versions, and unfinished or failed writes. */
@@ -116,7 +116,7 @@ struct record {
     bool under_replicated; /* The object is under-replicated and needs repair. */
     /* The number of replicas that an under-replicated key has left, as read from its work entry. It
      * lets the janitor rank keys without reading the entry KEY. Setting it has no effect, because
-     * record_encode_work() writes place_count. */
+     * record_encode_work() writes location_count. */
     unsigned replicas_left;
     bool suspect; /* A replica may be missing or corrupt, so all must be checked. */
     /* When the key became under-replicated or suspect, in Unix milliseconds, or 0 if unknown. */
@@ -154,8 +154,8 @@ struct record_view {
     bool has_dirs;         /* Whether `dirs` has been computed. */
     unsigned char dirs[2]; /* The result of name_dirs() for the key. */
     char md5[MD5_HEX + 1];
-    const char *places[RECORD_REPLICAS_MAX]; /* Pointers into the decoded text. */
-    size_t place_count;
+    const char *locations[RECORD_REPLICAS_MAX]; /* Pointers into the decoded text. */
+    size_t location_count;
 };
 
 /* Decodes the entry KEY in place, by writing NULs into `value`. The buffer must have space for len
@@ -196,20 +196,20 @@ enum status record_entomb(struct record *rec, uint64_t generation) MUST_CHECK;
 uint64_t record_next_generation(const struct record *rec, uint64_t now_ms);
 
 /* Replaces the replica locations with copies of the given strings, and clears `bad`. */
-enum status record_set_places(struct record *rec, const char *const *places,
-                              size_t count) MUST_CHECK;
+enum status record_set_locations(struct record *rec, const char *const *locations,
+                                 size_t count) MUST_CHECK;
 
-/* Appends a copy of `place` to the replica locations, without checking for duplicates. On
+/* Appends a copy of `location` to the replica locations, without checking for duplicates. On
  * ST_NO_MEMORY the list is unchanged. */
-enum status record_add_place(struct record *rec, const char *place) MUST_CHECK;
+enum status record_add_location(struct record *rec, const char *location) MUST_CHECK;
 /* Adds a file to the garbage list, for immediate removal. Does nothing if the list already has this
  * file. One location can have generation 0 under two namings. */
 enum status record_add_garbage(struct record *rec, uint64_t generation, enum naming naming,
-                               const char *place) MUST_CHECK;
+                               const char *location) MUST_CHECK;
 /* Adds a file to the garbage list, to be kept until `due`. If the list already has this file, the
  * later of the two times applies. */
 enum status record_add_late_garbage(struct record *rec, uint64_t generation, enum naming naming,
-                                    const char *place, uint64_t due) MUST_CHECK;
+                                    const char *location, uint64_t due) MUST_CHECK;
 /* Returns true if the file may be removed at `now`, in Unix milliseconds. No file has to be kept
  * for more than a day or so. A time that is further away was set by a clock that was ahead, and
  * counts as past. The exception is UINT64_MAX, which is never due. */
@@ -225,21 +225,21 @@ bool garbage_is_due(const struct garbage_entry *file, uint64_t now) MUST_CHECK;
  */
 bool record_has_due(const struct record *rec, uint64_t now) MUST_CHECK;
 /* Records that a location has an up-to-date tombstone file, and removes it from the maybes. */
-enum status record_add_holder(struct record *rec, const char *place) MUST_CHECK;
+enum status record_add_holder(struct record *rec, const char *location) MUST_CHECK;
 
 /* Removes a generation at a location from the garbage list, whatever its naming. */
-void record_drop_garbage(struct record *rec, uint64_t generation, const char *place);
+void record_drop_garbage(struct record *rec, uint64_t generation, const char *location);
 /* Removes one file from the garbage list, if it is listed. `file` may be an entry of that list. */
 void record_drop_file(struct record *rec, const struct garbage_entry *file);
 /* Removes a location from both the holders and the maybes. */
-void record_drop_holder(struct record *rec, const char *place);
+void record_drop_holder(struct record *rec, const char *location);
 /* Records a location that is about to be sent a tombstone, unless it is already a holder or a
  * maybe. */
-enum status record_add_maybe(struct record *rec, const char *place) MUST_CHECK;
+enum status record_add_maybe(struct record *rec, const char *location) MUST_CHECK;
 
-/* Returns the bit that stands for `place` in struct bad_replicas, or 0 if the record has no replica
- * there. */
-uint64_t record_place_bit(const struct record *rec, const char *place);
+/* Returns the bit that stands for `location` in struct bad_replicas, or 0 if the record has no
+ * replica there. */
+uint64_t record_location_bit(const struct record *rec, const char *location);
 /* Returns the bits of all replicas that are missing or corrupt. */
 uint64_t record_bad_bits(const struct record *rec);
 /* Returns true if the record has a version, and all its replicas are missing or corrupt. */
@@ -248,8 +248,8 @@ bool record_is_lost(const struct record *rec) MUST_CHECK;
  * if it is suspect but the time is unknown. */
 uint64_t record_suspect_since(const struct record *rec);
 bool bad_replicas_equal(struct bad_replicas a, struct bad_replicas b);
-/* Computes a fingerprint of the current replicas: the MD5 of `md5` and of all `places`, each
- * followed by a newline. The bits in struct bad_replicas are positions in `places`, so they are
+/* Computes a fingerprint of the current replicas: the MD5 of `md5` and of all `locations`, each
+ * followed by a newline. The bits in struct bad_replicas are positions in `locations`, so they are
  * valid only as long as the fingerprint stays the same. Returns ST_OK, ST_NO_MEMORY or
  * ST_INTERNAL. */
 enum status record_fingerprint(const struct record *rec, char hex[MD5_HEX + 1]) MUST_CHECK;
@@ -257,11 +257,11 @@ enum status record_fingerprint(const struct record *rec, char hex[MD5_HEX + 1]) 
 /* Returns true if the object's MD5 is not known yet, but will be. */
 static inline bool record_awaits_md5(const struct record *rec)
 {
-    return rec->md5_pending && rec->place_count && !rec->md5[0];
+    return rec->md5_pending && rec->location_count && !rec->md5[0];
 }
 
-/* Returns true if the current version has a replica at `place`. */
-bool record_has_place(const struct record *rec, const char *place);
+/* Returns true if the current version has a replica at `location`. */
+bool record_has_location(const struct record *rec, const char *location);
 
 /* Returns the state's name as it appears in JSON, such as "pending" (larder-protocol(7)). */
 const char *key_state_text(enum key_state state);

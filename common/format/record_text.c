@@ -17,7 +17,7 @@
 #include "common/base/text.h"
 #include "common/format/record.h"
 
-enum { PLACE_MAX = VOLUME_NAME_MAX + 15 };
+enum { LOCATION_MAX = VOLUME_NAME_MAX + 15 };
 
 /* --- Words --- */
 
@@ -32,19 +32,19 @@ static bool parse_hash(const char *text, char md5[MD5_HEX + 1])
     return md5_parse(hex, md5) == 0;
 }
 
-/* Returns true if `place` can be used in lists and URLs. It must be printable ASCII without spaces
- * or commas. */
-static bool is_valid_place(const char *place)
+/* Returns true if `location` can be used in lists and URLs. It must be printable ASCII without
+ * spaces or commas. */
+static bool is_valid_location(const char *location)
 {
-    const char *at = place;
+    const char *at = location;
     while ((unsigned char)*at > ' ' && (unsigned char)*at < 0x7f && *at != ',')
         at++;
-    return at > place && !*at && at - place <= PLACE_MAX;
+    return at > location && !*at && at - location <= LOCATION_MAX;
 }
 
 /* --- The current version --- */
 
-/* Decodes the "[DELETED][HASH<32 hex digits>]" prefix, and advances *text to the list of places. */
+/* Decodes the "[DELETED][HASH<32 hex digits>]" prefix, and advances *text to the locations. */
 static enum status decode_mkv(struct record_view *view, char **text)
 {
     view->state = KEY_LIVE;
@@ -62,7 +62,7 @@ static enum status decode_mkv(struct record_view *view, char **text)
 }
 
 /* Decodes "STATE GENERATION NAMING MD5 ", which follows "L1 ", and advances *text to the list of
- * places. */
+ * locations. */
 static enum status decode_v1(struct record_view *view, char **text)
 {
     const char *word[4];
@@ -84,9 +84,9 @@ static enum status decode_v1(struct record_view *view, char **text)
  * corrupt. */
 enum status record_view_decode(struct record_view *view, char *value, size_t len)
 {
-    /* The large `places` array needs no clearing. */
-    memset(view, 0, offsetof(struct record_view, places));
-    view->place_count = 0;
+    /* The large `locations` array needs no clearing. */
+    memset(view, 0, offsetof(struct record_view, locations));
+    view->location_count = 0;
     if (memchr(value, 0, len))
         return ST_CORRUPT;
     value[len] = 0;
@@ -94,14 +94,14 @@ enum status record_view_decode(struct record_view *view, char *value, size_t len
     char *text = is_v1 ? value + 3 : value;
     enum status st = is_v1 ? decode_v1(view, &text) : decode_mkv(view, &text);
     while (!st && text && *text) {
-        const char *place = text;
+        const char *location = text;
         if ((text = strchr(text, ',')))
             *text++ = 0;
-        if (view->place_count == RECORD_REPLICAS_MAX || !is_valid_place(place))
+        if (view->location_count == RECORD_REPLICAS_MAX || !is_valid_location(location))
             return ST_CORRUPT;
-        view->places[view->place_count++] = place;
+        view->locations[view->location_count++] = location;
     }
-    return st || view->place_count ? st : ST_CORRUPT;
+    return st || view->location_count ? st : ST_CORRUPT;
 }
 
 static void add_list(struct buf *out, char *const *list, size_t count)
@@ -119,8 +119,8 @@ static bool fits_mkv(const struct record *rec, const struct key *key)
 {
     if (rec->generation || (rec->naming != NAMING_MKV && !name_is_same_in_both(key)))
         return false;
-    return rec->place_count && strncmp(rec->places[0], "DELETED", 7) != 0 &&
-           strncmp(rec->places[0], "HASH", 4) != 0;
+    return rec->location_count && strncmp(rec->locations[0], "DELETED", 7) != 0 &&
+           strncmp(rec->locations[0], "HASH", 4) != 0;
 }
 
 bool record_encode(const struct record *rec, const struct key *key, struct buf *out)
@@ -137,7 +137,7 @@ bool record_encode(const struct record *rec, const struct key *key, struct buf *
                  (unsigned long long)rec->generation, naming_text(rec->naming),
                  rec->md5[0] ? rec->md5 : "-");
     }
-    add_list(out, rec->places, rec->place_count);
+    add_list(out, rec->locations, rec->location_count);
     return true;
 }
 
@@ -151,7 +151,7 @@ static enum status decode_garbage(struct record *rec, char *text, uint64_t due)
     const char *generation = strsep(&text, " ");
     const char *word = text ? strsep(&text, " ") : "";
     if (!text || !decimal_parse(generation, &number) || !naming_parse(word, &naming) ||
-        !is_valid_place(text))
+        !is_valid_location(text))
         return ST_CORRUPT;
     return record_add_late_garbage(rec, number, naming, text, due);
 }
@@ -167,9 +167,9 @@ static enum status decode_work_line(struct record *rec, char *rest, uint64_t *du
     rest = rest ? rest : strchr(word, 0);
     if (strcmp(word, "garbage") == 0)
         return decode_garbage(rec, rest, *due);
-    if (strcmp(word, "holder") == 0 && is_valid_place(rest))
+    if (strcmp(word, "holder") == 0 && is_valid_location(rest))
         return record_add_holder(rec, rest);
-    if (strcmp(word, "maybe") == 0 && is_valid_place(rest))
+    if (strcmp(word, "maybe") == 0 && is_valid_location(rest))
         return record_add_maybe(rec, rest);
     if (strcmp(word, "due") == 0) {
         valid = decimal_parse(rest, due);
@@ -208,7 +208,7 @@ bool record_encode_work(const struct record *rec, struct buf *out)
     /* The work includes the number of replicas, so that the janitor can find the most urgent keys
      * without reading their versions. */
     if (rec->under_replicated)
-        buf_addf(out, "few %zu\n", rec->place_count);
+        buf_addf(out, "few %zu\n", rec->location_count);
     if (rec->suspect)
         buf_adds(out, "suspect\n");
     if (rec->bad.missing)
@@ -226,7 +226,7 @@ bool record_encode_work(const struct record *rec, struct buf *out)
             buf_addf(out, "due %llu\n", (unsigned long long)copy->due);
         due = copy->due;
         buf_addf(out, "garbage %llu %s %s\n", (unsigned long long)copy->generation,
-                 naming_text(copy->naming), copy->place);
+                 naming_text(copy->naming), copy->location);
     }
     for (size_t i = 0; i < rec->holder_count; i++)
         buf_addf(out, "holder %s\n", rec->holders[i]);
@@ -242,7 +242,7 @@ static enum status decode_version(struct record *rec, char *value, size_t len)
     struct record_view view;
     enum status st = record_view_decode(&view, value, len);
     if (!st)
-        st = record_set_places(rec, view.places, view.place_count);
+        st = record_set_locations(rec, view.locations, view.location_count);
     if (st)
         return st;
     rec->state = view.state;

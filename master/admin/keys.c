@@ -68,7 +68,7 @@ static void add_wanted(const struct master *master, struct buf *out, const struc
     }
     json_open_array(out, "wanted");
     for (size_t i = 0; i < count; i++)
-        json_put_text(out, NULL, ranked[i].place);
+        json_put_text(out, NULL, ranked[i].location);
     json_close_array(out);
     free(ranked);
 }
@@ -82,7 +82,7 @@ static void add_garbage(struct buf *out, const struct garbage_list *garbage)
         json_open_object(out, NULL);
         json_put_uint(out, "generation", copy->generation);
         json_put_text(out, "naming", naming_text(copy->naming));
-        json_put_text(out, "volume", copy->place);
+        json_put_text(out, "volume", copy->location);
         json_close_object(out);
     }
     json_close_array(out);
@@ -92,22 +92,22 @@ static void add_garbage(struct buf *out, const struct garbage_list *garbage)
 static void add_bad_replicas(struct buf *out, const char *name, const struct record *rec,
                              uint64_t bits)
 {
-    char *places[RECORD_REPLICAS_MAX];
+    char *locations[RECORD_REPLICAS_MAX];
     size_t count = 0;
-    for (size_t i = 0; i < rec->place_count && i < RECORD_REPLICAS_MAX; i++)
+    for (size_t i = 0; i < rec->location_count && i < RECORD_REPLICAS_MAX; i++)
         if (bits >> i & 1)
-            places[count++] = rec->places[i];
+            locations[count++] = rec->locations[i];
     if (count)
-        add_strings(out, name, places, count);
+        add_strings(out, name, locations, count);
 }
 
 /* Appends the number of replicas that are reachable and intact (replica_counts.h), if `larder
  * status` counts the key as under-replicated. */
 static void add_available(const struct master *master, struct buf *out, const struct record *rec)
 {
-    size_t available =
-        count_replicas(master->volumes, (const char *const *)rec->places, rec->place_count, rec)
-            .intact;
+    size_t available = count_replicas(master->volumes, (const char *const *)rec->locations,
+                                      rec->location_count, rec)
+                           .intact;
     if (rec->state == KEY_LIVE && available < master->config->replicas)
         json_put_uint(out, "available", available);
 }
@@ -123,7 +123,7 @@ static void add_record(const struct master *master, struct buf *out, const struc
     json_put_uint(out, "generation", rec->generation);
     json_put_text(out, "naming", naming_text(rec->naming));
     json_put_text(out, "md5", rec->md5);
-    add_strings(out, "volumes", rec->places, rec->place_count);
+    add_strings(out, "volumes", rec->locations, rec->location_count);
     add_wanted(master, out, key);
     add_available(master, out, rec);
     if (rec->under_replicated)

@@ -48,7 +48,6 @@
 #include "master/config.h"
 #include "master/context.h"
 #include "master/http/input.h"
-#include "master/index/index.h"
 #include "master/index/index_cursor.h"
 #include "master/index/trust.h"
 #include "master/objects/health.h"
@@ -140,17 +139,17 @@ static void submit(struct member *member)
 
 /* --- Counting a volume's keys, which can take minutes in a large index --- */
 
-/* Returns true if the replica location `place` is `volume` itself or one of its disks. */
-static bool is_on(const char *place, const char *volume)
+/* Returns true if the replica location `location` is `volume` itself or one of its disks. */
+static bool is_on(const char *location, const char *volume)
 {
     size_t len = strlen(volume);
-    return strncmp(place, volume, len) == 0 && (place[len] == 0 || place[len] == '/');
+    return strncmp(location, volume, len) == 0 && (location[len] == 0 || location[len] == '/');
 }
 
-static bool any_is_on(char *const *places, size_t count, const char *volume)
+static bool any_is_on(char *const *locations, size_t count, const char *volume)
 {
     for (size_t i = 0; i < count; i++)
-        if (is_on(places[i], volume))
+        if (is_on(locations[i], volume))
             return true;
     return false;
 }
@@ -162,7 +161,7 @@ static bool has_work_on(const struct record *rec, const char *volume)
     bool involved = any_is_on(rec->holders, rec->holder_count, volume) ||
                     any_is_on(rec->maybes, rec->maybe_count, volume);
     for (size_t i = 0; i < rec->garbage.count; i++)
-        involved = involved || is_on(rec->garbage.list[i].place, volume);
+        involved = involved || is_on(rec->garbage.list[i].location, volume);
     return involved;
 }
 
@@ -176,7 +175,7 @@ static bool count_entry(void *arg, const char *key, size_t len, const char *valu
     record_init(&rec);
     if (key[0] == '/') {
         member->st = record_decode(&rec, value, value_len, NULL, 0);
-        member->keys += any_is_on(rec.places, rec.place_count, member->name);
+        member->keys += any_is_on(rec.locations, rec.location_count, member->name);
     } else if (len > strlen(INDEX_WORK) && !memcmp(key, INDEX_WORK, strlen(INDEX_WORK))) {
         member->st = record_decode(&rec, NULL, 0, value, value_len);
         member->work += has_work_on(&rec, member->name);
@@ -356,14 +355,15 @@ static void member_count(struct member *member)
  * master would start using a working disk again at once. */
 static void give_up_disk(struct member *member)
 {
-    char disk[DISK_NAME], place[VOLUME_NAME_MAX + DISK_NAME + 1];
+    char disk[DISK_NAME], location[VOLUME_NAME_MAX + DISK_NAME + 1];
     struct volumes *volumes = member->worker->master->volumes;
-    (void)snprintf(place, sizeof place, "%s/%s", member->name, disks_name(member->disk, disk));
+    (void)snprintf(location, sizeof location, "%s/%s", member->name,
+                   disks_name(member->disk, disk));
     if (member->action != ACTION_REMOVE_LOST) {
         member_finish(member, ST_BAD_REQUEST,
                       "%s is one disk of a volume, and cannot be drained or removed on its own. If "
                       "it has failed, give it up with 'larder remove-volume --lost %s'",
-                      place, place);
+                      location, location);
     } else if (!disks_is_down(volumes, member->name, member->disk)) {
         member_finish(member, ST_CONFLICT,
                       "the volume does not report its disk %s as down. Check the name in 'larder "

@@ -41,12 +41,12 @@ struct replica {
     struct key key;
     uint64_t generation;
     enum naming naming;
-    char place[VOLUME_NAME_MAX + DISK_MAX + 1];
+    char location[VOLUME_NAME_MAX + DISK_MAX + 1];
 };
 
 static bool is_recorded(const struct replica *replica, const struct record *rec)
 {
-    return rec->generation == replica->generation && record_has_place(rec, replica->place) &&
+    return rec->generation == replica->generation && record_has_location(rec, replica->location) &&
            (rec->naming == replica->naming ||
             (!rec->generation && name_is_same_in_both(&replica->key)));
 }
@@ -124,7 +124,7 @@ static enum status parse(struct replica *replica, struct volumes *volumes, const
         return ST_BAD_REQUEST;
     if (!volumes_with_id(volumes, id, name))
         return ST_UNAVAILABLE;
-    (void)snprintf(replica->place, sizeof replica->place, "%s%s", name, disk);
+    (void)snprintf(replica->location, sizeof replica->location, "%s%s", name, disk);
     return ST_OK;
 }
 

@@ -9,7 +9,6 @@
 #include "master/cluster/cluster.h"
 #include "master/config.h"
 #include "master/context.h"
-#include "master/index/index.h"
 #include "master/index/trust.h"
 #include "master/repair/census.h"
 #include "master/volumes/redundancy.h"

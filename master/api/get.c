@@ -42,7 +42,7 @@ struct found {
     struct record_cache_ticket ticket;
     uint64_t allowed; /* one bit for each replica that the client may be redirected to */
     /* the replica locations as clients address them, separated by commas */
-    const struct buf *places;
+    const struct buf *locations;
     bool balanced; /* The replicas are where placement would put them now, in that order. */
     /* the ?avoid= parameter: locations at which the client has already failed */
     char avoid[AVOID_MAX];
@@ -53,7 +53,7 @@ struct found {
  * with its name. */
 static bool is_avoided(const struct found *found, const struct replica_status *replica)
 {
-    return input_list_has(found->avoid, found->places->data + replica->offset, replica->len);
+    return input_list_has(found->avoid, found->locations->data + replica->offset, replica->len);
 }
 
 /* Returns a random replica that is allowed, readable and not avoided, or NULL if there is none. A
@@ -64,7 +64,7 @@ static const struct replica_status *choose_replica(struct worker *worker, const 
     for (int late = 0; late < 2; late++) {
         const struct replica_status *usable[RECORD_REPLICAS_MAX];
         size_t count = 0;
-        for (size_t i = 0; i < found->view.place_count; i++) {
+        for (size_t i = 0; i < found->view.location_count; i++) {
             const struct replica_status *replica = &found->copies[i];
             if ((replica->state == VOLUME_SLOW || replica->lagging) == late &&
                 (found->allowed >> i & 1) && volume_readable(replica->state) &&
@@ -79,7 +79,7 @@ static const struct replica_status *choose_replica(struct worker *worker, const 
 
 static bool avoids_replica(const struct found *found)
 {
-    for (size_t i = 0; found->avoid[0] && i < found->view.place_count; i++)
+    for (size_t i = 0; found->avoid[0] && i < found->view.location_count; i++)
         if (is_avoided(found, &found->copies[i]))
             return true;
     return false;
@@ -130,7 +130,7 @@ static enum status write_location(struct buf *text, const struct found *found,
 {
     buf_clear(text);
     buf_adds(text, url_scheme());
-    buf_add(text, found->places->data + replica->offset, replica->len);
+    buf_add(text, found->locations->data + replica->offset, replica->len);
     const struct record_view *view = &found->view;
     enum status st = view->has_dirs
                          ? name_path_in(text, view->dirs, key, view->generation, view->naming)
@@ -153,7 +153,7 @@ static void reply_found(struct worker *worker, struct http_request *req, const s
         http_reply_header(
             req, HEADER_VERSION,
             version_id_text(version_id_of(found->view.generation, NAMING_VERSION), id));
-    http_reply_header(req, "Key-Volumes", buf_text(found->places));
+    http_reply_header(req, "Key-Volumes", buf_text(found->locations));
     http_reply_header(req, "Key-Balance", found->balanced ? "balanced" : "unbalanced");
     if (!replica) {
         http_reply_status(
@@ -164,7 +164,7 @@ static void reply_found(struct worker *worker, struct http_request *req, const s
                 : "all volumes that have a replica of this object are down. Try again later");
         return;
     }
-    /* Reusing this buffer overwrites the strings of found->view.places, which are no longer
+    /* Reusing this buffer overwrites the strings of found->view.locations, which are no longer
      * needed. */
     struct buf *url = &worker->scratch[0];
     enum status st = write_location(url, found, replica, key);
@@ -179,7 +179,7 @@ static void reply_found(struct worker *worker, struct http_request *req, const s
 static void locate_replicas(struct worker *worker, struct http_request *req, const struct key *key,
                             struct found *found)
 {
-    struct buf *places = &worker->scratch[1];
+    struct buf *locations = &worker->scratch[1];
     size_t query_len;
     const char *query = http_request_query(req, &query_len);
     char md5[MD5_HEX + 1];
@@ -189,12 +189,12 @@ static void locate_replicas(struct worker *worker, struct http_request *req, con
     if (found->avoid[0] && key_query(query, query_len, "md5", md5, sizeof md5) == MD5_HEX &&
         strcmp(md5, found->view.md5) != 0)
         found->avoid[0] = 0;
-    buf_clear(places);
+    buf_clear(locations);
     uint64_t stamp = found->ticket.stamp;
     found->balanced = volumes_lookup(worker->master->volumes, key, worker->master->config->replicas,
-                                     found->view.places, found->view.place_count, places,
+                                     found->view.locations, found->view.location_count, locations,
                                      found->copies, &found->ticket.stamp);
-    found->places = places;
+    found->locations = locations;
     if (!found->view.has_dirs) /* The record cache keeps the result for later requests. */
         found->view.has_dirs = name_dirs(key, found->view.dirs) == ST_OK;
     if (!found->ticket.found || found->ticket.stamp != stamp)
@@ -204,9 +204,9 @@ static void locate_replicas(struct worker *worker, struct http_request *req, con
 static bool has_same_replicas(const struct record *rec, const struct record_view *view)
 {
     bool same = rec->generation == view->generation && strcmp(rec->md5, view->md5) == 0 &&
-                rec->place_count == view->place_count;
-    for (size_t i = 0; same && i < rec->place_count; i++)
-        same = strcmp(rec->places[i], view->places[i]) == 0;
+                rec->location_count == view->location_count;
+    for (size_t i = 0; same && i < rec->location_count; i++)
+        same = strcmp(rec->locations[i], view->locations[i]) == 0;
     return same;
 }
 
@@ -228,7 +228,7 @@ static uint64_t doubtful_replicas(struct master *master, const struct key *key,
                                   const struct found *found)
 {
     uint64_t bits = 0;
-    for (size_t i = 0; i < found->view.place_count; i++)
+    for (size_t i = 0; i < found->view.location_count; i++)
         bits |= (uint64_t)found->copies[i].unswept << i;
     if (!index_may_be_suspect(master->index, key))
         return bits;
@@ -236,10 +236,11 @@ static uint64_t doubtful_replicas(struct master *master, const struct key *key,
     if (index_get_all(master->index, key, &rec))
         bits = UINT64_MAX;
     /* The record may have changed since it was first read, so replicas are matched by name. */
-    for (size_t i = 0; i < found->view.place_count; i++) {
-        const char *place = found->view.places[i];
-        if ((record_bad_bits(&rec) & record_place_bit(&rec, place)) ||
-            (rec.suspect && volumes_in_doubt(master->volumes, place, record_suspect_since(&rec))))
+    for (size_t i = 0; i < found->view.location_count; i++) {
+        const char *location = found->view.locations[i];
+        if ((record_bad_bits(&rec) & record_location_bit(&rec, location)) ||
+            (rec.suspect &&
+             volumes_in_doubt(master->volumes, location, record_suspect_since(&rec))))
             bits |= (uint64_t)1 << i;
     }
     record_free(&rec);
@@ -268,7 +269,7 @@ static void serve(struct worker *worker, struct http_request *req, const struct 
     }
     if (!st) {
         locate_replicas(worker, req, key, &found);
-        st = buf_ok(found.places) ? ST_OK : ST_NO_MEMORY;
+        st = buf_ok(found.locations) ? ST_OK : ST_NO_MEMORY;
     }
     if (st) {
         http_reply_status(req, st, NULL);

@@ -26,8 +26,8 @@ enum { WATCH_MS = 250 };
 /* The request for one item. */
 struct fanout_call {
     struct fanout *fanout;
-    struct http_call *call;           /* NULL once the request has ended. */
-    char place[VOLUME_NAME_MAX + 16]; /* A copy, because the caller's record may change. */
+    struct http_call *call;              /* NULL once the request has ended. */
+    char location[VOLUME_NAME_MAX + 16]; /* A copy, because the caller's record may change. */
 };
 
 /* A fanout is used only from the worker's event loop. */
@@ -75,7 +75,7 @@ static void log_failure(const struct fanout_call *slot, struct http_call *call, 
     len = strcspn(body, "\n");
     log_event(LOG_WARN, slot->fanout->fetches ? "copy" : "ask",
               "request=%s place=%s http=%d error=\"%s\" said=\"%.*s\"", slot->fanout->request,
-              slot->place, st ? 0 : http_call_status(call),
+              slot->location, st ? 0 : http_call_status(call),
               st ? status_text(st) : "the volume rejected the request",
               len < BODY_MAX ? (int)len : BODY_MAX, body);
 }
@@ -95,7 +95,7 @@ static void call_done(void *arg, struct http_call *call, enum status st)
     if (st || (fanout->fetches && response->http >= 300))
         log_failure(slot, call, st);
     if (st == ST_UNAVAILABLE || (st == ST_PEER_TIMEOUT && !fanout->fetches))
-        volumes_failed(fanout->worker->master->volumes, slot->place);
+        volumes_failed(fanout->worker->master->volumes, slot->location);
     if (--fanout->left == 0)
         finish(fanout);
 }
@@ -107,7 +107,7 @@ static void on_timer(void *arg)
     struct fanout *fanout = arg;
     for (size_t i = 0; i < fanout->count && fanout->left; i++) {
         struct fanout_call *slot = &fanout->calls[i];
-        if (!slot->call || !volumes_unresponsive(fanout->worker->master->volumes, slot->place))
+        if (!slot->call || !volumes_unresponsive(fanout->worker->master->volumes, slot->location))
             continue;
         http_call_cancel(slot->call);
         slot->call = NULL;
@@ -115,7 +115,7 @@ static void on_timer(void *arg)
         fanout->left--;
         log_event(LOG_WARN, fanout->fetches ? "copy" : "ask",
                   "request=%s place=%s error=\"the volume went down\"", fanout->request,
-                  slot->place);
+                  slot->location);
     }
     if (fanout->left)
         loop_timer_set(fanout->timer, WATCH_MS);
@@ -123,10 +123,10 @@ static void on_timer(void *arg)
         finish(fanout);
 }
 
-static bool may_be_batched(struct worker *worker, const char *method, const char *place)
+static bool may_be_batched(struct worker *worker, const char *method, const char *location)
 {
     if (strcmp(method, "HEAD") == 0)
-        return volumes_support(worker->master->volumes, place, FEATURE_BATCHED_HEAD);
+        return volumes_support(worker->master->volumes, location, FEATURE_BATCHED_HEAD);
     return strcmp(method, "DELETE") == 0;
 }
 
@@ -144,7 +144,7 @@ static enum status launch(struct fanout_call *slot, const char *method, const st
         headers[i] = strsep(&rest, "\n");
     const struct http_call_spec spec = {.method = method,
                                         .headers = headers,
-                                        .small = may_be_batched(worker, method, item->place),
+                                        .small = may_be_batched(worker, method, item->location),
                                         .done = call_done,
                                         .arg = slot,
                                         .timeout_ms = timeout_ms};
@@ -152,7 +152,7 @@ static enum status launch(struct fanout_call *slot, const char *method, const st
     enum status st = name_path(&path, key, item->generation, item->naming);
     if (!st && strcmp(method, "HEAD") != 0 && !master_may_write(worker->master))
         st = ST_NOT_LEADER;
-    if (!st && !(slot->call = reach_call(worker, item->place, buf_text(&path), &spec)))
+    if (!st && !(slot->call = reach_call(worker, item->location, buf_text(&path), &spec)))
         st = ST_NO_MEMORY;
     free(lines);
     buf_free(&path);
@@ -185,7 +185,7 @@ fanout_start(struct worker *worker, const char *request, const char *method, con
     for (size_t i = 0; i < count; i++) {
         struct fanout_call *slot = &fanout->calls[i];
         slot->fanout = fanout;
-        (void)snprintf(slot->place, sizeof slot->place, "%s", items[i].place);
+        (void)snprintf(slot->location, sizeof slot->location, "%s", items[i].location);
         fanout->responses[i].st = launch(slot, method, key, &items[i], timeout_ms);
         fanout->left -= fanout->responses[i].st != ST_OK;
     }

@@ -19,7 +19,7 @@ struct worker;
 
 /* One request, for the file of one version of the key at one location. */
 struct fanout_item {
-    const char *place;
+    const char *location;
     uint64_t generation;
     enum naming naming;
     /* Up to three extra "Name: value" headers with newlines between them, or NULL. */

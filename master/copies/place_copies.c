@@ -37,8 +37,8 @@
 enum { TIMEOUT_MS = 5000 };
 
 /* A location that should have a replica (`wanted`), or that the record lists (`recorded`). */
-struct location {
-    char place[VOLUME_NAME_MAX + 16];
+struct candidate {
+    char location[VOLUME_NAME_MAX + 16];
     bool wanted;
     bool recorded;
     bool keeps; /* A replica here counts; see volumes_keeps(). */
@@ -57,7 +57,7 @@ struct place_copies {
     char request[32];
     const struct key *key; /* The caller's key, which the caller has locked. */
     struct record *rec;    /* The caller's record. The job changes it, and the caller commits it. */
-    struct location *locations; /* The wanted locations, best first, followed by the others. */
+    struct candidate *locations; /* The wanted locations, best first, followed by the others. */
     size_t count;
     const char **sources, **targets; /* Arrays of pointers to the names in `locations`. */
     size_t target_count;
@@ -67,7 +67,7 @@ struct place_copies {
     size_t copied;           /* The number of targets that have stored a replica. */
     uint64_t moved;          /* The total number of bytes written to all targets. */
     /* The replica that the copy is to confirm instead of a HEAD, or NULL. */
-    struct location *presumed;
+    struct candidate *presumed;
     struct meta meta; /* The object's metadata, if `has_meta` is set. */
     struct buf meta_text;
     bool has_meta;
@@ -84,22 +84,22 @@ static void place_copies_finish(struct place_copies *job, enum status st);
 
 /* --- Finding the wanted and the existing replicas --- */
 
-static void add_location(struct place_copies *job, const char *place, bool wanted)
+static void add_location(struct place_copies *job, const char *location, bool wanted)
 {
-    struct location *loc = &job->locations[job->count++];
-    (void)snprintf(loc->place, sizeof loc->place, "%s", place);
+    struct candidate *loc = &job->locations[job->count++];
+    (void)snprintf(loc->location, sizeof loc->location, "%s", location);
     loc->wanted = wanted;
-    uint64_t bit = record_place_bit(job->rec, place);
-    loc->recorded = record_has_place(job->rec, place);
+    uint64_t bit = record_location_bit(job->rec, location);
+    loc->recorded = record_has_location(job->rec, location);
     loc->missing = job->rec->bad.missing & bit;
     loc->corrupt = job->rec->bad.corrupt & bit;
-    loc->keeps = volumes_keeps(job->volumes, place);
+    loc->keeps = volumes_keeps(job->volumes, location);
 }
 
-static bool has_location(const struct place_copies *job, const char *place)
+static bool has_location(const struct place_copies *job, const char *location)
 {
     for (size_t i = 0; i < job->count; i++)
-        if (strcmp(job->locations[i].place, place) == 0)
+        if (strcmp(job->locations[i].location, location) == 0)
             return true;
     return false;
 }
@@ -107,7 +107,7 @@ static bool has_location(const struct place_copies *job, const char *place)
 static enum spread_fit has_or_accepts_replica(const void *rec, const struct ranked *location)
 {
     bool fits = volume_writable(location->state) ||
-                (location->keeps && record_has_place(rec, location->place));
+                (location->keeps && record_has_location(rec, location->location));
     return fits ? SPREAD_FIT : SPREAD_UNFIT;
 }
 
@@ -122,18 +122,18 @@ static enum status choose_locations(struct place_copies *job)
     enum status st = volumes_rank(job->volumes, job->key, &ranked, &count);
     if (st)
         return st;
-    job->locations = calloc(replicas + rec->place_count + 1, sizeof *job->locations);
-    job->sources = calloc(replicas + rec->place_count + 1, sizeof *job->sources);
-    job->targets = calloc(replicas + rec->place_count + 1, sizeof *job->targets);
+    job->locations = calloc(replicas + rec->location_count + 1, sizeof *job->locations);
+    job->sources = calloc(replicas + rec->location_count + 1, sizeof *job->sources);
+    job->targets = calloc(replicas + rec->location_count + 1, sizeof *job->targets);
     if (job->locations && job->sources && job->targets) {
         struct spread spread = {
             .ranked = ranked, .ranked_count = count, .fit = has_or_accepts_replica, .arg = rec};
         spread_choose(&spread, replicas);
         for (size_t i = 0; i < spread.count; i++)
-            add_location(job, spread.chosen[i]->place, true);
-        for (size_t i = 0; i < rec->place_count; i++)
-            if (!has_location(job, rec->places[i]))
-                add_location(job, rec->places[i], false);
+            add_location(job, spread.chosen[i]->location, true);
+        for (size_t i = 0; i < rec->location_count; i++)
+            if (!has_location(job, rec->locations[i]))
+                add_location(job, rec->locations[i], false);
     } else {
         st = ST_NO_MEMORY;
     }
@@ -145,11 +145,11 @@ static enum status choose_locations(struct place_copies *job)
  * its replicas is in doubt. */
 static void presume_source(struct place_copies *job)
 {
-    struct location *source = NULL;
+    struct candidate *source = NULL;
     bool draining = false;
     for (size_t i = 0; i < job->count; i++) {
-        struct location *loc = &job->locations[i];
-        if (!loc->recorded || !volume_readable(volumes_state(job->volumes, loc->place)))
+        struct candidate *loc = &job->locations[i];
+        if (!loc->recorded || !volume_readable(volumes_state(job->volumes, loc->location)))
             continue;
         draining = draining || !loc->keeps;
         if (!source && loc->keeps)
@@ -176,13 +176,14 @@ static enum status check_replicas(struct place_copies *job)
     for (bool check_all = job->check_all;; check_all = true) {
         readable = 0;
         for (size_t i = 0; i < job->count; i++) {
-            struct location *loc = &job->locations[i];
-            bool reads = loc->recorded && volume_readable(volumes_state(job->volumes, loc->place));
+            struct candidate *loc = &job->locations[i];
+            bool reads =
+                loc->recorded && volume_readable(volumes_state(job->volumes, loc->location));
             readable += reads;
             loc->checked = reads && (check_all || loc->keeps) && loc != job->presumed;
             if (loc->checked)
-                items[count++] =
-                    (struct fanout_item){loc->place, job->rec->generation, job->rec->naming, NULL};
+                items[count++] = (struct fanout_item){loc->location, job->rec->generation,
+                                                      job->rec->naming, NULL};
         }
         if (count || check_all || job->presumed)
             break;
@@ -197,8 +198,8 @@ static void update_bad_replicas(struct place_copies *job)
     struct record *rec = job->rec;
     rec->bad = (struct bad_replicas){0};
     for (size_t i = 0; i < job->count; i++) {
-        const struct location *loc = &job->locations[i];
-        uint64_t bit = loc->stored ? 0 : record_place_bit(rec, loc->place);
+        const struct candidate *loc = &job->locations[i];
+        uint64_t bit = loc->stored ? 0 : record_location_bit(rec, loc->location);
         rec->bad.missing |= loc->missing ? bit : 0;
         rec->bad.corrupt |= loc->corrupt ? bit : 0;
     }
@@ -211,7 +212,7 @@ static bool apply_responses(struct place_copies *job, const struct fanout_respon
     const char *md5 = job->rec->md5;
     bool found = false;
     for (size_t i = 0; i < job->count; i++) {
-        struct location *loc = &job->locations[i];
+        struct candidate *loc = &job->locations[i];
         if (!loc->checked)
             continue;
         loc->seen = !response->st && response->http == 200 &&
@@ -236,7 +237,7 @@ static bool apply_responses(struct place_copies *job, const struct fanout_respon
 
 /* Returns true if the location is known or assumed to have a replica. A replica that could not be
  * checked is assumed to exist as long as it counts towards --replicas (volumes_keeps()). */
-static bool has_replica(const struct location *loc)
+static bool has_replica(const struct candidate *loc)
 {
     return loc->stored || loc->seen || (loc->recorded && !loc->checked && loc->keeps);
 }
@@ -248,11 +249,11 @@ static size_t choose_targets(struct place_copies *job, bool found)
 {
     bool overwrites = found && job->rec->md5[0];
     for (size_t i = 0; i < job->count; i++) {
-        struct location *loc = &job->locations[i];
+        struct candidate *loc = &job->locations[i];
         loc->target = loc->wanted && !has_replica(loc) && (!loc->corrupt || overwrites) &&
-                      volume_writable(volumes_state(job->volumes, loc->place));
+                      volume_writable(volumes_state(job->volumes, loc->location));
         if (loc->target)
-            job->targets[job->target_count++] = loc->place;
+            job->targets[job->target_count++] = loc->location;
     }
     return job->target_count;
 }
@@ -267,7 +268,7 @@ static enum status save_intent(struct place_copies *job)
     /* A location that is already in the record needs no intent, and must not become garbage. */
     for (size_t i = 0; i < job->count && !st; i++)
         if (job->locations[i].target && !job->locations[i].recorded)
-            st = record_add_garbage(rec, rec->generation, rec->naming, job->locations[i].place);
+            st = record_add_garbage(rec, rec->generation, rec->naming, job->locations[i].location);
     if (st)
         return st;
     index_change_begin(&job->change, job->worker->loop, place_copies_intent_saved, job);
@@ -285,21 +286,21 @@ static enum status save_intent(struct place_copies *job)
  *
  * The garbage is added first, so that no location is forgotten if memory runs out.
  */
-static enum status move_places(struct record *rec, const char *const *list, size_t count,
-                               uint64_t due)
+static enum status move_locations(struct record *rec, const char *const *list, size_t count,
+                                  uint64_t due)
 {
     enum status st = ST_OK;
-    for (size_t i = 0; i < rec->place_count && !st; i++) {
+    for (size_t i = 0; i < rec->location_count && !st; i++) {
         bool listed = false;
         for (size_t j = 0; j < count && !listed; j++)
-            listed = strcmp(list[j], rec->places[i]) == 0;
+            listed = strcmp(list[j], rec->locations[i]) == 0;
         if (!listed)
-            st = record_add_late_garbage(rec, rec->generation, rec->naming, rec->places[i], due);
+            st = record_add_late_garbage(rec, rec->generation, rec->naming, rec->locations[i], due);
     }
     if (!st && count)
-        st = record_set_places(rec, list, count);
-    for (size_t i = 0; i < rec->place_count; i++)
-        record_drop_garbage(rec, rec->generation, rec->places[i]);
+        st = record_set_locations(rec, list, count);
+    for (size_t i = 0; i < rec->location_count; i++)
+        record_drop_garbage(rec, rec->generation, rec->locations[i]);
     return st;
 }
 
@@ -324,24 +325,24 @@ static enum status update_record(struct place_copies *job)
     const char **list = job->sources; /* The array of sources is no longer needed. */
     size_t wanted = 0, count = 0, kept = 0, unconfirmed = 0;
     for (size_t i = 0; i < job->count; i++) {
-        const struct location *loc = &job->locations[i];
+        const struct candidate *loc = &job->locations[i];
         wanted += loc->wanted;
         count += loc->wanted && (loc->stored || loc->seen);
     }
     bool complete = count == wanted && count >= config->replicas;
     count = 0;
     for (size_t i = 0; i < job->count; i++) {
-        const struct location *loc = &job->locations[i];
+        const struct candidate *loc = &job->locations[i];
         bool may_exist = has_replica(loc) || loc->corrupt || (loc->recorded && !loc->checked);
         if (complete ? !loc->wanted : !may_exist)
             continue;
-        list[count++] = loc->place;
+        list[count++] = loc->location;
         /* A replica that did not count when the job began was not placed, so the key stays flagged
          * even if that replica counts by now. */
-        kept += loc->keeps && volumes_keeps(job->volumes, loc->place);
+        kept += loc->keeps && volumes_keeps(job->volumes, loc->location);
         unconfirmed += !loc->seen && !loc->stored;
     }
-    enum status st = move_places(rec, list, count, loop_wall_ms() + config->grace_ms);
+    enum status st = move_locations(rec, list, count, loop_wall_ms() + config->grace_ms);
     if (st)
         return st;
     update_bad_replicas(job);
@@ -409,22 +410,22 @@ static void place_copies_checked(void *arg, const struct fanout_response *respon
 static size_t choose_sources(struct place_copies *job)
 {
     if (job->presumed) {
-        job->sources[0] = job->presumed->place;
+        job->sources[0] = job->presumed->location;
         return 1;
     }
     size_t sources = 0;
     for (size_t i = 0; i < job->count; i++)
         if (job->locations[i].seen)
-            job->sources[sources++] = job->locations[i].place;
+            job->sources[sources++] = job->locations[i].location;
     bool last_resort = sources == 0;
     for (size_t i = 0; i < job->count && last_resort; i++)
         if (job->locations[i].corrupt && job->locations[i].checked)
-            job->sources[sources++] = job->locations[i].place;
+            job->sources[sources++] = job->locations[i].location;
     for (size_t i = 0; i < job->count && !job->check_all; i++) {
-        const struct location *loc = &job->locations[i];
+        const struct candidate *loc = &job->locations[i];
         if (loc->recorded && !loc->seen && !loc->keeps &&
-            volume_readable(volumes_state(job->volumes, loc->place)))
-            job->sources[sources++] = loc->place;
+            volume_readable(volumes_state(job->volumes, loc->location)))
+            job->sources[sources++] = loc->location;
     }
     return sources;
 }
@@ -469,15 +470,15 @@ static void place_copies_copied(void *arg, enum status st, const bool *stored, u
     if (job->presumed)
         job->presumed->checked = job->presumed->seen = true;
     for (size_t i = 0; i < job->count; i++) {
-        struct location *loc = &job->locations[i];
+        struct candidate *loc = &job->locations[i];
         loc->stored = loc->target && *stored;
         stored += loc->target;
-        loc->corrupt = loc->corrupt || (st == ST_CORRUPT && loc->place == job->last_source);
+        loc->corrupt = loc->corrupt || (st == ST_CORRUPT && loc->location == job->last_source);
         job->copied += loc->stored;
         job->moved += loc->stored ? bytes : 0;
         if (loc->stored && job->rec->state == KEY_UNLINKED)
             items[count++] =
-                (struct fanout_item){loc->place, job->rec->generation, job->rec->naming, NULL};
+                (struct fanout_item){loc->location, job->rec->generation, job->rec->naming, NULL};
     }
     if (st == ST_CORRUPT)
         update_bad_replicas(job);
@@ -546,11 +547,11 @@ bool place_copies_is_hopeless(struct worker *worker, const struct record *rec)
 {
     struct volumes *volumes = worker->master->volumes;
     size_t left = 0;
-    for (size_t i = 0; i < rec->place_count; i++)
+    for (size_t i = 0; i < rec->location_count; i++)
         left += !(record_bad_bits(rec) >> i & 1) &&
-                (volumes_keeps(volumes, rec->places[i]) ||
-                 volume_readable(volumes_state(volumes, rec->places[i])));
-    return (rec->place_count && !left) || (rec->bad.corrupt && !rec->md5[0]);
+                (volumes_keeps(volumes, rec->locations[i]) ||
+                 volume_readable(volumes_state(volumes, rec->locations[i])));
+    return (rec->location_count && !left) || (rec->bad.corrupt && !rec->md5[0]);
 }
 
 bool place_copies_would_help(struct worker *worker, const struct key *key, const struct record *rec)
@@ -562,9 +563,9 @@ bool place_copies_would_help(struct worker *worker, const struct key *key, const
     /* If the record already lists enough locations, the job may only have to clear
      * `under_replicated`. That happens if --replicas was lowered after the flag was set, or if the
      * zone that was to get a replica no longer accepts one. */
-    bool helps = rec->place_count >= worker->master->config->replicas;
+    bool helps = rec->location_count >= worker->master->config->replicas;
     for (size_t i = 0; i < count && !helps; i++)
-        helps = volume_writable(ranked[i].state) && !record_has_place(rec, ranked[i].place);
+        helps = volume_writable(ranked[i].state) && !record_has_location(rec, ranked[i].location);
     free(ranked);
     return helps;
 }

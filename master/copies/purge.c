@@ -40,7 +40,7 @@ enum {
 /* A file to delete. The location is copied, because the record changes while the responses are
  * processed. */
 struct target {
-    char place[VOLUME_NAME_MAX + 16];
+    char location[VOLUME_NAME_MAX + 16];
     uint64_t generation;
     enum naming naming;
 };
@@ -71,7 +71,7 @@ static void purge_fail(struct purge *purge, enum status st)
     purge_finish(purge);
 }
 
-static enum status add_target(struct purge *purge, const char *place, uint64_t generation,
+static enum status add_target(struct purge *purge, const char *location, uint64_t generation,
                               enum naming naming)
 {
     struct target *more = realloc(purge->targets, (purge->count + 1) * sizeof *more);
@@ -79,7 +79,7 @@ static enum status add_target(struct purge *purge, const char *place, uint64_t g
         return ST_NO_MEMORY;
     purge->targets = more;
     struct target *target = &more[purge->count++];
-    (void)snprintf(target->place, sizeof target->place, "%s", place);
+    (void)snprintf(target->location, sizeof target->location, "%s", location);
     target->generation = generation;
     target->naming = naming;
     return ST_OK;
@@ -102,7 +102,8 @@ static enum status send_deletes(struct purge *purge, const char *header,
         return ST_NO_MEMORY;
     for (size_t i = 0; i < purge->count; i++) {
         const struct target *target = &purge->targets[i];
-        items[i] = (struct fanout_item){target->place, target->generation, target->naming, header};
+        items[i] =
+            (struct fanout_item){target->location, target->generation, target->naming, header};
     }
     enum status st = fanout_start(purge->worker, purge->request, "DELETE", purge->key, items,
                                   purge->count, TIMEOUT_MS, done, purge);
@@ -126,7 +127,7 @@ static void forget_removed(struct purge *purge)
     struct record *rec = purge->rec;
     for (size_t i = rec->garbage.count; i-- > 0;) {
         const struct garbage_entry *copy = &rec->garbage.list[i];
-        if (volumes_is_removed(volumes, copy->place))
+        if (volumes_is_removed(volumes, copy->location))
             record_drop_file(rec, copy);
     }
     for (size_t i = rec->holder_count; i-- > 0;)
@@ -149,11 +150,11 @@ static enum status erase(struct purge *purge)
     enum status st = ST_OK;
     for (size_t i = 0; i < garbage->count && purge->count < limit && !st; i++) {
         const struct garbage_entry *copy = &garbage->list[i];
-        if (!garbage_is_due(copy, now) || !volume_erasable(volumes_state(volumes, copy->place)))
+        if (!garbage_is_due(copy, now) || !volume_erasable(volumes_state(volumes, copy->location)))
             continue;
-        bool must_wait = purge->careful && !volumes_settled(volumes, copy->place);
+        bool must_wait = purge->careful && !volumes_settled(volumes, copy->location);
         if (!must_wait)
-            st = add_target(purge, copy->place, copy->generation, copy->naming);
+            st = add_target(purge, copy->location, copy->generation, copy->naming);
     }
     return st ? st : send_deletes(purge, NULL, purge_erased);
 }
@@ -180,9 +181,9 @@ static enum status mark(struct purge *purge)
     struct spread spread = {.ranked = ranked, .ranked_count = count, .fit = accepts_tombstone};
     spread_choose(&spread, purge->worker->master->config->replicas);
     for (size_t i = 0; i < spread.count && !st; i++) {
-        st = add_target(purge, spread.chosen[i]->place, 0, NAMING_LARDER);
+        st = add_target(purge, spread.chosen[i]->location, 0, NAMING_LARDER);
         if (!st)
-            st = record_add_maybe(rec, spread.chosen[i]->place);
+            st = record_add_maybe(rec, spread.chosen[i]->location);
     }
     free(ranked);
     if (st)
@@ -203,10 +204,10 @@ static enum status unmark(struct purge *purge)
     enum status st = ST_OK;
     purge->count = 0;
     for (size_t i = 0; i < rec->holder_count + rec->maybe_count && !st; i++) {
-        const char *place =
+        const char *location =
             i < rec->holder_count ? rec->holders[i] : rec->maybes[i - rec->holder_count];
-        if (volume_erasable(volumes_state(purge->worker->master->volumes, place)))
-            st = add_target(purge, place, 0, NAMING_LARDER);
+        if (volume_erasable(volumes_state(purge->worker->master->volumes, location)))
+            st = add_target(purge, location, 0, NAMING_LARDER);
     }
     return st ? st : send_deletes(purge, "Larder-Tombstone: drop", purge_unmarked);
 }
@@ -220,10 +221,10 @@ static void purge_erased(void *arg, const struct fanout_response *responses, siz
     struct record *rec = purge->rec;
     for (size_t i = 0; i < count; i++) {
         struct target *target = &purge->targets[i];
-        const struct garbage_entry file = {target->generation, target->naming, target->place, 0};
+        const struct garbage_entry file = {target->generation, target->naming, target->location, 0};
         if (is_gone(&responses[i]) &&
             (responses[i].http != 404 ||
-             volumes_settled(purge->worker->master->volumes, target->place)))
+             volumes_settled(purge->worker->master->volumes, target->location)))
             record_drop_file(rec, &file);
     }
     enum status st = ST_OK;
@@ -253,7 +254,7 @@ static void purge_marked(void *arg, const struct fanout_response *responses, siz
     struct purge *purge = arg;
     for (size_t i = 0; i < count; i++)
         if (is_gone(&responses[i]) && responses[i].http != 404 &&
-            record_add_holder(purge->rec, purge->targets[i].place))
+            record_add_holder(purge->rec, purge->targets[i].location))
             log_event(LOG_WARN, "bury", "request=%s error=\"out of memory\"", purge->request);
     purge_finish(purge);
 }
@@ -265,7 +266,7 @@ static void purge_unmarked(void *arg, const struct fanout_response *responses, s
     struct purge *purge = arg;
     for (size_t i = 0; i < count; i++)
         if (is_gone(&responses[i]))
-            record_drop_holder(purge->rec, purge->targets[i].place);
+            record_drop_holder(purge->rec, purge->targets[i].location);
     purge_finish(purge);
 }
 

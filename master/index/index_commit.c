@@ -28,7 +28,6 @@
 #include "common/base/thread.h"
 #include "common/format/entry.h"
 #include "common/format/shard_map.h"
-#include "master/index/index_cursor.h"
 #include "master/index/index_state.h"
 #include "master/index/ledger.h"
 

@@ -14,7 +14,7 @@ static enum status copy_view(struct record *rec, const struct record_view *view)
     rec->generation = view->generation;
     rec->naming = view->naming;
     memcpy(rec->md5, view->md5, sizeof rec->md5);
-    return record_set_places(rec, view->places, view->place_count);
+    return record_set_locations(rec, view->locations, view->location_count);
 }
 
 static void view_record(struct record_view *view, const struct record *rec)
@@ -24,9 +24,9 @@ static void view_record(struct record_view *view, const struct record *rec)
     view->naming = rec->naming;
     view->has_dirs = false;
     memcpy(view->md5, rec->md5, sizeof view->md5);
-    view->place_count = rec->place_count;
-    for (size_t i = 0; i < rec->place_count; i++)
-        view->places[i] = rec->places[i];
+    view->location_count = rec->location_count;
+    for (size_t i = 0; i < rec->location_count; i++)
+        view->locations[i] = rec->locations[i];
 }
 
 enum status index_get_object(struct index *index, const struct key *key, struct record *rec,

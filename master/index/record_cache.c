@@ -61,7 +61,7 @@ struct entry {
     uint32_t hash; /* The upper half of the key's hash. */
     uint16_t size; /* The size of the entire entry, in bytes. */
     uint16_t key_len;
-    uint8_t place_count : 7;
+    uint8_t location_count : 7;
     bool has_meta : 1;
     uint8_t bits;
     unsigned char dirs[2]; /* The result of name_dirs() for the key. */
@@ -106,7 +106,7 @@ struct record_cache {
     size_t bucket_count; /* The number of buckets per shard, a power of two. */
     uint64_t seed;       /* Random, so that clients cannot choose keys that collide. */
     _Atomic uint64_t clock;
-    struct intern *places;
+    struct intern *locations;
     char *memory; /* The entries of all shards, followed by their buckets. */
     struct shard *changing;
     struct shard shards[SHARDS];
@@ -229,7 +229,7 @@ static bool write_entry(const struct record_cache *cache, union draft *draft, co
         .key_len = (uint16_t)key->len,
         .bits = (uint8_t)((int)view->naming | (view->state == KEY_UNLINKED ? UNLINKED : 0) |
                           (view->md5[0] ? HAS_MD5 : 0) | (view->generation ? HAS_GENERATION : 0)),
-        .place_count = view->place_count & 0x7f};
+        .location_count = view->location_count & 0x7f};
     if (view->has_dirs)
         memcpy(entry->dirs, view->dirs, sizeof entry->dirs);
     else if (name_dirs(key, entry->dirs))
@@ -239,8 +239,8 @@ static bool write_entry(const struct record_cache *cache, union draft *draft, co
         at = mempcpy(at, &view->generation, sizeof view->generation);
     for (const char *hex = view->md5; *hex; hex += 2)
         *at++ = (char)((unsigned)hex_value(hex[0]) << 4 | (unsigned)hex_value(hex[1]));
-    for (size_t i = 0; i < view->place_count; i++) {
-        uint16_t number = intern_number(cache->places, view->places[i]);
+    for (size_t i = 0; i < view->location_count; i++) {
+        uint16_t number = intern_number(cache->locations, view->locations[i]);
         if (!number)
             return false;
         at = mempcpy(at, &number, sizeof number);
@@ -252,7 +252,7 @@ static bool write_entry(const struct record_cache *cache, union draft *draft, co
 }
 
 /* Returns the position of the metadata, if there is any. */
-static const char *read_entry(const struct entry *entry, const struct intern *places,
+static const char *read_entry(const struct entry *entry, const struct intern *locations,
                               struct record_view *view)
 {
     const char *at = entry->bytes + entry->key_len;
@@ -270,13 +270,13 @@ static const char *read_entry(const struct entry *entry, const struct intern *pl
         md5_hex((const unsigned char *)at, view->md5);
         at += MD5_SIZE;
     }
-    view->place_count = entry->place_count;
-    for (size_t i = 0; i < entry->place_count; i++) {
+    view->location_count = entry->location_count;
+    for (size_t i = 0; i < entry->location_count; i++) {
         uint16_t number;
         memcpy(&number, at + i * sizeof number, sizeof number);
-        view->places[i] = intern_text(places, number);
+        view->locations[i] = intern_text(locations, number);
     }
-    return entry->has_meta ? at + entry->place_count * sizeof(uint16_t) : NULL;
+    return entry->has_meta ? at + entry->location_count * sizeof(uint16_t) : NULL;
 }
 
 /* Returns false if memory runs out. */
@@ -310,7 +310,7 @@ bool record_cache_find_object(struct record_cache *cache, const struct key *key,
         entry->bits |= USED;
         ticket->found = true;
         ticket->stamp = entry->stamp;
-        const char *at = read_entry(entry, cache->places, view);
+        const char *at = read_entry(entry, cache->locations, view);
         has_meta = meta && at && read_meta(at, text, meta);
         lookup.shard->hits++;
     } else {
@@ -450,7 +450,7 @@ struct record_cache *record_cache_new(size_t bytes)
     cache->shard_bytes = (each - cache->bucket_count * sizeof(uint32_t)) / UNIT * UNIT;
     cache->seed = hash_seed();
     cache->memory = pages_map(memory_size(cache));
-    cache->places = intern_new();
+    cache->locations = intern_new();
     for (size_t i = 0; i < SHARDS; i++) {
         struct shard *shard = &cache->shards[i];
         (void)pthread_mutex_init(&shard->lock, NULL);
@@ -459,7 +459,7 @@ struct record_cache *record_cache_new(size_t bytes)
                          i * cache->bucket_count;
         empty(cache, shard);
     }
-    if (cache->memory && cache->places)
+    if (cache->memory && cache->locations)
         return cache;
     record_cache_free(cache);
     return NULL;
@@ -472,6 +472,6 @@ void record_cache_free(struct record_cache *cache)
     for (size_t i = 0; i < SHARDS; i++)
         (void)pthread_mutex_destroy(&cache->shards[i].lock);
     pages_unmap(cache->memory, memory_size(cache));
-    intern_free(cache->places);
+    intern_free(cache->locations);
     free(cache);
 }

@@ -57,11 +57,11 @@ struct confirmation {
     struct buf newer;          /* the path that a newer version would have, up to its generation */
     struct buf path;           /* a scratch path that starts with the directory being listed */
     size_t directory_len;
-    const char *place;     /* the replica that is being checked */
+    const char *location;  /* the replica that is being checked */
     enum finding *finding; /* its element of `findings` */
     bool has_lower_null;   /* Its location has a null version of a lower generation. */
     enum step step;
-    uint64_t tried; /* for stored_next_place() */
+    uint64_t tried; /* for stored_next_location() */
     enum finding findings[RECORD_REPLICAS_MAX];
     bool must_confirm;  /* trust_must_confirm() was true when the check began. */
     bool changed;       /* The object was unlinked, replaced or deleted. */
@@ -75,7 +75,7 @@ struct confirmation {
 static uint64_t replicas_with(const struct confirmation *check, enum finding finding)
 {
     uint64_t replicas = 0;
-    for (size_t i = 0; i < check->object.rec.place_count; i++)
+    for (size_t i = 0; i < check->object.rec.location_count; i++)
         if (check->findings[i] == finding)
             replicas |= (uint64_t)1 << i;
     return replicas;
@@ -197,13 +197,13 @@ static void check_tombstones(struct confirmation *check)
         return;
     }
     int replica = __builtin_ctzll(unread);
-    const char *place = check->object.rec.places[replica];
+    const char *location = check->object.rec.locations[replica];
     check->findings[replica] = MISSING;
-    const char *disk = strrchr(place, '/');
+    const char *disk = strrchr(location, '/');
     if (!disk || !disks_number(disk + 1))
-        disk = place + strlen(place);
+        disk = location + strlen(location);
     char volume[VOLUME_NAME_MAX + 1];
-    (void)snprintf(volume, sizeof volume, "%.*s", (int)(disk - place), place);
+    (void)snprintf(volume, sizeof volume, "%.*s", (int)(disk - location), location);
     buf_clear(&check->path);
     buf_adds(&check->path, "/admin/tombstones");
     url_put_text(&check->path, "place", *disk ? disk : "/");
@@ -219,8 +219,8 @@ static void check_next_replica(struct confirmation *check)
     size_t len = directory_len(&check->current);
     bool same =
         len == directory_len(&check->newer) && !memcmp(check->current.data, check->newer.data, len);
-    check->place = stored_next_place(check->worker, &check->object, false, &check->tried);
-    if (!check->place) {
+    check->location = stored_next_location(check->worker, &check->object, false, &check->tried);
+    if (!check->location) {
         check_tombstones(check);
         return;
     }
@@ -252,7 +252,7 @@ static void listing_done(void *arg, struct http_call *call, enum status st)
         send_step(check, LIST_CURRENT);
     } else {
         if (known && *check->finding == UNKNOWN) {
-            bool keeps_tombstones = volumes_kind(master->volumes, check->place) == VOLUME_LARDER;
+            bool keeps_tombstones = volumes_kind(master->volumes, check->location) == VOLUME_LARDER;
             *check->finding = keeps_tombstones ? MAYBE_DELETED : MISSING;
             /* A key that was deleted and written again starts over at generation 0. */
             check->changed |= check->has_lower_null;
@@ -286,7 +286,7 @@ static void send_step(struct confirmation *check, enum step step)
     buf_add(&check->path, file->data, check->directory_len);
     buf_adds(&check->path, head ? file->data + check->directory_len : "?meta");
     if (!buf_ok(&check->path) ||
-        !reach_call(check->worker, check->place, buf_text(&check->path), &spec))
+        !reach_call(check->worker, check->location, buf_text(&check->path), &spec))
         finish(check, ST_NO_MEMORY);
 }
 

@@ -30,7 +30,7 @@ static void destroy(void *arg, enum status st)
     struct edit *edit = arg;
     const struct meta *promoted;
     bool was_live = edit->rec.state == KEY_LIVE;
-    bool had_object = edit->rec.place_count > 0;
+    bool had_object = edit->rec.location_count > 0;
     uint64_t generation = edit->rec.generation;
     if (st || (st = history_destroy(edit, &promoted))) {
         edit_end(edit, st, NULL);
@@ -38,9 +38,9 @@ static void destroy(void *arg, enum status st)
     }
     edit->result =
         (struct version_result){edit->op.version, naming_is_marker(edit->named->rec.naming)};
-    if (had_object && !edit->rec.place_count)
+    if (had_object && !edit->rec.location_count)
         edit_publish(edit, CHANGES_DELETE, NULL, delete_recorded);
-    else if (edit->rec.place_count && (!had_object || edit->rec.generation != generation))
+    else if (edit->rec.location_count && (!had_object || edit->rec.generation != generation))
         edit_publish(edit, was_live ? CHANGES_OVERWRITE : CHANGES_PUT, promoted, delete_recorded);
     else
         edit_commit(edit, false, delete_recorded);

@@ -325,18 +325,18 @@ static enum status send_heads(struct edit *edit)
     const struct record *rec = subject_record(edit);
     struct volumes *volumes = edit->worker->master->volumes;
     struct fanout_item items[2 * RECORD_REPLICAS_MAX];
-    const char *places[RECORD_REPLICAS_MAX];
+    const char *locations[RECORD_REPLICAS_MAX];
     size_t replicas = 0;
     size_t count = 0;
-    for (size_t i = 0; i < rec->place_count; i++)
-        if (volume_readable(volumes_state(volumes, rec->places[i])))
-            places[replicas++] = rec->places[i];
+    for (size_t i = 0; i < rec->location_count; i++)
+        if (volume_readable(volumes_state(volumes, rec->locations[i])))
+            locations[replicas++] = rec->locations[i];
     if (!replicas)
         return ST_UNAVAILABLE;
     const char *end = edit->conditions.data + edit->conditions.len;
     for (const char *header = edit->conditions.data; header < end; header += strlen(header) + 1)
         for (size_t i = 0; i < replicas; i++)
-            items[count++] = (struct fanout_item){.place = places[i],
+            items[count++] = (struct fanout_item){.location = locations[i],
                                                   .generation = rec->generation,
                                                   .naming = rec->naming,
                                                   .header = header};
@@ -438,7 +438,7 @@ static void begin_change(struct edit *edit, void (*committed)(void *edit, enum s
         history_add_changes(edit, &edit->change);
     index_change_record(&edit->change, &edit->key, &edit->rec);
     /* A version that has left the key must not leave its metadata behind. */
-    if (edit->rec.state == KEY_DELETED || (edit->history && !edit->rec.place_count))
+    if (edit->rec.state == KEY_DELETED || (edit->history && !edit->rec.location_count))
         index_change_meta(&edit->change, &edit->key, &edit->rec, NULL);
 }
 

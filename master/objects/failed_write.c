@@ -35,7 +35,7 @@ struct settling {
 
 static bool is_on_larder_volume(const struct edit *edit, const struct garbage_entry *file)
 {
-    return volumes_kind(edit->worker->master->volumes, file->place) == VOLUME_LARDER;
+    return volumes_kind(edit->worker->master->volumes, file->location) == VOLUME_LARDER;
 }
 
 bool failed_write_lacks_tombstone(const struct edit *edit, const struct record *rec)
@@ -55,8 +55,8 @@ bool failed_write_outranks(const struct record *rec)
 {
     for (size_t i = 0; i < rec->garbage.count; i++) {
         const struct garbage_entry *file = &rec->garbage.list[i];
-        if (rec->place_count ? file->generation > rec->generation
-                             : !is_entombed(rec, file) || !rec->holder_count)
+        if (rec->location_count ? file->generation > rec->generation
+                                : !is_entombed(rec, file) || !rec->holder_count)
             return true;
     }
     return false;
@@ -222,7 +222,8 @@ static enum status find_files(struct settling *settling)
     for (size_t i = 0; i < garbage->count && !st; i++) {
         const struct garbage_entry *file = &garbage->list[i];
         if (is_failed(settling, file))
-            st = record_add_garbage(&settling->failed, file->generation, file->naming, file->place);
+            st = record_add_garbage(&settling->failed, file->generation, file->naming,
+                                    file->location);
     }
     return st;
 }
@@ -231,7 +232,7 @@ static enum status find_files(struct settling *settling)
 static enum status find_unfinished_deletion(const struct edit *edit, struct version_id *id)
 {
     struct edit_version deleted;
-    if (!edit->named || edit->named->rec.place_count || edit->op.version.kind == VERSION_NULL ||
+    if (!edit->named || edit->named->rec.location_count || edit->op.version.kind == VERSION_NULL ||
         version_key(&deleted.key, &edit->key, edit->op.version))
         return ST_OK;
     record_init(&deleted.rec);

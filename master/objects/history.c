@@ -51,7 +51,7 @@ enum status history_null_generation(const struct edit *edit, uint64_t *generatio
 {
     struct edit_version null;
     *generation = edit->rec.generation;
-    if (edit->rec.place_count && naming_is_null(edit->rec.naming))
+    if (edit->rec.location_count && naming_is_null(edit->rec.naming))
         return ST_OK;
     enum status st = read_version(edit, (struct version_id){VERSION_NULL, 0}, &null);
     *generation = null.rec.generation;
@@ -94,9 +94,9 @@ enum status history_is_newest(const struct edit *edit, bool *newest)
     uint64_t generation = edit->rec.generation;
     enum status st = ST_OK;
     *newest = false;
-    if (!edit->rec.place_count && !naming_is_marker(named->naming))
+    if (!edit->rec.location_count && !naming_is_marker(named->naming))
         return ST_OK;
-    if (!edit->rec.place_count)
+    if (!edit->rec.location_count)
         st = generation_before(edit, UINT64_MAX, &generation);
     *newest = !st && generation == named->generation;
     return st;
@@ -124,7 +124,8 @@ enum status history_next_generation(const struct edit *edit, enum naming naming,
                                     uint64_t *generation)
 {
     uint64_t newest = 0;
-    enum status st = edit->rec.place_count ? ST_OK : generation_before(edit, UINT64_MAX, &newest);
+    enum status st =
+        edit->rec.location_count ? ST_OK : generation_before(edit, UINT64_MAX, &newest);
     if (st && st != ST_NOT_FOUND)
         return st;
     uint64_t lowest = record_next_generation(&edit->rec, 0);
@@ -150,7 +151,7 @@ static enum status find_named(struct edit *edit)
     const struct record *rec = &edit->rec;
     if (!(edit->named = calloc(1, sizeof *edit->named)))
         return ST_NO_MEMORY;
-    if (!rec->place_count ||
+    if (!rec->location_count ||
         !version_id_equal(edit->op.version, version_id_of(rec->generation, rec->naming)))
         return read_version(edit, edit->op.version, edit->named);
     edit->named->key = edit->key;

@@ -136,7 +136,7 @@ static void lock_slots(void *arg)
         }
         history->locked++;
         st = index_get_all(master->index, &slot->version.key, &slot->version.rec);
-        if (!st && slot->id.kind == VERSION_SIDECAR && slot->version.rec.place_count)
+        if (!st && slot->id.kind == VERSION_SIDECAR && slot->version.rec.location_count)
             st = record_mark_deleted(&slot->version.rec);
     }
     history->done(edit, st);
@@ -158,7 +158,7 @@ static void lock_wanted_eager(struct edit *edit, enum status st, history_locked 
 /* Gives a record without a version the state that its work implies. */
 static void settle(struct record *rec)
 {
-    if (rec->place_count)
+    if (rec->location_count)
         return;
     if (rec->has_tombstone)
         rec->state = KEY_DELETED;
@@ -171,7 +171,7 @@ static void settle(struct record *rec)
 /* Leaves only the record's garbage and tombstone. */
 static enum status clear_version(struct record *rec)
 {
-    enum status st = record_set_places(rec, NULL, 0);
+    enum status st = record_set_locations(rec, NULL, 0);
     rec->generation = rec->md5_pending = rec->since = 0;
     rec->naming = NAMING_LARDER;
     rec->md5[0] = 0;
@@ -186,7 +186,7 @@ static enum status move_garbage(struct record *to, struct record *from, uint64_t
     for (size_t i = from->garbage.count; i-- > 0 && !st;) {
         const struct garbage_entry *file = &from->garbage.list[i];
         if (file->generation == generation &&
-            !(st = record_add_late_garbage(to, file->generation, file->naming, file->place,
+            !(st = record_add_late_garbage(to, file->generation, file->naming, file->location,
                                            file->due)))
             record_drop_file(from, file);
     }
@@ -199,23 +199,24 @@ static void flag_for_repair(const struct edit *edit, struct record *rec)
 {
     const struct master *master = edit->worker->master;
     size_t kept = 0;
-    for (size_t i = 0; i < rec->place_count; i++) {
-        kept += volumes_keeps(master->volumes, rec->places[i]);
-        rec->suspect |= volumes_in_doubt(master->volumes, rec->places[i], 0);
+    for (size_t i = 0; i < rec->location_count; i++) {
+        kept += volumes_keeps(master->volumes, rec->locations[i]);
+        rec->suspect |= volumes_in_doubt(master->volumes, rec->locations[i], 0);
     }
     rec->under_replicated |=
-        kept < rec->place_count || kept < master->config->replicas ||
-        volumes_can_spread(master->volumes, &edit->key, (const char *const *)rec->places,
-                           rec->place_count, master->config->replicas);
+        kept < rec->location_count || kept < master->config->replicas ||
+        volumes_can_spread(master->volumes, &edit->key, (const char *const *)rec->locations,
+                           rec->location_count, master->config->replicas);
     if ((rec->under_replicated || rec->suspect) && !rec->since)
         rec->since = loop_wall_ms();
 }
 
 static enum status move_version(const struct edit *edit, struct record *to, struct record *from)
 {
-    if (to->place_count || !from->place_count) /* The index violates invariant 1. */
+    if (to->location_count || !from->location_count) /* The index violates invariant 1. */
         return ST_CORRUPT;
-    enum status st = record_set_places(to, (const char *const *)from->places, from->place_count);
+    enum status st =
+        record_set_locations(to, (const char *const *)from->locations, from->location_count);
     if (st || (st = move_garbage(to, from, from->generation)))
         return st;
     to->state = from->state;
@@ -255,8 +256,8 @@ static enum status move_to_history(struct edit *edit, struct slot *slot)
 static enum status discard_null(struct edit *edit, struct record *from, uint64_t due)
 {
     enum status st = from == &edit->rec ? ST_OK : move_garbage(&edit->rec, from, from->generation);
-    for (size_t i = 0; i < from->place_count && !st; i++)
-        st = record_add_late_garbage(&edit->rec, from->generation, from->naming, from->places[i],
+    for (size_t i = 0; i < from->location_count && !st; i++)
+        st = record_add_late_garbage(&edit->rec, from->generation, from->naming, from->locations[i],
                                      due);
     return st ? st : clear_version(from);
 }
@@ -293,7 +294,7 @@ void history_lock_for_put_eager(struct edit *edit, bool versioned, uint64_t gene
     enum status st = ST_OK;
     if (survives(current, naming))
         st = want(edit, id_of(current));
-    else if (current->place_count)
+    else if (current->location_count)
         st = doom_sidecar(edit, current->generation);
     if (!st && versioned && naming_is_null(naming)) {
         st = want_existing(edit, null_id, &null_generation);
@@ -314,9 +315,9 @@ enum status history_displace(struct edit *edit, enum naming naming)
     struct slot *null = find_slot(edit, null_id);
     uint64_t due = loop_wall_ms() + edit->worker->master->config->grace_ms;
     enum status st = ST_OK;
-    if (null && naming_is_null(naming) && null->version.rec.place_count)
+    if (null && naming_is_null(naming) && null->version.rec.location_count)
         st = discard_null(edit, &null->version.rec, due);
-    if (st || !current->place_count)
+    if (st || !current->location_count)
         return st;
     if (!survives(current, naming)) {
         st = discard_null(edit, current, due);
@@ -353,7 +354,7 @@ enum status history_entomb_abandoned(struct edit *edit, struct version_id id,
     struct record *rec = &slot->version.rec;
     *version = NULL;
     /* Once the janitor has removed the files, another write may reuse the ID. */
-    if (rec->place_count)
+    if (rec->location_count)
         return ST_OK;
     enum status st = move_garbage(rec, &edit->rec, id.generation);
     if (st || !rec->garbage.count)
@@ -402,7 +403,7 @@ static enum status destroy_named(struct edit *edit)
     struct slot *slot = find_slot(edit, edit->op.version);
     struct record *rec = names_current(edit) ? &edit->rec : &slot->version.rec;
     enum status st = ST_OK;
-    if (!rec->place_count)
+    if (!rec->location_count)
         return ST_NOT_FOUND;
     if (naming_is_null(rec->naming)) {
         st = discard_null(edit, rec, 0);
@@ -438,7 +439,7 @@ void history_add_changes(const struct edit *edit, struct index_change *change)
         const struct slot *slot = &edit->history->slots[i];
         const struct edit_version *version = &slot->version;
         index_change_record(change, &version->key, &version->rec);
-        if (!version->rec.place_count)
+        if (!version->rec.location_count)
             index_change_meta(change, &version->key, &version->rec, NULL);
         else if (slot->filled && slot->meta.headers)
             index_change_meta(change, &version->key, &version->rec, &slot->meta);

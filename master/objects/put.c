@@ -32,7 +32,6 @@
 #include "common/format/properties.h"
 #include "common/format/reserve.h"
 #include "common/format/stored_headers.h"
-#include "common/http/http_source.h"
 #include "master/buckets/object_lock.h"
 #include "master/config.h"
 #include "master/context.h"

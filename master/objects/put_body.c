@@ -143,7 +143,7 @@ void put_intent_saved(void *arg, enum status st)
  * share unverified blocks with a corrupt one, and a move would then delete the intact ones. */
 static bool is_lone_copy(const struct put *put)
 {
-    return put_count_stored(put) == 1 && put->op.original->rec.place_count > 1;
+    return put_count_stored(put) == 1 && put->op.original->rec.location_count > 1;
 }
 
 /* Continues after the volumes have tried to copy the object. If one of them could not, all replicas

@@ -28,7 +28,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/http/http_source.h"
 #include "master/context.h"
 #include "master/copies/purge.h"
 #include "master/objects/put_state.h"
@@ -124,7 +123,7 @@ static enum status describe_staged(struct put *put)
     for (size_t i = 0; i < put->candidate_count && !st; i++) {
         put->staged_ends[i] = put_result_of(put, i);
         if (put->staged_ends[i] == REPLICA_STORED)
-            st = record_add_place(rec, put->candidates[i]);
+            st = record_add_location(rec, put->candidates[i]);
         else if (put->staged_ends[i] == REPLICA_UNUSED)
             record_drop_garbage(&put->edit.rec, put->generation, put->candidates[i]);
     }

@@ -4,7 +4,6 @@
 #include "master/config.h"
 #include "master/context.h"
 #include "master/index/clock.h"
-#include "master/objects/history_change.h"
 #include "master/objects/put_state.h"
 #include "master/objects/sidecar.h"
 #include "master/volumes/volumes.h"
@@ -35,8 +34,8 @@ static enum spread_fit can_store(const void *arg, const struct ranked *volume)
     if (volume->state == VOLUME_FULL && !put->edit.adds_data)
         return SPREAD_LAST_RESORT;
     if (!volume_writable(volume->state) ||
-        (put->op.parts &&
-         (volume->kind != VOLUME_LARDER || !record_has_place(put->op.parts_at, volume->place))))
+        (put->op.parts && (volume->kind != VOLUME_LARDER ||
+                           !record_has_location(put->op.parts_at, volume->location))))
         return SPREAD_UNFIT;
     return volume->state == VOLUME_SLOW ? SPREAD_LAST_RESORT : SPREAD_FIT;
 }
@@ -57,7 +56,7 @@ enum status put_choose_candidates(struct put *put)
     spread_choose(&spread, master->config->replicas);
     spread_add_spares(&spread);
     for (size_t i = 0; i < spread.count; i++) {
-        put->candidates[i] = spread.chosen[i]->place;
+        put->candidates[i] = spread.chosen[i]->location;
         put->zones[i] = spread.chosen[i]->zone;
     }
     put->candidate_count = spread.count;

@@ -28,8 +28,8 @@ static enum status retire_old_version(struct put *put)
     if (rec->state != KEY_LIVE && rec->state != KEY_UNLINKED)
         return ST_OK;
     uint64_t due = loop_wall_ms() + put->edit.worker->master->config->grace_ms;
-    for (size_t i = 0; i < rec->place_count && !st; i++)
-        st = record_add_late_garbage(rec, rec->generation, rec->naming, rec->places[i], due);
+    for (size_t i = 0; i < rec->location_count && !st; i++)
+        st = record_add_late_garbage(rec, rec->generation, rec->naming, rec->locations[i], due);
     return st;
 }
 
@@ -54,18 +54,18 @@ static enum status update_record(struct put *put)
     if (st || (st = put_entomb_abandoned(put)))
         return st;
     for (size_t i = 0; i < put->candidate_count; i++) {
-        const char *place = put->candidates[i];
+        const char *location = put->candidates[i];
         enum replica_end end = keeps_staged ? put->staged_ends[i] : put_result_of(put, i);
         if (end == REPLICA_STORED) {
-            stored[count++] = place;
-            kept += volumes_keeps(master->volumes, place);
+            stored[count++] = location;
+            kept += volumes_keeps(master->volumes, location);
         }
         /* A candidate that failed stays listed as garbage, because it may have a file or may still
          * create one. */
         if (end != REPLICA_FAILED)
-            record_drop_garbage(rec, put->generation, place);
+            record_drop_garbage(rec, put->generation, location);
     }
-    st = record_set_places(rec, stored, count);
+    st = record_set_locations(rec, stored, count);
     record_move(rec, KEY_LIVE);
     rec->generation = put->generation;
     rec->naming = put->naming;
@@ -159,7 +159,7 @@ void put_replicated(void *arg, enum status st)
 {
     struct put *put = arg;
     if (put->state == PUT_COPYING_STAGED) {
-        if (st || put_count_stored(put) < put->staged->rec.place_count)
+        if (st || put_count_stored(put) < put->staged->rec.location_count)
             put_keep_staged(put);
         else
             put_publish(put);
@@ -180,9 +180,9 @@ static void put_committed(void *arg, enum status st)
     struct put *put = arg;
     const struct record *rec = &put->edit.rec;
     if (!st && put->stores == OBJECT &&
-        rec->place_count < put->edit.worker->master->config->replicas)
+        rec->location_count < put->edit.worker->master->config->replicas)
         log_event(LOG_WARN, "put", "request=%s event=few-copies stored=%zu wanted=%u",
-                  put->edit.op.request_id, rec->place_count,
+                  put->edit.op.request_id, rec->location_count,
                   put->edit.worker->master->config->replicas);
     if (st)
         put_end(put, st);

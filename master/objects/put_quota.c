@@ -72,7 +72,7 @@ static uint64_t size_freed(const struct edit *edit, enum versioning versioning)
                    (versioning == VERSIONING_ENABLED || !naming_is_null(rec->naming));
     struct buf text = BUF_INIT;
     struct meta meta;
-    bool freed = rec->place_count && !is_kept &&
+    bool freed = rec->location_count && !is_kept &&
                  !index_get_meta(edit->worker->master->index, &edit->key, rec, &text, &meta);
     buf_free(&text);
     return freed ? meta.size : 0;

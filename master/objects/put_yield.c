@@ -120,7 +120,7 @@ void put_to_next_generation(struct put *put)
     enum status st = name_path(&put->part, &put->edit.key, put->generation, put->naming);
     for (size_t i = 0; i < put->candidate_count && !st; i++)
         if (replicate_result(put->rep, i) == REPLICA_STORED)
-            st = record_add_place(&put->part_at, put->candidates[i]);
+            st = record_add_location(&put->part_at, put->candidates[i]);
     replicate_free(put->rep);
     free(put->ranked);
     put->rep = NULL;

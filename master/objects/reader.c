@@ -49,7 +49,7 @@ struct reader {
     struct loop_timer *timer; /* calls advance() */
     /* The members from here to `md5` describe the object that is being read. */
     struct http_call *call;
-    const char *place;
+    const char *location;
     uint64_t tried;     /* one bit for each replica that has been tried */
     size_t absent;      /* the number of replicas that responded with 404 */
     uint64_t received;  /* bytes received so far, out of spec.length */
@@ -175,10 +175,10 @@ static void report_failure(const struct reader *reader, int http, enum status st
     if (!shard && stored_may_be_outdated(master, spec->object))
         return;
     log_event(LOG_WARN, "read", "request=%s place=%s http=%d received=%" PRIu64 " error=\"%s\"",
-              spec->request_id, reader->place, http, reader->received,
+              spec->request_id, reader->location, http, reader->received,
               st && st != ST_CLOSED ? status_text(st) : "the volume did not return the object");
     if (st == ST_UNAVAILABLE)
-        volumes_failed(master->volumes, reader->place);
+        volumes_failed(master->volumes, reader->location);
     else if (http && http < 500 && shard)
         shard_client_mark_suspect(spec->worker, shard, key);
     else if (http && http < 500 && master_may_write(master))
@@ -204,7 +204,7 @@ static enum status give_up(const struct reader *reader)
     const struct reader_spec *spec = &reader->spec;
     if (spec->failure)
         *spec->failure =
-            reader->absent == spec->object->rec.place_count ? READER_LOST : READER_UNAVAILABLE;
+            reader->absent == spec->object->rec.location_count ? READER_LOST : READER_UNAVAILABLE;
     return ST_UNAVAILABLE;
 }
 
@@ -226,10 +226,10 @@ static enum status request_next_replica(struct reader *reader)
     (void)snprintf(range, sizeof range, "Range: bytes=%" PRIu64 "-%" PRIu64,
                    read->offset + reader->received, read->offset + read->length - 1);
     reader->responded = reader->declined = false;
-    reader->place = stored_next_place(read->worker, read->object, spec.small, &reader->tried);
-    if (!reader->place)
+    reader->location = stored_next_location(read->worker, read->object, spec.small, &reader->tried);
+    if (!reader->location)
         return give_up(reader);
-    reader->call = stored_call(read->worker, read->object, reader->place, &spec);
+    reader->call = stored_call(read->worker, read->object, reader->location, &spec);
     return reader->call ? ST_OK : ST_NO_MEMORY;
 }
 
@@ -277,7 +277,7 @@ static void advance(void *arg)
     if (!flush_pending(reader))
         return;
     if (reader->call && may_change_replica(reader) &&
-        volumes_unresponsive(reader->spec.worker->master->volumes, reader->place)) {
+        volumes_unresponsive(reader->spec.worker->master->volumes, reader->location)) {
         http_call_cancel(reader->call);
         reader->call = NULL;
     }

@@ -62,8 +62,8 @@ static bool is_under_replicated(const struct edit *edit)
 {
     const struct master *master = edit->worker->master;
     size_t available = 0;
-    for (size_t i = 0; i < edit->rec.place_count; i++)
-        available += volume_readable(volumes_state(master->volumes, edit->rec.places[i])) &&
+    for (size_t i = 0; i < edit->rec.location_count; i++)
+        available += volume_readable(volumes_state(master->volumes, edit->rec.locations[i])) &&
                      !(record_bad_bits(&edit->rec) >> i & 1);
     return available < master->config->replicas;
 }

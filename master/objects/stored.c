@@ -174,8 +174,8 @@ static size_t preferred_replica(const struct record *rec)
 {
     uint64_t now = loop_now_ms(), best_rank = 0;
     size_t best = 0;
-    for (size_t i = 0; i < rec->place_count; i++) {
-        uint64_t rank = hash_bytes(now, rec->places[i], strcspn(rec->places[i], "/"));
+    for (size_t i = 0; i < rec->location_count; i++) {
+        uint64_t rank = hash_bytes(now, rec->locations[i], strcspn(rec->locations[i], "/"));
         if (rank > best_rank) {
             best_rank = rank;
             best = i;
@@ -184,29 +184,29 @@ static size_t preferred_replica(const struct record *rec)
     return best;
 }
 
-const char *stored_next_place(struct worker *worker, const struct stored *object, bool small,
-                              uint64_t *tried)
+const char *stored_next_location(struct worker *worker, const struct stored *object, bool small,
+                                 uint64_t *tried)
 {
-    size_t count = object->rec.place_count;
+    size_t count = object->rec.location_count;
     size_t first = small || !count ? preferred_replica(&object->rec) : worker_random(worker, count);
     for (size_t n = 0; n < 2 * count; n++) { /* Slow volumes are chosen only in the second round. */
         size_t i = (first + n) % count;
-        enum volume_state state = volumes_state(worker->master->volumes, object->rec.places[i]);
+        enum volume_state state = volumes_state(worker->master->volumes, object->rec.locations[i]);
         if (!(*tried >> i & 1) && volume_readable(state) && (state != VOLUME_SLOW || n >= count)) {
             *tried |= (uint64_t)1 << i;
-            return object->rec.places[i];
+            return object->rec.locations[i];
         }
     }
     return NULL;
 }
 
-struct http_call *stored_call(struct worker *worker, const struct stored *object, const char *place,
-                              const struct http_call_spec *spec)
+struct http_call *stored_call(struct worker *worker, const struct stored *object,
+                              const char *location, const struct http_call_spec *spec)
 {
     struct buf path = BUF_INIT;
     struct http_call *call = NULL;
     if (!name_path(&path, &object->key, object->rec.generation, object->rec.naming))
-        call = reach_call(worker, place, buf_text(&path), spec);
+        call = reach_call(worker, location, buf_text(&path), spec);
     buf_free(&path);
     return call;
 }
@@ -387,7 +387,7 @@ static enum status protect(struct lookup *lookup)
         bucket_settings_of(lookup->worker->master, object->key.bytes, object->key.len);
     if (!settings->unknown && !settings->text[SETTING_OBJECT_LOCK])
         return ST_OK;
-    if (settings->unknown || lookup->responses < object->rec.place_count)
+    if (settings->unknown || lookup->responses < object->rec.location_count)
         return ST_UNAVAILABLE;
     log_event(LOG_ERROR, "index",
               "event=lock-unknown bucket=\"%s\" version=%" PRIu64
@@ -407,7 +407,7 @@ static void count_votes(struct lookup *lookup)
     if (!st && verdict != META_CERTAIN)
         st = protect(lookup);
     bool may_be_truncated = lookup->unverified && !lookup->with_attributes;
-    bool is_final = lookup->responses == object->rec.place_count ||
+    bool is_final = lookup->responses == object->rec.location_count ||
                     (lookup->with_attributes > 1 && !st && verdict == META_CERTAIN);
     if (!st && is_final && !may_be_truncated)
         save_meta(lookup);
@@ -432,11 +432,12 @@ static void head_next_replica(struct lookup *lookup)
 {
     const struct http_call_spec spec = {
         .method = "HEAD", .done = head_done, .arg = lookup, .timeout_ms = TIMEOUT_MS};
-    const char *place = stored_next_place(lookup->worker, lookup->object, false, &lookup->tried);
-    if (place && lookup->votes.count &&
-        volumes_state(lookup->worker->master->volumes, place) == VOLUME_SLOW)
-        place = NULL;
-    if (place && stored_call(lookup->worker, lookup->object, place, &spec))
+    const char *location =
+        stored_next_location(lookup->worker, lookup->object, false, &lookup->tried);
+    if (location && lookup->votes.count &&
+        volumes_state(lookup->worker->master->volumes, location) == VOLUME_SLOW)
+        location = NULL;
+    if (location && stored_call(lookup->worker, lookup->object, location, &spec))
         return;
     if (lookup->votes.count) {
         count_votes(lookup);

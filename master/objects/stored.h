@@ -102,12 +102,12 @@ bool stored_may_be_outdated(const struct master *master, const struct stored *ob
 
 /* Chooses a readable replica at random and returns its location, or NULL if all have been tried.
  * `*tried` must start as 0. `small` means that the read can be sent in a batch. */
-const char *stored_next_place(struct worker *worker, const struct stored *object, bool small,
-                              uint64_t *tried);
-/* Sends a request for the object's replica at `place`, using reach_call(). Returns NULL if the
+const char *stored_next_location(struct worker *worker, const struct stored *object, bool small,
+                                 uint64_t *tried);
+/* Sends a request for the object's replica at `location`, using reach_call(). Returns NULL if the
  * request cannot be started. */
-struct http_call *stored_call(struct worker *worker, const struct stored *object, const char *place,
-                              const struct http_call_spec *spec) MUST_CHECK;
+struct http_call *stored_call(struct worker *worker, const struct stored *object,
+                              const char *location, const struct http_call_spec *spec) MUST_CHECK;
 /* Returns false if a volume's response is for a different object. That can happen because a key
  * that is deleted and stored again reuses the same file name. */
 bool stored_matches_response(const struct stored *object, const struct http_call *call);

@@ -74,11 +74,11 @@ static void unlink_recorded(void *arg, enum status st)
     struct volumes *volumes = edit->worker->master->volumes;
     struct fanout_item items[RECORD_REPLICAS_MAX];
     size_t count = 0;
-    for (size_t i = 0; i < rec->place_count; i++)
-        if (volume_erasable(volumes_state(volumes, rec->places[i])) &&
-            volumes_kind(volumes, rec->places[i]) == VOLUME_LARDER)
+    for (size_t i = 0; i < rec->location_count; i++)
+        if (volume_erasable(volumes_state(volumes, rec->locations[i])) &&
+            volumes_kind(volumes, rec->locations[i]) == VOLUME_LARDER)
             items[count++] =
-                (struct fanout_item){rec->places[i], rec->generation, rec->naming, NULL};
+                (struct fanout_item){rec->locations[i], rec->generation, rec->naming, NULL};
     if (!st)
         st = fanout_start(edit->worker, edit->op.request_id, "UNLINK", &edit->key, items, count,
                           TIMEOUT_MS, unlink_marked, edit);
@@ -92,9 +92,9 @@ static void unlink_marked(void *arg, const struct fanout_response *responses, si
 {
     struct edit *edit = arg;
     size_t marked = 0, markable = 0;
-    for (size_t i = 0; i < edit->rec.place_count; i++)
+    for (size_t i = 0; i < edit->rec.location_count; i++)
         markable +=
-            volumes_kind(edit->worker->master->volumes, edit->rec.places[i]) == VOLUME_LARDER;
+            volumes_kind(edit->worker->master->volumes, edit->rec.locations[i]) == VOLUME_LARDER;
     for (size_t i = 0; i < count; i++) {
         int http = responses[i].st ? 0 : responses[i].http;
         marked += http == 204;

@@ -42,9 +42,9 @@ struct volume_copy {
     struct target targets[]; /* one for each candidate */
 };
 
-static bool supports_copies(const struct volume_copy_spec *spec, const char *place)
+static bool supports_copies(const struct volume_copy_spec *spec, const char *location)
 {
-    return volumes_support(spec->worker->master->volumes, place, FEATURE_COPIES);
+    return volumes_support(spec->worker->master->volumes, location, FEATURE_COPIES);
 }
 
 struct volume_copy *volume_copy_new(const struct volume_copy_spec *spec)
@@ -58,8 +58,8 @@ struct volume_copy *volume_copy_new(const struct volume_copy_spec *spec)
             return NULL;
     uint64_t unusable = record_bad_bits(rec);
     size_t usable = 0;
-    for (size_t i = 0; i < rec->place_count; i++) {
-        unusable |= (uint64_t)!supports_copies(spec, rec->places[i]) << i;
+    for (size_t i = 0; i < rec->location_count; i++) {
+        unusable |= (uint64_t)!supports_copies(spec, rec->locations[i]) << i;
         usable += !(unusable >> i & 1);
     }
     struct volume_copy *copy =
@@ -77,10 +77,10 @@ void volume_copy_free(struct volume_copy *copy)
     free(copy);
 }
 
-static bool on_same_server(const char *place, const char *other)
+static bool on_same_server(const char *location, const char *other)
 {
-    size_t len = strcspn(place, "/");
-    return len == strcspn(other, "/") && !strncmp(place, other, len);
+    size_t len = strcspn(location, "/");
+    return len == strcspn(other, "/") && !strncmp(location, other, len);
 }
 
 /* Returns the replica that the candidate should read next, or NULL if it has tried them all. */
@@ -89,13 +89,13 @@ static const char *next_source(struct volume_copy *copy, size_t candidate)
     const struct volume_copy_spec *spec = &copy->spec;
     const struct record *rec = &spec->original->rec;
     uint64_t *tried = &copy->targets[candidate].tried;
-    for (size_t i = 0; i < rec->place_count; i++)
-        if (!(*tried >> i & 1) && on_same_server(rec->places[i], spec->candidates[candidate]) &&
-            volume_readable(volumes_state(spec->worker->master->volumes, rec->places[i]))) {
+    for (size_t i = 0; i < rec->location_count; i++)
+        if (!(*tried >> i & 1) && on_same_server(rec->locations[i], spec->candidates[candidate]) &&
+            volume_readable(volumes_state(spec->worker->master->volumes, rec->locations[i]))) {
             *tried |= (uint64_t)1 << i;
-            return rec->places[i];
+            return rec->locations[i];
         }
-    return stored_next_place(spec->worker, spec->original, false, tried);
+    return stored_next_location(spec->worker, spec->original, false, tried);
 }
 
 /* Logs that a replica of the original could not be read, and has the janitor check the replicas. */
@@ -116,12 +116,12 @@ static void report_source(const struct volume_copy_spec *spec, const char *sourc
 }
 
 /* Appends the header that names the source: a path on the candidate's own server, or a URL. */
-static enum status add_source_header(const struct volume_copy_spec *spec, const char *place,
+static enum status add_source_header(const struct volume_copy_spec *spec, const char *location,
                                      const char *source, struct buf *line)
 {
     const struct stored *original = spec->original;
     buf_addf(line, HEADER_COPY_FROM ": %s ", original->rec.md5);
-    if (on_same_server(place, source)) {
+    if (on_same_server(location, source)) {
         buf_adds(line, source + strcspn(source, "/"));
     } else {
         buf_adds(line, url_scheme());
@@ -132,7 +132,7 @@ static enum status add_source_header(const struct volume_copy_spec *spec, const 
     return st || buf_ok(line) ? st : ST_NO_MEMORY;
 }
 
-static struct http_call *send_request(const struct volume_copy_spec *spec, const char *place,
+static struct http_call *send_request(const struct volume_copy_spec *spec, const char *location,
                                       const char *source, const char *path,
                                       const struct http_call_spec *base)
 {
@@ -141,7 +141,7 @@ static struct http_call *send_request(const struct volume_copy_spec *spec, const
     char timeout[sizeof HEADER_COPY_TIMEOUT + 16];
     const char *headers[REACH_CALLER_HEADERS + 1] = {NULL};
     size_t count = 0;
-    enum status st = add_source_header(spec, place, source, &from);
+    enum status st = add_source_header(spec, location, source, &from);
     (void)snprintf(range, sizeof range, HEADER_COPY_RANGE ": %" PRIu64 "-%" PRIu64, spec->offset,
                    spec->offset + spec->length - 1);
     (void)snprintf(timeout, sizeof timeout, HEADER_COPY_TIMEOUT ": %u",
@@ -155,7 +155,7 @@ static struct http_call *send_request(const struct volume_copy_spec *spec, const
         headers[count++] = *line;
     const struct http_call_spec request = {
         .method = "PUT", .headers = headers, .done = base->done, .arg = base->arg};
-    struct http_call *call = st ? NULL : reach_call(spec->worker, place, path, &request);
+    struct http_call *call = st ? NULL : reach_call(spec->worker, location, path, &request);
     buf_free(&from);
     return call;
 }
@@ -169,13 +169,13 @@ struct http_call *volume_copy_call(struct volume_copy *copy, size_t candidate, i
                                    const char *path, const struct http_call_spec *spec)
 {
     struct target *target = &copy->targets[candidate];
-    const char *place = copy->spec.candidates[candidate];
+    const char *location = copy->spec.candidates[candidate];
     /* The volume has no space for the object, whoever sends it. A spare takes over. */
     if (failed_http == 413 || failed_http == 507)
         return NULL;
     if (is_fault_of_source(failed_http))
         report_source(&copy->spec, target->source, failed_http);
-    else if (failed_http || !supports_copies(&copy->spec, place))
+    else if (failed_http || !supports_copies(&copy->spec, location))
         copy->abandoned = true;
     const char *source = copy->abandoned ? NULL : next_source(copy, candidate);
     if (!source) {
@@ -183,7 +183,7 @@ struct http_call *volume_copy_call(struct volume_copy *copy, size_t candidate, i
         return NULL;
     }
     target->source = source;
-    return send_request(&copy->spec, place, source, path, spec);
+    return send_request(&copy->spec, location, source, path, spec);
 }
 
 bool volume_copy_abandoned(const struct volume_copy *copy)

@@ -229,11 +229,12 @@ static bool begin_key(void *arg, const struct key *key, unsigned reason UNUSED)
     check->key = audit->position.after = *key;
     enum status st = index_get(master->index, key, &check->rec);
     const struct record *rec = &check->rec;
-    for (size_t i = 0; !st && i < rec->place_count; i++) {
-        enum volume_state state = volumes_state(master->volumes, rec->places[i]);
+    for (size_t i = 0; !st && i < rec->location_count; i++) {
+        enum volume_state state = volumes_state(master->volumes, rec->locations[i]);
         if (state != VOLUME_UNKNOWN && volume_readable(state))
-            items[count++] = (struct fanout_item){
-                .place = rec->places[i], .generation = rec->generation, .naming = rec->naming};
+            items[count++] = (struct fanout_item){.location = rec->locations[i],
+                                                  .generation = rec->generation,
+                                                  .naming = rec->naming};
     }
     if (!st)
         st = fanout_start(audit->worker, "audit", "HEAD", key, items, count, FANOUT_MS,

@@ -89,11 +89,11 @@ static bool set_bad_replicas(struct flag *flag, const char *fingerprint)
 {
     struct record *rec = &flag->entry.rec;
     struct bad_replicas before = rec->bad;
-    if (!rec->place_count || rec->generation != flag->generation ||
+    if (!rec->location_count || rec->generation != flag->generation ||
         strcmp(fingerprint, flag->fingerprint) != 0)
         return false;
-    uint64_t places = UINT64_MAX >> (RECORD_REPLICAS_MAX - rec->place_count);
-    rec->bad = (struct bad_replicas){flag->bad.missing & places, flag->bad.corrupt & places};
+    uint64_t locations = UINT64_MAX >> (RECORD_REPLICAS_MAX - rec->location_count);
+    rec->bad = (struct bad_replicas){flag->bad.missing & locations, flag->bad.corrupt & locations};
     return !bad_replicas_equal(before, rec->bad);
 }
 

@@ -114,7 +114,7 @@ static void job_end(struct job *job, bool failed)
 /* A key that is deleted and stored again can have the same generation, but not the same time. */
 static bool is_same_object(const struct job *job, const struct record *rec)
 {
-    return rec->place_count && rec->generation == job->rec.generation &&
+    return rec->location_count && rec->generation == job->rec.generation &&
            rec->md5_pending == job->rec.md5_pending;
 }
 
@@ -135,8 +135,8 @@ static bool update_record(struct job *job)
     struct record *rec = &job->entry.rec;
     const struct bad_replicas before = rec->bad;
     bool unreached = false;
-    for (size_t i = 0; i < job->rec.place_count; i++) {
-        uint64_t bit = record_place_bit(rec, job->rec.places[i]);
+    for (size_t i = 0; i < job->rec.location_count; i++) {
+        uint64_t bit = record_location_bit(rec, job->rec.locations[i]);
         rec->bad.missing |= job->bad.missing >> i & 1 ? bit & ~rec->bad.corrupt : 0;
         rec->bad.corrupt |= job->bad.corrupt >> i & 1 ? bit & ~rec->bad.missing : 0;
         unreached = unreached || (bit && job->unreached >> i & 1);
@@ -200,7 +200,7 @@ static void job_lock(void *arg)
 
 static size_t current_replica(const struct job *job)
 {
-    return (job->first + job->asked) % job->rec.place_count;
+    return (job->first + job->asked) % job->rec.location_count;
 }
 
 static bool ask(struct job *job, bool sets);
@@ -230,7 +230,7 @@ static void responded(void *arg, struct http_call *call, enum status st)
     else if (!good && http != 409) /* With a 409, the file has lost its attributes. */
         job->unreached |= UINT64_C(1) << i;
     if (!good)
-        log_event(LOG_WARN, "md5", "place=%s http=%d error=\"%s\"", job->rec.places[i], http,
+        log_event(LOG_WARN, "md5", "place=%s http=%d error=\"%s\"", job->rec.locations[i], http,
                   st ? status_text(st) : "the replica did not confirm the object's MD5");
     job->asked++;
     ask_next(job);
@@ -251,7 +251,7 @@ static bool ask(struct job *job, bool sets)
     struct buf path = BUF_INIT;
     job->sets = sets;
     if (!name_path(&path, &job->entry.key, job->rec.generation, job->rec.naming))
-        job->call = reach_call(job->entry.worker, job->rec.places[current_replica(job)],
+        job->call = reach_call(job->entry.worker, job->rec.locations[current_replica(job)],
                                buf_text(&path), &spec);
     buf_free(&path);
     return job->call != NULL;
@@ -262,11 +262,11 @@ static bool ask(struct job *job, bool sets)
 static void ask_next(struct job *job)
 {
     struct volumes *volumes = master_of(job)->volumes;
-    for (; job->asked < job->rec.place_count; job->asked++) {
-        const char *place = job->rec.places[current_replica(job)];
-        enum volume_state state = volumes_state(volumes, place);
+    for (; job->asked < job->rec.location_count; job->asked++) {
+        const char *location = job->rec.locations[current_replica(job)];
+        enum volume_state state = volumes_state(volumes, location);
         bool readable = state != VOLUME_UNKNOWN && volume_readable(state);
-        if (readable && !volumes_support(volumes, place, FEATURE_LATE_MD5))
+        if (readable && !volumes_support(volumes, location, FEATURE_LATE_MD5))
             continue;
         if (readable && ask(job, job->digest[0]))
             return;
@@ -325,7 +325,7 @@ static void start_asking(struct job *job)
     } else if (may_write &&
                !(may_wait && volumes_settling(master->volumes, master->config->replicas))) {
         job->compute_ms = compute_timeout(job);
-        job->first = worker_random(job->entry.worker, job->rec.place_count);
+        job->first = worker_random(job->entry.worker, job->rec.location_count);
         memcpy(job->md5, job->rec.md5, sizeof job->md5);
         ask_next(job);
     } else if (!may_wait) {
@@ -352,7 +352,7 @@ static void job_watch(void *arg)
     } else if (!job->call) {
         start_asking(job);
     } else if (job->compute_ms &&
-               volumes_unresponsive(master->volumes, job->rec.places[current_replica(job)])) {
+               volumes_unresponsive(master->volumes, job->rec.locations[current_replica(job)])) {
         http_call_cancel(job->call);
         responded(job, NULL, ST_UNAVAILABLE);
     }
@@ -367,7 +367,7 @@ static void job_begin(void *arg)
         job_end(job, true);
     else if (!job->rec.md5_pending)
         job_end(job, false);
-    else if (!job->rec.place_count) /* Another program has deleted the object. */
+    else if (!job->rec.location_count) /* Another program has deleted the object. */
         job_end(job, true);
     else
         job_watch(job);

@@ -85,7 +85,7 @@ struct orphans {
     struct locked_record version; /* The file's version key, which may have the record instead. */
     uint64_t generation;
     enum naming naming;
-    char place[VOLUME_NAME_MAX + 16];
+    char location[VOLUME_NAME_MAX + 16];
     struct orphans_progress counts; /* Its `slice` is the one at which the scan started. */
     void (*ended)(void *arg);
     void *arg;
@@ -115,8 +115,8 @@ static bool find_key(const struct lister *lister, const char *file)
         st = name_parse(below + sub, path.len - sub, &orphans->file.key, &orphans->generation,
                         &orphans->naming);
     orphans->counts.skipped += st && st != ST_NOT_FOUND;
-    (void)snprintf(orphans->place, sizeof orphans->place, "%s%.*s", lister->branch.volume, (int)sub,
-                   below);
+    (void)snprintf(orphans->location, sizeof orphans->location, "%s%.*s", lister->branch.volume,
+                   (int)sub, below);
     buf_free(&path);
     return st == ST_OK;
 }
@@ -140,7 +140,7 @@ static bool may_be_orphan(const struct orphans *orphans, const struct json *entr
     const struct master *master = orphans->worker->master;
     uint64_t created = (uint64_t)json_int(json_member(entry, "created"), 0);
     return created && !json_bool(json_member(entry, "loose"), false) &&
-           volumes_kind(master->volumes, orphans->place) == VOLUME_LARDER &&
+           volumes_kind(master->volumes, orphans->location) == VOLUME_LARDER &&
            created >= index_owning_ms(master->index) &&
            created >= shards_since_ms(master->shards) &&
            created + master->config->orphan_after_ms <= clock_earliest_ms(master);
@@ -153,8 +153,8 @@ static bool lacks_replicas(struct volumes *volumes, const struct record *rec)
 {
     if (rec->under_replicated || rec->suspect || record_bad_bits(rec))
         return true;
-    for (size_t i = 0; i < rec->place_count; i++)
-        if (volume_readable(volumes_state(volumes, rec->places[i])))
+    for (size_t i = 0; i < rec->location_count; i++)
+        if (volume_readable(volumes_state(volumes, rec->locations[i])))
             return false;
     return true;
 }
@@ -175,12 +175,12 @@ static bool is_version_of(const struct orphans *orphans, const struct record *re
  */
 static bool must_keep(const struct orphans *orphans, const struct record *rec)
 {
-    if (is_version_of(orphans, rec) && (record_has_place(rec, orphans->place) ||
+    if (is_version_of(orphans, rec) && (record_has_location(rec, orphans->location) ||
                                         lacks_replicas(orphans->worker->master->volumes, rec)))
         return true;
     for (size_t i = 0; i < rec->garbage.count; i++)
         if (rec->garbage.list[i].generation == orphans->generation &&
-            strcmp(rec->garbage.list[i].place, orphans->place) == 0)
+            strcmp(rec->garbage.list[i].location, orphans->location) == 0)
             return true;
     return false;
 }
@@ -226,13 +226,14 @@ static void file_done(void *arg, const struct fanout_response *responses UNUSED,
 /* Returns true if a DELETE of the current file was started. */
 static bool start_delete(struct orphans *orphans)
 {
-    const struct fanout_item item = {
-        .place = orphans->place, .generation = orphans->generation, .naming = orphans->naming};
+    const struct fanout_item item = {.location = orphans->location,
+                                     .generation = orphans->generation,
+                                     .naming = orphans->naming};
     if (fanout_start(orphans->worker, "audit", "DELETE", &orphans->file.key, &item, 1, FILE_MS,
                      file_done, orphans))
         return false;
     orphans->counts.orphans++;
-    log_event(LOG_WARN, "audit", "event=orphan place=%s generation=%" PRIu64, orphans->place,
+    log_event(LOG_WARN, "audit", "event=orphan place=%s generation=%" PRIu64, orphans->location,
               orphans->generation);
     return true;
 }
@@ -263,10 +264,11 @@ static bool confirm_replicas(struct orphans *orphans, const struct record *rec)
 {
     struct fanout_item items[RECORD_REPLICAS_MAX];
     size_t count = 0;
-    for (size_t i = 0; i < rec->place_count; i++)
-        if (volume_readable(volumes_state(orphans->worker->master->volumes, rec->places[i])))
-            items[count++] = (struct fanout_item){
-                .place = rec->places[i], .generation = rec->generation, .naming = rec->naming};
+    for (size_t i = 0; i < rec->location_count; i++)
+        if (volume_readable(volumes_state(orphans->worker->master->volumes, rec->locations[i])))
+            items[count++] = (struct fanout_item){.location = rec->locations[i],
+                                                  .generation = rec->generation,
+                                                  .naming = rec->naming};
     return fanout_start(orphans->worker, "audit", "HEAD", &orphans->file.key, items, count, FILE_MS,
                         replicas_confirmed, orphans) == ST_OK;
 }
@@ -276,7 +278,7 @@ static bool confirm_replicas(struct orphans *orphans, const struct record *rec)
 static bool remove_orphan(struct orphans *orphans)
 {
     /* A scan takes hours, so the volume may have been replaced or removed since it was listed. */
-    if (!volume_erasable(volumes_state(orphans->worker->master->volumes, orphans->place)))
+    if (!volume_erasable(volumes_state(orphans->worker->master->volumes, orphans->location)))
         return false;
     if (lock_orphan(orphans)) {
         const struct record *rec = surplus_of(orphans);
@@ -385,11 +387,11 @@ static bool should_be_listable(const struct lister *lister)
 {
     struct volumes *volumes = lister->orphans->worker->master->volumes;
     const char *path = buf_text(&lister->path);
-    char place[sizeof lister->orphans->place];
-    (void)snprintf(place, sizeof place, "%s%.*s", lister->branch.volume, (int)disk_length(path),
-                   path);
-    return volumes_kind(volumes, place) == VOLUME_LARDER &&
-           volume_readable(volumes_state(volumes, place));
+    char location[sizeof lister->orphans->location];
+    (void)snprintf(location, sizeof location, "%s%.*s", lister->branch.volume,
+                   (int)disk_length(path), path);
+    return volumes_kind(volumes, location) == VOLUME_LARDER &&
+           volume_readable(volumes_state(volumes, location));
 }
 
 /* A 404 means that the directory has disappeared, so nothing was missed. */

@@ -194,7 +194,7 @@ static void placed(void *arg, enum status st, size_t copied, uint64_t bytes)
     struct record *rec = &repair->entry.rec;
     if (copied)
         log_event(LOG_INFO, "janitor", "event=copied bytes=%llu copies=%zu",
-                  (unsigned long long)bytes, rec->place_count);
+                  (unsigned long long)bytes, rec->location_count);
     if ((rec->state == KEY_DELETED && !rec->has_tombstone) ||
         (rec->state == KEY_PENDING && rec->garbage.count == 0))
         record_move(rec, KEY_ABSENT);

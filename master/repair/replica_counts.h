@@ -21,14 +21,15 @@ struct replica_counts {
     uint64_t candidates;
 };
 
-/* Counts the replicas at the `count` locations in `places`. `work` is the key's record, of which
+/* Counts the replicas at the `count` locations in `locations`. `work` is the key's record, of which
  * only the members `suspect`, `since` and `bad` are read. Sends no requests, and may be called from
  * any thread. */
-struct replica_counts count_replicas(struct volumes *volumes, const char *const *places,
+struct replica_counts count_replicas(struct volumes *volumes, const char *const *locations,
                                      size_t count, const struct record *work);
 
-/* Returns the redundancy of the intact replicas among `places`, for which `counts` was computed. */
-struct redundancy redundancy_of_replicas(struct volumes *volumes, const char *const *places,
+/* Returns the redundancy of the intact replicas among `locations`, for which `counts` was computed.
+ */
+struct redundancy redundancy_of_replicas(struct volumes *volumes, const char *const *locations,
                                          size_t count, const struct replica_counts *counts);
 
 #endif

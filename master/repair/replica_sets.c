@@ -19,7 +19,7 @@
 
 enum { SLOTS_MIN = 64 };
 
-struct location {
+struct known_location {
     struct location_condition condition; /* As of the last update, or when it was first seen. */
     uint16_t merged_into; /* The location that stands for this one, which may be itself. */
     bool changed;         /* The last update found a different condition. */
@@ -58,7 +58,7 @@ struct replica_sets {
     size_t max_bytes;
     uint64_t sweeps; /* redundancy_sweep_stamp() when the table was created. */
     struct intern *names;
-    struct location *locations; /* Location N is at index N - 1. */
+    struct known_location *locations; /* Location N is at index N - 1. */
     size_t location_count, location_capacity;
     struct set_table table;
     bool merged;    /* Disks in the same condition are merged. */
@@ -141,7 +141,7 @@ static void table_free(struct set_table *table)
 
 /* --- Locations --- */
 
-static struct location *location_of(const struct replica_sets *sets, uint32_t member)
+static struct known_location *location_of(const struct replica_sets *sets, uint32_t member)
 {
     return &sets->locations[member / 2 - 1];
 }
@@ -156,18 +156,18 @@ static void merge_location(struct replica_sets *sets, size_t i)
 }
 
 /* Returns the location's number, or 0 if there are too many or memory runs out. */
-static uint16_t number_of(struct replica_sets *sets, const char *place)
+static uint16_t number_of(struct replica_sets *sets, const char *location)
 {
     size_t count = sets->location_count;
-    struct location *list =
+    struct known_location *list =
         grow_list(sets->locations, count, &sets->location_capacity, sizeof *list);
     if (!list)
         return 0;
     sets->locations = list;
-    uint16_t number = intern_number(sets->names, place);
+    uint16_t number = intern_number(sets->names, location);
     if (number > count) {
-        list[sets->location_count++] = (struct location){
-            .condition = redundancy_condition(sets->volumes, place), .merged_into = number};
+        list[sets->location_count++] = (struct known_location){
+            .condition = redundancy_condition(sets->volumes, location), .merged_into = number};
         if (sets->merged)
             merge_location(sets, count);
     }
@@ -217,30 +217,30 @@ static void merge_sets(struct replica_sets *sets)
 
 /* --- Counting --- */
 
-static struct verdict judge(const struct replica_sets *sets, const char *const *places,
+static struct verdict judge(const struct replica_sets *sets, const char *const *locations,
                             size_t count, const struct record *work)
 {
-    struct replica_counts replicas = count_replicas(sets->volumes, places, count, work);
-    struct redundancy found = redundancy_of_replicas(sets->volumes, places, count, &replicas);
+    struct replica_counts replicas = count_replicas(sets->volumes, locations, count, work);
+    struct redundancy found = redundancy_of_replicas(sets->volumes, locations, count, &replicas);
     return (struct verdict){.intact = (uint8_t)replicas.intact,
                             .volumes = (uint8_t)found.volumes,
                             .disks = (uint8_t)found.disks,
                             .zones = (uint8_t)found.zones,
                             .doubtful = replicas.intact < replicas.reachable,
                             .crowded =
-                                volumes_lack_zones(sets->volumes, places, count, sets->wanted)};
+                                volumes_lack_zones(sets->volumes, locations, count, sets->wanted)};
 }
 
 static void judge_set(const struct replica_sets *sets, struct set *set)
 {
-    const char *places[RECORD_REPLICAS_MAX];
+    const char *locations[RECORD_REPLICAS_MAX];
     /* The members already show the doubts that depend on when a key became suspect. */
     struct record work = {.suspect = set->suspect, .since = UINT64_MAX};
     for (size_t i = 0; i < set->count; i++) {
-        places[i] = intern_text(sets->names, (uint16_t)(set->members[i] / 2));
+        locations[i] = intern_text(sets->names, (uint16_t)(set->members[i] / 2));
         work.bad.missing |= (uint64_t)(set->members[i] % 2) << i;
     }
-    set->verdict = judge(sets, places, set->count, &work);
+    set->verdict = judge(sets, locations, set->count, &work);
 }
 
 static void add_keys(struct census_count *count, struct verdict verdict, uint64_t keys)
@@ -260,15 +260,15 @@ static struct set *set_of(struct replica_sets *sets, const struct record_view *v
     union any_set space;
     struct set *set = &space.set;
     uint64_t suspect_ms = record_suspect_since(work), bad = record_bad_bits(work);
-    *set = (struct set){.count = (uint8_t)view->place_count, .suspect = work->suspect};
-    for (size_t i = 0; i < view->place_count; i++) {
-        const char *place = view->places[i];
-        uint16_t number = number_of(sets, place);
+    *set = (struct set){.count = (uint8_t)view->location_count, .suspect = work->suspect};
+    for (size_t i = 0; i < view->location_count; i++) {
+        const char *location = view->locations[i];
+        uint16_t number = number_of(sets, location);
         if (!number)
             return NULL;
         /* A doubt about all replicas on a disk is part of the location's condition instead. */
-        bool doubted = suspect_ms && volumes_in_doubt(sets->volumes, place, suspect_ms) &&
-                       !volumes_in_doubt(sets->volumes, place, 0);
+        bool doubted = suspect_ms && volumes_in_doubt(sets->volumes, location, suspect_ms) &&
+                       !volumes_in_doubt(sets->volumes, location, 0);
         set->members[i] = 2U * number + (doubted || bad >> i & 1);
     }
     if (!sets->merged && sets->table.used + size_of(set) > sets->max_bytes)
@@ -287,15 +287,15 @@ void replica_sets_add(struct replica_sets *sets, const struct record_view *view,
     struct set *set = set_of(sets, view, work);
     if (!set || ++set->keys[kind] == 0)
         sets->forgotten = true;
-    add_keys(&counts[kind], set ? set->verdict : judge(sets, view->places, view->place_count, work),
-             1);
+    add_keys(&counts[kind],
+             set ? set->verdict : judge(sets, view->locations, view->location_count, work), 1);
 }
 
 /* Reads the condition of every location. Returns false if merged locations have come to differ. */
 static bool read_conditions(struct replica_sets *sets)
 {
     for (size_t i = 0; i < sets->location_count; i++) {
-        struct location *location = &sets->locations[i];
+        struct known_location *location = &sets->locations[i];
         struct location_condition now =
             redundancy_condition(sets->volumes, intern_text(sets->names, (uint16_t)(i + 1)));
         location->changed =

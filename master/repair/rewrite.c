@@ -89,7 +89,7 @@ static void written(void *arg, enum status st)
     for (size_t i = 0; i < rewrite->count && !st; i++) {
         if (replicate_result(rewrite->rep, i) != REPLICA_STORED)
             continue;
-        uint64_t bit = record_place_bit(rec, rewrite->targets[i]);
+        uint64_t bit = record_location_bit(rec, rewrite->targets[i]);
         rec->bad.missing &= ~bit;
         rec->bad.corrupt &= ~bit;
     }
@@ -142,10 +142,10 @@ static bool accepts_replica(enum volume_state state)
 static bool choose_targets(struct rewrite *rewrite)
 {
     const struct record *rec = rewrite->rec;
-    for (size_t i = 0; i < rec->place_count; i++)
+    for (size_t i = 0; i < rec->location_count; i++)
         if (record_bad_bits(rec) >> i & 1 &&
-            accepts_replica(volumes_state(rewrite->worker->master->volumes, rec->places[i])))
-            rewrite->targets[rewrite->count++] = rec->places[i];
+            accepts_replica(volumes_state(rewrite->worker->master->volumes, rec->locations[i])))
+            rewrite->targets[rewrite->count++] = rec->locations[i];
     return rewrite->count > 0;
 }
 
@@ -155,18 +155,18 @@ static bool add_location(struct volumes *volumes, const struct key *key, struct 
 {
     struct ranked *ranked;
     size_t count, best = 0;
-    for (size_t i = 0; i < rec->place_count; i++)
-        if (!(record_bad_bits(rec) >> i & 1) && volumes_keeps(volumes, rec->places[i]))
+    for (size_t i = 0; i < rec->location_count; i++)
+        if (!(record_bad_bits(rec) >> i & 1) && volumes_keeps(volumes, rec->locations[i]))
             return false;
-    if (rec->place_count == RECORD_REPLICAS_MAX || volumes_rank(volumes, key, &ranked, &count))
+    if (rec->location_count == RECORD_REPLICAS_MAX || volumes_rank(volumes, key, &ranked, &count))
         return false;
     while (best < count && (!ranked[best].keeps || !accepts_replica(ranked[best].state) ||
-                            record_has_place(rec, ranked[best].place)))
+                            record_has_location(rec, ranked[best].location)))
         best++;
-    bool added = best < count && !record_add_place(rec, ranked[best].place);
+    bool added = best < count && !record_add_location(rec, ranked[best].location);
     if (added) {
-        record_drop_garbage(rec, rec->generation, ranked[best].place);
-        rec->bad.missing |= record_place_bit(rec, ranked[best].place);
+        record_drop_garbage(rec, rec->generation, ranked[best].location);
+        rec->bad.missing |= record_location_bit(rec, ranked[best].location);
         rec->suspect = true;
     }
     free(ranked);

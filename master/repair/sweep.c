@@ -86,7 +86,7 @@ static bool can_spread(const struct sweep *sweep, const struct index_cursor *ent
     const struct master *master = sweep->worker->master;
     struct key key;
     return key_from_bytes(&key, entry->key, entry->key_len) == ST_OK &&
-           volumes_can_spread(master->volumes, &key, view->places, view->place_count,
+           volumes_can_spread(master->volumes, &key, view->locations, view->location_count,
                               master->config->replicas);
 }
 
@@ -101,11 +101,11 @@ static unsigned needs_repair(void *arg, const struct index_cursor *entry)
     atomic_fetch_add(&sweep->scanned, 1);
     if (record_view_decode(&view, entry->value, entry->value_len))
         return KEY_WALK_CORRUPT;
-    for (size_t i = 0; i < view.place_count; i++) {
-        kept += volumes_keeps(sweep->worker->master->volumes, view.places[i]);
-        doubt = doubt || volumes_in_doubt(sweep->worker->master->volumes, view.places[i], 0);
+    for (size_t i = 0; i < view.location_count; i++) {
+        kept += volumes_keeps(sweep->worker->master->volumes, view.locations[i]);
+        doubt = doubt || volumes_in_doubt(sweep->worker->master->volumes, view.locations[i], 0);
     }
-    if (!doubt && kept == view.place_count && kept >= sweep->wanted &&
+    if (!doubt && kept == view.location_count && kept >= sweep->wanted &&
         !can_spread(sweep, entry, &view))
         return KEY_WALK_SKIP;
     atomic_fetch_add(&sweep->flagged, 1);

@@ -320,13 +320,13 @@ static void locate(void *arg)
     for (size_t i = 0; i < part_count(complete) && !(complete->st = read_part(complete, i)); i++) {
         const char *common[RECORD_REPLICAS_MAX];
         size_t count = 0;
-        for (size_t k = 0; k < rec->place_count; k++)
-            if (!i || record_has_place(&complete->locations, rec->places[k]))
-                common[count++] = rec->places[k];
+        for (size_t k = 0; k < rec->location_count; k++)
+            if (!i || record_has_location(&complete->locations, rec->locations[k]))
+                common[count++] = rec->locations[k];
         buf_addf(&complete->list, "%s%s ", i ? "\n" : "", rec->md5);
         if ((complete->st =
                  name_path(&complete->list, &complete->part.key, rec->generation, rec->naming)) ||
-            (complete->st = record_set_places(&complete->locations, common, count)))
+            (complete->st = record_set_locations(&complete->locations, common, count)))
             break;
     }
     if (!complete->st && complete->request.value.algorithm)

@@ -21,7 +21,6 @@
 #include "master/config.h"
 #include "master/context.h"
 #include "master/index/clock.h"
-#include "master/index/index.h"
 #include "master/index/trust.h"
 #include "master/objects/catalog.h"
 #include "master/objects/stored.h"

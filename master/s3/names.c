@@ -10,7 +10,6 @@
 #include <string.h>
 
 #include "common/base/durable.h"
-#include "common/base/loop.h"
 
 enum {
     TIME_DIGITS = 12,

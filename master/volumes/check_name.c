@@ -3,7 +3,6 @@
 
 #include "common/base/buf.h"
 #include "common/base/log.h"
-#include "common/format/key.h"
 #include "common/format/url.h"
 #include "common/http/http_client.h"
 #include "master/volumes/check_state.h"

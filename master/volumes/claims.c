@@ -63,7 +63,8 @@ struct claims {
     void *arg;
     char name[VOLUME_NAME_MAX + 1]; /* The volume's name. */
     char address[VOLUME_NAME_MAX + 1];
-    struct owner owner; /* The owner to give the disks. Its `place` is set for each disk in turn. */
+    struct owner
+        owner; /* The owner to give the disks. Its `location` is set for each disk in turn. */
     /* The disks, in the order of the volume's report. The array is not resized while claims are in
      * progress. */
     struct disk *disks;
@@ -152,12 +153,12 @@ static void claim_done(void *arg, struct http_call *call, enum status st);
 
 /* Sets the replica location in `claims->owner` to that of `disk`. Returns false if the name is too
  * long. */
-static bool set_place(struct claims *claims, const char *disk)
+static bool set_location(struct claims *claims, const char *disk)
 {
     struct owner *owner = &claims->owner;
-    int len = snprintf(owner->place, sizeof owner->place, "%s%s%s", claims->name,
+    int len = snprintf(owner->location, sizeof owner->location, "%s%s%s", claims->name,
                        disk[0] ? "/" : "", disk);
-    return len > 0 && (size_t)len < sizeof owner->place;
+    return len > 0 && (size_t)len < sizeof owner->location;
 }
 
 /* Starts claims for the remaining claimable disks, up to PARALLEL_CLAIMS at a time. */
@@ -166,7 +167,7 @@ static void claim_next(struct claims *claims)
     while (claims->next < claims->count && claims->in_progress < PARALLEL_CLAIMS) {
         struct disk *disk = &claims->disks[claims->next++];
         struct buf line = BUF_INIT;
-        if (!disk->claimable || !set_place(claims, disk->name))
+        if (!disk->claimable || !set_location(claims, disk->name))
             continue;
         owner_write(&claims->owner, &line);
         if (buf_ok(&line))
@@ -274,7 +275,7 @@ static void describe_owner(struct ownership_case *disk_case, struct master *mast
     disk_case->active = found->active;
     disk_case->other_shard = found->other_shard;
     /* A disk from a volume that was removed from the store may be mounted anywhere. */
-    disk_case->moved = owned && volumes_is_removed(master->volumes, owner->place);
+    disk_case->moved = owned && volumes_is_removed(master->volumes, owner->location);
     disk_case->knows_epoch =
         owned && strcmp(owner->epoch.id, disk_case->epoch.id) != 0 &&
         index_epoch_last(master->index, owner->epoch.id, &disk_case->last) == ST_OK;
@@ -341,7 +342,7 @@ static bool check_disks(struct claims *claims, const char *name, struct volume_r
         reset_disks(claims, report);
     struct ownership_case disk_case = {.store = self->store,
                                        .master = self->master,
-                                       .place = self->place,
+                                       .location = self->location,
                                        .volume = name,
                                        /* A volume is fresh if this store has never claimed it. If a
                                         * fresh volume has no owner, it may be claimed only if it is
@@ -358,7 +359,7 @@ static bool check_disks(struct claims *claims, const char *name, struct volume_r
         const struct disk_owner *found = &report->owners[i];
         struct disk *claim = disk_at(claims, i, disk->name);
         bool is_root = disk->name[0] == '\0';
-        if (!set_place(claims, disk->name))
+        if (!set_location(claims, disk->name))
             continue;
         describe_owner(&disk_case, master, found);
         enum ownership owned = ownership_judge(&disk_case, why);

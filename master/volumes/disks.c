@@ -288,12 +288,12 @@ bool volumes_take_rollback(struct volumes *volumes)
     return atomic_exchange(&volumes->rolled_back, false);
 }
 
-bool volumes_in_doubt(struct volumes *volumes, const char *place, uint64_t suspect_ms)
+bool volumes_in_doubt(struct volumes *volumes, const char *location, uint64_t suspect_ms)
 {
     const char *disk;
     bool doubt = false;
     (void)pthread_rwlock_rdlock(&volumes->lock);
-    const struct volume *volume = volumes_by_place(volumes, place, &disk);
+    const struct volume *volume = volumes_by_location(volumes, location, &disk);
     if (volume) {
         size_t slot = slot_of(disk);
         const struct disk_facts *disks = volume->facts.local.disks;

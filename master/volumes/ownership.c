@@ -86,11 +86,11 @@ enum ownership ownership_judge(const struct ownership_case *disk, char why[OWNER
         bool inactive = owner_has_released(owner) || !disk->active;
         return inactive && disk->has_epoch && !disk->restored ? OWNERSHIP_EMPTY : OWNERSHIP_OTHER;
     }
-    if (strcmp(owner->place, disk->place) != 0 && !disk->moved) {
+    if (strcmp(owner->location, disk->location) != 0 && !disk->moved) {
         (void)snprintf(why, OWNERSHIP_WHY,
                        "the disk at %s is misplaced; its location is %s: mount it there, or empty "
                        "it",
-                       disk->place, owner->place);
+                       disk->location, owner->location);
         return OWNERSHIP_OTHER;
     }
     if (disk->other_shard || strcmp(owner->epoch.id, OWNER_NO_EPOCH) == 0)

@@ -25,10 +25,10 @@ struct ownership_case {
     bool other_shard;   /* This shard does not own the disk, so `owner` is that of another shard. */
     const char *store;  /* The identity of this index's store. */
     const char *master; /* This master's address, as it appears in owner lines. */
-    const char *place;  /* The disk's replica location in this store. */
-    const char *volume; /* The volume's name, for messages. */
-    bool moved;         /* The location in `owner` is no longer part of this store. */
-    bool has_epoch;     /* This master has an epoch, which is `epoch`. */
+    const char *location; /* The disk's replica location in this store. */
+    const char *volume;   /* The volume's name, for messages. */
+    bool moved;           /* The location in `owner` is no longer part of this store. */
+    bool has_epoch;       /* This master has an epoch, which is `epoch`. */
     struct epoch epoch;
     bool knows_epoch; /* The owner's epoch is one of this index's earlier epochs. */
     uint64_t last;    /* The last sequence number that this index reached in the owner's epoch. */

@@ -444,7 +444,7 @@ static void released(void *arg, struct http_call *call, enum status st)
         log_event(LOG_WARN, "plain-owner",
                   "volume=%s event=not-let-go status=%d error=\"%s\" advice=\"the next master will "
                   "wait two seconds before it claims the volume\"",
-                  plain->owner.place, status,
+                  plain->owner.location, status,
                   st == ST_UNAVAILABLE ? "no response" : status_text(st ? st : ST_PEER));
 }
 

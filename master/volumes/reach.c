@@ -62,7 +62,7 @@ static void add_all(struct headers *headers, struct master *master, const char *
     }
 }
 
-struct http_call *reach_call(struct worker *worker, const char *place, const char *path,
+struct http_call *reach_call(struct worker *worker, const char *location, const char *path,
                              const struct http_call_spec *spec)
 {
     struct master *master = worker->master;
@@ -76,10 +76,11 @@ struct http_call *reach_call(struct worker *worker, const char *place, const cha
     bool reads = strcmp(spec->method, "GET") == 0 || strcmp(spec->method, "HEAD") == 0;
 
     buf_adds(&url, url_scheme());
-    const char *identity = volumes_reach(master->volumes, place, &url, line, &batch_base);
+    const char *identity = volumes_reach(master->volumes, location, &url, line, &batch_base);
     buf_adds(&url, path);
     /* Every release that announces features has epochs. */
-    bool with_term = master->cluster && !volumes_support(master->volumes, place, FEATURE_TRAILERS);
+    bool with_term =
+        master->cluster && !volumes_support(master->volumes, location, FEATURE_TRAILERS);
     add_all(&headers, master, spec->headers, identity, REACH_AS_OWNER, with_term);
     full.url = buf_text(&url);
     full.headers = headers.lines;

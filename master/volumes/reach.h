@@ -22,7 +22,7 @@ struct http_call_spec;
  * leader, or if its shard has not joined the store or has left.
  */
 enum { REACH_CALLER_HEADERS = 6 + STORED_LINES_MAX };
-struct http_call *reach_call(struct worker *worker, const char *place, const char *path,
+struct http_call *reach_call(struct worker *worker, const char *location, const char *path,
                              const struct http_call_spec *spec) MUST_CHECK;
 
 /* The headers with which a request identifies its sender. */

@@ -53,8 +53,8 @@ static bool on_same_disk(const struct position *a, const struct position *b)
 
 /* --- Stored objects --- */
 
-struct redundancy redundancy_of_places(struct volumes *volumes, const char *const *places,
-                                       size_t count, uint64_t chosen)
+struct redundancy redundancy_of_locations(struct volumes *volumes, const char *const *locations,
+                                          size_t count, uint64_t chosen)
 {
     struct position seen[RECORD_REPLICAS_MAX];
     struct redundancy found = {0};
@@ -65,7 +65,7 @@ struct redundancy redundancy_of_places(struct volumes *volumes, const char *cons
     for (size_t i = 0; i < count; i++) {
         const char *disk;
         const struct volume *volume =
-            chosen >> i & 1 ? volumes_by_place(volumes, places[i], &disk) : NULL;
+            chosen >> i & 1 ? volumes_by_location(volumes, locations[i], &disk) : NULL;
         if (!volume)
             continue;
         struct position here = position_of(volume, disk, zoned);
@@ -299,12 +299,12 @@ static uint64_t zones_stamp(const struct volumes *volumes)
     return stamp;
 }
 
-struct location_condition redundancy_condition(struct volumes *volumes, const char *place)
+struct location_condition redundancy_condition(struct volumes *volumes, const char *location)
 {
     struct location_condition condition = {0};
     const char *disk;
     (void)pthread_rwlock_rdlock(&volumes->lock);
-    const struct volume *volume = volumes_by_place(volumes, place, &disk);
+    const struct volume *volume = volumes_by_location(volumes, location, &disk);
     if (volume) {
         uint64_t device = position_of(volume, disk, false).device;
         /* It does not matter which file system a replica is on if no other volume uses it. */
@@ -319,7 +319,7 @@ struct location_condition redundancy_condition(struct volumes *volumes, const ch
         condition = (struct location_condition){
             volume, hash_bytes(name, (const char *)facts, sizeof facts), device};
     } else {
-        condition.stamp = hash_bytes(0, place, strlen(place));
+        condition.stamp = hash_bytes(0, location, strlen(location));
     }
     (void)pthread_rwlock_unlock(&volumes->lock);
     return condition;

@@ -19,10 +19,10 @@ struct redundancy {
     unsigned volumes, disks, zones;
 };
 
-/* Returns the redundancy of those of the `count` locations in `places` whose bit is set in
+/* Returns the redundancy of those of the `count` locations in `locations` whose bit is set in
  * `chosen`. */
-struct redundancy redundancy_of_places(struct volumes *volumes, const char *const *places,
-                                       size_t count, uint64_t chosen);
+struct redundancy redundancy_of_locations(struct volumes *volumes, const char *const *locations,
+                                          size_t count, uint64_t chosen);
 
 /* Returns the lower of the two numbers for each member. */
 struct redundancy redundancy_min(struct redundancy a, struct redundancy b);
@@ -58,6 +58,6 @@ struct location_condition {
     uint64_t device;
 };
 
-struct location_condition redundancy_condition(struct volumes *volumes, const char *place);
+struct location_condition redundancy_condition(struct volumes *volumes, const char *location);
 
 #endif

@@ -69,7 +69,7 @@ bool stale_was_given_up(struct master *master, const struct volume_report *repor
 {
     struct volume_facts facts;
     const struct owner *owner = our_owner(master, report);
-    if (!owner || !volumes_facts(master->volumes, owner->place, &facts) || !facts.removed)
+    if (!owner || !volumes_facts(master->volumes, owner->location, &facts) || !facts.removed)
         return false;
     bool was_drained = facts.local.drained && strcmp(facts.id, report->id) == 0;
     if (was_drained || has_missed_nothing(master, owner))
@@ -83,7 +83,7 @@ bool stale_was_replaced(struct master *master, const struct volume_report *repor
 {
     struct volume_facts facts;
     const struct owner *owner = our_owner(master, report);
-    if (!owner || !volumes_facts(master->volumes, owner->place, &facts) || facts.removed)
+    if (!owner || !volumes_facts(master->volumes, owner->location, &facts) || facts.removed)
         return false;
     bool has_successor = facts.id[0] && strcmp(facts.id, report->id) != 0;
     if (!has_successor || (replaces && !stale_has_unknown_changes(master, report)))

@@ -29,17 +29,17 @@ struct numbers {
 };
 
 static enum status rule_out(struct numbers *numbers, const struct volumes *volumes,
-                            const struct key *key, const char *place)
+                            const struct key *key, const char *location)
 {
     const char *disk;
     struct placement_best best = {.limit = 1};
-    const struct volume *volume = volumes_by_place(volumes, place, &disk);
+    const struct volume *volume = volumes_by_location(volumes, location, &disk);
     if (!volume)
         return ST_OK;
     const struct placement_volume offered = {.name = volume->name, .len = volume->name_len};
     enum status st = placement_offer(&best, key, &offered);
     for (unsigned n = 1; n <= PLACEMENT_SUBVOLUMES_MAX && !st; n++)
-        if (numbers->possible[n] && !placement_matches(&best, 0, n, place)) {
+        if (numbers->possible[n] && !placement_matches(&best, 0, n, location)) {
             numbers->possible[n] = false;
             numbers->left--;
         }
@@ -57,8 +57,8 @@ static enum status check_record(struct numbers *numbers, const struct volumes *v
         record_view_decode(&view, cursor->value, cursor->value_len))
         return ST_OK;
     enum status st = ST_OK;
-    for (size_t i = 0; i < view.place_count && !st; i++)
-        st = rule_out(numbers, volumes, &key, view.places[i]);
+    for (size_t i = 0; i < view.location_count && !st; i++)
+        st = rule_out(numbers, volumes, &key, view.locations[i]);
     return st;
 }
 

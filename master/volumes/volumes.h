@@ -4,8 +4,8 @@
  * position stays valid. A volume that is removed from the store is only flagged.
  *
  * A volume's "name" is the address at which it was first added, and never changes. Records and
- * placement use the name. Its "address" is where it can be reached now. A parameter called `place`
- * is a replica location: a volume's name, optionally followed by a disk such as "/sv00".
+ * placement use the name. Its "address" is where it can be reached now. A parameter called
+ * `location` is a replica location: a volume's name, optionally followed by a disk such as "/sv00".
  */
 #ifndef LARDER_MASTER_VOLUMES_H
 #define LARDER_MASTER_VOLUMES_H
@@ -47,7 +47,7 @@ enum volume_kind {
 
 /* A replica location in a key's placement order, with the state of its volume and disk. */
 struct ranked {
-    char place[VOLUME_NAME_MAX + 16];
+    char location[VOLUME_NAME_MAX + 16];
     enum volume_state state;
     enum volume_kind kind;
     bool keeps; /* The result of volumes_keeps(). */
@@ -208,7 +208,7 @@ bool volumes_removed_id(struct volumes *volumes, const char *id);
 
 /* Appends a replica location with the volume's name replaced by its current address. A location on
  * an unknown volume is appended unchanged. */
-void volumes_add_address(struct volumes *volumes, const char *place, struct buf *out);
+void volumes_add_address(struct volumes *volumes, const char *location, struct buf *out);
 /*
  * Like volumes_add_address(), but also writes "Larder-Identity: ID" to `header` and returns it. A
  * request with that header is rejected by any other volume that has taken over the address. Returns
@@ -218,7 +218,7 @@ void volumes_add_address(struct volumes *volumes, const char *place, struct buf 
  * volume's address. Otherwise it is set to 0.
  */
 enum { VOLUMES_HEADER = 64 };
-const char *volumes_reach(struct volumes *volumes, const char *place, struct buf *out,
+const char *volumes_reach(struct volumes *volumes, const char *location, struct buf *out,
                           char header[VOLUMES_HEADER], size_t *batch_base);
 
 size_t volumes_count(struct volumes *volumes);
@@ -245,24 +245,24 @@ enum status volumes_rank(struct volumes *volumes, const struct key *key, struct 
 enum status volumes_wanted(struct volumes *volumes, const struct key *key, size_t wanted,
                            struct ranked **list, size_t *count) MUST_CHECK;
 
-/* Returns true if the replicas at `places` span fewer zones than they could: two of them share a
+/* Returns true if the replicas at `locations` span fewer zones than they could: two of them share a
  * zone, they span fewer than `wanted` (--replicas) zones, and another zone has none. Only the
  * replicas and volumes that count (volumes_keeps()) are considered, even if they are down or
  * full. */
-bool volumes_lack_zones(struct volumes *volumes, const char *const *places, size_t count,
+bool volumes_lack_zones(struct volumes *volumes, const char *const *locations, size_t count,
                         size_t wanted);
 /* Returns true if a repair could spread the key's replicas over the zones more evenly, because a
  * volume in a zone with too few of them accepts one now. */
-bool volumes_can_spread(struct volumes *volumes, const struct key *key, const char *const *places,
-                        size_t count, size_t wanted);
+bool volumes_can_spread(struct volumes *volumes, const struct key *key,
+                        const char *const *locations, size_t count, size_t wanted);
 
 /* Returns the state of a replica location, or VOLUME_UNKNOWN if its volume is not in the table. */
-enum volume_state volumes_state(struct volumes *volumes, const char *place);
-enum volume_kind volumes_kind(struct volumes *volumes, const char *place);
+enum volume_state volumes_state(struct volumes *volumes, const char *location);
+enum volume_kind volumes_kind(struct volumes *volumes, const char *location);
 /* Returns true if the location's volume announced the feature in its last health report. */
-bool volumes_support(struct volumes *volumes, const char *place, enum feature feature);
+bool volumes_support(struct volumes *volumes, const char *location, enum feature feature);
 /* Returns true if the location's volume has answered a health check since this master started. */
-bool volumes_has_responded(struct volumes *volumes, const char *place);
+bool volumes_has_responded(struct volumes *volumes, const char *location);
 /* Returns true if the store has volumes, and all of them have declared --encrypted-disks. A volume
  * that is down or foreign keeps its last declaration. One that has not responded since this master
  * started, or since its address changed, has none. This function takes no lock. */
@@ -278,13 +278,13 @@ const char *volume_state_text(enum volume_state state);
 /* Returns true if a replica at this location counts towards --replicas. It does not count if its
  * volume is lost, draining, removed or foreign, or if its disk is lost or given up. A volume that
  * is only temporarily down still counts. */
-bool volumes_keeps(struct volumes *volumes, const char *place);
+bool volumes_keeps(struct volumes *volumes, const char *location);
 /* Returns a number that changes whenever the set of locations to which readers can be sent
  * changes. */
 uint64_t volumes_reach_stamp(struct volumes *volumes);
 /* Returns true if the location's volume was removed from the store, or its disk was given up. Files
  * there no longer matter. */
-bool volumes_is_removed(struct volumes *volumes, const char *place);
+bool volumes_is_removed(struct volumes *volumes, const char *location);
 /* Returns the number of volumes whose replicas count; see volumes_keeps(). */
 size_t volumes_keeping(struct volumes *volumes);
 /*
@@ -307,7 +307,7 @@ enum { VOLUMES_FIRST_LOSS_COUNT = 1 }; /* The counter's value when the master st
  * Until the sweep has ended, that is true for all replicas on the disk. After that, it is true only
  * if the replica's key is still flagged as suspect, and was flagged no later than the end of the
  * sweep. `suspect_ms` is the Unix time at which the key was flagged, or 0 if it is not flagged. */
-bool volumes_in_doubt(struct volumes *volumes, const char *place, uint64_t suspect_ms);
+bool volumes_in_doubt(struct volumes *volumes, const char *location, uint64_t suspect_ms);
 /* Returns true if a disk was replaced, and the keys on it have not all been flagged yet. */
 bool volumes_await_sweep(struct volumes *volumes);
 /* Returns true if a disk was found to be an older copy of itself since the last call. */
@@ -316,21 +316,21 @@ bool volumes_take_rollback(struct volumes *volumes);
  * volumes_loss_count() when the sweep began. */
 void volumes_swept(struct volumes *volumes, uint64_t loss_count);
 /* Returns true if syncs on the location's disk have not completed for several seconds. */
-bool volumes_stalled(struct volumes *volumes, const char *place);
+bool volumes_stalled(struct volumes *volumes, const char *location);
 /* Reports that a request to this location could not connect or timed out. The volume counts as down
  * until a health check succeeds, unless it has reported the location's disk as stalled. The stall
  * then explains the timeout, and the volume's other disks remain usable. */
-void volumes_failed(struct volumes *volumes, const char *place);
+void volumes_failed(struct volumes *volumes, const char *location);
 
 /* Returns true if the volume has missed two health checks in a row. Requests in progress to it may
  * then be abandoned. */
-bool volumes_unresponsive(struct volumes *volumes, const char *place);
+bool volumes_unresponsive(struct volumes *volumes, const char *location);
 
 /* Returns true if garbage can safely be removed from the volume. The volume must have been up
  * continuously for a few seconds, and must not be a WebDAV volume that was just claimed. Without
  * that wait, an upload that was in progress when the volume went down could still finish, and
  * recreate a file that was just deleted. */
-bool volumes_settled(struct volumes *volumes, const char *place);
+bool volumes_settled(struct volumes *volumes, const char *location);
 
 /* Returns true if the volume has been checked since it was added or moved, is not foreign, and has
  * no disks waiting to be claimed. Claims that have made no progress for ten seconds are ignored.
@@ -375,23 +375,23 @@ struct replica_status {
  * Looks up the `count` replicas of a record atomically, and fills in one element of `replicas` for
  * each. Appends their current addresses to `text`, separated by commas, and allocates nothing else.
  *
- * Returns true if the replicas are where they belong, which means that `places` equals the result
- * of volumes_wanted(), in the same order. There is one difference: volumes_wanted() skips a disk
- * that is lost or given up, but this function considers only whole volumes.
+ * Returns true if the replicas are where they belong, which means that `locations` equals the
+ * result of volumes_wanted(), in the same order. There is one difference: volumes_wanted() skips a
+ * disk that is lost or given up, but this function considers only whole volumes.
  *
  * The comparison costs one MD5 per volume, so its result is cached in `*stamp` (which is unrelated
- * to a disk's write stamp). Set `*stamp` to 0 at first. A later call with the same key, `places`
+ * to a disk's write stamp). Set `*stamp` to 0 at first. A later call with the same key, `locations`
  * and `wanted` uses the cached result, unless the set of volumes whose replicas count
  * (volumes_keeps()), a zone or a weight has changed.
  */
 bool volumes_lookup(struct volumes *volumes, const struct key *key, size_t wanted,
-                    const char *const *places, size_t count, struct buf *text,
+                    const char *const *locations, size_t count, struct buf *text,
                     struct replica_status *replicas, uint64_t *stamp);
 
 /* Returns only the stamp that volumes_lookup() would compute, or 0 if the result cannot be cached.
  */
 uint64_t volumes_stamp(struct volumes *volumes, const struct key *key, size_t wanted,
-                       const char *const *places, size_t count);
+                       const char *const *locations, size_t count);
 
 /* Records the result of a health check of volume `i`, unless the volume's address has changed in
  * the meantime. The volume is marked as down if it misses two checks in a row, or the first one

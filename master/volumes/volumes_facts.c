@@ -243,29 +243,29 @@ bool volumes_removed_id(struct volumes *volumes, const char *id)
     return found;
 }
 
-void volumes_write_address(const struct volume *volume, const char *place, struct buf *out)
+void volumes_write_address(const struct volume *volume, const char *location, struct buf *out)
 {
     if (volume)
         buf_adds(out, volume->facts.address);
-    buf_adds(out, volume ? place + volume->name_len : place);
+    buf_adds(out, volume ? location + volume->name_len : location);
 }
 
-void volumes_add_address(struct volumes *volumes, const char *place, struct buf *out)
+void volumes_add_address(struct volumes *volumes, const char *location, struct buf *out)
 {
     const char *rest;
     (void)pthread_rwlock_rdlock(&volumes->lock);
-    volumes_write_address(volumes_by_place(volumes, place, &rest), place, out);
+    volumes_write_address(volumes_by_location(volumes, location, &rest), location, out);
     (void)pthread_rwlock_unlock(&volumes->lock);
 }
 
-const char *volumes_reach(struct volumes *volumes, const char *place, struct buf *out,
+const char *volumes_reach(struct volumes *volumes, const char *location, struct buf *out,
                           char header[VOLUMES_HEADER], size_t *batch_base)
 {
     const char *rest;
     (void)pthread_rwlock_rdlock(&volumes->lock);
-    const struct volume *volume = volumes_by_place(volumes, place, &rest);
+    const struct volume *volume = volumes_by_location(volumes, location, &rest);
     *batch_base = volume && volume->takes_batches ? out->len + strlen(volume->facts.address) : 0;
-    volumes_write_address(volume, place, out);
+    volumes_write_address(volume, location, out);
     bool known = volume && volume->facts.id[0];
     if (known)
         (void)stpcpy(stpcpy(header, "Larder-Identity: "), volume->facts.id);

@@ -21,13 +21,13 @@ static bool is_lagging(const struct volume *volume)
 }
 
 /* Fills in `replica`, and appends its address to `text`. The caller holds the lock. */
-static void describe_replica(const struct volumes *volumes, const char *place, struct buf *text,
+static void describe_replica(const struct volumes *volumes, const char *location, struct buf *text,
                              struct replica_status *replica)
 {
     const char *rest;
-    const struct volume *volume = volumes_by_place(volumes, place, &rest);
+    const struct volume *volume = volumes_by_location(volumes, location, &rest);
     replica->offset = text->len;
-    volumes_write_address(volume, place, text);
+    volumes_write_address(volume, location, text);
     replica->len = text->len - replica->offset;
     replica->state = volume ? volumes_state_of(volume, rest) : VOLUME_UNKNOWN;
     replica->unswept = volume && disks_is_in_doubt(volume, rest);
@@ -42,11 +42,11 @@ static uint64_t placement_inputs(const struct volumes *volumes)
     return (volumes->keeping_digest ^ volumes->zoning_changes * 0x9e3779b97f4a7c15ULL) >> 1 | 1;
 }
 
-/* Returns true if `places` are the key's wanted locations. `*stamp` caches the result in its lowest
- * bit, with placement_inputs() above it, and is recomputed if those have changed. The caller holds
- * the lock. */
+/* Returns true if `locations` are the key's wanted locations. `*stamp` caches the result in its
+ * lowest bit, with placement_inputs() above it, and is recomputed if those have changed. The caller
+ * holds the lock. */
 static bool check_stamp(const struct volumes *volumes, const struct key *key, size_t wanted,
-                        const char *const *places, size_t count, uint64_t *stamp)
+                        const char *const *locations, size_t count, uint64_t *stamp)
 {
     uint64_t now = placement_inputs(volumes);
     if (*stamp >> 1 == now)
@@ -66,32 +66,32 @@ static bool check_stamp(const struct volumes *volumes, const struct key *key, si
     }
     bool balanced = best.count == count;
     for (size_t i = 0; i < count && balanced; i++)
-        balanced = placement_matches(&best, i, volumes->subvolumes, places[i]);
+        balanced = placement_matches(&best, i, volumes->subvolumes, locations[i]);
     *stamp = now << 1 | balanced;
     return balanced;
 }
 
 uint64_t volumes_stamp(struct volumes *volumes, const struct key *key, size_t wanted,
-                       const char *const *places, size_t count)
+                       const char *const *locations, size_t count)
 {
     uint64_t stamp = 0;
     (void)pthread_rwlock_rdlock(&volumes->lock);
-    (void)check_stamp(volumes, key, wanted, places, count, &stamp);
+    (void)check_stamp(volumes, key, wanted, locations, count, &stamp);
     (void)pthread_rwlock_unlock(&volumes->lock);
     return stamp;
 }
 
 bool volumes_lookup(struct volumes *volumes, const struct key *key, size_t wanted,
-                    const char *const *places, size_t count, struct buf *text,
+                    const char *const *locations, size_t count, struct buf *text,
                     struct replica_status *replicas, uint64_t *stamp)
 {
     (void)pthread_rwlock_rdlock(&volumes->lock);
     for (size_t i = 0; i < count; i++) {
         if (i)
             buf_addc(text, ',');
-        describe_replica(volumes, places[i], text, &replicas[i]);
+        describe_replica(volumes, locations[i], text, &replicas[i]);
     }
-    bool balanced = check_stamp(volumes, key, wanted, places, count, stamp);
+    bool balanced = check_stamp(volumes, key, wanted, locations, count, stamp);
     (void)pthread_rwlock_unlock(&volumes->lock);
     return balanced;
 }

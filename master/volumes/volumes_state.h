@@ -102,8 +102,8 @@ const struct volume *volumes_by_id(const struct volumes *volumes, const char *id
                                    const struct volume *except);
 /* Returns the volume of a replica location, or NULL, and sets `*rest` to the disk's name ("" or
  * "svXX"). If one volume's name is a path below another's, the longer match wins. */
-struct volume *volumes_by_place(const struct volumes *volumes, const char *place,
-                                const char **rest);
+struct volume *volumes_by_location(const struct volumes *volumes, const char *location,
+                                   const char **rest);
 /* Lets the two functions above find a new volume. This requires the write lock. */
 void volumes_add_name(struct volumes *volumes, struct volume *volume);
 /* Updates `keeping_digest`. Call this before releasing the write lock if volumes_keeps_replicas()
@@ -133,7 +133,7 @@ enum volume_state volumes_state_of(const struct volume *volume, const char *subv
 bool volumes_keeps_replicas(const struct volume *volume, const char *subvolume);
 
 /* Implements volumes_add_address(). `volume` is the location's volume, or NULL. */
-void volumes_write_address(const struct volume *volume, const char *place, struct buf *out);
+void volumes_write_address(const struct volume *volume, const char *location, struct buf *out);
 
 /* The remaining functions require the write lock. Call volumes_apply_zoning() after adding or
  * removing a volume, and volumes_zoning_changed() after its zoning may have changed from `before`.

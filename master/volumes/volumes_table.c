@@ -101,11 +101,12 @@ struct volume *volumes_by_name(const struct volumes *volumes, const char *name)
     return find_name(volumes, name, strlen(name));
 }
 
-struct volume *volumes_by_place(const struct volumes *volumes, const char *place, const char **rest)
+struct volume *volumes_by_location(const struct volumes *volumes, const char *location,
+                                   const char **rest)
 {
-    const char *end = strchrnul(place, volumes->has_paths ? '\0' : '/');
-    for (; end; end = memrchr(place, '/', (size_t)(end - place))) {
-        struct volume *volume = find_name(volumes, place, (size_t)(end - place));
+    const char *end = strchrnul(location, volumes->has_paths ? '\0' : '/');
+    for (; end; end = memrchr(location, '/', (size_t)(end - location))) {
+        struct volume *volume = find_name(volumes, location, (size_t)(end - location));
         if (volume) {
             *rest = *end ? end + 1 : end;
             return volume;
@@ -230,21 +231,21 @@ bool volumes_all_encrypted(struct volumes *volumes)
 /* --- Queries about a replica location --- */
 
 /* The status of a replica location. A location on an unknown volume is assumed to be usable. */
-struct place_status {
+struct location_status {
     enum volume_state state;
     enum volume_kind kind;
     unsigned features;
     bool keeps, removed, responded, unresponsive, settled;
 };
 
-static struct place_status status_of(struct volumes *volumes, const char *place)
+static struct location_status status_of(struct volumes *volumes, const char *location)
 {
-    struct place_status status = {.state = VOLUME_UNKNOWN, .kind = VOLUME_PLAIN, .keeps = true};
+    struct location_status status = {.state = VOLUME_UNKNOWN, .kind = VOLUME_PLAIN, .keeps = true};
     const char *disk;
     (void)pthread_rwlock_rdlock(&volumes->lock);
-    const struct volume *volume = volumes_by_place(volumes, place, &disk);
+    const struct volume *volume = volumes_by_location(volumes, location, &disk);
     if (volume)
-        status = (struct place_status){
+        status = (struct location_status){
             .state = volumes_state_of(volume, disk),
             .kind = volume->kind,
             .features = volume->features,
@@ -258,24 +259,24 @@ static struct place_status status_of(struct volumes *volumes, const char *place)
     return status;
 }
 
-enum volume_state volumes_state(struct volumes *volumes, const char *place)
+enum volume_state volumes_state(struct volumes *volumes, const char *location)
 {
-    return status_of(volumes, place).state;
+    return status_of(volumes, location).state;
 }
 
-enum volume_kind volumes_kind(struct volumes *volumes, const char *place)
+enum volume_kind volumes_kind(struct volumes *volumes, const char *location)
 {
-    return status_of(volumes, place).kind;
+    return status_of(volumes, location).kind;
 }
 
-bool volumes_support(struct volumes *volumes, const char *place, enum feature feature)
+bool volumes_support(struct volumes *volumes, const char *location, enum feature feature)
 {
-    return status_of(volumes, place).features & feature;
+    return status_of(volumes, location).features & feature;
 }
 
-bool volumes_has_responded(struct volumes *volumes, const char *place)
+bool volumes_has_responded(struct volumes *volumes, const char *location)
 {
-    return status_of(volumes, place).responded;
+    return status_of(volumes, location).responded;
 }
 
 void volume_explain_no_versions(const char *name, enum volume_kind kind, char *why, size_t size)
@@ -287,35 +288,35 @@ void volume_explain_no_versions(const char *name, enum volume_kind kind, char *w
                          "replace it with larder-volume");
 }
 
-bool volumes_keeps(struct volumes *volumes, const char *place)
+bool volumes_keeps(struct volumes *volumes, const char *location)
 {
-    return status_of(volumes, place).keeps;
+    return status_of(volumes, location).keeps;
 }
 
-bool volumes_is_removed(struct volumes *volumes, const char *place)
+bool volumes_is_removed(struct volumes *volumes, const char *location)
 {
-    return status_of(volumes, place).removed;
+    return status_of(volumes, location).removed;
 }
 
-bool volumes_unresponsive(struct volumes *volumes, const char *place)
+bool volumes_unresponsive(struct volumes *volumes, const char *location)
 {
-    return status_of(volumes, place).unresponsive;
+    return status_of(volumes, location).unresponsive;
 }
 
-bool volumes_stalled(struct volumes *volumes, const char *place)
+bool volumes_stalled(struct volumes *volumes, const char *location)
 {
     const char *name;
     (void)pthread_rwlock_rdlock(&volumes->lock);
-    const struct volume *volume = volumes_by_place(volumes, place, &name);
+    const struct volume *volume = volumes_by_location(volumes, location, &name);
     const struct subvolume_report *disk = volume ? volumes_disk_report(volume, name) : NULL;
     bool stalled = disk && disk->stalled_ms;
     (void)pthread_rwlock_unlock(&volumes->lock);
     return stalled;
 }
 
-bool volumes_settled(struct volumes *volumes, const char *place)
+bool volumes_settled(struct volumes *volumes, const char *location)
 {
-    return status_of(volumes, place).settled;
+    return status_of(volumes, location).settled;
 }
 
 static enum spread_fit fits_if_kept(const void *arg UNUSED, const struct ranked *location)
@@ -345,12 +346,12 @@ enum status volumes_wanted(struct volumes *volumes, const struct key *key, size_
 static enum status rank(const struct volumes *volumes, const struct key *key, struct ranked *list,
                         size_t *count)
 {
-    struct place *places = malloc(volumes->count * sizeof *places);
+    struct location *locations = malloc(volumes->count * sizeof *locations);
     /* NOLINTNEXTLINE(bugprone-sizeof-expression): this is an array of pointers */
     const struct volume **members = malloc(volumes->count * sizeof *members);
     const char **names = malloc(volumes->count * sizeof *names);
     uint64_t *weights = malloc(volumes->count * sizeof *weights);
-    enum status st = list && places && members && names && weights ? ST_OK : ST_NO_MEMORY;
+    enum status st = list && locations && members && names && weights ? ST_OK : ST_NO_MEMORY;
     for (size_t i = 0; !st && i < volumes->count; i++)
         if (!volumes->list[i]->facts.removed) {
             members[*count] = volumes->list[i];
@@ -359,18 +360,18 @@ static enum status rank(const struct volumes *volumes, const struct key *key, st
         }
     if (!st)
         st = placement_rank_weighted(key, names, volumes->weighted ? weights : NULL, *count,
-                                     volumes->subvolumes, places);
+                                     volumes->subvolumes, locations);
     for (size_t i = 0; !st && i < *count; i++) {
-        const struct volume *volume = members[places[i].volume];
-        const char *disk = places[i].name + volume->name_len;
+        const struct volume *volume = members[locations[i].volume];
+        const char *disk = locations[i].name + volume->name_len;
         disk += *disk == '/';
-        memcpy(list[i].place, places[i].name, sizeof list[i].place);
+        memcpy(list[i].location, locations[i].name, sizeof list[i].location);
         list[i].state = volumes_state_of(volume, disk);
         list[i].kind = volume->kind;
         list[i].zone = volume->zone;
         list[i].keeps = volumes_keeps_replicas(volume, disk);
     }
-    free(places);
+    free(locations);
     free(members);
     free(names);
     free(weights);
@@ -469,11 +470,11 @@ void volumes_set_state(struct volume *volume, enum volume_state state, const cha
         volume->lost = false;
 }
 
-void volumes_failed(struct volumes *volumes, const char *place)
+void volumes_failed(struct volumes *volumes, const char *location)
 {
     const char *name;
     (void)pthread_rwlock_wrlock(&volumes->lock);
-    struct volume *volume = volumes_by_place(volumes, place, &name);
+    struct volume *volume = volumes_by_location(volumes, location, &name);
     if (volume) {
         const struct subvolume_report *disk = volumes_disk_report(volume, name);
         volume->errors++;

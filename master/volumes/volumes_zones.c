@@ -137,13 +137,13 @@ static bool is_holder(const struct holders *holders, const struct volume *volume
     return false;
 }
 
-static void find_holders(const struct volumes *volumes, const char *const *places, size_t count,
+static void find_holders(const struct volumes *volumes, const char *const *locations, size_t count,
                          struct holders *holders)
 {
     holders->count = holders->zones = holders->most = 0;
     for (size_t i = 0; i < count && i < RECORD_REPLICAS_MAX; i++) {
         const char *disk;
-        const struct volume *volume = volumes_by_place(volumes, places[i], &disk);
+        const struct volume *volume = volumes_by_location(volumes, locations[i], &disk);
         if (!volume || !volumes_keeps_replicas(volume, disk) || is_holder(holders, volume))
             continue;
         holders->list[holders->count++] = volume;
@@ -158,20 +158,20 @@ static bool accepts_key(const struct volumes *volumes, const struct volume *volu
                         const struct key *key)
 {
     const char *name = volume->name;
-    struct place place;
-    if (placement_rank(key, &name, 1, volumes->subvolumes, &place))
+    struct location location;
+    if (placement_rank(key, &name, 1, volumes->subvolumes, &location))
         return false;
-    const char *disk = place.name + volume->name_len;
+    const char *disk = location.name + volume->name_len;
     return volume_writable(volumes_state_of(volume, disk + (*disk == '/')));
 }
 
-bool volumes_lack_zones(struct volumes *volumes, const char *const *places, size_t count,
+bool volumes_lack_zones(struct volumes *volumes, const char *const *locations, size_t count,
                         size_t wanted)
 {
     struct holders holders;
     bool lacks = false;
     (void)pthread_rwlock_rdlock(&volumes->lock);
-    find_holders(volumes, places, volumes->zoned ? count : 0, &holders);
+    find_holders(volumes, locations, volumes->zoned ? count : 0, &holders);
     if (holders.most > 1 && holders.zones < wanted)
         for (size_t i = 0; i < volumes->count && !lacks; i++)
             lacks = keeps_replicas(volumes->list[i]) &&
@@ -180,13 +180,13 @@ bool volumes_lack_zones(struct volumes *volumes, const char *const *places, size
     return lacks;
 }
 
-bool volumes_can_spread(struct volumes *volumes, const struct key *key, const char *const *places,
-                        size_t count, size_t wanted)
+bool volumes_can_spread(struct volumes *volumes, const struct key *key,
+                        const char *const *locations, size_t count, size_t wanted)
 {
     struct holders holders;
     bool can = false;
     (void)pthread_rwlock_rdlock(&volumes->lock);
-    find_holders(volumes, places, volumes->zoned ? count : 0, &holders);
+    find_holders(volumes, locations, volumes->zoned ? count : 0, &holders);
     if (holders.most > 1 && holders.zones < wanted)
         for (size_t i = 0; i < volumes->count && !can; i++) {
             const struct volume *volume = volumes->list[i];

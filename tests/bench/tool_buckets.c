@@ -55,19 +55,19 @@ static enum status add_record(struct plan *plan, struct newindex *index, uint64_
     record_init(&record);
     record.state = KEY_LIVE;
     describe(plan, number, &key, record.md5);
-    for (uint64_t purpose = 2; !st && record.place_count < REPLICAS; purpose++) {
-        char place[VOLUME_NAME_MAX + 32];
+    for (uint64_t purpose = 2; !st && record.location_count < REPLICAS; purpose++) {
+        char location[VOLUME_NAME_MAX + 32];
         uint64_t random = draw(number, purpose), volume = random % plan->volume_count;
         bool is_new = true;
-        for (size_t i = 0; i < record.place_count; i++)
+        for (size_t i = 0; i < record.location_count; i++)
             is_new = is_new && chosen[i] != volume;
         if (!is_new)
             continue;
-        chosen[record.place_count] = volume;
+        chosen[record.location_count] = volume;
         plan->on_first += volume == 0;
-        (void)snprintf(place, sizeof place, "%s/sv%02" PRIX64, plan->volumes[volume],
+        (void)snprintf(location, sizeof location, "%s/sv%02" PRIX64, plan->volumes[volume],
                        random / plan->volume_count % plan->disks);
-        st = record_add_place(&record, place);
+        st = record_add_location(&record, location);
     }
     if (!st)
         st = newindex_add(index, &key, &record);

@@ -83,15 +83,15 @@ typedef enum status encoder(const struct filling *filling, const struct key *key
 static enum status encode_record(const struct filling *filling, const struct key *key,
                                  uint64_t number, struct buf *value)
 {
-    static struct place places[VOLUMES_MAX];
+    static struct location locations[VOLUMES_MAX];
     struct record record;
     record_init(&record);
     record.state = KEY_LIVE;
     (void)md5_of(filling, number, record.md5);
-    enum status st =
-        placement_rank(key, filling->volumes, filling->volume_count, filling->subvolumes, places);
+    enum status st = placement_rank(key, filling->volumes, filling->volume_count,
+                                    filling->subvolumes, locations);
     for (size_t i = 0; !st && i < filling->volume_count && i < COPIES; i++)
-        st = record_add_place(&record, places[i].name);
+        st = record_add_location(&record, locations[i].name);
     if (!st && !record_encode(&record, key, value))
         st = ST_INTERNAL;
     record_free(&record);

@@ -35,7 +35,7 @@ enum status fanout_start(struct worker *worker UNUSED, const char *request UNUSE
     for (size_t i = 0; i < count; i++)
         len +=
             (size_t)snprintf(text + len, sizeof text - len, "%s%s@%llu%s%s%s%s", i ? "," : "",
-                             items[i].place, (unsigned long long)items[i].generation,
+                             items[i].location, (unsigned long long)items[i].generation,
                              items[i].naming == NAMING_MKV ? "mkv" : "", items[i].header ? "[" : "",
                              items[i].header ? items[i].header : "", items[i].header ? "]" : "");
     note("ask:%s(%s)", method, text);

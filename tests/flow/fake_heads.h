@@ -33,7 +33,7 @@ enum status fanout_start(struct worker *worker UNUSED, const char *request UNUSE
         return ST_NO_MEMORY;
     if (asks.asked++ == 0) /* the first says where */
         for (size_t i = 0; i < count; i++)
-            note("%s", items[i].place);
+            note("%s", items[i].location);
     asks.list[asks.count++] = (struct question){count, done, arg};
     return ST_OK;
 }

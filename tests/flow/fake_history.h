@@ -90,7 +90,7 @@ enum status history_want_abandoned(struct edit *edit UNUSED, struct version_id i
 enum status history_null_generation(const struct edit *edit, uint64_t *generation)
 {
     *generation = edit->rec.generation;
-    return edit->rec.place_count ? ST_OK : ST_NOT_FOUND;
+    return edit->rec.location_count ? ST_OK : ST_NOT_FOUND;
 }
 
 void history_lock_version_eager(struct edit *edit, struct version_id id UNUSED,

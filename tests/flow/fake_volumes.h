@@ -38,11 +38,11 @@ static inline void volumes_are(size_t count)
 }
 
 /* The volume of a place, "v3:1". */
-static inline struct fake_volume *volume_at(const char *place)
+static inline struct fake_volume *volume_at(const char *location)
 {
-    ck_assert_msg(place[0] == 'v' && place[1] >= '1' && place[1] <= '0' + FAKE_VOLUMES,
-                  "no place: %s", place);
-    return &fake_volumes[place[1] - '1'];
+    ck_assert_msg(location[0] == 'v' && location[1] >= '1' && location[1] <= '0' + FAKE_VOLUMES,
+                  "no place: %s", location);
+    return &fake_volumes[location[1] - '1'];
 }
 
 enum status volumes_rank(struct volumes *volumes UNUSED, const struct key *key UNUSED,
@@ -53,7 +53,7 @@ enum status volumes_rank(struct volumes *volumes UNUSED, const struct key *key U
     if (!*list)
         return ST_NO_MEMORY;
     for (size_t i = 0; i < fake_volume_count; i++) {
-        (void)snprintf((*list)[i].place, sizeof(*list)[i].place, "v%zu:1", i + 1);
+        (void)snprintf((*list)[i].location, sizeof(*list)[i].location, "v%zu:1", i + 1);
         (*list)[i].state = fake_volumes[i].state;
         (*list)[i].kind = fake_volumes[i].kind;
         (*list)[i].keeps = !fake_volumes[i].discounted;
@@ -73,33 +73,33 @@ enum status volumes_wanted(struct volumes *volumes, const struct key *key, size_
     return st;
 }
 
-enum volume_state volumes_state(struct volumes *volumes UNUSED, const char *place)
+enum volume_state volumes_state(struct volumes *volumes UNUSED, const char *location)
 {
-    return volume_at(place)->state;
+    return volume_at(location)->state;
 }
 
-bool volumes_support(struct volumes *volumes UNUSED, const char *place, enum feature feature)
+bool volumes_support(struct volumes *volumes UNUSED, const char *location, enum feature feature)
 {
-    return volume_at(place)->features & feature;
+    return volume_at(location)->features & feature;
 }
 
-enum volume_kind volumes_kind(struct volumes *volumes UNUSED, const char *place)
+enum volume_kind volumes_kind(struct volumes *volumes UNUSED, const char *location)
 {
-    return volume_at(place)->kind;
+    return volume_at(location)->kind;
 }
 
 /* "v1:1/sv00" is reached at "a1:1/sv00" where its volume has moved. */
-void volumes_add_address(struct volumes *volumes UNUSED, const char *place, struct buf *out)
+void volumes_add_address(struct volumes *volumes UNUSED, const char *location, struct buf *out)
 {
-    buf_addf(out, "%c%s", volume_at(place)->moved ? 'a' : 'v', place + 1);
+    buf_addf(out, "%c%s", volume_at(location)->moved ? 'a' : 'v', location + 1);
 }
 
-const char *volumes_reach(struct volumes *volumes, const char *place, struct buf *out,
+const char *volumes_reach(struct volumes *volumes, const char *location, struct buf *out,
                           char header[VOLUMES_HEADER], size_t *batch_base)
 {
     *batch_base = 0;
-    volumes_add_address(volumes, place, out);
-    (void)snprintf(header, VOLUMES_HEADER, "Larder-Identity: id-of-%.4s", place);
+    volumes_add_address(volumes, location, out);
+    (void)snprintf(header, VOLUMES_HEADER, "Larder-Identity: id-of-%.4s", location);
     return header;
 }
 
@@ -118,28 +118,29 @@ bool volume_erasable(enum volume_state state)
     return state <= VOLUME_FULL;
 }
 
-bool volumes_keeps(struct volumes *volumes UNUSED, const char *place)
+bool volumes_keeps(struct volumes *volumes UNUSED, const char *location)
 {
-    return !volume_at(place)->discounted;
+    return !volume_at(location)->discounted;
 }
 
 /* All volumes are in one zone. */
 bool volumes_can_spread(struct volumes *volumes UNUSED, const struct key *key UNUSED,
-                        const char *const *places UNUSED, size_t count UNUSED, size_t wanted UNUSED)
+                        const char *const *locations UNUSED, size_t count UNUSED,
+                        size_t wanted UNUSED)
 {
     return false;
 }
 
-bool volumes_lack_zones(struct volumes *volumes UNUSED, const char *const *places UNUSED,
+bool volumes_lack_zones(struct volumes *volumes UNUSED, const char *const *locations UNUSED,
                         size_t count UNUSED, size_t wanted UNUSED)
 {
     return false;
 }
 
 /* Every volume has a disk of its own. */
-struct redundancy redundancy_of_places(struct volumes *volumes UNUSED,
-                                       const char *const *places UNUSED, size_t count UNUSED,
-                                       uint64_t chosen)
+struct redundancy redundancy_of_locations(struct volumes *volumes UNUSED,
+                                          const char *const *locations UNUSED, size_t count UNUSED,
+                                          uint64_t chosen)
 {
     unsigned replicas = (unsigned)__builtin_popcountll(chosen);
     return (struct redundancy){.volumes = replicas, .disks = replicas, .zones = replicas > 0};
@@ -163,14 +164,15 @@ uint64_t volumes_reach_stamp(struct volumes *volumes UNUSED)
     return stamp;
 }
 
-bool volumes_is_removed(struct volumes *volumes UNUSED, const char *place)
+bool volumes_is_removed(struct volumes *volumes UNUSED, const char *location)
 {
-    return volume_at(place)->removed;
+    return volume_at(location)->removed;
 }
 
-bool volumes_in_doubt(struct volumes *volumes UNUSED, const char *place, uint64_t suspect_ms UNUSED)
+bool volumes_in_doubt(struct volumes *volumes UNUSED, const char *location,
+                      uint64_t suspect_ms UNUSED)
 {
-    return volume_at(place)->replaced;
+    return volume_at(location)->replaced;
 }
 
 bool volumes_await_sweep(struct volumes *volumes UNUSED)
@@ -187,23 +189,23 @@ void volumes_swept(struct volumes *volumes UNUSED, uint64_t loss_count UNUSED)
         fake_volumes[i].replaced = false;
 }
 
-bool volumes_stalled(struct volumes *volumes UNUSED, const char *place UNUSED)
+bool volumes_stalled(struct volumes *volumes UNUSED, const char *location UNUSED)
 {
     return false;
 }
 
-void volumes_failed(struct volumes *volumes UNUSED, const char *place)
+void volumes_failed(struct volumes *volumes UNUSED, const char *location)
 {
-    volume_at(place)->failures++;
+    volume_at(location)->failures++;
 }
 
-bool volumes_unresponsive(struct volumes *volumes UNUSED, const char *place)
+bool volumes_unresponsive(struct volumes *volumes UNUSED, const char *location)
 {
-    return volume_at(place)->lost;
+    return volume_at(location)->lost;
 }
 
 bool volumes_lookup(struct volumes *volumes, const struct key *key, size_t most,
-                    const char *const *places, size_t count, struct buf *text,
+                    const char *const *locations, size_t count, struct buf *text,
                     struct replica_status *copies, uint64_t *stamp)
 {
     struct ranked *ranked;
@@ -211,15 +213,15 @@ bool volumes_lookup(struct volumes *volumes, const struct key *key, size_t most,
     for (size_t i = 0; i < count; i++) {
         buf_adds(text, i ? "," : "");
         copies[i] = (struct replica_status){.offset = text->len,
-                                            .state = volume_at(places[i])->state,
-                                            .lagging = volume_at(places[i])->hesitates};
-        volumes_add_address(volumes, places[i], text);
+                                            .state = volume_at(locations[i])->state,
+                                            .lagging = volume_at(locations[i])->hesitates};
+        volumes_add_address(volumes, locations[i], text);
         copies[i].len = text->len - copies[i].offset;
     }
     *stamp = 1;
     bool same = volumes_wanted(volumes, key, most, &ranked, &wanted) == ST_OK && wanted == count;
     for (size_t i = 0; i < count && same; i++)
-        same = strcmp(ranked[i].place, places[i]) == 0;
+        same = strcmp(ranked[i].location, locations[i]) == 0;
     free(ranked);
     return same;
 }
@@ -229,9 +231,9 @@ bool volumes_settling(struct volumes *volumes UNUSED, unsigned enough UNUSED)
     return fake_settling;
 }
 
-bool volumes_settled(struct volumes *volumes UNUSED, const char *place)
+bool volumes_settled(struct volumes *volumes UNUSED, const char *location)
 {
-    return volume_at(place)->settled;
+    return volume_at(location)->settled;
 }
 
 #endif

@@ -58,10 +58,11 @@ uint64_t redundancy_sweep_stamp(struct volumes *volumes UNUSED)
     return sweeps_ended;
 }
 
-struct location_condition redundancy_condition(struct volumes *volumes UNUSED, const char *place)
+struct location_condition redundancy_condition(struct volumes *volumes UNUSED, const char *location)
 {
-    return (struct location_condition){.volume = volume_at(place),
-                                       .stamp = (uint64_t)place[1] << 8 | volume_at(place)->state};
+    return (struct location_condition){.volume = volume_at(location),
+                                       .stamp =
+                                           (uint64_t)location[1] << 8 | volume_at(location)->state};
 }
 
 /* The census can have a page and an update waiting at once. */

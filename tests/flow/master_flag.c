@@ -86,7 +86,7 @@ START_TEST(other_work_stays)
     ck_assert_uint_eq(rec.since, 1234);
     ck_assert_uint_eq(rec.garbage.count, 1);
     ck_assert_uint_eq(rec.garbage.list[0].generation, 3);
-    ck_assert_uint_eq(rec.place_count, 2);
+    ck_assert_uint_eq(rec.location_count, 2);
     record_free(&rec);
 }
 END_TEST

@@ -38,8 +38,8 @@ unsigned shards_with_old_volumes(struct shards *shards UNUSED, bool all UNUSED)
 /* --- the keys that the index has --- */
 
 static struct {
-    const char *places; /* of the only key; "": there is none */
-    const char *work;   /* the lines of the only key with work; "": there is none */
+    const char *locations; /* of the only key; "": there is none */
+    const char *work;      /* the lines of the only key with work; "": there is none */
     enum status fails;
 } scanned;
 
@@ -67,7 +67,8 @@ enum status index_snapshot_scan(struct index_snapshot *snapshot UNUSED, const st
             return scanned.fails;
     }
     note("scan");
-    (void)snprintf(value, sizeof value, "HASH00000000000000000000000000000001%s", scanned.places);
+    (void)snprintf(value, sizeof value, "HASH00000000000000000000000000000001%s",
+                   scanned.locations);
     (void)fn(arg, "/k", 2, value, strlen(value));
     return scanned.fails;
 }
@@ -89,7 +90,7 @@ static void setup(void)
     member_is("v2:1", "", "");
     member_is("v3:1", ID_B, "v9:1"); /* it has moved */
     memset(&fake_pool, 0, sizeof fake_pool);
-    scanned.places = scanned.work = "";
+    scanned.locations = scanned.work = "";
     scanned.fails = ST_OK;
 }
 
@@ -162,7 +163,8 @@ static void play_to_commit(int i)
 START_TEST(the_index_has_it_before_the_table)
 {
     if (_i == REMOVAL) /* what others have does not matter */
-        scanned.places = "v2:1,v11:1", scanned.work = "W1\ngarbage 1 larder v11:1\nholder v2:1\n";
+        scanned.locations = "v2:1,v11:1",
+        scanned.work = "W1\ngarbage 1 larder v11:1\nholder v2:1\n";
     play_to_commit(_i);
     ck_assert_int_eq(facts_of(name_of(_i)).draining, _i == REMOVAL);
     ck_assert(!facts_of(name_of(_i)).removed);
@@ -190,8 +192,9 @@ END_TEST
 
 START_TEST(a_volume_that_keys_need_is_not_removed)
 {
-    static const char *const places[] = {"v1:1", "v3:1,v1:1", "v3:1,v1:1/sv07", "v1:1/sv00,v2:1"};
-    scanned.places = places[_i];
+    static const char *const locations[] = {"v1:1", "v3:1,v1:1", "v3:1,v1:1/sv07",
+                                            "v1:1/sv00,v2:1"};
+    scanned.locations = locations[_i];
     drained("v1:1", true);
     operator_asks(membership_remove, "", "http://v1:1");
     index_commits();
@@ -301,7 +304,7 @@ START_TEST(keys_of_a_volume_are_counted)
 {
     static const char *const queries[] = {"volume=v2:1", "volume=v3:1", "volume=v9:1",
                                           "volume=v11:1", "volume=v1:1"};
-    scanned.places = "v3:1,v2:1/sv01,v11:1";
+    scanned.locations = "v3:1,v2:1/sv01,v11:1";
     client.query = queries[_i];
     membership_count(&fake_worker, client_asks());
     pool_runs();

@@ -425,7 +425,7 @@ START_TEST(the_volume_changes_on_the_way)
 }
 END_TEST
 
-START_TEST(subvolumes_are_places_of_their_own)
+START_TEST(subvolumes_are_locations_of_their_own)
 {
     index_holds("L1 live 7 larder - v1:1/sv01", "");
     walk();
@@ -543,7 +543,7 @@ int main(void)
                                    {lost_and_found_is_not_listed, 1},
                                    {only_volumes_that_are_up, 1},
                                    {the_volume_changes_on_the_way, 3},
-                                   {subvolumes_are_places_of_their_own, 1},
+                                   {subvolumes_are_locations_of_their_own, 1},
                                    {directories_without_end, 1},
                                    {stopped, 3},
                                    {memory_may_run_out_anywhere, 1},

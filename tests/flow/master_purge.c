@@ -61,8 +61,8 @@ START_TEST(garbage_that_is_gone_leaves_the_list)
     volumes_answer("204 404 500 - 200");
     ck_assert_uint_eq(buried, 1);
     ck_assert_uint_eq(rec.garbage.count, 2); /* refused, and silent */
-    ck_assert_str_eq(rec.garbage.list[0].place, "v2:1");
-    ck_assert_str_eq(rec.garbage.list[1].place, "v3:1");
+    ck_assert_str_eq(rec.garbage.list[0].location, "v2:1");
+    ck_assert_str_eq(rec.garbage.list[1].location, "v3:1");
 }
 END_TEST
 
@@ -124,7 +124,7 @@ START_TEST(what_was_not_there_may_come_yet)
     bury(false);
     volumes_answer("404 204 404");
     ck_assert_uint_eq(rec.garbage.count, 1);
-    ck_assert_str_eq(rec.garbage.list[0].place, "v1:1");
+    ck_assert_str_eq(rec.garbage.list[0].location, "v1:1");
     index_commits();
     volumes_all_answer("204");
     ck_assert_uint_eq(buried, 1);

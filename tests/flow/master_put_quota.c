@@ -51,7 +51,7 @@ static enum status after(uint64_t ms)
 static void begin_overwrite(int64_t length, uint64_t replaced)
 {
     begin_write(length);
-    edit.rec = (struct record){.state = KEY_LIVE, .place_count = 1};
+    edit.rec = (struct record){.state = KEY_LIVE, .location_count = 1};
     old_size = replaced;
 }
 

@@ -201,7 +201,7 @@ END_TEST
 
 /* Two copies are gone; one place could be filled again. What was tried at the other may still come
  * there (its volume fetches it by itself), so it is not forgotten. */
-START_TEST(a_place_without_its_copy_is_not_forgotten)
+START_TEST(a_location_without_its_copy_is_not_forgotten)
 {
     start("HASH" MD5 "v1:1,v2:1,v3:1", "");
     volumes_answer("404 404 200");
@@ -454,9 +454,9 @@ static void play_spread_without_memory(unsigned k)
     memory.left = 0;
     ck_assert_uint_eq(spreads, st == ST_OK);
     for (size_t i = 0; i < rec.garbage.count; i++)
-        ck_assert(!record_has_place(&rec, rec.garbage.list[i].place));
-    ck_assert_uint_eq(rec.place_count, 3);
-    ck_assert(st || place_copies_status || record_has_place(&rec, "v1:1"));
+        ck_assert(!record_has_location(&rec, rec.garbage.list[i].location));
+    ck_assert_uint_eq(rec.location_count, 3);
+    ck_assert(st || place_copies_status || record_has_location(&rec, "v1:1"));
     if (copying.targets && place_copies_status)
         ck_assert_uint_eq(rec.garbage.count, 2); /* what was copied already */
     record_free(&rec);
@@ -474,7 +474,7 @@ int main(void)
                                    {what_stands_right_stays, 1},
                                    {only_the_order_is_mended, 1},
                                    {some_targets_fail, 1},
-                                   {a_place_without_its_copy_is_not_forgotten, 1},
+                                   {a_location_without_its_copy_is_not_forgotten, 1},
                                    {the_only_copy_that_was_seen_stays, 1},
                                    {lost_and_damaged_copies_are_made_anew, 1},
                                    {a_volume_that_is_away_is_believed, 1},

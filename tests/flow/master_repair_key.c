@@ -236,7 +236,7 @@ START_TEST(too_few_copies_are_filled_up)
     index_holds(VALUE, "W1;few;");
     tend();
     ck_trace("lock spread "); /* there is no garbage */
-    ck_assert_int_eq(record_add_place(spreading.rec, "v3:1"), ST_OK);
+    ck_assert_int_eq(record_add_location(spreading.rec, "v3:1"), ST_OK);
     spreading.rec->under_replicated = false;
     spreading_ends(ST_OK, 100);
     ck_trace("commit "); /* synced: copies elsewhere may be deleted on the strength of it */
@@ -250,7 +250,7 @@ START_TEST(copying_an_empty_object_is_progress)
 {
     index_holds(VALUE, "W1;few;");
     tend();
-    ck_assert_int_eq(record_add_place(spreading.rec, "v3:1"), ST_OK);
+    ck_assert_int_eq(record_add_location(spreading.rec, "v3:1"), ST_OK);
     spreading.rec = NULL;
     spreading.spread(spreading.arg, ST_OK, 1, 0);
     index_commits();
@@ -279,7 +279,7 @@ START_TEST(other_work_than_before_is_written)
     index_holds(VALUE, "W1;few;");
     tend();
     spreading.rec->under_replicated = false;
-    ck_assert_int_eq(record_set_places(spreading.rec, (const char *[]){"v1:1"}, 1), ST_OK);
+    ck_assert_int_eq(record_set_locations(spreading.rec, (const char *[]){"v1:1"}, 1), ST_OK);
     ck_assert_int_eq(record_add_garbage(spreading.rec, 0, NAMING_MKV, "v2:1"), ST_OK);
     spreading_ends(ST_OK, 0);
     index_commits();
@@ -318,7 +318,7 @@ START_TEST(copies_are_filled_up_before_garbage_is_due)
     index_holds(VALUE, "W1;few;due 1700005000;garbage 0 larder v4:1;");
     tend();
     ck_trace("lock spread ");
-    ck_assert_int_eq(record_add_place(spreading.rec, "v3:1"), ST_OK);
+    ck_assert_int_eq(record_add_location(spreading.rec, "v3:1"), ST_OK);
     spreading.rec->under_replicated = false;
     spreading_ends(ST_OK, 100);
     index_commits();

@@ -82,8 +82,8 @@ static struct version read_version(const struct key *key, bool *listed)
     ck_assert(id.kind == VERSION_NONE || version_id_equal(id, id_of(&version)));
     if (naming_is_null(rec.naming) && !naming_is_marker(rec.naming))
         version.naming = NAMING_LARDER;
-    for (size_t i = 0; i < rec.place_count; i++) {
-        size_t file = file_at(key, rec.generation, rec.naming, rec.places[i]);
+    for (size_t i = 0; i < rec.location_count; i++) {
+        size_t file = file_at(key, rec.generation, rec.naming, rec.locations[i]);
         ck_assert_msg(file < world.file_count, "a version has lost a file");
         listed[file] = true;
     }
@@ -103,7 +103,7 @@ static void check_work(const struct key *key, const struct versions *found, cons
     ck_assert_int_eq(index_get_all(NULL, key, &rec), ST_OK);
     for (size_t i = 0; i < rec.garbage.count; i++) {
         const struct garbage_entry *file = &rec.garbage.list[i];
-        size_t at = file_at(key, file->generation, file->naming, file->place);
+        size_t at = file_at(key, file->generation, file->naming, file->location);
         ck_assert_msg(!replicas[at], "a replica is listed as garbage");
         listed[at] = true;
     }
@@ -156,7 +156,7 @@ static void run_janitor(void)
         if (key_at(i, INDEX_WORK, &key)) {
             ck_assert_int_eq(index_get_all(NULL, &key, &rec), ST_OK);
             purge(&key, &rec, UINT64_MAX);
-            rec.state = rec.place_count ? rec.state : KEY_ABSENT;
+            rec.state = rec.location_count ? rec.state : KEY_ABSENT;
             store_record(&key, &rec);
         }
 }
@@ -166,7 +166,7 @@ static void add_sidecar(struct version *version)
     struct key key;
     struct record rec = {.state = KEY_LIVE};
     ck_assert_int_eq(version_sidecar_key(&key, &fake_key, version->generation), ST_OK);
-    ck_assert_int_eq(record_add_place(&rec, "v1:1"), ST_OK);
+    ck_assert_int_eq(record_add_location(&rec, "v1:1"), ST_OK);
     store_record(&key, &rec);
     version->has_sidecar = true;
 }

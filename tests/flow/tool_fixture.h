@@ -103,7 +103,7 @@ static UNUSED void fake_server(const char *address)
 }
 
 /* The URL of a version of a key at a place. */
-static UNUSED char *fake_url(const char *place, const char *key_text, uint64_t generation,
+static UNUSED char *fake_url(const char *location, const char *key_text, uint64_t generation,
                              enum naming naming)
 {
     struct key key;
@@ -111,7 +111,7 @@ static UNUSED char *fake_url(const char *place, const char *key_text, uint64_t g
     struct buf url = BUF_INIT;
     ck_assert_int_eq(key_from_bytes(&key, key_text, strlen(key_text)), ST_OK);
     ck_assert_int_eq(name_path(&path, &key, generation, naming), ST_OK);
-    buf_addf(&url, "http://%s", place);
+    buf_addf(&url, "http://%s", location);
     key_encode(&url, path.data, path.len);
     buf_free(&path);
     ck_assert(buf_ok(&url));
@@ -119,10 +119,11 @@ static UNUSED char *fake_url(const char *place, const char *key_text, uint64_t g
 }
 
 /* A copy of `size` bytes. `md5` may be NULL; `more` is added to its members in a listing. */
-static UNUSED struct fake_entry *fake_copy(const char *place, const char *key, uint64_t generation,
-                                           unsigned size, const char *md5, const char *more)
+static UNUSED struct fake_entry *fake_copy(const char *location, const char *key,
+                                           uint64_t generation, unsigned size, const char *md5,
+                                           const char *more)
 {
-    char *url = fake_url(place, key, generation, NAMING_LARDER);
+    char *url = fake_url(location, key, generation, NAMING_LARDER);
     struct fake_entry *entry = fake_add(url);
     free(url);
     entry->size = size;

@@ -91,7 +91,7 @@ static inline enum status decode(struct record *rec, const char *value, const ch
 enum status index_get(struct index *index UNUSED, const struct key *key, struct record *rec)
 {
     enum status st = decode(rec, entry_of("", key), NULL);
-    return st || rec->place_count ? st : ST_NOT_FOUND;
+    return st || rec->location_count ? st : ST_NOT_FOUND;
 }
 
 enum status index_get_all(struct index *index UNUSED, const struct key *key, struct record *rec)
@@ -288,13 +288,13 @@ bool volume_copy_asked(const struct volume_copy *copy UNUSED, size_t candidate U
 
 /* Returns the position of a file in world.files, or world.file_count if it does not exist. */
 static inline size_t file_at(const struct key *key, uint64_t generation, enum naming naming,
-                             const char *place)
+                             const char *location)
 {
     struct buf path = BUF_INIT;
     unsigned left = memory.left;
     size_t i = 0;
     memory.left = 0;
-    buf_adds(&path, place);
+    buf_adds(&path, location);
     ck_assert_int_eq(name_path(&path, key, generation, naming), ST_OK);
     while (i < world.file_count && strcmp(world.files[i], path.data) != 0)
         i++;
@@ -310,10 +310,10 @@ static inline void purge(const struct key *key, struct record *rec, uint64_t now
         const struct garbage_entry *file = &rec->garbage.list[i];
         if (file->due > now)
             continue;
-        size_t at = file_at(key, file->generation, file->naming, file->place);
+        size_t at = file_at(key, file->generation, file->naming, file->location);
         if (at < world.file_count)
             memmove(world.files[at], world.files[--world.file_count], NAME_SIZE);
-        record_drop_garbage(rec, file->generation, file->place);
+        record_drop_garbage(rec, file->generation, file->location);
     }
     if (!rec->garbage.count) {
         record_drop_holder(rec, "v1:1");

@@ -17,7 +17,8 @@ static void check_owner(const char *text)
         check(strcmp(owner.store, again.store) == 0 &&
                   strcmp(owner.epoch.id, again.epoch.id) == 0 &&
                   owner.epoch.number == again.epoch.number &&
-                  strcmp(owner.place, again.place) == 0 && strcmp(owner.master, again.master) == 0,
+                  strcmp(owner.location, again.location) == 0 &&
+                  strcmp(owner.master, again.master) == 0,
               "and is the same");
     } else {
         check(!owner.store[0] && !owner.epoch.id[0], "who cannot be read is nobody");

@@ -28,8 +28,9 @@ static void free_texts(struct texts *texts)
  */
 static bool is_ambiguous(const struct record *rec)
 {
-    for (size_t i = 0; i < rec->place_count; i++)
-        if (strncmp(rec->places[i], "DELETED", 7) == 0 || strncmp(rec->places[i], "HASH", 4) == 0)
+    for (size_t i = 0; i < rec->location_count; i++)
+        if (strncmp(rec->locations[i], "DELETED", 7) == 0 ||
+            strncmp(rec->locations[i], "HASH", 4) == 0)
             return true;
     return false;
 }

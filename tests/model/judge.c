@@ -7,18 +7,18 @@
 
 /* An enum ownership; -1: `owner` or `turn` is no such text. `last`: -1 where the turn is unknown.
  */
-int judge(const char *owner, const char *store, const char *place, const char *turn, long long last,
-          bool fresh, bool restored);
-int judge(const char *owner, const char *store, const char *place, const char *turn, long long last,
-          bool fresh, bool restored)
+int judge(const char *owner, const char *store, const char *location, const char *turn,
+          long long last, bool fresh, bool restored);
+int judge(const char *owner, const char *store, const char *location, const char *turn,
+          long long last, bool fresh, bool restored)
 {
     char why[OWNERSHIP_WHY];
     struct owner has = {.store = ""};
     struct ownership_case is = {.owner = &has,
                                 .store = store,
                                 .master = "m:1",
-                                .place = place,
-                                .volume = place,
+                                .location = location,
+                                .volume = location,
                                 .has_epoch = true,
                                 .knows_epoch = last >= 0,
                                 .last = (uint64_t)last, /* means nothing where it is not known */

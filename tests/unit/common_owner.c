@@ -28,7 +28,7 @@ static struct owner random_owner(void)
     random_word(owner.epoch.id, "0123456789abcdef", IDENTITY_SIZE);
     owner.epoch.number = (uint64_t)rand_r(&seed) << 33 ^ (uint64_t)rand_r(&seed);
     owner.epoch.number >>= rand_r(&seed) % 64;
-    random_word(owner.place, names, 1 + (size_t)rand_r(&seed) % (sizeof owner.place - 1));
+    random_word(owner.location, names, 1 + (size_t)rand_r(&seed) % (sizeof owner.location - 1));
     random_word(owner.master, names, 1 + (size_t)rand_r(&seed) % (sizeof owner.master - 1));
     return owner;
 }
@@ -38,7 +38,7 @@ static void check_same(const struct owner *a, const struct owner *b)
     ck_assert_str_eq(a->store, b->store);
     ck_assert_str_eq(a->epoch.id, b->epoch.id);
     ck_assert_uint_eq(a->epoch.number, b->epoch.number);
-    ck_assert_str_eq(a->place, b->place);
+    ck_assert_str_eq(a->location, b->location);
     ck_assert_str_eq(a->master, b->master);
 }
 
@@ -87,7 +87,7 @@ START_TEST(damaged_ones_do_no_harm)
         }
         ck_assert_uint_eq(strlen(read.store), IDENTITY_SIZE);
         ck_assert_uint_eq(strlen(read.epoch.id), IDENTITY_SIZE);
-        ck_assert(read.place[0] && read.master[0]);
+        ck_assert(read.location[0] && read.master[0]);
         buf_clear(&back);
         owner_write(&read, &back);
         ck_assert(owner_parse(&owner, buf_text(&back)));

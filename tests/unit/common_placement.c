@@ -18,12 +18,12 @@ static struct key make_key(const char *text)
 static void check_first(const char *text, const char *volume)
 {
     struct key key = make_key(text);
-    struct place places[3];
-    ck_assert_int_eq(placement_rank(&key, stooges, 3, 3, places), ST_OK);
+    struct location locations[3];
+    ck_assert_int_eq(placement_rank(&key, stooges, 3, 3, locations), ST_OK);
     size_t len = strlen(volume);
-    ck_assert_str_eq(stooges[places[0].volume], volume);
-    ck_assert_int_eq(strncmp(places[0].name, volume, len), 0);
-    ck_assert_int_eq(strncmp(places[0].name + len, "/sv", 3), 0);
+    ck_assert_str_eq(stooges[locations[0].volume], volume);
+    ck_assert_int_eq(strncmp(locations[0].name, volume, len), 0);
+    ck_assert_int_eq(strncmp(locations[0].name + len, "/sv", 3), 0);
 }
 
 START_TEST(minikeyvalue_vectors)
@@ -38,10 +38,10 @@ END_TEST
 static void check_order(const char *text, unsigned subvolumes, const char *const *expected)
 {
     struct key key = make_key(text);
-    struct place places[3];
-    ck_assert_int_eq(placement_rank(&key, stooges, 3, subvolumes, places), ST_OK);
+    struct location locations[3];
+    ck_assert_int_eq(placement_rank(&key, stooges, 3, subvolumes, locations), ST_OK);
     for (size_t i = 0; i < 3; i++)
-        ck_assert_str_eq(places[i].name, expected[i]);
+        ck_assert_str_eq(locations[i].name, expected[i]);
 }
 
 /* Computed apart from larder, with Python's hashlib. */
@@ -68,8 +68,8 @@ START_TEST(order_of_the_list_does_not_matter)
         char text[32];
         (void)snprintf(text, sizeof text, "/key-%d", i);
         struct key key = make_key(text);
-        struct place one[3];
-        struct place two[3];
+        struct location one[3];
+        struct location two[3];
         ck_assert_int_eq(placement_rank(&key, stooges, 3, 10, one), ST_OK);
         ck_assert_int_eq(placement_rank(&key, turned, 3, 10, two), ST_OK);
         for (size_t j = 0; j < 3; j++) {
@@ -84,18 +84,18 @@ START_TEST(every_volume_is_ranked_once)
 {
     char names[100][16];
     const char *volumes[100];
-    struct place places[100];
+    struct location locations[100];
     for (size_t i = 0; i < 100; i++) {
         (void)snprintf(names[i], sizeof names[i], "host%zu:80", i);
         volumes[i] = names[i];
     }
     struct key key = make_key("/some/key");
-    ck_assert_int_eq(placement_rank(&key, volumes, 100, 1, places), ST_OK);
+    ck_assert_int_eq(placement_rank(&key, volumes, 100, 1, locations), ST_OK);
     int seen[100] = {0};
     for (size_t i = 0; i < 100; i++) {
-        ck_assert_uint_lt(places[i].volume, 100);
-        seen[places[i].volume]++;
-        ck_assert_str_eq(places[i].name, names[places[i].volume]);
+        ck_assert_uint_lt(locations[i].volume, 100);
+        seen[locations[i].volume]++;
+        ck_assert_str_eq(locations[i].name, names[locations[i].volume]);
     }
     for (size_t i = 0; i < 100; i++)
         ck_assert_int_eq(seen[i], 1);
@@ -105,9 +105,9 @@ END_TEST
 START_TEST(no_volumes_are_no_error)
 {
     struct key key = make_key("/a");
-    struct place places[1] = {{.volume = 7}};
-    ck_assert_int_eq(placement_rank(&key, stooges, 0, 1, places), ST_OK);
-    ck_assert_uint_eq(places[0].volume, 7);
+    struct location locations[1] = {{.volume = 7}};
+    ck_assert_int_eq(placement_rank(&key, stooges, 0, 1, locations), ST_OK);
+    ck_assert_uint_eq(locations[0].volume, 7);
 }
 END_TEST
 
@@ -118,10 +118,10 @@ START_TEST(longest_volume_name_fits)
     volume[VOLUME_NAME_MAX] = 0;
     const char *const volumes[] = {volume};
     struct key key = make_key("/a");
-    struct place place;
-    ck_assert_int_eq(placement_rank(&key, volumes, 1, 1000, &place), ST_OK);
-    ck_assert_int_eq(strncmp(place.name, volume, VOLUME_NAME_MAX), 0);
-    ck_assert_int_eq(strncmp(place.name + VOLUME_NAME_MAX, "/sv", 3), 0);
+    struct location location;
+    ck_assert_int_eq(placement_rank(&key, volumes, 1, 1000, &location), ST_OK);
+    ck_assert_int_eq(strncmp(location.name, volume, VOLUME_NAME_MAX), 0);
+    ck_assert_int_eq(strncmp(location.name + VOLUME_NAME_MAX, "/sv", 3), 0);
 }
 END_TEST
 
@@ -215,11 +215,11 @@ START_TEST(the_best_few_begin_the_order)
     static const unsigned disks[] = {1, 10, 300};
     char text[16];
     for (unsigned i = 0; i < 300; i++) {
-        struct place places[VOLUMES];
+        struct location locations[VOLUMES];
         (void)snprintf(text, sizeof text, "/key%u", i);
         struct key key = make_key(text);
         unsigned subvolumes = disks[i % 3];
-        ck_assert_int_eq(placement_rank(&key, names, VOLUMES, subvolumes, places), ST_OK);
+        ck_assert_int_eq(placement_rank(&key, names, VOLUMES, subvolumes, locations), ST_OK);
         struct placement_best best = {.limit = 1 + i % (VOLUMES + 2)};
         for (unsigned v = 0; v < VOLUMES; v++) {
             const char *name = names[(v * 4 + i) % VOLUMES];
@@ -228,8 +228,8 @@ START_TEST(the_best_few_begin_the_order)
         }
         ck_assert_uint_eq(best.count, best.limit < VOLUMES ? best.limit : VOLUMES);
         for (size_t v = 0; v < best.count; v++) {
-            ck_assert(placement_matches(&best, v, subvolumes, places[v].name));
-            ck_assert(!placement_matches(&best, v, subvolumes, places[(v + 1) % VOLUMES].name));
+            ck_assert(placement_matches(&best, v, subvolumes, locations[v].name));
+            ck_assert(!placement_matches(&best, v, subvolumes, locations[(v + 1) % VOLUMES].name));
         }
     }
 }

@@ -44,9 +44,9 @@ START_TEST(minikeyvalue_texts)
     struct record rec;
     ck_assert_int_eq(decode(&rec, "hello,world", NULL), ST_OK);
     ck_assert_int_eq(rec.state, KEY_LIVE);
-    ck_assert_uint_eq(rec.place_count, 2);
-    ck_assert_str_eq(rec.places[0], "hello");
-    ck_assert_str_eq(rec.places[1], "world");
+    ck_assert_uint_eq(rec.location_count, 2);
+    ck_assert_str_eq(rec.locations[0], "hello");
+    ck_assert_str_eq(rec.locations[1], "world");
     ck_assert_str_eq(rec.md5, "");
     ck_assert_uint_eq(rec.generation, 0);
     ck_assert_int_eq(rec.naming, NAMING_MKV);
@@ -54,20 +54,20 @@ START_TEST(minikeyvalue_texts)
 
     ck_assert_int_eq(decode(&rec, "DELETEDhello,world", NULL), ST_OK);
     ck_assert_int_eq(rec.state, KEY_UNLINKED);
-    ck_assert_uint_eq(rec.place_count, 2);
+    ck_assert_uint_eq(rec.location_count, 2);
     record_free(&rec);
 
     ck_assert_int_eq(decode(&rec, "HASH" HEX32 "a,b", NULL), ST_OK);
     ck_assert_int_eq(rec.state, KEY_LIVE);
     ck_assert_str_eq(rec.md5, HEX32);
-    ck_assert_str_eq(rec.places[0], "a");
-    ck_assert_str_eq(rec.places[1], "b");
+    ck_assert_str_eq(rec.locations[0], "a");
+    ck_assert_str_eq(rec.locations[1], "b");
     record_free(&rec);
 
     ck_assert_int_eq(decode(&rec, "DELETEDHASH" HEX32 "a:80/sv03", NULL), ST_OK);
     ck_assert_int_eq(rec.state, KEY_UNLINKED);
     ck_assert_str_eq(rec.md5, HEX32);
-    ck_assert_str_eq(rec.places[0], "a:80/sv03");
+    ck_assert_str_eq(rec.locations[0], "a:80/sv03");
     record_free(&rec);
 }
 END_TEST
@@ -182,7 +182,7 @@ START_TEST(the_older_form_where_it_is_true)
         rec.generation = rows[i].generation;
         rec.naming = rows[i].naming;
         strcpy(rec.md5, HEX32);
-        ck_assert_int_eq(record_add_place(&rec, "h:1"), ST_OK);
+        ck_assert_int_eq(record_add_location(&rec, "h:1"), ST_OK);
         struct key key = text_key(rows[i].key);
         struct buf out = BUF_INIT;
         ck_assert(record_encode(&rec, &key, &out));
@@ -267,14 +267,14 @@ START_TEST(damaged_work_is_refused)
 }
 END_TEST
 
-START_TEST(too_many_places_are_damage)
+START_TEST(too_many_locations_are_damage)
 {
     struct buf text = BUF_INIT;
     for (int i = 0; i < RECORD_REPLICAS_MAX; i++)
         buf_addf(&text, "%sh:%d", i ? "," : "", i + 1);
     struct record rec;
     ck_assert_int_eq(decode(&rec, buf_text(&text), NULL), ST_OK);
-    ck_assert_uint_eq(rec.place_count, RECORD_REPLICAS_MAX);
+    ck_assert_uint_eq(rec.location_count, RECORD_REPLICAS_MAX);
     record_free(&rec);
     buf_adds(&text, ",h:999");
     ck_assert_int_eq(decode(&rec, buf_text(&text), NULL), ST_CORRUPT);
@@ -339,18 +339,18 @@ START_TEST(generations_only_grow)
 }
 END_TEST
 
-START_TEST(lists_of_places)
+START_TEST(lists_of_locations)
 {
     struct record rec;
     record_init(&rec);
-    const char *const places[] = {"h:1", "h:2", "h:3"};
-    ck_assert_int_eq(record_set_places(&rec, places, 3), ST_OK);
-    ck_assert(record_has_place(&rec, "h:2"));
-    ck_assert(!record_has_place(&rec, "h:4"));
-    ck_assert_int_eq(record_add_place(&rec, "h:4"), ST_OK);
-    ck_assert_str_eq(rec.places[3], "h:4");
-    ck_assert_int_eq(record_set_places(&rec, places, 1), ST_OK);
-    ck_assert_uint_eq(rec.place_count, 1);
+    const char *const locations[] = {"h:1", "h:2", "h:3"};
+    ck_assert_int_eq(record_set_locations(&rec, locations, 3), ST_OK);
+    ck_assert(record_has_location(&rec, "h:2"));
+    ck_assert(!record_has_location(&rec, "h:4"));
+    ck_assert_int_eq(record_add_location(&rec, "h:4"), ST_OK);
+    ck_assert_str_eq(rec.locations[3], "h:4");
+    ck_assert_int_eq(record_set_locations(&rec, locations, 1), ST_OK);
+    ck_assert_uint_eq(rec.location_count, 1);
     record_free(&rec);
     record_free(&rec); /* twice does no harm */
 }
@@ -368,7 +368,7 @@ START_TEST(lists_of_garbage_and_holders)
     record_drop_garbage(&rec, 1, "h:1");
     ck_assert_uint_eq(rec.garbage.count, 2);
     ck_assert_uint_eq(rec.garbage.list[0].generation, 2);
-    ck_assert_str_eq(rec.garbage.list[1].place, "h:2");
+    ck_assert_str_eq(rec.garbage.list[1].location, "h:2");
     ck_assert_int_eq(rec.garbage.list[1].naming, NAMING_MKV);
     ck_assert_int_eq(record_add_holder(&rec, "h:1"), ST_OK);
     ck_assert_int_eq(record_add_holder(&rec, "h:2"), ST_OK);
@@ -417,11 +417,11 @@ int main(void)
                                   the_older_form_where_it_is_true,
                                   damaged_values_are_refused,
                                   damaged_work_is_refused,
-                                  too_many_places_are_damage,
+                                  too_many_locations_are_damage,
                                   nothing_to_write_for_states_without_a_value,
                                   moves_between_states,
                                   generations_only_grow,
-                                  lists_of_places,
+                                  lists_of_locations,
                                   lists_of_garbage_and_holders,
                                   holders_and_maybes,
                                   NULL};

@@ -22,9 +22,9 @@ static void check_look(const char *value)
         ck_assert_uint_eq(view.generation, rec.generation);
         ck_assert_int_eq(view.naming, rec.naming);
         ck_assert_str_eq(view.md5, rec.md5);
-        ck_assert_uint_eq(view.place_count, rec.place_count);
-        for (size_t i = 0; i < rec.place_count; i++)
-            ck_assert_str_eq(view.places[i], rec.places[i]);
+        ck_assert_uint_eq(view.location_count, rec.location_count);
+        for (size_t i = 0; i < rec.location_count; i++)
+            ck_assert_str_eq(view.locations[i], rec.locations[i]);
     }
     record_free(&rec);
 }

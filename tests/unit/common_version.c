@@ -88,7 +88,7 @@ START_TEST(a_version_keeps_its_id_files_and_placement)
         uint64_t generation = random_generation();
         enum naming naming = namings[pick(4)];
         struct version_id id = version_id_of(generation, naming), parsed;
-        struct place before[3], after[3];
+        struct location before[3], after[3];
         char text[VERSION_ID_TEXT];
         ck_assert(version_id_parse(&parsed, version_id_text(id, text)));
         ck_assert(version_id_equal(parsed, id));

@@ -124,8 +124,8 @@ struct filling {
 
 static size_t locate(const struct filling *filling, const struct ranked *location)
 {
-    return file_system_of(filling->list, (size_t)(location->place[0] - '0'),
-                          strstr(location->place, "sv01") != NULL);
+    return file_system_of(filling->list, (size_t)(location->location[0] - '0'),
+                          strstr(location->location, "sv01") != NULL);
 }
 
 static enum spread_fit has_space(const void *arg, const struct ranked *location)

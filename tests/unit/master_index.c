@@ -28,12 +28,12 @@ static void fill(struct commit *commit, const char *name, const char *value)
 }
 
 /* True where the key is there with just these places. */
-static bool is_at(const char *name, const char *place)
+static bool is_at(const char *name, const char *location)
 {
     struct key key = key_of(name);
     struct record rec;
     enum status st = index_get(tested, &key, &rec);
-    bool same = st == ST_OK && rec.place_count == 1 && strcmp(rec.places[0], place) == 0;
+    bool same = st == ST_OK && rec.location_count == 1 && strcmp(rec.locations[0], location) == 0;
     record_free(&rec);
     return same;
 }
@@ -217,7 +217,7 @@ static bool see(const char *key, size_t len)
 
 static bool see_key(void *arg UNUSED, const char *key, size_t len, const struct record *rec)
 {
-    ck_assert_uint_eq(rec->place_count, 1);
+    ck_assert_uint_eq(rec->location_count, 1);
     return see(key, len);
 }
 

@@ -35,18 +35,18 @@ static const char *look(const char *name)
     if (st)
         return "";
     index_cache_view(tested, &key, &view, &ticket);
-    return view.places[0];
+    return view.locations[0];
 }
 
-#define ck_read(name, place)                                                                       \
+#define ck_read(name, location)                                                                    \
     do {                                                                                           \
-        ck_assert_str_eq(look(name), place);                                                       \
+        ck_assert_str_eq(look(name), location);                                                    \
         ck_assert(!ticket.found);                                                                  \
     } while (0)
 
-#define ck_known(name, place)                                                                      \
+#define ck_known(name, location)                                                                   \
     do {                                                                                           \
-        ck_assert_str_eq(look(name), place);                                                       \
+        ck_assert_str_eq(look(name), location);                                                    \
         ck_assert(ticket.found);                                                                   \
     } while (0)
 
@@ -103,14 +103,14 @@ static void save_headers(const char *headers)
 }
 
 /* Reads "/a" twice, so that the second read can use the cache. Returns true if it could. */
-static bool expect_object(enum status st, const char *place, const char *headers)
+static bool expect_object(enum status st, const char *location, const char *headers)
 {
     const struct key key = key_of("/a");
     struct record rec;
     struct meta meta;
     for (int round = 0; round < 2; round++) {
         ck_assert_int_eq(index_get_object(tested, &key, &rec, &text, &meta), st);
-        ck_assert_str_eq(rec.place_count ? rec.places[0] : "", place);
+        ck_assert_str_eq(rec.location_count ? rec.locations[0] : "", location);
         ck_assert(st || (meta.size == 7 && meta.time_ms == 9 && !strcmp(meta.headers, headers)));
         record_free(&rec);
     }
@@ -192,7 +192,7 @@ END_TEST
 static uint64_t stamp(void *arg, const struct key *key, const struct record_view *of)
 {
     ck_assert_ptr_eq(arg, dir);
-    ck_assert_uint_eq(of->place_count, 1);
+    ck_assert_uint_eq(of->location_count, 1);
     return key->len;
 }
 

@@ -42,11 +42,11 @@ static unsigned violate(struct record *rec, int how)
 {
     switch (how) {
     case 0:
-        ck_assert_int_eq(record_set_places(rec, NULL, 0), ST_OK);
+        ck_assert_int_eq(record_set_locations(rec, NULL, 0), ST_OK);
         return 1;
     case 1:
-        while (rec->place_count <= RECORD_REPLICAS_MAX)
-            ck_assert_int_eq(record_add_place(rec, "b:1"), ST_OK);
+        while (rec->location_count <= RECORD_REPLICAS_MAX)
+            ck_assert_int_eq(record_add_location(rec, "b:1"), ST_OK);
         return 1;
     case 2:
         record_move(rec, KEY_DELETED);
@@ -132,7 +132,7 @@ START_TEST(an_inherited_violation_does_not_block_changes)
     ck_assert_uint_eq(rec.inherited, 1U << 3 | 1U << 4);
     ck_assert_int_eq(record_add_garbage(&rec, 9, NAMING_LARDER, "a:1"), ST_OK); /* An intent. */
     ck_assert_int_eq(commit_record(&rec), ST_OK);
-    ck_assert_int_eq(record_set_places(&rec, NULL, 0), ST_OK);
+    ck_assert_int_eq(record_set_locations(&rec, NULL, 0), ST_OK);
     ck_assert_int_eq(commit_record(&rec), ST_INTERNAL);
     record_free(&rec);
     read_record(&rec);
@@ -146,7 +146,7 @@ END_TEST
  * with all its replicas and with no violations, and it can be deleted. */
 START_TEST(accepted_records_are_read_back_intact)
 {
-    static const char *const places[] = {"a:1", "b:1", "c:1"};
+    static const char *const locations[] = {"a:1", "b:1", "c:1"};
     struct key key = key_of(KEY);
     unsigned seed = 22, accepted = 0, rounds = 500;
     for (unsigned round = 0; round < rounds; round++) {
@@ -157,11 +157,11 @@ START_TEST(accepted_records_are_read_back_intact)
         rec.naming = name_choose_naming(&key, rec.generation);
         rec.has_tombstone = rand_r(&seed) % 2;
         rec.tombstone = (uint64_t)rand_r(&seed) % 3;
-        ck_assert_int_eq(record_set_places(&rec, places, (size_t)rand_r(&seed) % 3), ST_OK);
+        ck_assert_int_eq(record_set_locations(&rec, locations, (size_t)rand_r(&seed) % 3), ST_OK);
         for (int n = rand_r(&seed) % 3; n > 0; n--) {
             uint64_t generation = (uint64_t)rand_r(&seed) % 3;
-            const char *place = places[rand_r(&seed) % 3];
-            ck_assert_int_eq(record_add_garbage(&rec, generation, NAMING_LARDER, place), ST_OK);
+            const char *location = locations[rand_r(&seed) % 3];
+            ck_assert_int_eq(record_add_garbage(&rec, generation, NAMING_LARDER, location), ST_OK);
         }
         enum status st = commit_record(&rec);
         ck_assert_int_eq(st, record_violations(&rec, &key) ? ST_INTERNAL : ST_OK);
@@ -169,9 +169,9 @@ START_TEST(accepted_records_are_read_back_intact)
         ck_assert_uint_eq(stored.inherited, 0);
         if (!st) {
             accepted++;
-            ck_assert_uint_eq(stored.place_count, rec.place_count);
+            ck_assert_uint_eq(stored.location_count, rec.location_count);
         }
-        if (stored.place_count) {
+        if (stored.location_count) {
             ck_assert_int_eq(record_mark_deleted(&stored), ST_OK);
             ck_assert_int_eq(commit_record(&stored), ST_OK);
         }

@@ -74,7 +74,7 @@ static void read_record(const char *name, struct record *rec)
     ck_assert_int_eq(index_get_all(tested, &key, rec), ST_OK);
 }
 
-static enum status commit_record(const char *name, struct record *rec, const char *place)
+static enum status commit_record(const char *name, struct record *rec, const char *location)
 {
     struct key key = key_of(name);
     struct commit commit;
@@ -82,31 +82,32 @@ static enum status commit_record(const char *name, struct record *rec, const cha
         record_move(rec, KEY_PENDING);
         record_move(rec, KEY_LIVE);
     }
-    ck_assert_int_eq(record_set_places(rec, &place, 1), ST_OK);
+    ck_assert_int_eq(record_set_locations(rec, &location, 1), ST_OK);
     begin_change(&commit);
     index_change_record(&commit.change, &key, rec);
     return commit_alone(&commit);
 }
 
-static enum status put(const char *name, const char *place)
+static enum status put(const char *name, const char *location)
 {
     struct record rec;
     read_record(name, &rec);
-    enum status st = commit_record(name, &rec, place);
+    enum status st = commit_record(name, &rec, location);
     record_free(&rec);
     return st;
 }
 
 /* The place of a key; "" where there is none. */
-static const char *place_of(const char *name)
+static const char *location_of(const char *name)
 {
-    static char place[64];
+    static char location[64];
     struct key key = key_of(name);
     struct record rec;
     enum status st = index_get(tested, &key, &rec);
-    (void)snprintf(place, sizeof place, "%s", st || !rec.place_count ? "" : rec.places[0]);
+    (void)snprintf(location, sizeof location, "%s",
+                   st || !rec.location_count ? "" : rec.locations[0]);
     record_free(&rec);
-    return place;
+    return location;
 }
 
 /* An entry of another master, with one operation. */
@@ -128,7 +129,7 @@ START_TEST(a_change_is_applied_when_the_log_has_it)
     ck_assert_uint_eq(fake.first, 1);
     ck_assert_uint_eq(fake.applied, 1);
     ck_assert_uint_eq(index_sequence(tested), 1);
-    ck_assert_str_eq(place_of("/a"), "v1:1");
+    ck_assert_str_eq(location_of("/a"), "v1:1");
 }
 END_TEST
 
@@ -136,7 +137,7 @@ START_TEST(nothing_is_taken_outside_of_a_term)
 {
     ck_assert_int_eq(put("/a", "v1:1"), ST_NOT_LEADER);
     ck_assert_uint_eq(fake.appends, 0);
-    ck_assert_str_eq(place_of("/a"), "");
+    ck_assert_str_eq(location_of("/a"), "");
 }
 END_TEST
 
@@ -167,7 +168,7 @@ START_TEST(what_is_unknown_ends_the_term)
         ck_assert_int_eq(put("/a", "v1:1"), ends[i]);
         ck_assert_uint_eq(index_term(tested), 0);
         ck_assert_int_eq(put("/a", "v1:1"), ST_NOT_LEADER);
-        ck_assert_str_eq(place_of("/a"), "");
+        ck_assert_str_eq(location_of("/a"), "");
     }
     ck_assert_uint_eq(fake.appends, 2);
 }
@@ -212,11 +213,11 @@ START_TEST(entries_are_applied_in_order_and_once)
     ck_assert_int_eq(apply(1, 3, "/a", "v1:1"), ST_OK);
     ck_assert_uint_eq(index_sequence(tested), 3);
     ck_assert_int_eq(apply(1, 3, "/a", "v9:1"), ST_OK); /* was there already */
-    ck_assert_str_eq(place_of("/a"), "v1:1");
+    ck_assert_str_eq(location_of("/a"), "v1:1");
     ck_assert_int_eq(apply(4, 1, "!vv1:1", "{}"), ST_OK);
     ck_assert_str_eq(fake.volumes, "v1:1 {} ");
     ck_assert_int_eq(apply(5, 1, "/a", NULL), ST_OK);
-    ck_assert_str_eq(place_of("/a"), "");
+    ck_assert_str_eq(location_of("/a"), "");
     ck_assert_uint_eq(fake.applied, 5);
 }
 END_TEST
@@ -236,7 +237,7 @@ START_TEST(it_goes_back_to_what_was_synced)
     ck_assert_uint_eq(index_sequence(tested), 2);
     ck_assert_int_eq(apply(3, 2, "/a", "v2:1"), ST_OK);
     ck_assert_uint_eq(index_sequence(tested), 4);
-    ck_assert_str_eq(place_of("/a"), "v2:1");
+    ck_assert_str_eq(location_of("/a"), "v2:1");
 }
 END_TEST
 
@@ -326,9 +327,9 @@ static uint64_t known(void)
     return keys;
 }
 
-static enum status put_an_empty_one(void *arg UNUSED, const char *place)
+static enum status put_an_empty_one(void *arg UNUSED, const char *location)
 {
-    return ldb_destroy(place);
+    return ldb_destroy(location);
 }
 
 /* What is said of a key that is not there. */

@@ -34,11 +34,11 @@ static struct key key_of(const char *text)
     return key;
 }
 
-/* A record of one copy; `place` stays the caller's. */
-static struct record_view view_of(const char *place)
+/* A record of one copy; `location` stays the caller's. */
+static struct record_view view_of(const char *location)
 {
-    struct record_view view = {.state = KEY_LIVE, .place_count = 1};
-    view.places[0] = place;
+    struct record_view view = {.state = KEY_LIVE, .location_count = 1};
+    view.locations[0] = location;
     return view;
 }
 
@@ -48,7 +48,7 @@ static const char *known(const char *name)
     struct key key = key_of(name);
     struct record_view view;
     struct record_cache_ticket ticket;
-    return record_cache_find(record_cache, &key, &view, &ticket) ? view.places[0] : "";
+    return record_cache_find(record_cache, &key, &view, &ticket) ? view.locations[0] : "";
 }
 
 static struct record_cache_ticket ticket_for(const char *name)
@@ -60,34 +60,38 @@ static struct record_cache_ticket ticket_for(const char *name)
     return ticket;
 }
 
-static void keep_with(const char *name, const char *place, const struct record_cache_ticket *ticket)
+static void keep_with(const char *name, const char *location,
+                      const struct record_cache_ticket *ticket)
 {
     struct key key = key_of(name);
-    struct record_view view = view_of(place);
+    struct record_view view = view_of(location);
     record_cache_put(record_cache, &key, &view, ticket);
 }
 
-static void keep(const char *name, const char *place)
+static void keep(const char *name, const char *location)
 {
     struct record_cache_ticket ticket = ticket_for(name);
-    keep_with(name, place, &ticket);
+    keep_with(name, location, &ticket);
 }
 
 START_TEST(all_of_a_record_is_kept)
 {
     static const struct record_view views[] = {
-        {.state = KEY_LIVE, .places = {"v:1/sv00"}, .place_count = 1},
+        {.state = KEY_LIVE, .locations = {"v:1/sv00"}, .location_count = 1},
         {.state = KEY_LIVE,
          .naming = NAMING_MKV,
          .md5 = "00112233445566778899aabbccddeeff",
-         .places = {"v:1", "v:2", "v:3/path/sv01"},
-         .place_count = 3},
-        {.state = KEY_UNLINKED, .generation = UINT64_MAX, .places = {"v:3"}, .place_count = 1},
+         .locations = {"v:1", "v:2", "v:3/path/sv01"},
+         .location_count = 3},
+        {.state = KEY_UNLINKED,
+         .generation = UINT64_MAX,
+         .locations = {"v:3"},
+         .location_count = 1},
         {.state = KEY_LIVE,
          .generation = 17,
          .md5 = "ffeeddccbbaa99887766554433221100",
-         .places = {"v:2", "v:1"},
-         .place_count = 2},
+         .locations = {"v:2", "v:1"},
+         .location_count = 2},
     };
     static const char *const names[] = {"/a", "/a/longer/key", "/12345678", "/1234567"};
     for (size_t i = 0; i < 4; i++) {
@@ -109,9 +113,9 @@ START_TEST(all_of_a_record_is_kept)
         unsigned char dirs[2];
         ck_assert_int_eq(name_dirs(&key, dirs), ST_OK);
         ck_assert(view.has_dirs && memcmp(view.dirs, dirs, sizeof dirs) == 0);
-        ck_assert_uint_eq(view.place_count, views[i].place_count);
-        for (size_t j = 0; j < view.place_count; j++)
-            ck_assert_str_eq(view.places[j], views[i].places[j]);
+        ck_assert_uint_eq(view.location_count, views[i].location_count);
+        for (size_t j = 0; j < view.location_count; j++)
+            ck_assert_str_eq(view.locations[j], views[i].locations[j]);
     }
     ck_assert_str_eq(known("/b"), "");
 }
@@ -121,15 +125,15 @@ START_TEST(the_largest_record_is_kept)
 {
     struct key key = {.len = KEY_MAX};
     struct record_view view = {
-        .state = KEY_LIVE, .generation = 1, .place_count = RECORD_REPLICAS_MAX};
+        .state = KEY_LIVE, .generation = 1, .location_count = RECORD_REPLICAS_MAX};
     struct record_cache_ticket ticket;
-    static char places[RECORD_REPLICAS_MAX][16];
+    static char locations[RECORD_REPLICAS_MAX][16];
     memset(key.bytes, 'k', KEY_MAX);
     key.bytes[0] = '/';
     memset(view.md5, 'a', MD5_HEX);
     for (int i = 0; i < RECORD_REPLICAS_MAX; i++) {
-        (void)snprintf(places[i], sizeof places[i], "v:%d", i);
-        view.places[i] = places[i];
+        (void)snprintf(locations[i], sizeof locations[i], "v:%d", i);
+        view.locations[i] = locations[i];
     }
     for (unsigned i = 0; i < 3000; i++) { /* more than there is room for */
         (void)snprintf(key.bytes + 1, 16, "%07u", i);
@@ -137,8 +141,8 @@ START_TEST(the_largest_record_is_kept)
         ck_assert(!record_cache_find(record_cache, &key, &view, &ticket));
         record_cache_put(record_cache, &key, &view, &ticket);
         ck_assert(record_cache_find(record_cache, &key, &view, &ticket));
-        ck_assert_uint_eq(view.place_count, RECORD_REPLICAS_MAX);
-        ck_assert_str_eq(view.places[RECORD_REPLICAS_MAX - 1], "v:63");
+        ck_assert_uint_eq(view.location_count, RECORD_REPLICAS_MAX);
+        ck_assert_str_eq(view.locations[RECORD_REPLICAS_MAX - 1], "v:63");
     }
 }
 END_TEST
@@ -163,7 +167,7 @@ START_TEST(a_stamp_is_kept_later)
     record_cache_put(record_cache, &key, &view, &ticket);
     ck_assert(record_cache_find(record_cache, &key, &view, &ticket));
     ck_assert_uint_eq(ticket.stamp, 0);
-    ck_assert_str_eq(view.places[0], "v:2");
+    ck_assert_str_eq(view.locations[0], "v:2");
 }
 END_TEST
 

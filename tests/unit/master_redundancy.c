@@ -37,14 +37,15 @@ static struct redundancy weakest_placement(struct volumes *volumes, unsigned rep
     for (int n = 0; n < KEYS; n++) {
         struct key key;
         struct ranked *wanted;
-        const char *places[REPLICAS_MAX];
+        const char *locations[REPLICAS_MAX];
         char name[16];
         size_t count, len = (size_t)snprintf(name, sizeof name, "/%d", n);
         ck_assert_int_eq(key_from_bytes(&key, name, len), ST_OK);
         ck_assert_int_eq(volumes_wanted(volumes, &key, replicas, &wanted, &count), ST_OK);
         for (size_t i = 0; i < count; i++)
-            places[i] = wanted[i].place;
-        weakest = redundancy_min(weakest, redundancy_of_places(volumes, places, count, UINT64_MAX));
+            locations[i] = wanted[i].location;
+        weakest =
+            redundancy_min(weakest, redundancy_of_locations(volumes, locations, count, UINT64_MAX));
         free(wanted);
     }
     return weakest;

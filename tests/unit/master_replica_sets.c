@@ -17,7 +17,7 @@ enum { LARGE = 1 << 20, MEDIUM = 12000, SMALL = 100 };
 static struct volumes *volumes;
 static struct replica_sets *sets;
 static struct census_count counts[KEY_KINDS];
-static char names[VOLUMES][16], places[VOLUMES][DISKS][32];
+static char names[VOLUMES][16], locations[VOLUMES][DISKS][32];
 static bool shares_disks; /* Disk N of every volume is the same file system. */
 
 /* Reports that a volume is up, and that the disks in the bit mask `down` are not. */
@@ -41,7 +41,7 @@ static void report_down(size_t volume)
 {
     for (int i = 0; i < 2; i++)
         (void)volumes_checked(volumes, volume, &(struct volume_report){.address = names[volume]});
-    ck_assert_int_eq(volumes_state(volumes, places[volume][0]), VOLUME_DOWN);
+    ck_assert_int_eq(volumes_state(volumes, locations[volume][0]), VOLUME_DOWN);
 }
 
 static void set_facts(size_t volume, const char *zone, struct disk_facts whole)
@@ -58,9 +58,9 @@ static enum key_kind make_key(unsigned *seed, struct record_view *view, struct r
 {
     int oddity = rand_r(seed) % 100;
     int volume = rand_r(seed) % VOLUMES;
-    view->place_count = oddity == 0 ? REPLICAS - 1 : REPLICAS;
-    for (size_t i = 0; i < view->place_count; i++) {
-        view->places[i] = places[volume][rand_r(seed) % DISKS];
+    view->location_count = oddity == 0 ? REPLICAS - 1 : REPLICAS;
+    for (size_t i = 0; i < view->location_count; i++) {
+        view->locations[i] = locations[volume][rand_r(seed) % DISKS];
         volume = (volume + (oddity == 1 && i == 0 ? 0 : 1 + rand_r(seed) % 2)) % VOLUMES;
     }
     *work = (struct record){.bad.corrupt = oddity == 2 ? 2 : 0,
@@ -77,13 +77,15 @@ static void assert_counts_are_right(void)
         struct record_view view;
         struct record work;
         struct census_count *count = &right[make_key(&seed, &view, &work)];
-        struct replica_counts found = count_replicas(volumes, view.places, view.place_count, &work);
+        struct replica_counts found =
+            count_replicas(volumes, view.locations, view.location_count, &work);
         struct redundancy spread =
-            redundancy_of_replicas(volumes, view.places, view.place_count, &found);
+            redundancy_of_replicas(volumes, view.locations, view.location_count, &found);
         count->weakest = count->keys++ ? redundancy_min(count->weakest, spread) : spread;
         count->replicas[found.intact]++;
         count->doubtful += found.intact < found.reachable;
-        count->crowded += volumes_lack_zones(volumes, view.places, view.place_count, REPLICAS);
+        count->crowded +=
+            volumes_lack_zones(volumes, view.locations, view.location_count, REPLICAS);
     }
     for (size_t kind = 0; kind < KEY_KINDS; kind++) {
         ck_assert_uint_eq(counts[kind].keys, right[kind].keys);
@@ -124,7 +126,7 @@ static void setup(void)
     for (size_t i = 0; i < VOLUMES; i++) {
         (void)snprintf(names[i], sizeof names[i], "node%zu:1", i);
         for (unsigned n = 0; n < DISKS; n++)
-            (void)snprintf(places[i][n], sizeof places[i][n], "node%zu:1/sv%02X", i, n);
+            (void)snprintf(locations[i][n], sizeof locations[i][n], "node%zu:1/sv%02X", i, n);
         set_facts(i, zones[i], (struct disk_facts){.swept_ms = i < 2 ? SWEPT_MS : 0});
         report_up(i, 0);
     }

@@ -17,11 +17,11 @@ START_TEST(stores_on_all_volumes)
     ck_assert_uint_gt(call->resumed, 0); /* no wake-up is lost */
     replicate_end(rep);
     for (int i = 0; i < 3; i++) {
-        ck_assert_uint_eq(takes_all(places[i]), 5);
-        ck_assert_mem_eq(call_to(places[i])->got, "value", 5);
+        ck_assert_uint_eq(takes_all(locations[i]), 5);
+        ck_assert_mem_eq(call_to(locations[i])->got, "value", 5);
         loop_turns();
         ck_assert_uint_eq(ends, 0);
-        stores(places[i], i ? VALUE_MD5 : NULL); /* a plain server says no MD5 */
+        stores(locations[i], i ? VALUE_MD5 : NULL); /* a plain server says no MD5 */
     }
     ck_ended(ST_OK);
     check_results("SSSUU");
@@ -44,7 +44,7 @@ START_TEST(a_chunked_value_ends_with_its_last_byte)
     replicate_end(rep);
     ck_assert_uint_eq(call_reads(call, 100), 0);
     for (int i = 0; i < 3; i++)
-        takes_and_stores(places[i]);
+        takes_and_stores(locations[i]);
     ck_ended(ST_OK);
     ck_assert_str_eq(replicate_md5(rep), "");
 }
@@ -76,14 +76,14 @@ START_TEST(a_long_value_arrives_whole)
         given += replicate_data(rep, big + given, BIG - given < 70001 ? BIG - given : 70001);
         for (int i = 0; i < 3; i++)
             if (turn % (unsigned)(i + 1) == 0)
-                (void)call_reads(call_to(places[i]), 50001);
+                (void)call_reads(call_to(locations[i]), 50001);
     }
     replicate_end(rep);
     for (int i = 0; i < 3; i++) {
-        (void)takes_all(places[i]);
-        ck_assert_uint_eq(call_to(places[i])->got_len, BIG);
-        ck_assert_int_eq(memcmp(call_to(places[i])->got, big, BIG), 0);
-        stores(places[i], OTHER_MD5);
+        (void)takes_all(locations[i]);
+        ck_assert_uint_eq(call_to(locations[i])->got_len, BIG);
+        ck_assert_int_eq(memcmp(call_to(locations[i])->got, big, BIG), 0);
+        stores(locations[i], OTHER_MD5);
     }
     ck_ended(ST_OK);
 }
@@ -117,7 +117,7 @@ START_TEST(nobody_takes_over_what_has_gone_by)
     start_big();
     (void)replicate_data(rep, big, WINDOW);
     for (int i = 0; i < 3; i++)
-        (void)takes_all(places[i]);
+        (void)takes_all(locations[i]);
     ck_assert_uint_eq(replicate_data(rep, big + WINDOW, 1), 1);
     call_ends(call_to("v2:1"), ST_PEER, 0);
     ck_trace("");
@@ -269,13 +269,13 @@ START_TEST(who_waits_for_the_client_is_not_to_blame)
     start_big();
     (void)replicate_data(rep, big, 1000);
     for (int i = 0; i < 3; i++)
-        (void)takes_all(places[i]);
+        (void)takes_all(locations[i]);
     time_passes(60000);
     ck_assert_uint_eq(replicate_data(rep, big + 1000, 1000), 1000);
     time_passes(4000);
     ck_trace("");
     for (int i = 0; i < 3; i++)
-        ck_assert_uint_eq(takes_all(places[i]), 1000);
+        ck_assert_uint_eq(takes_all(locations[i]), 1000);
     ck_assert_uint_eq(ends, 0);
 }
 END_TEST

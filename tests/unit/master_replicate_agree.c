@@ -18,13 +18,13 @@ static void give_big_from(size_t given)
     while (given < BIG) {
         given += replicate_data(rep, big + given, BIG - given);
         for (size_t i = 0; i < spec.candidate_count; i++)
-            if (call_to(places[i]))
-                (void)takes_all(places[i]);
+            if (call_to(locations[i]))
+                (void)takes_all(locations[i]);
     }
     replicate_end(rep);
     for (size_t i = 0; i < spec.candidate_count; i++)
-        if (call_to(places[i]))
-            (void)takes_all(places[i]);
+        if (call_to(locations[i]))
+            (void)takes_all(locations[i]);
 }
 
 START_TEST(what_the_volumes_agree_on_is_the_md5)
@@ -34,7 +34,7 @@ START_TEST(what_the_volumes_agree_on_is_the_md5)
     for (int i = 0; i < 3; i++) {
         loop_turns();
         ck_assert_uint_eq(ends, 0);
-        stores(places[i], OTHER_MD5); /* nobody here knows better */
+        stores(locations[i], OTHER_MD5); /* nobody here knows better */
     }
     ck_ended(ST_OK);
     check_results("SSSUU");
@@ -49,7 +49,7 @@ START_TEST(nothing_is_stored_where_they_differ)
     for (int i = 0; i < 3; i++) {
         loop_turns();
         ck_assert_uint_eq(ends, 0); /* what the others make of it must be known, too */
-        stores(places[i], i == _i ? OTHER_MD5 : big_md5);
+        stores(locations[i], i == _i ? OTHER_MD5 : big_md5);
     }
     ck_ended(ST_PEER);
     for (int i = 0; i < 3; i++) /* each of them may have a file now */
@@ -62,7 +62,7 @@ START_TEST(after_that_it_is_computed_here)
     start_big();
     give_big_from(0);
     for (int i = 0; i < 3; i++)
-        stores(places[i], i == 2 ? OTHER_MD5 : big_md5);
+        stores(locations[i], i == 2 ? OTHER_MD5 : big_md5);
     ck_ended(ST_PEER);
     replicate_free(rep);
     ends = 0;
@@ -70,7 +70,7 @@ START_TEST(after_that_it_is_computed_here)
     start_big();
     give_big_from(0);
     for (int i = 0; i < 3; i++)
-        stores(places[i], i == 2 ? OTHER_MD5 : big_md5);
+        stores(locations[i], i == 2 ? OTHER_MD5 : big_md5);
     ck_ended(_i ? ST_PEER : ST_OK);
     if (!_i)
         check_results("SSFUU"); /* it is known who was wrong */
@@ -88,7 +88,7 @@ START_TEST(it_goes_on_while_a_volume_is_wrong)
         start_big();
         give_big_from(0);
         for (int i = 0; i < 3; i++)
-            stores(places[i], i == 2 ? OTHER_MD5 : big_md5);
+            stores(locations[i], i == 2 ? OTHER_MD5 : big_md5);
         ck_ended(round ? ST_OK : ST_PEER);
         time_passes(40000);
     }
@@ -151,7 +151,7 @@ START_TEST(a_plain_volume_takes_over)
     ck_trace("PUT:v4:1 ");
     for (int i = 0; i < 4; i++)
         if (i != 1)
-            (void)takes_all(places[i]);
+            (void)takes_all(locations[i]);
     give_big_from(WINDOW);
     stores("v1:1", big_md5);
     stores("v3:1", OTHER_MD5);

@@ -41,8 +41,8 @@ static void hash(void)
 static void all_read(void)
 {
     for (size_t i = 0; i < spec.candidate_count; i++)
-        if (call_to(places[i]))
-            (void)takes_all(places[i]);
+        if (call_to(locations[i]))
+            (void)takes_all(locations[i]);
 }
 
 /* Supplies the object up to `end`. The last bytes are not hashed yet. */
@@ -66,17 +66,17 @@ START_TEST(the_trailer_follows_the_hashed_object)
     replicate_end(rep);
     hash();
     for (int i = 0; i < 3; i++) {
-        struct http_call *call = call_to(places[i]);
+        struct http_call *call = call_to(locations[i]);
         struct trailer trailer;
         ck_assert_ptr_nonnull(strstr(call->fields, "Larder-Trailer: md5\n"));
         ck_assert_int_eq(call->spec.body_length, LENGTH + TRAILER_SIZE);
         ck_assert_uint_eq(call_reads(call, 5), 5);
-        ck_assert_uint_eq(takes_all(places[i]), TRAILER_SIZE - 5);
+        ck_assert_uint_eq(takes_all(locations[i]), TRAILER_SIZE - 5);
         ck_assert(memcmp(call->got, big, LENGTH) == 0);
         ck_assert(trailer_parse(&trailer, call->got + LENGTH));
         ck_assert_str_eq(trailer.md5, expected.md5);
         ck_assert_str_eq(trailer.digest, expected.digest);
-        stores(places[i], expected.md5);
+        stores(locations[i], expected.md5);
     }
     ck_ended(ST_OK);
     check_results("SSSUU");

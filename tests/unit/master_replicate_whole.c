@@ -23,11 +23,11 @@ START_TEST(a_short_value_leaves_when_it_is_complete)
     replicate_end(rep);
     ck_trace("PUT:v1:1 PUT:v2:1 PUT:v3:1 ");
     for (int i = 0; i < 3; i++) {
-        const struct http_call_spec *call = &call_to(places[i])->spec;
+        const struct http_call_spec *call = &call_to(locations[i])->spec;
         ck_assert(call->has_body && !call->read);
         ck_assert_int_eq(call->body_length, 5);
         ck_assert_mem_eq(call->body, "value", 5);
-        stores(places[i], VALUE_MD5);
+        stores(locations[i], VALUE_MD5);
     }
     ck_ended(ST_OK);
     check_results("SSSUU");
@@ -118,13 +118,13 @@ START_TEST(the_last_byte_waits_for_the_digest)
     start();
     ck_assert_uint_eq(replicate_data(rep, "value", 5), 5);
     for (int i = 0; i < 3; i++)
-        ck_assert_uint_eq(takes_all(places[i]), 4);
+        ck_assert_uint_eq(takes_all(locations[i]), 4);
     time_passes(60000); /* nobody is to blame for that */
     replicate_end(rep);
     for (int i = 0; i < 3; i++) {
-        ck_assert_uint_eq(takes_all(places[i]), 1);
-        ck_assert_mem_eq(call_to(places[i])->got, "value", 5);
-        stores(places[i], NULL);
+        ck_assert_uint_eq(takes_all(locations[i]), 1);
+        ck_assert_mem_eq(call_to(locations[i])->got, "value", 5);
+        stores(locations[i], NULL);
     }
     ck_ended(ST_OK);
 }
@@ -136,8 +136,8 @@ START_TEST(a_wrong_value_is_never_complete)
     start();
     give_value();
     for (int i = 0; i < 3; i++) {
-        ck_assert_uint_eq(takes_all(places[i]), 4);
-        ck_assert_uint_eq(call_reads(call_to(places[i]), 100), HTTP_READ_PAUSE);
+        ck_assert_uint_eq(takes_all(locations[i]), 4);
+        ck_assert_uint_eq(call_reads(call_to(locations[i]), 100), HTTP_READ_PAUSE);
     }
     ck_ended(ST_DIGEST);
     check_results("FFFUU");
@@ -152,28 +152,28 @@ START_TEST(the_volumes_compare_the_digest)
     spec.volumes_verify = true;
     start();
     for (int i = 0; i < 3; i++) {
-        const struct http_call *call = call_to(places[i]);
+        const struct http_call *call = call_to(locations[i]);
         ck_assert_ptr_nonnull(call);
         ck_assert_ptr_nonnull(strstr(call->fields, "Content-MD5: " VALUE_MD5 "\n"));
     }
     ck_assert_uint_eq(replicate_data(rep, "value", 5), 5);
     for (int i = 0; i < 3; i++)
-        ck_assert_uint_eq(takes_all(places[i]), 5);
+        ck_assert_uint_eq(takes_all(locations[i]), 5);
     replicate_end(rep);
     if (_i == 0) {
         for (int i = 0; i < 3; i++)
-            stores(places[i], VALUE_MD5);
+            stores(locations[i], VALUE_MD5);
         ck_ended(ST_OK);
         check_results("SSSUU");
     } else if (_i == 1) { /* one says that it has stored something else all the same */
-        stores(places[0], OTHER_MD5);
-        stores(places[1], VALUE_MD5);
-        stores(places[2], VALUE_MD5);
-        takes_and_stores(places[3]);
+        stores(locations[0], OTHER_MD5);
+        stores(locations[1], VALUE_MD5);
+        stores(locations[2], VALUE_MD5);
+        takes_and_stores(locations[3]);
         ck_ended(ST_OK);
         check_results("FSSSU");
     } else { /* what the source has is damaged */
-        call_ends(call_to(places[1]), ST_OK, 422);
+        call_ends(call_to(locations[1]), ST_OK, 422);
         ck_ended(ST_DIGEST);
     }
 }

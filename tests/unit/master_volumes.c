@@ -15,7 +15,7 @@ START_TEST(volumes_are_added_once)
 }
 END_TEST
 
-START_TEST(places_belong_to_volumes)
+START_TEST(locations_belong_to_volumes)
 {
     (void)checked(0, ID_A);
     (void)checked(1, NULL);
@@ -49,14 +49,14 @@ START_TEST(ranking_follows_placement)
 {
     struct ranked *list;
     size_t count;
-    struct place places[3];
+    struct location locations[3];
     const char *const names[] = {"a:1", "b:1", "b:1/sub"};
-    ck_assert_int_eq(placement_rank(&key, names, 3, 3, places), ST_OK);
-    (void)checked(places[1].volume, ID_A);
+    ck_assert_int_eq(placement_rank(&key, names, 3, 3, locations), ST_OK);
+    (void)checked(locations[1].volume, ID_A);
     ck_assert_int_eq(volumes_rank(volumes, &key, &list, &count), ST_OK);
     ck_assert_uint_eq(count, 3);
     for (size_t i = 0; i < 3; i++) {
-        ck_assert_str_eq(list[i].place, places[i].name);
+        ck_assert_str_eq(list[i].location, locations[i].name);
         ck_assert_int_eq(list[i].state, i == 1 ? VOLUME_UP : VOLUME_UNKNOWN);
         ck_assert_int_eq(list[i].kind, i == 1 ? VOLUME_LARDER : VOLUME_PLAIN);
     }
@@ -181,7 +181,7 @@ START_TEST(a_disk_may_be_lost_while_its_volume_is_up)
     ck_assert(volumes_keeps(volumes, "a:1"));
     ck_assert_int_eq(volumes_rank(volumes, &key, &list, &count), ST_OK);
     for (size_t i = 0; i < count; i++)
-        ck_assert_int_eq(list[i].keeps, strcmp(list[i].place, "a:1/sv01") != 0);
+        ck_assert_int_eq(list[i].keeps, strcmp(list[i].location, "a:1/sv01") != 0);
     free(list);
     checked_subvolume(0, "sv01", VOLUME_UP);
     ck_assert(volumes_keeps(volumes, "a:1/sv01")); /* at once */
@@ -279,8 +279,8 @@ static void *use(void *arg)
         if (volumes_rank(volumes, &key, &list, &count))
             return NULL;
         for (size_t j = 0; j < count; j++)
-            if (!volume_readable(volumes_state(volumes, list[j].place)))
-                volumes_failed(volumes, list[j].place);
+            if (!volume_readable(volumes_state(volumes, list[j].location)))
+                volumes_failed(volumes, list[j].location);
         free(list);
     }
     return arg;
@@ -310,7 +310,7 @@ END_TEST
 int main(void)
 {
     const struct played tests[] = {{volumes_are_added_once, 1},
-                                   {places_belong_to_volumes, 1},
+                                   {locations_belong_to_volumes, 1},
                                    {what_states_allow, 1},
                                    {ranking_follows_placement, 1},
                                    {one_silence_makes_it_slow, 1},

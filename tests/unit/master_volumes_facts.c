@@ -41,10 +41,10 @@ static void removed(const char *named)
     ck_assert_int_eq(volumes_set(volumes, named, &facts), ST_OK);
 }
 
-#define ck_address(place, expected)                                                                \
+#define ck_address(location, expected)                                                             \
     do {                                                                                           \
         struct buf text = BUF_INIT;                                                                \
-        volumes_add_address(volumes, place, &text);                                                \
+        volumes_add_address(volumes, location, &text);                                             \
         ck_assert_str_eq(buf_text(&text), expected);                                               \
         buf_free(&text);                                                                           \
     } while (0)
@@ -83,7 +83,7 @@ START_TEST(texts_that_are_none)
 }
 END_TEST
 
-START_TEST(places_are_reached_at_addresses)
+START_TEST(locations_are_reached_at_addresses)
 {
     ck_address("a:1", "x:1/deep");
     ck_address("a:1/sv01", "x:1/deep/sv01");
@@ -194,18 +194,18 @@ START_TEST(wanted_is_where_copies_count)
     ck_assert_int_eq(volumes_rank(volumes, &key, &all, &all_count), ST_OK);
     ck_assert_uint_eq(all_count, 3);
     char first[VOLUME_NAME_MAX + 1];
-    (void)snprintf(first, sizeof first, "%.*s", (int)(strrchr(all[0].place, '/') - all[0].place),
-                   all[0].place);
+    (void)snprintf(first, sizeof first, "%.*s",
+                   (int)(strrchr(all[0].location, '/') - all[0].location), all[0].location);
     (void)volumes_facts(volumes, first, &facts);
     facts.draining = true;
     ck_assert_int_eq(volumes_set(volumes, first, &facts), ST_OK);
     ck_assert_int_eq(volumes_wanted(volumes, &key, 1, &list, &count), ST_OK);
     ck_assert_uint_eq(count, 1);
-    ck_assert_str_eq(list[0].place, all[1].place);
+    ck_assert_str_eq(list[0].location, all[1].location);
     free(list);
     ck_assert_int_eq(volumes_wanted(volumes, &key, 3, &list, &count), ST_OK);
     ck_assert_uint_eq(count, 2);
-    ck_assert_str_eq(list[1].place, all[2].place);
+    ck_assert_str_eq(list[1].location, all[2].location);
     free(list);
     free(all);
 }
@@ -215,7 +215,7 @@ int main(void)
 {
     const struct played tests[] = {{texts_come_out_as_they_went_in, 4},
                                    {texts_that_are_none, 8},
-                                   {places_are_reached_at_addresses, 1},
+                                   {locations_are_reached_at_addresses, 1},
                                    {requests_name_who_is_meant, 1},
                                    {names_before_addresses, 1},
                                    {identities_find_their_volume, 1},

@@ -6,35 +6,35 @@
 /* The stamp spares the digests only as long as they would come to the same. */
 START_TEST(stamps_are_of_the_volumes_that_keep_copies)
 {
-    struct place ranked[3];
+    struct location ranked[3];
     const char *const names[] = {"a:1", "b:1", "b:1/sub"};
     ck_assert_int_eq(placement_rank(&key, names, 3, 3, ranked), ST_OK);
-    const char *const places[] = {ranked[0].name, ranked[1].name};
+    const char *const locations[] = {ranked[0].name, ranked[1].name};
     struct replica_status copies[2];
     struct buf text = BUF_INIT;
     uint64_t stamp = 0;
-    ck_assert(volumes_lookup(volumes, &key, 2, places, 2, &text, copies, &stamp));
+    ck_assert(volumes_lookup(volumes, &key, 2, locations, 2, &text, copies, &stamp));
     uint64_t first = stamp;
     ck_assert_uint_ne(first, 0);
-    ck_assert_uint_eq(volumes_stamp(volumes, &key, 2, places, 2), first);
-    ck_assert(volumes_lookup(volumes, &key, 2, places, 2, &text, copies, &stamp));
+    ck_assert_uint_eq(volumes_stamp(volumes, &key, 2, locations, 2), first);
+    ck_assert(volumes_lookup(volumes, &key, 2, locations, 2, &text, copies, &stamp));
     ck_assert_uint_eq(stamp, first);
     stamp ^= 1; /* it is believed */
-    ck_assert(!volumes_lookup(volumes, &key, 2, places, 2, &text, copies, &stamp));
+    ck_assert(!volumes_lookup(volumes, &key, 2, locations, 2, &text, copies, &stamp));
 
     struct volume_facts facts;
     ck_assert(volumes_facts(volumes, names[ranked[0].volume], &facts));
     facts.draining = true;
     ck_assert_int_eq(volumes_set(volumes, names[ranked[0].volume], &facts), ST_OK);
     stamp = first;
-    ck_assert(!volumes_lookup(volumes, &key, 2, places, 2, &text, copies, &stamp));
+    ck_assert(!volumes_lookup(volumes, &key, 2, locations, 2, &text, copies, &stamp));
     ck_assert_uint_ne(stamp, first);
     facts.draining = false;
     ck_assert_int_eq(volumes_set(volumes, names[ranked[0].volume], &facts), ST_OK);
-    ck_assert(volumes_lookup(volumes, &key, 2, places, 2, &text, copies, &stamp));
+    ck_assert(volumes_lookup(volumes, &key, 2, locations, 2, &text, copies, &stamp));
     ck_assert_uint_eq(stamp, first);
     add("new:1", NULL);
-    (void)volumes_lookup(volumes, &key, 2, places, 2, &text, copies, &stamp);
+    (void)volumes_lookup(volumes, &key, 2, locations, 2, &text, copies, &stamp);
     ck_assert_uint_ne(stamp >> 1, first >> 1);
 
     buf_free(&text);
@@ -43,13 +43,13 @@ END_TEST
 
 static uint64_t stamp_now(void)
 {
-    const char *const places[] = {"a:1/sv00"};
-    return volumes_stamp(volumes, &key, 1, places, 1);
+    const char *const locations[] = {"a:1/sv00"};
+    return volumes_stamp(volumes, &key, 1, locations, 1);
 }
 
 START_TEST(stamps_follow_the_states_of_many_volumes)
 {
-    const char *const places[] = {"n199:1/sv00"};
+    const char *const locations[] = {"n199:1/sv00"};
     struct replica_status copy;
     struct buf text = BUF_INIT;
     for (int i = 0; i < 200; i++) {
@@ -57,9 +57,9 @@ START_TEST(stamps_follow_the_states_of_many_volumes)
         (void)snprintf(name, sizeof name, "n%d:1", i);
         add(name, NULL);
     }
-    uint64_t stamp = volumes_stamp(volumes, &key, 1, places, 1) ^ 1;
+    uint64_t stamp = volumes_stamp(volumes, &key, 1, locations, 1) ^ 1;
     bool planted = stamp & 1;
-    ck_assert(volumes_lookup(volumes, &key, 1, places, 1, &text, &copy, &stamp) == planted);
+    ck_assert(volumes_lookup(volumes, &key, 1, locations, 1, &text, &copy, &stamp) == planted);
     buf_free(&text);
 
     (void)checked(0, ID_A);

@@ -58,7 +58,7 @@ static unsigned chosen_for(unsigned number, size_t replicas)
     if (volumes_wanted(volumes, &key, replicas, &list, &count) || count != replicas)
         ck_abort_msg("no placement for key %u", number);
     for (size_t i = 0; i < count; i++)
-        bits |= 1U << (list[i].place[1] - 'A');
+        bits |= 1U << (list[i].location[1] - 'A');
     free(list);
     return bits;
 }
@@ -212,7 +212,7 @@ START_TEST(equal_weights_keep_the_order_of_the_scores)
     for (size_t i = 0; i < 5; i++)
         set_volume(i, "", 0);
     for (unsigned k = 0; k < 3000; k++) {
-        struct place plain[5], weighted[5];
+        struct location plain[5], weighted[5];
         unsigned bits = chosen_for(k, REPLICAS);
         bool same = !placement_rank(&key, names, 5, 10, plain) &&
                     !placement_rank_weighted(&key, names, equal, 5, 10, weighted);
@@ -244,14 +244,14 @@ START_TEST(reads_agree_with_writes_in_random_layouts)
     static const char *const zones[] = {"", "a", "b", "c"};
     unsigned seed = 1;
     char old[REPLICAS][8] = {""};
-    const char *const old_places[] = {old[0], old[1], old[2]};
+    const char *const old_locations[] = {old[0], old[1], old[2]};
     uint64_t stamp = 0;
     for (size_t i = 0; i < VOLUMES_MAX; i++)
         set_volume(i, "", 0);
     for (unsigned round = 0; round < 2000; round++) {
         struct ranked *list;
         struct replica_status replicas[VOLUMES_MAX];
-        const char *places[VOLUMES_MAX];
+        const char *locations[VOLUMES_MAX];
         struct buf text = BUF_INIT;
         size_t count, wanted = round % 2 ? REPLICAS : 1 + (size_t)rand_r(&seed) % VOLUMES_MAX;
         size_t changed = (size_t)rand_r(&seed) % VOLUMES_MAX;
@@ -260,19 +260,19 @@ START_TEST(reads_agree_with_writes_in_random_layouts)
         set_key(round % 2 ? 0 : round);
         ck_assert_int_eq(volumes_wanted(volumes, &key, wanted, &list, &count), ST_OK);
         for (size_t i = 0; i < count; i++)
-            places[i] = list[i].place;
-        ck_assert(
-            volumes_lookup(volumes, &key, wanted, places, count, &text, replicas, &(uint64_t){0}));
+            locations[i] = list[i].location;
+        ck_assert(volumes_lookup(volumes, &key, wanted, locations, count, &text, replicas,
+                                 &(uint64_t){0}));
         if (round % 2) {
             bool same = true;
             for (size_t i = 0; i < REPLICAS; i++) {
                 if (round == 1)
-                    memcpy(old[i], places[i], sizeof "vA:1");
-                same = same && !strcmp(old[i], places[i]);
+                    memcpy(old[i], locations[i], sizeof "vA:1");
+                same = same && !strcmp(old[i], locations[i]);
             }
-            ck_assert_int_eq(
-                volumes_lookup(volumes, &key, wanted, old_places, count, &text, replicas, &stamp),
-                same);
+            ck_assert_int_eq(volumes_lookup(volumes, &key, wanted, old_locations, count, &text,
+                                            replicas, &stamp),
+                             same);
         }
         buf_free(&text);
         free(list);
@@ -308,7 +308,7 @@ END_TEST
 
 START_TEST(a_zone_that_returns_causes_one_sweep)
 {
-    const char *const places[] = {"vA:1", "vB:1", "vC:1"};
+    const char *const locations[] = {"vA:1", "vB:1", "vC:1"};
     static const char *const zones[] = {"a", "A", "b", "c"};
     set_key(0);
     for (size_t i = 0; i < 4; i++) {
@@ -316,12 +316,12 @@ START_TEST(a_zone_that_returns_causes_one_sweep)
         (void)checked(i, i < 3 ? "" : NULL);
     }
     uint64_t count = volumes_loss_count(volumes);
-    ck_assert(volumes_lack_zones(volumes, places, 3, REPLICAS));
-    ck_assert(!volumes_lack_zones(volumes, places, 3, 2));
-    ck_assert(!volumes_can_spread(volumes, &key, places, 3, REPLICAS));
+    ck_assert(volumes_lack_zones(volumes, locations, 3, REPLICAS));
+    ck_assert(!volumes_lack_zones(volumes, locations, 3, 2));
+    ck_assert(!volumes_can_spread(volumes, &key, locations, 3, REPLICAS));
     ck_assert_uint_eq(volumes_loss_count(volumes), count);
     (void)checked(3, "");
-    ck_assert(volumes_can_spread(volumes, &key, places, 3, REPLICAS));
+    ck_assert(volumes_can_spread(volumes, &key, locations, 3, REPLICAS));
     ck_assert_uint_eq(volumes_loss_count(volumes), count + 1);
     ck_assert_uint_eq(volumes_loss_count(volumes), count + 1);
 }

@@ -15,7 +15,7 @@ enum { WINDOW = 512 * 1024, BIG = 3 * 1024 * 1024, AT_ONCE = 64 * 1024 };
 #define VALUE_MD5 "2063c1608d6e0baf80249c42e2be5804" /* of "value" */
 #define OTHER_MD5 "00000000000000000000000000000001"
 
-static const char *const places[] = {"v1:1", "v2:1", "v3:1", "v4:1", "v5:1"};
+static const char *const locations[] = {"v1:1", "v2:1", "v3:1", "v4:1", "v5:1"};
 static char big[BIG];
 static struct replicate *rep;
 static struct replicate_spec spec;
@@ -46,7 +46,7 @@ static inline void setup(void)
     spec = (struct replicate_spec){.worker = &fake_worker,
                                    .request = "test",
                                    .path = "/aa/bb/NAME",
-                                   .candidates = places,
+                                   .candidates = locations,
                                    .candidate_count = 5,
                                    .wanted = 3,
                                    .minimum = 2,
@@ -86,9 +86,9 @@ static inline void give_value(void)
 }
 
 /* The volume takes all that there is for it just now. How much. */
-static inline size_t takes_all(const char *place)
+static inline size_t takes_all(const char *location)
 {
-    struct http_call *call = call_to(place);
+    struct http_call *call = call_to(location);
     size_t all = 0;
     size_t n;
     ck_assert_ptr_nonnull(call);
@@ -97,19 +97,19 @@ static inline size_t takes_all(const char *place)
     return all;
 }
 
-static inline void stores(const char *place, const char *md5)
+static inline void stores(const char *location, const char *md5)
 {
-    struct http_call *call = call_to(place);
+    struct http_call *call = call_to(location);
     ck_assert_ptr_nonnull(call);
     call->md5 = md5;
     call_ends(call, ST_OK, 201);
 }
 
 /* It took all, and says so. */
-static inline void takes_and_stores(const char *place)
+static inline void takes_and_stores(const char *location)
 {
-    (void)takes_all(place);
-    stores(place, NULL);
+    (void)takes_all(location);
+    stores(location, NULL);
 }
 
 /* A letter a candidate: Unused, Stored, Failed. */

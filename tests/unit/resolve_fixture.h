@@ -39,7 +39,7 @@ static inline void end_key(void)
 static inline struct scan_file *add_copy(size_t volume, uint64_t generation, const char *md5)
 {
     struct scan_file file = {
-        .generation = generation, .size = 10, .place = volumes[volume], .volume = volume};
+        .generation = generation, .size = 10, .location = volumes[volume], .volume = volume};
     (void)snprintf(file.md5, sizeof file.md5, "%s", md5);
     ck_assert_int_eq(scan_list_add(&group.files, &file), ST_OK);
     return &group.files.items[group.files.count - 1];
@@ -48,7 +48,7 @@ static inline struct scan_file *add_copy(size_t volume, uint64_t generation, con
 static inline void add_mark(struct scan_list *list, size_t volume, uint64_t generation)
 {
     const struct scan_file mark = {
-        .generation = generation, .place = volumes[volume], .volume = volume};
+        .generation = generation, .location = volumes[volume], .volume = volume};
     ck_assert_int_eq(scan_list_add(list, &mark), ST_OK);
 }
 

@@ -20,9 +20,10 @@ static struct info info;
 static struct scan_group group;
 static struct findings findings;
 
-static void add_file(size_t place, uint64_t generation)
+static void add_file(size_t location, uint64_t generation)
 {
-    const struct scan_file file = {.generation = generation, .size = 10, .place = names[place]};
+    const struct scan_file file = {
+        .generation = generation, .size = 10, .location = names[location]};
     ck_assert_int_eq(scan_list_add(&group.files, &file), ST_OK);
 }
 
@@ -39,7 +40,7 @@ static void setup_key(const char *key, uint64_t generation)
     info.record.generation = generation;
     memcpy(info.record.md5, MD5_A, sizeof MD5_A);
     for (size_t i = 0; i < 2; i++) {
-        ck_assert_int_eq(record_add_place(&info.record, names[i]), ST_OK);
+        ck_assert_int_eq(record_add_location(&info.record, names[i]), ST_OK);
         add_file(i, generation);
         memcpy(group.files.items[i].md5, MD5_A, sizeof MD5_A);
     }
@@ -59,7 +60,7 @@ static void teardown(void)
 
 static void add_tombstone(uint64_t generation)
 {
-    const struct scan_file tombstone = {.generation = generation, .place = names[2]};
+    const struct scan_file tombstone = {.generation = generation, .location = names[2]};
     ck_assert_int_eq(scan_list_add(&group.tombstones, &tombstone), ST_OK);
 }
 
@@ -74,12 +75,12 @@ static void compare_as(const struct info *record)
     inventory_free(inventory);
 }
 
-static void expect(enum problem problem, const char *place)
+static void expect(enum problem problem, const char *location)
 {
     compare_as(&info);
     ck_assert_uint_eq(findings.count, 1);
     ck_assert_str_eq(problem_name(findings.list[0].problem), problem_name(problem));
-    ck_assert_str_eq(findings.list[0].place, place);
+    ck_assert_str_eq(findings.list[0].location, location);
     ck_assert(findings.list[0].detail[0] != 0);
 }
 
@@ -140,11 +141,11 @@ END_TEST
 START_TEST(a_put_under_way_is_no_problem)
 {
     info.record.state = KEY_PENDING;
-    info.record.place_count = 0;
+    info.record.location_count = 0;
     for (size_t i = 0; i < 2; i++)
         ck_assert_int_eq(record_add_garbage(&info.record, 5, NAMING_LARDER, names[i]), ST_OK);
     expect_nothing();
-    info.record.place_count = 2; /* for teardown */
+    info.record.location_count = 2; /* for teardown */
 }
 END_TEST
 

@@ -16,7 +16,7 @@ static enum status store(void *arg UNUSED, const struct history_entry *entry)
     ck_assert_uint_eq(record_violations(record, entry->key), 0);
     (void)version_id_text(version_key_object(&key, entry->key), id);
     buf_addf(&stored, "%s%s=", stored.len ? " " : "", id[0] ? id : "key");
-    if (record->place_count)
+    if (record->location_count)
         buf_addf(&stored, "%s:%u", naming_text(record->naming), (unsigned)record->generation);
     buf_addf(&stored, "%s%s%s", record->has_tombstone ? ",tombstone" : "",
              record->garbage.count ? ",garbage" : "", entry->more ? "+" : "");

@@ -5,7 +5,7 @@ static size_t order[VOLUMES]; /* the volumes in the order of placement for the k
 
 static void setup_key(const char *text)
 {
-    struct place ranked[VOLUMES];
+    struct location ranked[VOLUMES];
     begin_key(text);
     ck_assert_int_eq(placement_rank(&group.key, volumes, VOLUMES, 1, ranked), ST_OK);
     for (size_t i = 0; i < VOLUMES; i++)
@@ -37,16 +37,16 @@ static void choose(void)
 static void chooses(const char *ranks)
 {
     choose();
-    ck_assert_uint_eq(got.record.place_count, strlen(ranks));
+    ck_assert_uint_eq(got.record.location_count, strlen(ranks));
     for (size_t i = 0; ranks[i]; i++)
-        ck_assert_str_eq(got.record.places[i], volumes[order[ranks[i] - '0']]);
+        ck_assert_str_eq(got.record.locations[i], volumes[order[ranks[i] - '0']]);
 }
 
 static bool has_garbage(size_t rank, uint64_t generation)
 {
     for (size_t i = 0; i < got.record.garbage.count; i++) {
         const struct garbage_entry *of = &got.record.garbage.list[i];
-        if (of->generation == generation && strcmp(of->place, volumes[order[rank]]) == 0)
+        if (of->generation == generation && strcmp(of->location, volumes[order[rank]]) == 0)
             return true;
     }
     return false;
@@ -317,7 +317,7 @@ START_TEST(a_deleted_key_may_have_copies_where_nobody_looked)
     choose();
     ck_assert_int_eq(got.record.state, KEY_DELETED);
     ck_assert_uint_eq(got.record.garbage.count, 1);
-    ck_assert_str_eq(got.record.garbage.list[0].place, "c:1");
+    ck_assert_str_eq(got.record.garbage.list[0].location, "c:1");
     ck_assert_uint_eq(got.record.garbage.list[0].generation, 5);
 }
 END_TEST
@@ -352,13 +352,13 @@ START_TEST(disks_of_one_volume_count_as_one_copy)
 {
     char name[32];
     (void)snprintf(name, sizeof name, "%s/sv00", volumes[order[0]]);
-    copy(0, 0, MD5_A)->place = name;
+    copy(0, 0, MD5_A)->location = name;
     copy(0, 0, MD5_A);
     copy(1, 0, MD5_A);
     choose();
-    ck_assert_uint_eq(got.record.place_count, 3);
-    ck_assert_str_eq(got.record.places[0], volumes[order[0]]); /* where placement wants it */
-    ck_assert_str_eq(got.record.places[1], name);
+    ck_assert_uint_eq(got.record.location_count, 3);
+    ck_assert_str_eq(got.record.locations[0], volumes[order[0]]); /* where placement wants it */
+    ck_assert_str_eq(got.record.locations[1], name);
     ck_assert(got.record.under_replicated);
 }
 END_TEST

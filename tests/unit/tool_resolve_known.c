@@ -43,7 +43,7 @@ static void reconciles_to(enum resolve_change expected, enum key_state state, ui
     ck_assert_int_eq(got.change, expected);
     ck_assert_int_eq(got.record.state, state);
     ck_assert_uint_eq(got.record.generation, generation);
-    ck_assert_uint_eq(got.record.place_count, copies);
+    ck_assert_uint_eq(got.record.location_count, copies);
     ck_assert_uint_eq(got.record.garbage.count, garbage);
 }
 
@@ -175,7 +175,7 @@ START_TEST(it_was_moved)
     add_copy(1, 5, MD5_A);
     add_copy(2, 5, MD5_A);
     reconciles_to(RESOLVE_MOVED, KEY_LIVE, 5, 2, 0);
-    ck_assert(record_has_place(&got.record, "c:1"));
+    ck_assert(record_has_location(&got.record, "c:1"));
 }
 END_TEST
 
@@ -207,7 +207,7 @@ START_TEST(what_a_client_was_told_decides)
     add_copy(2, 5, MD5_A);
     reconciles_to(RESOLVE_MOVED, KEY_LIVE, 5, 1, 2);
     ck_assert_str_eq(got.record.md5, MD5_A);
-    ck_assert(record_has_place(&got.record, "c:1"));
+    ck_assert(record_has_location(&got.record, "c:1"));
 }
 END_TEST
 
@@ -394,7 +394,7 @@ START_TEST(unseen_copies_count)
     add_copy(0, 7, MD5_B);
     reconciles_to(RESOLVE_OVERWRITTEN, KEY_LIVE, 7, 1, 3); /* which is to go from there as well */
     ck_assert_uint_eq(got.record.garbage.list[1].generation, 5);
-    ck_assert_str_eq(got.record.garbage.list[1].place, "c:1");
+    ck_assert_str_eq(got.record.garbage.list[1].location, "c:1");
 }
 END_TEST
 

@@ -14,16 +14,16 @@
 static char dir[64];
 static char path[80];
 static struct scan *scan;
-static const struct place places[] = {
+static const struct location locations[] = {
     {0, "a:1"}, {1, "b:1"}, {1, "b:1/sv00"}, {2, "c:1"}, {3, "d:1"}};
-enum { PLACES = sizeof places / sizeof places[0] };
+enum { LOCATIONS = sizeof locations / sizeof locations[0] };
 
 static void setup(void)
 {
     (void)snprintf(dir, sizeof dir, "/tmp/tool-scan-XXXXXX");
     ck_assert_ptr_nonnull(mkdtemp(dir));
     (void)snprintf(path, sizeof path, "%s/scan", dir);
-    ck_assert_int_eq(scan_open(&scan, path, places, PLACES), ST_OK);
+    ck_assert_int_eq(scan_open(&scan, path, locations, LOCATIONS), ST_OK);
 }
 
 static void teardown(void)
@@ -41,18 +41,18 @@ static struct key make_key(const void *bytes, size_t len)
     return key;
 }
 
-static void put(const char *text, uint64_t generation, uint32_t place)
+static void put(const char *text, uint64_t generation, uint32_t location)
 {
     struct key key = make_key(text, strlen(text));
     const struct scan_file file = {.generation = generation, .size = 1};
-    ck_assert_int_eq(scan_add(scan, SCAN_FILE, &key, place, &file), ST_OK);
+    ck_assert_int_eq(scan_add(scan, SCAN_FILE, &key, location, &file), ST_OK);
 }
 
-static void mark(enum scan_kind kind, const char *text, uint64_t generation, uint32_t place)
+static void mark(enum scan_kind kind, const char *text, uint64_t generation, uint32_t location)
 {
     struct key key = make_key(text, strlen(text));
     const struct scan_file file = {.generation = generation};
-    ck_assert_int_eq(scan_add(scan, kind, &key, place, &file), ST_OK);
+    ck_assert_int_eq(scan_add(scan, kind, &key, location, &file), ST_OK);
 }
 
 static void expect(struct scan_reader *reader, struct scan_group *group, const char *text,
@@ -80,10 +80,10 @@ START_TEST(keys_come_in_bytewise_order_with_all_that_is_theirs)
     struct scan_group group = {0};
     expect(reader, &group, "/a", 3, 1);
     ck_assert_uint_eq(group.files.items[0].generation, 0);
-    ck_assert_str_eq(group.files.items[1].place, places[1].name);
-    ck_assert_str_eq(group.files.items[2].place, places[3].name);
+    ck_assert_str_eq(group.files.items[1].location, locations[1].name);
+    ck_assert_str_eq(group.files.items[2].location, locations[3].name);
     ck_assert_uint_eq(group.tombstones.items[0].generation, 6);
-    ck_assert_str_eq(group.tombstones.items[0].place, places[4].name);
+    ck_assert_str_eq(group.tombstones.items[0].location, locations[4].name);
     expect(reader, &group, "/a\x01", 1, 0);
     expect(reader, &group, "/a/b", 1, 0);
     expect(reader, &group, "/b", 1, 0);
@@ -117,8 +117,8 @@ START_TEST(everything_of_a_file_comes_back)
     ck_assert_uint_eq(back->size, file.size);
     ck_assert_uint_eq(back->expected, file.expected);
     ck_assert_uint_eq(back->created, file.created);
-    ck_assert_str_eq(back->place, places[2].name);
-    ck_assert_uint_eq(back->volume, places[2].volume);
+    ck_assert_str_eq(back->location, locations[2].name);
+    ck_assert_uint_eq(back->volume, locations[2].volume);
     ck_assert_int_eq(back->naming, file.naming);
     ck_assert(back->has_expected && back->unlinked);
     ck_assert_str_eq(back->md5, file.md5);
@@ -140,7 +140,7 @@ START_TEST(what_is_in_quarantine)
     expect(reader, &group, "/q", 0, 0);
     ck_assert_uint_eq(group.quarantined.count, 3);
     ck_assert_uint_eq(group.quarantined.items[2].generation, 300);
-    ck_assert_str_eq(group.quarantined.items[2].place, places[1].name);
+    ck_assert_str_eq(group.quarantined.items[2].location, locations[1].name);
     expect(reader, &group, "/r", 1, 0);
     ck_assert_uint_eq(group.quarantined.count, 0);
     scan_reader_free(reader);
@@ -225,7 +225,7 @@ END_TEST
 START_TEST(a_second_run_at_the_same_time_is_refused)
 {
     struct scan *second;
-    ck_assert_int_eq(scan_open(&second, path, places, PLACES), ST_LOCKED);
+    ck_assert_int_eq(scan_open(&second, path, locations, LOCATIONS), ST_LOCKED);
     ck_assert_ptr_null(second);
     /* and has not harmed the first */
     put("/a", 0, 0);
@@ -243,13 +243,15 @@ START_TEST(an_interrupted_run_is_begun_anew)
     (void)snprintf(other, sizeof other, "%s/other", dir);
     if (child == 0) {
         struct scan *left;
-        _exit(scan_open(&left, other, places, PLACES) == ST_OK ? 0 : 1); /* dies without closing */
+        _exit(scan_open(&left, other, locations, LOCATIONS) == ST_OK
+                  ? 0
+                  : 1); /* dies without closing */
     }
     int status;
     ck_assert_int_eq(waitpid(child, &status, 0), child);
     ck_assert_int_eq(status, 0);
     struct scan *again;
-    ck_assert_int_eq(scan_open(&again, other, places, PLACES), ST_OK);
+    ck_assert_int_eq(scan_open(&again, other, locations, LOCATIONS), ST_OK);
     struct scan_reader *reader = scan_reader_new(again);
     struct scan_group group = {0};
     ck_assert_int_eq(scan_next(reader, &group), ST_NOT_FOUND);

@@ -51,9 +51,10 @@ static void end(void)
 
 static struct owner_claim claim_for(const struct epoch *turn, const struct epoch *saw)
 {
-    struct owner_claim claim = {.owner = {.epoch = *turn, .place = "v1:1/sv00", .master = "m1:1"},
-                                .epoch = *turn,
-                                .expected = *saw};
+    struct owner_claim claim = {
+        .owner = {.epoch = *turn, .location = "v1:1/sv00", .master = "m1:1"},
+        .epoch = *turn,
+        .expected = *saw};
     memcpy(claim.owner.store, STORE, sizeof claim.owner.store);
     return claim;
 }
@@ -298,7 +299,7 @@ START_TEST(a_restart_keeps_owner_and_number)
     } while (loop_now_ms() - began > 700);
     ck_assert_str_eq(owner_of(1).epoch.id, first.id);
     ck_assert_uint_eq(owner_of(1).epoch.number, 77);
-    ck_assert_str_eq(owner_of(1).place, "v1:1/sv00");
+    ck_assert_str_eq(owner_of(1).location, "v1:1/sv00");
     ck_assert_int_eq(claim(&second, &later), ST_CONFLICT); /* the owner may be there still */
     ck_assert_int_eq(put_by("b", &later), ST_OK);
     claim_soon(&second, &later);
@@ -310,14 +311,14 @@ START_TEST(a_new_subvolume)
 {
     struct owner_claim root = claim_for(&first, &nobody);
     struct store_op where = at_by("a", &second);
-    memcpy(root.owner.place, "v1:1", sizeof "v1:1");
+    memcpy(root.owner.location, "v1:1", sizeof "v1:1");
     ck_assert_int_eq(owners_claim(all, 0, &root, why), ST_OK);
     where.subvolume = 2;
     ck_assert_int_eq(put_at(&where, "text", NULL), ST_NOT_LEADER);
     where.epoch = first;
     ck_assert_int_eq(put_at(&where, "text", NULL), ST_OK);
     ck_assert_str_eq(owner_on_disk("sv01").epoch.id, first.id);
-    ck_assert_str_eq(owner_on_disk("sv01").place, "v1:1/sv01");
+    ck_assert_str_eq(owner_on_disk("sv01").location, "v1:1/sv01");
 }
 END_TEST
 

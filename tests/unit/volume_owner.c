@@ -27,7 +27,7 @@ static struct epoch turn(const char *id, uint64_t number)
 static enum status claim(const char *id, uint64_t number, struct epoch saw)
 {
     struct owner_claim asked = {
-        .owner = {.store = STORE, .epoch = turn(id, number), .place = "v", .master = "m:1"},
+        .owner = {.store = STORE, .epoch = turn(id, number), .location = "v", .master = "m:1"},
         .epoch = turn(id, number),
         .expected = saw};
     return owners_claim(all, 0, &asked, why);

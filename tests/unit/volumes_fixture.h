@@ -41,7 +41,7 @@ static inline void no_volumes(void)
     volumes_free(NULL);
 }
 
-#define ck_state(place, state) ck_assert_int_eq(volumes_state(volumes, place), state)
+#define ck_state(location, state) ck_assert_int_eq(volumes_state(volumes, location), state)
 
 /* --- health checks --- */
 
@@ -84,13 +84,13 @@ static inline void checked_subvolume(size_t i, const char *name, enum volume_sta
 
 /* --- readers --- */
 
-/* Whether readers are told that the copy at `place` may be late. */
-static inline bool hesitates(const char *place)
+/* Whether readers are told that the copy at `location` may be late. */
+static inline bool hesitates(const char *location)
 {
     struct key any = {.len = 2, .bytes = "/k"};
     struct replica_status copy;
     struct buf text = BUF_INIT;
-    (void)volumes_lookup(volumes, &any, 1, &place, 1, &text, &copy, &(uint64_t){0});
+    (void)volumes_lookup(volumes, &any, 1, &location, 1, &text, &copy, &(uint64_t){0});
     ck_assert_uint_eq(copy.len, text.len);
     buf_free(&text);
     return copy.lagging;

@@ -465,13 +465,13 @@ bool owners_disk_has_objects(int root)
 /* --- Changes --- */
 
 /* Returns true if `heir` may own a disk without a claim. If other shards own the disk, they must
- * know it by the same store and place. Otherwise it must be empty. */
+ * know it by the same store and location. Otherwise it must be empty. */
 static bool may_inherit(const struct disk_owner *owners, int root, const struct owner *heir)
 {
     if (!owners->first)
         return !owners_disk_has_objects(root);
     const struct owner *other = &owners->first->owner;
-    return !strcmp(other->store, heir->store) && !strcmp(other->place, heir->place);
+    return !strcmp(other->store, heir->store) && !strcmp(other->location, heir->location);
 }
 
 /*
@@ -490,9 +490,9 @@ static enum status inherit_owner(const struct owners_change *change, struct disk
     if (change->subvolume == 0 || !shard)
         return ST_NOT_LEADER;
     path_subvolume_name(change->subvolume, name);
-    size_t len = strlen(owner.place);
-    if ((size_t)snprintf(owner.place + len, sizeof owner.place - len, "/%s", name) >=
-        sizeof owner.place - len)
+    size_t len = strlen(owner.location);
+    if ((size_t)snprintf(owner.location + len, sizeof owner.location - len, "/%s", name) >=
+        sizeof owner.location - len)
         return ST_INTERNAL;
     (void)pthread_rwlock_wrlock(&owners->changes);
     enum status st = ST_OK;

@@ -58,9 +58,9 @@ int master_request_send(const struct master_request *request, const char *master
 
 void master_request_add_replica(struct buf *body, unsigned subvolume, const char *path)
 {
-    char name[PATH_SUBVOLUME_NAME], place[PATH_SUBVOLUME_NAME + 1];
+    char name[PATH_SUBVOLUME_NAME], location[PATH_SUBVOLUME_NAME + 1];
     path_subvolume_name(subvolume, name);
-    (void)snprintf(place, sizeof place, "%s%s", name[0] ? "/" : "", name);
-    json_put_text(body, "place", place);
+    (void)snprintf(location, sizeof location, "%s%s", name[0] ? "/" : "", name);
+    json_put_text(body, "place", location);
     json_put_text(body, "path", path);
 }

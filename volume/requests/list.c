@@ -70,17 +70,17 @@ void list_start(struct service *service, struct http_request *req, struct path *
     begin(service, req, path, LIST_DIRECTORY);
 }
 
-/* Starts a listing for the disk that the `place` parameter names, such as "/svXX". The default is
- * the volume's top directory (--dir). */
+/* Starts a listing for the disk that the `location` parameter names, such as "/svXX". The default
+ * is the volume's top directory (--dir). */
 static void begin_for_disk(struct service *service, struct http_request *req, enum list_kind kind)
 {
-    char place[PATH_LIMIT] = "";
-    long place_len = flow_query(req, "place", place, sizeof place);
+    char location[PATH_LIMIT] = "";
+    long location_len = flow_query(req, "place", location, sizeof location);
     struct path *path = malloc(sizeof *path);
-    enum status st = !path            ? ST_NO_MEMORY
-                     : place_len < -1 ? ST_BAD_REQUEST
-                     : place_len > 0  ? path_parse(path, place, (size_t)place_len)
-                                      : path_parse(path, "/", 1);
+    enum status st = !path               ? ST_NO_MEMORY
+                     : location_len < -1 ? ST_BAD_REQUEST
+                     : location_len > 0  ? path_parse(path, location, (size_t)location_len)
+                                         : path_parse(path, "/", 1);
     if (!st) {
         begin(service, req, path, kind);
         return;

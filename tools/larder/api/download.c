@@ -267,9 +267,10 @@ static bool is_lost(struct get *get)
     enum status st;
     info_init(&info);
     const struct record *record = &info.record;
-    bool lost = info_fetch_quietly(get->client, &get->key, &info, &st) && record->place_count > 0;
-    for (size_t i = 0; lost && i < record->place_count; i++)
-        lost = record_bad_bits(record) & record_place_bit(record, record->places[i]);
+    bool lost =
+        info_fetch_quietly(get->client, &get->key, &info, &st) && record->location_count > 0;
+    for (size_t i = 0; lost && i < record->location_count; i++)
+        lost = record_bad_bits(record) & record_location_bit(record, record->locations[i]);
     info_free(&info);
     return lost;
 }

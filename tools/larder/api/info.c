@@ -62,10 +62,10 @@ static enum naming parse_naming(const struct json *json)
     return text && naming_parse(text, &naming) ? naming : NAMING_LARDER;
 }
 
-/* Passes each replica location in `list` to `add`, such as record_add_place(), which copies the
+/* Passes each replica location in `list` to `add`, such as record_add_location(), which copies the
  * string. */
 static enum status parse_locations(const struct json *list, struct record *record,
-                                   enum status (*add)(struct record *record, const char *place))
+                                   enum status (*add)(struct record *record, const char *location))
 {
     enum status st = ST_OK;
     for (size_t i = 0; i < json_count(list) && !st; i++) {
@@ -75,12 +75,12 @@ static enum status parse_locations(const struct json *list, struct record *recor
     return st;
 }
 
-static uint64_t parse_bits(const struct json *places, const struct record *record)
+static uint64_t parse_bits(const struct json *locations, const struct record *record)
 {
     uint64_t bits = 0;
-    for (size_t i = 0; i < json_count(places); i++) {
-        const char *place = json_text(json_item(places, i));
-        bits |= place ? record_place_bit(record, place) : 0;
+    for (size_t i = 0; i < json_count(locations); i++) {
+        const char *location = json_text(json_item(locations, i));
+        bits |= location ? record_location_bit(record, location) : 0;
     }
     return bits;
 }
@@ -92,9 +92,10 @@ static enum status parse_garbage(const struct json *list, struct record *record)
     enum status st = ST_OK;
     for (size_t i = 0; i < json_count(list) && !st; i++) {
         const struct json *copy = json_item(list, i);
-        const char *place = json_text(json_member(copy, "volume"));
+        const char *location = json_text(json_member(copy, "volume"));
         uint64_t generation = (uint64_t)json_int(json_member(copy, "generation"), 0);
-        st = place ? record_add_garbage(record, generation, parse_naming(copy), place) : ST_CORRUPT;
+        st = location ? record_add_garbage(record, generation, parse_naming(copy), location)
+                      : ST_CORRUPT;
     }
     return st;
 }
@@ -138,7 +139,7 @@ static enum status parse_info(const struct json *json, struct info *info)
     record->has_tombstone = json_int(json_member(json, "tombstone"), -1) >= 0;
     record->tombstone = json_unsigned(json, "tombstone");
     if (!st)
-        st = parse_locations(json_member(json, "volumes"), record, record_add_place);
+        st = parse_locations(json_member(json, "volumes"), record, record_add_location);
     record->bad.missing = parse_bits(json_member(json, "missing"), record);
     record->bad.corrupt = parse_bits(json_member(json, "corrupt"), record);
     if (!st)
@@ -330,8 +331,8 @@ static bool same_strings(char *const *a, size_t a_count, char *const *b, size_t 
 bool info_is_elsewhere(const struct info *info)
 {
     const struct record *record = &info->record;
-    return info_is_visible(record) &&
-           !same_strings(record->places, record->place_count, info->wanted, info->wanted_count);
+    return info_is_visible(record) && !same_strings(record->locations, record->location_count,
+                                                    info->wanted, info->wanted_count);
 }
 
 /* Comparing the locations is not enough. If the store has fewer usable volumes than --replicas, an
@@ -350,12 +351,12 @@ bool info_same(const struct info *a, const struct info *b)
     const struct record *y = &b->record;
     if (x->state != y->state || x->generation != y->generation || x->naming != y->naming ||
         strcmp(x->md5, y->md5) != 0 || x->garbage.count != y->garbage.count ||
-        !same_strings(x->places, x->place_count, y->places, y->place_count))
+        !same_strings(x->locations, x->location_count, y->locations, y->location_count))
         return false;
     for (size_t i = 0; i < x->garbage.count; i++) {
         const struct garbage_entry *p = &x->garbage.list[i];
         const struct garbage_entry *q = &y->garbage.list[i];
-        if (p->generation != q->generation || strcmp(p->place, q->place) != 0)
+        if (p->generation != q->generation || strcmp(p->location, q->location) != 0)
             return false;
     }
     return true;

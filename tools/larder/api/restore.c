@@ -5,7 +5,6 @@
 #include <string.h>
 
 #include "common/base/loop.h"
-#include "tools/larder/api/client.h"
 
 enum { IN_VERSIONS = 'v', IN_UNLINKED = 'u' };
 

@@ -655,7 +655,7 @@ static bool are_local(const char *masters)
     return local != NULL;
 }
 
-static int choose_place(struct key_command *key, bool needs_store)
+static int choose_location(struct key_command *key, bool needs_store)
 {
     key->path = key->file ? key->file : default_file;
     if (!!key->path + !!key->store + !!key->master > 1)
@@ -698,7 +698,7 @@ static int run(struct key_command *key, char *const *args, int count)
         return EXIT_TROUBLE;
     if (count == 2)
         key->name = is_anonymous(args[1]) ? ANONYMOUS : args[1];
-    if (!check_options(key, action) || choose_place(key, action == discard_accounts))
+    if (!check_options(key, action) || choose_location(key, action == discard_accounts))
         return EXIT_TROUBLE;
     bool ok = action(key);
     edited_file_close(&key->edited);

@@ -56,8 +56,8 @@ static void add_json(const struct ls *ls, const struct info *info, struct buf *o
         json_put_raw(out, "generation", "null");
     json_put_text(out, "md5", record->md5);
     json_open_array(out, "volumes");
-    for (size_t i = 0; i < record->place_count; i++)
-        json_put_text(out, NULL, record->places[i]);
+    for (size_t i = 0; i < record->location_count; i++)
+        json_put_text(out, NULL, record->locations[i]);
     json_close_array(out);
     if (ls->has_records)
         json_put_bool(out, "few", record->under_replicated || info->under_replicated);
@@ -115,7 +115,7 @@ static void add_line(const struct ls *ls, const struct info *info, struct buf *o
     else if (ls->long_format)
         buf_addf(out, "%-8s %13" PRIu64 " %-32s %2zu%s ", key_state_text(record->state),
                  record->generation, record->md5[0] ? record->md5 : "-",
-                 info->under_replicated ? info->available : record->place_count,
+                 info->under_replicated ? info->available : record->location_count,
                  record->under_replicated || info->under_replicated ? "!" : " ");
     if (ls->sizes || ls->versions)
         add_size(ls, out);

@@ -208,7 +208,7 @@ static void print_move(const struct info *info)
 {
     struct buf line = BUF_INIT;
     key_encode(&line, info->key.bytes, info->key.len);
-    add_locations(&line, info->record.places, info->record.place_count);
+    add_locations(&line, info->record.locations, info->record.location_count);
     add_locations(&line, info->wanted, info->wanted_count);
     buf_addc(&line, '\n');
     output_bytes(buf_text(&line), line.len);

@@ -201,12 +201,12 @@ static enum status rebuild_scan(struct rebuild *rebuild)
     char *path;
     size_t count;
     size_t len = strlen(rebuild->db);
-    const struct place *places = inventory_places(rebuild->inventory, &count);
+    const struct location *locations = inventory_locations(rebuild->inventory, &count);
     while (len > 1 && rebuild->db[len - 1] == '/')
         len--;
     if (asprintf(&path, "%.*s.rebuild-scan", (int)len, rebuild->db) < 0)
         return ST_NO_MEMORY;
-    enum status st = scan_open(&rebuild->scan, path, places, count);
+    enum status st = scan_open(&rebuild->scan, path, locations, count);
     if (!st)
         st = walk_run(rebuild->inventory, rebuild->threads, true, rebuild->scan, &rebuild->found);
     free(path);

@@ -31,8 +31,8 @@
 
 /* The result of probing one replica. */
 struct replica {
-    const char *location;          /* The location in the record. */
-    char address[INVENTORY_PLACE]; /* The address to which the request was sent. */
+    const char *location;             /* The location in the record. */
+    char address[INVENTORY_LOCATION]; /* The address to which the request was sent. */
     struct volume_copy copy;
     bool responded;
     bool corrupt; /* Whether the index marks the replica as corrupt. */
@@ -55,7 +55,7 @@ static void probe_replica(struct http_fetcher *fetcher, const struct inventory *
 {
     const struct record *record = &info->record;
     replica->location = location;
-    replica->corrupt = record->bad.corrupt & record_place_bit(record, location);
+    replica->corrupt = record->bad.corrupt & record_location_bit(record, location);
     inventory_address(volumes, location, replica->address);
     replica->responded =
         volume_head_promptly(fetcher, replica->address, &info->key, record->generation,
@@ -142,14 +142,14 @@ static bool probe_replicas(struct http_fetcher *fetcher, const struct inventory 
                            const struct info *info, int64_t size, struct probes *probes)
 {
     const struct record *record = &info->record;
-    struct replica *replicas = calloc(record->place_count + 1, sizeof *replicas);
-    *probes = (struct probes){.replicas = replicas, .count = replicas ? record->place_count : 0};
+    struct replica *replicas = calloc(record->location_count + 1, sizeof *replicas);
+    *probes = (struct probes){.replicas = replicas, .count = replicas ? record->location_count : 0};
     if (!replicas) {
         output_error("%s", status_text(ST_NO_MEMORY));
         return false;
     }
     for (size_t i = 0; i < probes->count; i++)
-        probe_replica(fetcher, volumes, info, record->places[i], &replicas[i]);
+        probe_replica(fetcher, volumes, info, record->locations[i], &replicas[i]);
     /* If the replicas differ in size, do not compare them with the size that the master lists. If
      * the index has no size for an object, the master gets the size from one replica, which may be
      * the corrupt one. */
@@ -262,7 +262,7 @@ static void print_pending_work(const struct info *info)
     if (record->garbage.count)
         say("to remove:\n");
     for (size_t i = 0; i < record->garbage.count; i++)
-        say("  %s generation %" PRIu64 "\n", record->garbage.list[i].place,
+        say("  %s generation %" PRIu64 "\n", record->garbage.list[i].location,
             record->garbage.list[i].generation);
 }
 
@@ -284,7 +284,7 @@ static bool print_key(struct client *client, struct http_fetcher *fetcher,
         print_record(info);
         add_properties(client, info, false, &out);
         say("%s", buf_text(&out));
-        say("copies:     %zu%s\n", info->record.place_count,
+        say("copies:     %zu%s\n", info->record.location_count,
             info->record.under_replicated ? " (fewer than wanted)" : "");
         (void)fflush(stdout); /* A volume server may take seconds to respond. */
         ok = probe_replicas(fetcher, volumes, info, find_size(client, info), &probes);

@@ -29,7 +29,6 @@
 #include "common/format/key.h"
 #include "common/format/version.h"
 #include "tools/larder/api/client.h"
-#include "tools/larder/api/info.h"
 #include "tools/larder/api/wait.h"
 #include "tools/larder/recovery/examine.h"
 #include "tools/larder/recovery/inventory.h"
@@ -103,7 +102,7 @@ static void add_json(struct buf *out, const struct key *key, const struct findin
     if (version[0])
         json_put_text(out, "version", version);
     json_put_text(out, "problem", problem_name(finding->problem));
-    json_put_text(out, "volume", finding->place);
+    json_put_text(out, "volume", finding->location);
     json_put_uint(out, "generation", finding->generation);
     json_put_text(out, "detail", finding->detail);
     json_close_object(out);
@@ -118,8 +117,8 @@ static void add_line(struct buf *out, const struct key *key, const struct findin
     char version[VERSION_ID_TEXT];
     buf_addf(out, "%-9s ", problem_name(finding->problem));
     history_name(out, key, version);
-    if (finding->place[0])
-        buf_addf(out, " on %s", finding->place);
+    if (finding->location[0])
+        buf_addf(out, " on %s", finding->location);
     if (version[0])
         buf_addf(out, ", version %s", version);
     else if (finding->generation)
@@ -472,8 +471,8 @@ static enum status verify_begin(struct verify *verify)
         st = inventory_confirm(verify->inventory, verify->client);
     if (st)
         return st;
-    const struct place *places = inventory_places(verify->inventory, &count);
-    st = scan_open_temporary(&verify->scan, verify->scratch, places, count);
+    const struct location *locations = inventory_locations(verify->inventory, &count);
+    st = scan_open_temporary(&verify->scan, verify->scratch, locations, count);
     const struct reconcile_options options = {verify->client, verify->master, &verify->topology,
                                               verify->inventory, verify->adopt};
     if (!st && restored)

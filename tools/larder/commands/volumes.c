@@ -15,7 +15,6 @@
 #include "common/base/json.h"
 #include "common/base/loop.h"
 #include "common/base/options.h"
-#include "common/format/key.h"
 #include "common/format/placement.h"
 #include "common/format/url.h"
 #include "common/format/zoning.h"

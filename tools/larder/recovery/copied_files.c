@@ -26,8 +26,8 @@ static bool has_other_content(struct http_fetcher *fetcher, const struct invento
     for (size_t i = 0; i < group->files.count; i++) {
         const struct scan_file *file = &group->files.items[i];
         struct volume_copy copy;
-        char address[INVENTORY_PLACE], why[VOLUME_WHY];
-        inventory_address(inventory, file->place, address);
+        char address[INVENTORY_LOCATION], why[VOLUME_WHY];
+        inventory_address(inventory, file->location, address);
         if (volume_read(fetcher, address, &group->key, 0, file->naming, &copy, NULL, NULL, why) ||
             !copy.exists)
             continue;

@@ -53,13 +53,13 @@ static bool is_version(const struct key *key, const struct scan_file *file, uint
            (file->naming == naming || (generation == 0 && name_is_same_in_both(key)));
 }
 
-/* Returns the file that holds the record's version at `place`, or NULL if there is none. */
+/* Returns the file that holds the record's version at `location`, or NULL if there is none. */
 static struct scan_file *find_replica(const struct scan_group *group, const struct record *record,
-                                      const char *place)
+                                      const char *location)
 {
     for (size_t i = 0; i < group->files.count; i++) {
         struct scan_file *file = &group->files.items[i];
-        if (strcmp(file->place, place) == 0 &&
+        if (strcmp(file->location, location) == 0 &&
             is_version(&group->key, file, record->generation, record->naming))
             return file;
     }
@@ -78,7 +78,7 @@ struct comparison {
 };
 
 PRINTF_LIKE(5, 6)
-static void add_finding(struct comparison *comparison, enum problem problem, const char *place,
+static void add_finding(struct comparison *comparison, enum problem problem, const char *location,
                         uint64_t generation, const char *format, ...)
 {
     struct findings *findings = comparison->findings;
@@ -92,7 +92,7 @@ static void add_finding(struct comparison *comparison, enum problem problem, con
     struct finding *finding = &list[findings->count++];
     finding->problem = problem;
     finding->generation = generation;
-    (void)snprintf(finding->place, sizeof finding->place, "%s", place);
+    (void)snprintf(finding->location, sizeof finding->location, "%s", location);
     va_list args;
     va_start(args, format);
     (void)vsnprintf(finding->detail, sizeof finding->detail, format, args);
@@ -111,14 +111,14 @@ static bool check_replica(struct comparison *comparison, const struct scan_file 
 {
     const char *md5 = comparison->record->md5;
     if (file->has_expected && file->expected != file->size)
-        add_finding(comparison, PROBLEM_SIZE, file->place, file->generation,
+        add_finding(comparison, PROBLEM_SIZE, file->location, file->generation,
                     "%" PRIu64 " bytes, but should have %" PRIu64, file->size, file->expected);
     else if (file->size == 0 && !file->has_expected && !naming_is_marker(file->naming) &&
              strcmp(md5, MD5_OF_EMPTY) != 0)
-        add_finding(comparison, PROBLEM_SIZE, file->place, file->generation,
+        add_finding(comparison, PROBLEM_SIZE, file->location, file->generation,
                     "empty, but the object is not");
     else if (md5[0] && file->md5[0] && strcmp(md5, file->md5) != 0)
-        add_finding(comparison, PROBLEM_MD5, file->place, file->generation,
+        add_finding(comparison, PROBLEM_MD5, file->location, file->generation,
                     "its MD5 is %s, but the index has %s", file->md5, md5);
     else
         return true;
@@ -130,12 +130,12 @@ static void check_against(struct comparison *comparison, const struct scan_file 
                           const struct scan_file *other)
 {
     if (file->size != other->size)
-        add_finding(comparison, PROBLEM_SIZE, file->place, file->generation,
+        add_finding(comparison, PROBLEM_SIZE, file->location, file->generation,
                     "%" PRIu64 " bytes, but the replica on %s has %" PRIu64, file->size,
-                    other->place, other->size);
+                    other->location, other->size);
     else if (file->md5[0] && other->md5[0] && strcmp(file->md5, other->md5) != 0)
-        add_finding(comparison, PROBLEM_MD5, file->place, file->generation,
-                    "its MD5 is %s, but the replica on %s has %s", file->md5, other->place,
+        add_finding(comparison, PROBLEM_MD5, file->location, file->generation,
+                    "its MD5 is %s, but the replica on %s has %s", file->md5, other->location,
                     other->md5);
 }
 
@@ -163,24 +163,25 @@ static const struct scan_file *most_common(const struct scan_file *const *files,
 static void check_replicas(struct comparison *comparison)
 {
     const struct record *record = comparison->record;
-    const struct scan_file **intact = calloc(record->place_count + 1, sizeof(struct scan_file *));
+    const struct scan_file **intact =
+        calloc(record->location_count + 1, sizeof(struct scan_file *));
     size_t intact_count = 0;
     if (!intact) {
         comparison->st = ST_NO_MEMORY;
         return;
     }
-    for (size_t i = 0; i < record->place_count; i++) {
-        const char *place = record->places[i];
-        uint64_t bit = record_place_bit(record, place);
+    for (size_t i = 0; i < record->location_count; i++) {
+        const char *location = record->locations[i];
+        uint64_t bit = record_location_bit(record, location);
         struct bad_replicas *bad = &comparison->findings->bad;
-        if (inventory_excludes(comparison->inventory, place)) {
+        if (inventory_excludes(comparison->inventory, location)) {
             bad->missing |= record->bad.missing & bit;
             bad->corrupt |= record->bad.corrupt & bit;
             continue;
         }
-        const struct scan_file *file = find_replica(comparison->group, record, place);
+        const struct scan_file *file = find_replica(comparison->group, record, location);
         if (!file) {
-            add_finding(comparison, PROBLEM_MISSING, place, record->generation,
+            add_finding(comparison, PROBLEM_MISSING, location, record->generation,
                         "the replica does not exist");
             bad->missing |= bit;
         } else if (!check_replica(comparison, file)) {
@@ -205,7 +206,7 @@ static void check_replicas(struct comparison *comparison)
         !bad_replicas_equal(comparison->findings->bad, record->bad);
     if (record->under_replicated)
         add_finding(comparison, PROBLEM_UNDER_REPLICATED, "", record->generation,
-                    "too few replicas (%zu)", record->place_count);
+                    "too few replicas (%zu)", record->location_count);
 }
 
 /* Adds a finding for each tombstone that covers the record's version. The master always gives a new
@@ -217,10 +218,11 @@ static void check_tombstones(struct comparison *comparison)
     const struct scan_list *list = &comparison->group->tombstones;
     for (size_t i = 0; i < list->count; i++)
         if (list->items[i].generation >= comparison->record->generation)
-            add_finding(
-                comparison, PROBLEM_TOMBSTONE, list->items[i].place, comparison->record->generation,
-                "its tombstone covers generation %" PRIu64 ", so a rebuild would lose the object",
-                list->items[i].generation);
+            add_finding(comparison, PROBLEM_TOMBSTONE, list->items[i].location,
+                        comparison->record->generation,
+                        "its tombstone covers generation %" PRIu64
+                        ", so a rebuild would lose the object",
+                        list->items[i].generation);
 }
 
 /* Returns whether the record lists the file as a replica or as garbage. Returns false if there is
@@ -229,11 +231,11 @@ static bool is_accounted_for(const struct key *key, const struct record *record,
                              const struct scan_file *file)
 {
     if (info_is_visible(record) && is_version(key, file, record->generation, record->naming) &&
-        record_has_place(record, file->place))
+        record_has_location(record, file->location))
         return true;
     for (size_t i = 0; record && i < record->garbage.count; i++) {
         const struct garbage_entry *copy = &record->garbage.list[i];
-        if (strcmp(copy->place, file->place) == 0 &&
+        if (strcmp(copy->location, file->location) == 0 &&
             is_version(key, file, copy->generation, copy->naming))
             return true;
     }
@@ -255,7 +257,7 @@ enum status examine_compare(const struct inventory *inventory, struct version_re
         const struct scan_file *file = &group->files.items[i];
         if (!is_accounted_for(&group->key, records.home, file) &&
             !is_accounted_for(&group->key, records.alternate, file))
-            add_finding(&comparison, PROBLEM_EXTRA, file->place, file->generation,
+            add_finding(&comparison, PROBLEM_EXTRA, file->location, file->generation,
                         "%" PRIu64 " bytes that the index does not refer to", file->size);
     }
     return comparison.st;
@@ -323,9 +325,9 @@ static enum status refresh_file(struct examiner *examiner, struct scan_file *fil
 {
     struct volume_copy copy;
     char why[VOLUME_WHY];
-    char address[INVENTORY_PLACE];
+    char address[INVENTORY_LOCATION];
     const struct key *key = &examiner->fresh.key;
-    inventory_address(examiner->options.inventory, file->place, address);
+    inventory_address(examiner->options.inventory, file->location, address);
     enum status st =
         deep ? volume_read(examiner->fetcher, address, key, file->generation, file->naming, &copy,
                            throttle_read, examiner->options.throttle, why)
@@ -356,19 +358,20 @@ static enum status refresh_files(struct examiner *examiner, const struct record 
     fresh->files.count = 0;
     for (size_t i = 0; i < examiner->scanned.files.count && !st; i++)
         st = scan_list_add(&fresh->files, &examiner->scanned.files.items[i]);
-    for (size_t i = 0; i < record->place_count && !st; i++) {
-        const struct scan_file copy = {
-            .place = record->places[i], .generation = record->generation, .naming = record->naming};
-        if (!inventory_excludes(examiner->options.inventory, copy.place) &&
-            !find_replica(fresh, record, copy.place))
+    for (size_t i = 0; i < record->location_count && !st; i++) {
+        const struct scan_file copy = {.location = record->locations[i],
+                                       .generation = record->generation,
+                                       .naming = record->naming};
+        if (!inventory_excludes(examiner->options.inventory, copy.location) &&
+            !find_replica(fresh, record, copy.location))
             st = scan_list_add(&fresh->files, &copy);
     }
     for (size_t i = 0; i < fresh->files.count && !st; i++) {
         struct scan_file file = fresh->files.items[i];
         bool is_replica = is_version(&fresh->key, &file, record->generation, record->naming) &&
-                          record_has_place(record, file.place);
+                          record_has_location(record, file.location);
         bool exists = false;
-        bool reads = deep || (record->bad.corrupt & record_place_bit(record, file.place));
+        bool reads = deep || (record->bad.corrupt & record_location_bit(record, file.location));
         st = refresh_file(examiner, &file, is_replica && reads, &exists);
         if (exists)
             fresh->files.items[kept++] = file;
@@ -382,8 +385,8 @@ static enum status refresh_files(struct examiner *examiner, const struct record 
 static bool needs_reading(const struct scan_group *group, const struct record *record)
 {
     const struct scan_file *previous = NULL;
-    for (size_t i = 0; i < record->place_count && record->md5[0]; i++) {
-        const struct scan_file *file = find_replica(group, record, record->places[i]);
+    for (size_t i = 0; i < record->location_count && record->md5[0]; i++) {
+        const struct scan_file *file = find_replica(group, record, record->locations[i]);
         if (file && previous && file->size != previous->size)
             return true;
         previous = file ? file : previous;
@@ -423,7 +426,7 @@ static enum status refresh_tombstones(struct examiner *examiner, const struct re
         if (search.tombstone.generation < record->generation)
             continue;
         st = tombstones_read(examiner->fetcher, inventory_volume(inventory, volume),
-                             inventory_disk(inventory, volume, search.tombstone.place),
+                             inventory_disk(inventory, volume, search.tombstone.location),
                              compare_tombstone, &search, why);
         if (st)
             output_error("could not read the tombstones: %s", why);

@@ -43,7 +43,7 @@ struct finding {
     enum problem problem;
     uint64_t generation; /* The generation of the affected file. */
     /* The file's location, or "" if the problem affects the whole key. */
-    char place[VOLUME_NAME_MAX + 16];
+    char location[VOLUME_NAME_MAX + 16];
     char detail[160]; /* A description for the user, truncated if necessary. */
 };
 

@@ -107,7 +107,8 @@ static enum status copy_record(struct record *to, const struct key *key, const s
  * The tombstone and all other garbage stay behind. */
 static enum status move_version(struct record *to, struct record *from)
 {
-    enum status st = record_set_places(to, (const char *const *)from->places, from->place_count);
+    enum status st =
+        record_set_locations(to, (const char *const *)from->locations, from->location_count);
     to->state = from->state;
     to->generation = from->generation;
     to->naming = from->naming;
@@ -119,13 +120,13 @@ static enum status move_version(struct record *to, struct record *from)
     for (size_t i = from->garbage.count; i-- > 0 && !st;) {
         const struct garbage_entry *file = &from->garbage.list[i];
         if (file->generation == to->generation &&
-            !(st = record_add_garbage(to, file->generation, file->naming, file->place)))
+            !(st = record_add_garbage(to, file->generation, file->naming, file->location)))
             record_drop_file(from, file);
     }
     from->under_replicated = from->suspect = false;
     from->md5_pending = 0;
     from->state = from->has_tombstone ? KEY_DELETED : KEY_ABSENT;
-    return st ? st : record_set_places(from, NULL, 0);
+    return st ? st : record_set_locations(from, NULL, 0);
 }
 
 static enum status store(const struct history *history, struct history_entry entry)
@@ -249,8 +250,8 @@ enum status history_finish(struct history *history, enum status st)
 }
 
 /* Places a version other than the null version, or a sidecar. `stored` are its earlier records. */
-static enum status place(struct history *history, const struct key *home,
-                         struct version_records stored, struct held_record *version)
+static enum status location(struct history *history, const struct key *home,
+                            struct version_records stored, struct held_record *version)
 {
     struct held_record *own = &history->own;
     struct record *record = &version->record;
@@ -329,7 +330,7 @@ enum status history_add(struct history *history, struct scan_group *group,
         return ST_OK;
     }
     if (!st)
-        st = place(history, &group->key, stored, &version);
+        st = location(history, &group->key, stored, &version);
     record_free(&version.record);
     return st;
 }

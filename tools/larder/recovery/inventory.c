@@ -48,8 +48,8 @@ struct inventory {
     size_t excluded_count;
     struct name *unlisted; /* The store's volumes that are missing from `volumes`. */
     size_t unlisted_count, unlisted_capacity;
-    struct place *places;
-    size_t place_count, place_capacity;
+    struct location *locations;
+    size_t location_count, location_capacity;
     char store[IDENTITY_SIZE + 1]; /* The store's ID, or "" if no volume has reported one. */
     struct epoch *epochs; /* The epochs in which the store's indexes wrote to the volumes. */
     size_t epoch_count, epoch_capacity;
@@ -62,60 +62,62 @@ struct inventory {
 
 /* --- Names --- */
 
-/* Returns whether `place` is `volume` itself or one of its disks, "VOLUME/svXX". */
-static bool is_on(const char *place, const char *volume)
+/* Returns whether `location` is `volume` itself or one of its disks, "VOLUME/svXX". */
+static bool is_on(const char *location, const char *volume)
 {
     size_t len = strlen(volume);
-    if (strncmp(place, volume, len) != 0)
+    if (strncmp(location, volume, len) != 0)
         return false;
-    return place[len] == 0 || (place[len] == '/' && inventory_is_disk_name(place + len + 1));
+    return location[len] == 0 ||
+           (location[len] == '/' && inventory_is_disk_name(location + len + 1));
 }
 
-/* Returns whether `place` is on one of the inventory's volumes. Both names and addresses match,
+/* Returns whether `location` is on one of the inventory's volumes. Both names and addresses match,
  * because the user may have typed either. */
-static bool is_listed(const struct inventory *inventory, const char *place)
+static bool is_listed(const struct inventory *inventory, const char *location)
 {
     for (size_t i = 0; i < inventory->count; i++)
-        if (is_on(place, inventory->volumes[i].name) || is_on(place, inventory->volumes[i].address))
+        if (is_on(location, inventory->volumes[i].name) ||
+            is_on(location, inventory->volumes[i].address))
             return true;
     return false;
 }
 
-/* Returns whether `place` equals a name in `list` or is a disk of one. */
-static bool is_among(const struct name *list, size_t count, const char *place)
+/* Returns whether `location` equals a name in `list` or is a disk of one. */
+static bool is_among(const struct name *list, size_t count, const char *location)
 {
     for (size_t i = 0; i < count; i++)
-        if (is_on(place, list[i].text))
+        if (is_on(location, list[i].text))
             return true;
     return false;
 }
 
-bool inventory_excludes(const struct inventory *inventory, const char *place)
+bool inventory_excludes(const struct inventory *inventory, const char *location)
 {
-    char resolved[INVENTORY_PLACE];
+    char resolved[INVENTORY_LOCATION];
     if (!inventory->excluded_count)
         return false;
-    inventory_address(inventory, place, resolved);
-    return is_among(inventory->excluded, inventory->excluded_count, place) ||
+    inventory_address(inventory, location, resolved);
+    return is_among(inventory->excluded, inventory->excluded_count, location) ||
            is_among(inventory->excluded, inventory->excluded_count, resolved);
 }
 
 /* One volume's name may be a prefix of another's, as with "host:1" and "host:1/path". The longest
  * match wins. */
-void inventory_address(const struct inventory *inventory, const char *place,
-                       char resolved[INVENTORY_PLACE])
+void inventory_address(const struct inventory *inventory, const char *location,
+                       char resolved[INVENTORY_LOCATION])
 {
     const char *address = "";
     size_t best = 0;
     for (size_t i = 0; i < inventory->count; i++) {
         size_t len = strlen(inventory->names[i]);
-        if (len > best && strncmp(place, inventory->names[i], len) == 0 &&
-            (place[len] == 0 || place[len] == '/')) {
+        if (len > best && strncmp(location, inventory->names[i], len) == 0 &&
+            (location[len] == 0 || location[len] == '/')) {
             address = inventory->volumes[i].address;
             best = len;
         }
     }
-    (void)snprintf(resolved, INVENTORY_PLACE, "%s%s", address, place + best);
+    (void)snprintf(resolved, INVENTORY_LOCATION, "%s%s", address, location + best);
 }
 
 bool inventory_is_disk_name(const char *name)
@@ -185,7 +187,7 @@ void inventory_free(struct inventory *inventory)
     free(inventory->excluded);
     free(inventory->volumes);
     free((void *)inventory->names);
-    free(inventory->places);
+    free(inventory->locations);
     free(inventory->epochs);
     json_free(inventory->reported);
     free(inventory);
@@ -353,14 +355,15 @@ struct probe {
 static void check_disk(void *arg, const char *name, const struct json *disk)
 {
     struct probe *probe = arg;
-    char place[INVENTORY_PLACE];
-    (void)snprintf(place, sizeof place, "%s%s%.40s", probe->volume->name, *name ? "/" : "", name);
+    char location[INVENTORY_LOCATION];
+    (void)snprintf(location, sizeof location, "%s%s%.40s", probe->volume->name, *name ? "/" : "",
+                   name);
     if (strcmp(string_member(disk, "state"), "missing") != 0 ||
-        inventory_excludes(probe->inventory, place))
+        inventory_excludes(probe->inventory, location))
         return;
     output_error("the disk %s is missing (not mounted?). Mount it, or add '--without %s' to ignore "
                  "its files",
-                 place, place);
+                 location, location);
     probe->st = ST_UNAVAILABLE;
 }
 
@@ -390,19 +393,19 @@ static enum status apply_health(struct probe *probe, const struct json *health)
 
 /* Adds a location to scan, unless it is excluded. `subvolume` is "" for the volume's top
  * directory. */
-static enum status add_place(struct inventory *inventory, size_t volume, const char *subvolume)
+static enum status add_location(struct inventory *inventory, size_t volume, const char *subvolume)
 {
-    struct place place = {.volume = volume};
-    (void)snprintf(place.name, sizeof place.name, "%s%s%s", inventory->names[volume],
+    struct location location = {.volume = volume};
+    (void)snprintf(location.name, sizeof location.name, "%s%s%s", inventory->names[volume],
                    *subvolume ? "/" : "", subvolume);
-    if (inventory_excludes(inventory, place.name))
+    if (inventory_excludes(inventory, location.name))
         return ST_OK;
-    struct place *places = grow_list(inventory->places, inventory->place_count,
-                                     &inventory->place_capacity, sizeof *places);
-    if (!places)
+    struct location *locations = grow_list(inventory->locations, inventory->location_count,
+                                           &inventory->location_capacity, sizeof *locations);
+    if (!locations)
         return ST_NO_MEMORY;
-    inventory->places = places;
-    places[inventory->place_count++] = place;
+    inventory->locations = locations;
+    locations[inventory->location_count++] = location;
     return ST_OK;
 }
 
@@ -614,11 +617,11 @@ static enum status probe_volume(struct inventory *inventory, size_t i, struct ht
     if (!st && health)
         st = apply_health(&probe, health);
     if (!st)
-        st = add_place(inventory, i, "");
+        st = add_location(inventory, i, "");
     for (size_t j = 0; j < listing_count(root) && !st; j++) {
         struct listing_item item;
         if (listing_item(root, j, &item) && item.directory && inventory_is_disk_name(item.name))
-            st = add_place(inventory, i, item.name);
+            st = add_location(inventory, i, item.name);
     }
     listing_free(root);
     json_free(health);
@@ -736,15 +739,15 @@ const struct inventory_volume *inventory_volume(const struct inventory *inventor
     return &inventory->volumes[volume];
 }
 
-const struct place *inventory_places(const struct inventory *inventory, size_t *count)
+const struct location *inventory_locations(const struct inventory *inventory, size_t *count)
 {
-    *count = inventory->place_count;
-    return inventory->places;
+    *count = inventory->location_count;
+    return inventory->locations;
 }
 
-const char *inventory_disk(const struct inventory *inventory, size_t volume, const char *place)
+const char *inventory_disk(const struct inventory *inventory, size_t volume, const char *location)
 {
-    const char *rest = place + strlen(inventory->names[volume]);
+    const char *rest = location + strlen(inventory->names[volume]);
     return *rest ? rest + 1 : "";
 }
 

@@ -1,6 +1,6 @@
 /*
  * An inventory describes the volumes that a command works on: their names, addresses and
- * identities, and the locations (struct place) that can hold replicas. A location is either a disk,
+ * identities, and the locations that can hold replicas. A location is either a disk,
  * "VOLUME/svXX", or a volume's top directory.
  *
  * Create an inventory with inventory_new() or inventory_fetch(), and call inventory_probe() before
@@ -28,7 +28,7 @@ struct owner_list;
 struct epoch;
 
 /* The buffer size for a location's address, including "/svXX" and the NUL. */
-enum { INVENTORY_PLACE = VOLUME_NAME_MAX + 64 };
+enum { INVENTORY_LOCATION = VOLUME_NAME_MAX + 64 };
 
 /* One volume. The inventory owns all strings. `kind` and the members after it come from the master,
  * and are "" or 0 if no master supplied them. */
@@ -102,9 +102,9 @@ const struct inventory_volume *inventory_volume(const struct inventory *inventor
 
 /* Returns the locations that inventory_probe() found. A scan identifies a location by its position
  * in this array. */
-const struct place *inventory_places(const struct inventory *inventory, size_t *count);
+const struct location *inventory_locations(const struct inventory *inventory, size_t *count);
 /* Returns the disk of a location on this volume: "svXX", or "" for the top directory. */
-const char *inventory_disk(const struct inventory *inventory, size_t volume, const char *place);
+const char *inventory_disk(const struct inventory *inventory, size_t volume, const char *location);
 
 /* Returns the ID of the store that owns the volumes, or "" if none was found. Also returns the
  * epochs in which that store wrote to them. A rebuilt index must record these epochs to take over
@@ -119,11 +119,11 @@ const struct owner_list *inventory_shards(const struct inventory *inventory);
 
 /* Converts the name of a location or volume to its address. An unknown name is copied unchanged,
  * and is truncated if it does not fit. */
-void inventory_address(const struct inventory *inventory, const char *place,
-                       char resolved[INVENTORY_PLACE]);
+void inventory_address(const struct inventory *inventory, const char *location,
+                       char resolved[INVENTORY_LOCATION]);
 
 /* Returns whether --without excludes this location or its volume. */
-bool inventory_excludes(const struct inventory *inventory, const char *place);
+bool inventory_excludes(const struct inventory *inventory, const char *location);
 /* Returns whether --without excludes anything. */
 bool inventory_has_exclusions(const struct inventory *inventory);
 

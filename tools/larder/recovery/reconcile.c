@@ -29,7 +29,6 @@
 #include "common/http/http_client.h"
 #include "common/http/http_fetch.h"
 #include "tools/larder/api/client.h"
-#include "tools/larder/api/info.h"
 #include "tools/larder/recovery/copied_files.h"
 #include "tools/larder/recovery/history.h"
 #include "tools/larder/recovery/inventory.h"
@@ -383,7 +382,7 @@ static void count_quarantined(struct reconciler *reconciler, const struct scan_g
     if (id[0])
         buf_addf(&key, ", version %s", id);
     output_error("%s: its last replicas are corrupt; one is in quarantine on %s", buf_text(&key),
-                 group->quarantined.items[group->quarantined.count - 1].place);
+                 group->quarantined.items[group->quarantined.count - 1].location);
     buf_free(&key);
 }
 

@@ -33,8 +33,8 @@ struct resolver {
     uint64_t *weights;
     size_t volume_count;
     /* The remaining members describe the current key. */
-    struct place *ranked; /* The key's location on each volume, in placement order. */
-    size_t *ranks;        /* Each volume's position in `ranked`. */
+    struct location *ranked; /* The key's location on each volume, in placement order. */
+    size_t *ranks;           /* Each volume's position in `ranked`. */
     /* The record in the earlier index, or NULL if there is no such index. */
     const struct record *known;
     const struct scan_group *group;
@@ -116,9 +116,9 @@ static int compare_files(const void *a, const void *b, void *arg)
     if (p != q)
         return p < q ? -1 : 1;
     const char *wanted = resolver->ranked[p].name;
-    int order = (strcmp(x->place, wanted) != 0) - (strcmp(y->place, wanted) != 0);
+    int order = (strcmp(x->location, wanted) != 0) - (strcmp(y->location, wanted) != 0);
     if (order == 0)
-        order = strcmp(x->place, y->place);
+        order = strcmp(x->location, y->location);
     return order ? order : (int)x->naming - (int)y->naming;
 }
 
@@ -489,15 +489,15 @@ static enum status assign_files(const struct resolver *resolver, const struct sc
         bool is_replica = chosen && file->generation == chosen->generation;
         bool is_good = is_replica && (none_is_sound || matches(file, chosen));
         resolution->corrupt += is_replica && (none_is_sound || !is_good);
-        bool is_place = is_good && file->naming == record->naming;
-        if (is_place) {
+        bool is_location = is_good && file->naming == record->naming;
+        if (is_location) {
             volumes += file->volume != last; /* The files of one volume are adjacent. */
             last = file->volume;
         }
-        if (is_place && record->place_count < RECORD_REPLICAS_MAX)
-            st = record_add_place(record, file->place);
+        if (is_location && record->location_count < RECORD_REPLICAS_MAX)
+            st = record_add_location(record, file->location);
         else if (!none_is_sound || is_obsolete(resolver, file->generation))
-            st = record_add_garbage(record, file->generation, file->naming, file->place);
+            st = record_add_garbage(record, file->generation, file->naming, file->location);
     }
     record->under_replicated = chosen && (none_is_sound || volumes < resolver->options.replicas);
     return st;
@@ -517,7 +517,7 @@ static enum status apply_tombstones(const struct resolver *resolver, const struc
     for (size_t i = 0; i < list->count && !st; i++) {
         if (list->items[i].generation > record->tombstone)
             record->tombstone = list->items[i].generation;
-        st = record_add_holder(record, list->items[i].place);
+        st = record_add_holder(record, list->items[i].location);
     }
     return st;
 }
@@ -562,9 +562,9 @@ static bool is_quarantined(const struct scan_group *group, const struct record *
 
 /* --- Locations excluded by --without --- */
 
-static bool is_excluded(const struct resolver *resolver, const char *place)
+static bool is_excluded(const struct resolver *resolver, const char *location)
 {
-    return inventory_excludes(resolver->options.inventory, place);
+    return inventory_excludes(resolver->options.inventory, location);
 }
 
 /* If the key has a tombstone, adds garbage for each excluded location at which placement would put
@@ -582,14 +582,14 @@ static enum status add_excluded_garbage(const struct resolver *resolver, const s
         naming = NAMING_MARKER;
     enum status st = ST_OK;
     for (size_t i = 0; i < resolver->volume_count && record->has_tombstone && !st; i++) {
-        const char *place = resolver->ranked[i].name;
-        if (!is_excluded(resolver, place))
+        const char *location = resolver->ranked[i].name;
+        if (!is_excluded(resolver, location))
             continue;
-        st = record_add_garbage(record, record->tombstone, naming, place);
+        st = record_add_garbage(record, record->tombstone, naming, location);
         /* The volume may also have a file with a minikeyvalue name, which only generation 0 can
          * have. */
         if (!st && !is_history && !name_is_same_in_both(key))
-            st = record_add_garbage(record, 0, NAMING_MKV, place);
+            st = record_add_garbage(record, 0, NAMING_MKV, location);
     }
     return st;
 }
@@ -610,26 +610,27 @@ static enum status keep_excluded(const struct resolver *resolver, const struct k
     bool is_internal = key_is_internal(key->bytes, key->len);
     enum status st = ST_OK;
     bool visible = info_is_visible(record);
-    for (size_t i = 0; i < known->place_count && info_is_visible(known) && !st; i++) {
-        const char *place = known->places[i];
-        if (!is_excluded(resolver, place))
+    for (size_t i = 0; i < known->location_count && info_is_visible(known) && !st; i++) {
+        const char *location = known->locations[i];
+        if (!is_excluded(resolver, location))
             continue;
         if (!visible || record->generation != known->generation)
-            st = record_add_garbage(record, known->generation, known->naming, place);
-        else if (!record_has_place(record, place))
-            st = record_add_place(record, place);
+            st = record_add_garbage(record, known->generation, known->naming, location);
+        else if (!record_has_location(record, location))
+            st = record_add_location(record, location);
     }
     for (size_t i = 0; i < known->garbage.count && !st; i++) {
         const struct garbage_entry *copy = &known->garbage.list[i];
-        if (is_excluded(resolver, copy->place) && (is_internal || naming_is_null(copy->naming)) &&
+        if (is_excluded(resolver, copy->location) &&
+            (is_internal || naming_is_null(copy->naming)) &&
             !(visible && copy->generation == record->generation))
-            st = record_add_garbage(record, copy->generation, copy->naming, copy->place);
+            st = record_add_garbage(record, copy->generation, copy->naming, copy->location);
     }
     for (size_t i = 0; i < known->holder_count + known->maybe_count && !st; i++) {
-        const char *place =
+        const char *location =
             i < known->holder_count ? known->holders[i] : known->maybes[i - known->holder_count];
-        if (is_excluded(resolver, place))
-            st = record_add_maybe(record, place);
+        if (is_excluded(resolver, location))
+            st = record_add_maybe(record, location);
     }
     return st;
 }
@@ -638,12 +639,12 @@ static enum status keep_excluded(const struct resolver *resolver, const struct k
 
 /* Returns whether two records have the same replica locations. Their order is ignored, because
  * placement can change without any replica moving. */
-static bool same_places(const struct record *a, const struct record *b)
+static bool same_locations(const struct record *a, const struct record *b)
 {
-    if (a->place_count != b->place_count)
+    if (a->location_count != b->location_count)
         return false;
-    for (size_t i = 0; i < a->place_count; i++)
-        if (!record_has_place(b, a->places[i]))
+    for (size_t i = 0; i < a->location_count; i++)
+        if (!record_has_location(b, a->locations[i]))
             return false;
     return true;
 }
@@ -670,7 +671,7 @@ static enum resolve_change classify_change(const struct key *key, const struct r
         return RESOLVE_OVERWRITTEN;
     if (record->state == KEY_UNLINKED && known->state == KEY_LIVE)
         return RESOLVE_UNLINKED;
-    if (!same_places(known, record) || !same_names || strcmp(record->md5, known->md5) != 0)
+    if (!same_locations(known, record) || !same_names || strcmp(record->md5, known->md5) != 0)
         return RESOLVE_MOVED;
     return has_work(known) || has_work(record) || known->state != record->state ? RESOLVE_WORK
                                                                                 : RESOLVE_SAME;
@@ -684,10 +685,10 @@ static bool missed_deletion(const struct resolver *resolver, const struct key *k
 {
     if (!resolver->options.is_takeover || key_is_sidecar(key) || key_is_settings(key))
         return false;
-    for (size_t i = 0; i < known->place_count; i++) {
-        uint64_t bit = record_place_bit(known, known->places[i]);
+    for (size_t i = 0; i < known->location_count; i++) {
+        uint64_t bit = record_location_bit(known, known->locations[i]);
         bool was_bad = (known->bad.missing | known->bad.corrupt) & bit;
-        if (!was_bad && !is_excluded(resolver, known->places[i]))
+        if (!was_bad && !is_excluded(resolver, known->locations[i]))
             return true;
     }
     return false;
@@ -757,23 +758,25 @@ static enum status record_loss(const struct resolver *resolver, const struct sca
     const struct record *known = resolver->known;
     struct record *record = &resolution->record;
     enum status st = ST_OK;
-    for (size_t i = 0; i < record->place_count && !st; i++)
-        st = record_add_garbage(record, record->generation, record->naming, record->places[i]);
-    if (st || (st = record_set_places(record, NULL, 0)))
+    for (size_t i = 0; i < record->location_count && !st; i++)
+        st = record_add_garbage(record, record->generation, record->naming, record->locations[i]);
+    if (st || (st = record_set_locations(record, NULL, 0)))
         return st;
     if (resolution->quarantined) {
         record->generation = list->items[list->count - 1].generation;
         record->naming = list->items[list->count - 1].naming;
-        for (size_t i = 0; i < list->count && record->place_count < RECORD_REPLICAS_MAX && !st; i++)
+        for (size_t i = 0; i < list->count && record->location_count < RECORD_REPLICAS_MAX && !st;
+             i++)
             if (list->items[i].generation == record->generation)
-                st = record_add_place(record, list->items[i].place);
+                st = record_add_location(record, list->items[i].location);
     } else { /* It may have been changed before it vanished. */
         record->generation = known->generation + 1;
         record->naming = NAMING_LARDER;
-        st = record_set_places(record, (const char *const *)known->places, known->place_count);
+        st = record_set_locations(record, (const char *const *)known->locations,
+                                  known->location_count);
     }
-    for (size_t i = 0; i < record->place_count; i++) {
-        record_drop_garbage(record, record->generation, record->places[i]);
+    for (size_t i = 0; i < record->location_count; i++) {
+        record_drop_garbage(record, record->generation, record->locations[i]);
         record->bad.missing |= UINT64_C(1) << i;
     }
     bool is_same = info_is_visible(known) && known->generation == record->generation;

@@ -41,8 +41,8 @@ static const unsigned char suspect_prefix[2] = {0, 's'};
 struct scan {
     struct ldb *db;
     char *path;
-    const struct place *places;
-    size_t place_count;
+    const struct location *locations;
+    size_t location_count;
     uint64_t round;       /* Records of earlier rounds are ignored. */
     pthread_mutex_t lock; /* Protects the members below. */
     struct ldb_batch *batch;
@@ -99,7 +99,7 @@ static enum status report_error(const char *doing, const char *path, enum status
 }
 
 /* Creates a scan in the directory `path`. It takes ownership of `path`, even on failure. */
-static enum status create(struct scan **created, char *path, const struct place *places,
+static enum status create(struct scan **created, char *path, const struct location *locations,
                           size_t count)
 {
     const struct ldb_options options = {
@@ -117,14 +117,14 @@ static enum status create(struct scan **created, char *path, const struct place 
         return st;
     }
     *scan = (struct scan){
-        .db = db, .path = path, .places = places, .place_count = count, .batch = batch};
+        .db = db, .path = path, .locations = locations, .location_count = count, .batch = batch};
     (void)pthread_mutex_init(&scan->lock, NULL);
     *created = scan;
     return ST_OK;
 }
 
 /* LevelDB's lock prevents ldb_destroy() from removing a database that another command is using. */
-enum status scan_open(struct scan **created, const char *path, const struct place *places,
+enum status scan_open(struct scan **created, const char *path, const struct location *locations,
                       size_t count)
 {
     struct stat file_stat;
@@ -133,12 +133,12 @@ enum status scan_open(struct scan **created, const char *path, const struct plac
     if (st)
         return report_error("could not remove the old scratch database", path, st, NULL);
     char *copy = strdup(path);
-    return copy ? create(created, copy, places, count) : ST_NO_MEMORY;
+    return copy ? create(created, copy, locations, count) : ST_NO_MEMORY;
 }
 
 /* The directory gets a random name, because other users can write to /tmp. */
-enum status scan_open_temporary(struct scan **created, const char *dir, const struct place *places,
-                                size_t count)
+enum status scan_open_temporary(struct scan **created, const char *dir,
+                                const struct location *locations, size_t count)
 {
     char *path = NULL;
     *created = NULL;
@@ -149,7 +149,7 @@ enum status scan_open_temporary(struct scan **created, const char *dir, const st
     if (asprintf(&path, "%s/larder-verify-XXXXXX", dir) < 0)
         return ST_NO_MEMORY;
     if (mkdtemp(path))
-        return create(created, path, places, count);
+        return create(created, path, locations, count);
     output_error("could not create a scratch directory in %s: %s; choose another with --scratch",
                  dir, strerror(errno));
     free(path);
@@ -225,29 +225,29 @@ static size_t write_group(unsigned char entry[ENTRY_MAX], const struct key *key)
 /* Writes an entry's key, and returns its length. Numbers are big-endian so that they sort
  * correctly. */
 static size_t write_entry(unsigned char entry[ENTRY_MAX], const struct key *key, int kind,
-                          uint64_t generation, uint32_t place, int naming)
+                          uint64_t generation, uint32_t location, int naming)
 {
     size_t len = write_group(entry, key);
     generation = htobe64(generation);
-    place = htobe32(place);
+    location = htobe32(location);
     entry[len] = (unsigned char)kind;
     memcpy(entry + len + 1, &generation, sizeof generation);
-    memcpy(entry + len + 9, &place, sizeof place);
+    memcpy(entry + len + 9, &location, sizeof location);
     entry[len + 13] = (unsigned char)naming;
     return len + TAIL;
 }
 
 /* Key, generation, location and naming scheme determine a file's path, so different files always
  * get different entries. */
-enum status scan_add(struct scan *scan, enum scan_kind kind, const struct key *key, uint32_t place,
-                     const struct scan_file *file)
+enum status scan_add(struct scan *scan, enum scan_kind kind, const struct key *key,
+                     uint32_t location, const struct scan_file *file)
 {
     unsigned char entry[ENTRY_MAX];
     struct key home;
     if (!naming_is_null(file->naming) &&
         !version_key(&home, key, version_id_of(file->generation, file->naming)))
         key = &home;
-    size_t len = write_entry(entry, key, (int)kind, file->generation, place, (int)file->naming);
+    size_t len = write_entry(entry, key, (int)kind, file->generation, location, (int)file->naming);
     char value[sizeof *file + SCAN_HEADERS_MAX + 1];
     size_t headers_size = file->headers ? strlen(file->headers) + 1 : 0;
     if (headers_size > SCAN_HEADERS_MAX + 1)
@@ -353,18 +353,18 @@ static enum status read_file(const struct scan_reader *reader, const char *tail,
                              struct scan_file *file)
 {
     size_t len;
-    uint32_t place;
+    uint32_t location;
     const char *value = ldb_iter_value(reader->iter, &len);
     if (tail_len != TAIL || len < sizeof *file || (len > sizeof *file && value[len - 1]))
         return ST_CORRUPT;
     memcpy(file, value, sizeof *file);
     file->headers = len > sizeof *file ? value + sizeof *file : NULL;
-    memcpy(&place, tail + 9, sizeof place);
-    place = be32toh(place);
-    if (place >= reader->scan->place_count)
+    memcpy(&location, tail + 9, sizeof location);
+    location = be32toh(location);
+    if (location >= reader->scan->location_count)
         return ST_CORRUPT;
-    file->place = reader->scan->places[place].name;
-    file->volume = reader->scan->places[place].volume;
+    file->location = reader->scan->locations[location].name;
+    file->volume = reader->scan->locations[location].volume;
     return ST_OK;
 }
 
@@ -459,11 +459,11 @@ enum status scan_lookup(struct scan_reader *reader, const struct key *key, struc
 static bool is_at_generation(const struct scan_reader *reader, const unsigned char *first,
                              size_t first_len)
 {
-    enum { PLACE_AND_NAMING = 4 + 1 };
+    enum { LOCATION_AND_NAMING = 4 + 1 };
     const char *entry;
     size_t len;
     return !current_entry(reader, &entry, &len) && len == first_len &&
-           memcmp(entry, first, len - PLACE_AND_NAMING) == 0;
+           memcmp(entry, first, len - LOCATION_AND_NAMING) == 0;
 }
 
 /* A reader always stops at the first entry of a generation. Callers ask in key order, so that is
@@ -487,7 +487,7 @@ enum status scan_each_replica(struct scan_reader *reader, const struct key *key,
         enum status st = read_file(reader, entry + len - TAIL, TAIL, &file);
         if (st)
             return check_read(st);
-        if (file.naming == record->naming && record_has_place(record, file.place))
+        if (file.naming == record->naming && record_has_location(record, file.location))
             visit(arg, &file);
     }
     return check_read(ldb_iter_status(reader->iter));

@@ -34,7 +34,7 @@
 #include "common/format/record.h"
 #include "common/format/stored_headers.h"
 
-struct place;
+struct location;
 struct scan;
 struct scan_reader;
 
@@ -49,8 +49,8 @@ enum { SCAN_HEADERS_MAX = STORED_HEADERS_MAX + sizeof "Content-Type: \n" + META_
 /* A file on a volume. Tombstones use only the first three members. A quarantined file also has its
  * naming, and a quarantined sidecar has in `modified` the time at which it was found corrupt. */
 struct scan_file {
-    const char *place; /* The name of the file's location. The struct does not own it. */
-    size_t volume;     /* The position of the file's volume in the inventory. */
+    const char *location; /* The name of the file's location. The struct does not own it. */
+    size_t volume;        /* The position of the file's volume in the inventory. */
     uint64_t generation;
     uint64_t size;
     uint64_t expected; /* The size according to the file's attribute, if `has_expected` is set. */
@@ -95,22 +95,22 @@ void scan_group_free(struct scan_group *group);
 enum status scan_list_add(struct scan_list *list, const struct scan_file *file) MUST_CHECK;
 
 /* Creates an empty scan in the directory `path`, after removing any scan that an interrupted run
- * left there. `places` lists the locations of all files, and must outlive the scan. Prints an error
- * on failure. Returns ST_LOCKED if another command is using the directory. */
-enum status scan_open(struct scan **created, const char *path, const struct place *places,
+ * left there. `locations` lists the locations of all files, and must outlive the scan. Prints an
+ * error on failure. Returns ST_LOCKED if another command is using the directory. */
+enum status scan_open(struct scan **created, const char *path, const struct location *locations,
                       size_t count) MUST_CHECK;
 /* Like scan_open(), but uses a new subdirectory of `dir`. If `dir` is NULL, it uses TMPDIR or
  * /tmp. */
-enum status scan_open_temporary(struct scan **created, const char *dir, const struct place *places,
-                                size_t count) MUST_CHECK;
+enum status scan_open_temporary(struct scan **created, const char *dir,
+                                const struct location *locations, size_t count) MUST_CHECK;
 /* Closes the scan, which may be NULL, and removes its directory. Free all readers first. */
 void scan_discard(struct scan *scan);
 
-/* These functions add entries. `place` is a position in the `places` that were passed to
+/* These functions add entries. `location` is a position in the `locations` that were passed to
  * scan_open(). Entries are buffered until a batch is full or scan_flush() is called. On failure, an
  * error is printed and the scan must not be used further. */
-enum status scan_add(struct scan *scan, enum scan_kind kind, const struct key *key, uint32_t place,
-                     const struct scan_file *file) MUST_CHECK;
+enum status scan_add(struct scan *scan, enum scan_kind kind, const struct key *key,
+                     uint32_t location, const struct scan_file *file) MUST_CHECK;
 enum status scan_add_suspect(struct scan *scan, const struct key *key) MUST_CHECK;
 enum status scan_add_record(struct scan *scan, const struct key *key,
                             const struct record *record) MUST_CHECK;

@@ -54,9 +54,9 @@ void stored_settings_free(struct stored_settings *settings)
 static struct json *read_replica(struct stored_settings *settings, const struct key *key,
                                  const struct scan_file *file, const char *md5, struct buf *text)
 {
-    char address[INVENTORY_PLACE], why[VOLUME_WHY], hex[MD5_HEX + 1];
+    char address[INVENTORY_LOCATION], why[VOLUME_WHY], hex[MD5_HEX + 1];
     unsigned char digest[MD5_SIZE];
-    inventory_address(settings->inventory, file->place, address);
+    inventory_address(settings->inventory, file->location, address);
     if (volume_get(settings->fetcher, address, key, file->generation, file->naming, text, why) ||
         md5_pair(buf_text(text), text->len, "", 0, digest))
         return NULL;
@@ -73,8 +73,8 @@ enum status stored_settings_read(struct stored_settings *settings, const struct 
                                  const struct record *record, struct buf *json)
 {
     struct scan_file file = {.generation = record->generation, .naming = record->naming};
-    for (size_t i = 0; i < record->place_count && buf_ok(json); i++) {
-        file.place = record->places[i];
+    for (size_t i = 0; i < record->location_count && buf_ok(json); i++) {
+        file.location = record->locations[i];
         struct json *parsed = read_replica(settings, key, &file, record->md5, json);
         if (parsed) {
             json_free(parsed);

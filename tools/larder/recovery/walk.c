@@ -43,7 +43,7 @@ enum {
     UNREADABLE_SHOWN = 20,
     /* These give the default number of threads. With two, a disk has a request waiting while the
      * response to the other is processed. */
-    THREADS_PER_PLACE = 2,
+    THREADS_PER_LOCATION = 2,
     THREADS_MIN = 16,
     /* A thread has an event loop and keeps up to 16 idle connections, and LevelDB may use half of
      * all descriptors. */
@@ -56,7 +56,7 @@ enum {
 /* The length of a directory's path shows its level: 0 for a location's top directory (""), and 3
  * for "aa/". A longer path is either "aa/bb/", which holds replicas, or a directory below it, which
  * is part of a long file name that had to be split. */
-enum { AT_PLACE = 0, AT_AA = 3 };
+enum { AT_LOCATION = 0, AT_AA = 3 };
 
 /* The "aa/" directories of one location. Each is a unit of work for a thread. */
 struct starts {
@@ -67,8 +67,8 @@ struct starts {
 
 struct walk {
     const struct inventory *inventory;
-    const struct place *places;
-    size_t place_count;
+    const struct location *locations;
+    size_t location_count;
     struct scan *scan;
     bool with_headers;
     struct progress *progress;
@@ -83,7 +83,7 @@ struct walk {
 struct walker {
     struct walk *walk;
     struct http_fetcher *fetcher;
-    uint32_t place; /* The current location, as a position in walk->places. */
+    uint32_t location; /* The current location, as a position in walk->locations. */
 };
 
 static enum status walk_directory(struct walker *walker, const char *directory);
@@ -109,7 +109,7 @@ static enum status walk_status(struct walk *walk)
  * An empty `why` means that the error has already been printed. */
 static enum status report_failure(struct walker *walker, enum status st, const char *why)
 {
-    const char *name = walker->walk->places[walker->place].name;
+    const char *name = walker->walk->locations[walker->location].name;
     if (st && fail(walker->walk, st) && *why && !interrupt_seen())
         output_error("could not read all of %s: %s. Fix the volume and try again, or add "
                      "'--without %s' to ignore its files",
@@ -123,9 +123,10 @@ static enum status report_failure(struct walker *walker, enum status st, const c
  * it. */
 static char *url_of(const struct walker *walker, const char *directory, const char *name)
 {
-    char address[INVENTORY_PLACE];
+    char address[INVENTORY_LOCATION];
     char *url;
-    inventory_address(walker->walk->inventory, walker->walk->places[walker->place].name, address);
+    inventory_address(walker->walk->inventory, walker->walk->locations[walker->location].name,
+                      address);
     return asprintf(&url, "%s%s/%s%s", url_scheme(), address, directory, name) < 0 ? NULL : url;
 }
 
@@ -185,7 +186,7 @@ static bool add_file(struct walker *walker, const char *directory, const struct 
     }
     file.bad_headers = item->bad_headers;
     file.unreadable = item->unreadable;
-    *st = scan_add(walker->walk->scan, SCAN_FILE, &key, walker->place, &file);
+    *st = scan_add(walker->walk->scan, SCAN_FILE, &key, walker->location, &file);
     return true;
 }
 
@@ -229,8 +230,8 @@ static enum status add_listing(struct walker *walker, const char *directory,
         char *below = NULL;
         if (!listing_item(listing, i, &item)) {
             count_stray(walker, directory, "(an entry with an invalid name)");
-        } else if (is_object_directory(directory, &item) && level == AT_PLACE) {
-            add_start(&walk->starts[walker->place], item.name);
+        } else if (is_object_directory(directory, &item) && level == AT_LOCATION) {
+            add_start(&walk->starts[walker->location], item.name);
         } else if (is_object_directory(directory, &item)) {
             if (asprintf(&below, "%s%s/", directory, item.name) < 0)
                 return ST_NO_MEMORY;
@@ -240,7 +241,7 @@ static enum status add_listing(struct walker *walker, const char *directory,
         } else if (level > AT_AA && !item.directory && add_file(walker, directory, &item, &st)) {
             files++;
             bytes += item.size;
-        } else if (level != AT_PLACE ||
+        } else if (level != AT_LOCATION ||
                    (!inventory_is_disk_name(item.name) && item.name[0] != '.' &&
                     strcmp(item.name, "lost+found") != 0)) {
             /* The top directory may also contain disks, hidden files and lost+found. Anything else
@@ -259,12 +260,12 @@ static enum status walk_directory(struct walker *walker, const char *directory)
 {
     struct walk *walk = walker->walk;
     char why[VOLUME_WHY];
-    char address[INVENTORY_PLACE];
+    char address[INVENTORY_LOCATION];
     struct listing *listing;
     enum status st = walk_status(walk);
     if (st)
         return st;
-    inventory_address(walk->inventory, walk->places[walker->place].name, address);
+    inventory_address(walk->inventory, walk->locations[walker->location].name, address);
     unsigned extras = (strlen(directory) == AT_AA ? LIST_BELOW : 0) |
                       (walk->with_headers && directory[0] ? LIST_HEADERS : 0);
     st = volume_list(walker->fetcher, address, directory, extras, &listing, why);
@@ -282,7 +283,7 @@ static enum status walk_directory(struct walker *walker, const char *directory)
 static enum status add_tombstone(void *arg, const struct key *key, uint64_t generation)
 {
     const struct walker *walker = arg;
-    return scan_add(walker->walk->scan, SCAN_TOMBSTONE, key, walker->place,
+    return scan_add(walker->walk->scan, SCAN_TOMBSTONE, key, walker->location,
                     &(struct scan_file){.generation = generation});
 }
 
@@ -320,17 +321,17 @@ static enum status add_quarantined(const struct walker *walker, const struct jso
         if (st == ST_NOT_FOUND)
             st = ST_OK;
         else if (!st)
-            st = scan_add(walker->walk->scan, SCAN_QUARANTINED, &key, walker->place, &file);
+            st = scan_add(walker->walk->scan, SCAN_QUARANTINED, &key, walker->location, &file);
     }
     return st;
 }
 
 static enum status walk_metadata(struct walker *walker)
 {
-    const struct place *place = &walker->walk->places[walker->place];
+    const struct location *location = &walker->walk->locations[walker->location];
     const struct inventory_volume *volume =
-        inventory_volume(walker->walk->inventory, place->volume);
-    const char *disk = inventory_disk(walker->walk->inventory, place->volume, place->name);
+        inventory_volume(walker->walk->inventory, location->volume);
+    const char *disk = inventory_disk(walker->walk->inventory, location->volume, location->name);
     char why[VOLUME_WHY];
     struct json *quarantine = NULL;
     enum status st = tombstones_read(walker->fetcher, volume, disk, add_tombstone, walker, why);
@@ -369,7 +370,7 @@ static void find_starts(void *state, void *item)
 {
     struct walker *walker = state;
     struct walk *walk = walker->walk;
-    walker->place = (uint32_t)((struct starts *)item - walk->starts);
+    walker->location = (uint32_t)((struct starts *)item - walk->starts);
     if (!walk_status(walk))
         (void)fail(walk, walk_metadata(walker));
     (void)fail(walk, walk_directory(walker, ""));
@@ -381,7 +382,7 @@ static struct starts *take_start(struct walk *walk, char directory[AT_AA + 1])
 {
     struct starts *best = NULL;
     (void)pthread_mutex_lock(&walk->lock);
-    for (struct starts *at = walk->starts; at < walk->starts + walk->place_count; at++)
+    for (struct starts *at = walk->starts; at < walk->starts + walk->location_count; at++)
         if (at->next < at->count && (!best || at->threads < best->threads ||
                                      (at->threads == best->threads && at->next < best->next)))
             best = at;
@@ -401,7 +402,7 @@ static void walk_starts(void *state, void *item UNUSED)
     struct walk *walk = walker->walk;
     char directory[AT_AA + 1];
     for (struct starts *starts; !walk_status(walk) && (starts = take_start(walk, directory));) {
-        walker->place = (uint32_t)(starts - walk->starts);
+        walker->location = (uint32_t)(starts - walk->starts);
         (void)fail(walk, walk_directory(walker, directory));
         progress_advance(walk->progress, 1.0 / (double)walk->start_count);
         (void)pthread_mutex_lock(&walk->lock);
@@ -410,17 +411,17 @@ static void walk_starts(void *state, void *item UNUSED)
     }
 }
 
-static enum status walk_places(struct walk *walk, unsigned threads)
+static enum status walk_locations(struct walk *walk, unsigned threads)
 {
     const struct workers_callbacks finding = {walker_begin, find_starts, walker_end, walk};
     const struct workers_callbacks walking = {walker_begin, walk_starts, walker_end, walk};
     struct workers *workers = workers_new(threads, &finding);
-    for (size_t i = 0; workers && i < walk->place_count; i++)
+    for (size_t i = 0; workers && i < walk->location_count; i++)
         workers_submit(workers, &walk->starts[i]);
     workers_finish(workers);
     if (!workers)
         return ST_NO_MEMORY;
-    for (size_t i = 0; i < walk->place_count; i++)
+    for (size_t i = 0; i < walk->location_count; i++)
         walk->start_count += walk->starts[i].count;
     workers = workers_new(threads, &walking);
     for (unsigned i = 0; workers && i < threads; i++)
@@ -429,9 +430,9 @@ static enum status walk_places(struct walk *walk, unsigned threads)
     return workers ? walk_status(walk) : ST_NO_MEMORY;
 }
 
-static unsigned default_threads(size_t places)
+static unsigned default_threads(size_t locations)
 {
-    size_t threads = places * THREADS_PER_PLACE;
+    size_t threads = locations * THREADS_PER_LOCATION;
     struct rlimit files;
     if (getrlimit(RLIMIT_NOFILE, &files) == 0 && files.rlim_cur / DESCRIPTORS_PER_THREAD < threads)
         threads = (size_t)(files.rlim_cur / DESCRIPTORS_PER_THREAD);
@@ -459,14 +460,14 @@ enum status walk_run(const struct inventory *inventory, unsigned threads, bool w
                         .progress = progress_new("scanning the volumes", "files", 0),
                         .lock = PTHREAD_MUTEX_INITIALIZER,
                         .result = result};
-    walk.places = inventory_places(inventory, &walk.place_count);
+    walk.locations = inventory_locations(inventory, &walk.location_count);
     memset(result, 0, sizeof *result);
     keep_freed_memory();
     client_raise_fd_limit();
-    walk.starts = calloc(walk.place_count + 1, sizeof *walk.starts);
+    walk.starts = calloc(walk.location_count + 1, sizeof *walk.starts);
     enum status st = walk.progress && walk.starts ? ST_OK : ST_NO_MEMORY;
     if (!st)
-        st = walk_places(&walk, threads ? threads : default_threads(walk.place_count));
+        st = walk_locations(&walk, threads ? threads : default_threads(walk.location_count));
     if (!st)
         st = scan_flush(scan);
     if (!st && result->unreadable > UNREADABLE_SHOWN)

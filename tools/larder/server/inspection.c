@@ -11,7 +11,6 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "common/base/file_advice.h"
 #include "tools/larder/server/files.h"
 #include "tools/larder/server/mounts.h"
 #include "tools/larder/terminal/output.h"

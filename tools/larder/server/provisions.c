@@ -8,7 +8,6 @@
 
 #include "common/base/json.h"
 #include "common/base/loop.h"
-#include "common/base/text.h"
 #include "common/format/bucket_name.h"
 #include "common/format/key.h"
 #include "tools/larder/api/buckets.h"
