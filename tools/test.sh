@@ -240,7 +240,7 @@ wanted cluster && step needed asan-build "${sanitized[@]}" programs
 wanted cluster && step needed earlier-releases make -s earlier-releases
 start compute
 computing=$!
-suite counted cluster san-address,undefined cluster together
+CLUSTER_JOBS=${CLUSTER_JOBS:-$((6 * $(nproc)))} suite counted cluster san-address,undefined cluster together
 wait "$computing" || finish
 
 # Steps that would leave a core idle while they wait for their slowest program run together.
