@@ -197,10 +197,9 @@ enum status index_load(struct index *index)
     index->owning_ms = load_number(index, INDEX_OWNING, &text, &st);
     bool has_epoch = load_text(index, INDEX_EPOCH, &text, &st) && text.len == IDENTITY_SIZE;
     (void)snprintf(index->epoch, sizeof index->epoch, "%s", has_epoch ? buf_text(&text) : "");
-    if (load_text(index, INDEX_RESTORED, &text, &st)) {
-        index->mark_next = index_mark_parse(buf_text(&text), text.len);
-        index->restored_made_ms = made_ms(&text);
-    }
+    bool is_marked = load_text(index, INDEX_RESTORED, &text, &st);
+    index->mark_next = is_marked ? index_mark_parse(buf_text(&text), text.len) : MARK_NONE;
+    index->restored_made_ms = is_marked ? made_ms(&text) : 0;
     /* INDEX_CLOSED must be removed in a cluster too. Log entries are applied without a sync, so a
      * power failure could take the index back to exactly the sequence number in INDEX_CLOSED. If a
      * single master then opened the index, it would assume a clean shutdown and not skip ahead. It

@@ -327,9 +327,9 @@ static uint64_t known(void)
     return keys;
 }
 
-static enum status put_an_empty_one(void *arg UNUSED, const char *location)
+static enum status put_an_empty_one(void *arg UNUSED, const char *directory)
 {
-    return ldb_destroy(location);
+    return ldb_destroy(directory);
 }
 
 /* What is said of a key that is not there. */
@@ -355,6 +355,21 @@ START_TEST(another_one_in_its_place_is_read)
     ck_assert_int_eq(look("/a"), ST_OK);
     ck_assert_int_eq(apply(2, 1, "/a", NULL), ST_OK); /* an entry of the log is forgotten, too */
     ck_assert_int_eq(look("/a"), ST_NOT_FOUND);
+}
+END_TEST
+
+/* A follower can miss the end of a reconciliation, and then catch up from a checkpoint. */
+START_TEST(the_mark_goes_with_the_replaced_index)
+{
+    struct commit commit;
+    reopen(NULL);
+    begin_change(&commit);
+    index_change_restored(&commit.change, true);
+    ck_assert_int_eq(commit_alone(&commit), ST_OK);
+    reopen(&fake_log);
+    ck_assert(index_restored(tested));
+    ck_assert_int_eq(index_replace(tested, put_an_empty_one, NULL), ST_OK);
+    ck_assert(!index_restored(tested));
 }
 END_TEST
 
@@ -394,6 +409,7 @@ int main(void)
                                   numbers_of_the_log_are_not_given_again_by_one_alone,
                                   a_blank_one_becomes_that_of_a_store,
                                   another_one_in_its_place_is_read,
+                                  the_mark_goes_with_the_replaced_index,
                                   digests_are_of_what_is_in_it,
                                   NULL};
     Suite *suite = suite_create("master_index_log");
