@@ -4,14 +4,18 @@
 #include <stdlib.h>
 
 #include "common/base/loop.h"
+#include "master/context.h"
 
-void *timed_job_new(size_t size, struct loop *loop, void (*tick)(void *job))
+void *timed_job_new(size_t size, struct worker *worker, void (*tick)(void *job), uint64_t ms)
 {
     struct timed_job *job = calloc(1, size);
-    if (job && (job->timer = loop_timer_new(loop, tick, job)))
-        return job;
-    free(job);
-    return NULL;
+    if (!job || !(job->timer = loop_timer_new(worker->loop, tick, job))) {
+        free(job);
+        return NULL;
+    }
+    job->worker = worker;
+    loop_timer_set(job->timer, ms);
+    return job;
 }
 
 void timed_job_stop(void *arg)

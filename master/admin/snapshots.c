@@ -2,7 +2,6 @@
 #include "master/admin/snapshots.h"
 
 #include <pthread.h>
-#include <stdatomic.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -10,13 +9,13 @@
 #include "master/context.h"
 #include "master/index/index.h"
 #include "master/index/index_cursor.h"
+#include "master/timed_job.h"
 
 enum { TICK_MS = 5000 };
 
 struct snapshots {
+    struct timed_job timed;
     struct index *index;
-    struct loop_timer *timer;
-    _Atomic bool stopped;
     pthread_mutex_t lock; /* Protects `table`, and the private members of each snapshot. */
     struct snapshot *table[SNAPSHOTS_MAX];
 };
@@ -51,34 +50,22 @@ static void snapshots_tick(void *arg)
     (void)pthread_mutex_unlock(&snapshots->lock);
     for (size_t i = 0; i < SNAPSHOTS_MAX; i++)
         snapshot_free(expired[i]);
-    loop_timer_set(snapshots->timer, TICK_MS);
+    loop_timer_set(snapshots->timed.timer, TICK_MS);
 }
 
 struct snapshots *snapshots_new(struct worker *worker)
 {
-    struct snapshots *snapshots = calloc(1, sizeof *snapshots);
-    if (snapshots)
-        snapshots->timer = loop_timer_new(worker->loop, snapshots_tick, snapshots);
-    if (!snapshots || !snapshots->timer) {
-        free(snapshots);
+    struct snapshots *snapshots = timed_job_new(sizeof *snapshots, worker, snapshots_tick, TICK_MS);
+    if (!snapshots)
         return NULL;
-    }
     snapshots->index = worker->master->index;
     (void)pthread_mutex_init(&snapshots->lock, NULL);
-    loop_timer_set(snapshots->timer, TICK_MS);
     return snapshots;
-}
-
-void snapshots_stop(void *job)
-{
-    struct snapshots *snapshots = job;
-    atomic_store(&snapshots->stopped, true);
-    loop_timer_clear(snapshots->timer);
 }
 
 bool snapshots_stopped(const struct snapshots *snapshots)
 {
-    return atomic_load(&snapshots->stopped);
+    return snapshots->timed.stopped;
 }
 
 void snapshots_free(void *job)
@@ -88,9 +75,8 @@ void snapshots_free(void *job)
         return;
     for (size_t i = 0; i < SNAPSHOTS_MAX; i++)
         snapshot_free(snapshots->table[i]);
-    loop_timer_free(snapshots->timer);
     (void)pthread_mutex_destroy(&snapshots->lock);
-    free(snapshots);
+    timed_job_free(snapshots);
 }
 
 /* Returns true if fewer than SNAPSHOTS_MAX readers are active. The caller holds the lock. */

@@ -38,9 +38,7 @@ struct snapshot {
 /* Creates the table. Expired snapshots are freed by a timer on `worker`'s event loop. Returns NULL
  * if out of memory. */
 struct snapshots *snapshots_new(struct worker *worker) MUST_CHECK;
-/* Stops the timer, and makes snapshots_stopped() return true so that readers give up at their next
- * step. Call it on the worker's event loop. */
-void snapshots_stop(void *job);
+/* Returns true after timed_job_stop(). Readers then give up at their next step. */
 bool snapshots_stopped(const struct snapshots *snapshots);
 /* Frees the table. Call it after all readers have ended and before the index is closed. */
 void snapshots_free(void *job);

@@ -15,6 +15,7 @@
 #include "common/format/url.h"
 #include "common/http/http_client.h"
 #include "master/cluster/member.h"
+#include "master/timed_job.h"
 
 enum {
     TICK_MS = 500,
@@ -37,9 +38,8 @@ struct peer {
 };
 
 struct peer_check {
-    struct worker *worker;
+    struct timed_job timed;
     struct cluster *cluster;
-    struct loop_timer *timer;
     struct peer *peers;
     char padding[PADDING + 1]; /* the header */
 };
@@ -107,7 +107,7 @@ static void send_check(struct peer *peer)
                                         .connect_timeout_ms = TIMEOUT_MS,
                                         .timeout_ms = TIMEOUT_MS};
     peer->sent_ms = loop_now_ms();
-    peer->call = buf_ok(&url) ? http_call_start(peer->check->worker->client, &spec) : NULL;
+    peer->call = buf_ok(&url) ? http_call_start(peer->check->timed.worker->client, &spec) : NULL;
     buf_free(&url);
 }
 
@@ -163,23 +163,20 @@ static void tick(void *arg)
             send_check(peer);
     }
     forget_stopped(check, now);
-    loop_timer_set(check->timer, TICK_MS);
+    loop_timer_set(check->timed.timer, TICK_MS);
 }
 
 struct peer_check *peer_check_new(struct worker *worker)
 {
     static const char name[] = PADDING_HEADER ": ";
-    struct peer_check *check = calloc(1, sizeof *check);
-    if (!check || !(check->timer = loop_timer_new(worker->loop, tick, check))) {
-        free(check);
+    struct peer_check *check = timed_job_new(sizeof *check, worker, tick, TICK_MS);
+    if (!check)
         return NULL;
-    }
-    check->worker = worker;
     check->cluster = worker->master->cluster;
     memset(check->padding, 'x', PADDING);
     memcpy(check->padding, name, sizeof name - 1);
-    if (check->cluster)
-        loop_timer_set(check->timer, TICK_MS);
+    if (!check->cluster)
+        timed_job_stop(check);
     return check;
 }
 
@@ -188,6 +185,5 @@ void peer_check_free(void *job)
     struct peer_check *check = job;
     while (check->peers)
         forget(&check->peers);
-    loop_timer_free(check->timer);
-    free(check);
+    timed_job_free(check);
 }

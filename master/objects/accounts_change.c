@@ -159,12 +159,12 @@ static void tick(void *arg)
 
 struct reseal *reseal_new(struct worker *worker)
 {
-    struct reseal *reseal = timed_job_new(sizeof *reseal, worker->loop, tick);
+    struct reseal *reseal = timed_job_new(sizeof *reseal, worker, tick, 0);
     if (!reseal)
         return NULL;
     reseal->change = (struct accounts_change){
         .worker = worker, .request_id = "reseal", .done = resealed, .arg = reseal};
-    if (worker->master->config->previous_secret)
-        loop_timer_set(reseal->timed.timer, 0);
+    if (!worker->master->config->previous_secret)
+        timed_job_stop(reseal);
     return reseal;
 }

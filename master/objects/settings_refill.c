@@ -18,7 +18,6 @@ enum { TICK_MS = 100, LOG_MS = 10000 };
 
 struct settings_refill {
     struct timed_job timed;
-    struct worker *worker;
     char bucket[KEY_BUCKET_MAX + 1]; /* The bucket that is being refilled, or was last. */
     struct stored object;
     struct http_source *reader;
@@ -49,7 +48,7 @@ static void refilled(void *arg, enum status st)
 static enum status adopt(struct settings_refill *refill)
 {
     const struct bucket_settings *known =
-        buckets_find(refill->worker->master->buckets, refill->bucket, strlen(refill->bucket));
+        buckets_find(refill->timed.worker->master->buckets, refill->bucket, strlen(refill->bucket));
     struct buf copy = BUF_INIT, line = BUF_INIT;
     const char *json = buf_text(&refill->json);
     uint64_t generation, number = settings_number(json, refill->json.len);
@@ -60,7 +59,7 @@ static enum status adopt(struct settings_refill *refill)
     buf_addf(&copy, "%" PRIu64 " %s", refill->object.rec.generation, json);
     settings_add_line(&line, refill->bucket, buf_text(&copy));
     enum status st = buf_ok(&copy) && buf_ok(&line)
-                         ? settings_adopt(refill->worker, line.data, refilled, refill)
+                         ? settings_adopt(refill->timed.worker, line.data, refilled, refill)
                          : ST_NO_MEMORY;
     buf_free(&copy);
     buf_free(&line);
@@ -82,7 +81,7 @@ static void found(void *arg, enum status st)
     uint64_t size = refill->object.meta.size;
     if (!st && (!size || size > SETTINGS_BYTES_MAX))
         st = ST_CORRUPT;
-    if (st || !(refill->reader = reader_collect(refill->worker, "settings", &refill->object,
+    if (st || !(refill->reader = reader_collect(refill->timed.worker, "settings", &refill->object,
                                                 &refill->json, ended, refill)))
         refilled(refill, st ? st : ST_NO_MEMORY);
 }
@@ -90,7 +89,7 @@ static void found(void *arg, enum status st)
 static void tick(void *arg)
 {
     struct settings_refill *refill = arg;
-    const struct master *master = refill->worker->master;
+    const struct master *master = refill->timed.worker->master;
     const struct bucket_settings *next = NULL;
     if (master->buckets->list->outdated && master_may_write(master))
         next = bucket_settings_next(master, refill->bucket);
@@ -105,17 +104,14 @@ static void tick(void *arg)
     memcpy(refill->bucket, next->bucket, sizeof refill->bucket);
     key->len = (size_t)snprintf(key->bytes, sizeof key->bytes, KEY_SETTINGS "%s", next->bucket);
     refill->timed.running = true;
-    stored_find_eager(refill->worker, &refill->object, found, refill);
+    stored_find_eager(refill->timed.worker, &refill->object, found, refill);
 }
 
 struct settings_refill *settings_refill_new(struct worker *worker)
 {
-    struct settings_refill *refill = timed_job_new(sizeof *refill, worker->loop, tick);
-    if (!refill)
-        return NULL;
-    refill->worker = worker;
-    refill->log_ms = loop_now_ms() + SHARDS_WAIT_MS; /* The volumes have not been checked yet. */
-    loop_timer_set(refill->timed.timer, 0);
+    struct settings_refill *refill = timed_job_new(sizeof *refill, worker, tick, 0);
+    if (refill) /* The volumes have not been checked yet. */
+        refill->log_ms = loop_now_ms() + SHARDS_WAIT_MS;
     return refill;
 }
 

@@ -25,7 +25,6 @@ enum { IDLE_SAVE_MS = 3600 * 1000 };
 
 struct clock_job {
     struct timed_job timed;
-    struct worker *worker;
     struct pool_job save;
     enum status result; /* of the last save */
     /* These describe the last save. */
@@ -80,7 +79,7 @@ static bool is_empty(const struct master *master)
 static void save(void *arg)
 {
     struct clock_job *job = arg;
-    struct master *master = job->worker->master;
+    struct master *master = job->timed.worker->master;
     if ((job->state == CLOCK_AHEAD || job->state == CLOCK_BEHIND) && is_empty(master))
         (void)!clock_confirm(master);
     job->result = clock_save(master, false);
@@ -110,7 +109,7 @@ static void log_state(const struct master *master, enum clock_state state)
 static void tick(void *arg)
 {
     struct clock_job *job = arg;
-    struct master *master = job->worker->master;
+    struct master *master = job->timed.worker->master;
     loop_timer_set(job->timed.timer, CLOCK_TICK_MS);
     clock_tick(master);
     enum clock_state state = clock_state(master);
@@ -123,17 +122,12 @@ static void tick(void *arg)
     job->state = state;
     job->sequence = sequence;
     job->save =
-        (struct pool_job){.run = save, .done = saved, .arg = job, .loop = job->worker->loop};
+        (struct pool_job){.run = save, .done = saved, .arg = job, .loop = job->timed.worker->loop};
     job->timed.running = pool_submit(master->pool, &job->save);
     job->due_ms = job->timed.running ? loop_now_ms() + IDLE_SAVE_MS : 0;
 }
 
 struct clock_job *clock_job_new(struct worker *worker)
 {
-    struct clock_job *job = timed_job_new(sizeof *job, worker->loop, tick);
-    if (!job)
-        return NULL;
-    job->worker = worker;
-    loop_timer_set(job->timed.timer, 0);
-    return job;
+    return timed_job_new(sizeof(struct clock_job), worker, tick, 0);
 }

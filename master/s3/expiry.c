@@ -39,7 +39,6 @@ enum {
 
 struct expiry {
     struct timed_job timed;
-    struct worker *worker;
     struct catalog page;
     size_t next;       /* The index of the next entry of `page` to process. */
     struct key upload; /* The upload marker that was checked last. */
@@ -56,7 +55,7 @@ struct expiry {
 
 static bool is_abandoned(const struct expiry *expiry, const struct key *upload)
 {
-    const struct master *master = expiry->worker->master;
+    const struct master *master = expiry->timed.worker->master;
     uint64_t began = names_time(upload->bytes + upload->len - UPLOAD_ID);
     return clock_earliest_ms(master) > began + master->config->abandon_after_ms &&
            shards_is_here(master->shards, upload);
@@ -70,7 +69,7 @@ static void read_next_page(void *arg, enum status st);
 static void marker_checked(void *arg, enum status st)
 {
     struct expiry *expiry = arg;
-    expiry->open = st != ST_NOT_FOUND || !master_may_write(expiry->worker->master);
+    expiry->open = st != ST_NOT_FOUND || !master_may_write(expiry->timed.worker->master);
     process_page(expiry);
 }
 
@@ -84,7 +83,7 @@ static void process_page(struct expiry *expiry)
         bool abandoned = known && is_abandoned(expiry, &upload);
         if (known && !abandoned && strcmp(upload.bytes, expiry->upload.bytes) != 0) {
             expiry->upload = upload;
-            stored_check_eager(expiry->worker, &upload, marker_checked, expiry);
+            stored_check_eager(expiry->timed.worker, &upload, marker_checked, expiry);
             return;
         }
         bool open = known && !abandoned && expiry->open;
@@ -141,7 +140,7 @@ static void read_next_page(void *arg, enum status st UNUSED)
         begin_next_upload(expiry);
     expiry->timed.running = !expiry->timed.stopped && expiry->page.start.len;
     if (expiry->timed.running)
-        catalog_start(&expiry->page, expiry->worker, page_read, expiry);
+        catalog_start(&expiry->page, expiry->timed.worker, page_read, expiry);
 }
 
 /* Moves the list of ended uploads to `taken`. If that list is incomplete, discards it and returns
@@ -164,7 +163,7 @@ static bool take_ended(struct expiry *expiry)
 static void tick(void *arg)
 {
     struct expiry *expiry = arg;
-    const struct master *master = expiry->worker->master;
+    const struct master *master = expiry->timed.worker->master;
     unsigned max_age_ms = master->config->abandon_after_ms;
     loop_timer_set(expiry->timed.timer, TICK_MS);
     if (expiry->timed.running || (!master->config->s3 && !shards_active(master->shards)) ||
@@ -188,10 +187,9 @@ static void tick(void *arg)
 
 struct expiry *expiry_new(struct worker *worker)
 {
-    struct expiry *expiry = timed_job_new(sizeof *expiry, worker->loop, tick);
+    struct expiry *expiry = timed_job_new(sizeof *expiry, worker, tick, TICK_MS);
     if (!expiry)
         return NULL;
-    expiry->worker = worker;
     expiry->page = (struct catalog){.limit = PAGE, .names_only = true, .internal = true};
     expiry->removal = (struct removal){.worker = worker,
                                        .request = "expiry",
@@ -199,7 +197,6 @@ struct expiry *expiry_new(struct worker *worker)
                                        .done = read_next_page,
                                        .arg = expiry};
     (void)pthread_mutex_init(&expiry->lock, NULL);
-    loop_timer_set(expiry->timed.timer, TICK_MS);
     return expiry;
 }
 

@@ -267,7 +267,7 @@ static void tick(void *arg)
 
 struct lifecycle_job *lifecycle_job_new(struct worker *worker)
 {
-    struct lifecycle_job *job = timed_job_new(sizeof *job, worker->loop, tick);
+    struct lifecycle_job *job = timed_job_new(sizeof *job, worker, tick, TICK_MS);
     if (!job)
         return NULL;
     job->page.worker = worker;
@@ -275,7 +275,6 @@ struct lifecycle_job *lifecycle_job_new(struct worker *worker)
     job->page.arg = job;
     job->page.catalog.limit = LIFECYCLE_PAGE;
     job->page.catalog.local = true;
-    loop_timer_set(job->timed.timer, TICK_MS);
     return job;
 }
 

@@ -24,7 +24,6 @@ enum {
 
 struct usage_job {
     struct timed_job timed;
-    struct worker *worker;
     uint64_t changes; /* The value of buckets->changes to which the ledger's buckets belong. */
     struct pool_job count;
     uint64_t count_ms, ask_ms; /* The earliest times for the next of each, from loop_now_ms(). */
@@ -36,7 +35,7 @@ struct usage_job {
 
 static void choose_buckets(struct usage_job *job)
 {
-    const struct master *master = job->worker->master;
+    const struct master *master = job->timed.worker->master;
     uint64_t changes = master->buckets->changes;
     if (changes == job->changes)
         return;
@@ -55,7 +54,7 @@ static void choose_buckets(struct usage_job *job)
 static void count_buckets(void *arg)
 {
     struct usage_job *job = arg;
-    const struct master *master = job->worker->master;
+    const struct master *master = job->timed.worker->master;
     job->failed = false;
     for (struct usage usage = {0}; !job->timed.stopped && ledger_next(master->ledger, &usage);)
         if (usage.state == USAGE_UNCOUNTED)
@@ -110,7 +109,7 @@ static uint64_t bytes_elsewhere(const struct shard_responses *all, const char *n
 static void shards_responded(void *arg, const struct shard_responses *all)
 {
     struct usage_job *job = arg;
-    struct ledger *ledger = job->worker->master->ledger;
+    struct ledger *ledger = job->timed.worker->master->ledger;
     struct buf name = BUF_INIT;
     job->asking = false;
     for (struct usage usage = {0}; ledger_next(ledger, &usage);)
@@ -121,7 +120,7 @@ static void shards_responded(void *arg, const struct shard_responses *all)
 
 static void ask_shards(struct usage_job *job)
 {
-    const struct master *master = job->worker->master;
+    const struct master *master = job->timed.worker->master;
     if (!shards_active(master->shards) || !master_may_write(master)) {
         if (job->ask_ms) /* The earlier responses would become outdated. */
             shards_responded(job, NULL);
@@ -129,7 +128,7 @@ static void ask_shards(struct usage_job *job)
     } else if (loop_now_ms() >= job->ask_ms) {
         job->ask_ms = loop_now_ms() + ASK_MS - TICK_MS / 2;
         job->asking = true;
-        shards_broadcast(job->worker, "GET", "/admin/totals?own&" USAGE_PARAMETER, SHARD_MS,
+        shards_broadcast(job->timed.worker, "GET", "/admin/totals?own&" USAGE_PARAMETER, SHARD_MS,
                          shards_responded, job);
     }
 }
@@ -139,13 +138,15 @@ static void ask_shards(struct usage_job *job)
 static void tick(void *arg)
 {
     struct usage_job *job = arg;
-    const struct master *master = job->worker->master;
+    const struct master *master = job->timed.worker->master;
     loop_timer_set(job->timed.timer, TICK_MS);
     choose_buckets(job);
     if (!job->counting && loop_now_ms() >= job->count_ms && ledger_take_uncounted(master->ledger)) {
         job->counting = true;
-        job->count = (struct pool_job){
-            .run = count_buckets, .done = buckets_counted, .arg = job, .loop = job->worker->loop};
+        job->count = (struct pool_job){.run = count_buckets,
+                                       .done = buckets_counted,
+                                       .arg = job,
+                                       .loop = job->timed.worker->loop};
         pool_continue(master->pool, &job->count);
     }
     if (!job->asking && !ledger_is_empty(master->ledger))
@@ -154,12 +155,7 @@ static void tick(void *arg)
 
 struct usage_job *usage_job_new(struct worker *worker)
 {
-    struct usage_job *job = timed_job_new(sizeof *job, worker->loop, tick);
-    if (!job)
-        return NULL;
-    job->worker = worker;
-    loop_timer_set(job->timed.timer, 0);
-    return job;
+    return timed_job_new(sizeof(struct usage_job), worker, tick, 0);
 }
 
 bool usage_job_idle(const void *arg)

@@ -5,6 +5,7 @@
 #include "master/admin/snapshots.h"
 #include "master/index/index.h"
 #include "master/index/index_cursor.h"
+#include "master/timed_job.h"
 #include "tests/flow/fake_http.h"
 #include "tests/flow/fake_loop.h"
 #include "tests/flow/fake_master.h"
@@ -301,7 +302,7 @@ START_TEST(it_ends_where_the_master_stops)
 {
     ask("");
     pool_runs();
-    snapshots_stop(fake_master.snapshots);
+    timed_job_stop(fake_master.snapshots);
     finish();
     ck_assert(!client.whole);
 }
