@@ -65,13 +65,6 @@ static char *decode(char **space, const char *from, size_t len)
     return text;
 }
 
-static bool is_header_name(const char *name)
-{
-    while (http_is_token_char(*name))
-        name++;
-    return !*name;
-}
-
 static const char *trim(char *value)
 {
     size_t len = strlen(value);
@@ -88,7 +81,7 @@ static enum status add_header(struct http_head *head, char **space,
 {
     const char *name = decode(space, parameter->name, parameter->name_len);
     char *decoded = decode(space, parameter->value, parameter->value_len);
-    if (!name || !decoded || !is_header_name(name))
+    if (!name || !decoded || !http_is_token(name))
         return ST_BAD_REQUEST;
     const char *value = trim(decoded), *existing = http_head_header(head, name);
     if (existing)

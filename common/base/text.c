@@ -116,6 +116,14 @@ size_t text_utf8(const void *bytes, size_t len)
     return n;
 }
 
+size_t text_characters(const char *text)
+{
+    size_t count = 0;
+    for (; *text; text++)
+        count += ((unsigned char)*text & 0xc0) != 0x80;
+    return count;
+}
+
 static void add_character(struct buf *out, uint32_t c)
 {
     if (c < 0x80) {

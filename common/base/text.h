@@ -115,6 +115,7 @@ enum text_encoding text_encoding_of(const char *text, size_t len, size_t *mark_l
 /* Returns the length of the UTF-8 character at `bytes`, or 0 if it is invalid. `len` must not be
  * 0. */
 size_t text_utf8(const void *bytes, size_t len) MUST_CHECK;
+size_t text_characters(const char *text) MUST_CHECK; /* Counts the characters in UTF-8. */
 /* Returns the length in bytes of the white space character at `at`, or 0 if there is none. No-break
  * spaces and other typographic spaces in UTF-8 count as white space. */
 size_t text_space(const char *at) MUST_CHECK;

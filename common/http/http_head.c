@@ -48,6 +48,13 @@ bool http_is_token_char(char c)
     return is_alnum(c) || c == '-' || (c && strchr("!#$%&'*+.^_`|~", c));
 }
 
+bool http_is_token(const char *text)
+{
+    while (http_is_token_char(*text))
+        text++;
+    return !*text;
+}
+
 /* Returns whether a byte may appear in a request target. Visible and non-ASCII bytes are allowed,
  * except '#'. Clients must not send a fragment, and other software would not treat it as part of
  * the key. */

@@ -88,6 +88,7 @@ const char *http_malformed_why(const struct http_head *head);
 
 /* Returns whether a byte may appear in a method or a header name (tchar in RFC 9110). */
 bool http_is_token_char(char c);
+bool http_is_token(const char *text); /* The same for every byte. "" passes. */
 /* Returns whether a byte may appear in a header value (RFC 9110, 5.5). A tab is allowed, and so is
  * every byte that is not a control character. */
 bool http_is_value_char(char c);

@@ -127,6 +127,15 @@ void http_reply(struct http_request *req, int status, const void *body, size_t l
  * has added one. */
 void http_reply_status(struct http_request *req, enum status st, const char *detail);
 
+/* Responds to `req` with 204, or with the failure `st`. It fits the callback of a change. */
+static inline void http_reply_outcome(void *req, enum status st)
+{
+    if (st)
+        http_reply_status(req, st, NULL);
+    else
+        http_reply(req, 204, NULL, 0);
+}
+
 /*
  * Responds with `length` bytes of a file, starting at `offset`, and takes ownership of `fd`. For
  * HEAD, the body is not sent.

@@ -188,10 +188,7 @@ static void damage_flagged(void *arg, enum status st)
     struct http_request *req = arg;
     log_event(LOG_WARN, "damage", "request=%s peer=%s event=reported", http_request_id(req),
               http_request_peer(req));
-    if (st)
-        http_reply_status(req, st, NULL);
-    else
-        http_reply(req, 204, NULL, 0);
+    http_reply_outcome(req, st);
 }
 
 /* A report that waits for its key's shard to be found. */

@@ -20,14 +20,6 @@
 #include "master/repair/flag.h"
 #include "master/shards/route.h"
 
-static void findings_stored(void *req, enum status st)
-{
-    if (st)
-        http_reply_status(req, st, NULL);
-    else
-        http_reply(req, 204, NULL, 0);
-}
-
 static void findings_store(struct worker *worker, struct http_request *req, const struct key *key)
 {
     uint64_t generation = 0;
@@ -39,7 +31,8 @@ static void findings_store(struct worker *worker, struct http_request *req, cons
         http_reply_status(req, ST_BAD_REQUEST, "generation, missing and corrupt must be numbers");
     else if (input_text(req, "fingerprint", &text) || md5_parse(buf_text(&text), fingerprint))
         http_reply_status(req, ST_BAD_REQUEST, "fingerprint must be 32 hexadecimal digits");
-    else if (!flag_bad_replicas(worker, key, generation, fingerprint, &bad, findings_stored, req))
+    else if (!flag_bad_replicas(worker, key, generation, fingerprint, &bad, http_reply_outcome,
+                                req))
         http_reply_status(req, ST_NO_MEMORY, NULL);
     buf_free(&text);
 }

@@ -70,19 +70,11 @@ void settings_rpc_change(struct worker *worker, struct http_request *req)
                "send the settings as JSON");
 }
 
-static void adopted(void *req, enum status st)
-{
-    if (st)
-        http_reply_status(req, st, NULL);
-    else
-        http_reply(req, 204, NULL, 0);
-}
-
 static void copies_read(struct worker *worker, struct http_request *req, enum status st,
                         const struct buf *text, int context UNUSED)
 {
-    if (st || (st = settings_adopt(worker, buf_text(text), adopted, req)))
-        adopted(req, st);
+    if (st || (st = settings_adopt(worker, buf_text(text), http_reply_outcome, req)))
+        http_reply_outcome(req, st);
 }
 
 void settings_rpc_copies(struct worker *worker, struct http_request *req)

@@ -22,13 +22,6 @@ static bool is_method(const char *text)
            !text[strspn(text, "ABCDEFGHIJKLMNOPQRSTUVWXYZ")];
 }
 
-static bool is_token(const char *text)
-{
-    while (http_is_token_char(*text))
-        text++;
-    return !*text;
-}
-
 static bool check_item(const struct xml *item, struct setting_error *error)
 {
     const char *name = item->name, *text = item->text, *star = strchr(text, '*');
@@ -58,8 +51,9 @@ static bool check_item(const struct xml *item, struct setting_error *error)
                               "AllowedOrigin '%.64s' must be a single origin without spaces, such "
                               "as https://app.example",
                               text);
-    return is_token(text) || setting_refuse(error, "InvalidRequest",
-                                            "%s '%.64s' must be a single header name", name, text);
+    return http_is_token(text) ||
+           setting_refuse(error, "InvalidRequest", "%s '%.64s' must be a single header name", name,
+                          text);
 }
 
 static bool check_rule(const struct xml *rule, struct setting_error *error)

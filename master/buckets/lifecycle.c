@@ -178,14 +178,6 @@ static bool read_actions(struct lifecycle_rule *rule, const struct xml *element,
 
 /* --- Rules --- */
 
-static size_t count_characters(const char *text)
-{
-    size_t count = 0;
-    for (; *text; text++)
-        count += ((unsigned char)*text & 0xc0) != 0x80;
-    return count;
-}
-
 static bool add_rule(struct lifecycle *lifecycle, const struct xml *element,
                      struct setting_error *error)
 {
@@ -200,7 +192,7 @@ static bool add_rule(struct lifecycle *lifecycle, const struct xml *element,
     rule->enabled = !strcmp(status, "Enabled");
     if (!rule->enabled && strcmp(status, "Disabled") != 0)
         return setting_refuse(error, "MalformedXML", "<Status> must be Enabled or Disabled");
-    if (count_characters(rule->id) > ID_MAX)
+    if (text_characters(rule->id) > ID_MAX)
         return setting_refuse(error, "InvalidArgument",
                               "A rule's ID can have at most %d characters", ID_MAX);
     for (const struct lifecycle_rule *other = lifecycle->rules; *rule->id && other < rule; other++)

@@ -5,6 +5,7 @@
 
 #include "common/base/buf.h"
 #include "common/base/json.h"
+#include "common/base/text.h"
 #include "common/format/zoning.h"
 #include "tools/larder/api/client.h"
 #include "tools/larder/api/report.h"
@@ -65,15 +66,6 @@ static void print_summary(const struct json *status, const struct json *volumes,
 
 /* --- The table of volumes --- */
 
-/* Returns the number of characters in UTF-8 text. */
-static int width_of(const char *text)
-{
-    int width = 0;
-    for (; *text; text++)
-        width += ((unsigned char)*text & 0xc0) != 0x80;
-    return width;
-}
-
 static void widen(int *width, int needed)
 {
     *width = needed > *width ? needed : *width;
@@ -93,10 +85,11 @@ static void measure(void *arg, const char *machine, bool first UNUSED, const str
 {
     struct table *table = arg;
     const char *zone = string_member(volume, "zone");
-    widen(&table->place_width, 2 + width_of(directory_of(volume)));
-    widen(&table->name_width, width_of(string_member(volume, "name")));
+    widen(&table->place_width, 2 + (int)text_characters(directory_of(volume)));
+    widen(&table->name_width, (int)text_characters(string_member(volume, "name")));
     if (*zone && strcasecmp(zone, machine) != 0)
-        widen(&table->zone_width, 2 + (width_of(zone) > 4 ? width_of(zone) : 4));
+        widen(&table->zone_width,
+              2 + ((int)text_characters(zone) > 4 ? (int)text_characters(zone) : 4));
 }
 
 /* Prints the columns up to FREE. A place that is too long for its column gets its own line. */
@@ -105,7 +98,7 @@ static void print_row(const struct table *table, int indent, const char *place, 
 {
     struct report_space space = report_space(object);
     struct buf left = BUF_INIT;
-    int padding = table->place_width - indent - width_of(place);
+    int padding = table->place_width - indent - (int)text_characters(place);
     say("%*s%s%s%*s  %-*s  %-9s  ", indent, "", place, padding < 0 ? "\n" : "",
         padding < 0 ? table->place_width : padding, "", table->name_width, name, state);
     progress_bytes(&left, space.free);
@@ -187,12 +180,12 @@ static void print_volume(void *arg, const char *machine, bool first, const struc
 
 static void print_volumes(struct table *table, const struct json *volumes)
 {
-    table->name_width = width_of("VOLUME");
+    table->name_width = (int)text_characters("VOLUME");
     report_each_volume(volumes, measure, table);
     int available = (int)table->columns - table->name_width - table->zone_width - FIXED_COLUMNS;
     if (table->place_width > available)
         table->place_width = available;
-    widen(&table->place_width, width_of(FIRST_HEADING));
+    widen(&table->place_width, (int)text_characters(FIRST_HEADING));
     say("%-*s  %-*s  %-9s  %4s  %6s%s\n", table->place_width, FIRST_HEADING, table->name_width,
         "VOLUME", "STATE", "USED", "FREE", table->zone_width ? "  ZONE" : "");
     table->scrubs = figures_begin_scrubs();
