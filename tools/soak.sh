@@ -65,12 +65,12 @@ wait "${running[build]}" || { cat "$logs/build.log" && exit 1; }
 # it does not reach.
 start tidy chrt --idle 0 make -s tidy TIDY_SECONDS="$(share 95)"
 
-seconds=$(share 30)
-start slow-cases make -s cluster SOAK=1 FOR_SECONDS="$seconds" TESTS="$(files_with '"SOAK"')"
+# The slow cases run once, and take about eight minutes.
+[ "$minutes" -lt 15 ] || start slow-cases make -s cluster SOAK=1 TESTS="$(files_with '"SOAK"')"
 start new-seeds make -s cluster CLUSTER_SEED=new CLUSTER_ROUNDS=$((minutes < 60 ? 20 : 100)) \
-    CLUSTER_JOBS="$(nproc)" FOR_SECONDS="$seconds" TESTS="$(files_with 'harness\.seed\(|CLUSTER_ROUNDS')"
+    CLUSTER_JOBS="$(nproc)" FOR_SECONDS="$(share 30)" TESTS="$(files_with 'harness\.seed\(|CLUSTER_ROUNDS')"
 finish new-seeds
-finish slow-cases
+if [ "$minutes" -lt 15 ]; then echo "skipped slow-cases, which need MINUTES=15"; else finish slow-cases; fi
 
 # Some tests take many minutes in the long form, so a short soak has new seeds for the short form instead.
 start faults make -s faults HOURS= FAULTS_FULL="$([ "$minutes" -lt 60 ] || echo 1)" FOR_SECONDS="$(share 50)"

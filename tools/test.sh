@@ -212,8 +212,8 @@ suite()
         "${prefix[@]}" python3 -B "tests/$4/run.py" "${options[@]}" "${@:5}"
 }
 
-# These steps only compute, so they cannot fail by being slow. They get the processor time that the cluster
-# tests leave, and do not delay those.
+# These steps only compute, and have no timeouts except for hangs. They get the processor time that the
+# cluster tests leave, and do not delay those.
 # shellcheck disable=SC2317 # called by start
 compute()
 {
@@ -241,7 +241,11 @@ wanted cluster && step needed earlier-releases make -s earlier-releases
 start compute
 computing=$!
 CLUSTER_JOBS=${CLUSTER_JOBS:-$((6 * $(nproc)))} suite counted cluster san-address,undefined cluster together
-wait "$computing" || finish
+if ! wait "$computing"; then
+    echo "stopped early: the steps beside the cluster tests did not finish" >>"$failures"
+    [ -n "$(awk '$2 > 0' "$counts")" ] || echo 0 1 >>"$counts"
+    finish
+fi
 
 # Steps that would leave a core idle while they wait for their slowest program run together.
 start unit counted unit "${sanitized[@]}" unit

@@ -96,8 +96,8 @@ static void write_subvolume(char *to, unsigned number)
     *to = 0;
 }
 
-static void place_name(struct location *location, const char *volume, const unsigned char *score,
-                       unsigned subvolumes)
+static void set_location_name(struct location *location, const char *volume,
+                              const unsigned char *score, unsigned subvolumes)
 {
     size_t len = strnlen(volume, VOLUME_NAME_MAX);
     char *end = mempcpy(location->name, volume, len);
@@ -132,7 +132,8 @@ enum status placement_rank_weighted(const struct key *key, const char *const *vo
         qsort(list, count, sizeof *list, compare);
         for (size_t i = 0; i < count; i++) {
             locations[i].volume = list[i].volume;
-            place_name(&locations[i], volumes[list[i].volume], list[i].rating.score, subvolumes);
+            set_location_name(&locations[i], volumes[list[i].volume], list[i].rating.score,
+                              subvolumes);
         }
     }
     free(list);

@@ -113,7 +113,7 @@ static void add_list(struct buf *out, char *const *list, size_t count)
     }
 }
 
-/* Returns true if minikeyvalue's format can express the version. The first place must not start
+/* Returns true if minikeyvalue's format can express the version. The first location must not start
  * with "DELETED" or "HASH", which would be misread as that format's prefixes. */
 static bool fits_mkv(const struct record *rec, const struct key *key)
 {

@@ -45,8 +45,8 @@ bool trust_may_read(const struct master *master) MUST_CHECK;
 /* Returns true if a record must be confirmed with the volumes before it is served
  * (objects/confirm.h), because the object may have been replaced or deleted since. */
 bool trust_must_confirm(const struct master *master) MUST_CHECK;
-/* Returns true if an object may be served although the volumes confirm it only in part, because
- * some replicas are missing or a volume cannot list its files. */
+/* Returns true if an object may be served even though some replicas are missing, or a volume
+ * cannot list its files. */
 bool trust_may_serve_in_doubt(const struct master *master) MUST_CHECK;
 
 /* --- May I say that a key does not exist? --- */
@@ -68,14 +68,14 @@ bool trust_may_maintain(const struct master *master) MUST_CHECK;
 /* Returns true if the index may decide which disks to claim and which volumes are stale. A restored
  * index lacks changes, so it leaves that to `larder verify --repair` and the operator. */
 bool trust_may_judge_volumes(const struct master *master) MUST_CHECK;
+/* Returns true while the index has the stored mark, which `larder verify --repair` removes. */
+bool trust_needs_reconciling(const struct master *master) MUST_CHECK;
 /* Returns true once a volume has confirmed, since startup, that the index is not an outdated copy.
  * Until then, nothing may be removed on another shard because this index lacks a key. */
 bool trust_is_accepted(const struct master *master) MUST_CHECK;
 
 /* --- explanations --- */
 
-/* Returns true while the index has the stored mark, which `larder verify --repair` removes. */
-bool trust_needs_reconciling(const struct master *master) MUST_CHECK;
 /* Returns the state that the votes lead to. */
 enum trust_state trust_voted(const struct master *master);
 /* Returns the cause of a state for operators, and sets *advice. Returns NULL for TRUST_FULL. */

@@ -639,8 +639,8 @@ const char *client_body(const struct client *client, size_t *len)
     return http_fetch_body(client->fetcher, len);
 }
 
-/* The code decides. Masters of earlier releases send none, so their words stand in for it. Those
- * releases do not change, so neither do these words when a message is reworded. */
+/* The code decides. A master of an earlier release sends none, and drops that of a newer shard, so
+ * the words stand in for it. They must stay as they are here, even if a message is reworded. */
 bool client_refused(const struct client *client, enum refusal refusal)
 {
     static const struct {
