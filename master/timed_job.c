@@ -32,6 +32,7 @@ bool timed_job_idle(const void *arg)
 
 void timed_job_free(void *arg)
 {
-    loop_timer_free(((struct timed_job *)arg)->timer);
+    if (arg)
+        loop_timer_free(((struct timed_job *)arg)->timer);
     free(arg);
 }

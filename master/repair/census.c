@@ -31,6 +31,7 @@
 #include "master/repair/key_walk.h"
 #include "master/repair/replica_sets.h"
 #include "master/shards/map/shards.h"
+#include "master/timed_job.h"
 #include "master/volumes/volumes.h"
 
 enum {
@@ -76,8 +77,7 @@ struct count_start {
 };
 
 struct census {
-    struct worker *worker;
-    struct loop_timer *timer;
+    struct timed_job timed;
     uint64_t next_ms;          /* The earliest time for the next count, from loop_now_ms(). */
     uint64_t volumes_ms;       /* When a change to the volumes was last noticed. */
     bool failed;               /* The last count ended with an error. */
@@ -184,7 +184,7 @@ static unsigned count_key(void *arg, const struct index_cursor *entry)
     struct record_view view;
     /* This call blocks, so it is made here on the thread pool, once per count. */
     if (!census->rechecked)
-        index_recheck_suspects(census->worker->master->index);
+        index_recheck_suspects(census->timed.worker->master->index);
     census->rechecked = true;
     if (record_view_decode(&view, entry->value, entry->value_len))
         return KEY_WALK_CORRUPT;
@@ -238,7 +238,7 @@ static void update_tally(struct tally *tally, const struct master *master)
 static void page_counted(void *arg)
 {
     struct census *census = arg;
-    update_tally(&census->tally, census->worker->master);
+    update_tally(&census->tally, census->timed.worker->master);
     if (census->walk.last)
         folder_totals_finish(census->new_totals);
     (void)pthread_mutex_lock(&census->lock);
@@ -250,7 +250,7 @@ static void page_counted(void *arg)
 static void update_last(void *arg)
 {
     struct census *census = arg;
-    update_tally(&census->updating, census->worker->master);
+    update_tally(&census->updating, census->timed.worker->master);
 }
 
 /* --- on the event loop --- */
@@ -287,7 +287,7 @@ static void withdraw_report(struct census *census)
 
 static void begin_count(struct census *census, uint64_t reach, uint64_t list)
 {
-    const struct master *master = census->worker->master;
+    const struct master *master = census->timed.worker->master;
     census->tally = (struct tally){
         .sets = replica_sets_new(master->volumes, master->config->replicas, SETS_BYTES),
         .reach = reach,
@@ -314,7 +314,7 @@ static void begin_count(struct census *census, uint64_t reach, uint64_t list)
 /* Afterwards, `new_totals` holds the previous totals. */
 static void publish_count(struct census *census)
 {
-    const struct master *master = census->worker->master;
+    const struct master *master = census->timed.worker->master;
     struct folder_totals *previous = census->totals;
     uint64_t given = sharding_of(master->shards).given;
     uint64_t below = census_below(&census->tally.counts[KEYS_OF_CLIENTS], master->config->replicas);
@@ -380,9 +380,11 @@ static void follow_volumes(struct census *census, bool changed)
         return;
     }
     census->updating = census->last;
-    census->update = (struct pool_job){
-        .run = update_last, .done = last_updated, .arg = census, .loop = census->worker->loop};
-    if (pool_submit(census->worker->master->pool, &census->update))
+    census->update = (struct pool_job){.run = update_last,
+                                       .done = last_updated,
+                                       .arg = census,
+                                       .loop = census->timed.worker->loop};
+    if (pool_submit(census->timed.worker->master->pool, &census->update))
         census->last = (struct tally){0};
     else
         census->updating = (struct tally){0};
@@ -414,14 +416,14 @@ static bool awaits_repair(const struct census_count *count)
  * each repair by census_invalidate(), so a follower takes any change to the index for one. */
 static bool may_miss_repairs(const struct census *census, uint64_t state)
 {
-    return !master_may_write(census->worker->master) && state != census->reported.state &&
+    return !master_may_write(census->timed.worker->master) && state != census->reported.state &&
            (awaits_repair(&census->report.count) || awaits_repair(&census->report.internal));
 }
 
 static void census_tick(void *arg)
 {
     struct census *census = arg;
-    const struct master *master = census->worker->master;
+    const struct master *master = census->timed.worker->master;
     uint64_t reach = volumes_version(master->volumes);
     uint64_t list = sharding_of(master->shards).list;
     uint64_t state = index_version(master->index);
@@ -442,35 +444,32 @@ static void census_tick(void *arg)
         begin_count(census, reach, list);
     else if (!census->walk.pause_factor)
         key_walk_advance(&census->walk);
-    loop_timer_set(census->timer, census->report.count.doubtful ? CHECK_SOON_MS : CHECK_MS);
+    loop_timer_set(census->timed.timer, census->report.count.doubtful ? CHECK_SOON_MS : CHECK_MS);
 }
 
 struct census *census_new(struct worker *worker)
 {
-    struct census *census = calloc(1, sizeof *census);
+    struct census *census = timed_job_new(sizeof *census, worker, census_tick, CHECK_MS);
     if (!census)
         return NULL;
-    census->worker = worker;
     census->walk = (struct key_walk){.worker = worker,
                                      .prefix = "/",
                                      .select = count_key,
                                      .page_ended = page_counted,
                                      .ended = count_finished,
                                      .arg = census};
-    census->timer = loop_timer_new(worker->loop, census_tick, census);
     (void)pthread_mutex_init(&census->lock, NULL);
-    if (!key_walk_init(&census->walk) || !census->timer) {
+    if (!key_walk_init(&census->walk)) {
         census_free(census);
         return NULL;
     }
-    loop_timer_set(census->timer, CHECK_MS);
     return census;
 }
 
 void census_stop(void *job)
 {
     struct census *census = job;
-    loop_timer_clear(census->timer);
+    timed_job_stop(census);
     key_walk_stop(&census->walk);
 }
 
@@ -485,7 +484,6 @@ void census_free(void *job)
     struct census *census = job;
     if (!census)
         return;
-    loop_timer_free(census->timer);
     if (census->walk.running) {
         (void)!index_cursor_end(&census->metas);
         (void)!index_cursor_end(&census->work);
@@ -498,7 +496,7 @@ void census_free(void *job)
     buf_free(&census->seek_key);
     key_walk_free(&census->walk);
     (void)pthread_mutex_destroy(&census->lock);
-    free(census);
+    timed_job_free(census);
 }
 
 /* --- reports --- */
@@ -517,9 +515,9 @@ void census_hurry(struct census *census)
 /* If there is no complete count, reports the keys that have been counted so far. */
 void census_get_report(struct census *census, struct census_report *report)
 {
-    uint64_t state = index_version(census->worker->master->index);
-    uint64_t list = sharding_of(census->worker->master->shards).list;
-    uint64_t reach = volumes_version(census->worker->master->volumes);
+    uint64_t state = index_version(census->timed.worker->master->index);
+    uint64_t list = sharding_of(census->timed.worker->master->shards).list;
+    uint64_t reach = volumes_version(census->timed.worker->master->volumes);
     (void)pthread_mutex_lock(&census->lock);
     *report = census->report;
     report->complete &= list == census->reported.list;
@@ -540,8 +538,8 @@ void census_get_report(struct census *census, struct census_report *report)
 
 void census_get_totals(struct census *census, struct totals_page *page)
 {
-    uint64_t state = index_version(census->worker->master->index);
-    uint64_t list = sharding_of(census->worker->master->shards).list;
+    uint64_t state = index_version(census->timed.worker->master->index);
+    uint64_t list = sharding_of(census->timed.worker->master->shards).list;
     (void)pthread_mutex_lock(&census->lock);
     if (census->totals && list == census->reported.list) {
         folder_totals_read(census->totals, page);

@@ -27,6 +27,7 @@
 #include "master/buckets/table.h"
 #include "master/shards/internal.h"
 #include "master/shards/settings_copies.h"
+#include "master/timed_job.h"
 #include "master/volumes/volumes.h"
 
 enum {
@@ -61,9 +62,8 @@ struct summary {
 };
 
 struct heartbeat {
-    struct worker *worker;
+    struct timed_job timed;
     struct shards *shards;
-    struct loop_timer *timer;
     struct exchange *exchanges;
     struct summary announced;
     uint64_t contact_ms;      /* when the next heartbeat to the --join address is due */
@@ -71,7 +71,7 @@ struct heartbeat {
     uint64_t next_check_ms;   /* when to check the disk and the map again if the shard is stable */
     struct map_change change;
     struct pool_job job;
-    bool changing, stopped;
+    bool changing;
 };
 
 static void on_response(void *arg, struct http_call *call, enum status st);
@@ -111,7 +111,7 @@ static void send_to(struct exchange *exchange, const char *address)
     const struct heartbeat *heartbeat = exchange->heartbeat;
     char url[SHARD_ADDRESS + 32];
     bool joins = !exchange->shard && heartbeat->shards->wants_to_join &&
-                 master_may_write(heartbeat->worker->master);
+                 master_may_write(heartbeat->timed.worker->master);
     (void)snprintf(url, sizeof url, "%s%.*s/admin/shards%s", url_scheme(),
                    (int)strcspn(address, "/"), address, joins ? "?join" : "");
     const struct http_call_spec spec = {.method = "PUT",
@@ -123,8 +123,8 @@ static void send_to(struct exchange *exchange, const char *address)
                                         .done = on_response,
                                         .arg = exchange,
                                         .timeout_ms = RESPONSE_MS};
-    if (heartbeat->stopped || !buf_ok(&exchange->body) ||
-        !(exchange->call = http_call_start(heartbeat->worker->client, &spec)))
+    if (heartbeat->timed.stopped || !buf_ok(&exchange->body) ||
+        !(exchange->call = http_call_start(heartbeat->timed.worker->client, &spec)))
         finish(exchange, false);
 }
 
@@ -178,21 +178,21 @@ static bool send_settings(struct exchange *exchange)
     struct heartbeat *heartbeat = exchange->heartbeat;
     const struct shard_report *report = &exchange->incoming.report;
     bool differs = report->buckets_digest &&
-                   report->buckets_digest != heartbeat->worker->master->buckets->list->digest;
+                   report->buckets_digest != heartbeat->timed.worker->master->buckets->list->digest;
     (void)pthread_rwlock_wrlock(&heartbeat->shards->lock);
     struct peer *peer = shards_peer(heartbeat->shards, exchange->shard);
     bool due = peer && (peer->settings_differ || report->stale || !report->ready);
     if (peer)
         peer->settings_differ = differs;
     shards_release(heartbeat->shards);
-    return differs && due && !heartbeat->stopped && shards_self(heartbeat->shards) &&
-           !settings_send_all(heartbeat->worker, exchange->shard, settings_sent, exchange);
+    return differs && due && !heartbeat->timed.stopped && shards_self(heartbeat->shards) &&
+           !settings_send_all(heartbeat->timed.worker, exchange->shard, settings_sent, exchange);
 }
 
 static void on_report(void *arg, bool trusted)
 {
     struct exchange *exchange = arg;
-    struct worker *worker = exchange->heartbeat->worker;
+    struct worker *worker = exchange->heartbeat->timed.worker;
     const struct json *volumes = json_member(exchange->response, "volumes");
     if (exchange->shard && (!trusted || exchange->incoming.report.map->self != exchange->shard))
         try_next_address(exchange, "the master at that address does not have this shard's index");
@@ -230,7 +230,7 @@ static void on_response(void *arg, struct http_call *call, enum status st)
     free(exchange->incoming.report.map);
     exchange->response = status == 200 ? json_parse(body, len, NULL) : NULL;
     if (shard_report_read(&exchange->incoming.report, exchange->response))
-        report_receive(exchange->heartbeat->worker, &exchange->incoming);
+        report_receive(exchange->heartbeat->timed.worker, &exchange->incoming);
     else if (host && exchange->redirects++ < REDIRECTS)
         send_to(exchange, host + strlen("://"));
     else if (status == 409 && !exchange->shard && !shards_self(exchange->heartbeat->shards))
@@ -362,7 +362,7 @@ static void tick(void *arg)
     struct heartbeat *heartbeat = arg;
     bool active = shards_active(heartbeat->shards);
     uint64_t now = loop_now_ms();
-    loop_timer_set(heartbeat->timer, active ? TICK_MS : PERIOD_MS / 2);
+    loop_timer_set(heartbeat->timed.timer, active ? TICK_MS : PERIOD_MS / 2);
     if (!active)
         return;
     announce_changes(heartbeat);
@@ -377,30 +377,25 @@ static void tick(void *arg)
         heartbeat->job = (struct pool_job){.run = check_free_space,
                                            .done = submit_change,
                                            .arg = heartbeat,
-                                           .loop = heartbeat->worker->loop};
-        pool_continue(heartbeat->worker->master->pool, &heartbeat->job);
+                                           .loop = heartbeat->timed.worker->loop};
+        pool_continue(heartbeat->timed.worker->master->pool, &heartbeat->job);
     }
 }
 
 struct heartbeat *heartbeat_new(struct worker *worker)
 {
-    struct heartbeat *heartbeat = calloc(1, sizeof *heartbeat);
-    if (!heartbeat || !(heartbeat->timer = loop_timer_new(worker->loop, tick, heartbeat))) {
-        free(heartbeat);
+    struct heartbeat *heartbeat = timed_job_new(sizeof *heartbeat, worker, tick, 0);
+    if (!heartbeat)
         return NULL;
-    }
-    heartbeat->worker = worker;
     heartbeat->shards = worker->master->shards;
     heartbeat->change = (struct map_change){
         .decide = decide, .done = decided, .arg = heartbeat, .loop = worker->loop};
-    loop_timer_set(heartbeat->timer, 0);
     return heartbeat;
 }
 
 void heartbeat_stop(struct heartbeat *heartbeat)
 {
-    heartbeat->stopped = true;
-    loop_timer_clear(heartbeat->timer);
+    timed_job_stop(heartbeat);
     for (struct exchange *at = heartbeat->exchanges, *next; at; at = next) {
         next = at->next;
         if (at->call) {
@@ -413,11 +408,4 @@ void heartbeat_stop(struct heartbeat *heartbeat)
 bool heartbeat_idle(const struct heartbeat *heartbeat)
 {
     return !heartbeat->exchanges && !heartbeat->changing;
-}
-
-void heartbeat_free(struct heartbeat *heartbeat)
-{
-    if (heartbeat)
-        loop_timer_free(heartbeat->timer);
-    free(heartbeat);
 }

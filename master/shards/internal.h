@@ -80,7 +80,6 @@ enum status members_advance(struct shards *shards, struct shard_map *map) MUST_C
 struct heartbeat *heartbeat_new(struct worker *worker) MUST_CHECK;
 void heartbeat_stop(struct heartbeat *heartbeat);
 bool heartbeat_idle(const struct heartbeat *heartbeat) MUST_CHECK;
-void heartbeat_free(struct heartbeat *heartbeat);
 
 struct key_sender *key_sender_new(struct worker *worker) MUST_CHECK;
 /* Starts a batch if there are keys to send and the sender is neither busy nor pausing. */

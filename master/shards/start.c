@@ -22,6 +22,7 @@
 #include "master/index/index_cursor.h"
 #include "master/index/trust.h"
 #include "master/shards/internal.h"
+#include "master/timed_job.h"
 
 enum { CONTACT_MS = 10000, RESPONSE_MS = 2000, RETRY_US = 100000 };
 
@@ -207,7 +208,7 @@ void shards_free(struct shards *shards)
     /* loop_free() delivers queued messages later, and they must not find a pointer to freed
      * memory. */
     shards->master->shards = NULL;
-    heartbeat_free(shards->heartbeat);
+    timed_job_free(shards->heartbeat);
     key_sender_free(shards->sender);
     (void)pthread_rwlock_destroy(&shards->lock);
     (void)pthread_mutex_destroy(&shards->queue_lock);
