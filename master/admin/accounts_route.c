@@ -5,7 +5,6 @@
 #include "master/admin/accounts_route.h"
 
 #include <stdlib.h>
-#include <string.h>
 
 #include "common/access/account_request.h"
 #include "common/access/account_stamp.h"

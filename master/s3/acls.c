@@ -5,7 +5,6 @@
 #include "master/s3/acls.h"
 
 #include <stdatomic.h>
-#include <stdio.h>
 #include <string.h>
 #include <strings.h>
 

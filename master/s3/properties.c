@@ -1,8 +1,6 @@
 /* Provides what the operations on an object's tags, lock and ACL share. */
 #include "master/s3/properties.h"
 
-#include <string.h>
-
 #include "common/format/iso_time.h"
 #include "common/format/properties.h"
 #include "common/format/stored_headers.h"

@@ -10,7 +10,6 @@
  * old replicas. The command can therefore be interrupted at any point, and the next run skips the
  * objects that are already in place.
  */
-#include <inttypes.h>
 #include <stdatomic.h>
 #include <stdbool.h>
 #include <stdlib.h>

@@ -1,5 +1,4 @@
 /* Implements `larder undo`, which brings back deleted, overwritten or unlinked objects. */
-#include <stdatomic.h>
 
 #include "common/base/loop.h"
 #include "common/format/past_time.h"

@@ -10,7 +10,6 @@
  */
 #include "tools/larder/console/pages.h"
 
-#include <stdio.h>
 #include <string.h>
 
 #include "tools/larder/console/html.h"

@@ -10,7 +10,6 @@
  */
 #include "tools/larder/server/own_address.h"
 
-#include <stdio.h>
 #include <string.h>
 #include <time.h>
 
