@@ -126,7 +126,6 @@ void http_reply(struct http_request *req, int status, const void *body, size_t l
  * Retry-After header, a 405 an Allow header, and a text a Larder-Error header, unless the caller
  * has added one. */
 void http_reply_status(struct http_request *req, enum status st, const char *detail);
-
 /* Responds to `req` with 204, or with the failure `st`. It fits the callback of a change. */
 static inline void http_reply_outcome(void *req, enum status st)
 {

@@ -15,7 +15,6 @@ enum { TICK_MS = 5000 };
 
 struct snapshots {
     struct timed_job timed;
-    struct index *index;
     pthread_mutex_t lock; /* Protects `table`, and the private members of each snapshot. */
     struct snapshot *table[SNAPSHOTS_MAX];
 };
@@ -56,10 +55,8 @@ static void snapshots_tick(void *arg)
 struct snapshots *snapshots_new(struct worker *worker)
 {
     struct snapshots *snapshots = timed_job_new(sizeof *snapshots, worker, snapshots_tick, TICK_MS);
-    if (!snapshots)
-        return NULL;
-    snapshots->index = worker->master->index;
-    (void)pthread_mutex_init(&snapshots->lock, NULL);
+    if (snapshots)
+        (void)pthread_mutex_init(&snapshots->lock, NULL);
     return snapshots;
 }
 
@@ -128,9 +125,10 @@ enum status snapshots_take(struct snapshots *snapshots, struct snapshot **taken)
         free(snapshot);
         return st;
     }
-    st = index_snapshot_take(snapshots->index, &snapshot->index, &snapshot->header.sequence);
-    index_id(snapshots->index, snapshot->header.store);
-    snapshot->header.has_versions = index_has_versions(snapshots->index);
+    st = index_snapshot_take(snapshots->timed.worker->master->index, &snapshot->index,
+                             &snapshot->header.sequence);
+    index_id(snapshots->timed.worker->master->index, snapshot->header.store);
+    snapshot->header.has_versions = index_has_versions(snapshots->timed.worker->master->index);
     snapshot->header.made_ms = loop_wall_ms();
     if (st)
         snapshots_release(snapshots, snapshot, false);

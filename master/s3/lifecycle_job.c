@@ -268,13 +268,11 @@ static void tick(void *arg)
 struct lifecycle_job *lifecycle_job_new(struct worker *worker)
 {
     struct lifecycle_job *job = timed_job_new(sizeof *job, worker, tick, TICK_MS);
-    if (!job)
-        return NULL;
-    job->page.worker = worker;
-    job->page.done = page_done;
-    job->page.arg = job;
-    job->page.catalog.limit = LIFECYCLE_PAGE;
-    job->page.catalog.local = true;
+    if (job)
+        job->page = (struct lifecycle_page){.worker = worker,
+                                            .done = page_done,
+                                            .arg = job,
+                                            .catalog = {.limit = LIFECYCLE_PAGE, .local = true}};
     return job;
 }
 

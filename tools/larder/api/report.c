@@ -49,11 +49,6 @@ const char *report_address(const struct json *volume)
     return string_member(volume, json_member(volume, "address") ? "address" : "name");
 }
 
-const char *report_directory(const struct json *volume)
-{
-    return *string_member(volume, "dir") ? string_member(volume, "dir") : report_address(volume);
-}
-
 static void host_in_address(const struct json *volume, char host[ADDRESS_HOST_SIZE])
 {
     struct address address;
@@ -115,8 +110,9 @@ static bool add_to_list(struct buf *out, size_t count, const struct json *volume
         return false;
     buf_adds(out, count ? ", " : "");
     if (*string_member(volume, "dir"))
-        buf_addf(out, "%s:", string_member(volume, "host"));
-    buf_adds(out, report_directory(volume));
+        buf_addf(out, "%s:%s", string_member(volume, "host"), string_member(volume, "dir"));
+    else
+        buf_adds(out, report_address(volume));
     return true;
 }
 

@@ -29,8 +29,6 @@ bool report_is_repetition(const struct json *problems, size_t i);
 
 /* Returns the volume's address. Older masters do not report it, and use the name. */
 const char *report_address(const struct json *volume);
-/* Returns the volume's directory, or its address if the directory is not known. */
-const char *report_directory(const struct json *volume);
 /* Returns true if the volume is down or lost. What it last said about its disks is then stale. */
 bool report_is_offline(const struct json *volume);
 /* Returns false if the volume is offline or foreign, so that the store cannot use its disks. */

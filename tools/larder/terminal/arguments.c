@@ -307,8 +307,10 @@ bool arguments_connect(const char *master, char *ca, const char *secret)
     return secret_is_set() || access_key_setup(path_option(NULL, "LARDER_CREDENTIALS"));
 }
 
-enum options_result arguments_parse(const struct option_program *program, int argc, char **argv,
-                                    int *rest)
+/* Parses the command's options and those that all commands share. Then sets up the proxy, the local
+ * configuration, TLS and signing, with the URL scheme of the command's masters or volumes. */
+static enum options_result parse(const struct option_program *program, int argc, char **argv,
+                                 int *rest)
 {
     char *ca = NULL, *credentials = NULL, *secret = NULL, *proxy = NULL, *store = NULL;
     const struct option_spec shared[] = {
@@ -349,7 +351,7 @@ int arguments_run(const struct option_program *program, int argc, char **argv, i
                   arguments_handler *run, void *arg)
 {
     int rest = 0;
-    enum options_result parsed = arguments_parse(program, argc, argv, &rest);
+    enum options_result parsed = parse(program, argc, argv, &rest);
     int result = parsed == OPTIONS_EXIT ? EXIT_OK : EXIT_TROUBLE;
     if (parsed == OPTIONS_OK && arguments_check_count(program->name, argc - rest, min, max))
         result = run(arg, argv + rest, argc - rest);

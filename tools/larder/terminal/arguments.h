@@ -19,11 +19,6 @@ struct buf;
 struct key;
 struct version_id;
 
-/* Calls options_parse() with the command's options and those that all commands share, and then sets
- * up the proxy, the local configuration, TLS and signing. The URL scheme is taken from the
- * command's masters or volumes. */
-enum options_result arguments_parse(const struct option_program *program, int argc, char **argv,
-                                    int *rest) MUST_CHECK;
 /* Sets up the proxy, TLS and signing for `larder key`, which has its own --store and --credentials.
  * `ca` and `secret` are its options, or NULL. If `master` is the local store's, the local secret is
  * preferred to an access key, which is likely to be that of an application. */

@@ -2,7 +2,7 @@
  * Finds the store on this machine, so that commands need no options there. The settings come from
  * DIR/client.conf of a `larder server` store, or from the configuration files of the package.
  *
- * arguments_parse() loads them, unless the user has named a master. Until then, and for a setting
+ * arguments_run() loads them, unless the user has named a master. Until then, and for a setting
  * that was not found, the functions that return a setting return NULL.
  */
 #ifndef LARDER_TOOLS_LOCAL_CONFIG_H
