@@ -240,7 +240,7 @@ wanted cluster && step needed asan-build "${sanitized[@]}" programs
 wanted cluster && step needed earlier-releases make -s earlier-releases
 start compute
 computing=$!
-CLUSTER_JOBS=${CLUSTER_JOBS:-$((6 * $(nproc)))} suite counted cluster san-address,undefined cluster together
+suite counted cluster san-address,undefined cluster together
 if ! wait "$computing"; then
     echo "stopped early: the steps beside the cluster tests did not finish" >>"$failures"
     [ -n "$(awk '$2 > 0' "$counts")" ] || echo 0 1 >>"$counts"
