@@ -8,7 +8,7 @@
 set -u
 cd "$(dirname "${BASH_SOURCE[0]}")/.." || exit 1
 if ! [[ $# = 1 && "$1" =~ ^[1-9][0-9]*$ ]]; then
-    echo "soak.sh: the time budget must be a whole number of minutes, as in 'make soak MINUTES=20'." >&2
+    echo "soak.sh: the time budget must be a whole number of minutes above 0, such as MINUTES=20." >&2
     exit 2
 fi
 minutes=$1 logs=build/logs/soak jobs=-j$(nproc)
