@@ -192,11 +192,11 @@ bool secret_ticket_holder(const struct http_head *head, char *access_key, size_t
     size_t len = head->query_len;
     if (http_head_header(head, SIGNATURE) || !split_ticket(head->query, &len, proof))
         return false;
-    const char *last = memrchr(head->query, '&', len), *end = head->query + len;
-    if (!last || (size_t)(end - last) <= strlen(HOLDER) ||
-        memcmp(last + 1, HOLDER, strlen(HOLDER)) != 0)
+    const char *separator = memrchr(head->query, '&', len), *end = head->query + len;
+    const char *last = separator ? separator + 1 : head->query;
+    if ((size_t)(end - last) < strlen(HOLDER) || memcmp(last, HOLDER, strlen(HOLDER)) != 0)
         return false;
-    const char *name = last + 1 + strlen(HOLDER);
+    const char *name = last + strlen(HOLDER);
     long n = key_decode(access_key, size - 1, name, (size_t)(end - name));
     access_key[n < 0 ? 0 : n] = '\0';
     return true;

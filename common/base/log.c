@@ -26,6 +26,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "common/base/log_notice.h"
 #include "common/base/text.h"
 #include "common/base/thread.h"
 
@@ -143,21 +144,37 @@ static void enqueue(const char *line, size_t len)
     (void)pthread_cond_signal(&queue.more);
 }
 
-void log_event(enum log_level level, const char *component, const char *format, ...)
+static PRINTF_LIKE(3, 0) void log_line(enum log_level level, const char *component,
+                                       const char *format, va_list args)
 {
-    if ((int)level < atomic_load_explicit(&min_level, memory_order_relaxed))
-        return;
     int saved = errno;
     char line[LINE_SIZE];
-    va_list args;
-    va_start(args, format);
     size_t len = format_line(line, level, component, format, args);
-    va_end(args);
     if (atomic_load(&started))
         enqueue(line, len);
     else
         (void)write_line(line, len);
     errno = saved;
+}
+
+void log_event(enum log_level level, const char *component, const char *format, ...)
+{
+    if ((int)level < atomic_load_explicit(&min_level, memory_order_relaxed))
+        return;
+    va_list args;
+    va_start(args, format);
+    log_line(level, component, format, args);
+    va_end(args);
+}
+
+void log_notice(enum log_level level, const char *component, const char *format, ...)
+{
+    if (atomic_load_explicit(&min_level, memory_order_relaxed) == LOG_ERROR)
+        return;
+    va_list args;
+    va_start(args, format);
+    log_line(level, component, format, args);
+    va_end(args);
 }
 
 uint64_t log_lost(void)

@@ -31,6 +31,7 @@
 #include "common/http/http_proxies.h"
 #include "common/http/http_server.h"
 #include "common/http/http_tls.h"
+#include "common/http/http_trace.h"
 
 enum {
     HTTP_ID_MAX = 31, /* The maximum length of a request ID. At most 8 + 1 + 16 bytes are used. */
@@ -82,6 +83,8 @@ struct http_request {
     uint64_t started_ms;
     char client[HTTP_CLIENT_SIZE]; /* The client that a trusted proxy has named, or "". */
     bool hides_client;             /* A trusted proxy has sent a malformed address. */
+    bool is_valid;                 /* The head has been parsed without an error. */
+    struct http_trace trace;
 
     enum http_body body;
     uint64_t left;           /* The unread bytes of a body of known length. */

@@ -68,6 +68,18 @@ static bool has_header(const struct http_request *req, const char *line_start)
     return at && (at == text || at[-1] == '\n');
 }
 
+const char *http_reply_find_header(const struct http_request *req, const char *name, size_t *len)
+{
+    const char *text = buf_text(&req->headers);
+    size_t name_len = strlen(name);
+    for (const char *at = text; (at = strstr(at, name)); at++)
+        if ((at == text || at[-1] == '\n') && at[name_len] == ':') {
+            *len = strcspn(at + name_len + 2, "\r");
+            return at + name_len + 2;
+        }
+    return NULL;
+}
+
 /* --- Starting and finishing a response --- */
 
 /* Returns the headers that follow the status line of every response, up to the value of
@@ -109,6 +121,7 @@ static bool begin_response(struct http_request *req, int status, int64_t length,
     struct buf *out = &req->conn->out.text;
     assert(req->conn->phase == HTTP_PHASE_REQUEST && !req->started);
     req->started = true;
+    req->trace.status = status;
     if (!http_conn_is_open(req->conn))
         return false;
     req->chunked_reply = length < 0 && req->head.minor > 0;
@@ -150,6 +163,8 @@ static void finish(struct http_request *req, bool complete)
 {
     struct http_conn *conn = req->conn;
     req->drained = NULL;
+    if (conn->server->options.on_end && req->is_valid)
+        conn->server->options.on_end(req, conn->server->options.arg);
     if (complete && http_conn_is_open(conn)) {
         http_conn_enter(conn, HTTP_PHASE_RESPONDED);
         http_conn_wake(conn);
@@ -163,8 +178,10 @@ static void finish(struct http_request *req, bool complete)
 
 void http_reply(struct http_request *req, int status, const void *body, size_t len)
 {
-    if (begin_response(req, status, (int64_t)len, true))
+    if (begin_response(req, status, (int64_t)len, true)) {
         buf_add(&req->conn->out.text, body, len);
+        req->trace.sent = len;
+    }
     finish(req, true);
 }
 
@@ -226,6 +243,7 @@ static void reply_with_body(struct http_request *req, int status, uint64_t lengt
 {
     struct http_output *out = &req->conn->out;
     bool sends = begin_response(req, status, (int64_t)length, true);
+    req->trace.sent = sends ? length : 0;
     out->left = length;
     out->done = done;
     out->done_arg = arg;
@@ -275,6 +293,7 @@ void http_reply_piece(struct http_request *req, const void *data, size_t len,
         if (req->chunked_reply)
             buf_addf(out, "%zx\r\n", len);
         buf_add(out, data, len);
+        req->trace.sent += len;
         if (req->chunked_reply)
             buf_adds(out, "\r\n");
     }
@@ -300,6 +319,7 @@ size_t http_reply_piece_now(struct http_request *req, const void *data, size_t l
         sent = len < HTTP_TLS_RECORD - headers ? len : HTTP_TLS_RECORD - headers;
         buf_add(&conn->out.text, data, sent);
     }
+    req->trace.sent += sent;
     if (sent < len)
         http_reply_piece(req, NULL, 0, drained, arg);
     else if (conn->blocked)

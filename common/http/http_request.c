@@ -66,6 +66,16 @@ const char *http_request_peer(const struct http_request *req)
     return req->client[0] ? req->client : req->conn->peer;
 }
 
+const char *http_request_neighbor(const struct http_request *req)
+{
+    return req->conn->peer;
+}
+
+struct http_trace *http_request_trace(struct http_request *req)
+{
+    return &req->trace;
+}
+
 bool http_request_hides_client(const struct http_request *req)
 {
     return req->hides_client;
@@ -192,6 +202,7 @@ static void deliver(struct http_request *req, const char *data, size_t len)
     if (req->conn->phase == HTTP_PHASE_REQUEST) {
         taken = req->sink->data(req->sink_arg, data, len);
         assert(taken <= len);
+        req->trace.received += taken;
         if (taken < len && req->conn->phase == HTTP_PHASE_REQUEST)
             req->body = HTTP_BODY_FULL;
     } else if ((req->dropped += len) > DROP_MAX) {

@@ -38,6 +38,9 @@ struct http_server_options {
     /* Called just before each response starts, unless the client is gone. It can add headers that
      * every response needs. It may be NULL. */
     http_handler on_response;
+    /* Called when the response to a valid head is complete, even if the client is gone. It may read
+     * the request and its trace (http_trace.h), and may be NULL. */
+    http_handler on_end;
     void *arg;
     const char *name;         /* The name in the Server header, such as "larder-master". */
     unsigned max_connections; /* Further clients get a 503, or are disconnected. */

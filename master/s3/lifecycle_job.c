@@ -17,6 +17,7 @@
 #include <string.h>
 
 #include "common/base/log.h"
+#include "common/base/log_notice.h"
 #include "master/buckets/table.h"
 #include "master/config.h"
 #include "master/context.h"
@@ -217,14 +218,14 @@ static void end_pass(struct lifecycle_job *job, const char *event)
 {
     const struct lifecycle_counts *counts = &job->page.counts;
     if (counts->buckets)
-        log_event(counts->failed ? LOG_WARN : LOG_INFO, "lifecycle",
-                  "event=%s buckets=%" PRIu64 " checked=%" PRIu64 " expired=%" PRIu64
-                  " noncurrent=%" PRIu64 " markers=%" PRIu64 " uploads=%" PRIu64 " locked=%" PRIu64
-                  " protected=%" PRIu64 " failed=%" PRIu64 " ms=%" PRIu64,
-                  event, counts->buckets, counts->checked, counts->removed[LIFECYCLE_CURRENT],
-                  counts->removed[LIFECYCLE_NONCURRENT], counts->removed[LIFECYCLE_LONE_MARKER],
-                  counts->removed[LIFECYCLE_UPLOAD], counts->locked, counts->protected_objects,
-                  counts->failed, loop_now_ms() - job->pass_began_ms);
+        log_notice(counts->failed ? LOG_WARN : LOG_INFO, "lifecycle",
+                   "event=%s buckets=%" PRIu64 " checked=%" PRIu64 " expired=%" PRIu64
+                   " noncurrent=%" PRIu64 " markers=%" PRIu64 " uploads=%" PRIu64 " locked=%" PRIu64
+                   " protected=%" PRIu64 " failed=%" PRIu64 " ms=%" PRIu64,
+                   event, counts->buckets, counts->checked, counts->removed[LIFECYCLE_CURRENT],
+                   counts->removed[LIFECYCLE_NONCURRENT], counts->removed[LIFECYCLE_LONE_MARKER],
+                   counts->removed[LIFECYCLE_UPLOAD], counts->locked, counts->protected_objects,
+                   counts->failed, loop_now_ms() - job->pass_began_ms);
     job->in_pass = false;
     job->page.counts = (struct lifecycle_counts){0};
     for (size_t i = 0; i < job->count; i++)

@@ -1,0 +1,30 @@
+/* What the server and a handler record about a request, for the server's `on_end` callback. */
+#ifndef LARDER_COMMON_HTTP_TRACE_H
+#define LARDER_COMMON_HTTP_TRACE_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+struct http_request;
+
+enum { HTTP_USER_SIZE = 129 };
+
+/* The server clears this when a request begins. */
+struct http_trace {
+    int status;              /* The status of the response, or 0 if it has not started. */
+    uint64_t received, sent; /* The bytes of each body that the handler has accepted or supplied. */
+    /* The remaining members belong to the handler. */
+    void *context;
+    bool by_secret; /* The cluster secret has authorized the request for nobody in particular. */
+    char user[HTTP_USER_SIZE]; /* The authenticated sender, or "". */
+};
+
+struct http_trace *http_request_trace(struct http_request *req);
+/* Returns the other end of the connection, even if that is a trusted proxy. */
+const char *http_request_neighbor(const struct http_request *req);
+/* Returns the value of a header that the handler has added under exactly this name, or NULL. The
+ * value is not NUL-terminated. */
+const char *http_reply_find_header(const struct http_request *req, const char *name, size_t *len);
+
+#endif
