@@ -21,9 +21,9 @@ static const struct unit durations[] = {{"w|week|weeks", 604800000},
                                         {"s|sec|secs|second|seconds", 1000},
                                         {"ms|msec|msecs|millisecond|milliseconds", 1},
                                         {NULL, 0}};
-static const struct unit sizes[] = {{"t|tb|tib", 1ULL << 40}, {"g|gb|gib", 1ULL << 30},
-                                    {"m|mb|mib", 1ULL << 20}, {"k|kb|kib", 1ULL << 10},
-                                    {"b|byte|bytes", 1},      {NULL, 0}};
+static const struct unit sizes[] = {{"t|tb|ti|tib", 1ULL << 40}, {"g|gb|gi|gib", 1ULL << 30},
+                                    {"m|mb|mi|mib", 1ULL << 20}, {"k|kb|ki|kib", 1ULL << 10},
+                                    {"b|byte|bytes", 1},         {NULL, 0}};
 
 static const struct {
     const struct unit *units;

@@ -201,17 +201,11 @@ START_TEST(sizes)
     static const struct {
         const char *text;
         unsigned long long bytes;
-    } rows[] = {{"4096", 4096},
-                {"4k", 4096},
-                {"64M", 64ULL << 20},
-                {"1GiB", 1ULL << 30},
-                {"1T", 1ULL << 40},
-                {"5MB", 5ULL << 20},
-                {"1 GiB", 1ULL << 30},
-                {"1,5G", 3ULL << 29},
-                {"1.5 gb", 3ULL << 29},
-                {"100 bytes", 100},
-                {"7B", 7}};
+    } rows[] = {{"4096", 4096},          {"4k", 4096},          {"64M", 64ULL << 20},
+                {"1GiB", 1ULL << 30},    {"1T", 1ULL << 40},    {"2Ki", 2048},
+                {"512mi", 512ULL << 20}, {"10Gi", 10ULL << 30}, {"1 Ti", 1ULL << 40},
+                {"5MB", 5ULL << 20},     {"1 GiB", 1ULL << 30}, {"1,5G", 3ULL << 29},
+                {"1.5 gb", 3ULL << 29},  {"100 bytes", 100},    {"7B", 7}};
     for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
         ck_assert_msg(set("max-value", rows[i].text), "%s", printed());
         ck_assert_uint_eq(max_value, rows[i].bytes);
