@@ -47,6 +47,12 @@ class TerminalTest(ClusterTest):
         self.start("get", key)
         self.assertEqual(self.end().decode(), "grüß\r\n")
 
+    def test_a_long_listing_has_sizes_and_dates(self):
+        key = self.key()
+        self.expect(self.cluster.put(key, b"x" * 1234), 201)
+        self.start("ls", "-l", key)
+        self.assertRegex(self.end().decode(), r"^live +\d+ \w{32} +1 +1234 \d{4}-\d\d-\d\d [\d:]{8} /")
+
     def test_a_picture(self):
         key = self.key()
         self.expect(self.cluster.put(key, b"\x89PNG\x1a\0"), 201)

@@ -12,6 +12,7 @@
 #include <stdbool.h>
 #include <string.h>
 #include <time.h>
+#include <unistd.h>
 
 #include "common/base/buf.h"
 #include "common/base/json_writer.h"
@@ -31,6 +32,7 @@ struct ls {
     bool unlinked;
     bool long_format;
     bool sizes;
+    bool has_size_columns; /* Unless `sizes` is set too, it is no error if sizes are unavailable. */
     bool versions;
     bool json;
     bool raw;         /* Keys in the output and in PREFIX are not percent-encoded. */
@@ -117,7 +119,7 @@ static void add_line(const struct ls *ls, const struct info *info, struct buf *o
                  record->generation, record->md5[0] ? record->md5 : "-",
                  info->under_replicated ? info->available : record->location_count,
                  record->under_replicated || info->under_replicated ? "!" : " ");
-    if (ls->sizes || ls->versions)
+    if (ls->has_size_columns)
         add_size(ls, out);
     if (ls->raw || ls->null)
         buf_add(out, info->key.bytes, info->key.len);
@@ -173,7 +175,7 @@ static enum status print_records(struct ls *ls, struct client *client, const str
         }
         if (info.record.state != wanted)
             continue;
-        if ((ls->sizes || ls->json) && !ls->unlinked)
+        if ((ls->has_size_columns || ls->json) && !ls->unlinked)
             find_size(ls, &info.key);
         st = print_key(ls, &info);
     }
@@ -245,6 +247,8 @@ static int list_keys(void *arg, char *const *args, int count)
     struct buf prefix = BUF_INIT;
     struct client *client = NULL;
     int result = EXIT_TROUBLE;
+    ls->has_size_columns =
+        ls->sizes || ls->versions || (ls->long_format && !ls->unlinked && isatty(STDOUT_FILENO));
     if (arguments_prefix(count ? args[0] : "", ls->raw || ls->null, &prefix) &&
         (client = client_new(ls->master))) {
         ls->objects = (struct object_list){
@@ -288,7 +292,7 @@ static const char summary[] =
     "Keys are percent-encoded as in a URL, so you can pass them to other commands as they are.\n\n"
     "--long prints STATE GENERATION MD5 COPIES KEY. MD5 is '-' if it is not known. If too\n"
     "few replicas can be read, COPIES is the number of readable ones, followed by '!'.\n"
-    "--sizes prints BYTES DATE TIME KEY.\n"
+    "--sizes prints BYTES DATE TIME KEY. On a terminal, --long includes these columns.\n"
     "--json prints {\"keys\": [{\"key\":encoded, \"state\":\"live\"|\"unlinked\", "
     "\"generation\":N,\n"
     "\"md5\":hex or \"\", \"volumes\":[...], \"few\":true|false, \"size\":N, \"time\":ms}, "
