@@ -52,6 +52,32 @@ class S3Urls(ClusterTest):
             self.assertEqual((self.home / directory / "name").read_text(), "/into/deep/name")
         self.assertIn("directory", self.tool("get", "/into/folder/", "dir", status=1))
 
+    def test_a_new_bucket_is_mentioned_once(self):
+        def notes(*args, user="root", status=0):
+            env = dict(os.environ, LARDER_MASTER=self.cluster.url, LARDER_ACCESS_KEY=user,
+                       LARDER_SECRET_KEY="pw")
+            done = subprocess.run([BIN + "/larder", *args], env=env, cwd=self.home, text=True,
+                                  capture_output=True, timeout=120)
+            self.assertEqual(done.returncode, status, (args, done.stderr))
+            self.assertNotIn("Created", done.stdout)
+            return [line for line in done.stderr.splitlines() if "Created" in line]
+
+        (self.home / "dir/g").write_text("second")
+        (self.home / "nothing").mkdir()
+        self.assertEqual(notes("put", "-r", "nothing", "s3://typo1"), [])
+        self.assertEqual(notes("put", "absent", "s3://typo1/key", status=1), [])
+        self.assertEqual(notes("put", "/native/key", "file"), [])
+        for number, (user, *args) in enumerate((
+                ("root", "put", "file", "s3://typo1/key"), ("root", "put", "s3://typo2/key", "file"),
+                ("writer", "put", "-r", "dir", "s3://typo3"), ("root", "sync", "dir", "s3://typo4/p"),
+                ("root", "cp", "s3://typo1/key", "s3://typo5/key"),
+                ("root", "cp", "-r", "s3://typo3", "s3://typo6")), 1):
+            self.assertEqual(notes(*args, user=user),
+                             [f"Created the bucket 'typo{number}', which did not exist."])
+            self.assertEqual(notes(*args, user=user), [])
+        self.expect(self.cluster.request("PUT", "/admin/buckets/made", b"", basic("root:pw")), 200)
+        self.assertEqual(notes("put", "file", "s3://made/key"), [])
+
     def test_every_command(self):
         self.store("/all2/other")
         self.tool("put", "s3://all/a", "file")

@@ -9,6 +9,8 @@
 #include "common/base/buf.h"
 #include "common/base/json.h"
 #include "common/format/key.h"
+#include "common/format/xml.h"
+#include "tools/larder/api/bucket_route.h"
 #include "tools/larder/api/client.h"
 #include "tools/larder/api/info.h"
 #include "tools/larder/terminal/commands.h"
@@ -172,6 +174,44 @@ enum s3_url_meaning s3_url_resolve(struct client *client, const char *url, enum 
     return S3_URL_FAILED;
 }
 
+/* --- Noticing a new bucket --- */
+
+/* Any permission for the bucket is enough to read its versioning state. */
+static enum presence find_bucket(struct client *client, const char *name)
+{
+    struct xml *root = NULL;
+    enum status st = bucket_route_get(client, name, "versioning", &root);
+    enum presence presence = failure_of(client, st);
+    if (!st && client_status(client) == 200)
+        presence = PRESENT;
+    else if (!st && xml_has_text(root, "Code", "NoSuchBucket"))
+        presence = ABSENT;
+    xml_free(root);
+    return presence;
+}
+
+/* Sets `name` to the bucket of a URL, if that bucket is known not to exist. */
+static void find_missing_bucket(struct client *client, const char *url, struct buf *name)
+{
+    const char *start = url + strlen(SCHEME);
+    buf_add(name, start, strcspn(start, "/"));
+    if (!name->len || !buf_ok(name) || find_bucket(client, name->data) != ABSENT)
+        buf_clear(name);
+}
+
+/* Asks the store again, because the exit status does not show whether anything was stored. */
+static void note_new_bucket(struct client *client, const struct buf *name)
+{
+    struct buf note = BUF_INIT;
+    if (!name->len || find_bucket(client, name->data) != PRESENT)
+        return;
+    buf_adds(&note, "Created the bucket '");
+    key_encode(&note, name->data, name->len);
+    buf_adds(&note, "', which did not exist.");
+    output_note(buf_text(&note));
+    buf_free(&note);
+}
+
 /* --- The arguments of a command --- */
 
 static enum s3_url_use use_of(const struct s3_url_plan *plan, int i, int count)
@@ -179,26 +219,33 @@ static enum s3_url_use use_of(const struct s3_url_plan *plan, int i, int count)
     return i == count - 1 ? plan->last : plan->others;
 }
 
-/* Sets `resolved` to the arguments, with each URL replaced by its text in `texts`. Returns the exit
- * status. */
+/* Sets `resolved` to the arguments, with each URL replaced by its text in `texts`. It creates
+ * *client if there is a URL. Returns the exit status. */
 static int resolve_all(const struct s3_url_plan *plan, char *const *args, int count,
-                       struct buf *texts, char **resolved)
+                       struct buf *texts, char **resolved, struct client **client)
 {
-    struct client *client = NULL;
     int result = EXIT_OK;
     for (int i = 0; i < count && result == EXIT_OK; i++) {
         enum s3_url_use use = use_of(plan, i, count);
         resolved[i] = args[i];
         if (use == S3_URL_PATH || !s3_url_is(args[i]))
             continue;
-        if (!client && !(client = client_new(plan->master)))
+        if (!*client && !(*client = client_new(plan->master)))
             result = EXIT_TROUBLE;
-        else if (s3_url_resolve(client, args[i], use, !plan->unencoded, &texts[i]) == S3_URL_FAILED)
+        else if (s3_url_resolve(*client, args[i], use, !plan->unencoded, &texts[i]) ==
+                 S3_URL_FAILED)
             result = EXIT_FAILED;
         resolved[i] = texts[i].data;
     }
-    client_free(client);
     return result;
+}
+
+/* Returns the URL at which the command stores objects, or NULL if it names no bucket. */
+static const char *find_destination(const struct s3_url_plan *plan, char *const *args,
+                                    char *const *resolved, int count)
+{
+    int i = count - 1 - (plan->last == S3_URL_PATH);
+    return plan->stores && i >= 0 && s3_url_is(args[i]) && !s3_url_is(resolved[i]) ? args[i] : NULL;
 }
 
 int s3_url_run(const struct s3_url_plan *plan, arguments_handler *run, void *arg, char *const *args,
@@ -213,11 +260,20 @@ int s3_url_run(const struct s3_url_plan *plan, arguments_handler *run, void *arg
         }
     struct buf *texts = calloc((size_t)count, sizeof *texts);
     char **resolved = calloc((size_t)count, sizeof *resolved);
+    struct client *client = NULL;
+    struct buf missing_bucket = BUF_INIT;
     int result = EXIT_FAILED;
-    if (!texts || !resolved)
+    if (!texts || !resolved) {
         output_error("out of memory");
-    else if ((result = resolve_all(plan, args, count, texts, resolved)) == EXIT_OK)
+    } else if ((result = resolve_all(plan, args, count, texts, resolved, &client)) == EXIT_OK) {
+        const char *destination = find_destination(plan, args, resolved, count);
+        if (destination)
+            find_missing_bucket(client, destination, &missing_bucket);
         result = run(arg, resolved, count);
+        note_new_bucket(client, &missing_bucket);
+    }
+    client_free(client);
+    buf_free(&missing_bucket);
     for (int i = 0; texts && i < count; i++)
         buf_free(&texts[i]);
     free(texts);

@@ -54,11 +54,13 @@ struct s3_url_plan {
     bool raw;       /* Whether --raw was given, in which case no argument is a URL. */
     bool unencoded; /* Whether the command does not percent-decode arguments, even without --raw. */
     enum s3_url_use others, last; /* The uses of all arguments but the last, and of the last. */
-    const char *advice;           /* What to do instead of giving a URL for a local path. */
+    bool stores; /* The last argument that is not a path is the destination of new objects. */
+    const char *advice; /* What to do instead of giving a URL for a local path. */
 };
 
 /* Resolves the URLs among the arguments, and calls `run` with the results. It sends no request if
- * there is no URL. Returns the exit status. */
+ * there is no URL. If the plan stores objects at a URL, and that creates a bucket, it says so on
+ * standard error, because the name may be mistyped. Returns the exit status. */
 int s3_url_run(const struct s3_url_plan *plan, arguments_handler *run, void *arg, char *const *args,
                int count);
 

@@ -370,7 +370,8 @@ static int resolve_urls(void *arg, char *const *args, int count)
     const struct s3_url_plan plan = {.master = copy->options.master,
                                      .raw = copy->options.raw,
                                      .others = copy->recursive ? S3_URL_FOLDER : S3_URL_KEY,
-                                     .last = to_folder ? S3_URL_FOLDER : S3_URL_KEY};
+                                     .last = to_folder ? S3_URL_FOLDER : S3_URL_KEY,
+                                     .stores = true};
     copy->typed = args;
     if (!arguments_version(copy->version_text, count == 2 && !copy->recursive, &copy->version))
         return EXIT_TROUBLE;

@@ -241,6 +241,7 @@ static int put_in_folder(void *arg, char *const *args, int count)
         .raw = put->options.raw,
         .others = S3_URL_PATH,
         .last = S3_URL_FOLDER,
+        .stores = !put->dry_run,
         .advice = put->recursive ? "use 'larder get -r PREFIX/ DIR' to download new and changed "
                                    "objects, or 'larder cp -r' to copy within the store"
                                  : use_get_or_cp};
@@ -263,6 +264,7 @@ static int put_as_key(struct put *put, char *const *args, int count)
                                      .raw = put->options.raw,
                                      .others = S3_URL_KEY,
                                      .last = count == 2 ? S3_URL_PATH : S3_URL_KEY,
+                                     .stores = true,
                                      .advice = use_get_or_cp};
     return s3_url_run(&plan, s3_url_is(args[0]) ? put_at_url : put_one, put, args, count);
 }
