@@ -50,7 +50,8 @@ static const char *parse_object(struct account_request *request, const struct js
         return why;
     if (anonymous && (rotates || request->wanted.secret.len))
         return "the access key 'anonymous' has no secret key";
-    if (anonymous && action == ACCOUNT_ADD && !request->wanted.prefixes.len)
+    if (anonymous && action == ACCOUNT_ADD && !request->wanted.prefixes.len &&
+        request->wanted.permissions != RIGHT_METRICS)
         return "name what becomes public in 'prefixes'";
     bool generates = (action == ACCOUNT_ADD || rotates) && !request->wanted.secret.len;
     return generates && !anonymous ? generate_secret(request) : NULL;
@@ -133,6 +134,7 @@ static enum status edit(const struct account_request *request, struct account_ta
     enum status st = ST_NO_MEMORY;
     if (request->action != ACCOUNT_UPDATE || account_request_read_line(&old, present, why))
         account_text_compose(&line, name, &request->wanted, &old);
+    const char *conflict = account_text_check_change(&request->wanted, &old);
     if (line.len && buf_ok(&line))
         st = request->action == ACCOUNT_ADD && present &&
                      !(request->force && strcmp(present, line.data) == 0)
@@ -143,6 +145,10 @@ static enum status edit(const struct account_request *request, struct account_ta
                  "the store already has the access key '%s'. To change it, use --update and give "
                  "all the prefixes that it should have; for a new secret key, use --rotate",
                  name);
+    if (!st && conflict) {
+        buf_adds(why, conflict);
+        st = ST_CONDITION;
+    }
     if (!st)
         account_table_set(table, name, request->action == ACCOUNT_REMOVE ? NULL : line.data);
     table->changed = true;

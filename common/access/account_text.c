@@ -42,6 +42,34 @@ const char *account_text_time(uint64_t ms, char text[ISO_TIME_TEXT])
     return text;
 }
 
+void account_text_mark_metrics(struct account_text *account)
+{
+    if (!(account->permissions & RIGHT_METRICS))
+        return;
+    account->permissions &= ~(unsigned)RIGHT_METRICS;
+    if (!account->permissions) {
+        account->permissions = RIGHT_DOWNLOAD;
+        buf_truncate(&account->prefixes, 0);
+    } else if (!account->prefixes.len) {
+        buf_adds(&account->prefixes, " /");
+    }
+    buf_adds(&account->prefixes, " " CREDENTIALS_METRICS_MARK);
+}
+
+/* An account with only the metrics permission has no prefixes, which would otherwise mean all keys.
+ */
+const char *account_text_check_change(const struct account_text *wanted,
+                                      const struct account_text *old)
+{
+    unsigned permissions = wanted->permissions ? wanted->permissions : old->permissions;
+    if (permissions == RIGHT_METRICS && wanted->prefixes.len)
+        return "the metrics permission alone covers no keys, so it takes no buckets or prefixes";
+    if (permissions != RIGHT_METRICS && old->permissions == RIGHT_METRICS && !wanted->prefixes.len)
+        return "this access key covers no keys so far; name the buckets or prefixes for its new "
+               "permissions ('--prefix /' for the whole store)";
+    return NULL;
+}
+
 void account_text_compose(struct buf *line, const char *name, const struct account_text *wanted,
                           const struct account_text *old)
 {
@@ -52,16 +80,20 @@ void account_text_compose(struct buf *line, const char *name, const struct accou
     unsigned permissions = wanted->permissions ? wanted->permissions : old->permissions;
     if (!permissions)
         permissions = anonymous ? RIGHT_DOWNLOAD : RIGHT_READ | RIGHT_WRITE;
+    struct account_text marked = {.permissions = permissions};
+    buf_adds(&marked.prefixes, buf_text(wanted->prefixes.len ? &wanted->prefixes : &old->prefixes));
+    account_text_mark_metrics(&marked);
     buf_addf(line, "%s %s ", name, anonymous ? "-" : secret);
-    credentials_add_permissions(line, permissions & ~(unsigned)RIGHT_KEYS);
+    credentials_add_permissions(line, marked.permissions & ~(unsigned)RIGHT_KEYS);
     if (expires_ms && expires_ms != EXPIRES_NEVER)
         buf_addf(line, "," CREDENTIALS_EXPIRES "%s", account_text_time(expires_ms, time));
-    buf_adds(line, buf_text(wanted->prefixes.len ? &wanted->prefixes : &old->prefixes));
+    buf_adds(line, buf_text(&marked.prefixes));
     if (permissions & RIGHT_KEYS)
         buf_adds(line, " " CREDENTIALS_KEYS_MARK);
     if (old->comment.len)
         buf_addf(line, " %s", buf_text(&old->comment));
-    line->failed |= !account_text_ok(wanted) || !account_text_ok(old);
+    line->failed |= !account_text_ok(wanted) || !account_text_ok(old) || !account_text_ok(&marked);
+    account_text_free(&marked);
 }
 
 /* --- JSON --- */
@@ -108,14 +140,19 @@ static bool parse_permissions(struct account_text *account, const struct json *l
 static bool parse_prefixes(struct account_text *account, const struct json *list)
 {
     char bytes[KEY_MAX];
+    size_t last = 0;
     for (size_t i = 0; i < json_count(list); i++) {
         const char *word = json_text(json_item(list, i));
         long len = word && *word == '/' ? key_decode(bytes, KEY_MAX, word, strlen(word)) : -1;
         if (len < 0 || memchr(bytes, 0, (size_t)len) || strchr(word, '*'))
             return false;
+        last = account->prefixes.len;
         buf_addc(&account->prefixes, ' ');
         key_encode(&account->prefixes, bytes, (size_t)len);
     }
+    if (account->permissions && buf_ok(&account->prefixes) &&
+        strcmp(buf_text(&account->prefixes) + last, " " CREDENTIALS_METRICS_MARK) == 0)
+        credentials_take_metrics_mark(&account->permissions, &account->prefixes, last);
     return !list || json_is_list(list);
 }
 
@@ -124,7 +161,7 @@ const char *account_text_parse_json(struct account_text *account, const struct j
     const char *expires = string_member(json, "expires");
     const char *secret = string_member(json, "secret_key");
     if (!parse_permissions(account, json_member(json, "permissions")))
-        return "'permissions' must be a list of download, read, write, admin or keys";
+        return "'permissions' must be a list of download, read, write, admin, keys or metrics";
     if (!parse_prefixes(account, json_member(json, "prefixes")))
         return "'prefixes' must be a list of percent-encoded prefixes, such as /bucket/folder/";
     if (strcmp(expires, "never") == 0)

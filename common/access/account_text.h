@@ -30,6 +30,13 @@ void account_text_read(struct account_text *account, const struct account_line *
 bool account_text_ok(const struct account_text *account) MUST_CHECK;
 void account_text_free(struct account_text *account); /* Leaves a zeroed struct. */
 
+/* Replaces the metrics permission with CREDENTIALS_METRICS_MARK, for readers that may be of an
+ * earlier release. account_text_parse_json() reverses that. */
+void account_text_mark_metrics(struct account_text *account);
+
+/* Returns NULL, or the reason why `wanted` cannot be combined with `old`, which may be zeroed. */
+const char *account_text_check_change(const struct account_text *wanted,
+                                      const struct account_text *old) MUST_CHECK;
 /* Appends the line of the account `name`. The parts that `wanted` lacks are taken from `old`, or
  * get their defaults. */
 void account_text_compose(struct buf *line, const char *name, const struct account_text *wanted,

@@ -104,7 +104,7 @@ bool credentials_edit_line(struct buf *out, const struct buf *content, unsigned 
     return buf_ok(out);
 }
 
-void credentials_add_permissions(struct buf *out, unsigned permissions)
+static void add_permissions_for_keys(struct buf *out, unsigned permissions)
 {
     if (permissions & RIGHT_ADMIN) {
         buf_adds(out, permissions & RIGHT_KEYS ? "admin,keys" : "admin");
@@ -114,6 +114,13 @@ void credentials_add_permissions(struct buf *out, unsigned permissions)
         buf_adds(out, permissions & RIGHT_LIST ? "read" : "download");
     if (permissions & RIGHT_WRITE)
         buf_adds(out, permissions & RIGHT_READ ? ",write" : "write");
+}
+
+void credentials_add_permissions(struct buf *out, unsigned permissions)
+{
+    add_permissions_for_keys(out, permissions);
+    if (permissions & RIGHT_METRICS)
+        buf_adds(out, permissions == RIGHT_METRICS ? "metrics" : ",metrics");
 }
 
 void credentials_add_prefixes(struct buf *out, const struct account *account)

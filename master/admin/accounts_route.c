@@ -61,6 +61,7 @@ static void add_account(struct buf *out, const char *name, const char *line)
     struct buf why = BUF_INIT;
     json_put_text(out, "access_key", name);
     out->failed |= !account_request_read_line(&account, line, &why);
+    account_text_mark_metrics(&account);
     account_text_add_json(out, &account);
     account_text_free(&account);
     buf_free(&why);

@@ -35,6 +35,7 @@ bool welcome_respond(struct http_request *req) MUST_CHECK;
 /* The permission that a route requires if the master has --credentials. */
 enum permission {
     PERMIT_ADMIN,    /* the admin permission, without a restriction to prefixes */
+    PERMIT_METRICS,  /* the metrics permission, or the same as PERMIT_ADMIN */
     PERMIT_DOWNLOAD, /* download permission for the key in the path */
     PERMIT_READ,     /* read permission for the key or prefix in the path */
     PERMIT_WRITE,    /* write permission for the key, and download permission for a copy's source */

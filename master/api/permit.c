@@ -3,7 +3,8 @@
  *
  * A request is allowed if its route is open to anyone, or if it is signed with the cluster secret.
  * Otherwise, a request for a key or a prefix is put to the access decision (buckets/access.h) once
- * the index is up to date, and any other request needs the admin permission.
+ * the index is up to date, and any other request needs the admin permission. The metrics have a
+ * permission of their own.
  *
  * The action must depend only on the method, path and query. A redirected request is authorized by
  * a ticket (secret.h), which signs only those three, so the client could change anything else.
@@ -364,15 +365,20 @@ static void check_account(struct permit *permit)
     if (!authenticate(permit))
         return;
     if (permit->permission != PERMIT_ADMIN && permit->permission != PERMIT_VOLUME &&
-        !key_is_admin(permit->path, permit->len)) {
+        permit->permission != PERMIT_METRICS && !key_is_admin(permit->path, permit->len)) {
         authorize_key(permit);
         return;
     }
-    if (needs_keys_permission(permit) && !account_may(permit->account, RIGHT_KEYS, "/", 1))
+    if (permit->permission == PERMIT_METRICS && !account_may_read_metrics(permit->account))
+        refuse(permit, ST_DENIED,
+               "this request needs an access key with the metrics permission, or with the admin "
+               "permission and no prefix restriction; see larder-key(1)");
+    else if (needs_keys_permission(permit) && !account_may(permit->account, RIGHT_KEYS, "/", 1))
         refuse(permit, ST_DENIED,
                "this request needs an access key with the keys permission and no prefix "
                "restriction; see larder-key(1)");
-    else if (account_may(permit->account, RIGHT_ADMIN, "/", 1))
+    else if (permit->permission == PERMIT_METRICS ||
+             account_may(permit->account, RIGHT_ADMIN, "/", 1))
         pass_admin(permit);
     else
         refuse(permit, ST_DENIED,

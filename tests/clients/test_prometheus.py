@@ -90,7 +90,7 @@ class Prometheus(ShardsTest):
         ca = Authority()
         c = self.new_cluster(volumes=1, master_options=ca.options(), volume_options=ca.options(), start=False)
         shutil.copy(ca.cert, c.path("larder-ca.pem"))
-        for name, text in (("credentials", "prometheus only-for-this-test admin"),
+        for name, text in (("credentials", "prometheus only-for-this-test metrics"),
                            ("larder-password", "only-for-this-test"), ("secret", "sixteen-characters")):
             file = pathlib.Path(c.path(name))
             file.touch(0o600)

@@ -62,7 +62,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
     struct credentials *c = credentials_of(bytes, len);
     struct account *a = NULL;
     if (c && credentials_find(c, "K", &a))
-        check(*account_secret(a) && account_may_see(a, "/", 1), "it has a secret and some keys");
+        check(*account_secret(a) &&
+                  (account_may_see(a, "/", 1) || account_permissions(a) == RIGHT_METRICS),
+              "it has a secret, and some keys or only the metrics");
     credentials_free(c);
     account_release(a);
     check_edits(bytes, len);

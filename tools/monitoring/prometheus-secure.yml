@@ -10,7 +10,7 @@ scrape_configs:
     metrics_path: /admin/metrics
     scheme: https
     tls_config: {ca_file: larder-ca.pem}
-    # Create this access key with: larder key add prometheus --permissions admin
+    # Create this access key with: larder key add prometheus --permissions metrics
     basic_auth: {username: prometheus, password_file: larder-password}
     static_configs:
       - targets: ["localhost:3000"] # Add every master that `larder status` lists.

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "common/access/account_table.h"
+#include "common/access/credentials.h"
 #include "common/access/seal.h"
 #include "common/access/secret.h"
 #include "common/base/buf.h"
@@ -123,6 +124,9 @@ bool accounts_apply(struct client *client, const struct account_change *change,
     call->is_repeatable = change->action == ACCOUNT_UPDATE || is_unique;
     struct json *json = accounts_call(client, call, why);
     call->body = NULL;
+    if (!json && client_status(client) == 400 && change->wanted->permissions & RIGHT_METRICS)
+        buf_adds(why, ". An earlier release does not know the metrics permission; upgrade all "
+                      "masters first");
     const char *fault = account_text_parse_json(stored, json);
     bool ok = json && !fault;
     if (fault)
