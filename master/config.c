@@ -119,6 +119,8 @@ static const struct option_spec specs[] = {
      "serve S3 on this port; ADDRESS defaults to that of --listen"},
     {"s3-domain", 0, OPTION_TEXT, &parsed.s3_domain, 0, 0, NULL, "DOMAIN",
      "accept S3 host names of the form BUCKET.DOMAIN"},
+    {"s3-url", 0, OPTION_TEXT, &parsed.s3_url, 0, 0, NULL, "URL",
+     "public URL of the S3 endpoint, for shared links and new access keys"},
     {"abandon-after", 0, OPTION_DURATION, &parsed.abandon_after_ms, 1, 0xffffffff, NULL, "TIME",
      "delete multipart uploads left open this long (default: 7d)"},
     {"lifecycle-day", 0, OPTION_DURATION, &parsed.lifecycle_day_ms, 1, DAY_MS, NULL, "TIME",
@@ -287,6 +289,19 @@ static bool read_origin(char *text)
     return true;
 }
 
+/* Normalizes --s3-url in place. It cannot have a path, because S3 clients sign the whole path. */
+static bool read_s3_url(char *text)
+{
+    char url[ORIGIN_SIZE];
+    const char *why = origin_normalize(text, url);
+    if (!why && strncmp(url, "http://", 7) != 0 && strncmp(url, "https://", 8) != 0)
+        why = "the scheme must be http or https";
+    if (!check_address("s3-url", text, why, "http[s]://HOST[:PORT], such as https://s3.example"))
+        return false;
+    (void)snprintf(text, strlen(text) + 1, "%s", url);
+    return true;
+}
+
 /* Reduces --s3-domain to a bare domain name, in place. */
 static bool read_s3_domain(char *text)
 {
@@ -346,6 +361,8 @@ static bool finish_config(struct config *config)
             return false;
     }
     if (drop_if_empty(&config->s3_domain) && !read_s3_domain(config->s3_domain))
+        return false;
+    if (drop_if_empty(&config->s3_url) && !read_s3_url(config->s3_url))
         return false;
     char secret_error[SECRET_WHY];
     if (drop_if_empty(&config->previous_secret) && !config->secret)

@@ -57,6 +57,7 @@ struct config {
     unsigned s3_port;
     unsigned lifecycle_day_ms;
     char *s3_domain; /* The domain whose subdomains name buckets, or NULL. */
+    char *s3_url;    /* The URL at which clients reach the S3 endpoint, or NULL. */
     unsigned abandon_after_ms;
     bool relay;
     struct option_list cors;

@@ -21,6 +21,7 @@ const char *const roster_option_names[ROSTER_OPTIONS] = {
     [SHARED_CORS] = "cors",
     [SHARED_TRUSTED_PROXY] = "trusted-proxy",
     [SHARED_S3_DOMAIN] = "s3-domain",
+    [SHARED_S3_URL] = "s3-url",
     [SHARED_MIN_REPLICAS] = "min-replicas",
     [SHARED_MAX_VALUE] = "max-value",
     [SHARED_ABANDON_AFTER] = "abandon-after",

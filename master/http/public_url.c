@@ -44,5 +44,5 @@ void s3_public_url_add(struct buf *json, const struct config *config,
         (void)address_format(end, sizeof url - (size_t)(end - url),
                              choose_host(config, req, &address), config->s3_port);
     }
-    json_put_text(json, "s3", url);
+    json_put_text(json, "s3", config->s3_url ? config->s3_url : url);
 }

@@ -20,6 +20,7 @@
 #include "tools/larder/api/client.h"
 #include "tools/larder/console/routes.h"
 #include "tools/larder/console/visit.h"
+#include "tools/larder/server/network.h"
 #include "tools/larder/terminal/arguments.h"
 #include "tools/larder/terminal/commands.h"
 #include "tools/larder/terminal/interrupt.h"
@@ -31,6 +32,7 @@ struct console_options {
     bool open;
     bool login;
     char *listen;
+    struct option_list names;
     enum option_switch tls;
     struct http_tls_files files;
     struct file_watch certificate;
@@ -114,6 +116,7 @@ static int serve(struct console *console, struct console_options *options, const
         .port = options->port,
         .tls = options->files.cert != NULL,
         .any_host = options->login && (options->tls == OPTION_OFF || !web_is_loopback(listen)),
+        .names = &options->names,
         .handler = routes_respond,
         .arg = console};
     struct buf why = BUF_INIT;
@@ -162,6 +165,8 @@ static int run(void *arg, char *const *none UNUSED, int count UNUSED)
     struct console_options *options = arg;
     struct console console = {0};
     char why[HTTP_TLS_WHY_SIZE];
+    if (!network_check_names(&options->names))
+        return EXIT_TROUBLE;
     if (options->listen)
         address_trim_host(options->listen);
     const char *listen = options->listen && *options->listen ? options->listen : "127.0.0.1";
@@ -204,6 +209,8 @@ int console_run(int argc, char **argv)
          "ask each user for an access key, and act with its permissions"},
         {"listen", 0, OPTION_TEXT, &settings.listen, 0, 0, NULL, "ADDRESS",
          "address to listen on; others than loopback need --login (default: 127.0.0.1)"},
+        {"name", 0, OPTION_LIST, &settings.names, 0, 0, NULL, "HOST",
+         "host name under which a reverse proxy serves the console"},
         {"tls-cert", 0, OPTION_TEXT, &settings.files.cert, 0, 0, NULL, "FILE",
          "TLS certificate with which to serve the console"},
         {"tls-key", 0, OPTION_TEXT, &settings.files.key, 0, 0, NULL, "FILE",

@@ -7,6 +7,7 @@
  * edit revokes nothing there, so the command then fails.
  */
 #include <fcntl.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
@@ -20,6 +21,7 @@
 #include "common/base/json_writer.h"
 #include "common/base/loop.h"
 #include "common/base/options.h"
+#include "common/format/address.h"
 #include "tools/larder/api/account_options.h"
 #include "tools/larder/api/accounts.h"
 #include "tools/larder/api/client.h"
@@ -399,8 +401,21 @@ static bool discard_accounts(struct key_command *key)
 
 /* --- larder key add --- */
 
+/* The configuration of a local store is preferred, because it needs no request. */
+static void find_endpoint(const struct key_command *key, char endpoint[ADDRESS_URL_SIZE])
+{
+    struct json *account = NULL;
+    const char *url = local_config_s3();
+    if (!url && key->client && !client_request(key->client, "GET", "/admin/account"))
+        account = client_json(key->client);
+    if (!url)
+        url = string_member(account, "s3");
+    (void)snprintf(endpoint, ADDRESS_URL_SIZE, "%s", *url ? url : "the master's S3 port");
+    json_free(account);
+}
+
 /* Prints the saved account. `secret` is NULL unless this command has generated the secret key. */
-static bool print_account(struct key_command *key, const char *secret)
+static bool print_account(struct key_command *key, const char *secret, const char *endpoint)
 {
     const struct account_text *account = &key->after.account;
     struct buf permissions = BUF_INIT, out = BUF_INIT;
@@ -428,7 +443,7 @@ static bool print_account(struct key_command *key, const char *secret)
                  "  Access key:   %s\n  Secret key:   %s\n  Region:       " REGION "\n"
                  "  S3 endpoint:  %s\n"
                  "Save the secret key now, because larder does not show it again.\n",
-                 key->name, secret, local_config_s3() ? local_config_s3() : "the master's S3 port");
+                 key->name, secret, endpoint);
     say("%s", buf_text(&out));
     bool ok = (buf_ok(&permissions) && buf_ok(&out)) || out_of_memory(key);
     buf_free(&permissions);
@@ -506,12 +521,16 @@ static bool add_account(struct key_command *key)
     const char *generated = generates ? key->wanted.secret.data : NULL;
     if (!account_text_ok(&key->wanted))
         return out_of_memory(key);
+    /* Ask first, because a rotation may revoke the caller's own secret key. */
+    char endpoint[ADDRESS_URL_SIZE] = "";
+    if (generates && !key->json)
+        find_endpoint(key, endpoint);
     bool ok = key->client && change_store(key, changes ? ACCOUNT_UPDATE : ACCOUNT_ADD);
     if (!key->client)
         ok = add_to_file(key, changes);
     if (!ok)
         return false;
-    if (print_account(key, generated) && output_flush()) {
+    if (print_account(key, generated, endpoint) && output_flush()) {
         print_notes(key);
         return !changes || check_is_everywhere(key);
     }

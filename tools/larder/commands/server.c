@@ -209,20 +209,6 @@ static bool join_list(const struct option_program *program, const char *name,
     return false;
 }
 
-static bool check_names(const struct option_list *names)
-{
-    for (size_t i = 0; i < names->count; i++) {
-        address_trim_host(names->items[i]);
-        if (!network_is_valid_host(names->items[i])) {
-            output_error("--name: '%s' is not valid. Give a host name or IP address, without a "
-                         "scheme or a port",
-                         options_redact(names->items[i]));
-            return false;
-        }
-    }
-    return true;
-}
-
 /* In a file, the option would apply at every start, and could split the store. No other
  * option begins with "so", so that covers its abbreviations. */
 static bool check_sole_master(int argc, char **argv)
@@ -290,7 +276,7 @@ int server_run(int argc, char **argv)
         {"advertise", 0, OPTION_TEXT, &settings[SETTING_ADVERTISE], 0, 0, NULL, "HOST",
          "name at which others reach this machine (default: its IP address)"},
         {"name", 0, OPTION_LIST, &names, 0, 0, NULL, "HOST",
-         "name of the whole store, for every machine's certificate"},
+         "name of the whole store, for the certificates and the console"},
         {"trusted-proxy", 0, OPTION_LIST, &proxies, 0, 0, NULL, "ADDRESS[/BITS]",
          "proxies whose X-Forwarded-For header names the client"},
         {"port", 'p', OPTION_UNSIGNED, &o.port, 1, PORT_MAX, NULL, "PORT",
@@ -299,6 +285,8 @@ int server_run(int argc, char **argv)
          "port of the first disk; the others follow (default: --port plus 1)"},
         {"s3", 0, OPTION_TEXT, &s3, 0, 0, NULL, "PORT|off",
          "port of the S3 endpoint (default: 9000)"},
+        {"s3-url", 0, OPTION_TEXT, &o.s3_url, 0, 0, NULL, "URL",
+         "public URL of the S3 endpoint, for shared links and new access keys"},
         {"console", 0, OPTION_TEXT, &console, 0, 0, NULL, "PORT|off",
          "port of the console (default: 3080)"},
         {"root-user", 0, OPTION_TEXT, &o.root_user, 0, 0, NULL, "NAME",
@@ -348,7 +336,7 @@ int server_run(int argc, char **argv)
               parse_number("s3", s3, "off", PORT_MAX, &o.s3_port) &&
               parse_number("console", console, "off", PORT_MAX, &o.console_port) &&
               parse_number("replicas", replicas, "auto", PLACEMENT_BEST_MAX, &o.replicas) &&
-              check_names(&names) && join_list(&program, "name", &names, &o.name) &&
+              network_check_names(&names) && join_list(&program, "name", &names, &o.name) &&
               join_list(&program, "trusted-proxy", &proxies, &o.trusted_proxies) &&
               join_list(&program, "buckets", &buckets, &o.buckets) && variables_take(o.variables) &&
               (!o.sole_master || check_sole_master(argc, argv));

@@ -25,7 +25,8 @@ static void print_notes(const struct share *share)
     struct buf line = BUF_INIT;
     if (share->loopback)
         output_error("warning: the URL has a loopback address, so it works only on that machine. "
-                     "If others reach the S3 endpoint at another address, name it with --endpoint");
+                     "If others reach the S3 endpoint at another address, name it with --endpoint, "
+                     "or start the store with --s3-url");
     if (!share->expires_ms) {
         output_error("warning: the store has no credentials, so the URL is not signed and never "
                      "expires. Whoever can reach it can read and change every object");

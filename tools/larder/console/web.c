@@ -16,6 +16,7 @@
 #include <string.h>
 
 #include "common/base/loop.h"
+#include "common/base/options.h"
 #include "common/base/pool.h"
 #include "common/format/address.h"
 #include "tools/larder/console/connections.h"
@@ -180,6 +181,29 @@ bool web_is_loopback(const char *host)
     return address_is_loopback(address.host) || strcasecmp(address.host, "localhost.") == 0;
 }
 
+static size_t without_final_dot(const char *name)
+{
+    size_t len = strlen(name);
+    return len && name[len - 1] == '.' ? len - 1 : len;
+}
+
+/* Returns whether the operator allows this Host header, apart from those of loopback. */
+static bool is_allowed_host(const struct web *web, const char *host)
+{
+    const struct option_list *names = web->options.names;
+    struct address address;
+    if (web->options.any_host)
+        return true;
+    if (address_parse(&address, host, strlen(host), 0))
+        return false;
+    size_t len = without_final_dot(address.host);
+    for (size_t i = 0; i < names->count; i++)
+        if (without_final_dot(names->items[i]) == len &&
+            strncasecmp(names->items[i], address.host, len) == 0)
+            return true;
+    return false;
+}
+
 /* Returns whether the Origin header, if there is one, names this server. If the server does not use
  * TLS itself, a reverse proxy in front of it may. */
 static bool has_own_origin(const struct web *web, const struct connection *connection)
@@ -187,20 +211,19 @@ static bool has_own_origin(const struct web *web, const struct connection *conne
     const char *origin = connection_header(connection, "Origin"),
                *host = connection_header(connection, "Host");
     if (strncmp(origin, "https://", 8) == 0)
-        return (web->options.tls || web->options.any_host) && strcasecmp(origin + 8, host) == 0;
+        return (web->options.tls || is_allowed_host(web, host)) &&
+               strcasecmp(origin + 8, host) == 0;
     return !*origin || (!web->options.tls && strncmp(origin, "http://", 7) == 0 &&
                         strcasecmp(origin + 7, host) == 0);
 }
 
 /* Returns true if a request must be refused because it may come from another site. Other sites may
  * only link to "/". Another port of the same host counts as another site, because the store serves
- * its users' pages there. A host name other than loopback's could be a DNS rebinding attack. Its
- * port is ignored, because a tunnel may use a different one. */
+ * its users' pages there. */
 static bool is_foreign(const struct web *web, const struct connection *connection)
 {
     const char *site = connection_header(connection, "Sec-Fetch-Site");
-    if ((!web->options.any_host && !web_is_loopback(connection_header(connection, "Host"))) ||
-        !has_own_origin(web, connection))
+    if (!has_own_origin(web, connection))
         return true;
     if (!*site || strcmp(site, "none") == 0 || strcmp(site, "same-origin") == 0)
         return false;
@@ -270,11 +293,19 @@ static void arrived(void *arg, struct connection *connection)
         "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; "
         "connect-src 'self'; form-action 'self'; base-uri 'none'; "
         "frame-ancestors 'none'");
-    if (is_foreign(web, connection))
+    /* An unknown host name could be a DNS rebinding attack. The port is ignored, because a tunnel
+     * or a proxy may use a different one. */
+    const char *host = connection_header(connection, "Host");
+    if (!web_is_loopback(host) && !is_allowed_host(web, host))
         refuse(connection, 403,
-               "This request came from another site or used another host name. Open the address "
-               "that 'larder console' printed. A reverse proxy needs --login --no-tls, and must "
-               "pass on the Host header.\n");
+               "The console does not accept this host name. Open the address that larder printed. "
+               "To use a reverse proxy, restart 'larder server' or 'larder console' with --name "
+               "HOST, where HOST is the name in the browser's address bar.\n");
+    else if (is_foreign(web, connection))
+        refuse(connection, 403,
+               "This request came from another site. Enter the console's address in the browser. "
+               "A reverse proxy must pass on the Host header unchanged, and its host name must be "
+               "given with --name.\n");
     else
         begin_exchange(web, connection);
 }

@@ -17,6 +17,7 @@
 
 enum { WEB_THREADS = 96 }; /* The limit on concurrent handlers. Further requests wait. */
 
+struct option_list;
 struct web;
 
 struct web_request {
@@ -47,6 +48,7 @@ struct web_options {
     bool tls;      /* Serve TLS with the certificate of the process. */
     /* Accept any name in the Host header. This is safe only if the handler requires a sign-in. */
     bool any_host;
+    const struct option_list *names; /* Host names to accept in addition to those of loopback. */
     web_handler *handler;
     void *arg;
 };

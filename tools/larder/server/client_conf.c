@@ -3,12 +3,15 @@
 
 #include <stdio.h>
 #include <string.h>
+#include <strings.h>
 
 #include "common/format/address.h"
+#include "common/format/origin.h"
 #include "tools/larder/server/addresses.h"
 #include "tools/larder/server/directories.h"
 #include "tools/larder/server/files.h"
 #include "tools/larder/server/role.h"
+#include "tools/larder/server/shared_options.h"
 
 /* A file in DIR/security is replaced by the copy on `disk`, so that the command works as long as
  * that disk does. */
@@ -37,6 +40,10 @@ static void add_s3(const struct machine *machine, const char *scheme, struct buf
     (void)address_format(address, sizeof address, host, port);
     if (port)
         buf_addf(text, "s3 = %s%s\n", scheme, address);
+    const char *typed = shared_options_value(machine, SHARED_S3_URL);
+    char url[ORIGIN_SIZE];
+    if (typed && !strncasecmp(typed, "http", 4) && !origin_normalize(typed, url))
+        buf_addf(text, "s3-url = %s\n", url);
 }
 
 /* The file names the credentials even if there are none, so that `larder key add` can create

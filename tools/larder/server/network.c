@@ -13,7 +13,9 @@
 #include <unistd.h>
 
 #include "common/base/buf.h"
+#include "common/base/options.h"
 #include "common/format/address.h"
+#include "tools/larder/terminal/output.h"
 
 /* Returns the addresses of `host`, or NULL. The caller calls release(). */
 static struct addrinfo *resolve(const char *host, unsigned port)
@@ -276,4 +278,18 @@ void network_add_own_hosts(struct buf *out)
         if (is_external(entry) && format(entry->ifa_addr, host))
             buf_addf(out, ",%s", host);
     freeifaddrs(list);
+}
+
+bool network_check_names(const struct option_list *names)
+{
+    for (size_t i = 0; i < names->count; i++) {
+        address_trim_host(names->items[i]);
+        if (!network_is_valid_host(names->items[i])) {
+            output_error("--name: '%s' is not valid. Give a host name or IP address, without a "
+                         "scheme or a port",
+                         options_redact(names->items[i]));
+            return false;
+        }
+    }
+    return true;
 }

@@ -10,12 +10,15 @@
 #include "common/base/attr.h"
 
 struct buf;
+struct option_list;
 
 enum { NETWORK_HOST_SIZE = 200 }; /* A host and a port must fit into a volume's name. */
 
 bool network_is_numeric(const char *host) MUST_CHECK;
 /* Returns whether `host` has the syntax of a host name or an IP address. */
 bool network_is_valid_host(const char *host) MUST_CHECK;
+/* Trims the hosts of --name in place. Prints an error and returns false if one is invalid. */
+bool network_check_names(const struct option_list *names) MUST_CHECK;
 /* Returns whether all addresses of `host` are loopback addresses. */
 bool network_is_loopback(const char *host) MUST_CHECK;
 /* Works like that, but a name does not count, because a machine often resolves its own name to a

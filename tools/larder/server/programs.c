@@ -186,6 +186,7 @@ void programs_console(const struct machine *machine, struct child *child)
     set_command(machine, child, "console");
     child_add(child, "--master=%s%s", url_scheme(), machine->master);
     child_add(child, "--no-open");
+    add_text(child, "name", shared_options_value(machine, SHARED_NAME));
     if (machine->members->secured)
         child_add(child, "--login");
     if (machine->is_exposed && !machine->members->tls)

@@ -176,14 +176,17 @@ static bool prepare_credentials(struct machine *machine, bool is_first)
 /* --- Certificates --- */
 
 /* Appends the names that all machines share, each after a comma. The master reports an invalid
- * s3-domain. */
+ * s3-domain or s3-url. */
 static void add_shared_hosts(const struct machine *machine, struct buf *hosts)
 {
     const char *names = shared_options_value(machine, SHARED_NAME);
     const char *typed = shared_options_value(machine, SHARED_S3_DOMAIN);
+    const char *url = shared_options_value(machine, SHARED_S3_URL);
     char domain[ORIGIN_SIZE];
     if (names && *names)
         buf_addf(hosts, ",%s", names);
+    if (url && !origin_domain(url, domain) && network_is_valid_host(domain))
+        buf_addf(hosts, ",%s", domain);
     if (typed && !origin_domain(typed, domain) && network_is_valid_host(domain) &&
         !network_is_numeric(domain))
         buf_addf(hosts, ",%s,*.%s", domain, domain);

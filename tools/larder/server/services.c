@@ -13,6 +13,7 @@
 #include "tools/larder/server/programs.h"
 #include "tools/larder/server/role.h"
 #include "tools/larder/server/roster_client.h"
+#include "tools/larder/server/shared_options.h"
 #include "tools/larder/terminal/commands.h"
 #include "tools/larder/terminal/output.h"
 
@@ -211,13 +212,23 @@ static bool keep_master(struct services *services)
     return has_changed;
 }
 
+/* A restart ends all sign-ins, so only a change of --name causes one. */
 static void keep_console(struct services *services)
 {
     struct part *part = part_at(services, PART_CONSOLE);
-    if (part->wanted || !services->machine->options->console_port)
+    const char *names = shared_options_value(services->machine, SHARED_NAME);
+    if (!names)
+        names = "";
+    if (!services->machine->options->console_port ||
+        (part->wanted && strcmp(names, buf_text(&services->console_names)) == 0))
         return;
+    buf_clear(&services->console_names);
+    buf_adds(&services->console_names, names);
     programs_console(services->machine, &part->child);
-    (void)!parts_start(part);
+    if (part->wanted)
+        parts_restart(part);
+    else
+        (void)!parts_start(part);
 }
 
 bool services_apply(struct services *services)
@@ -252,4 +263,5 @@ void services_free(struct services *services)
 {
     buf_free(&services->master_options);
     buf_free(&services->volume_masters);
+    buf_free(&services->console_names);
 }

@@ -19,6 +19,7 @@ struct services {
     struct parts *parts;
     struct buf master_options; /* The master's command line, without what may vary. */
     struct buf volume_masters; /* The masters that the running volume servers know. */
+    struct buf console_names;  /* The --name of the running console. */
     uint64_t master_log;       /* The roster's `log` if the running master uses etcd, or 0. */
     uint64_t restart_ms;       /* When the master restarts with new options, or 0. */
     bool lacks_etcd;           /* The machine has a seat but no etcd, which has been reported. */

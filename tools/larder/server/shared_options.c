@@ -106,6 +106,7 @@ bool shared_options_read(struct machine *machine)
     }
     if (take(machine, SHARED_OVERWRITE, &(struct typed){.flag = options->overwrite}) &&
         take(machine, SHARED_RELAY, &(struct typed){.flag = options->relay}) &&
+        take(machine, SHARED_S3_URL, &(struct typed){.text = options->s3_url}) &&
         take(machine, SHARED_TRUSTED_PROXY, &(struct typed){.text = options->trusted_proxies}))
         return true;
     output_error("out of memory");

@@ -22,7 +22,7 @@ enum { DEFAULT_PORT = 3000, MASTERS_KEPT = 8 };
 /* The options that matter to a client, from any of the configuration files. */
 struct settings {
     struct option_list dirs, masters;
-    char *listen, *advertise, *cert, *ca, *secret, *credentials, *accounts, *s3;
+    char *listen, *advertise, *cert, *ca, *secret, *credentials, *accounts, *s3, *s3_url;
     unsigned port;
 };
 
@@ -39,6 +39,7 @@ static const struct option_spec options[] = {
     {.name = "credentials", .kind = OPTION_TEXT, .target = &parsed.credentials},
     {.name = "accounts", .kind = OPTION_TEXT, .target = &parsed.accounts},
     {.name = "s3", .kind = OPTION_TEXT, .target = &parsed.s3},
+    {.name = "s3-url", .kind = OPTION_TEXT, .target = &parsed.s3_url},
 };
 static const struct option_program program = {
     .name = "larder", .options = options, .count = sizeof options / sizeof *options};
@@ -91,6 +92,8 @@ static void keep_files(const char *accounts_path)
         keep_path(&ca, parsed.ca);
     keep_path(&secret, parsed.secret);
     keep_path(&accounts, accounts_path);
+    if (is_set(parsed.s3_url))
+        buf_adds(&s3, parsed.s3_url);
     buf_free(&skipped);
 }
 
@@ -101,7 +104,7 @@ static bool keep_masters(void)
         add_master(parsed.masters.items[i]);
     if (parsed.masters.count)
         keep_files(parsed.accounts);
-    if (parsed.masters.count && is_set(parsed.s3))
+    if (parsed.masters.count && !s3.len && is_set(parsed.s3))
         buf_adds(&s3, parsed.s3);
     return parsed.masters.count > 0;
 }
