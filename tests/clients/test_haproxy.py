@@ -1,4 +1,5 @@
 """The HAProxy configuration of larder-production(7), in front of a store whose other machines are down."""
+import http.client
 import os
 import pathlib
 import shutil
@@ -34,6 +35,11 @@ class HAProxyTest(ServerTest):
         self.proxy.start(wait=False)
         self.addCleanup(self.proxy.kill)
         self.await_status("/admin/ready", 200)
+        # HAProxy gives up a server after one failed check until the first one has succeeded.
+        self.await_log("Health check for server ready/store1 succeeded")
+
+    def await_log(self, text):
+        self.store.until(f"HAProxy logs '{text}'", lambda: text in self.proxy.log_text())
 
     def await_status(self, path, status):
         self.store.until(f"{path} returns {status}", lambda: fetch("GET", self.url + path).status == status)
@@ -44,6 +50,24 @@ class HAProxyTest(ServerTest):
         self.addCleanup(os.kill, pid, signal.SIGCONT)
         self.store.until("every thread has stopped", lambda: all(
             ") T " in path.read_text() for path in pathlib.Path(f"/proc/{pid}/task").glob("*/stat")))
+
+    def test_a_client_of_a_slow_machine_stays_connected(self):
+        def ask():
+            connection.sock.sendall(b"GET /admin/health HTTP/1.1\r\nHost: a\r\n\r\n")
+            response = http.client.HTTPResponse(connection.sock)
+            response.begin()
+            response.read()
+            self.assertEqual(response.status, 200)
+
+        with Raw(self.port, 60 * SLOW, self.store.host, tls=True) as connection:
+            port = connection.sock.getsockname()[1]
+            ask()  # The master soon closes a connection that has never sent a request.
+            self.freeze("master")
+            self.await_log("Health check for server ready/store1 failed")
+            os.kill(self.store.parts()["master"], signal.SIGCONT)
+            self.assertRegex(self.proxy.log_text(), r"ready/store1 failed.* duration: (49|[5-9]\d)\d\dms")
+            ask()
+        self.await_log(f":{port} [")
 
     def test_a_client_of_a_frozen_machine_is_disconnected(self):
         with self.store.until("a client connects",

@@ -6,9 +6,9 @@ from harness import ROOT
 from machines import COMPARE_FILES, STORE_FILES, MachinesTest, access_runbooks, on, runbook
 
 PRODUCTION = "tools/manual/larder-production.7.md"
-# The access key is the one that Prometheus was given.
+ADD_READER = "larder key add reader --permissions read | awk '/Secret key:/ {print $3}' >$TOP/password"
 READ_THROUGH_PROXY = ('curl -fsS --retry 30 --retry-delay 1 --retry-all-errors --cacert /etc/haproxy/ca.pem '
-                      '-u "prometheus:$(cat $TOP/password)" https://s3.example/photos/hello.txt | '
+                      '-u "reader:$(cat $TOP/password)" https://s3.example/photos/hello.txt | '
                       "sed 's/$/ through the proxy/'")
 
 
@@ -55,7 +55,7 @@ class ProductionTest(MachinesTest):
             "boot 4 lb\n" + self.follow(PRODUCTION) + self.blocks(proxy, ["store1"])
             + await_failover("store1")
             + on("store1", STORE_FILES)  # These are newer than the backup.
-            + on("store3", "cp /etc/prometheus/larder-password $TOP/password")
+            + on("store3", ADD_READER)
             # A store with failover fetches a lost index from another machine instead.
             + switch_failover("store1", "--no-failover")
             + await_status("store1", "Failover is turned off")
