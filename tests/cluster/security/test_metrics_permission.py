@@ -44,7 +44,11 @@ class CredentialsFile(ClusterTest):
         def add(*args):
             return subprocess.run([BIN + "/larder", "key", "add", "--file", path, *args], text=True,
                                   stdout=subprocess.PIPE, stderr=subprocess.STDOUT).stdout
-        self.assertIn("Permissions:  metrics\n", add("new", "--permissions", "metrics"))
+        for name in ("new", "anonymous"):
+            self.assertRegex(add(name, "--permissions", "metrics"), r"metrics\n +Prefixes: +\(no keys\)")
+            self.assertIn("--prefix /", add(name, "--update", "--permissions", "read"))
+        self.assertIn("takes no buckets", add("other", "--permissions", "metrics", "--bucket", "photos"))
+        self.assertIn("read,metrics", add("new", "--update", "--permissions", "metrics,read", "--prefix=/a/"))
 
 
 class StoredKeys(ServerTest):

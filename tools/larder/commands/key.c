@@ -310,9 +310,11 @@ static bool load_store(struct key_command *key)
 
 /* --- Output --- */
 
-static const char *shown_prefixes(const struct buf *prefixes)
+static const char *shown_prefixes(const struct account_text *account)
 {
-    return prefixes->len ? prefixes->data + 1 : "(all keys)";
+    if (account->permissions == RIGHT_METRICS)
+        return "(no keys)";
+    return account->prefixes.len ? account->prefixes.data + 1 : "(all keys)";
 }
 
 /* --- larder key list --- */
@@ -347,7 +349,7 @@ static void list_account(void *arg, const struct account_line *line)
         const char *expires = account_text_time(account.expires_ms, time);
         if (account.expires_ms <= loop_wall_ms())
             expires = account.expires_ms ? "expired" : "never";
-        list_row(key, name, buf_text(&out), expires, shown_prefixes(&account.prefixes));
+        list_row(key, name, buf_text(&out), expires, shown_prefixes(&account));
     }
     if (!account_text_ok(&account) || !buf_ok(&out))
         (void)out_of_memory(key);
@@ -434,7 +436,7 @@ static bool print_account(struct key_command *key, const char *secret, const cha
     } else {
         buf_addf(&out, "%s '%s' %s %s.\n  Permissions:  %s\n  Prefixes:     %s\n",
                  changes ? "Changed" : "Added", key->name, changes ? "in" : "to", place(key),
-                 buf_text(&permissions), shown_prefixes(&account->prefixes));
+                 buf_text(&permissions), shown_prefixes(account));
         if (account->expires_ms)
             buf_addf(&out, "  Expires:      %s\n", account_text_time(account->expires_ms, time));
     }
@@ -496,7 +498,7 @@ static bool check_is_new(struct key_command *key)
         buf_addf(&key->why,
                  "%s already has the access key '%s' for %s. To change it, use --update and give "
                  "all the prefixes that it should have%s",
-                 key->path, key->name, shown_prefixes(&key->before.account.prefixes),
+                 key->path, key->name, shown_prefixes(&key->before.account),
                  is_anonymous(key->name) ? "" : "; for a new secret key, use --rotate");
     return !key->before.line;
 }
@@ -505,6 +507,11 @@ static bool add_to_file(struct key_command *key, bool changes)
 {
     if (!load(key, changes) || !(changes ? require_account(key) : check_is_new(key)))
         return false;
+    const char *conflict = account_text_check_change(&key->wanted, &key->before.account);
+    if (conflict) {
+        buf_adds(&key->why, conflict);
+        return false;
+    }
     struct buf line = BUF_INIT;
     account_text_compose(&line, key->name, &key->wanted, &key->before.account);
     bool ok = (buf_ok(&line) || out_of_memory(key)) && save(key, buf_text(&line));
@@ -589,7 +596,8 @@ static bool parse_add_options(struct key_command *key)
         return refuse("the access key 'anonymous' cannot expire");
     if (is_anonymous(key->name) && (key->rotate || key->import_secret))
         return refuse("the access key 'anonymous' has no secret key");
-    if (is_anonymous(key->name) && !changes && !wanted->prefixes.len)
+    if (is_anonymous(key->name) && !changes && !wanted->prefixes.len &&
+        wanted->permissions != RIGHT_METRICS)
         return refuse("name what becomes public with --bucket or --prefix ('--prefix /' for the "
                       "whole store)");
     if (key->update && !key->rotate && !key->import_secret && !wanted->permissions &&
@@ -742,7 +750,7 @@ int key_run(int argc, char **argv)
         {"secret", 0, OPTION_TEXT, &key.secret, 0, 0, NULL, "FILE",
          "file with the cluster secret (default: LARDER_SECRET_FILE)"},
         {"permissions", 0, OPTION_LIST, &key.permissions, 0, 0, NULL, "LIST",
-         "download, read, write, admin or keys (default: read,write)"},
+         "download, read, write, admin, keys or metrics (default: read,write)"},
         {"bucket", 0, OPTION_LIST, &key.buckets, 0, 0, NULL, "LIST",
          "limit the access key to these buckets"},
         {"prefix", 0, OPTION_LIST, &key.prefixes, 0, 0, NULL, "LIST",
