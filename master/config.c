@@ -93,6 +93,12 @@ static const struct option_spec specs[] = {
      "maximum object size; larger uploads get 413 (default: no limit)"},
     {"log-level", 0, OPTION_CHOICE, &parsed.log_level, 0, 0, "debug|info|warn|error", "LEVEL",
      "debug, info, warn or error (default: info)"},
+    {"access-log", 0, OPTION_CHOICE, &parsed.access_log, 0, 0, "off|changes|all", "WHAT",
+     "requests to log: off, changes or all (default: off)"},
+    {"access-log-dir", 0, OPTION_TEXT, &parsed.access_log_dir, 0, 0, NULL, "DIR",
+     "directory of the access log, created if necessary"},
+    {"access-log-size", 0, OPTION_SIZE, &parsed.access_log_bytes, 0, 0, NULL, "SIZE",
+     "disk space for the access log (default: 512MiB)"},
     {"cluster", 0, OPTION_LIST, &parsed.cluster, 0, 0, NULL, "http[s]://HOST:PORT,...",
      "run as part of a cluster of masters, with etcd at these URLs"},
     {"cluster-prefix", 0, OPTION_TEXT, &parsed.cluster_prefix, 0, 0, NULL, "PREFIX",
@@ -174,6 +180,7 @@ static const struct config defaults = {
     .reserve_bytes = 16ULL << 20,
     .session_ttl_ms = 3000,
     .log_retain_bytes = 256ULL << 20,
+    .access_log_bytes = 512ULL << 20,
     .log_level = 1,
 };
 
@@ -334,13 +341,22 @@ static bool finish_settings(struct config *config)
     return read_fallback(config);
 }
 
+static bool check_access_log(struct config *config)
+{
+    if (config->access_log && !drop_if_empty(&config->access_log_dir))
+        return usage_error("--access-log needs --access-log-dir DIR, the directory for its files");
+    return config->access_log_bytes >= 128 << 10 ||
+           usage_error(
+               "--access-log-size must be at least 128KiB; to log nothing, use --access-log off");
+}
+
 /* Fills in the remaining defaults, validates the options, and loads the cluster secret and the TLS
  * files. Prints an error and returns false on failure. */
 static bool finish_config(struct config *config)
 {
     if (!config->db)
         return usage_error("--db DIR is required; it names the directory of the index");
-    if (!finish_settings(config))
+    if (!finish_settings(config) || !check_access_log(config))
         return false;
     if ((!config->listen && !(config->listen = strdup("127.0.0.1"))) ||
         (!config->cluster_prefix && !(config->cluster_prefix = strdup("/larder"))))

@@ -67,7 +67,10 @@ struct config {
     char *secret;              /* The path of the cluster secret, or NULL. */
     char *unready_file;        /* The master is not ready while this exists. It may be NULL. */
     unsigned credentials_role; /* An enum account_source. */
-    unsigned log_level;        /* An enum log_level. */
+    unsigned access_log;       /* An enum access_log_level. */
+    char *access_log_dir;      /* It is never NULL if the access log is on. */
+    unsigned long long access_log_bytes;
+    unsigned log_level; /* An enum log_level. */
 };
 
 /* Parses the command line, and prints any error to standard error. Sets *rest to the index of the

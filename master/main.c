@@ -26,6 +26,7 @@
 #include "common/format/address.h"
 #include "common/format/scheme.h"
 #include "common/http/http_client.h"
+#include "master/access_log/access_log.h"
 #include "master/config.h"
 #include "master/server.h"
 
@@ -216,7 +217,7 @@ static int serve(struct config *config, const char *self, bool rebalance)
     raise_descriptor_limit();
     keep_memory_small();
     http_tls_reload_if_changed(&config->tls); /* The first check starts to track writers. */
-    if (server_start(&server, config))
+    if (!access_log_start(config) || server_start(&server, config))
         return EXIT_FAILURE;
     log_event(LOG_INFO, "master", "event=listening address=%s port=%u db=\"%s\" replicas=%u",
               config->listen, server_port(server), config->db, config->replicas);
@@ -229,7 +230,9 @@ static int serve(struct config *config, const char *self, bool rebalance)
     pid_t child = rebalance ? fork_rebalance(config, self, server_port(server)) : 0;
     int result = child < 0 ? EXIT_FAILURE : wait_for_exit(server, &signals, child);
     notify_manager("STOPPING=1");
-    if (!server_stop(server)) {
+    bool is_idle = server_stop(server);
+    access_log_finish();
+    if (!is_idle) {
         log_finish();
         _exit(result); /* Threads are still running requests, so skip the normal cleanup. */
     }

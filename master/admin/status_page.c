@@ -62,6 +62,7 @@
 #include "common/http/http_server.h"
 #include "common/http/http_text.h"
 #include "common/http/http_tls.h"
+#include "master/access_log/access_log.h"
 #include "master/admin/admin.h"
 #include "master/admin/availability.h"
 #include "master/admin/bucket_metrics.h"
@@ -598,6 +599,11 @@ static void add_master_metrics(struct master *master, struct buf *out)
         {"larder_work_keys", "Keys with pending work for the janitor.", waiting},
         {"larder_work_settled_total", "Keys whose work the janitor has completed.", settled},
         {"larder_log_lines_lost_total", "Log lines that could not be written.", log_lost()},
+        {"larder_access_log_changes_dropped_total", "Changes that are missing from the access log.",
+         access_log_dropped(ACCESS_CHANGES)},
+        {"larder_access_log_other_dropped_total",
+         "Reads and refusals that are missing from the access log.",
+         access_log_dropped(ACCESS_OTHER)},
         {"larder_credentials_reload_failed", "1 if the credentials file could not be reloaded.",
          atomic_load(&master->credentials_reload_failed)},
     };

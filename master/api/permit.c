@@ -23,6 +23,7 @@
 #include "common/format/properties.h"
 #include "common/format/stored_headers.h"
 #include "common/http/http_request.h"
+#include "common/http/http_trace.h"
 #include "master/buckets/sealed_accounts.h"
 #include "master/context.h"
 #include "master/http/authorize.h"
@@ -243,6 +244,21 @@ static bool check_later(const struct permit *start, enum status st)
     return false;
 }
 
+static void note_sender(struct http_request *req, const struct account *account)
+{
+    char *user = http_request_trace(req)->user;
+    const char *name = account && !account_is_anonymous(account) ? account_name(account) : "";
+    *(char *)mempcpy(user, name, strnlen(name, HTTP_USER_SIZE - 1)) = 0;
+}
+
+/* Call this once the request's signature or ticket has been checked. */
+static void note_ticket_holder(struct http_request *req)
+{
+    struct http_trace *trace = http_request_trace(req);
+    trace->by_secret =
+        !secret_ticket_holder(http_request_head(req), trace->user, sizeof trace->user);
+}
+
 /* Sets the account and the path. Returns false if it has refused or postponed the request. */
 static bool authenticate(struct permit *permit)
 {
@@ -259,6 +275,7 @@ static bool authenticate(struct permit *permit)
     long len = key_decode(permit->path, sizeof permit->path, head->path, head->path_len);
     permit->account = st == ST_UNSIGNED ? account_nobody() : signer.account;
     permit->len = len < 0 ? 0 : (size_t)len;
+    note_sender(permit->req, permit->account);
     if (st && st != ST_UNSIGNED)
         refuse(permit, st, explanation[0] ? explanation : NULL);
     else if (signer.in_url)
@@ -395,10 +412,12 @@ void permit_start_eager(struct worker *worker, struct http_request *req, enum pe
     if (permission == PERMIT_ANYONE || (permission == PERMIT_VOLUME && !secret_is_set())) {
         next->to_gate(worker, req, next->route);
     } else if (secret_is_set() && secret_is_claimed(head)) {
-        if ((why = secret_refusal(head, TICKET_FOR_MASTER)))
+        if ((why = secret_refusal(head, TICKET_FOR_MASTER))) {
             http_reply_status(req, ST_SIGNATURE, why);
-        else
-            next->to_gate(worker, req, next->route);
+            return;
+        }
+        note_ticket_holder(req);
+        next->to_gate(worker, req, next->route);
     } else if (sandbox_is_forged(worker->master, req)) {
         http_reply_status(req, ST_DENIED,
                           "a web page of another origin may not use this password; if the page is "

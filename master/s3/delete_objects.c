@@ -9,6 +9,7 @@
 
 #include "master/s3/allows.h"
 #include "master/s3/document.h"
+#include "master/s3/logging.h"
 #include "master/s3/operations.h"
 #include "master/s3/removal.h"
 #include "master/s3/s3.h"
@@ -114,11 +115,15 @@ static bool add_object(struct deleting *deleting)
         deleting->error = S3_AccessDenied;
         why = s3_why_denied(s3, action, key->data, key->len);
     }
-    if (deleting->error)
+    if (deleting->error) {
         add_error(s3, key->data, buf_text(&deleting->version), deleting->error, why);
-    else
+        if (deleting->error == S3_NoSuchVersion)
+            id = (struct version_id){VERSION_NONE, 0};
+        s3_log_deletion(s3, key->data, id, id, s3_errors[deleting->error].http);
+    } else {
         removal_add_version(&deleting->removal, key->data, buf_text(&deleting->match), id,
                             s3_bypasses_governance(s3, key->data, key->len));
+    }
     buf_clear(key);
     buf_clear(&deleting->match);
     buf_clear(&deleting->version);
@@ -164,6 +169,8 @@ static void each_deleted(void *arg, const char *key, enum status st, const char 
     const struct version_result *result = &deleting->removal.result;
     char id[VERSION_ID_TEXT];
     (void)version_id_text(deleting->removal.version, id);
+    s3_log_deletion(s3, key, deleting->removal.version, result->id,
+                    st ? s3_errors[s3_error_of(st)].http : 204);
     if (st) {
         add_error(s3, key, id, s3_error_of(st), why ? why : s3_status_text(st));
     } else if (!deleting->quiet) {

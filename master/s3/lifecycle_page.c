@@ -19,6 +19,7 @@
 #include <string.h>
 
 #include "common/base/log.h"
+#include "master/access_log/access_log.h"
 #include "master/config.h"
 #include "master/context.h"
 #include "master/index/clock.h"
@@ -39,6 +40,7 @@ struct walk {
     struct stored object;
     uint64_t properties_stamp; /* This is read before `object`, so it misses no change. */
     struct version_seen seen;
+    struct version_result result;
     struct loop_message message;
 };
 
@@ -115,11 +117,36 @@ static void resume(struct walk *walk, enum status st, const char *why)
     loop_post(walk->page->worker->loop, &walk->message);
 }
 
+static void log_removal(const struct walk *walk)
+{
+    const struct catalog_entry *entry = entry_of(walk);
+    char version[VERSION_ID_TEXT];
+    struct access_entry line = {.stream = ACCESS_CHANGES,
+                                .access_key = "(lifecycle rule)",
+                                .operation = "DeleteObjectVersion",
+                                .key = entry->key,
+                                .key_len = entry->len,
+                                .status = 204};
+    if (walk->role == LIFECYCLE_UPLOAD) {
+        line.operation = "AbortMultipartUpload";
+        line.key += strlen(NAMES_UPLOADS);
+        line.key_len -= strlen(NAMES_UPLOADS) + UPLOAD_TAIL;
+    } else if (walk->role == LIFECYCLE_CURRENT) {
+        line.operation = "DeleteObject";
+        line.version = version_id_text(walk->result.id, version);
+    } else {
+        line.version = version_id_text(entry->version, version);
+    }
+    access_log_add(&line);
+}
+
 static void expired(void *arg, enum status st, const char *why, const char *md5 UNUSED)
 {
     struct walk *walk = arg;
-    if (!st)
+    if (!st) {
         walk->page->counts.removed[walk->role]++;
+        log_removal(walk);
+    }
     if (!st && walk->role == LIFECYCLE_UPLOAD)
         expiry_upload_ended(walk->page->worker->master->expiry, &walk->history.key);
     resume(walk, st, why);
@@ -130,8 +157,12 @@ static void expired(void *arg, enum status st, const char *why, const char *md5 
 static void expire(struct walk *walk, const struct lifecycle_rule *rule)
 {
     const struct catalog_entry *entry = entry_of(walk);
-    struct edit_operation op = {
-        .request_id = "lifecycle", .exclusive = true, .done = expired, .arg = walk};
+    struct edit_operation op = {.request_id = "lifecycle",
+                                .exclusive = true,
+                                .result = &walk->result,
+                                .done = expired,
+                                .arg = walk};
+    walk->result = (struct version_result){.is_marker = false};
     walk->seen = (struct version_seen){.generation = entry->generation,
                                        .time_ms = entry->generation ? 0 : entry->time_ms,
                                        .noncurrent = walk->role == LIFECYCLE_NONCURRENT,

@@ -10,6 +10,7 @@
 
 #include "common/access/payload.h"
 #include "common/format/xml.h"
+#include "common/http/http_trace.h"
 #include "master/context.h"
 #include "master/http/client_address.h"
 #include "master/http/input.h"
@@ -32,6 +33,7 @@ struct s3 *s3_new(struct worker *worker, struct http_request *req)
     }
     s3->worker = worker;
     s3->req = req;
+    http_request_trace(req)->context = s3; /* The access log reads it when the response ends. */
     s3->peer = client_address(req);
     s3->head = s3->sent = http_request_head(req);
     http_reply_header(req, "x-amz-request-id", http_request_id(req));

@@ -4,28 +4,23 @@
 #include <stdlib.h>
 
 #include "common/access/secret.h"
-#include "common/access/signature.h"
-#include "common/base/loop.h"
 #include "common/format/scheme.h"
 #include "common/http/http_request.h"
+#include "common/http/http_trace.h"
+#include "master/access_log/access_log.h"
 #include "master/shards/map/state.h"
 
-/* The source of a copy may change before the ticket is used. The ticket therefore names the sender,
- * so that the master that makes the copy can decide again (api/permit.h). */
-static void name_sender_of_copy(struct worker *worker, struct http_request *req, struct buf *url)
+/* The ticket names the sender if the access log needs that, and always for a copy. The source of a
+ * copy may change before the ticket is used, so the master that makes the copy decides again
+ * (api/permit.h). */
+static void name_sender(struct http_request *req, struct buf *url)
 {
-    const struct http_head *head = http_request_head(req);
-    if (http_request_method(req) != HTTP_PUT || !http_request_has(req, "from") ||
-        secret_is_claimed(head))
-        return;
-    const struct signature_context context = {.now_ms = loop_wall_ms(),
-                                              .basic = http_request_is_private(req)};
-    struct signer signer;
-    bool known = !signature_check(worker->master->credentials, head, &context, &signer);
-    secret_add_holder(
-        url, known && !account_is_anonymous(signer.account) ? account_name(signer.account) : "");
-    if (known)
-        account_release(signer.account);
+    enum http_method method = http_request_method(req);
+    bool is_copy = method == HTTP_PUT && http_request_has(req, "from");
+    bool is_read = method == HTTP_GET || method == HTTP_HEAD;
+    bool is_logged = access_log_level() >= (is_read ? ACCESS_LOG_ALL : ACCESS_LOG_CHANGES);
+    if ((is_copy || is_logged) && !secret_is_claimed(http_request_head(req)))
+        secret_add_holder(url, http_request_trace(req)->user);
 }
 
 void route_to_master(struct worker *worker, struct http_request *req, const char *address)
@@ -39,7 +34,7 @@ void route_to_master(struct worker *worker, struct http_request *req, const char
     /* Clients drop their credentials on a redirect to another host. Add a ticket, a short-lived
      * signature in the URL, which authorizes the request instead. */
     if (worker->master->credentials) {
-        name_sender_of_copy(worker, req, &url);
+        name_sender(req, &url);
         secret_add_ticket(&url, TICKET_FOR_MASTER, http_request_head(req));
     }
     if (buf_ok(&url)) {

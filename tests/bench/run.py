@@ -15,6 +15,7 @@ import time
 import means
 import report
 import rows
+import rows_access_log
 import rows_background
 import rows_base
 import rows_cluster_cost
@@ -104,6 +105,7 @@ def main(wanted):
             rows_shards.all_rows(bench)
             rows_s3.all_rows(bench)
             rows_quota.all_rows(bench)
+            rows_access_log.all_rows(bench)
             rows_tool.all_rows(bench)
             rows.last_rows(bench)
             # These take long to set up, so each gets the whole time limit.

@@ -247,11 +247,12 @@ static const char summary[] =
 int server_run(int argc, char **argv)
 {
     static const char *const levels[] = {"debug", "info", "warn", "error"};
+    static const char *const logged_requests[] = {"off", "changes", "all"};
     struct server_options o = {
         .port = 3000, .s3_port = 9000, .console_port = 3080, .rebalance = true};
     char *s3 = NULL, *console = NULL, *replicas = NULL, **settings = o.settings;
     struct option_list names = {0}, proxies = {0}, buckets = {0};
-    unsigned level = 2;
+    unsigned level = 2, logged = 1;
     const struct option_spec options[] = {
         {"dir", 0, OPTION_LIST, &o.dirs, 0, 0, NULL, "DIR",
          "directories, in addition to the arguments; for --config"},
@@ -323,6 +324,10 @@ int server_run(int argc, char **argv)
          "further options for each larder-volume"},
         {"log-level", 0, OPTION_CHOICE, &level, 0, 0, "debug|info|warn|error", "LEVEL",
          "debug, info, warn or error (default: warn)"},
+        {"access-log", 0, OPTION_CHOICE, &logged, 0, 0, "off|changes|all", "WHAT",
+         "requests to log: off, changes or all (default: changes)"},
+        {"access-log-dir", 0, OPTION_TEXT, &o.access_log_dir, 0, 0, NULL, "DIR",
+         "directory of the access log (default: on the index disk)"},
         {"setup-only", 0, OPTION_FLAG, &o.setup_only, 0, 0, NULL, NULL,
          "prepare the directories, and exit without starting the store"},
     };
@@ -348,6 +353,7 @@ int server_run(int argc, char **argv)
     o.automatic_replicas = replicas && !o.replicas;
     o.volume_port = o.volume_port ? o.volume_port : o.port + 1;
     o.log_level = levels[level];
+    o.access_log = logged_requests[logged];
     /* NOLINTBEGIN(clang-analyzer-unix.Malloc): options_free() frees the directories. */
     int result = ok ? run(&o) : parsed == OPTIONS_EXIT ? EXIT_OK : EXIT_TROUBLE;
     options_free(&program);

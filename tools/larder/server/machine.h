@@ -55,7 +55,8 @@ struct server_options {
     char *name, *trusted_proxies, *buckets; /* Lists, separated by commas. */
     enum option_switch tls, overwrite, relay, failover;
     bool rebalance, setup_only, sole_master, encrypted_disks;
-    const char *log_level;
+    const char *log_level, *access_log;
+    char *access_log_dir;
 };
 
 /* The paths that the programs are given. A path is "" if the store does not use that file. */

@@ -105,6 +105,11 @@ void programs_master(const struct machine *machine, struct child *child)
     access_keys_add_options(machine, child);
     provisions_add_options(machine, child);
     add_text(child, "log-level", options->log_level);
+    add_text(child, "access-log", options->access_log);
+    if (options->access_log_dir && *options->access_log_dir)
+        add_text(child, "access-log-dir", options->access_log_dir);
+    else
+        child_add(child, "--access-log-dir=%s/access-log", directories_home(machine)->path);
     add_text(child, "config", options->master_config);
     add_listener_options(machine, child, machine->port);
     add_client_options(machine, child);

@@ -1,0 +1,47 @@
+/*
+ * The access log (larder-access-log(7)). A process has at most one. After
+ * access_log_start(), the functions may be called from any thread, and never wait for the disk.
+ */
+#ifndef LARDER_MASTER_ACCESS_LOG_H
+#define LARDER_MASTER_ACCESS_LOG_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include "common/base/attr.h"
+
+struct config;
+
+/* The values of --access-log. */
+enum access_log_level { ACCESS_LOG_OFF, ACCESS_LOG_CHANGES, ACCESS_LOG_ALL };
+
+/* Each stream has its own queue and its own files, so that no other lines can displace changes. */
+enum access_stream { ACCESS_CHANGES, ACCESS_OTHER, ACCESS_STREAMS };
+
+/* One line. A text that is NULL or empty is logged as null. */
+struct access_entry {
+    enum access_stream stream;
+    const char *access_key, *client;
+    const char *via; /* The master, console or proxy that has passed the request on. */
+    const char *operation;
+    const char *key; /* "/BUCKET/OBJECT", "/BUCKET/" or "/OBJECT". It may contain any byte. */
+    size_t key_len;
+    const char *version;
+    int status;
+    uint64_t bytes;
+    const char *request_id;
+};
+
+/* Starts the log's thread, unless the log is off. Call it before the event loops run. */
+bool access_log_start(const struct config *config) MUST_CHECK;
+/* Waits up to a second for the queued lines to be written. */
+void access_log_finish(void);
+
+enum access_log_level access_log_level(void);
+/* Queues a line, or counts it as dropped. Does nothing if the log is off. */
+void access_log_add(const struct access_entry *entry);
+/* Returns the number of lines that have been dropped since the process started. */
+uint64_t access_log_dropped(enum access_stream stream);
+
+#endif

@@ -1,0 +1,93 @@
+/* An operation on a key is named as in S3, and an admin route by its method and path. */
+#include "master/api/logging.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "common/http/http_request.h"
+#include "common/http/http_trace.h"
+#include "master/api/api.h"
+#include "master/http/client_address.h"
+#include "master/http/request_log.h"
+#include "master/objects/settings_change.h"
+#include "master/objects/shard_client.h"
+#include "master/shards/settings_copies.h"
+
+static bool has_prefix(const struct http_head *head, const char *prefix)
+{
+    return head->path_len >= strlen(prefix) && !memcmp(head->path, prefix, strlen(prefix));
+}
+
+/* Returns whether servers send the request routinely. If they send it for a client, the master
+ * that the client has contacted logs the client's request. */
+static bool is_between_servers(const struct http_request *req)
+{
+    static const char *const paths[] = {"/admin/damaged",     "/admin/replica-info",
+                                        "/admin/take",        SHARD_RPC_PATH "/",
+                                        SETTINGS_COPIES_PATH, SETTINGS_CHANGE_PATH};
+    const struct http_head *head = http_request_head(req);
+    for (size_t i = 0; i < sizeof paths / sizeof *paths; i++)
+        if (has_prefix(head, paths[i]))
+            return true;
+    if (has_prefix(head, "/admin/shards"))
+        return !head->query_len;
+    if (has_prefix(head, "/admin/add-volume"))
+        return http_head_header(head, "Larder-Identity") != NULL;
+    return request_log_is_read(head);
+}
+
+/* Maintenance may take one request for every key, which would displace the clients' changes. */
+static bool is_maintenance(const struct http_head *head)
+{
+    return head->method == HTTP_REBALANCE || has_prefix(head, "/admin/findings");
+}
+
+static const char *name_key_operation(const struct http_request *req)
+{
+    const struct http_head *head = http_request_head(req);
+    if (head->method == HTTP_PUT)
+        return head->query_len && http_request_has(req, "from") ? "CopyObject" : "PutObject";
+    if (head->method == HTTP_UNLINK ||
+        (head->method == HTTP_DELETE && http_request_has(req, "unlink")))
+        return "UnlinkObject";
+    if (head->method == HTTP_DELETE)
+        return request_log_name_deletion(head);
+    if (head->method != HTTP_GET && head->method != HTTP_HEAD)
+        return NULL;
+    if (http_request_has(req, "list") || http_request_has(req, "unlinked"))
+        return "ListObjects";
+    if (http_request_has(req, "watch"))
+        return "WatchObjects";
+    return head->method == HTTP_GET ? "GetObject" : "HeadObject";
+}
+
+void api_log_request(const struct master *master, struct http_request *req)
+{
+    const struct http_trace *trace = http_request_trace(req);
+    struct access_entry entry = request_log_begin(req);
+    const struct http_head *head = http_request_head(req);
+    char key[KEY_CAPACITY], operation[REQUEST_LOG_OPERATION], version[VERSION_ID_TEXT];
+    bool is_admin = key_is_admin(head->path, head->path_len);
+    if (is_admin && !trace->user[0] && !request_log_is_denial(entry.status) &&
+        is_between_servers(req))
+        return;
+    if (trace->user[0] || trace->by_secret)
+        entry.access_key = trace->by_secret ? REQUEST_LOG_BY_SECRET : trace->user;
+    request_log_set_client(&entry, req, client_address(req));
+    entry.operation = is_admin ? NULL : name_key_operation(req);
+    if (!entry.operation) {
+        (void)snprintf(operation, sizeof operation, "%.32s%s%.*s", head->method_name,
+                       is_admin ? " " : "", is_admin ? (int)head->path_len : 0, head->path);
+        entry.operation = operation;
+    }
+    if (!is_admin) {
+        long len = key_decode(key, sizeof key, head->path, head->path_len);
+        entry.key = key;
+        entry.key_len = len < 0 ? 0 : (size_t)len;
+        entry.version = request_log_version(req, HEADER_VERSION, version);
+    }
+    if (!request_log_is_read(head) && !is_maintenance(head))
+        entry.stream = request_log_stream(
+            master, &entry, head->method == HTTP_DELETE || head->method == HTTP_UNLINK);
+    access_log_add(&entry);
+}

@@ -1,0 +1,47 @@
+/*
+ * What the native API and S3 share to describe a request in the access log. Of the query and the
+ * headers, only a valid version ID is ever logged, because they may contain a signature, a ticket
+ * or a secret key.
+ */
+#ifndef LARDER_MASTER_HTTP_REQUEST_LOG_H
+#define LARDER_MASTER_HTTP_REQUEST_LOG_H
+
+#include "common/format/version.h"
+#include "common/http/http_head.h"
+#include "master/access_log/access_log.h"
+
+struct http_request;
+struct master;
+
+/* No access key contains a space. */
+#define REQUEST_LOG_BY_SECRET "(cluster secret)"
+
+enum { REQUEST_LOG_OPERATION = 256 }; /* The size of a buffer for an operation's name. */
+
+static inline bool request_log_is_read(const struct http_head *head)
+{
+    return head->method == HTTP_GET || head->method == HTTP_HEAD || head->method == HTTP_OPTIONS;
+}
+
+static inline bool request_log_is_denial(int status)
+{
+    return status == 401 || status == 403;
+}
+
+/* Returns false for a read that is not logged. */
+bool request_log_is_wanted(struct http_request *req);
+/* Returns an entry of the stream ACCESS_OTHER, with the status and the bytes of the request. */
+struct access_entry request_log_begin(struct http_request *req);
+/* Sets the addresses and the request ID. `client` is NULL if it is unknown. */
+void request_log_set_client(struct access_entry *entry, const struct http_request *req,
+                            const char *client);
+/* Returns the stream for a request that is not a read. The status and the access key must be set.
+ */
+enum access_stream request_log_stream(const struct master *master, const struct access_entry *entry,
+                                      bool deletes);
+/* Returns the version in this header of the response, or else the one in the query, or NULL. */
+const char *request_log_version(const struct http_request *req, const char *header,
+                                char text[VERSION_ID_TEXT]);
+const char *request_log_name_deletion(const struct http_head *head);
+
+#endif

@@ -1,0 +1,111 @@
+/* Operations have the names that S3 gives them. */
+#include "master/s3/logging.h"
+
+#include <ctype.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "common/access/secret.h"
+#include "master/context.h"
+#include "master/http/request_log.h"
+#include "master/s3/dispatch.h"
+#include "master/s3/operations.h"
+#include "master/s3/s3.h"
+
+static void describe_s3_sender(struct access_entry *entry, const struct s3 *s3)
+{
+    const struct account *account = s3->signer.account;
+    if (account && !account_is_anonymous(account))
+        entry->access_key = account_name(account);
+    else if (!account && secret_has_signed(s3->sent))
+        entry->access_key = REQUEST_LOG_BY_SECRET;
+    request_log_set_client(entry, s3->req, s3->peer);
+}
+
+/* Returns NULL for an operation whose name follows from its method, target and selector. */
+static const char *irregular_name(const struct s3 *s3)
+{
+    static const struct {
+        void (*start)(struct s3 *s3);
+        const char *name;
+    } names[] = {{s3_create_upload, "CreateMultipartUpload"},
+                 {s3_complete_upload, "CompleteMultipartUpload"},
+                 {s3_abort_upload, "AbortMultipartUpload"},
+                 {s3_list_parts, "ListParts"},
+                 {s3_list_uploads, "ListMultipartUploads"},
+                 {s3_list_versions, "ListObjectVersions"},
+                 {s3_list_objects, "ListObjects"},
+                 {s3_create_bucket, "CreateBucket"},
+                 {s3_delete_objects, "DeleteObjects"}};
+    const struct s3_operation *operation = s3->operation;
+    if (operation->start == s3_put_object)
+        return operation->needs & COPIES ? "CopyObject" : "PutObject";
+    if (operation->start == s3_upload_part)
+        return operation->needs & COPIES ? "UploadPartCopy" : "UploadPart";
+    if (operation->start == s3_delete_object)
+        return request_log_name_deletion(s3->head);
+    if (operation->target == ON_STORE)
+        return "ListBuckets";
+    for (size_t i = 0; i < sizeof names / sizeof *names; i++)
+        if (names[i].start == operation->start)
+            return names[i].name;
+    return NULL;
+}
+
+/* A request that was refused before its operation was chosen has only a method. */
+static const char *name_s3_operation(const struct s3 *s3, char text[REQUEST_LOG_OPERATION])
+{
+    static const char *const verbs[HTTP_OTHER + 1] = {
+        [HTTP_GET] = "Get", [HTTP_HEAD] = "Head", [HTTP_PUT] = "Put", [HTTP_DELETE] = "Delete"};
+    const struct s3_operation *operation = s3->operation;
+    const char *name = operation ? irregular_name(s3) : NULL, *verb = verbs[s3->head->method];
+    if (name)
+        return name;
+    if (!operation || !verb) {
+        (void)snprintf(text, REQUEST_LOG_OPERATION, "%s", s3->head->method_name);
+        return text;
+    }
+    const char *selector =
+        operation->action == S3_NO_ACTION ? s3_named_setting(s3) : operation->selector;
+    char *end = stpcpy(stpcpy(text, verb), operation->target == ON_OBJECT ? "Object" : "Bucket");
+    for (const char *at = selector; at && *at; at++)
+        if (*at != '-')
+            *end++ = (char)(at == selector || at[-1] == '-' ? toupper((unsigned char)*at) : *at);
+    *end = 0;
+    return text;
+}
+
+void s3_log_request(const struct s3 *s3)
+{
+    struct access_entry entry = request_log_begin(s3->req);
+    char operation[REQUEST_LOG_OPERATION], version[VERSION_ID_TEXT];
+    if (s3->probe && !s3->operation)
+        return;
+    describe_s3_sender(&entry, s3);
+    entry.operation = name_s3_operation(s3, operation);
+    entry.key = s3->key.bytes;
+    entry.key_len = s3->bucket_len ? s3->key.len : 0;
+    entry.version = request_log_version(s3->req, "x-amz-version-id", version);
+    /* DeleteObjects responds with 200 even if it has refused every key. */
+    if (!request_log_is_read(s3->head) && s3->operation &&
+        s3->operation->start != s3_delete_objects)
+        entry.stream =
+            request_log_stream(s3->worker->master, &entry, s3->head->method == HTTP_DELETE);
+    access_log_add(&entry);
+}
+
+void s3_log_deletion(const struct s3 *s3, const char *key, struct version_id named,
+                     struct version_id changed, int status)
+{
+    char version[VERSION_ID_TEXT];
+    if (access_log_level() == ACCESS_LOG_OFF)
+        return;
+    struct access_entry entry = {.operation = named.kind ? "DeleteObjectVersion" : "DeleteObject",
+                                 .key = key,
+                                 .key_len = strnlen(key, KEY_CAPACITY),
+                                 .version = version_id_text(named.kind ? named : changed, version),
+                                 .status = status};
+    describe_s3_sender(&entry, s3);
+    entry.stream = request_log_stream(s3->worker->master, &entry, true);
+    access_log_add(&entry);
+}

@@ -1,0 +1,21 @@
+"""Reads a master's access log."""
+import json
+import pathlib
+
+from harness import SLOW, poll
+
+
+def lines(directory, name=""):
+    """Returns the complete lines of the files whose names begin so."""
+    found = []
+    for path in sorted(pathlib.Path(directory).glob(name + "*"), reverse=True):
+        try:
+            found += map(json.loads, path.read_bytes().split(b"\n")[:-1])
+        except FileNotFoundError:  # It has just been rotated.
+            continue
+    return found
+
+
+def await_line(directory, name, **fields):
+    return poll(f"{name} in {directory} has {fields}", 20 * SLOW, lambda: next(
+        (line for line in lines(directory, name) if fields.items() <= line.items()), None))

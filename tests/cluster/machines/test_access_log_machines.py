@@ -1,0 +1,50 @@
+"""The manual's recipe says who deleted an object through a follower, also after a failover."""
+import json
+import pathlib
+import re
+import signal
+import subprocess
+
+from access_logs import await_line
+from failover import FailoverTest, status
+from lifecycles import PAST, rule
+from timing import real_timeouts
+
+PAGE = pathlib.Path(__file__).parents[3] / "tools/manual/larder-access-log.7.md"
+
+
+class WhoDeleted(FailoverTest):
+    def deletions(self, machines, name):
+        recipe = re.search(r"```sh\n(.*?)```", PAGE.read_text(), re.S)[1].replace("cat.jpg", name)
+        found = [json.loads(line) for machine in machines for line in subprocess.run(
+            ["sh", "-c", recipe.replace("DIR", "a")], cwd=machine.top, stdout=subprocess.PIPE,
+            check=True).stdout.splitlines()]
+        return [(line["access_key"], line["client"] and line["client"].rpartition(":")[0])
+                for line in found if (line["operation"], line["status"]) == ("DeleteObject", 204)]
+
+    @real_timeouts
+    def test_a_delete_through_a_follower_and_a_failover(self):
+        machines = self.start_cluster()
+        address = machines[0].until("there is a leader", lambda: next(
+            (member["address"] for member in status(machines[0]).get("cluster", {}).get("members", [])
+             if member["role"] == "writer"), None))
+        leader, follower, third = sorted(machines, key=lambda machine: address != machine.host + ":3000")
+        self.fill(leader, {"/photos/cat.jpg": b"cat"})
+        self.soon(lambda: follower.s3().delete("/photos/cat.jpg"), 204)
+        self.soon(lambda: follower.request("DELETE", "/photos/0"), 204)
+        for machine, name in ((leader, "cat.jpg"), (leader, "0"), (follower, "cat.jpg")):
+            line = await_line(machine.home / "access-log", "changes", operation="DeleteObject", object=name)
+        client = line["client"].rpartition(":")[0]
+        self.assertNotIn(client, [machine.host for machine in machines])
+
+        leader.stop(signal.SIGKILL)
+        self.assertEqual(self.deletions([follower, third], "cat.jpg"), [("admin", client)])
+        rules = f"<LifecycleConfiguration>{rule(PAST, '1')}</LifecycleConfiguration>".encode()
+        third.until("a new leader accepts the rule",
+                    lambda: third.s3().put("/photos", rules, lifecycle="").status == 200)
+        third.until("the rule's deletion is logged",
+                    lambda: self.deletions(machines, "1") == [("(lifecycle rule)", None)])
+        third.until("the pass is logged at the default level",
+                    lambda: " info lifecycle " in follower.output() + third.output())
+        self.assertEqual(self.deletions(machines, "cat.jpg"), [("admin", client)] * 2)
+        self.assertEqual(self.deletions(machines, "0"), [("admin", client)])

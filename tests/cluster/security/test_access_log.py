@@ -1,0 +1,166 @@
+"""The access log names the sender of every change, keeps secrets out, and never delays a request."""
+import os
+import pathlib
+import shutil
+import subprocess
+import tempfile
+
+from access import Secret
+from access_logs import await_line, lines
+from console import Console
+from console_user import User
+from harness import BIN, SLOW, fetch, free_port, poll
+from lifecycles import PAST, SHORT_DAY, LifecycleTest, abort, noncurrent, rule
+from replicas import metric
+from s3 import delete_document, endpoint_of, with_endpoint
+from s3_stores import READER, ROOT, Guarded, basic, credentials
+from shards import ShardsTest
+
+DROPPED = "larder_access_log_changes_dropped_total"
+
+
+class AccessLog(LifecycleTest, ShardsTest):
+    def logging(self, what="changes"):
+        """Returns a new directory, and the options with which a master logs there."""
+        top = tempfile.mkdtemp(prefix="larder-access-log.")
+        self.addCleanup(shutil.rmtree, top)
+        return pathlib.Path(top, "log"), ["--access-log", what, "--access-log-dir", top + "/log"]
+
+    def test_every_kind_of_change(self):
+        log, options = self.logging()
+        secret = Secret().options
+        c = self.store(*options, *credentials(self), *secret, *SHORT_DAY, account=ROOT, volumes=1,
+                       volume_options=secret)
+        b, url, root = self.b, c.master.url, basic(ROOT)
+        reader = endpoint_of(c.master, account=READER)
+
+        def logged(operation, name=None, file="changes", **fields):
+            return await_line(log, file, operation=operation, object=name, **fields)
+
+        name = 'a"}\n{"access_key":"é\\'
+        response = self.ok(self.s3.put(f"{b}/{name}", b"12345", expires=60))
+        line = logged("PutObject", name)
+        self.assertRegex(line.pop("time"), r"^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}Z$")
+        self.assertRegex(line.pop("client"), r"^127\.0\.0\.1:\d+$")
+        self.assertEqual(line, {"access_key": "root", "operation": "PutObject", "bucket": b[1:],
+                                "object": name, "version": None, "status": 200, "bytes": 5,
+                                "request_id": response.headers["x-amz-request-id"]})
+
+        self.expect(fetch("PUT", url + "/top", b"abc", root), 201)
+        self.ok(fetch("GET", url + "/top", None, root))
+        self.expect(fetch("GET", url + "/top?larder-ticket=for.root&larder-ticket=1.abc"), 403)
+        self.expect(fetch("DELETE", url + "/top", None, basic(READER)), 403)
+        with Console(c, "--login", *secret) as console:
+            self.expect(User(console, *ROOT).post("/delete", key="/top"), 303)
+        self.assertLess(fetch("POST", url + "/admin/repair", b"", root).status, 300)
+        logged("PutObject", "top", bucket=None, access_key="root", bytes=3)
+        logged("GetObject", "top", "other", access_key=None, status=403)
+        logged("DeleteObject", "top", "other", access_key="reader", status=403)
+        line = logged("DeleteObject", "top", access_key="root")
+        self.assertNotEqual(line["client"], line["via"])
+        logged("POST /admin/repair", access_key="root")
+
+        self.versioning()
+        version = self.ok(self.s3.put(b + "/v", b"1")).headers["x-amz-version-id"]
+        self.ok(reader.post(b, delete_document(["v"]), delete=""))
+        self.ok(self.s3.post(b, delete_document(["v", "w"], "<Quiet>true</Quiet>"), delete=""))
+        self.expect(self.s3.delete(b + "/v", versionId=version), 204)
+        logged("PutBucketVersioning", bucket=b[1:])
+        logged("PutObject", "v", version=version)
+        logged("DeleteObject", "v", "other", access_key="reader", status=403)
+        for key in "vw":
+            self.assertRegex(logged("DeleteObject", key, access_key="root", status=204)["version"], r"^\d+d$")
+        logged("DeleteObjectVersion", "v", version=version)
+
+        version = self.ok(self.s3.put(b + "/old/k", b"1")).headers["x-amz-version-id"]
+        self.upload(b + "/old/upload")
+        self.set_rules(rule(PAST + noncurrent(NoncurrentDays=1) + abort(1), "old/"))
+        by_rule = {"access_key": "(lifecycle rule)", "bucket": b[1:]}
+        self.assertRegex(logged("DeleteObject", "old/k", **by_rule)["version"], r"^\d+d$")
+        logged("DeleteObjectVersion", "old/k", version=version, **by_rule)
+        logged("AbortMultipartUpload", "old/upload", **by_rule)
+        self.expect(self.s3.delete(b, lifecycle=""), 204)
+        logged("DeleteBucketLifecycle")
+
+        self.assertEqual({line["access_key"] for line in lines(log, "changes")}, {"root", "(lifecycle rule)"})
+        self.assertEqual([line["status"] for line in lines(log) if line["operation"] == "GetObject"], [403])
+        self.assertNotRegex(str(lines(log)), "the-secret|ticket|Signature|[0-9a-f]{40}")
+
+    def test_another_shard_names_the_real_sender(self):
+        (first_log, first_options), (log, options) = self.logging("all"), self.logging("all")
+        secret = Secret().options
+        shared = [*credentials(self), *secret]
+        store = self.new_store(Guarded, **with_endpoint(*shared, *first_options, volumes=1,
+                                                        volume_options=secret))
+        self.enter(store.master, account=ROOT)
+        key = store.key_of(store.join([*shared, *options, "--s3", str(free_port())]), self.b + "/k")
+        sender = {"access_key": "root", "object": key.rpartition("/")[2]}
+        self.ok(self.s3.put(key, b"1234"))
+        self.ok(self.s3.get(key))
+        self.ok(fetch("GET", store.master.url + key, None, basic(ROOT)))
+        # The client cannot put another name into the ticket.
+        self.expect(fetch("DELETE", store.master.url + key + "?larder-ticket=for.ann&versionId=null", None,
+                          basic(ROOT)), 204)
+        self.ok(self.s3.post(self.b, delete_document([sender["object"]]), delete=""))
+        client = await_line(first_log, "changes", operation="PutObject", **sender)["client"]
+        self.assertIn("via", await_line(log, "changes", operation="PutObject", client=client, **sender))
+        await_line(first_log, "other", operation="GetObject", status=200, bytes=4, **sender)
+        await_line(log, "other", operation="GetObject", status=302, **sender)
+        await_line(log, "changes", operation="DeleteObjectVersion", status=204, **sender)
+        await_line(first_log, "changes", operation="DeleteObject", status=204, **sender)
+        self.assertEqual({line["operation"] for line in lines(log, "changes") + lines(first_log, "changes")
+                          if line["access_key"] != "root"}, {"PUT /admin/shards"})  # This is the join.
+
+    def test_a_flood_and_a_failing_disk(self):
+        log, options = self.logging()
+        c = self.store(*options, "--access-log-size", "128KiB", volumes=1)
+        long_key = self.b + "/" + "x" * 900
+        await_line(log, "changes", operation="CreateBucket")
+        for _ in range(150):
+            self.expect(self.s3.delete(long_key, unknown=""), 501)
+        self.expect(self.s3.delete(self.b + "/last", unknown=""), 501)
+        await_line(log, "other", object="last")
+        self.assertEqual(len(list(log.glob("other*"))), 4)
+        self.assertLessEqual(sum(path.stat().st_size for path in log.glob("other*")), 64 << 10)
+        await_line(log, "changes", operation="CreateBucket")
+
+        # A file that cannot be opened costs lines, and the gap is marked.
+        changes = log / "changes.jsonl"
+        changes.unlink()
+        changes.mkdir()
+        self.ok(self.s3.put(self.b + "/lost", b""))
+        poll("the line is counted", 20 * SLOW, lambda: metric(c.master, DROPPED) == 1)
+        self.wait_log(c.master, "event=dropping-lines")
+        changes.rmdir()
+        self.ok(self.s3.put(self.b + "/found", b""))
+        await_line(log, "changes", object="found")
+        self.assertEqual(lines(log, "changes")[0]["dropped"], 1)
+
+        # A full pipe that nobody reads blocks a write as a hanging disk does.
+        changes.unlink()
+        os.mkfifo(changes)
+        pipe = os.open(changes, os.O_RDWR | os.O_NONBLOCK)
+        self.addCleanup(os.close, pipe)
+        os.write(pipe, bytes(1 << 20))
+        self.ok(self.s3.put(self.b + "/blocked", b""))
+        for _ in range(5):
+            names = [f"{number}{'x' * 900}" for number in range(1000)]
+            self.ok(self.s3.post(self.b, delete_document(names), delete=""))
+        self.assertGreater(metric(c.master, DROPPED), 1)
+        self.ok(self.s3.put(self.b + "/served", b""))
+
+    def test_a_nearly_full_disk_is_left_alone(self):
+        log, options = self.logging()
+        c = self.new_cluster(volumes=1, master_options=options)
+        c.master.stop()
+        c.master.argv += ["--reserve", str(shutil.disk_usage(log.parent).total)]
+        c.master.start()
+        fetch("DELETE", c.master.url + "/missing")
+        self.wait_log(c.master, "the disk is nearly full")
+        self.assertEqual(lines(log), [])
+
+    def test_the_log_needs_a_directory(self):
+        done = subprocess.run([BIN + "/larder-master", "--db", "/dev/null/index", "--access-log", "all"],
+                              capture_output=True, text=True, timeout=60 * SLOW)
+        self.assertEqual(done.returncode, 2)
+        self.assertIn("--access-log needs --access-log-dir", done.stderr)
