@@ -470,6 +470,23 @@ void membership_count(struct worker *worker, struct http_request *req)
         member_start(worker, req, ACTION_COUNT, name);
 }
 
+/* Returns why the objects of a volume or disk that was just given up cannot be re-replicated, or
+ * NULL if they can. */
+static const char *obstacle_to_repair(const struct member *member)
+{
+    const struct master *master = member->worker->master;
+    size_t keeping = volumes_keeping(master->volumes);
+    if (member->disk && keeping <= master->config->replicas)
+        return "every other volume already has a replica. Replace the disk, or add a volume; "
+               "see larder-disks(7), 'Replace a disk'";
+    if (master->config->replicas == 1)
+        return "the store keeps only one replica, so any object that was still there is lost";
+    if (keeping < master->config->replicas)
+        return "the store has fewer usable volumes than replicas. Add a volume, or lower the "
+               "number of replicas; see larder-disks(7)";
+    return NULL;
+}
+
 /* Logs the change and responds. A drain with too few other volumes succeeds with a warning, because
  * the operator may be about to add one. */
 static void member_recorded(void *arg, enum status st)
@@ -502,11 +519,11 @@ static void member_recorded(void *arg, enum status st)
               done[member->action].event);
     if (member->action == ACTION_DRAIN)
         health_of_draining(master->volumes, master->config->replicas, &health);
-    if (member->disk && volumes_keeping(master->volumes) <= master->config->replicas)
-        member_finish(member, ST_OK,
-                      "the disk is given up, but its objects cannot be re-replicated: every other "
-                      "volume already has a replica. Replace the disk, or add a volume; "
-                      "see larder-disks(7), 'Replace a disk'");
+    bool gives_up = member->action == ACTION_REMOVE_LOST || member->action == ACTION_GIVE_UP_DISK;
+    const char *obstacle = gives_up ? obstacle_to_repair(member) : NULL;
+    if (obstacle)
+        member_finish(member, ST_OK, "%s, but its objects cannot be re-replicated: %s",
+                      member->disk ? "the disk is given up" : "the volume is removed", obstacle);
     else if (health.count)
         member_finish(member, ST_OK, "%s\nBut %s. %s", done[member->action].text,
                       health.list[0].what, health.list[0].advice);

@@ -43,6 +43,7 @@ static const struct command commands[] = {
     {"add-volume", "add a volume server to the store", add_volume_run},
     {"drain", "move all replicas off a volume", drain_run},
     {"remove-volume", "remove an empty or lost volume from the store", remove_volume_run},
+    {"retire", "drain and remove all volumes of a machine", retire_run},
     {"remove-shard", "remove a shard, after moving its keys", remove_shard_run},
     {"repair", "add replicas to under-replicated objects", repair_run},
     {"scrub", "read every replica, and replace missing and corrupt ones", scrub_run},

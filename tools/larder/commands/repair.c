@@ -17,6 +17,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "common/base/attr.h"
 #include "common/base/json.h"
@@ -188,6 +189,8 @@ static enum wait_result repair(struct repair_task *task)
         say("the repair has started; 'larder status' shows its progress\n");
         return WAIT_DONE;
     }
+    bool on_terminal = isatty(STDOUT_FILENO);
+    uint64_t most = 0; /* The highest number of under-replicated keys that a sweep has found. */
     enum wait_result end = WAIT_DONE;
     for (bool again = true; again && end == WAIT_DONE;) {
         end = wait_for_all_keys(task, "/admin/repair", &sweep, &state);
@@ -201,13 +204,18 @@ static enum wait_result repair(struct repair_task *task)
         uint64_t under_replicated = state.under_replicated > state.sweep_flagged
                                         ? state.under_replicated
                                         : state.sweep_flagged;
-        progress_print("checked # key~; # under-replicated",
+        most = under_replicated > most ? under_replicated : most;
+        progress_print(on_terminal ? "checked # key~; # to repair"
+                                   : "checked # key~; # under-replicated",
                        (uint64_t[]){state.sweep_keys, under_replicated});
         end = wait_for_queue(task);
         if (end == WAIT_DONE)
             end = confirm_repaired(task, &state, &again);
     }
-    if (end == WAIT_DONE)
+    if (end == WAIT_DONE && on_terminal && most)
+        progress_print("the repair is finished: # key~ repaired, and every object has its replicas",
+                       &most);
+    else if (end == WAIT_DONE)
         say("the repair is finished: no key is waiting for a replica\n");
     if (end == WAIT_INTERRUPTED)
         output_error("interrupted; the master continues the repair");

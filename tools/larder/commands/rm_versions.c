@@ -3,15 +3,13 @@
 
 #include <stdio.h>
 #include <string.h>
-#include <strings.h>
-#include <unistd.h>
 
-#include "common/base/text.h"
 #include "tools/larder/api/client.h"
 #include "tools/larder/api/destroy.h"
 #include "tools/larder/terminal/arguments.h"
 #include "tools/larder/terminal/commands.h"
 #include "tools/larder/terminal/interrupt.h"
+#include "tools/larder/terminal/question.h"
 
 struct removal {
     const struct rm_options *options;
@@ -117,14 +115,6 @@ static bool count_version(struct removal *removal, const struct listed_object *v
     return true;
 }
 
-static bool is_answer_yes(void)
-{
-    char line[16];
-    (void)fputs("Destroy them? [y/N] ", stderr);
-    const char *answer = fgets(line, sizeof line, stdin) ? text_trim(line) : "";
-    return !strcasecmp(answer, "y") || !strcasecmp(answer, "yes");
-}
-
 /* Says what was counted, and returns EXIT_OK if the user agrees or does not have to. */
 static int confirm(const struct removal *removal)
 {
@@ -140,12 +130,12 @@ static int confirm(const struct removal *removal)
     buf_free(&line);
     if (options->yes || options->dry_run)
         return EXIT_OK;
-    if (!isatty(STDIN_FILENO) || !output_is_terminal()) {
+    if (!question_can_ask()) {
         output_error("nothing was destroyed, because there is no terminal to confirm it on. Add "
                      "--yes if you mean it");
         return EXIT_TROUBLE;
     }
-    if (is_answer_yes())
+    if (question_ask("Destroy them?"))
         return EXIT_OK;
     output_error("nothing was destroyed");
     return EXIT_FAILED;

@@ -24,11 +24,13 @@
 #include <string.h>
 
 #include "common/base/buf.h"
+#include "common/base/json.h"
 #include "common/base/json_writer.h"
 #include "common/base/options.h"
 #include "common/format/key.h"
 #include "common/format/version.h"
 #include "tools/larder/api/client.h"
+#include "tools/larder/api/volume_choice.h"
 #include "tools/larder/api/wait.h"
 #include "tools/larder/recovery/examine.h"
 #include "tools/larder/recovery/inventory.h"
@@ -440,6 +442,22 @@ static enum status verify_keys(struct verify *verify)
 
 /* --- The command --- */
 
+/* Replaces the machines and directories in --without with their volumes. */
+static enum status resolve_exclusions(struct verify *verify)
+{
+    bool only_addresses = true;
+    for (size_t i = 0; i < verify->without.count; i++)
+        only_addresses = only_addresses && volume_choice_is_address(verify->without.items[i]);
+    if (only_addresses)
+        return ST_OK;
+    struct json *json;
+    enum status st = wait_fetch_json(verify->client, "/admin/volumes", &json);
+    if (!st && !volume_choice_expand(&verify->without, json_member(json, "volumes")))
+        st = ST_BAD_REQUEST;
+    json_free(json);
+    return st;
+}
+
 /*
  * Probes the volumes and opens the scratch database. With --repair, it also starts a reconciliation
  * if the index was restored or --adopt is given. A reconciliation updates the index to match the
@@ -453,8 +471,9 @@ static enum status verify_begin(struct verify *verify)
 {
     size_t count;
     bool restored = false;
-    enum status st =
-        verify->repair ? reconcile_is_needed(verify->client, &verify->topology, &restored) : ST_OK;
+    enum status st = resolve_exclusions(verify);
+    if (!st && verify->repair)
+        st = reconcile_is_needed(verify->client, &verify->topology, &restored);
     restored = restored || verify->adopt;
     if (!st && restored && verify->topology.map) {
         client_free(verify->client);
@@ -584,7 +603,7 @@ int verify_run(int argc, char **argv)
         {"rate", 0, OPTION_SIZE, &verify.rate, 0, 0, NULL, "BYTES",
          "with --deep, maximum bytes to read per second (default: no limit)"},
         {"without", 0, OPTION_LIST, &verify.without, 0, 0, NULL, "VOLUME,...",
-         "volumes or disks (VOLUME/svXX) to skip"},
+         "volumes, machines, directories or disks (VOLUME/svXX) to skip"},
         {"threads", 't', OPTION_UNSIGNED, &verify.threads, 1, WALK_THREADS_MAX, NULL, "N",
          "requests to send at a time (default: 16)"},
         {"settle", 0, OPTION_DURATION, &verify.settle_ms, 0, 0, NULL, "TIME",

@@ -234,6 +234,11 @@ static void add_repair(struct page *page, const struct json *status)
         html(out, "$n object$p waiting for repair.", queue);
         /* Progress is the share of fully replicated keys. */
         add_progress(out, counted - below, below ? counted : 0);
+    } else if (below) {
+        html(out,
+             "$n object$p had too few replicas at the last count. A replica is recreated once its "
+             "disk counts as lost, if another volume can take it.",
+             below);
     } else {
         html(out,
              json_unsigned(sweep, "finished") ? "No object is waiting. Last checked $d."

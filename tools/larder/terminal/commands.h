@@ -33,6 +33,7 @@ int console_run(int argc, char **argv);
 int add_volume_run(int argc, char **argv);
 int drain_run(int argc, char **argv);
 int remove_volume_run(int argc, char **argv);
+int retire_run(int argc, char **argv);
 int remove_shard_run(int argc, char **argv);
 int repair_run(int argc, char **argv);
 int scrub_run(int argc, char **argv);

@@ -1,0 +1,93 @@
+"""Commands take a machine's name or a directory, and warn before a change that harms the store."""
+import os
+import pty
+import socket
+import subprocess
+
+from console import Console
+from harness import BIN, SLOW, ClusterTest, patience, poll
+
+
+def on_terminal(cluster, *args, answer=""):
+    """Returns the exit status and the screen of a command for which `answer` has been typed."""
+    ours, its = pty.openpty()
+    with open(ours, "r+b", 0) as screen, open(its, "r+b", 0) as terminal:
+        screen.write(answer.encode() + b"\n")
+        done = subprocess.run([BIN + "/larder", "-m", cluster.url, *args], stdin=terminal, stdout=terminal,
+                              stderr=terminal, timeout=120 * SLOW * patience())
+        terminal.write(b"<end>")
+        shown = b""
+        while not shown.endswith(b"<end>"):
+            shown += screen.read(4096)
+    return done.returncode, shown.decode().removesuffix("<end>")
+
+
+class NamesTest(ClusterTest):
+    def tool(self, status, *args):
+        done = self.cluster.larder(*args)
+        self.assertEqual(done.returncode, status, done)
+        return done.stdout.decode(), done.stderr.decode()
+
+    def volumes(self, member="state"):
+        return [volume[member] for volume in self.cluster.admin("/admin/volumes")["volumes"]]
+
+    def start(self, **layout):
+        c = self.cluster = self.new_cluster(master_options=["--grace", "0s"], **layout)
+        poll("the volumes have said where they are", 30 * SLOW, lambda: all(self.volumes("dir")))
+        for number in range(5):
+            self.expect(c.put(f"/k{number}", "x"), 201)
+        return c
+
+    def test_names_and_questions(self):
+        c = self.start(volumes=3, replicas=3)
+        host, first = socket.gethostname(), c.volumes[0]
+        directory = os.path.realpath(first.dir)
+        for name in (directory, directory + "/", f"{host.upper()}:{directory}", f"127.0.0.1:{directory}"):
+            self.assertEqual(self.tool(0, "drain", "--stop", name)[0],
+                             first.address + ": the drain is canceled\n")
+        self.assertEqual(self.tool(0, "drain", "--stop", first.address)[0], "the drain is canceled\n")
+        self.assertEqual(self.tool(0, "drain", "--stop", host)[0].count("canceled"), 3)
+        for name in ("elsewhere", "", "/", os.path.dirname(directory), directory[:-1], "elsewhere:" + directory):
+            self.assertIn(f"  {host}:{directory}  {first.address}\n",
+                          self.tool(2, "remove-volume", "--lost", name)[1])
+        self.assertIn("the port is missing", self.tool(2, "add-volume", host)[1])
+        self.tool(0, "add-volume", "--weight", "2", directory)
+        self.assertEqual(sorted(self.volumes("weight")), [1, 1, 2])
+        self.assertIn(first.address, self.tool(2, "verify", "--without", "elsewhere")[1])
+        self.assertIn("not a machine's name", self.tool(2, "retire", directory)[1])
+        self.assertIn("cannot be recreated", self.tool(1, "retire", "--yes", host)[1])
+        for command in (["drain"], ["remove-volume", "--lost"]):
+            status, screen = on_terminal(c, *command, directory)
+            self.assertEqual(status, 1)
+            self.assertRegex(screen, r"(?s)cannot be recreated.*\[y/N\].*nothing was changed")
+        self.assertIn("will be lost", on_terminal(c, "remove-volume", "--lost", host, answer="n")[1])
+        self.assertEqual(len(self.volumes()), 3)
+        self.assertNotIn("draining", self.volumes())
+
+        for options, answer in (([], "y"), (["--yes"], "n")):
+            self.assertEqual(on_terminal(c, "drain", "--no-wait", *options, directory, answer=answer)[0], 0)
+            poll("it drains", 30 * SLOW, lambda: "draining" in self.volumes())
+            self.tool(0, "drain", "--stop", directory)
+
+        first.kill()
+        with Console(c) as console:
+            console.shows("5 objects had too few replicas")
+            self.assertNotIn("No object is waiting", console.text())
+        by_name, by_address = (c.larder("verify", "--without", name) for name in (directory, first.address))
+        self.assertEqual(by_name.returncode, by_address.returncode)
+        self.assertIn(b"5 keys", by_name.stdout)
+        said, warned = self.tool(0, "remove-volume", "--lost", directory)
+        self.assertIn("cannot be re-replicated", said)
+        self.assertIn("cannot be recreated", warned)
+
+        self.tool(0, "add-volume", c.new_volume().address)
+        status, screen = on_terminal(c, "repair")
+        self.assertEqual(status, 0)
+        self.assertNotIn("under-replicated", screen)
+        self.assertIn("the repair is finished", screen.splitlines()[-1])
+
+    def test_the_only_replica(self):
+        c = self.start(volumes=2, replicas=1)
+        said, warned = self.tool(0, "remove-volume", "--lost", c.names()[0])
+        self.assertIn("cannot be re-replicated", said)
+        self.assertIn("will be lost", warned)

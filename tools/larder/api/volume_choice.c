@@ -1,0 +1,230 @@
+/* Finds the volumes that an argument names; see volume_choice.h. */
+#include "tools/larder/api/volume_choice.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <strings.h>
+
+#include "common/base/buf.h"
+#include "common/base/json.h"
+#include "common/base/options.h"
+#include "common/base/status.h"
+#include "common/format/address.h"
+#include "tools/larder/api/report.h"
+#include "tools/larder/terminal/output.h"
+
+/* --- The forms of an argument --- */
+
+bool volume_choice_is_address(const char *text)
+{
+    char name[VOLUME_NAME_MAX + 1];
+    return !address_volume_name(text, strlen(text), name);
+}
+
+/* Returns the DIR in "DIR" or "MACHINE:DIR", or NULL. */
+static const char *directory_in(const char *text)
+{
+    const char *separator = strstr(text, ":/");
+    if (*text == '/')
+        return text;
+    return separator ? separator + 1 : NULL;
+}
+
+bool volume_choice_is_machine(const char *text)
+{
+    return !volume_choice_is_address(text) && !directory_in(text);
+}
+
+/* --- Comparing --- */
+
+static bool is_same_host(const char *a, const char *b)
+{
+    size_t len = address_host_length(a);
+    return len == address_host_length(b) && strncasecmp(a, b, len) == 0;
+}
+
+bool volume_choice_has_host(const char *address, const char *host)
+{
+    struct address parsed;
+    size_t len = address_host_length(address);
+    if (strlen(host) == len && strncasecmp(address, host, len) == 0)
+        return true;
+    /* The status prints an IPv6 address without its brackets. */
+    return !address_parse(&parsed, address, strlen(address), ADDRESS_PATH) &&
+           strcasecmp(parsed.host, host) == 0;
+}
+
+static bool is_directory_of(const struct json *volume, const char *typed)
+{
+    const char *dir = string_member(volume, "dir");
+    size_t len = strlen(typed);
+    while (len && typed[len - 1] == '/')
+        len--;
+    if (!*dir || strncmp(dir, typed, len) != 0)
+        return false;
+    return !dir[len] || strcmp(dir + len, "/") == 0 || strcmp(dir + len, "/volume") == 0;
+}
+
+/* --- Searching --- */
+
+struct search {
+    struct volume_choice *choice;
+    char *machine;                         /* NULL for any machine. */
+    const char *dir;                       /* NULL for any directory. */
+    char first_machine[ADDRESS_HOST_SIZE]; /* The machine of the first match. */
+    bool is_ambiguous;
+};
+
+static bool matches(const struct search *search, const char *machine, const struct json *volume)
+{
+    bool is_on_machine = !search->machine || strcasecmp(search->machine, machine) == 0 ||
+                         volume_choice_has_host(report_address(volume), search->machine);
+    return is_on_machine && (!search->dir || is_directory_of(volume, search->dir));
+}
+
+/* Two machines can have the same host name, or share an address. The volumes of one machine must
+ * therefore agree in both. */
+static void collect(void *arg, const char *machine, bool first UNUSED, const struct json *volume)
+{
+    struct search *search = arg;
+    struct volume_choice *choice = search->choice;
+    if (!matches(search, machine, volume))
+        return;
+    if (!choice->count)
+        (void)snprintf(search->first_machine, sizeof search->first_machine, "%s", machine);
+    else if (search->dir || strcmp(machine, search->first_machine) != 0 ||
+             !is_same_host(report_address(volume), report_address(choice->items[0].entry)))
+        search->is_ambiguous = true;
+    struct chosen_volume *item = &choice->items[choice->count++];
+    item->entry = volume;
+    (void)snprintf(item->name, sizeof item->name, "%s", string_member(volume, "name"));
+}
+
+static void print_candidate(void *arg, const char *machine, bool first UNUSED,
+                            const struct json *volume)
+{
+    const struct search *search = arg;
+    const char *dir = string_member(volume, "dir");
+    struct buf line = BUF_INIT;
+    buf_addf(&line, "  %s%s%s  %s", machine, *dir ? ":" : "", dir, string_member(volume, "name"));
+    if (!search->is_ambiguous || matches(search, machine, volume))
+        output_note(buf_text(&line));
+    buf_free(&line);
+}
+
+static void refuse(struct search *search, const struct json *volumes, const char *text)
+{
+    char name[VOLUME_NAME_MAX + 1];
+    const char *listed = json_count(volumes) ? "The store has these volumes:" : "It has no volumes";
+    if (search->is_ambiguous)
+        output_error("'%s' is ambiguous. It matches these volumes:", options_redact(text));
+    else if (*text == '/')
+        output_error("no volume has reported the directory '%s'. %s", text, listed);
+    else
+        output_error("'%s' is not a machine or MACHINE:DIR of this store, and is not a valid "
+                     "volume address: %s. %s",
+                     options_redact(text), address_volume_name(text, strlen(text), name), listed);
+    report_each_volume(volumes, print_candidate, search);
+}
+
+static bool find_by_location(struct volume_choice *choice, const struct json *volumes,
+                             const char *text)
+{
+    struct search search = {.choice = choice, .dir = directory_in(text)};
+    if (search.dir != text) {
+        search.machine = strndup(text, search.dir ? (size_t)(search.dir - 1 - text) : strlen(text));
+        if (!search.machine) {
+            output_error("%s", status_text(ST_NO_MEMORY));
+            return false;
+        }
+    }
+    report_each_volume(volumes, collect, &search);
+    bool found = choice->count && !search.is_ambiguous;
+    if (!found)
+        refuse(&search, volumes, text);
+    free(search.machine);
+    return found;
+}
+
+/* As in the master, one volume's name takes priority over another's address. */
+static const struct json *find_entry(const struct json *volumes, const char *name)
+{
+    const struct json *by_address = NULL;
+    for (size_t i = 0; i < json_count(volumes); i++) {
+        const struct json *volume = json_item(volumes, i);
+        if (address_same(string_member(volume, "name"), name))
+            return volume;
+        if (address_same(report_address(volume), name))
+            by_address = volume;
+    }
+    return by_address;
+}
+
+static void describe_address(struct chosen_volume *item, const struct json *volumes)
+{
+    char volume[VOLUME_NAME_MAX + 1];
+    memcpy(volume, item->name, sizeof volume);
+    char *disk = strrchr(volume, '/');
+    item->entry = find_entry(volumes, volume);
+    if (item->entry || !disk || strncmp(disk, "/sv", strlen("/sv")) != 0)
+        return;
+    *disk = '\0';
+    item->entry = find_entry(volumes, volume);
+    item->is_disk = true;
+}
+
+bool volume_choice_find(struct volume_choice *choice, const struct json *volumes, const char *text)
+{
+    *choice = (struct volume_choice){calloc(json_count(volumes) + 1, sizeof *choice->items), 0};
+    if (!choice->items) {
+        output_error("%s", status_text(ST_NO_MEMORY));
+        return false;
+    }
+    if (address_volume_name(text, strlen(text), choice->items[0].name))
+        return find_by_location(choice, volumes, text);
+    describe_address(&choice->items[choice->count++], volumes);
+    return true;
+}
+
+void volume_choice_free(struct volume_choice *choice)
+{
+    free(choice->items);
+    *choice = (struct volume_choice){NULL, 0};
+}
+
+/* --- Lists --- */
+
+/* Puts the first name in place of item `i`, and appends the others. */
+static bool replace_item(struct option_list *list, size_t i, const struct volume_choice *choice)
+{
+    char **items =
+        (char **)reallocarray((void *)list->items, list->count + choice->count, sizeof *items);
+    if (!items)
+        return false;
+    list->items = items;
+    for (size_t n = 0; n < choice->count; n++) {
+        char *name = strdup(choice->items[n].name);
+        if (!name)
+            return false;
+        if (!n)
+            free(items[i]);
+        items[n ? list->count++ : i] = name;
+    }
+    return true;
+}
+
+bool volume_choice_expand(struct option_list *list, const struct json *volumes)
+{
+    bool ok = true;
+    for (size_t i = 0, typed = list->count; ok && i < typed; i++) {
+        struct volume_choice choice;
+        ok = volume_choice_find(&choice, volumes, list->items[i]);
+        if (ok && !replace_item(list, i, &choice)) {
+            output_error("%s", status_text(ST_NO_MEMORY));
+            ok = false;
+        }
+        volume_choice_free(&choice);
+    }
+    return ok;
+}

@@ -1,0 +1,51 @@
+/*
+ * Finds the volumes that an argument names. It can be anything that `larder status` prints:
+ *
+ * - HOST:PORT[/PATH] is one volume, or one of its disks. It is passed to the master unchanged, even
+ *   if the master does not list it.
+ * - MACHINE is a host name, or the host in an address, and means all volumes of that machine.
+ * - DIR or MACHINE:DIR is the one volume in that absolute directory. The "/volume" that
+ *   `larder server` appends to its directories may be left out.
+ */
+#ifndef LARDER_TOOLS_VOLUME_CHOICE_H
+#define LARDER_TOOLS_VOLUME_CHOICE_H
+
+#include <stdbool.h>
+#include <stddef.h>
+
+#include "common/base/attr.h"
+#include "common/format/placement.h"
+
+struct json;
+struct option_list;
+
+struct chosen_volume {
+    char name[VOLUME_NAME_MAX + 1];
+    const struct json *entry; /* The volume in the master's list, or NULL if it is not there. */
+    bool is_disk;             /* `name` is only one disk of `entry`. */
+};
+
+struct volume_choice {
+    struct chosen_volume *items;
+    size_t count;
+};
+
+/* Returns whether the text has the form HOST:PORT[/PATH], which needs no list of volumes. */
+bool volume_choice_is_address(const char *text) MUST_CHECK;
+/* Returns whether the text has the form MACHINE. */
+bool volume_choice_is_machine(const char *text) MUST_CHECK;
+
+/* Finds at least one volume in `volumes`, the array in /admin/volumes, which must outlive the
+ * choice. If the text is unknown or ambiguous, prints the candidates and returns false. Call
+ * volume_choice_free() in either case. */
+bool volume_choice_find(struct volume_choice *choice, const struct json *volumes,
+                        const char *text) MUST_CHECK;
+void volume_choice_free(struct volume_choice *choice);
+
+/* Replaces each item of `list` with the names of its volumes. Prints an error on failure. */
+bool volume_choice_expand(struct option_list *list, const struct json *volumes) MUST_CHECK;
+
+/* Returns whether `address`, which is HOST:PORT[/PATH], has this host. */
+bool volume_choice_has_host(const char *address, const char *host) MUST_CHECK;
+
+#endif

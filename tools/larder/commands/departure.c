@@ -1,0 +1,222 @@
+/* Works out what it means for the store if volumes leave it; see departure.h. */
+#include "tools/larder/commands/departure.h"
+
+#include <inttypes.h>
+#include <string.h>
+
+#include "common/base/buf.h"
+#include "common/base/json.h"
+#include "common/base/loop.h"
+#include "common/format/address.h"
+#include "common/format/roster.h"
+#include "common/format/scheme.h"
+#include "tools/larder/api/client.h"
+#include "tools/larder/api/report.h"
+#include "tools/larder/api/volume_choice.h"
+#include "tools/larder/terminal/interrupt.h"
+#include "tools/larder/terminal/output.h"
+
+enum { PAUSE_MS = 500 }; /* The pause between polls of the roster. */
+
+/* --- Fetching --- */
+
+static struct json *fetch(struct client *client, const char *path, enum status *st)
+{
+    *st = client_request(client, "GET", path);
+    return !*st && client_status(client) == 200 ? client_json(client) : NULL;
+}
+
+static struct roster *fetch_roster(struct client *client, enum status *st)
+{
+    struct json *json = fetch(client, ROSTER_PATH, st);
+    struct roster *roster = roster_read(json);
+    json_free(json);
+    return roster;
+}
+
+enum status departure_fetch_volumes(struct departure *departure, struct client *client)
+{
+    enum status st;
+    departure->response = fetch(client, "/admin/volumes", &st);
+    departure->volumes = json_member(departure->response, "volumes");
+    return st;
+}
+
+bool departure_fetch_rest(struct departure *departure, struct client *client, enum status *st)
+{
+    struct json *status = fetch(client, "/admin/status", st);
+    bool ok = status != NULL;
+    bool has_roster = json_count(json_member(json_member(status, "availability"), "machines")) > 0;
+    departure->replicas = json_unsigned(status, "replicas");
+    departure->has_shards = json_member(status, "shards") != NULL;
+    json_free(status);
+    if (!has_roster)
+        return ok;
+    departure->roster = fetch_roster(client, st);
+    return departure->roster != NULL;
+}
+
+void departure_free(struct departure *departure)
+{
+    json_free(departure->response);
+    roster_free(departure->roster);
+}
+
+/* --- Replicas --- */
+
+/* Returns the item that names the volume or one of its disks, or NULL. */
+static const struct chosen_volume *find_chosen(const struct volume_choice *choice,
+                                               const struct json *volume)
+{
+    for (size_t i = 0; choice && i < choice->count; i++)
+        if (choice->items[i].entry == volume)
+            return &choice->items[i];
+    return NULL;
+}
+
+/* A disk's replicas never move to another disk of its volume, so that volume does not count. */
+bool departure_lacks_volumes(const struct departure *departure, const struct volume_choice *choice)
+{
+    uint64_t others = 0;
+    for (size_t i = 0; i < json_count(departure->volumes); i++) {
+        const struct json *volume = json_item(departure->volumes, i);
+        others += !find_chosen(choice, volume) && !report_is(volume, "draining") &&
+                  !report_is(volume, "lost") && !report_is(volume, "foreign");
+    }
+    if (!choice->items[0].entry || others >= departure->replicas)
+        return false;
+    output_error("the replicas cannot be recreated elsewhere: the store keeps %" PRIu64
+                 " of each object, on different volumes, and would have %" PRIu64
+                 " left to use. Add a volume, or lower the number of replicas; see larder-disks(7)",
+                 departure->replicas, others);
+    return true;
+}
+
+bool departure_loses_objects(const struct departure *departure, const struct volume_choice *choice)
+{
+    bool is_all = choice->count == json_count(departure->volumes) && !choice->items[0].is_disk;
+    if (!choice->items[0].entry || (departure->replicas != 1 && !is_all))
+        return false;
+    output_error("any object that is still there will be lost, because %s",
+                 is_all ? "the store has no other volume" : "the store keeps only one replica");
+    return true;
+}
+
+/* --- Machines --- */
+
+/* Returns whether the machine has a volume that is not part of `choice`, which may be NULL. */
+static bool keeps_volume(const struct departure *departure, const struct roster_machine *machine,
+                         const struct volume_choice *choice)
+{
+    for (size_t i = 0; i < json_count(departure->volumes); i++) {
+        const struct json *volume = json_item(departure->volumes, i);
+        const struct chosen_volume *chosen = find_chosen(choice, volume);
+        if ((!chosen || chosen->is_disk) &&
+            roster_has_volume(machine, string_member(volume, "name")))
+            return true;
+    }
+    return false;
+}
+
+/* Counts as the planner does when it decides whether to dissolve the cluster (server/planner.c). */
+static size_t count_candidates(const struct departure *departure,
+                               const struct volume_choice *choice)
+{
+    const struct roster *roster = departure->roster;
+    size_t count = 0;
+    for (size_t i = 0; i < roster->count; i++) {
+        const struct roster_machine *machine = &roster->machines[i];
+        count += keeps_volume(departure, machine, choice) &&
+                 (roster_has_seat(roster, machine->id) || roster_can_seat(machine));
+    }
+    return count;
+}
+
+bool departure_ends_failover(const struct departure *departure, const struct volume_choice *choice)
+{
+    if (!departure->roster || departure->roster->mode != ROSTER_CLUSTER)
+        return false;
+    size_t left = count_candidates(departure, choice);
+    if (left >= ROSTER_SEATS || left == count_candidates(departure, NULL))
+        return false;
+    output_error("this ends failover, which needs three machines with etcd. Only one machine will "
+                 "serve clients, and the store will stop if that one fails. To avoid this, see "
+                 "larder-disks(7), 'Add a machine' or 'Replace a machine'");
+    return true;
+}
+
+const struct roster_machine *departure_machine_of(const struct departure *departure,
+                                                  const struct volume_choice *choice)
+{
+    const struct roster *roster = departure->roster;
+    for (size_t i = 0; roster && i < roster->count; i++)
+        for (size_t n = 0; n < choice->count; n++)
+            if (roster_has_volume(&roster->machines[i], choice->items[n].name))
+                return &roster->machines[i];
+    return NULL;
+}
+
+const struct roster_machine *departure_find_leaving(const struct departure *departure,
+                                                    const char *host)
+{
+    const struct roster *roster = departure->roster;
+    for (size_t i = 0; roster && i < roster->count; i++) {
+        const struct roster_machine *machine = &roster->machines[i];
+        if (!keeps_volume(departure, machine, NULL) &&
+            (!host || volume_choice_has_host(machine->address, host)))
+            return machine;
+    }
+    return NULL;
+}
+
+/* The master that `client` uses may be about to stop, so the new client knows all the others. */
+static struct client *connect_to_others(const struct roster *roster,
+                                        const struct roster_machine *leaving, struct client *client)
+{
+    struct buf masters = BUF_INIT;
+    const char *current = client_responder(client);
+    for (size_t i = 0; i < roster->count; i++)
+        if (&roster->machines[i] != leaving && roster_runs_master(roster, &roster->machines[i]))
+            buf_addf(&masters, "%.*s%s,", (int)url_scheme_length(current), current,
+                     roster->machines[i].address);
+    buf_adds(&masters, current);
+    struct client *others = buf_ok(&masters) ? client_new(buf_text(&masters)) : NULL;
+    buf_free(&masters);
+    return others;
+}
+
+/* Prints who serves clients from now on, if the cluster has dissolved. */
+static bool has_left(const struct roster *before, const struct roster *now,
+                     const struct roster_machine *machine)
+{
+    if (!now || roster_find(now, machine->id) || now->mode == ROSTER_DISSOLVING)
+        return false;
+    const struct roster_machine *founder = roster_find(now, now->founder);
+    if (roster_is_clustered(before) && !roster_is_clustered(now) && founder)
+        say("the store has no failover any more; only %s serves clients\n", founder->address);
+    return true;
+}
+
+bool departure_wait(const struct departure *departure, const struct roster_machine *machine,
+                    struct client *client, uint64_t patience_ms)
+{
+    struct client *others = connect_to_others(departure->roster, machine, client);
+    uint64_t until_ms = loop_now_ms() + patience_ms;
+    bool left = false;
+    while (!left && !interrupt_seen() && loop_now_ms() < until_ms) {
+        enum status st;
+        output_transient("waiting for the other machines to take over");
+        interrupt_sleep(PAUSE_MS);
+        struct roster *now = fetch_roster(others ? others : client, &st);
+        left = has_left(departure->roster, now, machine);
+        roster_free(now);
+    }
+    output_transient("");
+    client_free(others);
+    if (!left)
+        output_error("the volumes are removed, but the other machines have not taken over yet, so "
+                     "keep this one running. Check in 'larder status' that they are up, and run "
+                     "'larder retire %.*s' to wait again",
+                     (int)address_host_length(machine->address), machine->address);
+    return left;
+}

@@ -1,0 +1,56 @@
+/* Works out what it means for the store if volumes, or a whole machine, leave it. */
+#ifndef LARDER_TOOLS_DEPARTURE_H
+#define LARDER_TOOLS_DEPARTURE_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "common/base/attr.h"
+#include "common/base/status.h"
+
+struct client;
+struct json;
+struct roster;
+struct roster_machine;
+struct volume_choice;
+
+/* The store before the change. A member is NULL or 0 if the master has not reported it. */
+struct departure {
+    struct json *response;      /* The response to /admin/volumes. */
+    const struct json *volumes; /* Its array. */
+    struct roster *roster;      /* Only `larder server` keeps one. */
+    uint64_t replicas;
+    bool has_shards;
+};
+
+/* Fetches the list of volumes, which stays NULL if the master responds with an error. */
+enum status departure_fetch_volumes(struct departure *departure, struct client *client) MUST_CHECK;
+/* Fetches the other members. Returns false if a request failed, which is then the client's last. */
+bool departure_fetch_rest(struct departure *departure, struct client *client,
+                          enum status *st) MUST_CHECK;
+void departure_free(struct departure *departure);
+
+/* --- These functions print a warning to standard error if they return true. --- */
+
+/* Returns whether too few volumes would remain for the replicas. */
+bool departure_lacks_volumes(const struct departure *departure, const struct volume_choice *choice);
+/* Returns whether giving up the volumes is certain to lose the objects on them. */
+bool departure_loses_objects(const struct departure *departure, const struct volume_choice *choice);
+/* Returns whether too few machines would remain for failover. */
+bool departure_ends_failover(const struct departure *departure, const struct volume_choice *choice);
+
+/* --- Machines --- */
+
+/* Returns the roster's machine that has any of these volumes, or NULL. */
+const struct roster_machine *departure_machine_of(const struct departure *departure,
+                                                  const struct volume_choice *choice);
+/* Returns a machine that has no volumes any more, but is still in the roster, or NULL. Unless
+ * `host` is NULL, the machine must have that host in its address. */
+const struct roster_machine *departure_find_leaving(const struct departure *departure,
+                                                    const char *host);
+/* Waits until the store no longer depends on the master or the seat of a machine without volumes.
+ * Prints an error and returns false after `patience_ms`, or if a signal arrives. */
+bool departure_wait(const struct departure *departure, const struct roster_machine *machine,
+                    struct client *client, uint64_t patience_ms) MUST_CHECK;
+
+#endif

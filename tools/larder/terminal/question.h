@@ -1,0 +1,15 @@
+/* Asks the user to confirm a change. */
+#ifndef LARDER_TOOLS_QUESTION_H
+#define LARDER_TOOLS_QUESTION_H
+
+#include <stdbool.h>
+
+#include "common/base/attr.h"
+
+/* Returns whether standard input and standard error are both terminals. */
+bool question_can_ask(void) MUST_CHECK;
+
+/* Prints the question to standard error, and returns true if the answer is "y" or "yes". */
+bool question_ask(const char *question) MUST_CHECK;
+
+#endif
