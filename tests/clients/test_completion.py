@@ -10,6 +10,8 @@ from harness import patience
 # What is typed, and what Tab adds to it.
 CASES = [
     ("larder rebal", "ance"),
+    ("larder reti", "re"),
+    ("larder remove-volume --y", "es"),
     ("larder help add-", "volume"),
     ("larder -m http://store:3000 veri", "fy"),
     ("larder --master=http://store:3000 status --js", "on"),

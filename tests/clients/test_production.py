@@ -26,11 +26,10 @@ def switch_failover(host, option):
     return runbook(host, "Turn failover on or off", **{"--failover": option, "larder status": "true"})
 
 
-def remove_machine(host, address):
-    """Steps 2 and 3 tell the reader to wait, but have no command for that."""
-    wait = f"until said=$(larder status) && [[ $said != *{address}* ]]; do sleep 0.2; done\n"
-    return runbook(host, "Remove a machine", VOLUMES=f"{address}:3001 {address}:3002",
-                   **{"larder status": wait, "systemctl disable": wait + "systemctl disable"})
+def remove_machine(host):
+    """The remaining master has just restarted, so the last step may need a moment."""
+    return runbook(host, "Remove a machine",
+                   **{"larder status": "until larder status >/dev/null; do sleep 0.2; done"})
 
 
 class ProductionTest(MachinesTest):
@@ -72,7 +71,7 @@ class ProductionTest(MachinesTest):
             + runbook("store1", "Replace a machine", OTHER="store3")
             + await_failover("store1") + on("store1", "larder key list")
             + access_runbooks("/mnt/disk1/larder/security")
-            + remove_machine("store3", "192.0.2.3")
+            + remove_machine("store3")
             + await_status("store1", "Failover needs a third machine") + on("store1", COMPARE_FILES))
         self.assertIn("hello\nhello\nready\n", said)
         self.assertCountEqual(re.findall(r"192\.0\.2\.(\d):300[12]\S* +there", said), "123")

@@ -159,13 +159,31 @@ START_TEST(drain_of_nothing)
 {
     answer("POST", "http://m:1/admin/drain", 404, "");
     ck_assert_int_eq(fake_run(drain_run, "-m m:1 --wait a:1"), EXIT_FAILED);
-    ck_assert_int_eq(fake_run(drain_run, "-m m:1 a"), EXIT_TROUBLE);
+    ck_assert_int_eq(fake_run(drain_run, "-m m:1 c"), EXIT_TROUBLE);
     ck_assert_int_eq(fake_run(drain_run, "-m m:1"), EXIT_TROUBLE);
     ck_assert_int_eq(fake_run(drain_run, "-m n:1 a:1"), EXIT_FAILED);
 }
 END_TEST
 
 /* --- membership --- */
+
+START_TEST(an_ambiguous_name_changes_nothing)
+{
+    answer("POST", "http://m:1/admin/remove-volume?lost", 200, "removed\n");
+    (void)fake_answer("http://m:1/admin/volumes", 200,
+                      "{\"volumes\":[{\"name\":\"a:1\",\"host\":\"twin\",\"dir\":\"/d/volume\"},"
+                      "{\"name\":\"a:2\",\"host\":\"twin\",\"dir\":\"/e/volume\"},"
+                      "{\"name\":\"[::1]:1\",\"host\":\"twin\",\"dir\":\"/d/volume\"}]}");
+    ck_assert_int_eq(fake_run(remove_volume_run, "-m m:1 -y --lost twin"), EXIT_TROUBLE);
+    ck_assert_int_eq(fake_run(remove_volume_run, "-m m:1 -y --lost /d"), EXIT_TROUBLE);
+    ck_assert_int_eq(fake_run(remove_volume_run, "-m m:1 -y --lost twin:/d"), EXIT_TROUBLE);
+    ck_assert_uint_eq(posts("http://m:1/admin/remove-volume?lost"), 0);
+    ck_assert_int_eq(fake_run(remove_volume_run, "-m m:1 -y --lost ::1:/d"), EXIT_OK);
+    ck_assert_uint_eq(posts("http://m:1/admin/remove-volume?lost"), 1);
+    ck_assert_int_eq(fake_run(remove_volume_run, "-m m:1 -y --lost a"), EXIT_OK);
+    ck_assert_uint_eq(posts("http://m:1/admin/remove-volume?lost"), 3);
+}
+END_TEST
 
 START_TEST(a_volume_with_keys_is_not_removed)
 {
@@ -311,6 +329,7 @@ int main(void)
                                   drain_tells_of_keys_that_cannot_be_moved,
                                   drain_has_the_master_look_again,
                                   drain_of_nothing,
+                                  an_ambiguous_name_changes_nothing,
                                   a_volume_with_keys_is_not_removed,
                                   a_replaced_volume_is_accepted,
                                   repair_waits_for_sweep_and_queue,

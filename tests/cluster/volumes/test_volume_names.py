@@ -47,7 +47,8 @@ class NamesTest(ClusterTest):
                              first.address + ": the drain is canceled\n")
         self.assertEqual(self.tool(0, "drain", "--stop", first.address)[0], "the drain is canceled\n")
         self.assertEqual(self.tool(0, "drain", "--stop", host)[0].count("canceled"), 3)
-        for name in ("elsewhere", "", "/", os.path.dirname(directory), directory[:-1], "elsewhere:" + directory):
+        unknown = "elsewhere", "", "/", os.path.dirname(directory), directory[:-1], "elsewhere:" + directory
+        for name in unknown:
             self.assertIn(f"  {host}:{directory}  {first.address}\n",
                           self.tool(2, "remove-volume", "--lost", name)[1])
         self.assertIn("the port is missing", self.tool(2, "add-volume", host)[1])
