@@ -242,10 +242,11 @@ static int resolve_all(const struct s3_url_plan *plan, char *const *args, int co
 
 /* Returns the URL at which the command stores objects, or NULL if it names no bucket. */
 static const char *find_destination(const struct s3_url_plan *plan, char *const *args,
-                                    char *const *resolved, int count)
+                                    const struct buf *texts, int count)
 {
     int i = count - 1 - (plan->last == S3_URL_PATH);
-    return plan->stores && i >= 0 && s3_url_is(args[i]) && !s3_url_is(resolved[i]) ? args[i] : NULL;
+    return plan->stores && i >= 0 && texts[i].len && !s3_url_is(buf_text(&texts[i])) ? args[i]
+                                                                                     : NULL;
 }
 
 int s3_url_run(const struct s3_url_plan *plan, arguments_handler *run, void *arg, char *const *args,
@@ -266,7 +267,7 @@ int s3_url_run(const struct s3_url_plan *plan, arguments_handler *run, void *arg
     if (!texts || !resolved) {
         output_error("out of memory");
     } else if ((result = resolve_all(plan, args, count, texts, resolved, &client)) == EXIT_OK) {
-        const char *destination = find_destination(plan, args, resolved, count);
+        const char *destination = find_destination(plan, args, texts, count);
         if (destination)
             find_missing_bucket(client, destination, &missing_bucket);
         result = run(arg, resolved, count);
