@@ -180,6 +180,25 @@ static void report_field(const struct change *change, enum bucket_field field, c
     buf_addc(report, '\n');
 }
 
+/* Extends the report's last line with the other rules that still delete objects. */
+static void report_rules(const struct change *change, enum bucket_field field,
+                         const struct bucket_document *document)
+{
+    struct buf *report = change->report, text = BUF_INIT, rules = BUF_INIT;
+    struct xml *stored = NULL;
+    bucket_document_write(&text, document, change->bucket, field, &change->wanted);
+    if (!xml_parse(&stored, buf_text(&text), text.len))
+        bucket_document_describe_rules(&rules, stored, field);
+    for (const char *line = buf_text(&rules), *end; buf_ok(report) && (end = strchr(line, '\n'));
+         line = end + 1) {
+        buf_truncate(report, report->len - strlen("\n"));
+        buf_addf(report, " %.*s\n", (int)(end - line), line);
+    }
+    xml_free(stored);
+    buf_free(&text);
+    buf_free(&rules);
+}
+
 static void explain_public(const struct change *change, unsigned reasons)
 {
     struct buf *why = change->why;
@@ -226,6 +245,8 @@ static bool apply_field(const struct change *change, enum bucket_field field, bo
     bool applied = *stored && (!closes || confirm_private(change));
     if (applied)
         report_field(change, field, closes ? NULL : bucket_document_others(&document, field));
+    if (applied && document.xml)
+        report_rules(change, field, &document);
     document_free(&document);
     return applied;
 }

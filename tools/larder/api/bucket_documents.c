@@ -1,6 +1,7 @@
 /* Reads and rewrites S3's documents for a bucket's everyday values; see bucket_documents.h. */
 #include "tools/larder/api/bucket_documents.h"
 
+#include <ctype.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
@@ -136,6 +137,101 @@ const char *bucket_document_others(const struct bucket_document *document, enum 
             return field == BUCKET_CORS ? "The bucket's other CORS rules still apply."
                                         : "The bucket's other lifecycle rules still apply.";
     return NULL;
+}
+
+/* --- Describing lifecycle rules --- */
+
+enum { DESCRIBED_MAX = 10 };
+
+/* Returns the element that holds a rule's prefix, tags and size limits. */
+static const struct xml *terms_of(const struct xml *rule)
+{
+    const struct xml *filter = xml_child(rule, "Filter"), *all = xml_child(filter, "And");
+    if (all)
+        return all;
+    return filter ? filter : rule;
+}
+
+/* Control characters are replaced, so that the text stays on its line. */
+static void add_quoted(struct buf *out, const char *before, const char *text)
+{
+    buf_addf(out, "%s\"", before);
+    for (; text && *text; text++)
+        buf_addc(out, iscntrl((unsigned char)*text) ? '?' : *text);
+    buf_addc(out, '"');
+}
+
+static bool has_prefix(const struct xml *terms)
+{
+    return xml_child(terms, "Prefix") && !xml_has_text(terms, "Prefix", "");
+}
+
+static bool selects_all(const struct xml *rule)
+{
+    const struct xml *terms = terms_of(rule);
+    return !has_prefix(terms) && !xml_child(terms, "Tag") &&
+           !xml_child(terms, "ObjectSizeGreaterThan") && !xml_child(terms, "ObjectSizeLessThan");
+}
+
+static void add_terms(struct buf *out, const struct xml *terms)
+{
+    if (has_prefix(terms))
+        add_quoted(out, " with the prefix ", xml_text(terms, "Prefix"));
+    for (const struct xml *tag = xml_child(terms, "Tag"); tag; tag = xml_next(tag)) {
+        add_quoted(out, " tagged ", xml_text(tag, "Key"));
+        add_quoted(out, "=", xml_text(tag, "Value"));
+    }
+    if (xml_child(terms, "ObjectSizeGreaterThan"))
+        buf_addf(out, " above %" PRIu64 " bytes", number_in(terms, "ObjectSizeGreaterThan"));
+    if (xml_child(terms, "ObjectSizeLessThan"))
+        buf_addf(out, " below %" PRIu64 " bytes", number_in(terms, "ObjectSizeLessThan"));
+}
+
+/* Returns how many old versions a rule spares. */
+static uint64_t versions_kept(const struct xml *rule, enum bucket_field field)
+{
+    const struct xml *action = xml_child(rule, "NoncurrentVersionExpiration");
+    return field == BUCKET_EXPIRE_OLD ? number_in(action, "NewerNoncurrentVersions") : 0;
+}
+
+static void describe_rule(struct buf *out, const struct xml *rule, enum bucket_field field)
+{
+    const char *date = xml_text(xml_child(rule, "Expiration"), "Date");
+    unsigned days = days_of(rule, field);
+    add_quoted(out, "The rule ", xml_text(rule, "ID"));
+    buf_addf(out, " deletes %s%s", selects_all(rule) ? "all " : "",
+             field == BUCKET_EXPIRE ? "objects" : "old versions");
+    add_terms(out, terms_of(rule));
+    if (field == BUCKET_EXPIRE && date)
+        buf_addf(out, " from %.10s on", date);
+    else if (days)
+        buf_addf(out, " after %u day%s", days, days == 1 ? "" : "s");
+    if (versions_kept(rule, field))
+        buf_addf(out, ", except for the newest %" PRIu64, versions_kept(rule, field));
+    buf_adds(out, ".\n");
+}
+
+/* An S3 client may have edited the field's own rule. */
+static bool is_just_the_value(const struct xml *rule, enum bucket_field field)
+{
+    return xml_has_text(rule, "ID", places[field].id) && selects_all(rule) &&
+           days_of(rule, field) && !versions_kept(rule, field);
+}
+
+/* The rules for the whole bucket come first, because they matter most. */
+void bucket_document_describe_rules(struct buf *out, const struct xml *lifecycle,
+                                    enum bucket_field field)
+{
+    size_t count = 0;
+    if (field != BUCKET_EXPIRE && field != BUCKET_EXPIRE_OLD)
+        return;
+    for (int pass = 0; pass < 2; pass++)
+        for (const struct xml *rule = xml_child(lifecycle, "Rule"); rule; rule = xml_next(rule))
+            if (selects_all(rule) == (pass == 0) && rule_bears_on(rule, field) &&
+                !is_just_the_value(rule, field) && ++count <= DESCRIBED_MAX)
+                describe_rule(out, rule, field);
+    if (count > DESCRIBED_MAX)
+        buf_addf(out, "Further rules in force: %zu.\n", count - DESCRIBED_MAX);
 }
 
 /* --- Writing --- */

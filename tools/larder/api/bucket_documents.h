@@ -35,4 +35,10 @@ void bucket_document_write(struct buf *out, const struct bucket_document *docume
  * and otherwise NULL. */
 const char *bucket_document_others(const struct bucket_document *document, enum bucket_field field);
 
+/* Appends a line for each lifecycle rule in force that deletes what an expiry field is about,
+ * unless the field's value already says all of it. It names at most ten, and counts the rest.
+ * `lifecycle` may be NULL. Other fields have no such rules. */
+void bucket_document_describe_rules(struct buf *out, const struct xml *lifecycle,
+                                    enum bucket_field field);
+
 #endif

@@ -16,15 +16,20 @@ static const struct choice permissions[] = {
     {"write", "write: upload and delete"},
     {"admin", "admin: also settings and maintenance"},
     {"keys", "keys: admin, and also access keys"},
+    {"metrics", "metrics: only the metrics, for Prometheus"},
     {NULL, NULL}};
 
-static void add_scope(struct buf *out, const struct json *prefixes)
+/* The master lists the metrics permission as a last prefix, which is not shown. */
+static void add_scope(struct buf *out, const struct json *prefixes, unsigned rights)
 {
     struct key key;
-    for (size_t i = 0; i < json_count(prefixes); i++)
+    size_t count = json_count(prefixes);
+    if (count && rights & RIGHT_METRICS)
+        count--;
+    for (size_t i = 0; i < count; i++)
         if (page_read_key(json_item(prefixes, i), "/", &key))
             html(out, "$t$t", i ? ", " : "", key.bytes[1] ? key.bytes + 1 : "all");
-    if (!json_count(prefixes))
+    if (!count)
         html(out, "all");
 }
 
@@ -43,7 +48,10 @@ static void add_row(struct page *page, const struct json *entry)
         html(out, " <span class='state plain'>you</span>");
     html(out, "<td class=text data-label=Permissions>$t<td class=text data-label=Buckets>",
          buf_text(&words));
-    add_scope(out, json_member(entry, "prefixes"));
+    if (account.permissions == RIGHT_METRICS)
+        html(out, "none");
+    else
+        add_scope(out, json_member(entry, "prefixes"), account.permissions);
     html(out,
          !account.expires_ms                    ? "<td class=text data-label=Expires>never"
          : account.expires_ms <= loop_wall_ms() ? "<td class='text bad problem'>expired"

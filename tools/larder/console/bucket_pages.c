@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "common/base/json.h"
+#include "tools/larder/api/bucket_documents.h"
 #include "tools/larder/console/html.h"
 #include "tools/larder/console/pages.h"
 
@@ -157,14 +158,16 @@ const char *page_setting_name(enum bucket_field field)
     return setting->name;
 }
 
+/* `unset` is what an empty field means. */
 static void add_control(struct buf *out, const struct setting *setting, const char *present,
-                        const struct setting_edit *edit)
+                        const char *unset, const struct setting_edit *edit)
 {
     const char *was = setting->example && strcmp(present, "off") == 0 ? "" : present;
     const char *shown = edit && edit->changed ? edit->text : was;
     if (setting->example)
-        html(out, "<input name=$t value='$t' placeholder=off autocapitalize=none autocomplete=off>",
-             setting->name, shown);
+        html(out,
+             "<input name=$t value='$t' placeholder='$t' autocapitalize=none autocomplete=off>",
+             setting->name, shown, unset);
     else
         page_add_select(out, setting->name, on_off, shown);
     html(out, "<input type=hidden name=was-$t value='$t'><small>$t", setting->name, was,
@@ -172,22 +175,38 @@ static void add_control(struct buf *out, const struct setting *setting, const ch
     html(out, setting->example ? " Example: $t.</small>" : "</small>", setting->example);
 }
 
+/* `rules` has a line for each rule. */
+static void add_rules(struct buf *out, char *rules)
+{
+    html(out, "<span class=rules>");
+    for (const char *line; *(line = strsep(&rules, "\n")) && rules;)
+        html(out, "<b>$t</b> ", line);
+    html(out, "<small>To change or remove such a rule, use an S3 client.</small></span>");
+}
+
 static void add_setting(struct buf *out, const struct bucket_page *bucket,
                         const struct setting *setting)
 {
-    struct buf present = BUF_INIT;
+    struct buf present = BUF_INIT, rules = BUF_INIT;
     enum bucket_field field = setting->field;
     if (!bucket->values.has[field])
         return;
     bucket_values_format(&present, &bucket->values, field);
+    bucket_document_describe_rules(&rules, bucket->lifecycle, field);
+    const char *unset = rules.len ? "as stated below" : "off";
     html(out, "<label><b>$t</b>", setting->label);
     if (field == BUCKET_QUOTA ? bucket->may.admin : bucket->may.settings)
-        add_control(out, setting, buf_text(&present), bucket->edits ? &bucket->edits[field] : NULL);
+        add_control(out, setting, buf_text(&present), unset,
+                    bucket->edits ? &bucket->edits[field] : NULL);
     else
-        html(out, "<span>$t</span>", buf_text(&present));
+        html(out, "<span>$t</span>",
+             strcmp(buf_text(&present), "off") == 0 ? unset : buf_text(&present));
+    if (rules.len && buf_ok(&rules))
+        add_rules(out, rules.data);
     html(out, "</label>\n");
-    out->failed |= !buf_ok(&present);
+    out->failed |= !buf_ok(&present) || !buf_ok(&rules);
     buf_free(&present);
+    buf_free(&rules);
 }
 
 static void add_figures(struct buf *out, const struct bucket_summary *bucket)

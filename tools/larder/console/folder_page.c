@@ -1,10 +1,8 @@
 /* This file renders the Objects page. The note on ids in pages.c applies here too. */
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "common/base/json.h"
-#include "tools/larder/api/client.h"
 #include "tools/larder/console/html.h"
 #include "tools/larder/console/pages.h"
 
@@ -47,9 +45,11 @@ static void add_actions(struct page *page, const struct folder *folder, const ch
              "files</button> <small>or drop files and folders on this page</small></p>",
              parent, page->token, folder->versioning == BUCKET_VERSIONED ? " data-versioned" : "");
     html(out, "<p id=bucket-links>");
-    if (folder->list && page_may_have_versions(folder->versioning))
+    if (folder->may.write && parent[1])
+        html(out, "<a href='/new-folder?prefix=$u'>New folder</a> ", parent);
+    if (folder->may.list && page_may_have_versions(folder->versioning))
         html(out, "<a href='/deleted?prefix=$u'>Deleted objects</a> ", parent);
-    if (folder->list && folder->versioning != BUCKET_ABSENT)
+    if (folder->may.list && folder->versioning != BUCKET_ABSENT)
         html(out, "<a href='/bucket?prefix=$u'>Bucket settings</a>", parent);
     html(out, "</p></section>\n");
 }
@@ -77,76 +77,120 @@ static void add_folder_row(struct buf *out, const struct folder *folder, const c
     end_row(out, folder, "prefix", prefix);
 }
 
-static void add_object_row(struct buf *out, const struct folder *folder, const char *key,
-                           const struct json *object, size_t above)
+static void add_object_row(struct buf *out, const struct folder *folder,
+                           const struct folder_row *row, size_t above)
 {
+    const char *key = row->key;
     html(out, "<tr id='key:$u'><td>", key);
     if (folder->may.write)
         selection_add_checkbox(out, "object", key + above, "");
     html(out,
          "<a href='/object?key=$u'>$t</a><td>$b<td class=wide>$d<td class='links wide'>"
          "<a href='/download?key=$u' aria-label='Download $t'>Download</a> ",
-         key, key[above] ? key + above : key, json_unsigned(object, "size"),
-         json_unsigned(object, "time"), key, key);
+         key, key[above] ? key + above : key, row->size, row->time_ms, key, key);
     end_row(out, folder, "key", key);
 }
 
-static int compare_names(const void *a, const void *b)
+/* Appends the URL of the folder with the view's filter, and without a position. */
+static void add_url(struct buf *out, const struct folder_view *view, struct folder_order order)
 {
-    return strcmp(*(const char *const *)a, *(const char *const *)b);
+    html(out, "/keys?prefix=$u", view->prefix);
+    if (*view->filter)
+        html(out, "&amp;filter=$u", view->filter);
+    if (order.column != COLUMN_NAME || order.descending)
+        html(out, "&amp;sort=$t", folder_order_name(order));
 }
 
-/* Appends the folders of the listing and the buckets that belong on the same page, in order and
- * without duplicates. Returns whether there are any. */
-static bool add_folder_rows(struct buf *out, const struct folder *folder, size_t above)
+/* The first click on a heading puts the largest or the newest objects first. */
+static void add_heading(struct buf *out, const struct folder_view *view, enum folder_column column,
+                        const char *label)
 {
-    const struct json *listed = json_member(folder->list, "folders");
-    struct buf text = BUF_INIT, pointers = BUF_INIT;
-    struct key key, next;
-    bool last_page = !page_read_key(json_member(folder->list, "next"), "/", &next);
-    for (size_t i = 0; i < json_count(listed); i++)
-        if (page_read_key(json_item(listed, i), folder->prefix, &key))
-            buf_add(&text, key.bytes, strlen(key.bytes) + 1);
-    for (size_t i = 0; i < folder->buckets.count; i++) {
-        char bucket[KEY_BUCKET_MAX + 3];
-        (void)snprintf(bucket, sizeof bucket, "/%s/", folder->buckets.items[i].name);
-        if (strncmp(bucket, folder->prefix, strlen(folder->prefix)) == 0 &&
-            strcmp(bucket, folder->start) >= 0 && (last_page || strcmp(bucket, next.bytes) < 0))
-            buf_add(&text, bucket, strlen(bucket) + 1);
-    }
-    for (size_t at = 0; at < text.len; at += strlen(text.data + at) + 1)
-        buf_add(&pointers, (const void *)&(const char *){text.data + at}, sizeof(const char *));
-    const char **names = (const char **)(void *)pointers.data;
-    size_t count = pointers.len / sizeof *names;
-    if (count)
-        qsort((void *)names, count, sizeof *names, compare_names);
-    for (size_t i = 0; i < count; i++)
-        if (!i || strcmp(names[i - 1], names[i]) != 0)
-            add_folder_row(out, folder, names[i], above);
-    out->failed |= !buf_ok(&text) || !buf_ok(&pointers);
-    buf_free(&text);
-    buf_free(&pointers);
-    return count > 0;
+    bool is_current = view->order.column == column;
+    const char *direction = view->order.descending ? "descending" : "ascending";
+    html(out, "<a class='sort $t' title='Sort by this column' href='", is_current ? direction : "");
+    add_url(out, view,
+            (struct folder_order){column,
+                                  is_current ? !view->order.descending : column != COLUMN_NAME});
+    html(out, "'>$t</a>", label);
 }
 
-static void add_listing(struct buf *out, const struct folder *folder, size_t above)
+/* The form is posted, because only its URL can carry every byte that a prefix may have. */
+static void add_filter(struct page *page, const struct folder_view *view)
 {
-    const struct json *objects = json_member(folder->list, "values");
-    struct key key;
-    html(out, "<section id=keys class=card data-watch>");
+    html(&page->out,
+         "<form id=filter method=post action='/keys?prefix=$u&amp;sort=$t'>"
+         "<input type=hidden name=token value=$t><input type=search name=filter value='$t' "
+         "placeholder='Filter this folder' aria-label='Filter this folder' "
+         "autocapitalize=none>"
+         "<button>Filter</button></form>",
+         view->prefix, folder_order_name(view->order), page->token, view->filter);
+}
+
+static bool covers_all(const struct folder *folder)
+{
+    return !*folder->view.start && !*folder->listing.next;
+}
+
+/* Says what a filter or an order covers, unless that is the whole folder. */
+static void add_coverage(struct buf *out, const struct folder *folder, size_t above)
+{
+    const struct folder_view *view = &folder->view;
+    if (folder_view_is_plain(view) || covers_all(folder))
+        return;
+    html(out, "<p id=coverage class=care>This folder is large, so $t only $n name$p",
+         *view->filter ? "this search covers" : "this order covers", folder->listing.scanned);
+    if (strlen(view->start) > above)
+        html(out, " from <b>$t</b> on", view->start + above);
+    if (strlen(folder->listing.next) > above)
+        html(out, "$t before <b>$t</b>", *view->start ? " and" : "", folder->listing.next + above);
+    html(out, ".</p>");
+}
+
+static void add_next(struct buf *out, const struct folder *folder)
+{
+    const struct folder_view *view = &folder->view;
+    const struct folder_list *listing = &folder->listing;
+    if (!listing->has_more_rows && !*listing->next)
+        return;
+    html(out, "<p class=empty><a rel=next href='");
+    add_url(out, view, view->order);
+    if (listing->has_more_rows)
+        html(out, "&amp;start=$u&amp;after=$u&amp;value=$i'>Next page</a></p>", view->start,
+             listing->rows[listing->count - 1].key, listing->rows[listing->count - 1].value);
+    else
+        html(out, "&amp;start=$u'>$t</a></p>", listing->next,
+             folder_view_is_plain(view) ? "Next page" : "Continue with the next names");
+}
+
+/* A page that needs several requests is refreshed only periodically, not after every change. */
+static void add_listing(struct page *page, const struct folder *folder, size_t above)
+{
+    struct buf *out = &page->out;
+    const struct folder_view *view = &folder->view;
+    const struct folder_list *listing = &folder->listing;
+    html(out, "<section id=keys class=card$t>", listing->requests > 1 ? "" : " data-watch");
+    add_filter(page, view);
+    add_coverage(out, folder, above);
     selection_begin_table(out, folder->may.write);
-    html(out, "<th>Size<th class=wide>Stored<th class=wide aria-label=Actions><tbody>");
-    bool has_folders = add_folder_rows(out, folder, above);
-    for (size_t i = 0; i < json_count(objects); i++)
-        if (page_read_key(json_member(json_item(objects, i), "key"), folder->prefix, &key))
-            add_object_row(out, folder, key.bytes, json_item(objects, i), above);
+    add_heading(out, view, COLUMN_NAME, "Name");
+    html(out, "<th>");
+    add_heading(out, view, COLUMN_SIZE, "Size");
+    html(out, "<th class=wide>");
+    add_heading(out, view, COLUMN_TIME, "Stored");
+    html(out, "<th class=wide aria-label=Actions><tbody>");
+    for (size_t i = 0; i < listing->count; i++)
+        if (listing->rows[i].is_folder)
+            add_folder_row(out, folder, listing->rows[i].key, above);
+        else
+            add_object_row(out, folder, &listing->rows[i], above);
     html(out, "</table>");
-    if (page_read_key(json_member(folder->list, "next"), "/", &key))
-        html(out,
-             "<p class=empty><a rel=next href='/keys?prefix=$u&amp;start=$u'>Next page</a></p>",
-             folder->prefix, key.bytes);
-    else if (!has_folders && !json_count(objects))
+    if (!listing->count && *view->filter)
+        html(out, "<p class=empty>$t contains <b>$t</b>.</p>",
+             covers_all(folder) && !*view->after ? "No name in this folder" : "None of these names",
+             view->filter);
+    else if (!listing->count && !*listing->next)
         html(out, "<p class=empty>No objects here.</p>");
+    add_next(out, folder);
     html(out, "</section>");
 }
 
@@ -162,8 +206,8 @@ static bool add_own_prefixes(struct buf *out, const struct folder *folder, size_
     for (size_t i = 0; i < json_count(prefixes); i++) {
         const struct json *entry = json_item(prefixes, i);
         const char *separator = "";
-        if (!page_read_key(json_member(entry, "prefix"), folder->prefix, &key) ||
-            strcmp(key.bytes, folder->prefix) == 0)
+        if (!page_read_key(json_member(entry, "prefix"), folder->view.prefix, &key) ||
+            strcmp(key.bytes, folder->view.prefix) == 0)
             continue;
         if (!any)
             html(out, "<section id=prefixes class=card><table><thead><tr><th>Name<th>You "
@@ -206,30 +250,42 @@ static void add_unlisted(struct buf *out, const struct folder *folder, size_t ab
          "<section id=by-name class=card><p class=empty>Your access key may not list the objects "
          "here. Enter the full name of an object.</p>");
     if (may->download)
-        add_name_form(out, "download", "Download", folder->prefix);
+        add_name_form(out, "download", "Download", folder->view.prefix);
     if (may->write)
-        add_name_form(out, "delete", "Delete", folder->prefix);
+        add_name_form(out, "delete", "Delete", folder->view.prefix);
     html(out, "</section>");
 }
 
 void page_folder(struct page *page, const struct folder *folder)
 {
     struct buf *out = &page->out;
-    page_begin(page, folder->prefix);
+    page_begin(page, folder->view.prefix);
     html(out, "<section id=place><h1>");
-    size_t above = page_add_folders(out, folder->prefix);
+    size_t above = page_add_folders(out, folder->view.prefix);
     html(out,
          "</h1><form action=/keys role=search><input name=prefix value='$t' "
-         "aria-label='Names that begin with'> <button>Find</button></form></section>\n",
-         folder->prefix);
+         "aria-label='Names that begin with'> <button>Go</button></form></section>\n",
+         folder->view.prefix);
     char parent[KEY_CAPACITY + 1];
-    (void)snprintf(parent, sizeof parent, "%.*s", (int)above, folder->prefix);
+    (void)snprintf(parent, sizeof parent, "%.*s", (int)above, folder->view.prefix);
     add_actions(page, folder, parent);
-    if (folder->list)
-        add_listing(out, folder, above);
+    if (folder->may.list)
+        add_listing(page, folder, above);
     else
         add_unlisted(out, folder, above);
-    if (folder->list && folder->may.write)
+    if (folder->may.list && folder->may.write)
         page_add_selection(page, "/delete-selected", parent, "Delete selected");
     html(out, "<footer>$t</footer></main>\n", page->master);
+}
+
+void page_new_folder(struct page *page, const char *parent, const char *typed)
+{
+    page_begin(page, "New folder");
+    html(&page->out,
+         "<form id=new-folder class=panel method=post action='/new-folder?prefix=$u'>"
+         "<input type=hidden name=token value=$t><h1>New folder in $t</h1>"
+         "<label>Name<input name=name value='$t' required autofocus autocapitalize=none "
+         "autocomplete=off></label><p class=buttons><a href='/keys?prefix=$u'>Cancel</a> "
+         "<button class='primary busy'>Create folder</button></p></form></main>\n",
+         parent, page->token, parent, typed, parent);
 }

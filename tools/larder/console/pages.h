@@ -13,11 +13,13 @@
 #include "tools/larder/api/buckets.h"
 #include "tools/larder/api/object_properties.h"
 #include "tools/larder/api/settings.h"
+#include "tools/larder/console/folder_list.h"
 #include "tools/larder/console/selection.h"
 #include "tools/larder/console/store.h"
 
 struct restore;
 struct share;
+struct xml;
 
 enum { FIELD_SIZE = 1024 }; /* The size of a form's text field, including the NUL. */
 
@@ -77,14 +79,15 @@ bool page_may_have_versions(enum bucket_versioning versioning);
 
 /* One page of a folder. */
 struct folder {
-    const char *prefix, *start;
+    struct folder_view view;
     struct permissions may;
-    struct json *list; /* The response to ?list&sizes&delimiter=/, or NULL if it is not allowed. */
-    struct bucket_list buckets; /* At the top level, the buckets. */
+    struct folder_list listing; /* It is empty unless may.list is set. */
     enum bucket_versioning versioning;
 };
 
 void page_folder(struct page *page, const struct folder *folder);
+/* Asks for the name of a new folder in `parent`. `typed` is that field's content. */
+void page_new_folder(struct page *page, const char *parent, const char *typed);
 
 /* --- Deleting (deletion_pages.c) --- */
 
@@ -173,6 +176,7 @@ struct bucket_page {
     struct bucket_list summary;
     struct bucket_values values;
     struct shown_settings documents;
+    struct xml *lifecycle;            /* The parsed lifecycle rules, or NULL. */
     const struct setting_edit *edits; /* For each field, what could not be saved, or NULL. */
 };
 

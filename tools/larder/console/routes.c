@@ -2,7 +2,7 @@
  * This file handles the console's HTTP requests:
  *
  *   GET  /                      shows the overview
- *   GET  /keys?prefix=&start=   shows one page of a folder
+ *   GET  /keys?prefix=&start=   shows one page of a folder, with an optional &filter= and &sort=
  *   GET  /download?key=         sends an object, or its &version=, as an attachment
  *   GET  /preview?key=          sends an image for an object's page
  *   GET  /events?prefix=        forwards the master's ?watch stream
@@ -21,10 +21,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/base/json.h"
 #include "common/format/key.h"
 #include "common/format/placement.h"
-#include "common/format/url.h"
 #include "common/http/http_client.h"
 #include "tools/larder/api/client.h"
 #include "tools/larder/api/versions.h"
@@ -33,6 +31,7 @@
 #include "tools/larder/console/bucket_routes.h"
 #include "tools/larder/console/deletions.h"
 #include "tools/larder/console/edits.h"
+#include "tools/larder/console/folder_routes.h"
 #include "tools/larder/console/object_routes.h"
 #include "tools/larder/console/preview.h"
 #include "tools/larder/console/sign_in.h"
@@ -40,7 +39,6 @@
 #include "tools/larder/console/visit.h"
 
 enum {
-    PAGE_ENTRIES = 200,
     STALL_MS = 40 * 1000 /* The idle timeout of streams. A watch sends a heartbeat every 15 s. */
 };
 
@@ -62,60 +60,16 @@ enum { CHANGES = sizeof changes / sizeof *changes };
 static const char *const notices[][2] = {
     {"create", "The bucket was created."},     {"delete", "Deleted."},
     {"remove", "The access key was removed."}, {"restore", "Restored."},
-    {"settings", "The settings were saved."},  {"tags", "The tags were saved."}};
+    {"settings", "The settings were saved."},  {"tags", "The tags were saved."},
+    {"folder", "The folder was created."}};
 
 /* --- Pages --- */
-
-/* Fetches one page of a folder. At the top level, it also fetches the buckets, because an empty
- * bucket has no keys. Renders an error page and returns false on failure. */
-static bool read_folder(struct visit *visit, struct folder *folder)
-{
-    struct session *session = &visit->session;
-    struct buf why = BUF_INIT;
-    bool ok = false;
-    url_put_uint(&visit->path, "limit", PAGE_ENTRIES);
-    url_put_text(&visit->path, "start", folder->start);
-    if (!(folder->list = store_json(session, visit->path.data)))
-        visit_fail(visit, "list the objects");
-    else if (!json_member(folder->list, "values"))
-        visit_refuse(visit, 502, "The master is too old",
-                     "It cannot list folders. Use 'larder ls'.");
-    else if (folder->may.known && !strchr(visit->key + 1, '/') &&
-             !buckets_summarize(session->client, NULL, &folder->buckets, &why))
-        visit_fail_with(visit, "list the buckets", &why);
-    else
-        ok = true;
-    buf_free(&why);
-    return ok;
-}
-
-static void show_folder(struct visit *visit)
-{
-    char start[KEY_CAPACITY + 1];
-    struct folder folder = {.prefix = visit->key, .start = start};
-    if (!visit_parse_key(visit, "prefix", "?list&sizes&delimiter=/"))
-        return;
-    if (!visit_parameter(visit, "start", start, sizeof start))
-        *start = 0;
-    visit->page.kind = PAGE_LIST;
-    visit->page.tab = TAB_OBJECTS;
-    if (!store_permissions(&visit->session, visit->key, &folder.may)) {
-        visit_fail(visit, "list the objects");
-    } else if (!folder.may.list || read_folder(visit, &folder)) {
-        visit->page.master = *client_masters(visit->session.client);
-        folder.versioning = settings_versioning(visit->session.client, visit->key);
-        page_folder(&visit->page, &folder);
-    }
-    permissions_free(&folder.may);
-    json_free(folder.list);
-    buckets_free(&folder.buckets);
-}
 
 static void show_overview(struct visit *visit)
 {
     struct survey survey;
     if (visit->page.hides_overview) {
-        show_folder(visit);
+        route_folder(visit);
         return;
     }
     visit->page.kind = PAGE_OVERVIEW;
@@ -259,7 +213,10 @@ static const struct {
     {HTTP_POST, TAB_BUCKETS, "/create-bucket", route_create_bucket},
     {HTTP_GET, TAB_BUCKETS, "/bucket", route_bucket},
     {HTTP_POST, TAB_BUCKETS, "/bucket", route_change_bucket},
-    {HTTP_GET, TAB_OBJECTS, "/keys", show_folder},
+    {HTTP_GET, TAB_OBJECTS, "/keys", route_folder},
+    {HTTP_POST, TAB_OBJECTS, "/keys", route_filter_folder},
+    {HTTP_GET, TAB_OBJECTS, "/new-folder", route_name_folder},
+    {HTTP_POST, TAB_OBJECTS, "/new-folder", route_create_folder},
     {HTTP_GET, TAB_OBJECTS, "/events", watch},
     {HTTP_GET, TAB_OBJECTS, "/download", download},
     {HTTP_GET, TAB_OBJECTS, "/preview", preview},

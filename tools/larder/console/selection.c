@@ -47,8 +47,8 @@ bool selection_next(struct selection *selection, struct selected *row)
 void selection_begin_table(struct buf *out, bool selectable)
 {
     html(out, selectable ? "<table class=selectable><thead><tr><th>"
-                           "<input type=checkbox id=select-all aria-label='Select all'>Name"
-                         : "<table><thead><tr><th>Name");
+                           "<input type=checkbox id=select-all aria-label='Select all'>"
+                         : "<table><thead><tr><th>");
 }
 
 void selection_add_checkbox(struct buf *out, const char *field, const char *name,

@@ -29,7 +29,7 @@ struct selected {
 /* Reads the next row. Returns false at the end, or at an invalid field. */
 bool selection_next(struct selection *selection, struct selected *row) MUST_CHECK;
 
-/* Starts a table, up to the heading "Name" and the checkbox that selects all rows. */
+/* Starts a table, up to the checkbox in its first heading, which selects all rows. */
 void selection_begin_table(struct buf *out, bool selectable);
 /* Appends the checkbox of a row. `marker` is "" unless the object is deleted. */
 void selection_add_checkbox(struct buf *out, const char *field, const char *name,

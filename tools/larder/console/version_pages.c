@@ -148,7 +148,7 @@ void page_deleted(struct page *page, const struct version_page *versions)
              parent);
     html(out, "<section id=deleted class=card>");
     selection_begin_table(out, versions->may.write);
-    html(out, "<th class=wide>Deleted<th aria-label=Actions><tbody>");
+    html(out, "Name<th class=wide>Deleted<th aria-label=Actions><tbody>");
     for (size_t i = 0; i < json_count(folders); i++)
         if (page_read_key(json_item(folders, i), versions->key, &object.key))
             add_folder_row(page, versions, object.key.bytes, above);
