@@ -182,6 +182,12 @@ START_TEST(an_ambiguous_name_changes_nothing)
     ck_assert_uint_eq(posts("http://m:1/admin/remove-volume?lost"), 1);
     ck_assert_int_eq(fake_run(remove_volume_run, "-m m:1 -y --lost a"), EXIT_OK);
     ck_assert_uint_eq(posts("http://m:1/admin/remove-volume?lost"), 3);
+
+    (void)fake_answer("http://m:1/admin/volumes", 200,
+                      "{\"volumes\":[{\"name\":\"a:1\",\"state\":\"up\",\"dir\":\"/d\"},"
+                      "{\"name\":\"b:1\",\"state\":\"down\",\"dir\":\"\"}]}");
+    ck_assert_int_eq(fake_run(remove_volume_run, "-m m:1 -y --lost /d"), EXIT_TROUBLE);
+    ck_assert_int_eq(fake_run(remove_volume_run, "-m m:1 -y --lost a:/d"), EXIT_OK);
 }
 END_TEST
 

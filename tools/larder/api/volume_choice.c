@@ -83,12 +83,21 @@ static bool matches(const struct search *search, const char *machine, const stru
     return is_on_machine && (!search->dir || is_directory_of(volume, search->dir));
 }
 
+/* A master does not know the directory of a volume that has been silent since it started. Another
+ * machine may have the same directory, so its volume must not be taken for the silent one. */
+static bool may_match(const struct search *search, const struct json *volume)
+{
+    return !search->machine && !*string_member(volume, "dir") &&
+           (report_is_offline(volume) || report_is(volume, "unknown"));
+}
+
 /* Two machines can have the same host name, or share an address. The volumes of one machine must
  * therefore agree in both. */
 static void collect(void *arg, const char *machine, bool first UNUSED, const struct json *volume)
 {
     struct search *search = arg;
     struct volume_choice *choice = search->choice;
+    search->is_ambiguous |= may_match(search, volume);
     if (!matches(search, machine, volume))
         return;
     if (!choice->count)
@@ -108,7 +117,7 @@ static void print_candidate(void *arg, const char *machine, bool first UNUSED,
     const char *dir = string_member(volume, "dir");
     struct buf line = BUF_INIT;
     buf_addf(&line, "  %s%s%s  %s", machine, *dir ? ":" : "", dir, string_member(volume, "name"));
-    if (!search->is_ambiguous || matches(search, machine, volume))
+    if (!search->is_ambiguous || matches(search, machine, volume) || may_match(search, volume))
         output_note(buf_text(&line));
     buf_free(&line);
 }
@@ -118,7 +127,7 @@ static void refuse(struct search *search, const struct json *volumes, const char
     char name[VOLUME_NAME_MAX + 1];
     const char *listed = json_count(volumes) ? "The store has these volumes:" : "It has no volumes";
     if (search->is_ambiguous)
-        output_error("'%s' is ambiguous. It matches these volumes:", options_redact(text));
+        output_error("'%s' is ambiguous. It could mean these volumes:", options_redact(text));
     else if (*text == '/')
         output_error("no volume has reported the directory '%s'. %s", text, listed);
     else
