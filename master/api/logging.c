@@ -23,7 +23,7 @@ static bool has_prefix(const struct http_head *head, const char *prefix)
 static bool is_between_servers(const struct http_request *req)
 {
     static const char *const paths[] = {"/admin/damaged",     "/admin/replica-info",
-                                        "/admin/take",        SHARD_RPC_PATH "/",
+                                        "/admin/take",        SHARD_RPC_PATH,
                                         SETTINGS_COPIES_PATH, SETTINGS_CHANGE_PATH};
     const struct http_head *head = http_request_head(req);
     for (size_t i = 0; i < sizeof paths / sizeof *paths; i++)

@@ -49,6 +49,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
     struct http_head head;
     if (copy && !http_head_parse(&head, memcpy(copy, bytes, len), len)) {
         check(secret_refusal(&head, TICKET_FOR_MASTER) != NULL, "it is refused");
+        char holder[16];
+        if (secret_ticket_holder(&head, holder, sizeof holder))
+            check(strlen(holder) < sizeof holder, "the holder's name fits");
         if (head.path[0] == '/')
             follow_redirect(&head);
     }
