@@ -187,7 +187,7 @@ class Machine:
                 self.stop()
             assert not COMPLAINTS.search(self.logs()), self.logs()
         finally:
-            if self.server:
+            if getattr(self, "server", None):
                 self.server.kill()
             shutil.rmtree(self.root, ignore_errors=True)
 
@@ -237,7 +237,12 @@ class Machine:
                 return condition()
             except OSError:
                 return False
-        return poll(what, 40 * SLOW, holds, every=0.1)
+        try:
+            return poll(what, 40 * SLOW, holds, every=0.1)
+        except AssertionError as error:
+            if getattr(self, "server", None):
+                error.add_note(self.server.log_tail())
+            raise
 
 
 class ServerTest(ClusterTest):
