@@ -5,7 +5,7 @@ import socket
 import subprocess
 
 from console import Console
-from harness import BIN, SLOW, ClusterTest, patience, poll
+from harness import BIN, SLOW, ClusterTest, free_port, patience, poll
 
 
 def on_terminal(cluster, *args, answer=""):
@@ -61,6 +61,9 @@ class NamesTest(ClusterTest):
             status, screen = on_terminal(c, *command, directory)
             self.assertEqual(status, 1)
             self.assertRegex(screen, r"(?s)cannot be recreated.*\[y/N\].*nothing was changed")
+        self.assertIn("is running", screen)
+        self.assertEqual(subprocess.run([BIN + "/larder", "-m", f"127.0.0.1:{free_port()}", "drain",
+                                         "store1:99999"], capture_output=True).returncode, 2)
         self.assertIn("will be lost", on_terminal(c, "remove-volume", "--lost", host, answer="n")[1])
         self.assertEqual(len(self.volumes()), 3)
         self.assertNotIn("draining", self.volumes())
@@ -80,12 +83,21 @@ class NamesTest(ClusterTest):
         said, warned = self.tool(0, "remove-volume", "--lost", directory)
         self.assertIn("cannot be re-replicated", said)
         self.assertIn("cannot be recreated", warned)
+        self.assertNotIn("is running", warned)
 
         self.tool(0, "add-volume", c.new_volume().address)
         status, screen = on_terminal(c, "repair")
         self.assertEqual(status, 0)
         self.assertNotIn("under-replicated", screen)
         self.assertIn("the repair is finished", screen.splitlines()[-1])
+
+    def test_an_offline_volume_is_no_destination(self):
+        c = self.start(volumes=3, replicas=2)
+        c.volumes[2].kill()
+        poll("it is down", 30 * SLOW, lambda: "down" in self.volumes())
+        status, screen = on_terminal(c, "drain", c.volumes[0].address)
+        self.assertEqual(status, 1)
+        self.assertIn("Start the volumes that are offline", screen)
 
     def test_the_only_replica(self):
         c = self.start(volumes=2, replicas=1)

@@ -77,18 +77,23 @@ static const struct chosen_volume *find_chosen(const struct volume_choice *choic
 /* A disk's replicas never move to another disk of its volume, so that volume does not count. */
 bool departure_lacks_volumes(const struct departure *departure, const struct volume_choice *choice)
 {
-    uint64_t others = 0;
+    uint64_t others = 0, offline = 0;
     for (size_t i = 0; i < json_count(departure->volumes); i++) {
         const struct json *volume = json_item(departure->volumes, i);
-        others += !find_chosen(choice, volume) && !report_is(volume, "draining") &&
-                  !report_is(volume, "lost") && !report_is(volume, "foreign");
+        if (find_chosen(choice, volume))
+            continue;
+        if (report_is_offline(volume))
+            offline++;
+        else if (!report_is(volume, "draining") && !report_is(volume, "foreign"))
+            others++;
     }
     if (!choice->items[0].entry || others >= departure->replicas)
         return false;
     output_error("the replicas cannot be recreated elsewhere: the store keeps %" PRIu64
                  " of each object, on different volumes, and would have %" PRIu64
-                 " left to use. Add a volume, or lower the number of replicas; see larder-disks(7)",
-                 departure->replicas, others);
+                 " left to use. %s, or lower the number of replicas; see larder-disks(7)",
+                 departure->replicas, others,
+                 offline ? "Start the volumes that are offline, add one" : "Add a volume");
     return true;
 }
 
@@ -100,6 +105,22 @@ bool departure_loses_objects(const struct departure *departure, const struct vol
     output_error("any object that is still there will be lost, because %s",
                  is_all ? "the store has no other volume" : "the store keeps only one replica");
     return true;
+}
+
+bool departure_gives_up_running(const struct volume_choice *choice)
+{
+    for (size_t i = 0; i < choice->count; i++) {
+        const struct chosen_volume *volume = &choice->items[i];
+        if (volume->is_disk ||
+            !(report_is(volume->entry, "up") || report_is(volume->entry, "full") ||
+              report_is(volume->entry, "draining")))
+            continue;
+        output_error("%s is running, and --lost gives up its replicas without moving them. To keep "
+                     "them, use 'larder drain' or 'larder retire' instead",
+                     volume->name);
+        return true;
+    }
+    return false;
 }
 
 /* --- Machines --- */

@@ -36,6 +36,8 @@ void departure_free(struct departure *departure);
 bool departure_lacks_volumes(const struct departure *departure, const struct volume_choice *choice);
 /* Returns whether giving up the volumes is certain to lose the objects on them. */
 bool departure_loses_objects(const struct departure *departure, const struct volume_choice *choice);
+/* Returns whether any of the volumes still serves its replicas, which suggests a mistyped name. */
+bool departure_gives_up_running(const struct volume_choice *choice);
 /* Returns whether too few machines would remain for failover. */
 bool departure_ends_failover(const struct departure *departure, const struct volume_choice *choice);
 

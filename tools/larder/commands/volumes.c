@@ -214,7 +214,8 @@ static int remove_volume(struct change *change)
         change->lost && (departure_loses_objects(&change->store, &change->choice) ||
                          departure_lacks_volumes(&change->store, &change->choice));
     bool ends_failover = departure_ends_failover(&change->store, &change->choice);
-    if ((harms_objects || ends_failover) && !is_confirmed(change))
+    bool is_running = change->lost && departure_gives_up_running(&change->choice);
+    if ((harms_objects || ends_failover || is_running) && !is_confirmed(change))
         return EXIT_FAILED;
     return exit_status(change->lost ? remove_lost(change) : remove_empty(change));
 }
@@ -519,7 +520,9 @@ static bool check_argument(const struct change *change)
     }
     /* A new volume can only be named by its address. */
     bool is_new = change->run == add_volume && !change->replace && !change->zone && !change->weight;
-    return !is_new || arguments_volume(change->argument, name);
+    const char *colon = strchr(change->argument, ':');
+    bool has_port = colon && !strchr(colon + 1, ':') && volume_choice_is_machine(change->argument);
+    return !(is_new || has_port) || arguments_volume(change->argument, name);
 }
 
 static int choose_and_run(struct change *change)
