@@ -98,6 +98,7 @@ struct change {
     const char *bucket;
     struct bucket_values
         wanted; /* `versioning` is the resulting state, even if it is not wanted. */
+    bool lists_rules;
     struct buf *report, *why;
 };
 
@@ -245,7 +246,7 @@ static bool apply_field(const struct change *change, enum bucket_field field, bo
     bool applied = *stored && (!closes || confirm_private(change));
     if (applied)
         report_field(change, field, closes ? NULL : bucket_document_others(&document, field));
-    if (applied && document.xml)
+    if (applied && change->lists_rules && document.xml)
         report_rules(change, field, &document);
     document_free(&document);
     return applied;
@@ -263,9 +264,10 @@ static void name_fields(const struct change *change, const char *label, enum buc
 }
 
 bool bucket_changes_apply(struct client *client, const char *bucket,
-                          const struct bucket_values *wanted, struct buf *report, struct buf *why)
+                          const struct bucket_values *wanted, bool lists_rules, struct buf *report,
+                          struct buf *why)
 {
-    struct change change = {client, bucket, *wanted, report, why};
+    struct change change = {client, bucket, *wanted, lists_rules, report, why};
     bool stored;
     if (!prepare(&change)) {
         buf_adds(why, ". No setting was changed");

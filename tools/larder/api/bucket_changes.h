@@ -24,13 +24,14 @@ bool bucket_changes_check(const struct bucket_values *wanted, struct buf *why) M
 /*
  * Checks the fields that `wanted` has against the bucket's settings, and then stores them. A
  * default retention also turns versioning on. For each field that is now as wanted, it appends a
- * line to `report` that says what the value does.
+ * line to `report` that says what the value does. With `lists_rules`, the line also names the other
+ * lifecycle rules that delete objects.
  *
  * It stops at the first failure, and `why` then also names the fields that were not changed. It is
  * a failure if the bucket is still public after public downloads were turned off.
  */
 bool bucket_changes_apply(struct client *client, const char *bucket,
-                          const struct bucket_values *wanted, struct buf *report,
+                          const struct bucket_values *wanted, bool lists_rules, struct buf *report,
                           struct buf *why) MUST_CHECK;
 
 #endif

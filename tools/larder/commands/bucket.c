@@ -1,5 +1,6 @@
 /* Implements `larder bucket`, which lists, shows, creates, changes and removes buckets. */
 #include <string.h>
+#include <unistd.h>
 
 #include "common/base/json_writer.h"
 #include "tools/larder/api/bucket_changes.h"
@@ -168,8 +169,8 @@ static bool change_bucket(struct job *job)
     if (job->options->create && !create_bucket(job))
         return false;
     job->action = "change ";
-    return !job->has_changes ||
-           bucket_changes_apply(job->client, job->bucket, &job->wanted, &job->out, &job->why);
+    return !job->has_changes || bucket_changes_apply(job->client, job->bucket, &job->wanted,
+                                                     isatty(STDOUT_FILENO), &job->out, &job->why);
 }
 
 static bool remove_bucket(struct job *job)

@@ -172,7 +172,8 @@ void route_change_bucket(struct visit *visit)
     if (!parse_bucket(visit, bucket) || !read_edits(visit, edits))
         return;
     bool valid = parse_edits(edits, &wanted, &problem);
-    if (valid && bucket_changes_apply(visit->session.client, bucket, &wanted, &report, &why)) {
+    if (valid &&
+        bucket_changes_apply(visit->session.client, bucket, &wanted, true, &report, &why)) {
         visit_return(visit, "/bucket", "prefix", visit->key, "settings");
     } else {
         if (valid)
