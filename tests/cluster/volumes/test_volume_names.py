@@ -1,25 +1,11 @@
 """Commands take a machine's name or a directory, and warn before a change that harms the store."""
 import os
-import pty
 import socket
 import subprocess
 
 from console import Console
-from harness import BIN, SLOW, ClusterTest, free_port, patience, poll
-
-
-def on_terminal(cluster, *args, answer=""):
-    """Returns the exit status and the screen of a command for which `answer` has been typed."""
-    ours, its = pty.openpty()
-    with open(ours, "r+b", 0) as screen, open(its, "r+b", 0) as terminal:
-        screen.write(answer.encode() + b"\n")
-        done = subprocess.run([BIN + "/larder", "-m", cluster.url, *args], stdin=terminal, stdout=terminal,
-                              stderr=terminal, timeout=120 * SLOW * patience())
-        terminal.write(b"<end>")
-        shown = b""
-        while not shown.endswith(b"<end>"):
-            shown += screen.read(4096)
-    return done.returncode, shown.decode().removesuffix("<end>")
+from harness import BIN, SLOW, ClusterTest, free_port, poll
+from terminals import on_terminal
 
 
 class NamesTest(ClusterTest):

@@ -3,6 +3,7 @@ import html
 import re
 import subprocess
 from urllib.parse import unquote
+from terminals import on_terminal
 
 from console import Console
 from console_user import User, text_of
@@ -113,4 +114,6 @@ class FolderTest(ClusterTest):
                 self.assertIn(words, text_of(page))
             self.assertNotRegex(text_of(page), 'rule "(paused|larder)')
             self.assertNotRegex(page.body, rb"name=expire[^>]*placeholder='off'")
-        self.assertRegex(self.larder("bucket", "ruled", "--expire", "off"), "^expiry: off.*" + everything)
+        self.assertIn(everything, on_terminal(self.cluster, "bucket", "ruled", "--expire", "off")[1])
+        self.assertEqual(self.larder("bucket", "ruled", "--expire", "off"),
+                         "expiry: off. The bucket's other lifecycle rules still apply.\n")
