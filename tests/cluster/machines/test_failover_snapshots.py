@@ -166,6 +166,9 @@ class Snapshots(SnapshotTest):
 
         fourth.restart("a", "--no-failover")
         self.await_sole(*machines)
+        # A machine that returns while the cluster is still dissolving just follows, and gives up nothing.
+        for machine in machines:
+            machine.until("the cluster has dissolved", lambda each=machine: roster(each)["mode"] == "single")
         self.restore(second, "seated")
         second.start("a")
         self.await_sole(*machines)
