@@ -17,7 +17,9 @@ struct http_trace {
     /* The remaining members belong to the handler. */
     void *context;
     bool by_secret; /* The cluster secret has authorized the request for nobody in particular. */
-    char user[HTTP_USER_SIZE]; /* The authenticated sender, or "". */
+    bool may_write; /* `user` has the permission to write somewhere. */
+    char user[HTTP_USER_SIZE];        /* The authenticated sender, or "". */
+    char detail[HTTP_USER_SIZE + 32]; /* What an admin request has changed, or "". */
 };
 
 struct http_trace *http_request_trace(struct http_request *req);

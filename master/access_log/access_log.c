@@ -110,6 +110,8 @@ static void format_line(struct buf *line, const struct access_entry *entry)
     if (entry->via)
         add_text(line, ",\"via\":", entry->via);
     add_text(line, ",\"operation\":", entry->operation);
+    if (entry->detail && *entry->detail)
+        add_text(line, ",\"detail\":", entry->detail);
     add_key(line, entry->key, entry->key_len);
     add_text(line, ",\"version\":", entry->version);
     buf_adds(line, ",\"status\":");

@@ -18,6 +18,7 @@
 #include "master/config.h"
 #include "master/context.h"
 #include "master/http/input.h"
+#include "master/http/request_log.h"
 #include "master/objects/accounts.h"
 #include "master/objects/accounts_change.h"
 
@@ -188,12 +189,13 @@ static void describe_result(const struct editing *editing, const struct account_
         buf_addf(out, ACCOUNTS_STAMP "%" PRIu64 "\n", table->revision);
         return;
     }
+    const char *event = line ? "account-stored" : "account-removed";
+    if (editing->change.discards)
+        event = "accounts-discarded";
     log_event(LOG_INFO, "master", "request=%s peer=%s event=%s account=%s",
-              http_request_id(editing->req), http_request_peer(editing->req),
-              editing->change.discards ? "accounts-discarded"
-              : line                   ? "account-stored"
-                                       : "account-removed",
+              http_request_id(editing->req), http_request_peer(editing->req), event,
               *name ? name : "-");
+    request_log_note_change(editing->req, event, name);
     json_begin(out);
     if (line)
         add_account(out, name, line);

@@ -48,6 +48,7 @@
 #include "master/config.h"
 #include "master/context.h"
 #include "master/http/input.h"
+#include "master/http/request_log.h"
 #include "master/index/index_cursor.h"
 #include "master/index/trust.h"
 #include "master/objects/health.h"
@@ -517,6 +518,7 @@ static void member_recorded(void *arg, enum status st)
     log_event(LOG_INFO, "volumes", "volume=%s%s%s event=%s", member->name,
               member->disk ? " disk=" : "", disks_name(member->disk, disk),
               done[member->action].event);
+    request_log_note_change(member->req, done[member->action].event, member->name);
     if (member->action == ACTION_DRAIN)
         health_of_draining(master->volumes, master->config->replicas, &health);
     bool gives_up = member->action == ACTION_REMOVE_LOST || member->action == ACTION_GIVE_UP_DISK;

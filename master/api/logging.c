@@ -73,6 +73,8 @@ void api_log_request(const struct master *master, struct http_request *req)
         return;
     if (trace->user[0] || trace->by_secret)
         entry.access_key = trace->by_secret ? REQUEST_LOG_BY_SECRET : trace->user;
+    entry.may_write = trace->may_write || trace->by_secret;
+    entry.detail = trace->detail;
     request_log_set_client(&entry, req, client_address(req));
     entry.operation = is_admin ? NULL : name_key_operation(req);
     if (!entry.operation) {

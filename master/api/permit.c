@@ -249,6 +249,7 @@ static void note_sender(struct http_request *req, const struct account *account)
     char *user = http_request_trace(req)->user;
     const char *name = account && !account_is_anonymous(account) ? account_name(account) : "";
     *(char *)mempcpy(user, name, strnlen(name, HTTP_USER_SIZE - 1)) = 0;
+    http_request_trace(req)->may_write = *name && account_permissions(account) & RIGHT_WRITE;
 }
 
 /* Call this once the request's signature or ticket has been checked. */
@@ -257,6 +258,7 @@ static void note_ticket_holder(struct http_request *req)
     struct http_trace *trace = http_request_trace(req);
     trace->by_secret =
         !secret_ticket_holder(http_request_head(req), trace->user, sizeof trace->user);
+    trace->may_write = true; /* The master that issued the ticket has checked the permission. */
 }
 
 /* Sets the account and the path. Returns false if it has refused or postponed the request. */

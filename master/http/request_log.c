@@ -22,13 +22,13 @@ struct access_entry request_log_begin(struct http_request *req)
                                  .bytes = reads ? trace->sent : trace->received};
 }
 
-/* A deletion that fails on the server's side may still have taken effect. It counts as a change
- * unless anyone could send it without being allowed to delete. */
+/* A deletion that fails on the server's side may still have taken effect. But a master without a
+ * leader fails before it checks permissions, so only a sender that may write makes it a change. */
 enum access_stream request_log_stream(const struct master *master, const struct access_entry *entry,
                                       bool deletes)
 {
-    bool is_known = entry->access_key || !master->credentials;
-    bool may_have_deleted = deletes && is_known && (entry->status == 500 || entry->status > 501);
+    bool may_write = entry->may_write || !master->credentials;
+    bool may_have_deleted = deletes && may_write && (entry->status == 500 || entry->status > 501);
     return entry->status < 300 || may_have_deleted ? ACCESS_CHANGES : ACCESS_OTHER;
 }
 

@@ -6,8 +6,11 @@
 #ifndef LARDER_MASTER_HTTP_REQUEST_LOG_H
 #define LARDER_MASTER_HTTP_REQUEST_LOG_H
 
+#include <stdio.h>
+
 #include "common/format/version.h"
 #include "common/http/http_head.h"
+#include "common/http/http_trace.h"
 #include "master/access_log/access_log.h"
 
 struct http_request;
@@ -28,6 +31,14 @@ static inline bool request_log_is_denial(int status)
     return status == 401 || status == 403;
 }
 
+/* Names the access key or volume that an admin request has changed, after the log's `event`. */
+static inline void request_log_note_change(struct http_request *req, const char *event,
+                                           const char *name)
+{
+    struct http_trace *trace = http_request_trace(req);
+    (void)snprintf(trace->detail, sizeof trace->detail, "%.30s %.128s", event, name);
+}
+
 /* Returns false for a read that is not logged. */
 bool request_log_is_wanted(struct http_request *req);
 /* Returns an entry of the stream ACCESS_OTHER, with the status and the bytes of the request. */
@@ -35,8 +46,7 @@ struct access_entry request_log_begin(struct http_request *req);
 /* Sets the addresses and the request ID. `client` is NULL if it is unknown. */
 void request_log_set_client(struct access_entry *entry, const struct http_request *req,
                             const char *client);
-/* Returns the stream for a request that is not a read. The status and the access key must be set.
- */
+/* Returns the stream for a request that is not a read. `status` and `may_write` must be set. */
 enum access_stream request_log_stream(const struct master *master, const struct access_entry *entry,
                                       bool deletes);
 /* Returns the version in this header of the response, or else the one in the query, or NULL. */

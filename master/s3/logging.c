@@ -19,6 +19,8 @@ static void describe_s3_sender(struct access_entry *entry, const struct s3 *s3)
         entry->access_key = account_name(account);
     else if (!account && secret_has_signed(s3->sent))
         entry->access_key = REQUEST_LOG_BY_SECRET;
+    entry->may_write =
+        entry->access_key && (!account || account_permissions(account) & RIGHT_WRITE);
     request_log_set_client(entry, s3->req, s3->peer);
 }
 

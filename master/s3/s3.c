@@ -270,6 +270,8 @@ void s3_respond(struct s3 *s3, int status)
         bool complete = buf_ok(xml) && status == 200 && !wrong_id;
         if (complete)
             http_reply_piece(s3->req, xml->data, xml->len, NULL, NULL);
+        else /* The access log must not show the early 200. */
+            http_request_trace(s3->req)->status = status == 200 ? 500 : status;
         http_reply_end(s3->req, complete);
     } else if (xml->len && buf_extend(xml, BEFORE)) {
         memmove(xml->data + BEFORE, xml->data, xml->len - BEFORE);

@@ -8,6 +8,7 @@
 #include "common/base/buf.h"
 #include "common/format/key.h"
 #include "common/http/http_server.h"
+#include "common/http/http_trace.h"
 #include "tests/flow/fake_base.h"
 
 struct http_request {
@@ -221,6 +222,12 @@ void http_reply(struct http_request *req, int status, const void *body, size_t l
     client.whole = true;
     add_body(body, len);
     answered(req, status);
+}
+
+struct http_trace *http_request_trace(struct http_request *req UNUSED)
+{
+    static struct http_trace request_trace;
+    return &request_trace;
 }
 
 void http_reply_status(struct http_request *req, enum status st, const char *detail UNUSED)

@@ -58,6 +58,9 @@ class AccessLog(LifecycleTest, ShardsTest):
         logged("DeleteObject", "top", "other", access_key="reader", status=403)
         line = logged("DeleteObject", "top", access_key="root")
         self.assertNotEqual(line["client"], line["via"])
+        volume = c.volumes[0].address
+        self.assertLess(fetch("POST", url + "/admin/drain?stop", volume.encode(), root).status, 300)
+        self.assertRegex(logged("POST /admin/drain", access_key="root")["detail"], rf"^\S+ {volume}$")
         logged("POST /admin/repair", access_key="root")
 
         self.versioning()
