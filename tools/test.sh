@@ -218,10 +218,6 @@ suite()
 compute()
 {
     chrt --idle --pid 0 "$BASHPID" 2>/dev/null
-    step one format make -s format-check
-    step one includes make includes
-    step one scripts make scripts
-    step one pages make pages
     wanted unit && step needed unit-build "${sanitized[@]}" unit-build
     wanted faults && step needed planted-build make "$jobs" PLANTED=1 all
     wanted tsan-cluster && step needed tsan-build "${threads[@]}" programs
@@ -236,6 +232,10 @@ compute()
 
 step needed deps tools/deps.sh test
 step needed build make "$jobs" programs
+step one format make -s format-check
+step one includes make includes
+step one scripts make scripts
+step one pages make pages
 wanted cluster && step needed asan-build "${sanitized[@]}" programs
 wanted cluster && step needed earlier-releases make -s earlier-releases
 start compute
