@@ -30,7 +30,7 @@ enum { READ_MAX = 1024 * 1024 };
 
 /* Writes all of the data and syncs the file. A write() that returns 0 counts as an error, because
  * retrying it could loop forever. */
-static enum status write_all(int fd, const char *data, size_t len)
+enum status durable_write_all(int fd, const char *data, size_t len)
 {
     while (len) {
         ssize_t n = write(fd, data, len);
@@ -41,7 +41,7 @@ static enum status write_all(int fd, const char *data, size_t len)
         data += n;
         len -= (size_t)n;
     }
-    return fsync(fd) ? status_of_errno(errno) : ST_OK;
+    return ST_OK;
 }
 
 /* O_NOFOLLOW keeps a symbolic link with the temporary file's name from redirecting the write. A
@@ -55,7 +55,9 @@ enum status durable_write(int dir_fd, const char *name, const void *data, size_t
     int fd = openat(dir_fd, temp, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC | O_NOFOLLOW, 0644);
     if (fd < 0)
         return status_of_errno(errno);
-    enum status st = write_all(fd, data, len);
+    enum status st = durable_write_all(fd, data, len);
+    if (!st && fsync(fd))
+        st = status_of_errno(errno);
     if (close(fd) && !st)
         st = status_of_errno(errno);
     if (!st && renameat(dir_fd, temp, dir_fd, name))

@@ -32,6 +32,8 @@ enum { IDENTITY_SIZE = 32 }; /* The number of hex digits in an identity. */
  * temporary file that a crash has left behind is overwritten by the next write.
  */
 enum status durable_write(int dir_fd, const char *name, const void *data, size_t len) MUST_CHECK;
+/* Writes all bytes to an open file, without a sync. A failed write() leaves its errno. */
+enum status durable_write_all(int fd, const char *data, size_t len) MUST_CHECK;
 /* Appends the content of the file `name` in dir_fd to `out`. Returns ST_NOT_FOUND if the file does
  * not exist. Returns ST_CORRUPT if `out` grows beyond 1 MiB, because none of these files is that
  * large. */

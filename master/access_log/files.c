@@ -9,6 +9,8 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 
+#include "common/base/durable.h"
+
 enum { GENERATIONS = 4, NAME_SIZE = 64 };
 
 /* A directory that has vanished may have been on a disk that is no longer mounted. */
@@ -45,18 +47,6 @@ static bool rotate(int directory, const char *name)
     return true;
 }
 
-static bool write_all(int fd, const char *text, size_t len)
-{
-    while (len) {
-        ssize_t written = write(fd, text, len);
-        if (written <= 0)
-            return false;
-        text += written;
-        len -= (size_t)written;
-    }
-    return true;
-}
-
 /* Appends as many lines as fit within `limit`, or at least one to an empty file. Returns their
  * length, or -1 on failure. A power loss may have left an incomplete line, which is ended first. */
 static ssize_t fill(int fd, uint64_t limit, const char *lines, size_t len)
@@ -72,7 +62,8 @@ static ssize_t fill(int fd, uint64_t limit, const char *lines, size_t len)
         end = memchr(lines, '\n', len);
     if (!end)
         return 0;
-    if ((last == '\n' || write_all(fd, "\n", 1)) && write_all(fd, lines, (size_t)(end + 1 - lines)))
+    if ((last == '\n' || !durable_write_all(fd, "\n", 1)) &&
+        !durable_write_all(fd, lines, (size_t)(end + 1 - lines)))
         return end + 1 - lines;
     int error = errno;
     (void)!ftruncate(fd, info.st_size);
