@@ -1,4 +1,4 @@
-"""The S3 endpoint: uploads in parts, also where volumes and masters fail."""
+"""The S3 endpoint: multipart uploads, including failures of volumes and masters."""
 import os
 import shutil
 import unittest
