@@ -1,5 +1,6 @@
 """Checks that the data and command lines of earlier releases still work. They are built from git."""
 import os
+import socket
 import subprocess
 import unittest
 import zlib
@@ -17,6 +18,11 @@ VALUES = {**{"/k%02d" % n: b"value %d" % n for n in range(20)},
 ENABLED = b"<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>"
 
 
+def is_closed(port):
+    with socket.socket() as probe:
+        return probe.connect_ex(("127.0.0.1", port)) != 0
+
+
 class EveryRelease:
     """The tests that apply to every earlier release, which EARLIER names."""
 
@@ -32,9 +38,9 @@ class EveryRelease:
         start_together(store.volumes)
         store.master.start()
 
-    def old_store(self, kind=Shards, **options):
+    def old_store(self, kind=Shards, master_options=(), **options):
         store = self.new_store(kind, volumes=2, subvolumes=2, start=False,
-                               master_options=["--overwrite"], **options)
+                               master_options=["--overwrite", *master_options], **options)
         self.start(store, self.earlier)
         store.wait_master_ready()
         for key in "/k00", "/deleted", "/unlinked":
@@ -319,12 +325,15 @@ class FailoverUpgradeTest(VersionedUpgradeTest):
     @no_stalls
     def test_audit_position(self):
         """The audit resumes a minute after the start, so only `make soak` waits for that."""
-        store = self.old_store()
+        # The paused volume must not count as down, because the audit would skip it and finish.
+        store = self.old_store(master_options=["--voltimeout", "60s"])
         store.volumes[0].pause()
         self.expect(fetch("POST", store.url + "/admin/scrub"), 204)
-        poll("the audit runs", 20 * SLOW, lambda: store.admin("/admin/status")["audit"]["running"])
+        # "running" is already true while the pass is only requested.
+        poll("the pass begins", 20 * SLOW, lambda: store.admin("/admin/status")["audit"]["forced"])
         store.master.ask_to_end()
-        poll("the master stops", 20 * SLOW, lambda: "event=stopping" in store.master.log_text())
+        # The master closes its port and interrupts the audit in one step, later than it logs "stopping".
+        poll("the master closes its port", 20 * SLOW, lambda: is_closed(store.master.port))
         store.volumes[0].resume()
         store.master.stop()
         self.assertIn("event=interrupted", store.master.log_text())
