@@ -54,6 +54,7 @@
 #include "master/admin/admin.h"
 #include "master/buckets/any_versioned.h"
 #include "master/context.h"
+#include "master/http/request_log.h"
 #include "master/index/index.h"
 #include "master/index/trust.h"
 #include "master/shards/broadcast.h"
@@ -301,10 +302,12 @@ static void replace(struct join *join)
 /* Handles a volume that is already in the store, at the same address. */
 static void keep(struct join *join)
 {
-    if (requests_zoning(join))
+    if (requests_zoning(join)) {
         submit(join, join->name, "zoning-changed", decide_zoning);
-    else
-        join_finish(join, ST_OK, "the volume is already in the store");
+        return;
+    }
+    request_log_note_change(join->req, "unchanged", join->name);
+    join_finish(join, ST_OK, "the volume is already in the store");
 }
 
 /* If ?zone or ?weight contradicts the volume's own option, ends the request and returns true. */
@@ -523,6 +526,7 @@ static void finish_zoning(struct join *join)
     (void)zoning_weight_text(&facts.zoning, weight);
     log_event(LOG_INFO, "volumes", "volume=%s event=%s zone=\"%s\" weight=%s", join->name,
               join->event, zone, weight);
+    request_log_note_change(join->req, join->event, join->name);
     join_finish(join, ST_OK,
                 "the volume is now in %s%s, with the weight %s; run 'larder rebalance' to move "
                 "existing objects",
@@ -546,6 +550,7 @@ static void join_recorded(void *arg, enum status st)
         log_event(LOG_INFO, "volumes", "volume=%s event=%s address=%s%s%s", join->change.name,
                   join->event, join->address, join->old_address[0] ? " before=" : "",
                   join->old_address);
+        request_log_note_change(join->req, join->event, join->change.name);
         join->recorded_ms = loop_now_ms();
         join_settle(join);
     }

@@ -5,9 +5,12 @@ import re
 import signal
 import subprocess
 
-from access_logs import await_line
+from access_logs import await_line, lines
 from failover import FailoverTest, status
+from harness import fetch
 from lifecycles import PAST, rule
+from s3_stores import basic
+from supervised import Endpoint
 from timing import real_timeouts
 
 PAGE = pathlib.Path(__file__).parents[3] / "tools/manual/larder-access-log.7.md"
@@ -29,6 +32,8 @@ class WhoDeleted(FailoverTest):
             (member["address"] for member in status(machines[0]).get("cluster", {}).get("members", [])
              if member["role"] == "writer"), None))
         leader, follower, third = sorted(machines, key=lambda machine: address != machine.host + ":3000")
+        added = json.loads(leader.larder("key", "add", "reader", "--permissions", "read", "--json"))
+        reader = ("reader", added["secret_key"])
         self.fill(leader, {"/photos/cat.jpg": b"cat"})
         self.soon(lambda: follower.s3().delete("/photos/cat.jpg"), 204)
         self.soon(lambda: follower.request("DELETE", "/photos/0"), 204)
@@ -48,3 +53,15 @@ class WhoDeleted(FailoverTest):
                     lambda: " info lifecycle " in follower.output() + third.output())
         self.assertEqual(self.deletions(machines, "cat.jpg"), [("admin", client)] * 2)
         self.assertEqual(self.deletions(machines, "0"), [("admin", client)])
+
+        # Without a quorum, a deletion fails before its permission is checked.
+        self.soon(lambda: Endpoint(third.settings["s3"], reader).delete("/photos/2"), 403)
+        follower.stop(signal.SIGKILL)
+        third.until("writes fail", lambda: third.request("DELETE", "/photos/absent").status == 503)
+        log = third.home / "access-log"
+        for sender, file in ((reader, "other"), (third.account(), "changes")):
+            self.expect(fetch("DELETE", third.url + "/photos/native", None, basic(sender)), 503)
+            self.expect(Endpoint(third.settings["s3"], sender).delete("/photos/s3"), 503)
+            for name in ("native", "s3"):
+                await_line(log, file, access_key=sender[0], object=name, status=503)
+        self.assertNotIn("reader", [line["access_key"] for line in lines(log, "changes")])

@@ -15,6 +15,7 @@ from replicas import metric
 from s3 import delete_document, endpoint_of, with_endpoint
 from s3_stores import READER, ROOT, Guarded, basic, credentials
 from shards import ShardsTest
+from timing import no_stalls
 
 DROPPED = "larder_access_log_changes_dropped_total"
 
@@ -62,6 +63,9 @@ class AccessLog(LifecycleTest, ShardsTest):
         self.assertLess(fetch("POST", url + "/admin/drain?stop", volume.encode(), root).status, 300)
         self.assertRegex(logged("POST /admin/drain", access_key="root")["detail"], rf"^\S+ {volume}$")
         logged("POST /admin/repair", access_key="root")
+        for query, event in (("", "unchanged"), ("?weight=2", "zoning-changed")):
+            self.ok(fetch("POST", url + "/admin/add-volume" + query, volume.encode(), root))
+            logged("POST /admin/add-volume", access_key="root", detail=f"{event} {volume}")
 
         self.versioning()
         version = self.ok(self.s3.put(b + "/v", b"1")).headers["x-amz-version-id"]
@@ -151,6 +155,23 @@ class AccessLog(LifecycleTest, ShardsTest):
             self.ok(self.s3.post(self.b, delete_document(names), delete=""))
         self.assertGreater(metric(c.master, DROPPED), 1)
         self.ok(self.s3.put(self.b + "/served", b""))
+
+    @no_stalls
+    def test_a_copy_that_fails_after_its_early_200(self):
+        log, options = self.logging()
+        c = self.store(*options, volumes=1)
+        self.ok(self.s3.put(self.b + "/source", b"value"))
+        c.wait_idle()
+        c.volumes[0].pause()
+        with self.s3.begin("PUT", self.b + "/copy", None, {"x-amz-copy-source": self.b + "/source"}) as copy:
+            self.assertEqual(copy.head()[0], 200)
+            c.volumes[0].kill()
+            self.assertGreaterEqual(await_line(log, "", object="copy")["status"], 500)
+        self.assertNotIn("copy", [line["object"] for line in lines(log, "changes")])
+
+        added = c.new_volume().address
+        self.ok(fetch("POST", c.master.url + "/admin/add-volume", added.encode()))
+        await_line(log, "changes", operation="POST /admin/add-volume", detail="added " + added)
 
     def test_a_nearly_full_disk_is_left_alone(self):
         log, options = self.logging()

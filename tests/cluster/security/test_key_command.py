@@ -2,6 +2,8 @@
 import codecs
 import json
 import os
+import re
+import shlex
 import stat
 import subprocess
 import tempfile
@@ -148,6 +150,17 @@ class KeyCommandTest(unittest.TestCase):
         os.chown(self.file, 1, 2)
         self.key("add", "b")
         self.assertEqual((self.file.stat().st_uid, self.file.stat().st_gid), (1, 2))
+
+    def test_suggested_commands_name_the_same_store(self):
+        store = self.dir / "Ann's disk"
+        store.mkdir()
+        (store / "client.conf").write_text("master = http://127.0.0.1:1\naccounts = %s\n" % self.file)
+        for option, place in (("--store", store), ("--file", store / "other")):
+            notes = self.larder("key", "add", "app", "--bucket", "photos", option, place)[1]
+            command = shlex.split(re.search(r"'larder (key add admin .*)'\.", notes)[1])
+            self.assertEqual(command[-2:], [option, str(place)])
+            self.assertIn("Added 'admin'", self.larder(*command)[0])
+            self.assertEqual("--create --store " in notes, option == "--store")
 
     def test_ways_to_name_the_file(self):
         (self.dir / "client.conf").write_text("master = http://127.0.0.1:1\naccounts = %s\n" % self.file)

@@ -33,7 +33,7 @@ class NamesTest(ClusterTest):
                              first.address + ": the drain is canceled\n")
         self.assertEqual(self.tool(0, "drain", "--stop", first.address)[0], "the drain is canceled\n")
         self.assertEqual(self.tool(0, "drain", "--stop", host)[0].count("canceled"), 3)
-        unknown = "elsewhere", "", "/", os.path.dirname(directory), directory[:-1], "elsewhere:" + directory
+        unknown = "elsewhere", "/", os.path.dirname(directory), directory[:-1], "elsewhere:" + directory
         for name in unknown:
             self.assertIn(f"  {host}:{directory}  {first.address}\n",
                           self.tool(2, "remove-volume", "--lost", name)[1])
@@ -48,8 +48,16 @@ class NamesTest(ClusterTest):
             self.assertEqual(status, 1)
             self.assertRegex(screen, r"(?s)cannot be recreated.*\[y/N\].*nothing was changed")
         self.assertIn("is running", screen)
-        self.assertEqual(subprocess.run([BIN + "/larder", "-m", f"127.0.0.1:{free_port()}", "drain",
-                                         "store1:99999"], capture_output=True).returncode, 2)
+        # Without a master, only text that can name no volume is a usage error.
+        nobody = [BIN + "/larder", "-m", f"127.0.0.1:{free_port()}"]
+        for name in ("store1:99999", "", "./disk1", "http://store1", "store1"):
+            for command in ("drain", "remove-volume", "retire"):
+                done = subprocess.run([*nobody, command, name], capture_output=True, timeout=60 * SLOW)
+                self.assertEqual(done.returncode, 1 if name == "store1" else 2, done)
+        self.assertIn("full path of a directory", self.tool(2, "drain", "./disk1")[1])
+        refusal = self.tool(2, "rebalance", "--volumes", host)[1]
+        self.assertIn("Use HOST:PORT", refusal)
+        self.assertNotIn("drain", refusal)
         self.assertIn("will be lost", on_terminal(c, "remove-volume", "--lost", host, answer="n")[1])
         self.assertEqual(len(self.volumes()), 3)
         self.assertNotIn("draining", self.volumes())
@@ -64,7 +72,7 @@ class NamesTest(ClusterTest):
             console.shows("5 objects had too few replicas")
             self.assertNotIn("No object is waiting", console.text())
         by_name, by_address = (c.larder("verify", "--without", name) for name in (directory, first.address))
-        self.assertEqual(by_name.returncode, by_address.returncode)
+        self.assertEqual(by_name.returncode, by_address.returncode, (by_name, by_address))
         self.assertIn(b"5 keys", by_name.stdout)
         said, warned = self.tool(0, "remove-volume", "--lost", directory)
         self.assertIn("cannot be re-replicated", said)

@@ -127,7 +127,9 @@ static void refuse(struct search *search, const struct json *volumes, const char
     char name[VOLUME_NAME_MAX + 1];
     const char *listed = json_count(volumes) ? "The store has these volumes:" : "It has no volumes";
     if (search->is_ambiguous)
-        output_error("'%s' is ambiguous. It could mean these volumes:", options_redact(text));
+        output_error("'%s' is ambiguous. Name a volume by its HOST:PORT, or a machine by that "
+                     "HOST. It could mean these volumes:",
+                     options_redact(text));
     else if (*text == '/')
         output_error("no volume has reported the directory '%s'. %s", text, listed);
     else

@@ -53,6 +53,7 @@ struct key_command {
 
     const char *name;
     const char *path;           /* The credentials file, or NULL if there is none. */
+    const char *used_store;     /* The directory in --store or LARDER_STORE, if it is used. */
     struct client *client;      /* NULL if the command works on the file. */
     bool is_partial;            /* The file stands in for a store that has other machines. */
     struct account_text wanted; /* The parts that the options give. The others are empty. */
@@ -453,16 +454,41 @@ static bool print_account(struct key_command *key, const char *secret, const cha
     return ok;
 }
 
+/* Appends an option to a suggested command, so that a shell reads its value unchanged. */
+static void add_option(struct buf *command, const char *name, const char *value)
+{
+    if (!value || !*value)
+        return;
+    buf_addf(command, " %s ", name);
+    for (; *value; value++) {
+        if (strchr(" \t!\"#$&'()*;<>?[\\]^`{|}~", *value))
+            buf_addc(command, '\\');
+        buf_addc(command, *value);
+    }
+}
+
+static void note_missing_admin(const struct key_command *key)
+{
+    struct buf note = BUF_INIT;
+    buf_adds(&note, "No access key can administer the store yet. Add one with 'larder key add "
+                    "admin --permissions admin");
+    add_option(&note, "--store", key->used_store);
+    add_option(&note, "--file", key->file ? key->file : default_file);
+    buf_adds(&note, "'.");
+    output_note(buf_text(&note));
+    buf_free(&note);
+}
+
 static void note_missing_buckets(const struct key_command *key)
 {
     struct buf names = BUF_INIT, note = BUF_INIT;
     bool known = key->client && accounts_add_missing_buckets(key->client, &key->wanted, &names);
     if (names.len)
         buf_addf(&note, "These buckets do not exist yet: %s. ", names.data);
-    buf_adds(&note,
-             "This command creates no bucket. Create one with 'larder bucket NAME --create', "
-             "or with an S3 client ('aws s3 mb s3://NAME'). An access key with the write "
-             "permission may create its own buckets.");
+    buf_adds(&note, "This command creates no bucket. Create one with 'larder bucket NAME --create");
+    add_option(&note, "--store", key->used_store);
+    buf_adds(&note, "', or with an S3 client ('aws s3 mb s3://NAME'). An access key with the write "
+                    "permission may create its own buckets.");
     if (names.len || !known)
         output_note(buf_text(&note));
     buf_free(&names);
@@ -479,8 +505,7 @@ static void print_notes(const struct key_command *key)
                     "client needs an access key, on loopback too. 'larder server' uses its file "
                     "automatically; larder-master needs --credentials FILE and a restart.");
     if (is_whole && !key->before.accounts && !key->after.admins)
-        output_note("No access key can administer the store yet. Add one with 'larder key add "
-                    "admin --permissions admin'.");
+        note_missing_admin(key);
     if (key->buckets.count && !key->json)
         note_missing_buckets(key);
     const char *prefixes = buf_text(&key->wanted.prefixes);
@@ -702,6 +727,7 @@ static int choose_location(struct key_command *key, bool needs_store)
     const char *local = local_config_master();
     if (master && *master && !are_local(master))
         return connect_to(key, master);
+    key->used_store = store;
     if (local && (needs_store || !local_config_accounts()))
         return connect_to(key, local);
     if ((key->path = local_config_accounts()))

@@ -294,6 +294,16 @@ static bool is_listed(const struct option_list *volumes, const struct inventory_
     return false;
 }
 
+/* Prints an error for the first item that is not an address, such as a machine's name. */
+static bool are_addresses(const struct option_list *volumes)
+{
+    char name[VOLUME_NAME_MAX + 1];
+    for (size_t i = 0; i < volumes->count; i++)
+        if (!arguments_volume(volumes->items[i], name))
+            return false;
+    return true;
+}
+
 /* Returns whether --volumes, if given, lists every volume that is not being drained. A user who
  * omits a volume probably means to retire it. The store keeps using that volume until it is
  * drained, so retiring it after the rebalance would lose replicas. */
@@ -311,11 +321,13 @@ static bool volumes_agree(const struct rebalance *rebalance, struct client *clie
         const struct inventory_volume *volume = inventory_volume(volumes, i);
         if (strcmp(volume->state, "draining") == 0 || is_listed(&rebalance->volumes, volume))
             continue;
+        agree = false;
+        if (!are_addresses(&rebalance->volumes))
+            break; /* The user may have meant this volume, so do not suggest removing it. */
         output_error("%s is not in --volumes, but the store uses it, so nothing was moved. To "
                      "remove it, run 'larder drain %s' and then 'larder remove-volume %s'. To keep "
                      "it, add it to --volumes",
                      volume->name, volume->name, volume->name);
-        agree = false;
     }
     inventory_free(volumes);
     return agree;

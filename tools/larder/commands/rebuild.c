@@ -547,7 +547,7 @@ int rebuild_run(int argc, char **argv)
         {"db", 'd', OPTION_TEXT, &rebuild.db, 0, 0, NULL, "DIR",
          "directory of the index (required)"},
         {"volumes", 'v', OPTION_LIST, &rebuild.volumes, 0, 0, NULL, "HOST:PORT[/PATH],...",
-         "all volumes, by address or name (required without --join)"},
+         "the addresses of all volumes (required without --join)"},
         {"join", 0, OPTION_TEXT, &rebuild.join, 0, 0, NULL, "URL",
          "rebuild one shard; URL is a master of another shard"},
         {"shard", 0, OPTION_TEXT, &rebuild.shard, 0, 0, NULL, "NAME|ADDRESS",

@@ -508,21 +508,36 @@ static bool parse_zoning(struct change *change, const char *option, const char *
     return !problem;
 }
 
+/* Returns whether the text can be neither an address, nor a machine, nor a directory. */
+static bool is_malformed(const char *text)
+{
+    if (!volume_choice_is_machine(text))
+        return strstr(text, "://") && !volume_choice_is_address(text);
+    const char *colon = strchr(text, ':');
+    bool has_port = colon && !strchr(colon + 1, ':');
+    return has_port || !*text || strchr(text, '/');
+}
+
 /* Checks the form of the argument, before any request is sent. */
 static bool check_argument(const struct change *change)
 {
     char name[VOLUME_NAME_MAX + 1];
-    if (change->run == retire && !volume_choice_is_machine(change->argument)) {
+    const char *text = change->argument;
+    if (change->run == retire && (!volume_choice_is_machine(text) || is_malformed(text))) {
         output_error("'%s' is not a machine's name; 'larder status' lists them. For a single "
                      "volume, use 'larder drain' and 'larder remove-volume'",
-                     options_redact(change->argument));
+                     options_redact(text));
         return false;
     }
     /* A new volume can only be named by its address. */
-    bool is_new = change->run == add_volume && !change->replace && !change->zone && !change->weight;
-    const char *colon = strchr(change->argument, ':');
-    bool has_port = colon && !strchr(colon + 1, ':') && volume_choice_is_machine(change->argument);
-    return !(is_new || has_port) || arguments_volume(change->argument, name);
+    if (change->run == add_volume && !change->replace && !change->zone && !change->weight)
+        return arguments_volume(text, name);
+    if (!is_malformed(text))
+        return true;
+    output_error("'%s' is not a valid volume address: %s. Use HOST:PORT[/PATH], a machine's name, "
+                 "or the full path of a directory",
+                 options_redact(text), address_volume_name(text, strlen(text), name));
+    return false;
 }
 
 static int choose_and_run(struct change *change)
