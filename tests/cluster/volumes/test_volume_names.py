@@ -67,6 +67,7 @@ class NamesTest(ClusterTest):
             poll("it drains", 30 * SLOW, lambda: "draining" in self.volumes())
             self.tool(0, "drain", "--stop", directory)
 
+        c.wait_idle()  # The canceled drains have flagged keys, which `verify` would report for a while.
         first.kill()
         with Console(c) as console:
             console.shows("5 objects had too few replicas")
