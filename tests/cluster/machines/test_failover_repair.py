@@ -81,7 +81,7 @@ class OneMachine(FailoverTest):
         self.await_cluster(*machines)
         first.stop()
         wipe(first / "a")
-        self.assert_refused(first, ["a", "b"], "use --without instead")
+        self.assert_refused(first, ["a", "b", "--setup-only"], "use --without instead")
         first.start("b", "--without", "a")
         self.await_cluster(*machines)
         self.assert_serves(first)

@@ -124,9 +124,9 @@ class DisksTest(ServerTest):
             (store / "b/members.json").write_text(text)
             self.assert_refused(store, "abc", message)
         wipe(store / "b")
-        self.assert_refused(store, "abc", "but it is empty")
+        self.assert_refused(store, [*"abc", "--setup-only"], "but it is empty")
         (store / "b").rmdir()
-        self.assert_refused(store, "abc", "but it does not exist")
+        self.assert_refused(store, [*"abc", "--setup-only"], "but it does not exist")
         store.run(*"ac", "--replace", "b", "--setup-only")
         self.assert_refused(store, [*"abc", "copy"], "has been replaced or forgotten")
 
@@ -162,6 +162,7 @@ class FileSystemsTest(NetworkTest):
 
         self.inside(store, "rm", store / "b/filler")
         self.inside(store, "mount", "-o", "remount,ro", store / "c")
-        self.assertIn("name it in --without", store.run(*args, status=1))
-        store.start(*args, "--without", "c")
+        self.assertIn(f"{store / 'c'} is read-only", store.start(*args))
         self.assert_readable(store, stored | self.fill(store, objects(2, "/later/")))
+        self.inside(store, "mount", "-o", "remount,rw", store / "c")
+        self.assertEqual(store.await_banner(2).count("MISSING"), 1)

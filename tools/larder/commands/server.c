@@ -87,10 +87,12 @@ static bool apply_settings(struct machine *machine)
 
 static bool check_rebuild(const struct machine *machine)
 {
-    if (!machine->members->needs_rebuild || !machine->options->without.count)
+    const struct disk *missing = directories_first_missing(machine->members);
+    if (!machine->members->needs_rebuild || (!missing && !machine->options->without.count))
         return true;
-    output_error("the index must be rebuilt, which needs all other disks. Mount the disk that "
-                 "--without names, or give it up with --forget");
+    output_error("the index must be rebuilt, which needs all other disks. Mount the disk %s%s, or "
+                 "give it up with --forget",
+                 missing ? "of " : "that --without names", missing ? missing->path : "");
     return false;
 }
 
@@ -238,7 +240,10 @@ static bool check_failover(int argc, char **argv)
 static const char summary[] =
     "Runs a whole store on this machine: the master, one volume server for each DIR, the S3\n"
     "endpoint and the console. Put each DIR on a disk of its own. The store keeps one replica\n"
-    "per disk, up to three. To add a disk, start it again with one more DIR.\n\n"
+    "per disk, up to three. To add a disk, start it again with one more DIR. If a disk is "
+    "missing,\n"
+    "the machine starts without it, unless it holds the only index, and uses it when it "
+    "appears.\n\n"
     "On loopback, a new store is open to all users of the machine. With --listen 0.0.0.0, it\n"
     "creates credentials, TLS certificates and a token, with which other machines can add their\n"
     "disks. From three machines on, if etcd is installed, every machine serves clients, and any\n"
@@ -260,7 +265,7 @@ int server_run(int argc, char **argv)
          "add the directories to the store that made this token"},
         {"replace", 0, OPTION_LIST, &o.replace, 0, 0, NULL, "DIR",
          "refill this empty directory in place of a lost disk"},
-        {"without", 0, OPTION_LIST, &o.without, 0, 0, NULL, "DIR", "run without this disk for now"},
+        {"without", 0, OPTION_LIST, &o.without, 0, 0, NULL, "DIR", "do not use this disk"},
         {"forget", 0, OPTION_LIST, &o.forget, 0, 0, NULL, "DIR", "give up this disk for good"},
         {"state-file", 0, OPTION_TEXT, &o.state_file, 0, 0, NULL, "FILE",
          "create this file with the store, and no new store while it exists"},

@@ -219,6 +219,12 @@ bool addresses_check_ports(struct machine *machine)
     for (size_t i = 0; i < members->disk_count; i++)
         if (!check_name(machine, &members->disks[i]))
             return false;
+    const struct disk *missing = role_missing_home(members);
+    if (missing) {
+        char why[FILE_PATH_SIZE];
+        (void)snprintf(why, sizeof why, "the disk of %s is missing", missing->path);
+        copy_reason(machine->no_master, why);
+    }
     char *no_master = role_of(members) == ROLE_VOLUMES ? machine->no_master : NULL;
     if (!no_master)
         count += list_master_ports(machine, NULL, uses);

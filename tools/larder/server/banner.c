@@ -70,6 +70,17 @@ static void say_state(const struct machine *machine, const struct json *status, 
             members->fixed_replicas ? "" : " Add directories on other disks to keep more.");
 }
 
+static void say_missing(const struct membership *members)
+{
+    for (size_t i = 0; i < members->disk_count; i++)
+        if (members->disks[i].missing)
+            say("WARNING: A disk is missing: %s %s. Mount it, and larder uses it again, or see "
+                "larder-disks(7), 'Replace a disk'.\n",
+                members->disks[i].path, members->disks[i].missing);
+    if (role_missing_home(members))
+        say("Until then, this machine runs only the volume servers of its other disks.\n");
+}
+
 static void say_disks(const struct machine *machine)
 {
     bool shared = false;
@@ -77,7 +88,9 @@ static void say_disks(const struct machine *machine)
         const struct disk *disk = &machine->members->disks[i];
         say("  Disk        %s (port %u%s%s)\n", disk->path, addresses_port(machine, disk),
             disk->has_index ? ", holds the index" : "",
-            directories_uses(disk) ? "" : ", NOT IN USE because of --without");
+            directories_uses(disk) ? ""
+            : disk->missing        ? ", MISSING"
+                                   : ", NOT IN USE because of --without");
         shared = shared || (directories_uses(disk) && programs_sharing_count(machine, disk) > 1);
     }
     if (shared)
@@ -141,6 +154,7 @@ static void say_examples(const struct machine *machine)
 void banner_print(const struct machine *machine, const struct json *status, bool disks_up)
 {
     say_state(machine, status, disks_up);
+    say_missing(machine->members);
     own_address_advise(machine);
     say("\n  Native API  %s%s\n", url_scheme(), machine->master);
     if (role_of(machine->members) != ROLE_VOLUMES) {
@@ -148,7 +162,8 @@ void banner_print(const struct machine *machine, const struct json *status, bool
         say_service(machine, "Console", machine->options->console_port);
     }
     say_disks(machine);
-    if (!machine->members->joined || role_of(machine->members) != ROLE_VOLUMES)
+    if (machine->members->joined ? role_of(machine->members) != ROLE_VOLUMES
+                                 : !role_missing_home(machine->members))
         say_security(machine);
     say_examples(machine);
     (void)!output_flush();

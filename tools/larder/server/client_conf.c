@@ -11,6 +11,7 @@
 #include "tools/larder/server/directories.h"
 #include "tools/larder/server/files.h"
 #include "tools/larder/server/role.h"
+#include "tools/larder/server/security.h"
 #include "tools/larder/server/shared_options.h"
 
 /* A file in DIR/security is replaced by the copy on `disk`, so that the command works as long as
@@ -20,7 +21,7 @@ static void add_file(const struct machine *machine, const struct disk *disk, con
 {
     const struct disk *home = directories_home(machine);
     char prefix[FILE_PATH_SIZE];
-    int len = snprintf(prefix, sizeof prefix, "%s/security/", home->path);
+    int len = snprintf(prefix, sizeof prefix, "%s/%s/", home->path, security_directory(machine));
     if (disk != home && strncmp(path, prefix, (size_t)len) == 0)
         buf_addf(text, "%s = \"%s/security-copy/%s\"\n", name, disk->path, path + len);
     else if (*path)
@@ -55,7 +56,8 @@ static void add_accounts(const struct machine *machine, struct buf *text)
     if (*given)
         buf_addf(text, "accounts = \"%s\"\n", given);
     else
-        buf_addf(text, "accounts = \"%s/security/credentials\"\n", directories_home(machine)->path);
+        buf_addf(text, "accounts = \"%s/%s/credentials\"\n", directories_home(machine)->path,
+                 security_directory(machine));
 }
 
 void client_conf_write(const struct machine *machine)

@@ -193,8 +193,27 @@ static bool replace_disk(struct matching *matching, struct disk *disk, struct in
     return new_id(disk->id);
 }
 
-/* Handles an empty directory at the path of a missing disk. A disk that was never initialized has
- * lost nothing: the start that added it was interrupted. */
+/* An operator who prepares the machine or takes over the store is there to decide about the disk.
+ */
+static bool run_without(struct matching *matching, struct disk *disk, struct inspected *dir)
+{
+    const struct server_options *options = matching->options;
+    bool is_needed = is_indispensable(matching->members, disk);
+    if (is_needed || options->setup_only || options->sole_master) {
+        output_error("%s is a disk of this store%s, but it %s. If the disk is not mounted, mount "
+                     "it. If you have put in a new disk, add '--replace %s' to refill it from the "
+                     "others.%s",
+                     dir->path, is_needed ? " and holds its only index" : "", dir->missing,
+                     dir->path, suggest_without(matching->members, disk));
+        return false;
+    }
+    matching->found[disk - matching->members->disks] = dir->matched = true;
+    disk->missing = dir->missing;
+    return true;
+}
+
+/* Handles a directory without a record at the path of a known disk. A disk that was never
+ * initialized has lost nothing: the start that added it was interrupted. */
 static bool match_same_path(struct matching *matching, struct inspected *dir)
 {
     struct disk *disk = find_missing(matching, dir->path);
@@ -204,13 +223,7 @@ static bool match_same_path(struct matching *matching, struct inspected *dir)
         assign(matching, disk, dir);
         return true;
     }
-    if (dir->replace)
-        return replace_disk(matching, disk, dir);
-    output_error("%s is a disk of this store, but it %s. If the disk is not mounted, mount it. If "
-                 "you have put in a new disk, add '--replace %s' to refill it from the others.%s",
-                 dir->path, dir->fd < 0 ? "does not exist" : "is empty", dir->path,
-                 suggest_without(matching->members, disk));
-    return false;
+    return dir->replace ? replace_disk(matching, disk, dir) : run_without(matching, disk, dir);
 }
 
 /* Handles --replace with a directory at a new path. */
@@ -224,9 +237,20 @@ static bool match_replacement(struct matching *matching, struct inspected *dir)
     return disk && replace_disk(matching, disk, dir);
 }
 
+/* A missing disk would keep a record that lacks the new one. If only that record were found later,
+ * the new disk's empty mount point would be added again. */
 static bool add_disk(struct matching *matching, struct inspected *dir)
 {
     struct membership *members = matching->members;
+    const struct disk *missing = directories_first_missing(members);
+    if (missing) {
+        output_error("cannot add %s while the disk of %s is missing. Mount or replace that disk "
+                     "first, or name it in --without",
+                     dir->path, missing->path);
+        return false;
+    }
+    if (dir->missing && !inspection_check_new(dir)) /* Its former disk has moved to another path. */
+        return false;
     if (members->disk_count == DISKS_MAX) {
         output_error("there are too many disks; the limit is %d per machine", DISKS_MAX);
         return false;
@@ -386,7 +410,8 @@ bool directories_initialize(struct machine *machine)
     struct membership *members = machine->members;
     for (size_t i = 0; i < members->disk_count; i++) {
         struct disk *disk = &members->disks[i];
-        if (disk->fd < 0 && !inspection_is_listed(&machine->options->without, disk->path) &&
+        if (disk->fd < 0 && !disk->missing &&
+            !inspection_is_listed(&machine->options->without, disk->path) &&
             (!create_directory(disk->path) || (disk->fd = inspection_open(disk->path)) < 0))
             return false;
         if (disk->fd >= 0 && !disk->initialized && access(disk->path, W_OK)) {
@@ -430,6 +455,14 @@ void directories_close(struct machine *machine)
     membership_free(machine->members);
     machine->members = NULL;
     buf_free(&machine->saved);
+}
+
+const struct disk *directories_first_missing(const struct membership *members)
+{
+    for (size_t i = 0; i < members->disk_count; i++)
+        if (members->disks[i].missing)
+            return &members->disks[i];
+    return NULL;
 }
 
 const struct disk *directories_home(const struct machine *machine)

@@ -1,7 +1,7 @@
 /*
  * Decides what each directory on the command line is: a known disk, a new one, or the replacement
- * for a lost one. A known disk that is empty or absent may merely be unmounted, so the start fails
- * unless the operator has said what to do about it.
+ * for a lost one. A known disk that is empty or absent may merely be unmounted, so it is left
+ * alone. The machine runs without such a *missing* disk, unless it holds a sole master's index.
  */
 #ifndef LARDER_TOOLS_DIRECTORIES_H
 #define LARDER_TOOLS_DIRECTORIES_H
@@ -28,13 +28,16 @@ bool directories_save(struct machine *machine);
 void directories_keep_index_here(struct machine *machine);
 void directories_close(struct machine *machine);
 
-/* Returns whether this run uses the disk, which is false for one that --without names. It is valid
- * after directories_initialize(). */
+/* Returns whether this run uses the disk, which is false for one that is missing or that
+ * --without names. It is valid after directories_initialize(). */
 static inline bool directories_uses(const struct disk *disk)
 {
     return disk->fd >= 0;
 }
-/* Returns the disk that holds DIR/security: the one with the index, or else the first in use. */
+/* Returns NULL if no disk is missing. */
+const struct disk *directories_first_missing(const struct membership *members);
+/* Returns the disk that holds DIR/security: the one with the index, or else the first in use. If
+ * that is missing (role_missing_home()), the first in use stands in, with its DIR/security-copy. */
 const struct disk *directories_home(const struct machine *machine);
 
 #endif

@@ -56,8 +56,10 @@ void divergence_check(struct machine *machine)
     struct membership *members = machine->members;
     const struct disk *home = directories_home(machine);
     struct buf path = BUF_INIT;
-    bool follows_log = role_of(members) == ROLE_MEMBER && members->roster->mode == ROSTER_CLUSTER &&
-                       members->index_log == members->roster->log;
+    /* The role is no guide, because a machine whose disk has just returned has yet to resume it. */
+    bool follows_log = members->roster && members->roster->mode == ROSTER_CLUSTER &&
+                       roster_find(members->roster, members->machine) &&
+                       !role_missing_home(members) && members->index_log == members->roster->log;
     if (follows_log && files_exist(home, INDEX_EVIDENCE) && describe_index(home, &path) &&
         leader_lacks(machine, buf_text(&path))) {
         output_error("this machine has changes that the store lacks, because the other machines "

@@ -9,10 +9,12 @@
 #include <string.h>
 #include <sys/file.h>
 #include <sys/stat.h>
+#include <time.h>
 #include <unistd.h>
 
 #include "tools/larder/server/files.h"
 #include "tools/larder/server/mounts.h"
+#include "tools/larder/server/probe.h"
 #include "tools/larder/terminal/output.h"
 
 bool inspection_is_listed(const struct option_list *list, const char *path)
@@ -45,12 +47,13 @@ static bool check_no_range(const char *typed, const char *path)
     return false;
 }
 
-/* A directory that is named twice is added once, because --replace usually repeats an argument. */
+/* A directory that is named twice is added once, because --replace usually repeats an argument.
+ * `error` is the result of its probe. Resolving the links on a disk that hangs would hang too. */
 static bool add_path(struct inspection *inspection, const struct server_options *options,
-                     const char *typed, bool replace)
+                     const char *typed, bool replace, int error)
 {
     char path[DISK_PATH_SIZE];
-    if (!files_absolute(typed, true, path))
+    if (!files_absolute(typed, error != ETIMEDOUT, path))
         return false;
     if (inspection_is_listed(&options->forget, path)) {
         output_error("--forget %s: the directory is still listed. Remove it from the command line "
@@ -82,9 +85,41 @@ static bool add_path(struct inspection *inspection, const struct server_options 
         return false;
     }
     struct inspected *dir = &inspection->dirs[inspection->count++];
-    *dir = (struct inspected){.fd = -1, .replace = replace};
+    *dir = (struct inspected){.fd = -1, .error = error, .replace = replace};
     memcpy(dir->path, path, sizeof dir->path);
     return true;
+}
+
+static bool is_left_out(const struct server_options *options, const char *typed)
+{
+    for (size_t i = 0; i < options->without.count; i++)
+        if (strcmp(options->without.items[i], typed) == 0)
+            return true;
+    return false;
+}
+
+/* The probes run at the same time, so that several disks that hang cost one timeout. */
+static bool add_paths(struct inspection *inspection, const struct server_options *options,
+                      const struct option_list *list, bool replace)
+{
+    enum { POLL_NS = 1000 * 1000 };
+    struct probe *probes = calloc(list->count + 1, sizeof *probes);
+    if (!probes) {
+        output_error("out of memory");
+        return false;
+    }
+    for (size_t i = 0; i < list->count && i < DISKS_MAX; i++)
+        if (!is_left_out(options, list->items[i]))
+            probe_start(&probes[i], list->items[i]);
+    bool ok = true;
+    for (size_t i = 0; i < list->count; i++) {
+        while (!probe_poll(&probes[i]))
+            (void)nanosleep(&(struct timespec){.tv_nsec = POLL_NS}, NULL);
+        probe_cancel(&probes[i]);
+        ok = ok && add_path(inspection, options, list->items[i], replace, probes[i].error);
+    }
+    free(probes);
+    return ok;
 }
 
 /* --- Examining a directory --- */
@@ -113,32 +148,41 @@ static bool is_ignored(const char *name)
            !strcmp(name, RECORD_FILE ".new");
 }
 
-static bool check_empty(const struct inspected *dir)
+/* Sets errno to 0 unless the directory cannot be listed. */
+static bool is_empty(const struct inspected *dir)
 {
     DIR *listing = opendir(dir->path);
     const struct dirent *entry = NULL;
-    if (!listing) {
-        output_file_error("cannot list", dir->path, strerror(errno));
+    if (!listing)
         return false;
-    }
     while ((entry = readdir(listing)) && is_ignored(entry->d_name)) {
     }
-    if (entry && faccessat(dir->fd, ".larder/id", F_OK, 0) == 0)
+    bool empty = !entry;
+    (void)closedir(listing);
+    errno = 0;
+    return empty;
+}
+
+static bool check_empty(const struct inspected *dir)
+{
+    if (is_empty(dir))
+        return true;
+    if (errno)
+        output_file_error("cannot list", dir->path, strerror(errno));
+    else if (faccessat(dir->fd, ".larder/id", F_OK, 0) == 0)
         output_error("%s belongs to a separately started larder-volume. Keep running it with "
                      "larder-volume, or give 'larder server' an empty directory",
                      dir->path);
-    else if (entry && faccessat(dir->fd, "volume/.larder/id", F_OK, 0) == 0)
+    else if (faccessat(dir->fd, "volume/.larder/id", F_OK, 0) == 0)
         output_error("%s holds a volume, but no " RECORD_FILE ". If the store was started with "
                      "larder-master and larder-volume, keep using those. Otherwise, restore the "
                      "file, or empty the directory and refill it from other disks with --replace",
                      dir->path);
-    else if (entry)
+    else
         output_error("%s is not empty, and is not part of a store. Give an empty directory, such "
                      "as %s/larder",
                      dir->path, dir->path);
-    bool empty = !entry;
-    (void)closedir(listing);
-    return empty;
+    return false;
 }
 
 /* Files that root created here could not be used by the store's usual user afterwards. */
@@ -178,7 +222,10 @@ static bool add_record(struct inspection *inspection, const struct inspected *di
 
 static bool examine(struct inspection *inspection, struct inspected *dir)
 {
-    if (access(dir->path, F_OK) && errno == ENOENT)
+    char point[DISK_PATH_SIZE];
+    /* The bare mount point is often closed to everyone but root. */
+    if (probe_is_disk_failure(dir->error) || (access(dir->path, F_OK) && errno == ENOENT) ||
+        (dir->error == EACCES && mounts_find_missing(dir->path, point)))
         return true;
     dir->fd = inspection_open(dir->path);
     if (dir->fd < 0)
@@ -190,7 +237,7 @@ static bool examine(struct inspection *inspection, struct inspected *dir)
         st ? NULL : membership_parse(buf_text(&text), text.len, dir->id, &why);
     buf_free(&text);
     if (st == ST_NOT_FOUND)
-        return check_empty(dir);
+        return true;
     if (!record)
         output_error("cannot read %s/" RECORD_FILE ": %s. If the store has other disks, you can "
                      "start it with '--without %s'",
@@ -199,7 +246,7 @@ static bool examine(struct inspection *inspection, struct inspected *dir)
 }
 
 /* A store that is already below a bare mount point still starts. */
-static bool check_mounted(const struct inspection *inspection, const struct inspected *dir)
+static bool check_mounted(const struct inspected *dir)
 {
     char point[DISK_PATH_SIZE];
     if (!mounts_find_missing(dir->path, point))
@@ -210,10 +257,52 @@ static bool check_mounted(const struct inspection *inspection, const struct insp
                      point, dir->path);
     else
         output_error("cannot use %s, because %s is in /etc/fstab, but is not mounted. Mount it, or "
-                     "remove its line from /etc/fstab%s",
-                     dir->path, point,
-                     inspection->newest ? ". To run without that disk for now, use --without" : "");
+                     "remove its line from /etc/fstab",
+                     dir->path, point);
     return dir->id[0];
+}
+
+/* --- Directories without a record --- */
+
+static bool has_had_disk(const struct membership *record, const char *path)
+{
+    for (size_t i = 0; record && i < record->disk_count; i++)
+        if (record->disks[i].initialized && strcmp(record->disks[i].path, path) == 0)
+            return true;
+    return false;
+}
+
+static const char *describe_missing(const struct inspected *dir)
+{
+    char point[DISK_PATH_SIZE];
+    if (probe_is_disk_failure(dir->error))
+        return dir->error == ETIMEDOUT ? "does not respond"
+               : dir->error == EROFS   ? "is read-only"
+                                       : "gives I/O errors";
+    if (mounts_find_missing(dir->path, point))
+        return "is not mounted";
+    if (dir->fd < 0)
+        return "does not exist";
+    return is_empty(dir) ? "is empty" : "has no " RECORD_FILE;
+}
+
+bool inspection_check_new(const struct inspected *dir)
+{
+    if (!probe_is_disk_failure(dir->error))
+        return (dir->fd < 0 || check_empty(dir)) && check_mounted(dir);
+    output_error("cannot use %s, because it %s. Check the disk, and mount it again", dir->path,
+                 describe_missing(dir));
+    return false;
+}
+
+static bool check_usable(const struct inspection *inspection, struct inspected *dir)
+{
+    if (dir->id[0])
+        return check_mounted(dir);
+    if (dir->replace || !has_had_disk(inspection->newest, dir->path))
+        return inspection_check_new(dir);
+    dir->missing = describe_missing(dir);
+    return true;
 }
 
 struct inspection *inspection_run(const struct server_options *options)
@@ -223,11 +312,8 @@ struct inspection *inspection_run(const struct server_options *options)
         output_error("out of memory");
         return NULL;
     }
-    bool ok = true;
-    for (size_t i = 0; i < options->dirs.count && ok; i++)
-        ok = add_path(inspection, options, options->dirs.items[i], false);
-    for (size_t i = 0; i < options->replace.count && ok; i++)
-        ok = add_path(inspection, options, options->replace.items[i], true);
+    bool ok = add_paths(inspection, options, &options->dirs, false) &&
+              add_paths(inspection, options, &options->replace, true);
     if (ok && !inspection->count) {
         output_error("--without leaves no directory to use");
         ok = false;
@@ -235,7 +321,7 @@ struct inspection *inspection_run(const struct server_options *options)
     for (size_t i = 0; i < inspection->count && ok; i++)
         ok = examine(inspection, &inspection->dirs[i]);
     for (size_t i = 0; i < inspection->count && ok; i++)
-        ok = check_mounted(inspection, &inspection->dirs[i]);
+        ok = check_usable(inspection, &inspection->dirs[i]);
     if (ok)
         return inspection;
     inspection_free(inspection);

@@ -16,8 +16,10 @@ struct inspected {
     char path[DISK_PATH_SIZE];
     int fd; /* The open and locked directory, or -1 if it does not exist or was handed on. */
     char id[IDENTITY_SIZE + 1]; /* The ID in its record, or "" if the directory is empty. */
-    bool replace;               /* --replace names it. */
-    bool matched;               /* directories.c has assigned it to a disk. */
+    int error;                  /* The result of its probe (probe.h). */
+    const char *missing; /* Why the disk that the record has at this path is not there, or NULL. */
+    bool replace;        /* --replace names it. */
+    bool matched;        /* directories.c has assigned it to a disk. */
 };
 
 struct inspection {
@@ -33,6 +35,9 @@ struct inspection *inspection_run(const struct server_options *options) MUST_CHE
 /* Frees the inspection, and closes the descriptors and frees the record that are still in it. */
 void inspection_free(struct inspection *inspection);
 
+/* Checks that a directory without a record is fit to become a disk. inspection_run() has done that,
+ * unless the directory is `missing`. */
+bool inspection_check_new(const struct inspected *dir) MUST_CHECK;
 /* Opens and locks a directory that exists. Returns -1 after printing an error. */
 int inspection_open(const char *path) MUST_CHECK;
 /* Returns whether one of the paths that the user typed in `list` is the absolute path `path`. */

@@ -14,6 +14,7 @@
  * 5. supervisor.c runs the parts, with the command lines from programs.c. Meanwhile, monitor.c
  *    keeps the record and the master's list of volumes in agreement, and roster_client.c follows
  *    the roster. planner.c decides on failover, and services.c carries that out.
+ *    disk_watch.c has the machine start again when a missing disk appears.
  *    rejoin.c brings the machine back if the store has continued without it.
  *    provisions.c creates the *provisions*: the root access key and the buckets that were given.
  *
@@ -92,7 +93,7 @@ struct machine {
     unsigned port;                    /* Its port. */
     char master[VOLUME_NAME_MAX + 1]; /* The master to which requests go (role.h). */
     bool is_exposed;                  /* The servers listen beyond loopback. */
-    /* Why the ports for a master, or for etcd, cannot be used. They are "" if they can. */
+    /* Why a master, or etcd, cannot run here, such as a port that is in use. Otherwise "". */
     char no_master[ROSTER_REASON_SIZE], no_etcd[ROSTER_REASON_SIZE];
     struct etcd_program etcd;
 

@@ -37,6 +37,9 @@ struct disk {
     bool replaces; /* The master has yet to accept this volume in place of a lost one. */
     /* The open and locked directory, or -1 if this run does not use it. This is not stored. */
     int fd;
+    /* Why this run has started without the disk, as in "is empty", or NULL. It is NULL for a disk
+     * that --without names. This is not stored. */
+    const char *missing;
 };
 
 /* A volume of the store, on any machine. */

@@ -4,9 +4,23 @@
 #include <stdio.h>
 #include <string.h>
 
+const struct disk *role_missing_home(const struct membership *members)
+{
+    const struct disk *home = NULL;
+    for (size_t i = 0; i < members->disk_count; i++) {
+        const struct disk *disk = &members->disks[i];
+        bool is_left_out = disk->initialized && disk->fd < 0 && !disk->missing;
+        if (disk->has_index || (!home && !is_left_out))
+            home = disk;
+    }
+    return home && home->missing ? home : NULL;
+}
+
 enum role role_of(const struct membership *members)
 {
     const struct roster *roster = members->roster;
+    if (role_missing_home(members))
+        return ROLE_VOLUMES;
     if (!roster)
         return members->joined ? ROLE_VOLUMES : ROLE_SOLE;
     const struct roster_machine *self = roster_find(roster, members->machine);

@@ -17,6 +17,9 @@ enum role {
     ROLE_VOLUMES /* It runs only volume servers. */
 };
 
+/* Returns the disk with the index and DIR/security if it is missing, and otherwise NULL. The
+ * machine then runs only volume servers, whatever the roster says. */
+const struct disk *role_missing_home(const struct membership *members);
 enum role role_of(const struct membership *members) MUST_CHECK;
 /* Returns the roster's `log` if this machine runs a master of a cluster, and otherwise 0. */
 uint64_t role_cluster_log(const struct membership *members) MUST_CHECK;

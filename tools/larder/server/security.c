@@ -42,14 +42,19 @@ static const struct {
 
 enum { SECRET_BYTES = 32, SECRET_KEY_BYTES = 20 };
 
+static const char *name_of(const struct machine *machine, enum file file)
+{
+    return role_missing_home(machine->members) ? files[file].copy : files[file].name;
+}
+
 static bool exists(const struct machine *machine, enum file file)
 {
-    return files_exist(directories_home(machine), files[file].name);
+    return files_exist(directories_home(machine), name_of(machine, file));
 }
 
 static bool store(const struct machine *machine, enum file file, const struct buf *content)
 {
-    return files_write(directories_home(machine), files[file].name, content,
+    return files_write(directories_home(machine), name_of(machine, file), content,
                        file == CA ? FILE_PUBLIC : FILE_PRIVATE);
 }
 
@@ -61,7 +66,7 @@ static void set_path(const struct machine *machine, char path[FILE_PATH_SIZE], c
         (void)snprintf(path, FILE_PATH_SIZE, "%s", given);
     else
         (void)snprintf(path, FILE_PATH_SIZE, "%s/%s", directories_home(machine)->path,
-                       files[file].name);
+                       name_of(machine, file));
 }
 
 static bool read_path(const char *path, struct buf *content)
@@ -110,7 +115,7 @@ static void copy_if_changed(struct machine *machine, enum file file)
     char path[FILE_PATH_SIZE];
     struct buf content = BUF_INIT;
     set_path(machine, path, "", file);
-    if (!files_read(home, files[file].name, &content) ||
+    if (!files_read(home, name_of(machine, file), &content) ||
         buf_equal(&content, &machine->copied[file]) || file_writers_exist(path)) {
         buf_free(&content);
         return;
@@ -212,7 +217,7 @@ static bool issue_certificate(const struct machine *machine)
     struct buf pem = BUF_INIT, hosts = BUF_INIT;
     buf_adds(&hosts, machine->members->host);
     add_shared_hosts(machine, &hosts);
-    bool ok = files_read(directories_home(machine), files[SERVER_CERT].name, &pem) &&
+    bool ok = files_read(directories_home(machine), name_of(machine, SERVER_CERT), &pem) &&
               certificates_are_fresh(&pem) && covers_all(&pem, buf_text(&hosts)) &&
               certificates_signed_by(&pem, &token->ca);
     if (!ok) {
@@ -423,8 +428,16 @@ static bool has_had_token(const struct machine *machine)
 bool security_prepare(struct machine *machine)
 {
     struct membership *members = machine->members;
+    const struct disk *missing = role_missing_home(members);
+    /* Without the copies, a new secret and a new CA would be created. */
+    if (missing && !has_had_token(machine)) {
+        output_error("%s %s, and no other disk has a copy of its security/. Mount that disk",
+                     missing->path, missing->missing);
+        return false;
+    }
     /* `larder key add` needs the directory. If it cannot be created, later writes report that. */
-    (void)!durable_mkdir(directories_home(machine)->fd, "security");
+    if (!missing)
+        (void)!durable_mkdir(directories_home(machine)->fd, "security");
     bool ok = true;
     for (enum file file = CREDENTIALS; file <= CA_KEY && ok; file++)
         ok = restore(machine, file);
@@ -467,6 +480,11 @@ void security_refresh(struct machine *machine)
     for (enum file file = CREDENTIALS; file <= TOKEN; file++)
         if (file != SERVER_CERT)
             copy_if_changed(machine, file);
+}
+
+const char *security_directory(const struct machine *machine)
+{
+    return role_missing_home(machine->members) ? "security-copy" : "security";
 }
 
 void security_free(struct machine *machine)

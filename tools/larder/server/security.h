@@ -1,7 +1,8 @@
 /*
  * Manages the files in DIR/security: the credentials, the cluster secret, the certificates and the
  * join token. They are in one directory of each machine, and its other directories keep copies in
- * DIR/security-copy, so that losing a disk does not lock anyone out.
+ * DIR/security-copy, so that losing a disk does not lock anyone out. While that directory
+ * is missing, the machine uses the copies where they are, and issues its certificate next to them.
  */
 #ifndef LARDER_TOOLS_SECURITY_H
 #define LARDER_TOOLS_SECURITY_H
@@ -29,6 +30,8 @@ bool security_renew(struct machine *machine) MUST_CHECK;
 void security_follow_names(struct machine *machine);
 /* Returns whether a credentials file has appeared in a store that is running without one. */
 bool security_is_requested(const struct machine *machine) MUST_CHECK;
+/* Returns the name of the directory whose files are in use, in directories_home(). */
+const char *security_directory(const struct machine *machine);
 void security_free(struct machine *machine);
 
 #endif

@@ -240,7 +240,8 @@ bool services_apply(struct services *services)
         (void)!parts_stop_one(services->parts, PART_CONSOLE);
         (void)!parts_stop_one(services->parts, PART_MASTER);
     }
-    keep_etcd(services);
+    if (!role_missing_home(machine->members))
+        keep_etcd(services);
     keep_volumes(services);
     bool is_starting = has_master && keep_master(services);
     if (has_master && !is_starting)

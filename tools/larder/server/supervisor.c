@@ -19,6 +19,7 @@
 #include "tools/larder/server/addresses.h"
 #include "tools/larder/server/banner.h"
 #include "tools/larder/server/directories.h"
+#include "tools/larder/server/disk_watch.h"
 #include "tools/larder/server/divergence.h"
 #include "tools/larder/server/etcd_program.h"
 #include "tools/larder/server/failover.h"
@@ -54,6 +55,7 @@ struct supervisor {
     struct parts *parts;
     struct services services;
     struct failover failover;
+    struct disk_watch disk_watch;
     unsigned master_replicas; /* The --replicas on the master's command line. */
     bool requested_repair;    /* The master that is running has been asked to repair. */
     enum { IDLE, REBALANCING, OUTDATED } job; /* OUTDATED: the store grew during the rebalance. */
@@ -83,6 +85,9 @@ static bool start_volumes(struct supervisor *supervisor)
     const struct machine *machine = supervisor->machine;
     const struct membership *members = machine->members;
     for (size_t i = 0; i < members->disk_count; i++) {
+        if (members->disks[i].missing)
+            output_error("warning: starting without the disk of %s, which %s",
+                         members->disks[i].path, members->disks[i].missing);
         if (!directories_uses(&members->disks[i]))
             continue;
         /* A volume server makes its files readable for all users, so their directory must keep
@@ -310,7 +315,20 @@ static unsigned pause_ms(const struct machine *machine, uint64_t check_ms)
     return machine->members->secured && check_ms > now ? (unsigned)(check_ms - now) : POLL_MS;
 }
 
-/* Returns true if the machine must start again, with credentials or with another address. */
+static bool is_failing(const struct part *part)
+{
+    return part->wanted && !part->child.pid;
+}
+
+static bool have_disks_changed(struct supervisor *supervisor)
+{
+    return disk_watch_check(&supervisor->disk_watch, supervisor->machine,
+                            is_failing(part_at(supervisor, PART_MASTER)) ||
+                                is_failing(part_at(supervisor, PART_ETCD)));
+}
+
+/* Returns true if the machine must start again, with credentials, another address or other disks.
+ */
 static bool keep_running(struct supervisor *supervisor)
 {
     uint64_t check_ms = 0, renewed_hour = UINT64_MAX;
@@ -326,6 +344,8 @@ static bool keep_running(struct supervisor *supervisor)
             parts_restart(part_at(supervisor, PART_CONSOLE)); /* It does not reload the CA. */
         renewed_hour = hour;
         if (loop_now_ms() >= check_ms || rejoin_has_news(&supervisor->failover.rejoin)) {
+            if (have_disks_changed(supervisor))
+                return true;
             struct observation seen = check_store(supervisor);
             spread_objects(supervisor, &seen);
             check_ms = loop_now_ms() + (is_changing_mode(supervisor->machine->members->roster)
@@ -360,6 +380,7 @@ enum supervisor_end supervisor_run(struct machine *machine)
     supervisor.failover.services = supervisor.failover.rejoin.services = &supervisor.services;
     bool started = start_servers(&supervisor) && await_store(&supervisor);
     bool again = started && keep_running(&supervisor);
+    disk_watch_free(&supervisor.disk_watch);
     announcer_free(supervisor.failover.announcer);
     parts_stop(supervisor.parts);
     security_refresh(machine); /* An access key may have changed since the last check. */

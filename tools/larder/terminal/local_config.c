@@ -219,9 +219,10 @@ static void report_unusable_store(const char *dir, int error)
 {
     static const char other_disk[] = "If that disk has failed, name another disk of the store";
     if (error == ENOENT || error == ENOTDIR)
-        output_error("--store or LARDER_STORE: %s has no client.conf. Name a directory on which "
-                     "'larder server' has run, or name a master with -m URL. %s",
-                     dir, other_disk);
+        output_error("--store or LARDER_STORE: %s has no client.conf, so its disk is missing, or "
+                     "'larder server' has not run on it. Mount that disk, or name another disk of "
+                     "the store",
+                     dir);
     else if (error != EINVAL)
         output_error("--store or LARDER_STORE: cannot read %s/client.conf: %s. %s", dir,
                      strerror(error), error == EACCES ? "Run the command with sudo" : other_disk);

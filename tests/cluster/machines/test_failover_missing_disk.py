@@ -1,0 +1,69 @@
+"""A machine of a cluster runs only its volumes while the disk with its index is missing."""
+from failover import FailoverTest
+from supervised import snapshot, wipe
+from timing import real_timeouts
+
+
+class MissingDisk(FailoverTest):
+    def assert_runs_only_volumes(self, machine, other):
+        self.assertIn("runs only the volume servers", machine.output())
+        self.assertEqual({"b", "master", "etcd", "console"} & set(machine.parts()), {"b"})
+        address = f"{machine.host}:3002"
+        other.until("the second disk is in use", lambda: any(
+            volume["address"] == address and volume["state"] == "up" for volume in other.volumes()))
+        self.assert_serves(other)
+        machine.until("the status shows the store",
+                      lambda: f"{other.host}:3001" in machine.larder("status", status=None))
+        self.assertNotIn("--sole-master", machine.larder("status", status=None))
+        self.assertIn("its disk is missing", machine.larder("--store", machine / "a", "status", status=2))
+        self.assertEqual(snapshot(machine / "a"), {})
+        for name in ("index", "etcd", "security"):
+            self.assertFalse((machine / "b" / name).exists(), name)
+
+    def assert_healthy(self, machine, machines):
+        self.await_cluster(*machines)
+        self.assertEqual(machine.home, machine / "a")
+        machine.until("all volumes are up", lambda: {v["state"] for v in machine.volumes()} == {"up"})
+        machine.larder("repair", "--wait")
+        self.assert_serves(machine)
+        machine.until("the store is healthy", lambda: not machine.admin("status")["problems"])
+
+    @real_timeouts
+    def test_mounting_and_replacing_the_first_disk(self):
+        first, second, third = machines = self.new_hosts(3)
+        self.found(first, "b")
+        self.stored = {}
+        self.join(second, first, "b")
+        self.join(third, first)
+        self.await_cluster(*machines)
+        self.assert_serves(first)
+
+        # The machine that created the store reboots without its first disk, which is mounted later.
+        first.stop()
+        (first / "a").rename(first / "away")
+        (first / "a").mkdir()
+        first.start("a", "b")
+        self.assert_runs_only_volumes(first, third)
+        (first / "away").rename(first / "a")
+        first.await_banner(2)
+        self.assert_healthy(first, machines)
+        self.assertFalse((first / "a/index.old").exists())
+
+        # The first disk of another machine dies while it runs, and is replaced as the manual says.
+        (second / "a").rename(second / "dead")
+        (second / "a").mkdir()
+        second.await_banner(2)
+        self.assert_runs_only_volumes(second, third)
+        second.stop()
+        self.assert_refused(second, ["a", "b", "--sole-master"], "but it is empty")
+        second.run("a", "b", "--setup-only", "--replace", "a")
+        second.start("a", "b")
+        self.assert_healthy(second, machines)
+
+        # A machine whose second disk is missing keeps its master.
+        first.stop()
+        wipe(first / "b")
+        self.assertNotIn("runs only", first.start("a", "b"))
+        self.await_cluster(*machines)
+        self.assert_serves(first)
+        self.assertEqual(snapshot(first / "b"), {})

@@ -1,0 +1,77 @@
+"""`larder server` starts without a disk that is missing, and uses it when it appears."""
+import os
+import shutil
+
+from supervised import ServerTest, objects, snapshot, wipe
+
+
+class MissingDisks(ServerTest):
+    def await_healthy(self, store, stored):
+        store.until("all volumes are up", lambda: [v["state"] for v in store.volumes()] == ["up"] * 3)
+        store.larder("repair", "--wait")
+        self.await_replicas(store, "abc", stored)
+        self.assertRegex(store.larder("status"), "^ready")
+
+    def test_a_machine_with_three_disks(self):
+        store = self.local_machine()
+        store.start(*"abc")
+        stored = self.fill(store, objects(5))
+        self.await_replicas(store, "abc", stored)
+        store.stop()
+
+        # The only index is needed, and empty mount points become neither a store nor a disk.
+        (store / "a").rename(store / "away")
+        self.assert_refused(store, "abc", "holds its only index, but it does not exist")
+        (store / "a").mkdir()
+        self.assert_refused(store, "abc", "holds its only index, but it is empty")
+        (store / "away").rename(store / "a")
+        (store / "b").rename(store / "away")
+        (store / "b").mkdir()
+        self.assert_refused(store, "abcd", "while the disk of")
+
+        said = store.start(*"abc")
+        self.assertIn(f"starting without the disk of {store / 'b'}, which is empty", said)
+        self.assertIn(f"WARNING: A disk is missing: {store / 'b'} is empty. Mount it", said)
+        stored |= self.fill(store, objects(3, "/later/"))
+        self.assert_readable(store, stored)
+        self.assertEqual(snapshot(store / "b"), {})
+
+        # The wrong disk is mounted first.
+        shutil.copytree(store / "c", store / "wrong")
+        before = snapshot(store / "wrong")
+        (store / "wrong").rename(store / "b")
+        store.await_output("now holds a different disk")
+        (store / "b").rename(store / "wrong")
+        self.assertEqual(snapshot(store / "wrong"), before)
+        (store / "away").rename(store / "b")
+        store.await_banner(2)
+        self.await_healthy(store, stored)
+        store.stop()
+
+        # Reading the start of a process's memory fails with EIO, like reading a broken disk.
+        (store / "c/members.json").unlink()
+        (store / "c/members.json").symlink_to("/proc/self/mem")
+        self.assertIn(f"{store / 'c'} gives I/O errors", store.start(*"abc"))
+        stored |= self.fill(store, objects(3, "/last/"))
+        store.stop()
+        wipe(store / "c")
+        store.run(*"abc", "--setup-only", "--replace", "c")
+        self.assertNotIn("MISSING", store.start(*"abc"))
+        self.await_healthy(store, stored)
+
+    def test_a_disk_that_hangs_and_one_that_does_not_exist(self):
+        """Opening a FIFO blocks, like opening a file on a disk that hangs."""
+        store = self.local_machine()
+        store.start(*"abc")
+        stored = self.fill(store, objects(3))
+        self.await_replicas(store, "abc", stored)
+        store.stop()
+        (store / "b/members.json").unlink()
+        os.mkfifo(store / "b/members.json")
+        (store / "c").rename(store / "away")
+        store.launch(*"abc")
+        store.await_output("which does not respond")
+        self.assertIn(f"{store / 'c'} does not exist", store.await_banner())
+        self.assertFalse((store / "c").exists())
+        store.until("the master runs", lambda: store.admin("status"))
+        store.stop()
