@@ -53,6 +53,22 @@ class FstabTest(NetworkTest):
         self.inside(store, "mount", "--bind", store / "source", self.disk)
         store.run("my disk/larder", "--setup-only")
 
+    def test_a_known_disk_is_mounted_late(self):
+        store = self.store
+        (store / "device").mkdir()
+        self.list_in_fstab(self.disk, "bind")
+        self.inside(store, "mount", "--bind", store / "device", self.disk)
+        args = ["a", "my disk/larder", "--listen", "0.0.0.0"]
+        store.start(*args)
+        store.stop()
+        self.inside(store, "umount", self.disk)
+        self.assert_refused(store, ["a", "--replace", "my disk/larder"], "but is not mounted")
+        self.assertIn(f"{self.disk}/larder is not mounted", store.start(*args))
+        self.inside(store, "mount", "--bind", store / "device", self.disk)
+        store.await_banner(2)
+        store.until("both disks are up", lambda: [v["state"] for v in store.volumes()] == ["up"] * 2)
+        self.assertEqual(list(self.disk.iterdir()), [])  # The mount is not visible from here.
+
     def test_a_store_below_a_bare_mount_point_still_starts(self):
         self.store.run("my disk/larder", "--setup-only")
         self.list_in_fstab(self.disk)
