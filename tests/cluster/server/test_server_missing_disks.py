@@ -1,6 +1,8 @@
 """`larder server` starts without a disk that is missing, and uses it when it appears."""
 import os
 import shutil
+import socket
+import time
 
 from supervised import ServerTest, objects, snapshot, wipe
 
@@ -69,9 +71,29 @@ class MissingDisks(ServerTest):
         (store / "b/members.json").unlink()
         os.mkfifo(store / "b/members.json")
         (store / "c").rename(store / "away")
+        # The former server of a disk that hangs cannot exit, and keeps its port.
+        self.addCleanup(socket.create_server((store.host, store.port + 2)).close)
         store.launch(*"abc")
         store.await_output("which does not respond")
         self.assertIn(f"{store / 'c'} does not exist", store.await_banner())
         self.assertFalse((store / "c").exists())
         store.until("the master runs", lambda: store.admin("status"))
         store.stop()
+
+    def test_a_disk_that_comes_and_goes(self):
+        store = self.local_machine()
+        store.start(*"abc")
+        store.stop()
+        for disk in "bc":
+            (store / disk).rename(store / f"{disk}-away")
+        store.start(*"abc")
+        (store / "b-away").rename(store / "b")
+        store.await_banner(2)
+        (store / "b").rename(store / "b-away")
+        (store / "c-away").rename(store / "c")
+        store.await_banner(3)
+        store.await_output(f"{store / 'b'} came back and is missing again, so it is not tried for 1 min")
+        (store / "b-away").rename(store / "b")
+        time.sleep(3)  # Without the pause, two checks would notice the disk.
+        self.assertEqual(store.output().count(f"{store / 'b'} is back"), 1)
+        self.assertNotIn("MISSING", store.restart(*"abc"))

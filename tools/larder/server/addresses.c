@@ -228,8 +228,10 @@ bool addresses_check_ports(struct machine *machine)
     char *no_master = role_of(members) == ROLE_VOLUMES ? machine->no_master : NULL;
     if (!no_master)
         count += list_master_ports(machine, NULL, uses);
+    /* The former server of a disk that hangs cannot exit, and so keeps its port. */
     for (size_t i = 0; i < members->disk_count; i++)
-        if (!inspection_is_listed(&options->without, members->disks[i].path))
+        if (!members->disks[i].missing &&
+            !inspection_is_listed(&options->without, members->disks[i].path))
             uses[count++] = (struct port_use){addresses_port(machine, &members->disks[i]),
                                               members->disks[i].path, "--volume-port", NULL};
     if (no_master)

@@ -7,10 +7,42 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "common/base/loop.h"
 #include "tools/larder/server/directories.h"
 #include "tools/larder/server/inspection.h"
 #include "tools/larder/server/role.h"
 #include "tools/larder/terminal/output.h"
+
+enum { MINUTE_MS = 60 * 1000, PAUSE_MAX_MINUTES = 64, FORGET_MS = 24 * 60 * MINUTE_MS };
+
+/* Each return of a disk restarts the machine, so a disk that comes and goes must wait longer every
+ * time. This outlasts those restarts, which keep the order of the disks. */
+static struct {
+    uint64_t last_ms;
+    unsigned pause_minutes;
+} returns[DISKS_MAX];
+
+static void note_return(size_t position)
+{
+    unsigned *minutes = &returns[position].pause_minutes;
+    returns[position].last_ms = loop_now_ms();
+    if (*minutes < PAUSE_MAX_MINUTES)
+        *minutes = *minutes ? 2 * *minutes : 1;
+}
+
+/* Returns the time of the first probe of a missing disk. */
+static uint64_t schedule_probes(const struct disk *disk, size_t position)
+{
+    uint64_t now_ms = loop_now_ms();
+    unsigned *minutes = &returns[position].pause_minutes;
+    if (now_ms - returns[position].last_ms >= FORGET_MS)
+        *minutes = 0;
+    if (*minutes)
+        output_error("the disk of %s came back and is missing again, so it is not tried for %u "
+                     "min. To use it sooner, restart 'larder server'",
+                     disk->path, *minutes);
+    return now_ms + (uint64_t)*minutes * MINUTE_MS;
+}
 
 /* This goes by the path, because an open directory stays readable after `umount --lazy`. */
 static bool is_in_place(const struct disk *disk)
@@ -76,9 +108,15 @@ bool disk_watch_check(struct disk_watch *watch, const struct machine *machine,
         struct probe *probe = &watch->probes[i];
         if (probe->pid && probe_poll(probe) &&
             (disk->missing ? has_appeared(disk, probe->error, &watch->has_reported[i])
-                           : has_failed(machine, disk, probe->error)))
+                           : has_failed(machine, disk, probe->error))) {
+            if (disk->missing)
+                note_return(i);
             return true;
-        if (!probe->pid && (disk->missing || is_suspect(machine, disk, has_failing_part)))
+        }
+        if (disk->missing && !watch->due_ms[i])
+            watch->due_ms[i] = schedule_probes(disk, i);
+        if (!probe->pid && (disk->missing ? loop_now_ms() >= watch->due_ms[i]
+                                          : is_suspect(machine, disk, has_failing_part)))
             probe_start(probe, disk->path);
     }
     return false;

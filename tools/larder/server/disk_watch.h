@@ -15,6 +15,7 @@
 struct disk_watch {
     struct probe probes[DISKS_MAX];
     bool has_reported[DISKS_MAX]; /* The log says that the directory holds something else. */
+    uint64_t due_ms[DISKS_MAX];   /* When the probes of a missing disk begin, or 0 at first. */
 };
 
 /* Returns true, after saying why, if the machine must start again. Call it every second or so.
