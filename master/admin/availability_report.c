@@ -4,6 +4,7 @@
  * - `ready` and `wanted` are as in availability.h. `mode` is the roster's, or "manual" for a
  *   cluster without one.
  * - `text` is the statement that `larder status` prints, and `notes` has the sentences below it.
+ *   The last `disclaimers` of those need --verbose on a terminal.
  * - `machines` is empty without a roster. Each has `address`, `master`, `etcd`, `serves`,
  *   `critical` and `release`; see larder-status(1).
  */
@@ -242,10 +243,12 @@ static void add_notes(const struct availability *availability, struct buf *out)
              names);
     else
         note(out, "The cluster is dissolving.");
-    if (availability->rotating && availability->mode == ROSTER_CLUSTER)
+    bool rotating = availability->rotating && availability->mode == ROSTER_CLUSTER;
+    if (rotating)
         note(out, "This master's index is on a rotating disk, whose slow syncs can stall a "
                   "cluster. Prefer an SSD. Some virtual disks only claim to rotate.");
     json_close_array(out);
+    json_put_uint(out, "disclaimers", rotating);
 }
 
 /* --- The JSON --- */

@@ -5,10 +5,13 @@
  *
  * larder-protocol(7), 'Status', lists the top-level members. A problem's `refuses` is "nothing",
  * "some reads", "some writes", "some reads and writes" (only with shards), "writes" or "all".
+ * common/format/problem_codes.h lists the values of its `code`.
  *
  * `survives` has these members:
  *
  * - `text` is the statement that `larder status` prints, and `notes` has the sentences below it.
+ *   The last `disclaimers` of those need --verbose on a terminal.
+ * - `supervised` is true if the master knows that `larder server` runs the store.
  * - `zones`, `disks` and `volumes` each say how many may fail at once. `zones` is null if a volume
  *   has no zone, and `disks` if a volume does not report its file systems. All three are null if
  *   `known` is false.

@@ -10,6 +10,7 @@
 #include "master/config.h"
 #include "master/context.h"
 #include "master/index/trust.h"
+#include "master/objects/health.h"
 #include "master/repair/census.h"
 #include "master/volumes/redundancy.h"
 
@@ -156,7 +157,7 @@ static const char *note_on_masters(const struct survival *survival)
     return "The store is unavailable while the master's machine is down.";
 }
 
-/* Adds the array "notes". The last note is always about the masters. */
+/* Adds "notes" and "disclaimers". The last note is always about the masters. */
 static void add_notes(struct buf *out, const struct survival *survival, const struct config *config)
 {
     struct buf note = BUF_INIT;
@@ -190,6 +191,7 @@ static void add_notes(struct buf *out, const struct survival *survival, const st
     }
     json_put_text(out, NULL, note_on_masters(survival));
     json_close_array(out);
+    json_put_uint(out, "disclaimers", survival->volumes > 0 ? 2 : 1);
 }
 
 static void add_number(struct buf *out, const char *name, int64_t number)
@@ -219,6 +221,7 @@ void survival_json(const struct survival *survival, const struct census_report *
     json_put_bool(out, "machines", survival->zones >= 0 && survival->machines);
     json_put_uint(out, "crowded", survival->crowded);
     json_put_bool(out, "single_master", survival->single_master);
+    json_put_bool(out, "supervised", health_has_roster());
     json_break(out);
     put_composed(out, "text", &text);
     add_notes(out, survival, config);

@@ -321,6 +321,11 @@ const char *cluster_why_no_index(struct cluster *cluster)
     return cluster->state == FOLLOWER_EMPTY ? "this master has no index of the store yet" : NULL;
 }
 
+bool cluster_awaits_index(struct cluster *cluster)
+{
+    return cluster->state != FOLLOWER_REFUSED && cluster_why_no_index(cluster);
+}
+
 bool cluster_is_attaching(struct cluster *cluster)
 {
     return cluster->state == FOLLOWER_ATTACHING;

@@ -59,6 +59,8 @@ bool cluster_leader(struct cluster *cluster, char address[CLUSTER_ADDRESS_MAX]);
 /* Returns the reason why this master has no readable index, not even an outdated one. Returns NULL
  * if it has one. */
 const char *cluster_why_no_index(struct cluster *cluster);
+/* Returns true if that reason is only that no other master has provided the index yet. */
+bool cluster_awaits_index(struct cluster *cluster);
 /* Returns true until the index has been compared with the log. Linearizable reads must not be
  * served before that. */
 bool cluster_is_attaching(struct cluster *cluster);

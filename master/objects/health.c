@@ -19,6 +19,7 @@
 #include "common/base/json_writer.h"
 #include "common/base/options.h"
 #include "common/format/iso_time.h"
+#include "common/format/problem_codes.h"
 #include "common/http/http_tls.h"
 #include "master/cluster/cluster.h"
 #include "master/cluster/etcd.h"
@@ -38,10 +39,13 @@
     "Add a volume with 'larder add-volume HOST:PORT' or with one more directory for 'larder "      \
     "server'"
 
-void health_add(struct health *health, enum health_effect effect, const char *advice,
-                const char *format, ...)
+#define CODE(name) ((struct health_label){.code = (name)})
+
+static void add_finding(struct health *health, struct health_label label, enum health_effect effect,
+                        const char *advice, const char *format, va_list args) PRINTF_LIKE(5, 0);
+static void add_finding(struct health *health, struct health_label label, enum health_effect effect,
+                        const char *advice, const char *format, va_list args)
 {
-    va_list args;
     bool full = health->count == HEALTH_FINDINGS;
     if (full && health->list[HEALTH_FINDINGS - 1].effect >= effect)
         return;
@@ -50,10 +54,30 @@ void health_add(struct health *health, enum health_effect effect, const char *ad
         health->list[at] = health->list[at - 1];
     struct health_finding *finding = &health->list[at];
     finding->effect = effect;
-    va_start(args, format);
+    finding->code = label.code;
+    (void)snprintf(finding->subject, sizeof finding->subject, "%s",
+                   label.subject ? label.subject : "");
+    (void)snprintf(finding->cause, sizeof finding->cause, "%s", label.cause ? label.cause : "");
     (void)vsnprintf(finding->what, sizeof finding->what, format, args);
-    va_end(args);
     (void)snprintf(finding->advice, sizeof finding->advice, "%s", advice ? advice : "");
+}
+
+void health_add(struct health *health, enum health_effect effect, const char *advice,
+                const char *format, ...)
+{
+    va_list args;
+    va_start(args, format);
+    add_finding(health, CODE(NULL), effect, advice, format, args);
+    va_end(args);
+}
+
+void health_add_labeled(struct health *health, struct health_label label, enum health_effect effect,
+                        const char *advice, const char *format, ...)
+{
+    va_list args;
+    va_start(args, format);
+    add_finding(health, label, effect, advice, format, args);
+    va_end(args);
 }
 
 enum health_effect health_effect(const struct health *health)
@@ -99,6 +123,12 @@ void health_json(const struct health *health, struct buf *out)
         json_put_text(out, "problem", finding->what);
         json_put_text(out, "advice", finding->advice);
         json_put_text(out, "refuses", effects[finding->effect]);
+        if (finding->code)
+            json_put_text(out, "code", finding->code);
+        if (*finding->subject)
+            json_put_text(out, "subject", finding->subject);
+        if (*finding->cause)
+            json_put_text(out, "cause", finding->cause);
         json_close_object(out);
     }
     json_close_array(out);
@@ -187,6 +217,13 @@ static void check_restored(struct master *master, struct health *health)
                          "are incomplete or refused");
 }
 
+static const char *code_of_trust(enum trust_state state)
+{
+    if (state == TRUST_UNCONFIRMED || state == TRUST_NO_VOLUME || state == TRUST_OTHER_STORE)
+        return PROBLEM_INDEX_UNCONFIRMED;
+    return state == TRUST_NO_QUORUM ? PROBLEM_VOLUMES_SILENT : NULL;
+}
+
 /* Reports why the index may be outdated, if there is a reason. `partial` is the effect to report if
  * the keys in the index can still be read. */
 static void check_trust(const struct master *master, enum health_effect partial,
@@ -196,7 +233,8 @@ static void check_trust(const struct master *master, enum health_effect partial,
     enum trust_state state = trust_voted(master);
     const char *cause = trust_explain(state, &advice);
     if (cause && state != TRUST_CHECKING)
-        health_add(health, trust_may_read(master) ? partial : HEALTH_ALL, advice, "%s", cause);
+        health_add_labeled(health, CODE(code_of_trust(state)),
+                           trust_may_read(master) ? partial : HEALTH_ALL, advice, "%s", cause);
 }
 
 static atomic_bool has_roster;
@@ -206,13 +244,20 @@ void health_note_roster(void)
     has_roster = true;
 }
 
+bool health_has_roster(void)
+{
+    return has_roster;
+}
+
 /* The advice also reaches clients during a short outage, so it must not invite --sole-master. */
 #define NO_QUORUM_ADVICE                                                                           \
     "Bring a second machine with etcd back, or check the network. If machines have new "           \
     "addresses, give them the old ones back. Only if two of the three are "                        \
     "lost for good, continue with 'larder server --sole-master'; see larder-failover(7)"
 
-static void report_lost_etcd(enum health_effect effect, struct health *health)
+/* With a roster, etcd and its certificates are on the index disk, and disappear with it. */
+static void report_lost_etcd(struct master *master, enum health_effect effect,
+                             struct health *health)
 {
     char trouble[ETCD_PROBLEM_MAX];
     const char *cause = etcd_problem(trouble) ? trouble : "etcd is not responding";
@@ -223,12 +268,18 @@ static void report_lost_etcd(enum health_effect effect, struct health *health)
                          "use 'larder server --sole-master'; see larder-failover(7)"
                        : ETCD_EMPTIED_ADVICE,
                    ETCD_EMPTIED);
+    else if (has_roster && access(index_path(master->index), F_OK) != 0)
+        health_add_labeled(health, CODE(PROBLEM_INDEX_MISSING), effect,
+                           "Use another machine until that disk is mounted again or replaced",
+                           "this machine reaches no quorum, because its index disk is missing");
     else if (has_roster)
-        health_add(health, effect, NO_QUORUM_ADVICE, "this machine reaches no quorum (%s)", cause);
+        health_add_labeled(health, CODE(PROBLEM_NO_QUORUM), effect, NO_QUORUM_ADVICE,
+                           "this machine reaches no quorum (%s)", cause);
     else
-        health_add(health, effect,
-                   "Check that a majority of etcd's nodes are up. GETs with ?stale still work",
-                   "%s", cause);
+        health_add_labeled(
+            health, CODE(PROBLEM_NO_QUORUM), effect,
+            "Check that a majority of etcd's nodes are up. GETs with ?stale still work", "%s",
+            cause);
 }
 
 /* Reports what would hurt only after the next failure or handover. */
@@ -245,8 +296,11 @@ static void check_standby(struct cluster *cluster, struct health *health)
                    "the masters' options differ: %s", difference);
     for (size_t i = 0; has_roster && cluster_etcd_member(cluster, i, &member); i++)
         if (!member.healthy)
-            health_add(
-                health, HEALTH_WARNING,
+            health_add_labeled(
+                health,
+                (struct health_label){.code = PROBLEM_ETCD_DOWN,
+                                      .subject = options_redact(member.url)},
+                HEALTH_WARNING,
                 "Start that machine if it is down, or else see the log of 'larder server' there",
                 "etcd at %s is down, so the failure of another machine could stop the store",
                 options_redact(member.url));
@@ -263,12 +317,13 @@ static void check_cluster(struct master *master, struct health *health)
     bool no_etcd = st && !cluster_reaches_etcd(cluster);
     enum health_effect unusable = master->config->stale_reads ? HEALTH_WRITES : HEALTH_ALL;
     if (why_void)
-        health_add(health, HEALTH_ALL, "Use another master", "%s", why_void);
+        health_add_labeled(health, CODE(cluster_awaits_index(cluster) ? PROBLEM_NO_INDEX : NULL),
+                           HEALTH_ALL, "Use another master", "%s", why_void);
     else if (no_etcd && cluster_is_starting(cluster))
         health_add(health, unusable, "Wait, or use another master",
                    "this master is starting, and has not read the log in etcd yet");
     else if (etcd_is_emptied() || no_etcd)
-        report_lost_etcd(unusable, health);
+        report_lost_etcd(master, unusable, health);
     else if (st == ST_LAGGING)
         health_add(health, HEALTH_WRITES, "Wait, or use another master",
                    "this master has not caught up with the log in etcd yet");
@@ -296,17 +351,19 @@ static void check_index(struct master *master, struct health *health)
     char trouble[ETCD_PROBLEM_MAX];
     enum health_effect unwritable = master_may_write(master) ? HEALTH_WRITES : HEALTH_WARNING;
     if (statvfs(path, &disk))
-        health_add(health, unwritable,
-                   "Mount its disk again, and restart the master. If the index is lost, restart "
-                   "'larder server' with --replace DIR, or see larder-recovery(7)",
-                   "the index directory (%s) %s", path,
-                   errno == ENOENT ? "is missing" : "cannot be accessed");
+        health_add_labeled(
+            health, CODE(PROBLEM_INDEX_MISSING), unwritable,
+            "Mount its disk again, and restart the master. If the index is lost, restart "
+            "'larder server' with --replace DIR, or see larder-recovery(7)",
+            "the index directory (%s) %s", path,
+            errno == ENOENT ? "is missing" : "cannot be accessed");
     else if ((uint64_t)disk.f_bavail * disk.f_frsize < reserve)
-        health_add(health, unwritable,
-                   "Free up space on that disk; writes then resume automatically. Deletes work "
-                   "until it has 2 MiB left",
-                   "the index disk (%s) has less than %" PRIu64 " MiB free (--reserve)", path,
-                   reserve >> 20);
+        health_add_labeled(
+            health, CODE(PROBLEM_INDEX_DISK_FULL), unwritable,
+            "Free up space on that disk; writes then resume automatically. Deletes work "
+            "until it has 2 MiB left",
+            "the index disk (%s) has less than %" PRIu64 " MiB free (--reserve)", path,
+            reserve >> 20);
     else if (st == ST_NO_SPACE && master->cluster)
         health_add(
             health, HEALTH_WRITES,
@@ -576,19 +633,21 @@ static void report_availability(const struct volume_summary *summary, unsigned r
         health_add(health, HEALTH_WRITES, "Wait a moment",
                    "the master is still checking the volumes and claiming their disks");
     else if (summary->members < min_replicas)
-        health_add(health, HEALTH_WRITES, summary->members ? more : first,
-                   "a write needs %u volume%s, but the store has %zu", min_replicas,
-                   min_replicas == 1 ? "" : "s", summary->members);
+        health_add_labeled(health, CODE(summary->members ? NULL : PROBLEM_NO_VOLUMES),
+                           HEALTH_WRITES, summary->members ? more : first,
+                           "a write needs %u volume%s, but the store has %zu", min_replicas,
+                           min_replicas == 1 ? "" : "s", summary->members);
     else if (too_few)
-        health_add(
-            health,
+        health_add_labeled(
+            health, CODE(PROBLEM_VOLUMES_UNAVAILABLE),
             !summary->readable                                            ? HEALTH_ALL
             : summary->writable + summary->partly_writable < min_replicas ? HEALTH_WRITES
                                                                           : HEALTH_SOME_WRITES,
             advice ? advice : ADD_VOLUME_ADVICE, "%s, and a write needs %u available volume%s",
             text, min_replicas, min_replicas == 1 ? "" : "s");
     else if (*text)
-        health_add(health, HEALTH_WARNING, advice, "%s", text);
+        health_add_labeled(health, CODE(PROBLEM_VOLUMES_UNAVAILABLE), HEALTH_WARNING, advice, "%s",
+                           text);
     if (summary->members >= min_replicas && summary->members < replicas)
         health_add(health, HEALTH_WARNING, ADD_VOLUME_ADVICE ", or lower --replicas",
                    "--replicas %u requires %u volumes, and the store has only %zu", replicas,
@@ -694,14 +753,22 @@ static bool any_is_down(struct volumes *volumes)
     return down;
 }
 
+/* Returns NULL if a repair alone can restore the replicas. */
+static const char *code_of_shortage(const struct census_count *count, uint64_t short_of_replicas)
+{
+    if (count->reported > count->replicas[0] || count->doubtful >= short_of_replicas)
+        return NULL;
+    return count->doubtful ? PROBLEM_REPLICAS_LOST : PROBLEM_REPLICAS_MISSING;
+}
+
 static void report_replicas(const struct census_count *count, const char *what, unsigned wanted,
                             bool down, struct health *health)
 {
     uint64_t below = census_below(count, wanted);
     uint64_t none = count->replicas[0];
     if (none)
-        health_add(
-            health, HEALTH_SOME_READS,
+        health_add_labeled(
+            health, CODE(count->doubtful ? NULL : PROBLEM_OBJECTS_UNAVAILABLE), HEALTH_SOME_READS,
             count->doubtful && down ? "Bring back the volumes or disks that are down. The replicas "
                                       "on the others may be missing, outdated or corrupt"
             : count->doubtful
@@ -711,17 +778,18 @@ static void report_replicas(const struct census_count *count, const char *what, 
                 : "Bring back the volumes or disks that are down: they hold the only replicas",
             "%" PRIu64 " of %" PRIu64 " %s have no available replica", none, count->keys, what);
     if (below > none)
-        health_add(health, HEALTH_WARNING,
-                   count->reported > none
-                       ? "Replicas were found to be missing or corrupt; 'larder verify' lists "
-                         "them. Run 'larder repair --wait' to replace them. If an object has no "
-                         "MD5 and its replicas differ, upload it again"
-                   : count->doubtful >= below - none
-                       ? REPAIR_ADVICE
-                       : "If a volume or disk stays down for longer than --down-after, its "
-                         "replicas are recreated on volumes that do not have the object yet",
-                   "%" PRIu64 " of %" PRIu64 " %s have fewer than %u available replicas",
-                   below - none, count->keys, what, wanted);
+        health_add_labeled(
+            health, CODE(code_of_shortage(count, below - none)), HEALTH_WARNING,
+            count->reported > none
+                ? "Replicas were found to be missing or corrupt; 'larder verify' lists "
+                  "them. Run 'larder repair --wait' to replace them. If an object has no "
+                  "MD5 and its replicas differ, upload it again"
+            : count->doubtful >= below - none
+                ? REPAIR_ADVICE
+                : "If a volume or disk stays down for longer than --down-after, its "
+                  "replicas are recreated on volumes that do not have the object yet",
+            "%" PRIu64 " of %" PRIu64 " %s have fewer than %u available replicas", below - none,
+            count->keys, what, wanted);
 }
 
 /* The counts are used even if they cover only some of the keys, since a sample also reveals missing
@@ -740,8 +808,9 @@ static void check_accounts(const struct master *master, struct health *health)
     struct credentials *credentials = master->credentials;
     const char *why = credentials ? credentials_why_incomplete(credentials) : NULL;
     if (why)
-        health_add(health, credentials_are_empty(credentials) ? HEALTH_ALL : HEALTH_WARNING, NULL,
-                   "%s", why);
+        health_add_labeled(health, CODE(PROBLEM_NO_ACCESS_KEYS),
+                           credentials_are_empty(credentials) ? HEALTH_ALL : HEALTH_WARNING, NULL,
+                           "%s", why);
     if (accounts_have_oversized_file(master))
         health_add(health, HEALTH_WARNING,
                    "Shorten the file that the log of 'larder server' names on that machine",
@@ -827,8 +896,10 @@ static void check_provisions(const struct master *master, struct health *health)
 {
     const char *path = master->config->unready_file;
     if (path && access(path, F_OK) == 0)
-        health_add(health, HEALTH_WRITES, "Wait. If this lasts, see the log of 'larder server'",
-                   "'larder server' has yet to confirm its root access key and its buckets");
+        health_add_labeled(
+            health, CODE(PROBLEM_NOT_PROVISIONED), HEALTH_WRITES,
+            "Wait. If this lasts, see the log of 'larder server'",
+            "'larder server' has yet to confirm its root access key and its buckets");
 }
 
 void health_assess(struct master *master, struct health *health)

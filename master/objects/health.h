@@ -33,8 +33,16 @@ enum health_effect {
 
 enum { HEALTH_TEXT = 1024, HEALTH_FINDINGS = 16 };
 
+/* What a program needs to know about a finding; see problem_codes.h. Each member may be NULL. */
+struct health_label {
+    const char *code; /* A string literal. */
+    const char *subject, *cause;
+};
+
 struct health_finding {
     enum health_effect effect;
+    const char *code;
+    char subject[HEALTH_TEXT / 4], cause[HEALTH_TEXT / 4];
     char what[HEALTH_TEXT / 2];
     char advice[HEALTH_TEXT / 2]; /* What to do, without a final period. It may be "". */
 };
@@ -56,6 +64,7 @@ void health_of_master(struct master *master, struct health *health);
 /* Records that the index has a roster, so that the advice is for `larder server`, which looks after
  * etcd. Any thread may call it. */
 void health_note_roster(void);
+bool health_has_roster(void);
 
 /* Returns the effect of the worst finding, or HEALTH_OK if there is none. */
 enum health_effect health_effect(const struct health *health);
@@ -80,6 +89,9 @@ void health_json(const struct health *health, struct buf *out);
  * the least severe finding is dropped. */
 void health_add(struct health *health, enum health_effect effect, const char *advice,
                 const char *format, ...) PRINTF_LIKE(4, 5);
+/* Works like health_add(), for a finding that has a code. */
+void health_add_labeled(struct health *health, struct health_label label, enum health_effect effect,
+                        const char *advice, const char *format, ...) PRINTF_LIKE(5, 6);
 /* Adds findings for this master's sickness, and for that of the others in its cluster. */
 void health_of_sickness(struct master *master, struct health *health);
 /* Adds a finding if a drain cannot finish because there are too few other volumes. */

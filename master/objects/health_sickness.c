@@ -4,6 +4,7 @@
  */
 #include <string.h>
 
+#include "common/format/problem_codes.h"
 #include "master/cluster/cluster.h"
 #include "master/cluster/self_check.h"
 #include "master/context.h"
@@ -29,29 +30,47 @@ static bool is_reported(const struct cluster_master *other, bool is_self, enum s
     return kind == SICK_NO_VOLUMES && own == SICK_NO_VOLUMES;
 }
 
+/* `address` is NULL for this master. */
+static struct health_label label_of(const struct sickness *sickness, const char *address)
+{
+    struct health_label label = {PROBLEM_MASTER_SICK, address, sickness->cause};
+    if (sickness->kind == SICK_DISK_FULL)
+        label.code = PROBLEM_INDEX_DISK_FULL;
+    else if (sickness->kind == SICK_NO_VOLUMES)
+        label.code = PROBLEM_MASTER_LACKS_VOLUMES;
+    return label;
+}
+
+static struct health_label unreachable(const char *address)
+{
+    return (struct health_label){.code = PROBLEM_MASTER_UNREACHABLE, .subject = address};
+}
+
 static void check_masters(struct cluster *cluster, enum sickness_kind own, struct health *health)
 {
     char leader[CLUSTER_ADDRESS_MAX] = "";
     struct cluster_master other;
     bool follows = cluster_leader(cluster, leader);
     if (follows && cluster_cannot_reach(cluster, leader))
-        health_add(health, HEALTH_WRITES, LINK_ADVICE, "this master cannot reach the leader (%s)",
-                   leader);
+        health_add_labeled(health, unreachable(leader), HEALTH_WRITES, LINK_ADVICE,
+                           "this master cannot reach the leader (%s)", leader);
     if (follows && cluster_etcd_is_full(cluster))
         health_add(health, HEALTH_WRITES, "See the status of the leader", "etcd is out of space");
     for (size_t i = 0; cluster_running_master(cluster, i, &other); i++) {
         const struct sickness *sickness = &other.sickness;
         bool is_self = strcmp(other.address, cluster_address(cluster)) == 0;
         if (strcmp(other.address, leader) == 0 && stops_leader(sickness->kind))
-            health_add(health, HEALTH_WRITES, sickness_advice(sickness->kind),
-                       "the leader (%s) is sick: %s", other.address, sickness->cause);
+            health_add_labeled(health, label_of(sickness, other.address), HEALTH_WRITES,
+                               sickness_advice(sickness->kind), "the leader (%s) is sick: %s",
+                               other.address, sickness->cause);
         else if (sickness->kind && !is_reported(&other, is_self, own))
-            health_add(health, HEALTH_WARNING, sickness_advice(sickness->kind),
-                       "the master on %s is sick: %s", other.address, sickness->cause);
+            health_add_labeled(health, label_of(sickness, other.address), HEALTH_WARNING,
+                               sickness_advice(sickness->kind), "the master on %s is sick: %s",
+                               other.address, sickness->cause);
         if (other.unreachable_from[0])
-            health_add(health, HEALTH_WARNING, LINK_ADVICE,
-                       "the master on %s cannot reach the master on %s", other.unreachable_from,
-                       other.address);
+            health_add_labeled(health, unreachable(other.address), HEALTH_WARNING, LINK_ADVICE,
+                               "the master on %s cannot reach the master on %s",
+                               other.unreachable_from, other.address);
     }
 }
 
@@ -59,8 +78,8 @@ void health_of_sickness(struct master *master, struct health *health)
 {
     struct sickness own = self_check_result(master->self_check);
     if (sickness_stops_writes(own.kind))
-        health_add(health, HEALTH_WRITES, sickness_advice(own.kind), "this master is sick: %s",
-                   own.cause);
+        health_add_labeled(health, label_of(&own, NULL), HEALTH_WRITES, sickness_advice(own.kind),
+                           "this master is sick: %s", own.cause);
     if (master->cluster && cluster_reaches_etcd(master->cluster))
         check_masters(master->cluster, own.kind, health);
 }

@@ -6,6 +6,7 @@
 
 #include "common/base/buf.h"
 #include "common/base/json_writer.h"
+#include "common/base/loop.h"
 #include "master/volumes/disks.h"
 #include "master/volumes/layout.h"
 #include "master/volumes/volumes_state.h"
@@ -55,6 +56,13 @@ static const char *state_name(const struct volume *volume)
     return volume->lost ? "lost" : volume_state_text(state);
 }
 
+/* Says for how long this master has seen a volume or disk down, if it is. */
+static void downtime_json(uint64_t down_since_ms, struct buf *out)
+{
+    if (down_since_ms)
+        json_put_uint(out, "down_seconds", (loop_now_ms() - down_since_ms) / 1000);
+}
+
 /* Appends a JSON member for each disk. */
 static void subvolumes_json(const struct volume *volume, unsigned subvolumes, struct buf *out)
 {
@@ -69,6 +77,7 @@ static void subvolumes_json(const struct volume *volume, unsigned subvolumes, st
         json_put_uint(out, "errors", sub->errors);
         json_put_uint(out, "used", sub->used);
         json_put_uint(out, "usable", sub->usable);
+        downtime_json(sub->down_since_ms, out);
         if (!layout_holds_objects(volume, subvolumes, sub->name))
             json_put_bool(out, "unused", true);
         if (sub->stalled_ms && !outdated)
@@ -109,6 +118,7 @@ static void volume_json(const struct volume *volume, unsigned subvolumes, struct
     json_put_uint(out, "used", volume->used);
     json_put_uint(out, "usable", volume->usable);
     json_put_bool(out, "encrypted", volume->encrypted);
+    downtime_json(volume->down_since_ms, out);
     if (volume->stale)
         json_put_bool(out, "stale", true);
     if (volume->displaced)

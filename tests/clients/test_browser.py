@@ -36,7 +36,7 @@ class BrowserTest(ClusterTest):
         b.choose("Stop draining")
         self.console.shows(volumes[0].address + " up")
         volumes[1].kill()
-        b.shows("1 volume is down")
+        b.shows("has been down since")
         self.assertEqual(b.do("se/log", type="browser"), [])
         self.store.master.stop()
         b.shows("The master does not respond")

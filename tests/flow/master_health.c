@@ -69,6 +69,11 @@ enum status cluster_ready(struct cluster *cluster UNUSED)
     return is_starting ? ST_LAGGING : ST_OK;
 }
 
+bool cluster_awaits_index(struct cluster *cluster UNUSED)
+{
+    return false;
+}
+
 const char *cluster_why_no_index(struct cluster *cluster UNUSED)
 {
     return NULL;

@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <strings.h>
 
 #include "common/base/buf.h"
 #include "common/base/json.h"
@@ -42,6 +43,18 @@ bool report_is_repetition(const struct json *problems, size_t i)
            report_has_said(problems, i, string_member(problem, "problem"));
 }
 
+bool report_is_supervised(const struct json *status)
+{
+    return report_flag(json_member(status, "survives"), "supervised");
+}
+
+size_t report_count_notes(const struct json *statement)
+{
+    size_t count = json_count(json_member(statement, "notes"));
+    uint64_t disclaimers = json_unsigned(statement, "disclaimers");
+    return disclaimers < count ? count - (size_t)disclaimers : 0;
+}
+
 /* --- Where a volume is --- */
 
 const char *report_address(const struct json *volume)
@@ -57,9 +70,28 @@ static void host_in_address(const struct json *volume, char host[ADDRESS_HOST_SI
     (void)snprintf(host, ADDRESS_HOST_SIZE, "%s", valid ? address.host : text);
 }
 
-/* Writes the host name of the volume's machine. If the volume has reported none, it uses that of
- * another volume with the same host in its address, and failing that, this host itself. */
-static void find_machine(const struct json *volumes, const struct json *volume,
+/* A volume's zone is its host name by default, and the index remembers zones. Returns true if all
+ * volumes that have reported their host name use that default, and if `zone` consists of exactly
+ * the volumes at `host`. */
+static bool zone_names_machine(const struct json *volumes, const char *zone, const char *host)
+{
+    bool has_example = false;
+    for (size_t i = 0; i < json_count(volumes); i++) {
+        const struct json *other = json_item(volumes, i);
+        const char *name = string_member(other, "host"), *its_zone = string_member(other, "zone");
+        char its_host[ADDRESS_HOST_SIZE];
+        host_in_address(other, its_host);
+        if ((*name && strcasecmp(name, its_zone) != 0) ||
+            (strcmp(its_host, host) == 0) != (strcmp(its_zone, zone) == 0))
+            return false;
+        has_example = has_example || *name;
+    }
+    return has_example;
+}
+
+/* If the volume has reported no host name, this uses that of another volume with the same host in
+ * its address, or else its zone. */
+void report_find_machine(const struct json *volumes, const struct json *volume,
                          char machine[ADDRESS_HOST_SIZE])
 {
     const char *name = string_member(volume, "host");
@@ -71,6 +103,8 @@ static void find_machine(const struct json *volumes, const struct json *volume,
         if (strcmp(other, machine) == 0)
             name = string_member(json_item(volumes, i), "host");
     }
+    if (!*name && zone_names_machine(volumes, string_member(volume, "zone"), machine))
+        name = string_member(volume, "zone");
     if (*name)
         (void)snprintf(machine, ADDRESS_HOST_SIZE, "%s", name);
 }
@@ -84,7 +118,7 @@ void report_each_volume(const struct json *volumes,
     char(*machines)[ADDRESS_HOST_SIZE] = calloc(count + 1, sizeof *machines);
     for (size_t i = 0; i < count; i++) {
         if (machines)
-            find_machine(volumes, json_item(volumes, i), machines[i]);
+            report_find_machine(volumes, json_item(volumes, i), machines[i]);
         else /* Without memory, the volumes are not grouped. */
             fn(arg, "all machines", i == 0, json_item(volumes, i));
     }

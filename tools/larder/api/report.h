@@ -10,6 +10,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "common/format/address.h"
+
 struct buf;
 struct json;
 
@@ -25,6 +27,11 @@ bool report_has_said(const struct json *problems, size_t count, const char *text
 /* Returns true if problem `i` only repeats what an earlier one says. */
 bool report_is_repetition(const struct json *problems, size_t i);
 
+/* Returns true if the master says that `larder server` runs the store. */
+bool report_is_supervised(const struct json *status);
+/* Returns how many notes of "survives" or "availability" are more than general disclaimers. */
+size_t report_count_notes(const struct json *statement);
+
 /* --- Volumes and disks --- */
 
 /* Returns the volume's address. Older masters do not report it, and use the name. */
@@ -34,6 +41,9 @@ bool report_is_offline(const struct json *volume);
 /* Returns false if the volume is offline or foreign, so that the store cannot use its disks. */
 bool report_lists_disks(const struct json *volume);
 
+/* Writes the name of the volume's machine, or else the host in its address. */
+void report_find_machine(const struct json *volumes, const struct json *volume,
+                         char machine[ADDRESS_HOST_SIZE]);
 /* Calls `fn` for each volume, machine by machine. `first` is true for a machine's first volume. */
 void report_each_volume(const struct json *volumes,
                         void (*fn)(void *arg, const char *machine, bool first,

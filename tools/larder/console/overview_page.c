@@ -2,9 +2,12 @@
 #include <stdio.h>
 #include <string.h>
 #include <strings.h>
+#include <time.h>
 
 #include "common/base/json.h"
+#include "tools/larder/api/outage.h"
 #include "tools/larder/api/report.h"
+#include "tools/larder/api/story.h"
 #include "tools/larder/api/wait.h"
 #include "tools/larder/console/html.h"
 #include "tools/larder/console/pages.h"
@@ -53,24 +56,28 @@ static void add_survival(struct buf *out, const struct json *survives)
     if (!survives)
         return;
     add_statement(out, "<p id=survives><b>Survives: $t.</b><br>", string_member(survives, "text"));
-    for (size_t i = 0; json_text(json_item(notes, i)); i++)
+    for (size_t i = 0; i < report_count_notes(survives) && json_text(json_item(notes, i)); i++)
         add_statement(out, "$t ", json_text(json_item(notes, i)));
     html(out, "</p>");
 }
 
 /* Appends which failure would stop the store, and the machines. The master reports that only for a
  * store of several machines or masters. */
-static void add_availability(struct buf *out, const struct json *availability)
+static void add_availability(struct buf *out, const struct json *availability,
+                             const struct json *volumes, bool with_statement)
 {
     const struct json *notes = json_member(availability, "notes");
     const struct json *machines = json_member(availability, "machines");
-    if (!availability)
+    if (!availability || (!with_statement && !json_count(machines)))
         return;
     html(out, "<section id=availability><h2>Availability</h2><div class=card>");
-    add_statement(out, "<div class=work><p><b>$s.</b><br>", string_member(availability, "text"));
-    for (size_t i = 0; i < json_count(notes); i++)
-        add_statement(out, "$t ", json_text(json_item(notes, i)));
-    html(out, "</p></div>\n");
+    if (with_statement) {
+        add_statement(out, "<div class=work><p><b>$s.</b><br>",
+                      string_member(availability, "text"));
+        for (size_t i = 0; i < report_count_notes(availability); i++)
+            add_statement(out, "$t ", json_text(json_item(notes, i)));
+        html(out, "</p></div>\n");
+    }
     for (size_t i = 0; i < json_count(machines); i++) {
         const struct json *machine = json_item(machines, i);
         const char *master = string_member(machine, "master"),
@@ -79,8 +86,11 @@ static void add_availability(struct buf *out, const struct json *availability)
         if (!strcmp(master, "down") || !strcmp(master, "refused") || !strcmp(master, "sick") ||
             !strcmp(etcd, "down"))
             tone = "bad";
-        html(out, "<div class=work><p><b>$t</b><small>master: $t, etcd: $t</small></p>",
-             string_member(machine, "address"), master, etcd);
+        struct buf name = BUF_INIT;
+        outage_add_machine(&name, volumes, string_member(machine, "address"));
+        html(out, "<div class=work><p><b>$t</b><small>$t, master: $t, etcd: $t</small></p>",
+             buf_text(&name), string_member(machine, "address"), master, etcd);
+        buf_free(&name);
         html(out, "<span class='state $t'>$t</span></div>\n", tone,
              report_flag(machine, "serves") ? "serving" : "not serving");
     }
@@ -117,8 +127,11 @@ static void add_heading(struct page *page, const struct json *status)
         page_begin_health(page, "care", "The store works, with one replica of each object");
         html(out,
              "<p>A failed disk loses data. To keep more replicas, start <code>larder server</code> "
-             "with another directory on a different disk. If you run <code>larder-master</code> "
-             "yourself, add volumes and start it with <code>--replicas 3</code>.</p>");
+             "with another directory on a different disk.");
+        if (!report_is_supervised(status))
+            html(out, " If you run <code>larder-master</code> yourself, add volumes and start it "
+                      "with <code>--replicas 3</code>.");
+        html(out, "</p>");
     } else if (!report_flag(census, "whole") ||
                json_unsigned(json_member(status, "repair"), "queue")) {
         page_begin_health(page, "busy", "The store works");
@@ -143,27 +156,56 @@ static void add_heading(struct page *page, const struct json *status)
     }
 }
 
+/* Appends a problem with its advice. `markup` has a placeholder for the problem. */
+static void add_problem(struct buf *out, const char *markup, const char *problem,
+                        const char *advice)
+{
+    add_statement(out, markup, problem);
+    if (*advice)
+        add_statement(out, "<br>$s.", advice);
+    html(out, "</p>");
+}
+
+static void add_problems(struct buf *out, const struct json *status)
+{
+    const struct json *problems = json_member(status, "problems");
+    for (size_t i = 0; i < json_count(problems); i++) {
+        const struct json *problem = json_item(problems, i);
+        if (!report_is_repetition(problems, i))
+            add_problem(out, "<p><b>$s.</b>", string_member(problem, "problem"),
+                        story_advice(status, problem));
+    }
+}
+
+static void add_story(struct buf *out, const struct story *story)
+{
+    html(out, "<p><b>$t</b><br>$t</p><p>$t</p>", buf_text(&story->cause),
+         buf_text(&story->consequences), buf_text(&story->step));
+    for (size_t i = 0; i < story->other_count; i++)
+        add_problem(out, "<p><b>Also: $t.</b>", buf_text(&story->others[i].problem),
+                    buf_text(&story->others[i].advice));
+}
+
 static void add_health(struct page *page, const struct json *status, const struct json *volumes)
 {
     struct buf *out = &page->out, text = BUF_INIT;
-    const struct json *problems = json_member(status, "problems");
+    struct story story;
+    bool has_story = story_compose(&story, status, volumes, time(NULL));
     add_heading(page, status);
-    for (size_t i = 0; i < json_count(problems); i++) {
-        const char *advice = string_member(json_item(problems, i), "advice");
-        if (report_is_repetition(problems, i))
-            continue;
-        add_statement(out, "<p><b>$s.</b>", string_member(json_item(problems, i), "problem"));
-        if (*advice)
-            add_statement(out, "<br>$s.", advice);
-        html(out, "</p>");
-    }
+    if (has_story)
+        add_story(out, &story);
+    else
+        add_problems(out, status);
     report_describe_low_space(&text, volumes);
     add_if_any(out, "<p id=low-space class='problem care'><b>$s.</b></p>", &text);
-    add_survival(out, json_member(status, "survives"));
+    if (!has_story)
+        add_survival(out, json_member(status, "survives"));
     report_describe_encryption(&text, volumes);
     add_if_any(out, "<p id=encryption><b>Encryption:</b> $t.</p>", &text);
     html(out, "</section>\n");
-    add_availability(out, json_member(status, "availability"));
+    add_availability(out, json_member(status, "availability"), volumes,
+                     !has_story || story.needs_availability);
+    story_free(&story);
 }
 
 /* Appends a bar that shows the used space of the store, a volume or a disk. */

@@ -149,7 +149,7 @@ static void print_remarks(const struct json *status, const struct json *volumes)
 
 void layout_for_pipe(const struct json *status, const struct json *volumes)
 {
-    section_health(status, 0);
+    section_health(status, 0, true);
     if (json_member(status, "verdict"))
         say("\n");
     print_volumes(volumes);

@@ -11,6 +11,7 @@
 #include "common/base/json.h"
 #include "tools/larder/api/client.h"
 #include "tools/larder/api/report.h"
+#include "tools/larder/api/story.h"
 #include "tools/larder/api/wait.h"
 #include "tools/larder/terminal/output.h"
 
@@ -58,17 +59,20 @@ void section_remark(unsigned columns, const char *prefix, struct buf *text)
 /* --- The health summary --- */
 
 /* Prints which failures the store survives, or its availability, if the master reports that. */
-static void print_statement(const struct json *status, const char *name, unsigned columns)
+static void print_statement(const struct json *status, const char *name, unsigned columns,
+                            bool verbose)
 {
     const struct json *statement = json_member(status, name);
     const char *text = json_text(json_member(statement, "text"));
+    const struct json *notes = json_member(statement, "notes");
+    size_t count = verbose ? json_count(notes) : report_count_notes(statement);
     if (text)
         section_line(columns, "%s: %s", name, text);
-    for (size_t i = 0; (text = json_text(json_item(json_member(statement, "notes"), i))); i++)
+    for (size_t i = 0; i < count && (text = json_text(json_item(notes, i))); i++)
         section_line(columns, "  %s", text);
 }
 
-void section_health(const struct json *status, unsigned columns)
+void section_health(const struct json *status, unsigned columns, bool verbose)
 {
     const char *summary = json_text(json_member(status, "verdict"));
     const struct json *problems = json_member(status, "problems");
@@ -77,7 +81,8 @@ void section_health(const struct json *status, unsigned columns)
     section_line(columns, "%s", summary);
     for (size_t i = 0; i < json_count(problems); i++) {
         const struct json *problem = json_item(problems, i);
-        const char *advice = string_member(problem, "advice");
+        const char *advice =
+            columns ? story_advice(status, problem) : string_member(problem, "advice");
         if (columns && report_is_repetition(problems, i))
             continue;
         if (i) /* The summary sentence already contains the first problem. */
@@ -85,18 +90,38 @@ void section_health(const struct json *status, unsigned columns)
         if (*advice)
             section_line(columns, "  %s.", advice);
     }
-    print_statement(status, "survives", columns);
-    print_statement(status, "availability", columns);
+    print_statement(status, "survives", columns, verbose);
+    print_statement(status, "availability", columns, verbose);
     if (json_int(json_member(status, "replicas"), 0) != 1)
         return;
     const char *separator = columns ? " " : "\n  ";
     section_line(columns, "note: each object has only one replica, so a failed disk loses data.");
+    if (columns && report_is_supervised(status)) {
+        section_line(columns, "  To keep more, give 'larder server' directories on further disks, "
+                              "and '--replicas auto' if you have lowered that option.");
+        return;
+    }
     section_line(columns,
                  "  To keep more, give 'larder server' directories on further disks, and%s"
                  "'--replicas auto' if you have lowered that option. With a separate%s"
                  "master, add volumes, raise the master's --replicas (as a service: in%s"
                  "/etc/larder/master.conf), and run 'larder repair'; see larder-services(7).",
                  separator, separator, separator);
+}
+
+void section_story(const struct json *status, const struct story *story, unsigned columns)
+{
+    section_line(columns, "%s", buf_text(&story->cause));
+    section_line(columns, "%s", buf_text(&story->consequences));
+    section_line(columns, "%s", buf_text(&story->step));
+    for (size_t i = 0; i < story->other_count; i++) {
+        section_line(columns, "also: %s", buf_text(&story->others[i].problem));
+        if (story->others[i].advice.len)
+            section_line(columns, "  %s.", buf_text(&story->others[i].advice));
+    }
+    if (story->needs_availability)
+        print_statement(status, "availability", columns, false);
+    say("\n");
 }
 
 /* --- Machines --- */

@@ -2,10 +2,13 @@
 #ifndef LARDER_TOOLS_SECTIONS_H
 #define LARDER_TOOLS_SECTIONS_H
 
+#include <stdbool.h>
+
 #include "common/base/attr.h"
 
 struct buf;
 struct json;
+struct story;
 
 /* Prints a line. If `columns` is not 0, the line is wrapped between words, but not within a
  * 'quoted command'. Further lines are indented. */
@@ -14,8 +17,11 @@ void section_line(unsigned columns, const char *format, ...) PRINTF_LIKE(2, 3);
 void section_remark(unsigned columns, const char *prefix, struct buf *text);
 
 /* Prints the master's summary sentence, each problem with its advice, and what the store survives.
- * `columns` is 0 for a pipe. Prints nothing if the master is too old to send a summary. */
-void section_health(const struct json *status, unsigned columns);
+ * `columns` is 0 for a pipe. Disclaimers need `verbose`. Prints nothing if the master is too old to
+ * send a summary. */
+void section_health(const struct json *status, unsigned columns, bool verbose);
+/* Prints the story of an outage, which replaces that summary on a terminal. */
+void section_story(const struct json *status, const struct story *story, unsigned columns);
 
 /* Prints the tables of machines, shards and buckets, if the store has any. */
 void section_tables(const struct json *status);

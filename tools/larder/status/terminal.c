@@ -2,6 +2,7 @@
 #include <inttypes.h>
 #include <string.h>
 #include <strings.h>
+#include <time.h>
 
 #include "common/base/buf.h"
 #include "common/base/json.h"
@@ -9,6 +10,7 @@
 #include "common/format/zoning.h"
 #include "tools/larder/api/client.h"
 #include "tools/larder/api/report.h"
+#include "tools/larder/api/story.h"
 #include "tools/larder/status/figures.h"
 #include "tools/larder/status/layouts.h"
 #include "tools/larder/status/sections.h"
@@ -199,11 +201,21 @@ void layout_for_terminal(const struct json *status, const struct json *volumes, 
 {
     struct table table = {
         .columns = columns, .verbose = verbose, .problems = json_member(status, "problems")};
-    section_health(status, columns);
-    print_summary(status, volumes, columns);
+    struct story story;
+    bool has_story = story_compose(&story, status, volumes, time(NULL));
+    if (has_story)
+        section_story(status, &story, columns);
+    story_free(&story);
+    bool summary_first = !has_story || verbose;
+    if (summary_first) {
+        section_health(status, columns, verbose);
+        print_summary(status, volumes, columns);
+    }
     if (json_count(volumes))
         print_volumes(&table, volumes);
     section_tables(status);
+    if (!summary_first)
+        print_summary(status, volumes, columns);
     if (!verbose)
         return;
     figures_print(status);

@@ -1,0 +1,238 @@
+/* The story of an outage, from status documents of three machines with two directories each. */
+#include "tools/larder/api/story.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/base/json.h"
+#include "tests/unit/suite.h"
+
+/* The documents use ' for ". */
+#define PROBLEM(code, refuses, more)                                                               \
+    "{'problem':'" code "','advice':'Act','code':'" code "','refuses':'" refuses "'" more "}"
+#define VOLUMES  PROBLEM("volumes-unavailable", "nothing", "")
+#define REPLICAS PROBLEM("replicas-missing", "nothing", "")
+#define ETCD(n)  PROBLEM("etcd-down", "nothing", ",'subject':'https://10.0.0." #n ":2998'")
+#define SICK     PROBLEM("master-sick", "writes", ",'subject':'10.0.0.2:3000','cause':'it hangs'")
+#define SAFE     "Your data is safe, and the store is serving"
+#define START_2  "Start store2, or see 'Replace a machine' in larder-disks(7)"
+#define MOUNT    "Mount it, and larder uses it again, or see 'Replace a disk' in larder-disks(7)"
+
+enum { NOW = 11 * 3600 };
+
+/* Members that are NULL stand for health. */
+struct store {
+    const char *problems, *survives;
+    const char *masters[3];
+    const char *volumes[6]; /* "silent" has been down since before the master started. */
+    const char *zone;       /* The zone of the first machine. */
+};
+
+static struct json *parse(struct buf *text)
+{
+    for (size_t i = 0; i < text->len; i++)
+        if (text->data[i] == '\'')
+            text->data[i] = '"';
+    struct json *json = json_parse(buf_text(text), text->len, NULL);
+    ck_assert_msg(json, "%s", buf_text(text));
+    buf_free(text);
+    return json;
+}
+
+static struct json *status_of(const struct store *store)
+{
+    struct buf text = BUF_INIT;
+    bool any_down = false;
+    for (int i = 0; i < 3; i++)
+        any_down = any_down || (store->masters[i] && strcmp(store->masters[i], "sick") != 0 &&
+                                strcmp(store->masters[i], "refused") != 0);
+    buf_addf(&text,
+             "{'ready':true,'problems':[%s],'survives':{'supervised':true,%s},'census':{'whole':"
+             "true,'counted':9,'copies':[2,0,7]},'cluster':{'address':'10.0.0.1:3000'},'"
+             "availability':{'mode':'cluster','machines':[",
+             store->problems,
+             store->survives ? store->survives : "'known':true,'volumes':1,'disks':1");
+    for (int i = 0; i < 3; i++) {
+        const char *master = store->masters[i];
+        buf_addf(
+            &text,
+            "%s{'address':'10.0.0.%d:3000','master':'%s','etcd':'%s','serves':%s,'critical':%s}",
+            i ? "," : "", i + 1, master ? master : "follower",
+            !master || strcmp(master, "sick") == 0 ? "up" : "down", master ? "false" : "true",
+            any_down && !master ? "true" : "false");
+    }
+    buf_adds(&text, "]}}");
+    return parse(&text);
+}
+
+static struct json *volumes_of(const struct store *store)
+{
+    struct buf text = BUF_INIT;
+    for (int i = 0; i < 6; i++) {
+        const char *state = store->volumes[i] ? store->volumes[i] : "up";
+        int machine = i / 2 + 1, disk = i % 2 + 1;
+        buf_addf(&text, "%c{'name':'10.0.0.%d:300%d','down_seconds':1140,", i ? ',' : '[', machine,
+                 disk);
+        if (store->zone && machine == 1)
+            buf_addf(&text, "'zone':'%s',", store->zone);
+        else
+            buf_addf(&text, "'zone':'store%d',", machine);
+        if (strcmp(state, "silent") == 0)
+            buf_adds(&text, "'state':'down'}");
+        else
+            buf_addf(&text,
+                     "'host':'store%d','dir':'/mnt/disk%d/larder/"
+                     "volume','state':'%s','subvolumes':{'':{'state':'%s'}}}",
+                     machine, disk, strcmp(state, "full") == 0 ? "up" : state, state);
+    }
+    buf_addc(&text, ']');
+    return parse(&text);
+}
+
+/* `expected` has the story's parts, separated by '|'. */
+static void check(struct store store, const char *expected)
+{
+    struct json *status = status_of(&store), *volumes = volumes_of(&store);
+    struct story story;
+    struct buf text = BUF_INIT;
+    if (story_compose(&story, status, volumes, NOW))
+        buf_addf(&text, "%s|%s|%s", buf_text(&story.cause), buf_text(&story.consequences),
+                 buf_text(&story.step));
+    for (size_t i = 0; i < story.other_count; i++)
+        buf_addf(&text, "|%s: %s", buf_text(&story.others[i].problem),
+                 buf_text(&story.others[i].advice));
+    buf_adds(&text, story.needs_availability ? "|availability" : "");
+    ck_assert_str_eq(buf_text(&text), expected);
+    buf_free(&text);
+    story_free(&story);
+    json_free(status);
+    json_free(volumes);
+}
+
+#define DEAD_2 "|" SAFE ", but it cannot lose another machine.|" START_2 "."
+
+START_TEST(a_dead_machine)
+{
+    struct store store = {VOLUMES "," ETCD(2) "," REPLICAS, .masters[1] = "down",
+                          .volumes = {[2] = "down", "lost"}};
+    check(store, "store2 has been down since 10:41 UTC." DEAD_2);
+    store.volumes[2] = store.volumes[3] = "silent";
+    check(store, "store2 has been down since 10:41 UTC or earlier." DEAD_2);
+    store.zone = "attic";
+    check(store, "10.0.0.2 has been down since 10:41 UTC or earlier.|" SAFE
+                 ", but it cannot lose another machine.|Start 10.0.0.2, or see 'Replace a machine' "
+                 "in larder-disks(7).");
+}
+END_TEST
+
+START_TEST(a_dead_disk)
+{
+    check((struct store){PROBLEM("index-missing", "all", "") "," VOLUMES,
+                         .masters = {"unknown", "unknown", "unknown"}, .volumes[0] = "down"},
+          "The disk of /mnt/disk1/larder on store1 has been down since 10:41 UTC, and the master "
+          "on store1 is down too.|It is not known whether every object has a replica; this master "
+          "refuses reads and writes.|" MOUNT ".");
+    check((struct store){VOLUMES "," REPLICAS, .volumes[3] = "down"},
+          "The disk of /mnt/disk2/larder on store2 has been down since 10:41 UTC.|" SAFE
+          ". It can lose another disk.|" MOUNT ".");
+    check((struct store){VOLUMES "," ETCD(2), .masters[1] = "none", .volumes[2] = "down"},
+          "The disk of /mnt/disk1/larder on store2 has been down since 10:41 UTC, and the master "
+          "on store2 is down too.|" SAFE ", but it stops if store1 or store3 fails.|" MOUNT ".");
+}
+END_TEST
+
+START_TEST(a_full_disk)
+{
+    check(
+        (struct store){VOLUMES "," PROBLEM("index-disk-full", "nothing", ""), .volumes[0] = "full"},
+        "The disk of /mnt/disk1/larder on store1 is full, and the master on store1 has no space "
+        "for its index.|" SAFE
+        ". It can lose another disk.|Free up space on it, or see 'Add a disk' in larder-disks(7).");
+}
+END_TEST
+
+START_TEST(a_sick_leader)
+{
+    check((struct store){SICK, .masters[1] = "sick"},
+          "The master on store2 is sick: it hangs.|Your data is safe, but the store refuses "
+          "writes. No data is lost if a disk fails.|Act.");
+}
+END_TEST
+
+START_TEST(a_lost_quorum)
+{
+    check((struct store){PROBLEM("no-quorum", "all",
+                                 "") "," VOLUMES "," PROBLEM("master-lacks-volumes", "writes", ""),
+                         .masters = {"unknown", "unknown", "unknown"},
+                         .volumes = {[2] = "down", "down", "down", "down"}},
+          "store2 and store3 have been down since 10:41 UTC, so store1 has no quorum.|Until the "
+          "quorum is back, this master refuses requests, and cannot tell the state of your "
+          "data.|Start store2 and store3, or check the network. Only if two are lost for good, see "
+          "'Continue after losing two machines' in larder-failover(7).");
+}
+END_TEST
+
+START_TEST(independent_problems_remain)
+{
+    struct store store = {
+        VOLUMES
+        "," ETCD(2) "," ETCD(3) ",{'problem':'clock','advice':'Set it','refuses':'nothing'}",
+        .masters[1] = "down", .volumes = {"full", [2] = "down", "down", "foreign"}};
+    check(store,
+          "store2 has been down since 10:41 UTC." DEAD_2
+          "|the disk of /mnt/disk1/larder on store1 is full: Free up space on it, or see 'Add a "
+          "disk' in larder-disks(7)|volumes-unavailable: |etcd-down: Act|clock: Set it");
+    check((struct store){VOLUMES, .masters[2] = "refused", .volumes[3] = "down"},
+          "The disk of /mnt/disk2/larder on store2 has been down since 10:41 UTC.|" SAFE
+          ". It can lose another disk.|" MOUNT ".|availability");
+}
+END_TEST
+
+#define DISK_2(consequences)                                                                       \
+    "The disk of /mnt/disk2/larder on store2 has been down since 10:41 UTC.|" consequences         \
+    "|" MOUNT "."
+
+START_TEST(data_is_called_safe_only_if_it_is)
+{
+    struct store store = {VOLUMES, "'known':true,'volumes':1,'disks':0", .volumes[3] = "down"};
+    check(store, DISK_2("Every object still has a replica, and the store is serving. A further "
+                        "disk failure could lose data."));
+    store.survives = "'known':false";
+    check(store,
+          DISK_2("It is not known whether every object has a replica; the store is serving."));
+    store.survives = NULL;
+    store.problems = PROBLEM("objects-unavailable", "some reads", "") "," VOLUMES;
+    check(store,
+          DISK_2("2 of 9 objects have no available replica, and the store refuses some reads."));
+    store.problems = "{'problem':'corrupt','refuses':'some reads'}," VOLUMES;
+    check(store, DISK_2("It is not known whether every object has a replica; the store refuses "
+                        "some reads.") "|corrupt: ");
+}
+END_TEST
+
+START_TEST(health_and_older_masters_have_no_story)
+{
+    check((struct store){.problems = ""}, "");
+    check(
+        (struct store){"{'problem':'1 volume is down','refuses':'nothing'}", .volumes[3] = "down"},
+        "");
+}
+END_TEST
+
+int main(void)
+{
+    const TTest *const tests[] = {a_dead_machine,
+                                  a_dead_disk,
+                                  a_full_disk,
+                                  a_sick_leader,
+                                  a_lost_quorum,
+                                  independent_problems_remain,
+                                  data_is_called_safe_only_if_it_is,
+                                  health_and_older_masters_have_no_story,
+                                  NULL};
+    if (setenv("TZ", "UTC", 1))
+        return 1;
+    Suite *suite = suite_create("tool/story");
+    (void)suite_case(suite, "story", tests);
+    return suite_run(suite);
+}

@@ -1,0 +1,71 @@
+/*
+ * Finds the causes behind the problems in the master's status, such as a machine that is down, and
+ * decides which problems only follow from them. story.h puts the result into words.
+ */
+#ifndef LARDER_TOOLS_OUTAGE_H
+#define LARDER_TOOLS_OUTAGE_H
+
+#include <stdbool.h>
+#include <stddef.h>
+
+#include "common/base/attr.h"
+
+struct buf;
+struct json;
+
+/* If there are several causes, the first in this order leads the story. */
+enum cause_kind {
+    CAUSE_NO_INDEX,
+    CAUSE_NO_QUORUM,
+    CAUSE_MACHINE_DOWN,
+    CAUSE_SERVER_DOWN, /* A volume server that `larder server` does not run. */
+    CAUSE_DISK_DOWN,
+    CAUSE_DISK_STALLED,
+    CAUSE_MASTER_SICK,
+    CAUSE_DISK_READ_ONLY,
+    CAUSE_DISK_FULL,
+    CAUSE_INDEX_FULL,
+    CAUSE_KINDS
+};
+
+/* The pointers lead into the two documents. Members that do not apply to a kind are NULL. */
+struct cause {
+    enum cause_kind kind;
+    const char *address; /* An address on the affected machine, or "" if none is known. */
+    const struct json *volume;
+    const struct json *disk;    /* NULL if the whole volume is affected. */
+    const char *disk_name;      /* "" for the volume's own directory. */
+    const struct json *problem; /* The problem that reports the cause. */
+    bool affects_master;        /* That machine's master is down too, or its index disk is full. */
+};
+
+struct outage {
+    const struct json *status, *volumes;
+    struct cause *causes;
+    size_t count, capacity;
+    bool failed; /* Memory ran out. */
+};
+
+/* Returns true if it has found a cause. An older master's status has none, because its problems
+ * lack codes. The outage must be freed in either case. */
+bool outage_find(struct outage *outage, const struct json *status,
+                 const struct json *volumes) MUST_CHECK;
+void outage_free(struct outage *outage);
+
+size_t outage_count(const struct outage *outage, enum cause_kind kind);
+/* Returns cause number `n` of this kind, or NULL. */
+const struct cause *outage_get(const struct outage *outage, enum cause_kind kind, size_t n);
+
+/* Returns true if the problem is one of the causes, or follows from them. */
+bool outage_explains(const struct outage *outage, const struct json *problem);
+/* Returns true if the causes account for every master and member of etcd that does not work. */
+bool outage_explains_availability(const struct outage *outage);
+
+/* Returns the first problem with this code, or NULL. */
+const struct json *outage_problem(const struct json *status, const char *code);
+/* Returns true if the problem concerns the master that has sent the status. */
+bool outage_is_own(const struct outage *outage, const struct json *problem);
+/* Appends the name of the machine at an address. If another has that name too, adds the host. */
+void outage_add_machine(struct buf *out, const struct json *volumes, const char *address);
+
+#endif
