@@ -174,6 +174,11 @@ END_TEST
 
 START_TEST(independent_problems_remain)
 {
+    check((struct store){PROBLEM("volumes-unavailable", "writes", ""),
+                         .volumes = {"draining", [3] = "down"}},
+          "The disk of /mnt/disk2/larder on store2 has been down since 10:41 UTC.|Your data is "
+          "safe, but the store refuses writes. It can lose another disk.|" MOUNT
+          ".|volumes-unavailable: ");
     struct store store = {
         VOLUMES
         "," ETCD(2) "," ETCD(3) ",{'problem':'clock','advice':'Set it','refuses':'nothing'}",

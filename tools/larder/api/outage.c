@@ -305,13 +305,26 @@ static void note_foreign(void *arg, const char *name UNUSED, const struct json *
     *(bool *)arg |= report_is(disk, "foreign");
 }
 
-/* No cause covers a foreign volume or disk. */
-static bool has_foreign_volume(const struct json *volumes)
+static bool is_cause(const struct outage *outage, const struct json *volume)
+{
+    for (size_t i = 0; i < outage->count; i++)
+        if (outage->causes[i].volume == volume)
+            return true;
+    return false;
+}
+
+/* Returns true if the problem about unavailable volumes names one that no cause covers. It names
+ * draining volumes only if it refuses requests. */
+static bool has_other_volume(const struct outage *outage, const struct json *problem)
 {
     bool found = false;
-    for (size_t i = 0; i < json_count(volumes); i++) {
-        note_foreign(&found, "", json_item(volumes, i));
-        json_each(json_member(json_item(volumes, i), "subvolumes"), note_foreign, &found);
+    for (size_t i = 0; !found && i < json_count(outage->volumes); i++) {
+        const struct json *volume = json_item(outage->volumes, i);
+        bool is_named = report_is(volume, "foreign") || report_is(volume, "read-only") ||
+                        report_is(volume, "full") ||
+                        (report_is(volume, "draining") && !has(problem, "refuses", "nothing"));
+        found = is_named && !is_cause(outage, volume);
+        json_each(json_member(volume, "subvolumes"), note_foreign, &found);
     }
     return found;
 }
@@ -338,7 +351,7 @@ bool outage_explains(const struct outage *outage, const struct json *problem)
     if (has_any_code(problem, of_no_index))
         return outage_count(outage, CAUSE_NO_INDEX);
     if (has(problem, "code", PROBLEM_VOLUMES_UNAVAILABLE))
-        return has_volume_cause(outage) && !has_foreign_volume(outage->volumes);
+        return has_volume_cause(outage) && !has_other_volume(outage, problem);
     if (has(problem, "code", PROBLEM_MASTER_LACKS_VOLUMES))
         return has_volume_cause(outage) && outage_is_own(outage, problem);
     if (has(problem, "code", PROBLEM_ETCD_DOWN) || has(problem, "code", PROBLEM_INDEX_MISSING))
