@@ -134,7 +134,7 @@ START_TEST(a_dead_disk)
           "refuses reads and writes.|" MOUNT ".");
     check((struct store){VOLUMES "," REPLICAS, .volumes[3] = "down"},
           "The disk of /mnt/disk2/larder on store2 has been down since 10:41 UTC.|" SAFE
-          ". It can lose another disk.|" MOUNT ".");
+          ". No data is lost if a disk fails now.|" MOUNT ".");
     check((struct store){VOLUMES "," ETCD(2), .masters[1] = "none", .volumes[2] = "down"},
           "The disk of /mnt/disk1/larder on store2 has been down since 10:41 UTC, and the master "
           "on store2 is down too.|" SAFE ", but it stops if store1 or store3 fails.|" MOUNT ".");
@@ -146,8 +146,8 @@ START_TEST(a_full_disk)
     check(
         (struct store){VOLUMES "," PROBLEM("index-disk-full", "nothing", ""), .volumes[0] = "full"},
         "The disk of /mnt/disk1/larder on store1 is full, and the master on store1 has no space "
-        "for its index.|" SAFE
-        ". It can lose another disk.|Free up space on it, or see 'Add a disk' in larder-disks(7).");
+        "for its index.|" SAFE ". No data is lost if a disk fails now.|Free up space on it, or see "
+                               "'Add a disk' in larder-disks(7).");
 }
 END_TEST
 
@@ -155,7 +155,7 @@ START_TEST(a_sick_leader)
 {
     check((struct store){SICK, .masters[1] = "sick"},
           "The master on store2 is sick: it hangs.|Your data is safe, but the store refuses "
-          "writes. No data is lost if a disk fails.|Act.");
+          "writes. No data is lost if a disk fails now.|Act.");
 }
 END_TEST
 
@@ -169,6 +169,10 @@ START_TEST(a_lost_quorum)
           "quorum is back, this master refuses requests, and cannot tell the state of your "
           "data.|Start store2 and store3, or check the network. Only if two are lost for good, see "
           "'Continue after losing two machines' in larder-failover(7).");
+    check((struct store){.problems = PROBLEM("no-quorum", "writes", "")},
+          "No-quorum.|Until the quorum is back, this master refuses writes, and cannot tell the "
+          "state of your data.|See the log of 'larder server' on each machine, and check that they "
+          "can reach the two ports below the master's.");
 }
 END_TEST
 
@@ -177,7 +181,7 @@ START_TEST(independent_problems_remain)
     check((struct store){PROBLEM("volumes-unavailable", "writes", ""),
                          .volumes = {"draining", [3] = "down"}},
           "The disk of /mnt/disk2/larder on store2 has been down since 10:41 UTC.|Your data is "
-          "safe, but the store refuses writes. It can lose another disk.|" MOUNT
+          "safe, but the store refuses writes. No data is lost if a disk fails now.|" MOUNT
           ".|volumes-unavailable: ");
     struct store store = {
         VOLUMES
@@ -189,7 +193,7 @@ START_TEST(independent_problems_remain)
           "disk' in larder-disks(7)|volumes-unavailable: |etcd-down: Act|clock: Set it");
     check((struct store){VOLUMES, .masters[2] = "refused", .volumes[3] = "down"},
           "The disk of /mnt/disk2/larder on store2 has been down since 10:41 UTC.|" SAFE
-          ". It can lose another disk.|" MOUNT ".|availability");
+          ". No data is lost if a disk fails now.|" MOUNT ".|availability");
 }
 END_TEST
 
@@ -208,7 +212,8 @@ START_TEST(data_is_called_safe_only_if_it_is)
     store.survives = NULL;
     store.problems = PROBLEM("objects-unavailable", "some reads", "") "," VOLUMES;
     check(store,
-          DISK_2("2 of 9 objects have no available replica, and the store refuses some reads."));
+          DISK_2("2 of 9 objects have no available replica, and the store refuses some reads. "
+                 "Do not erase or give up the disks that are down: they hold the only replicas."));
     store.problems = "{'problem':'corrupt','refuses':'some reads'}," VOLUMES;
     check(store, DISK_2("It is not known whether every object has a replica; the store refuses "
                         "some reads.") "|corrupt: ");

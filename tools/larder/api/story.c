@@ -365,11 +365,13 @@ static void add_margin(struct buf *out, const struct outage *outage, enum data_s
     else if (critical)
         buf_addf(out, ", but it stops if %s fails", buf_text(&names));
     buf_addc(out, '.');
-    if (state == DATA_FRAGILE)
+    if (state == DATA_UNAVAILABLE)
+        buf_adds(out, " Do not erase or give up the disks that are down: they hold the only "
+                      "replicas.");
+    else if (state == DATA_FRAGILE)
         buf_adds(out, " A further disk failure could lose data.");
-    else if (state == DATA_SAFE && !critical)
-        buf_adds(out, outage->causes[0].volume ? " It can lose another disk."
-                                               : " No data is lost if a disk fails.");
+    else if (state == DATA_SAFE && !critical) /* That failure may still stop the store. */
+        buf_adds(out, " No data is lost if a disk fails now.");
     out->failed |= !buf_ok(&names);
     buf_free(&names);
 }
@@ -385,7 +387,9 @@ static void add_shortage(struct buf *out, const struct outage *outage)
         outage_count(outage, CAUSE_DISK_DOWN) || !outage->causes[0].volume)
         return;
     progress_counts(
-        out, " # of # objects have fewer than # available replicas.",
+        out,
+        below == 1 ? " # of # objects has fewer than # available replicas."
+                   : " # of # objects have fewer than # available replicas.",
         (uint64_t[]){below, json_unsigned(census, "counted"), json_unsigned(census, "wanted")});
 }
 
@@ -394,8 +398,11 @@ static void add_consequences(struct buf *out, const struct outage *outage)
     if (outage_count(outage, CAUSE_NO_INDEX)) {
         buf_adds(out, "It refuses reads and writes, and leaves the objects on the disks alone.");
     } else if (outage_count(outage, CAUSE_NO_QUORUM)) {
-        buf_adds(out, "Until the quorum is back, this master refuses requests, and cannot tell the "
-                      "state of your data.");
+        /* With --stale-reads, it still serves reads. */
+        buf_addf(out,
+                 "Until the quorum is back, this master refuses %s, and cannot tell the "
+                 "state of your data.",
+                 strcmp(worst_refusal(outage->status), "writes") == 0 ? "writes" : "requests");
     } else {
         enum data_state state = assess_data(outage->status);
         add_data(out, outage->status, state);
