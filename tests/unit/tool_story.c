@@ -26,6 +26,7 @@ struct store {
     const char *masters[3];
     const char *volumes[6]; /* "silent" has been down since before the master started. */
     const char *zone;       /* The zone of the first machine. */
+    bool restored;
 };
 
 static struct json *parse(struct buf *text)
@@ -47,10 +48,11 @@ static struct json *status_of(const struct store *store)
         any_down = any_down || (store->masters[i] && strcmp(store->masters[i], "sick") != 0 &&
                                 strcmp(store->masters[i], "refused") != 0);
     buf_addf(&text,
-             "{'ready':true,'problems':[%s],'survives':{'supervised':true,%s},'census':{'whole':"
+             "{'ready':true,'restored':%s,'problems':[%s],'survives':{'supervised':true,%s},"
+             "'census':{'whole':"
              "true,'counted':9,'copies':[2,0,7]},'cluster':{'address':'10.0.0.1:3000'},'"
              "availability':{'mode':'cluster','machines':[",
-             store->problems,
+             store->restored ? "true" : "false", store->problems,
              store->survives ? store->survives : "'known':true,'volumes':1,'disks':1");
     for (int i = 0; i < 3; i++) {
         const char *master = store->masters[i];
@@ -122,6 +124,11 @@ START_TEST(a_dead_machine)
     check(store, "10.0.0.2 has been down since 10:41 UTC or earlier.|" SAFE
                  ", but it cannot lose another machine.|Start 10.0.0.2, or see 'Replace a machine' "
                  "in larder-disks(7).");
+    store.restored = true;
+    check(store, "10.0.0.2 has been down since 10:41 UTC or earlier.|It is not known whether every "
+                 "object has a replica; the store is serving, but it cannot lose another machine.|"
+                 "Start 10.0.0.2, or see step 2 of 'Continue after losing two machines' in "
+                 "larder-failover(7).");
 }
 END_TEST
 
@@ -141,13 +148,34 @@ START_TEST(a_dead_disk)
 }
 END_TEST
 
+#define MOUNT_BOTH                                                                                 \
+    "Mount them, and larder uses them again, or see 'Replace a disk' in larder-disks(7)."
+
+START_TEST(dead_disks_explain_sick_masters_and_a_lost_quorum)
+{
+    check((struct store){VOLUMES "," ETCD(2) "," PROBLEM("master-sick", "nothing",
+                                                         ",'subject':'10.0.0.2:3000'"),
+                         .masters[1] = "sick", .volumes = {[2] = "down", "down"}},
+          "The disks of /mnt/disk1/larder on store2 and /mnt/disk2/larder on store2 have been down "
+          "since 10:41 UTC, and the master on store2 is down too.|" SAFE
+          ". No data is lost if a disk fails now.|" MOUNT_BOTH);
+    check(
+        (struct store){PROBLEM("no-quorum", "all", "") "," VOLUMES,
+                       .masters = {"unknown", "unknown", "unknown"},
+                       .volumes = {[2] = "down", [4] = "down"}},
+        "The disks of /mnt/disk1/larder on store2 and /mnt/disk1/larder on store3 have been down "
+        "since 10:41 UTC, and store1 has no quorum.|Until the quorum is back, this master refuses "
+        "requests, and cannot tell the state of your data.|" MOUNT_BOTH);
+}
+END_TEST
+
 START_TEST(a_full_disk)
 {
     check(
         (struct store){VOLUMES "," PROBLEM("index-disk-full", "nothing", ""), .volumes[0] = "full"},
         "The disk of /mnt/disk1/larder on store1 is full, and the master on store1 has no space "
         "for its index.|" SAFE ". No data is lost if a disk fails now.|Free up space on it, or see "
-                               "'Add a disk' in larder-disks(7).");
+        "'Add a disk' in larder-disks(7).");
 }
 END_TEST
 
@@ -233,6 +261,7 @@ int main(void)
 {
     const TTest *const tests[] = {a_dead_machine,
                                   a_dead_disk,
+                                  dead_disks_explain_sick_masters_and_a_lost_quorum,
                                   a_full_disk,
                                   a_sick_leader,
                                   a_lost_quorum,

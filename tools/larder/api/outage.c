@@ -100,15 +100,27 @@ static bool lacks_master(const struct json *machine)
            has(machine, "master", "unknown");
 }
 
+static bool has_working_volume(const struct outage *outage, const char *address)
+{
+    for (size_t i = 0; i < json_count(outage->volumes); i++) {
+        const struct json *volume = json_item(outage->volumes, i);
+        if (is_same_host(report_address(volume), address) && !report_is_offline(volume) &&
+            strcmp(report_volume_state(volume), "disk down") != 0)
+            return true;
+    }
+    return false;
+}
+
 /* In a cluster, a machine without its first disk runs no master. One that has no other disk keeps
- * its master, which then lacks the index. */
+ * its master, which then lacks the index, and is sick. */
 static bool has_lost_master(const struct outage *outage, const char *address)
 {
     const struct json *machine = machine_at(outage, address);
     if (is_same_host(address, own_address(outage)))
         return outage_problem(outage->status, PROBLEM_INDEX_MISSING) &&
-               json_member(outage->status, "cluster");
+               (json_member(outage->status, "cluster") || report_is_supervised(outage->status));
     return has(machine, "master", "down") ||
+           (has(machine, "master", "sick") && !has_working_volume(outage, address)) ||
            (has(machine, "master", "none") &&
             has(json_member(outage->status, "availability"), "mode", "cluster"));
 }
@@ -251,6 +263,9 @@ static void examine_problem(struct outage *outage, const struct json *problem)
         full->affects_master = true;
         return;
     }
+    const struct cause *down = cause_at(outage, CAUSE_DISK_DOWN, cause.address);
+    if (has(problem, "code", PROBLEM_MASTER_SICK) && down && down->affects_master)
+        return;
     if (has(problem, "code", PROBLEM_INDEX_DISK_FULL))
         cause.kind = CAUSE_INDEX_FULL;
     else if (has(problem, "code", PROBLEM_MASTER_SICK))

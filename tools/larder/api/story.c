@@ -126,53 +126,6 @@ static void add_machines_down(struct buf *out, const struct writer *writer)
     add_since(out, writer, CAUSE_MACHINE_DOWN);
 }
 
-/* A machine that is cut off sees the same as one whose peers are down. */
-static void tell_no_quorum(struct story_item *item, const struct writer *writer)
-{
-    const struct cause *cause = outage_get(&writer->outage, CAUSE_NO_QUORUM, 0);
-    size_t down = outage_count(&writer->outage, CAUSE_MACHINE_DOWN);
-    if (down) {
-        add_machines_down(&item->problem, writer);
-        buf_adds(&item->problem, down > 1 ? ", so " : ", and ");
-        add_machine(&item->problem, writer, cause);
-        buf_adds(&item->problem, " has no quorum");
-    } else {
-        buf_adds(&item->problem, string_member(cause->problem, "problem"));
-    }
-    if (!writer->supervised) {
-        buf_adds(&item->advice, string_member(cause->problem, "advice"));
-    } else if (down) {
-        buf_adds(&item->advice, "Start ");
-        add_list(&item->advice, writer, CAUSE_MACHINE_DOWN, add_machine);
-        buf_adds(&item->advice, ", or check the network. Only if two are lost for good, see "
-                                "'Continue after losing two machines' in larder-failover(7)");
-    } else {
-        buf_adds(&item->advice, "See the log of 'larder server' on each machine, and check that "
-                                "they can reach the two ports below the master's");
-    }
-}
-
-static void tell_machine_down(struct story_item *item, const struct writer *writer)
-{
-    add_machines_down(&item->problem, writer);
-    buf_adds(&item->advice, "Start ");
-    add_list(&item->advice, writer, CAUSE_MACHINE_DOWN, add_machine);
-    buf_adds(&item->advice, ", or see 'Replace a machine' in larder-disks(7)");
-}
-
-static void tell_server_down(struct story_item *item, const struct writer *writer)
-{
-    bool several = outage_count(&writer->outage, CAUSE_SERVER_DOWN) > 1;
-    buf_adds(&item->problem, several ? "the servers of " : "the server of ");
-    add_list(&item->problem, writer, CAUSE_SERVER_DOWN, add_directory);
-    buf_adds(&item->problem, several ? " have been down" : " has been down");
-    add_since(&item->problem, writer, CAUSE_SERVER_DOWN);
-    buf_addf(&item->advice,
-             "Start the volume server%s, or see 'A volume is down, full or read-only' in "
-             "larder-recovery(7)",
-             several ? "s" : "");
-}
-
 /* The texts are for one disk and for several. */
 static const struct {
     const char *state[2], *step[2];
@@ -231,6 +184,72 @@ static void tell_disks(struct story_item *item, const struct writer *writer, enu
         buf_adds(&item->advice, ". The log of 'larder server' there names the directory");
 }
 
+/* etcd stops with a machine's first disk, so two missing disks can end the quorum. */
+static bool blames_disks(const struct outage *outage)
+{
+    return outage_count(outage, CAUSE_NO_QUORUM) && !outage_count(outage, CAUSE_MACHINE_DOWN) &&
+           outage_count(outage, CAUSE_DISK_DOWN) > 1;
+}
+
+/* A machine that is cut off sees the same as one whose peers are down. */
+static void tell_no_quorum(struct story_item *item, const struct writer *writer)
+{
+    const struct cause *cause = outage_get(&writer->outage, CAUSE_NO_QUORUM, 0);
+    size_t down = outage_count(&writer->outage, CAUSE_MACHINE_DOWN);
+    if (writer->supervised && blames_disks(&writer->outage)) {
+        tell_disks(item, writer, CAUSE_DISK_DOWN);
+        buf_adds(&item->problem, ", and ");
+        add_machine(&item->problem, writer, cause);
+        buf_adds(&item->problem, " has no quorum");
+        return;
+    }
+    if (down) {
+        add_machines_down(&item->problem, writer);
+        buf_adds(&item->problem, down > 1 ? ", so " : ", and ");
+        add_machine(&item->problem, writer, cause);
+        buf_adds(&item->problem, " has no quorum");
+    } else {
+        buf_adds(&item->problem, string_member(cause->problem, "problem"));
+    }
+    if (!writer->supervised) {
+        buf_adds(&item->advice, string_member(cause->problem, "advice"));
+    } else if (down) {
+        buf_adds(&item->advice, "Start ");
+        add_list(&item->advice, writer, CAUSE_MACHINE_DOWN, add_machine);
+        buf_adds(&item->advice, ", or check the network. Only if two are lost for good, see "
+                                "'Continue after losing two machines' in larder-failover(7)");
+    } else {
+        buf_adds(&item->advice, "See the log of 'larder server' on each machine, and check that "
+                                "they can reach the two ports below the master's");
+    }
+}
+
+static void tell_machine_down(struct story_item *item, const struct writer *writer)
+{
+    add_machines_down(&item->problem, writer);
+    buf_adds(&item->advice, "Start ");
+    add_list(&item->advice, writer, CAUSE_MACHINE_DOWN, add_machine);
+    /* A restored index accepts no replacement until it has been reconciled. */
+    if (report_flag(writer->outage.status, "restored"))
+        buf_adds(&item->advice, ", or see step 2 of 'Continue after losing two machines' in "
+                                "larder-failover(7)");
+    else
+        buf_adds(&item->advice, ", or see 'Replace a machine' in larder-disks(7)");
+}
+
+static void tell_server_down(struct story_item *item, const struct writer *writer)
+{
+    bool several = outage_count(&writer->outage, CAUSE_SERVER_DOWN) > 1;
+    buf_adds(&item->problem, several ? "the servers of " : "the server of ");
+    add_list(&item->problem, writer, CAUSE_SERVER_DOWN, add_directory);
+    buf_adds(&item->problem, several ? " have been down" : " has been down");
+    add_since(&item->problem, writer, CAUSE_SERVER_DOWN);
+    buf_addf(&item->advice,
+             "Start the volume server%s, or see 'A volume is down, full or read-only' in "
+             "larder-recovery(7)",
+             several ? "s" : "");
+}
+
 static void tell_sick_master(struct story_item *item, const struct writer *writer,
                              const struct cause *cause)
 {
@@ -253,6 +272,8 @@ static void tell(struct story *story, const struct writer *writer, enum cause_ki
 {
     const struct cause *cause = outage_get(&writer->outage, kind, 0);
     if (!cause || (kind == CAUSE_MACHINE_DOWN && outage_count(&writer->outage, CAUSE_NO_QUORUM)))
+        return;
+    if (kind == CAUSE_DISK_DOWN && writer->supervised && blames_disks(&writer->outage))
         return;
     if (kind == CAUSE_MASTER_SICK || kind == CAUSE_INDEX_FULL) {
         for (size_t i = 0; (cause = outage_get(&writer->outage, kind, i)); i++)
