@@ -102,12 +102,35 @@ class RootKeyTest(Checks, ServerTest):
         self.assert_rejected(store, default)
         self.assertNotIn("minioadmin", store.logs())
 
+    def test_variables_that_name_files(self):
+        for prefix in "LARDER", "MINIO":
+            store = self.local_machine()
+            (store / "user").write_text(OWNER[0] + "\n")
+            (store / "password").write_text(OWNER[1] + "\r\n")
+            files = [f"{prefix}_ROOT_USER_FILE=user", f"{prefix}_ROOT_PASSWORD_FILE={store / 'password'}"]
+            self.assertNotIn("ignored", store.start("a", env=[*files, "LARDER_BUCKETS=one"]))
+            self.assertEqual(self.buckets(store, OWNER), ["one"])
+            self.assert_rejected(store, None)
+            store.stop()
+
+            # The variable itself overrides its file. MinIO's files are read only if they apply.
+            said = store.start("a", env=["MINIO_ROOT_PASSWORD_FILE=missing", *files,
+                                         f"{prefix}_ROOT_PASSWORD=another"])
+            self.assertIn(f"{prefix}_ROOT_PASSWORD_FILE is ignored, because {prefix}_ROOT_PASSWORD is", said)
+            self.assertEqual(self.buckets(store, (OWNER[0], "another")), ["one"])
+            self.assert_rejected(store, OWNER)
+            store.stop()
+            self.assertNotIn(OWNER[1], store.logs())
+
     def test_an_open_store_gets_buckets_and_declares_encryption(self):
         store = self.local_machine()
         said = store.start("a", "b", "--buckets", "one two", "--encrypted-disks")
         self.assertIn("open to every user", said)
         self.assertEqual(self.buckets(store, None), ["one", "two"])
         self.assertEqual([volume["encrypted"] for volume in store.volumes()], [True, True])
+        store.stop()
+        said = store.start("a", "b", env=["MINIO_ROOT_USER_FILE=missing", "MINIO_ROOT_PASSWORD_FILE=missing"])
+        self.assertIn("MINIO_ROOT_PASSWORD_FILE are ignored, because the store was not created", said)
         store.stop()
         store.start("a", "b", env=variables(OWNER))
         self.assert_rejected(store, None)
@@ -140,6 +163,13 @@ class RootKeyTest(Checks, ServerTest):
                 (variables(("app", '"hidden"')), [], "without quotes"),
                 (variables(("app", "hidden" * 50)), [], "at most 256 bytes"),
                 ([], ["--root-user", "app", "--root-password", "hidden"], "must name a file"),
+                (["LARDER_ROOT_USER=app", "LARDER_ROOT_PASSWORD_FILE=hidden"], [],
+                 "LARDER_ROOT_PASSWORD_FILE must name a file"),
+                (["MINIO_ROOT_USER_FILE=hidden"], [], "MINIO_ROOT_USER_FILE must name a file"),
+                (["LARDER_ROOT_USER_FILE=/dev/null", "LARDER_ROOT_PASSWORD=hidden"], [], "it is empty"),
+                (["LARDER_ROOT_USER_FILE=/proc/sys/kernel/ostype"], [],
+                 "LARDER_ROOT_USER_FILE is set, but LARDER_ROOT_PASSWORD is empty"),
+                (variables(("a" * 600, "hidden")), [], "LARDER_ROOT_USER is not valid"),
                 *((["LARDER_BUCKETS=good," + name], [], f"LARDER_BUCKETS: '{name[:64]}' cannot be a bucket")
                   for name in ("Uploads", "my_files", "admin", "media:public", "ab", "x" * 100))):
             store.env = env

@@ -3,8 +3,10 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <stdio.h>
 #include <string.h>
 #include <strings.h>
+#include <unistd.h>
 
 #include "common/access/account_text.h"
 #include "common/access/credentials.h"
@@ -21,8 +23,43 @@
 
 /* --- Choosing the key --- */
 
-/* The message omits the path, because "--root-password SECRET" abbreviates the option. */
-static bool read_password_file(const char *path, struct buf *secret)
+/* The variables for the name or for the secret key. */
+struct part {
+    enum variable text, file;
+};
+
+struct variable_set {
+    struct part user, password;
+    const char *directory; /* A file is looked for here first, if this is not NULL. */
+};
+
+static const struct variable_set own_variables = {
+    .user = {LARDER_ROOT_USER, LARDER_ROOT_USER_FILE},
+    .password = {LARDER_ROOT_PASSWORD, LARDER_ROOT_PASSWORD_FILE},
+};
+
+/* MinIO also accepts the bare name of a Docker secret. */
+static const struct variable_set minio_variables = {
+    .user = {MINIO_ROOT_USER, MINIO_ROOT_USER_FILE},
+    .password = {MINIO_ROOT_PASSWORD, MINIO_ROOT_PASSWORD_FILE},
+    .directory = "/run/secrets",
+};
+
+static bool is_any_set(char *const *values, const struct variable_set *set)
+{
+    return values[set->user.text] || values[set->user.file] || values[set->password.text] ||
+           values[set->password.file];
+}
+
+/* Returns the name of the variable that applies to a part. */
+static const char *origin_of(char *const *values, struct part part)
+{
+    return variable_names[values[part.file] && !values[part.text] ? part.file : part.text];
+}
+
+/* The message omits the path, which may be the secret key: "--root-password SECRET" abbreviates the
+ * option, and a variable is easily mistaken for the one without _FILE. */
+static bool read_file(const char *path, const char *origin, const char *what, struct buf *out)
 {
     struct buf content = BUF_INIT, text = BUF_INIT;
     enum status st = durable_read(AT_FDCWD, path, &content);
@@ -32,12 +69,13 @@ static bool read_password_file(const char *path, struct buf *secret)
     else if (!text_decode(&text, buf_text(&content), content.len) ||
              strlen(buf_text(&text)) != text.len)
         why = "it is not text";
-    if (why)
-        output_error(PASSWORD_FILE " must name a file that contains the secret key, but that file "
-                                   "cannot be read: %s",
-                     why);
     else if (text.len)
-        buf_adds(secret, text_trim(text.data));
+        buf_adds(out, text_trim(text.data));
+    if (!why && !out->len)
+        why = buf_ok(out) ? "it is empty" : status_text(ST_NO_MEMORY);
+    if (why)
+        output_error("%s must name a file that contains the %s, but that file cannot be used: %s",
+                     origin, what, why);
     buf_free(&content);
     buf_free(&text);
     return !why;
@@ -63,17 +101,53 @@ static bool check_key(const struct root_key *key, const char *secret_origin, boo
     return false;
 }
 
-/* An option overrides its variable. */
-static bool read_key(const struct server_options *options, enum variable user,
-                     enum variable password, struct root_key *key)
+/* Leaves `out` empty if neither of the part's variables is set. */
+static bool read_part(char *const *values, struct part part, const char *directory,
+                      const char *what, struct buf *out)
 {
-    const char *file = options->root_password_file, *secret = options->variables[password];
-    key->name = options->root_user ? options->root_user : options->variables[user];
-    key->origin = options->root_user ? "--root-user" : variable_names[user];
-    if (file)
-        return read_password_file(file, &key->secret) && check_key(key, PASSWORD_FILE, true);
-    buf_adds(&key->secret, secret ? secret : "");
-    return check_key(key, variable_names[password], secret != NULL);
+    const char *text = values[part.text], *file = values[part.file];
+    if (text && file)
+        output_error("%s is ignored, because %s is set too", variable_names[part.file],
+                     variable_names[part.text]);
+    if (text || !file) {
+        buf_adds(out, text ? text : "");
+        return true;
+    }
+    struct buf path = BUF_INIT;
+    if (directory && *file != '/')
+        buf_addf(&path, "%s/%s", directory, file);
+    bool is_there = path.len && buf_ok(&path) && access(path.data, F_OK) == 0;
+    bool ok = read_file(is_there ? path.data : file, variable_names[part.file], what, out);
+    buf_free(&path);
+    return ok;
+}
+
+static bool read_name(const struct server_options *options, const struct variable_set *set,
+                      struct root_key *key)
+{
+    key->name = options->root_user;
+    key->origin = key->name ? "--root-user" : origin_of(options->variables, set->user);
+    if (key->name)
+        return true;
+    struct buf name = BUF_INIT;
+    bool ok = read_part(options->variables, set->user, set->directory, "access key's name", &name);
+    (void)snprintf(key->name_text, sizeof key->name_text, "%s", buf_text(&name));
+    key->name = name.len ? key->name_text : NULL;
+    buf_free(&name);
+    return ok;
+}
+
+/* An option overrides its variables. */
+static bool read_key(const struct server_options *options, const struct variable_set *set,
+                     struct root_key *key)
+{
+    const char *file = options->root_password_file;
+    const char *origin = file ? PASSWORD_FILE : origin_of(options->variables, set->password);
+    return read_name(options, set, key) &&
+           (file ? read_file(file, origin, "secret key", &key->secret)
+                 : read_part(options->variables, set->password, set->directory, "secret key",
+                             &key->secret)) &&
+           check_key(key, origin, key->secret.len || !buf_ok(&key->secret));
 }
 
 /* Both would set the account's secret key, and which one applies would depend on the order of the
@@ -106,21 +180,21 @@ bool root_key_choose(struct machine *machine)
     const struct server_options *options = machine->options;
     struct membership *members = machine->members;
     char *const *values = options->variables;
-    bool has_own = options->root_user || options->root_password_file || values[LARDER_ROOT_USER] ||
-                   values[LARDER_ROOT_PASSWORD];
-    bool has_minio = values[MINIO_ROOT_USER] || values[MINIO_ROOT_PASSWORD];
+    bool has_own =
+        options->root_user || options->root_password_file || is_any_set(values, &own_variables);
+    bool has_minio = is_any_set(values, &minio_variables);
     if (machine->is_new && !options->token)
         members->minio_root = has_minio && !has_own;
     if (has_minio && (has_own || !members->minio_root))
-        output_error("MINIO_ROOT_USER and MINIO_ROOT_PASSWORD are ignored, because %s",
+        output_error("%s and %s are ignored, because %s", origin_of(values, minio_variables.user),
+                     origin_of(values, minio_variables.password),
                      has_own ? "larder's own variables or options set the root access key"
                              : "the store was not created with them. Use LARDER_ROOT_USER and "
-                               "LARDER_ROOT_PASSWORD");
+                               "LARDER_ROOT_PASSWORD, or their _FILE variants");
     if (!has_own && !(has_minio && members->minio_root))
         return true;
     members->secured = true;
-    return read_key(options, has_own ? LARDER_ROOT_USER : MINIO_ROOT_USER,
-                    has_own ? LARDER_ROOT_PASSWORD : MINIO_ROOT_PASSWORD, &machine->root_key) &&
+    return read_key(options, has_own ? &own_variables : &minio_variables, &machine->root_key) &&
            check_own_file(machine);
 }
 

@@ -22,8 +22,9 @@ struct root_key_outcome {
 };
 
 struct root_key {
-    const char *name;   /* NULL if this start was given no root key. */
-    const char *origin; /* The option or variable that gave the name. */
+    const char *name;    /* NULL if this start was given no root key. */
+    const char *origin;  /* The option or variable that gave the name. */
+    char name_text[512]; /* The name from a variable. One that fills this is too long anyway. */
     struct buf secret;
     struct root_key_outcome reported; /* What the user has been told of. */
 };

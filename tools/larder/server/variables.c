@@ -10,9 +10,12 @@
 
 const char *const variable_names[VARIABLES] = {
     [LARDER_ROOT_USER] = "LARDER_ROOT_USER",
+    [LARDER_ROOT_USER_FILE] = "LARDER_ROOT_USER_FILE",
     [LARDER_ROOT_PASSWORD] = "LARDER_ROOT_PASSWORD",
+    [LARDER_ROOT_PASSWORD_FILE] = "LARDER_ROOT_PASSWORD_FILE",
     [LARDER_BUCKETS] = "LARDER_BUCKETS",
     [MINIO_ROOT_USER] = "MINIO_ROOT_USER",
+    [MINIO_ROOT_USER_FILE] = "MINIO_ROOT_USER_FILE",
     [MINIO_ROOT_PASSWORD] = "MINIO_ROOT_PASSWORD",
     [MINIO_ROOT_PASSWORD_FILE] = "MINIO_ROOT_PASSWORD_FILE",
     [MINIO_ACCESS_KEY] = "MINIO_ACCESS_KEY",
@@ -46,7 +49,6 @@ static bool take(const char *name, char **value)
 static void report_ignored(char *const values[VARIABLES])
 {
     static const char *const replacements[VARIABLES] = {
-        [MINIO_ROOT_PASSWORD_FILE] = "--root-password-file",
         [MINIO_ACCESS_KEY] = "LARDER_ROOT_USER",
         [MINIO_SECRET_KEY] = "LARDER_ROOT_PASSWORD",
         [MINIO_DEFAULT_BUCKETS] = "LARDER_BUCKETS",

@@ -11,12 +11,15 @@
 
 enum variable {
     LARDER_ROOT_USER,
+    LARDER_ROOT_USER_FILE,
     LARDER_ROOT_PASSWORD,
+    LARDER_ROOT_PASSWORD_FILE,
     LARDER_BUCKETS,
     MINIO_ROOT_USER,
+    MINIO_ROOT_USER_FILE,
     MINIO_ROOT_PASSWORD,
-    /* The remaining variables are only reported as ignored. */
     MINIO_ROOT_PASSWORD_FILE,
+    /* The remaining variables are only reported as ignored. */
     MINIO_ACCESS_KEY,
     MINIO_SECRET_KEY,
     MINIO_DEFAULT_BUCKETS,
