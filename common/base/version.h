@@ -2,8 +2,9 @@
 #ifndef LARDER_COMMON_VERSION_H
 #define LARDER_COMMON_VERSION_H
 
-/* The version appears in --version, the Server header and /admin/health. The disk and index formats
- * have their own version numbers; see larder-files(5). */
-#define LARDER_VERSION "0.1.0"
+/* The version appears in --version, the Server header and /admin/health. The package, the image and
+ * the chart get it through tools/package/version.sh. The disk and index formats have their own
+ * version numbers; see larder-files(5). */
+#define LARDER_VERSION "1.0.0"
 
 #endif

@@ -61,7 +61,9 @@ docker()
     build) ;;
     run)
         local words="$*"
-        launch "${words#*larder server}"
+        # shellcheck disable=SC2046
+        export $(grep -oP -- '-e \K\S+' <<<"$words")
+        launch "$(grep -oP '^CMD \["larder", "server",\K[^]]*' tools/package/Containerfile | tr -d '",')"
         until grep -qs 'Try it' container.log; do
             kill -0 $engine
             sleep 0.05

@@ -74,6 +74,24 @@ class InstallTest(CloneTest):
                          ["/etc/larder/master.conf", "/etc/larder/server.conf", "/etc/larder/volume.conf"])
         self.assertRegex((self.home / "control/control").read_text(), r"\nDepends: libc6 \(>=.*libevent.*ssl")
 
+    def test_a_later_commit_has_a_higher_package_version(self):
+        release, plain, *later = self.shell("""
+            bin/larder --version | cut -d ' ' -f 2
+            git init -q ~; git -C ~ -c user.name=a -c user.email=a commit -qm outer --allow-empty
+            make -s deb >&2; dpkg-deb -f larder_*.deb Version
+            git init -q
+            for time in 1900000000 1900000000 1800000000 1900000001; do
+                GIT_COMMITTER_DATE="$time +0000" git -c user.name=a -c user.email=a commit -qm a --allow-empty
+                tools/package/version.sh --package
+            done
+            make -s deb >&2; dpkg-deb -f "$(ls larder_*.deb)" Version
+            make -s deb DEBVERSION=0.0.1 >&2 && exit 1; true""").split()
+        self.assertEqual(plain, release)
+        self.assertEqual(later.pop(), later[-1])
+        for lower, higher in zip(["0.1.0", plain, *later], [plain, *later]):
+            self.shell(f"dpkg --compare-versions {lower} lt {higher}")
+        self.assertIn(f"\n## {release}\n", (self.clone / "tools/package/NEWS.md").read_text())
+
     def test_the_example_configuration_is_a_store_on_loopback(self):
         said = self.apart("""
             bin/larder-volume --config tools/package/volume.conf --dir data 2>volume.log &
@@ -115,7 +133,7 @@ class InstallTest(CloneTest):
         steps = procedures.steps("tools/manual/larder-install.7.md", "Containers")
         image = (self.clone / "tools/package/Containerfile").read_text()
         command = json.loads(re.search(r"^CMD (.*)", image, re.M)[1])
-        self.assertEqual(shlex.split(steps[0][-1])[-len(command):], command)
+        self.assertIn(shlex.join(command), (self.clone / "tools/manual/larder-install.7.md").read_text())
         said = self.apart("\n".join([
             ". " + shlex.quote(os.path.join(ROOT, "tests/clients/container.sh")),
             *(line for step in steps for line in step),

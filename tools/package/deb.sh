@@ -1,14 +1,22 @@
 #!/bin/bash
 # Implements `make deb`: packages the files of `make install` for the running release of Debian.
 # Usage: deb.sh DIR, with BIN from the Makefile. DEBFULLNAME and DEBEMAIL name the maintainer.
+# DEBVERSION passes the result of `version.sh --package` to a build that has no git.
 set -euo pipefail
 umask 022
 for tool in dpkg-shlibdeps lowdown; do
     command -v $tool >/dev/null || { echo "deb.sh: $tool is missing; install it with tools/deps.sh build" >&2; exit 1; }
 done
-version=$("$BIN/larder" --version | cut -d ' ' -f 2)
+release=$(tools/package/version.sh)
+version=${DEBVERSION:-$(tools/package/version.sh --package)}
+if [ "${version%%+*}" != "$release" ]; then
+    echo "deb.sh: '$version' is not a version of this source, which is $release." \
+        "Use the output of tools/package/version.sh --package" >&2
+    exit 1
+fi
 architecture=$(dpkg --print-architecture)
-maintainer="${DEBFULLNAME:-The larder authors} <${DEBEMAIL:-larder@example.org}>"
+# The format requires an address. The project has none, so the default is the local administrator.
+maintainer="${DEBFULLNAME:-Local build} <${DEBEMAIL:-root@localhost}>"
 package=$1/larder_${version}_$architecture.deb
 : "${SOURCE_DATE_EPOCH:=$(git log -1 --format=%ct 2>/dev/null || date +%s)}"
 export SOURCE_DATE_EPOCH
@@ -56,5 +64,7 @@ Description: replicated object store with an S3 endpoint
  available if any one of them fails.
 END
 mkdir -p "$1"
+# In the checkout, ./larder_*.deb must match only the new package.
+[ ! "$1" -ef . ] || rm -f larder_*.deb
 dpkg-deb --root-owner-group --build "$root" "$package" >/dev/null
 echo "  DEB  $package"
