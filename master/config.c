@@ -143,6 +143,8 @@ static const struct option_spec specs[] = {
      "separate (default); 'larder server' uses mirror or import"},
     {"unready-file", 0, OPTION_TEXT, &parsed.unready_file, 0, 0, NULL, "FILE",
      "fail readiness checks while FILE exists; for 'larder server'"},
+    {"founding", 0, OPTION_FLAG, &parsed.founding, 0, 0, NULL, NULL,
+     "refuse writes; for 'larder server', until a new store has failover"},
     {"previous-secret", 0, OPTION_TEXT, &parsed.previous_secret, 0, 0, NULL, "FILE",
      "former cluster secret, to seal the stored access keys again"},
     {"secret", 0, OPTION_TEXT, &parsed.secret, 0, 0, NULL, "FILE",

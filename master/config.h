@@ -60,6 +60,7 @@ struct config {
     char *s3_url;    /* The URL at which clients reach the S3 endpoint, or NULL. */
     unsigned abandon_after_ms;
     bool relay;
+    bool founding; /* The store is new and lacks its other machines, so it refuses writes. */
     struct option_list cors;
     struct option_list trusted_proxies;
     char *credentials;         /* The path of the credentials file, or NULL. */

@@ -3,6 +3,7 @@
 
 #include <stdio.h>
 
+#include "master/config.h"
 #include "master/context.h"
 #include "master/index/index.h"
 
@@ -120,6 +121,8 @@ enum status trust_check_write(const struct master *master)
 {
     if (!(states[marked(master)].allows & WRITE))
         return ST_READ_ONLY;
+    if (master->config->founding)
+        return ST_UNAVAILABLE;
     return states[trust_voted(master)].allows & WRITE ? ST_OK : ST_UNAVAILABLE;
 }
 

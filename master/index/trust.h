@@ -60,7 +60,8 @@ bool trust_may_list(const struct master *master) MUST_CHECK;
 /* --- May I write? --- */
 
 /* Returns ST_OK if a client may change a key. Otherwise it returns ST_READ_ONLY, if the index must
- * be reconciled first, or ST_UNAVAILABLE, if it may be the wrong index. */
+ * be reconciled first, or ST_UNAVAILABLE, if it may be the wrong index or the master has
+ * --founding. */
 enum status trust_check_write(const struct master *master) MUST_CHECK;
 /* Returns true if background jobs may act on the records. The votes do not restrict these jobs,
  * because they cannot change a disk that the master has not claimed. */

@@ -869,11 +869,21 @@ static void check_clock(const struct master *master, struct health *health)
                    system, iso_time_text(clock_earliest_ms(master), other));
 }
 
+static void check_founding(const struct master *master, struct health *health)
+{
+    if (master->config->founding)
+        health_add(
+            health, HEALTH_WRITES,
+            "Start all machines in --machines. If this lasts, see the log of 'larder server'",
+            "the new store is waiting for three machines to form a cluster");
+}
+
 void health_of_master(struct master *master, struct health *health)
 {
     struct shard_view view;
     bool sharded = shards_view(master->shards, &view);
     health->count = 0;
+    check_founding(master, health);
     check_restored(master, health);
     check_cluster(master, health);
     if (sharded)

@@ -13,6 +13,7 @@
 #include "tools/larder/server/banner.h"
 #include "tools/larder/server/directories.h"
 #include "tools/larder/server/files.h"
+#include "tools/larder/server/founding.h"
 #include "tools/larder/server/join.h"
 #include "tools/larder/server/master_client.h"
 #include "tools/larder/server/monitor.h"
@@ -62,11 +63,21 @@ static bool parse_setting(enum setting setting, const char *typed, char value[DI
     return !why;
 }
 
-static bool apply_settings(struct machine *machine)
+static bool parse_settings(struct machine *machine)
+{
+    char *const *typed = machine->options->settings;
+    for (enum setting setting = 0; setting < SETTINGS; setting++)
+        if (typed[setting] &&
+            !parse_setting(setting, typed[setting], machine->members->settings[setting]))
+            return false;
+    return true;
+}
+
+static bool apply_store_options(struct machine *machine)
 {
     const struct server_options *options = machine->options;
     struct membership *members = machine->members;
-    if (members->joined && !options->sole_master &&
+    if (members->joined && !options->sole_master && !options->peers.count &&
         !(members->roster && members->roster->remembers_options) &&
         (options->replicas || options->automatic_replicas ||
          options->settings[SETTING_CREDENTIALS] || options->settings[SETTING_SECRET])) {
@@ -74,10 +85,6 @@ static bool apply_settings(struct machine *machine)
                      "them only on the first machine");
         return false;
     }
-    for (enum setting setting = 0; setting < SETTINGS; setting++)
-        if (options->settings[setting] &&
-            !parse_setting(setting, options->settings[setting], members->settings[setting]))
-            return false;
     shared_options_follow(machine);
     monitor_choose_replicas(machine);
     return true;
@@ -100,7 +107,17 @@ static int run_machine(struct machine *machine)
 {
     if (!directories_load(machine) || !state_file_check(machine) || !check_rebuild(machine))
         return EXIT_FAILED;
-    if (!shared_options_read(machine) || !join_load_token(machine) || !apply_settings(machine) ||
+    if (!shared_options_read(machine) || !parse_settings(machine))
+        return EXIT_TROUBLE;
+    if (machine->is_new && machine->options->peers.count && !machine->options->token) {
+        static const int exits[] = {[FOUNDING_STOPPED] = EXIT_OK,
+                                    [FOUNDING_REFUSED] = EXIT_TROUBLE,
+                                    [FOUNDING_FAILED] = EXIT_FAILED};
+        enum founding_end end = founding_decide(machine);
+        if (end != FOUNDING_DECIDED)
+            return exits[end];
+    }
+    if (!join_load_token(machine) || !apply_store_options(machine) ||
         !security_check_files(machine->members) || !provisions_choose(machine))
         return EXIT_TROUBLE;
     if (!addresses_choose(machine))
@@ -114,6 +131,7 @@ static int run_machine(struct machine *machine)
         (machine->options->sole_master && !sole_master_begin(machine)))
         return EXIT_FAILED;
     state_file_create(machine);
+    founding_check_ca(machine);
     if (machine->options->setup_only) {
         shared_options_postpone(machine);
         if (!directories_save(machine))
@@ -223,6 +241,16 @@ static bool check_sole_master(int argc, char **argv)
     return false;
 }
 
+static bool check_secret(const struct server_options *options)
+{
+    const char *secret = options->settings[SETTING_SECRET];
+    if (!options->peers.count || (secret && *secret))
+        return true;
+    output_error("--machines needs '--secret FILE', with the same file on every machine. For a new "
+                 "store, create it with 'openssl rand -hex 32'");
+    return false;
+}
+
 /* The word in "--failover off" would become a new disk. */
 static bool check_failover(int argc, char **argv)
 {
@@ -245,7 +273,8 @@ static const char summary[] =
     "On loopback, a new store is open to all users of the machine. With --listen 0.0.0.0, it\n"
     "creates credentials, TLS certificates and a token, with which other machines can add their\n"
     "disks. From three machines on, if etcd is installed, every machine serves clients, and any\n"
-    "one may fail. Ctrl-C or SIGTERM stops everything. See larder-server(8).";
+    "one may fail. With --machines and --secret, all machines start with the same command, in\n"
+    "any order. Ctrl-C or SIGTERM stops everything. See larder-server(8).";
 
 int server_run(int argc, char **argv)
 {
@@ -254,13 +283,15 @@ int server_run(int argc, char **argv)
     struct server_options o = {
         .port = 3000, .s3_port = 9000, .console_port = 3080, .rebalance = true};
     char *s3 = NULL, *console = NULL, *replicas = NULL, **settings = o.settings;
-    struct option_list names = {0}, proxies = {0}, buckets = {0};
+    struct option_list names = {0}, proxies = {0}, buckets = {0}, machines = {0};
     unsigned level = 2, logged = 1;
     const struct option_spec options[] = {
         {"dir", 0, OPTION_LIST, &o.dirs, 0, 0, NULL, "DIR",
          "directories, in addition to the arguments; for --config"},
         {"token", 0, OPTION_TEXT, &o.token, 0, 0, NULL, "FILE",
          "add the directories to the store that made this token"},
+        {"machines", 0, OPTION_LIST, &machines, 0, 0, NULL, "HOST[:PORT],...",
+         "all machines, which create or join one store; needs --secret"},
         {"replace", 0, OPTION_LIST, &o.replace, 0, 0, NULL, "DIR",
          "refill this empty directory in place of a lost disk"},
         {"without", 0, OPTION_LIST, &o.without, 0, 0, NULL, "DIR", "do not use this disk"},
@@ -347,6 +378,7 @@ int server_run(int argc, char **argv)
               network_check_names(&names) && join_list(&program, "name", &names, &o.name) &&
               join_list(&program, "trusted-proxy", &proxies, &o.trusted_proxies) &&
               join_list(&program, "buckets", &buckets, &o.buckets) && variables_take(o.variables) &&
+              peers_parse(&o.peers, &machines, o.port) && check_secret(&o) &&
               (!o.sole_master || check_sole_master(argc, argv));
     if (ok && !o.dirs.count && !o.replace.count) {
         output_error("server: give at least one directory, as in 'larder server data'; see "

@@ -19,7 +19,7 @@
 #include "common/base/options.h"
 #include "common/base/pool.h"
 #include "common/format/address.h"
-#include "tools/larder/console/connections.h"
+#include "tools/larder/http/connections.h"
 #include "tools/larder/terminal/interrupt.h"
 
 enum { EXCHANGES_MAX = CONNECTIONS_MAX / 2, STOP_POLL_MS = 100 };

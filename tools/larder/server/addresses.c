@@ -74,7 +74,8 @@ static void choose_listen(struct machine *machine, const char *master_host)
     bool master_is_local = members->joined ? network_is_loopback(master_host)
                                            : network_is_numeric_loopback(members->host);
     bool has_other_machines = members->joined || addresses_has_other_volumes(members);
-    if (*stored && (machine->options->settings[SETTING_LISTEN] || has_other_machines))
+    bool is_given = machine->options->settings[SETTING_LISTEN] || machine->options->peers.count;
+    if (*stored && (is_given || has_other_machines))
         network_copy_host(machine->listen, stored);
     else if (!*master_host || master_is_local)
         network_copy_host(machine->listen, "127.0.0.1");

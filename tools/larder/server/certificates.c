@@ -14,7 +14,9 @@
 #include <string.h>
 #include <time.h>
 
+#include "common/access/secret.h"
 #include "common/base/buf.h"
+#include "common/base/text.h"
 #include "common/http/http_tls.h"
 #include "tools/larder/server/network.h"
 
@@ -241,6 +243,17 @@ static EVP_PKEY *derive_key(const unsigned char *seed)
     memcpy(der + sizeof head + SEED_SIZE, curve, sizeof curve);
     der[sizeof head] &= 0x7f;
     return d2i_PrivateKey(EVP_PKEY_EC, NULL, &at, sizeof der);
+}
+
+/* The name is derived too, because a certificate names its issuer. */
+bool certificates_derive_ca(struct buf *ca, struct buf *ca_key)
+{
+    unsigned char seed[SECRET_DERIVED_SIZE], id[SECRET_DERIVED_SIZE];
+    char name[32] = HTTP_TLS_STORE_CA;
+    if (!secret_derive("store CA", seed) || !secret_derive("store CA name", id))
+        return false;
+    hex_encode(name + strlen(name), id, 4);
+    return create_ca(name, derive_key(seed), ca, ca_key);
 }
 
 bool certificates_for_etcd(const unsigned char *seed, const char *hosts, struct buf *ca,

@@ -15,6 +15,9 @@ struct buf;
 /* Creates a certificate authority (CA), and appends its certificate and its private key. `store` is
  * the store's ID, which distinguishes the CA's name from those of other stores. */
 bool certificates_create_ca(const char *store, struct buf *ca, struct buf *ca_key) MUST_CHECK;
+/* Works like that, but derives the CA from the cluster secret. Its certificates differ from call to
+ * call, but each can stand for any other. */
+bool certificates_derive_ca(struct buf *ca, struct buf *ca_key) MUST_CHECK;
 
 /* If larder has created the CA, and its certificate is not valid now or expires soon, this function
  * replaces `ca` with a certificate that is always valid, and returns true. The name and the key

@@ -299,7 +299,8 @@ static bool match_all(struct matching *matching, bool is_new)
 static bool create_record(struct machine *machine)
 {
     const struct server_options *options = machine->options;
-    if (!options->token && (options->replace.count || options->forget.count)) {
+    bool may_join = options->token || options->peers.count;
+    if (!may_join && (options->replace.count || options->forget.count)) {
         output_error("none of the directories belongs to a store, so there is nothing to %s. Give "
                      "this machine's other directories too. If it has none left, add '--token "
                      "FILE' with the file DIR/security/token from another machine of the store",

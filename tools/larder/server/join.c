@@ -13,6 +13,7 @@
 #include "tools/larder/server/certificates.h"
 #include "tools/larder/server/directories.h"
 #include "tools/larder/server/files.h"
+#include "tools/larder/server/founding.h"
 #include "tools/larder/server/master_client.h"
 #include "tools/larder/server/role.h"
 #include "tools/larder/server/roster_client.h"
@@ -36,6 +37,8 @@ static bool read_stored_token(struct machine *machine)
             (void)snprintf(path, sizeof path, "%s/%s", disk->path, names[n]);
             return token_read(&machine->token, path);
         }
+    if (machine->options->peers.count && members->roster) /* The first start was interrupted. */
+        return founding_make_token(machine, roster_copy(members->roster));
     output_error("these directories have joined a store, but its token is missing from them. Add "
                  "'--token FILE' with the file DIR/security/token from the first machine");
     return false;
@@ -132,9 +135,10 @@ bool join_load_token(struct machine *machine)
     struct membership *members = machine->members;
     struct token *token = &machine->token;
     const char *path = machine->options->token;
-    if (!path && !members->joined)
+    bool is_made = token->store[0];
+    if (!is_made && !path && !members->joined)
         return true;
-    if (!(path ? token_read(token, path) : read_stored_token(machine)))
+    if (!is_made && !(path ? token_read(token, path) : read_stored_token(machine)))
         return false;
     (void)!certificates_renew_ca(&token->ca, &token->ca_key);
     if (machine->is_new && !start_record(machine))
@@ -158,21 +162,29 @@ bool join_load_token(struct machine *machine)
 
 /* --- The first contact --- */
 
-/* An empty directory at the address of a volume may be an unmounted disk. */
-static bool check_address(const struct machine *machine, const struct disk *disk,
+/* An empty directory at the address of a volume may be an unmounted disk. With --machines, the
+ * operator relies on /etc/fstab and --state-file to notice that. */
+static bool check_address(const struct machine *machine, struct disk *disk,
                           const struct json *volumes)
 {
     char address[VOLUME_NAME_MAX + 1];
     addresses_of_disk(machine, disk, address);
-    for (size_t i = 0; i < json_count(volumes) && !disk->replaces; i++)
-        if (address_same(string_member(json_item(volumes, i), "address"), address)) {
-            output_error("the store already has a disk at %s, but %s is empty. If the disk is not "
-                         "mounted, mount it. If you have put in a new disk, add '--replace %s' to "
-                         "refill it from the others",
-                         address, disk->path, disk->path);
-            return false;
-        }
-    return true;
+    bool is_taken = false;
+    for (size_t i = 0; i < json_count(volumes) && !is_taken; i++)
+        is_taken = address_same(string_member(json_item(volumes, i), "address"), address);
+    if (!is_taken || disk->replaces)
+        return true;
+    disk->replaces = machine->options->peers.count > 0;
+    if (disk->replaces)
+        output_error("the store had a disk at %s, but %s is empty, so it is refilled from the "
+                     "other machines",
+                     address, disk->path);
+    else
+        output_error("the store already has a disk at %s, but %s is empty. If the disk is not "
+                     "mounted, mount it. If you have put in a new disk, add '--replace %s' to "
+                     "refill it from the others",
+                     address, disk->path, disk->path);
+    return disk->replaces;
 }
 
 /* Machines that were installed from one image often have the same host name. They must still be

@@ -11,8 +11,8 @@
 #include "common/base/attr.h"
 #include "tools/larder/server/machine.h"
 
-/* Loads the token that --token names or that an earlier run stored, if there is one, and applies it
- * to the membership record. It writes nothing. */
+/* Loads the token that --token names or that an earlier run stored, unless founding.c has made one.
+ * If there is a token, applies it to the membership record. It writes nothing. */
 bool join_load_token(struct machine *machine) MUST_CHECK;
 /* Checks with the master that this machine can join with its addresses, and chooses its zone. Call
  * it only for a machine that is joining for the first time. It waits up to 30 seconds for

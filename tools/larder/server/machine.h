@@ -7,7 +7,8 @@
  * calls, and has one thread apart from that of announcer.c. A start takes these steps, and nothing
  * is written before step 4:
  *
- * 1. directories.c compares the directories with their membership records.
+ * 1. directories.c compares the directories with their membership records. If they are empty,
+ *    founding.c may ask the machines in --machines for their store.
  * 2. addresses.c chooses the addresses, and checks the ports.
  * 3. join.c contacts the master, if this machine is new to the store.
  * 4. directories.c writes the records, and security.c the credentials and certificates.
@@ -31,6 +32,7 @@
 #include "tools/larder/server/access_keys.h"
 #include "tools/larder/server/membership.h"
 #include "tools/larder/server/network.h"
+#include "tools/larder/server/peers.h"
 #include "tools/larder/server/provisions.h"
 #include "tools/larder/server/root_key.h"
 #include "tools/larder/server/token.h"
@@ -44,6 +46,7 @@ enum {
 /* The command line. A string is NULL, and a number is 0, if its option was not given. */
 struct server_options {
     struct option_list dirs, replace, without, forget;
+    struct peers peers;
     char *settings[SETTINGS];
     char *token, *master_config, *volume_config, *state_file, *previous_secret;
     unsigned port, volume_port;     /* These have their defaults filled in. */

@@ -25,6 +25,11 @@ static bool load_ca(const char *path, char *why)
     return http_tls_setup(&(struct http_tls_files){.ca = (char *)path}, why);
 }
 
+static bool load_certificate(const char *path, char *why)
+{
+    return http_tls_load_certificate(&(struct http_tls_files){.cert = (char *)path}, why);
+}
+
 /* Passes `content` to a function that reads a file. The file exists only in memory, because a
  * machine that has yet to join must not leave the store's secrets on its disks. */
 static bool load_from_memory(const struct buf *content, bool (*load)(const char *path, char *why))
@@ -37,7 +42,7 @@ static bool load_from_memory(const struct buf *content, bool (*load)(const char 
     if (!ok)
         output_error("cannot create a file in memory: %s", strerror(errno));
     else if (!(ok = load(path, why)))
-        output_error("cannot use the store's cluster secret or CA certificates: %s", why);
+        output_error("cannot use the store's cluster secret or certificates: %s", why);
     if (fd >= 0)
         (void)close(fd);
     return ok;
@@ -55,6 +60,11 @@ bool master_client_open(struct machine *machine)
     if (!machine->fetcher && !(machine->fetcher = http_fetcher_new()))
         output_error("out of memory");
     return machine->fetcher != NULL;
+}
+
+bool master_client_load_certificate(const struct buf *pem)
+{
+    return load_from_memory(pem, load_certificate);
 }
 
 void master_client_close(struct machine *machine)

@@ -15,6 +15,8 @@ struct json;
 /* Prepares the client with the cluster secret and the CA certificates in the machine's token. Call
  * it again if the certificates change. On failure, it prints an error and returns false. */
 bool master_client_open(struct machine *machine) MUST_CHECK;
+/* Gives the process a certificate and its private key, until the next master_client_open(). */
+bool master_client_load_certificate(const struct buf *pem) MUST_CHECK;
 void master_client_close(struct machine *machine);
 
 /* Sends a request to the master at `address`, with `text` as its body, or with none if that is

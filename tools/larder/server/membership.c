@@ -165,6 +165,7 @@ static bool read_record(const struct json *json, struct membership *m)
     m->needs_rebuild = read_flag(json, "needs_rebuild");
     m->needs_rebalance = read_flag(json, "needs_rebalance");
     m->takes_over = read_flag(json, "takes_over");
+    m->awaits_cluster = read_flag(json, "awaits_cluster");
     bool ok = revision >= 0 && read_failover(json, m) &&
               roster_read_id(json_member(json, "store"), m->store) &&
               roster_read_id(json_member(json, "machine"), m->machine) &&
@@ -267,6 +268,7 @@ void membership_format(const struct membership *membership, const char *self, st
     add_flag(out, "needs_rebuild", m->needs_rebuild);
     add_flag(out, "needs_rebalance", m->needs_rebalance);
     add_flag(out, "takes_over", m->takes_over);
+    add_flag(out, "awaits_cluster", m->awaits_cluster);
     json_break(out);
     json_open_object(out, "settings");
     for (size_t i = 0; i < SETTINGS; i++)

@@ -105,6 +105,8 @@ struct membership {
     bool index_is_copy; /* The index comes from another master, so it must not begin a log. */
     /* The first machine is being brought back from a token, and has not rebuilt its index yet. */
     bool takes_over;
+    /* --machines has created the store, which accepts no writes until its cluster has formed. */
+    bool awaits_cluster;
 
     /* The choices of --replicas, --name and --failover that the roster has yet to receive. */
     bool has_new_replicas;

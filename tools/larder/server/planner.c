@@ -153,12 +153,13 @@ bool planner_expects_cluster(const struct membership *members)
            (roster->mode == ROSTER_FORMING || can_form(members, roster));
 }
 
-/* An index that is not ready may have to be reconciled or replaced, so it must not begin a log. */
+/* An index that is not ready may have to be reconciled or replaced, so it must not begin a log.
+ * That of a new store is not ready only because it lacks the cluster. */
 static void begin_forming(const struct planner *planner, const struct membership *members,
                           const struct json *status, struct roster *next)
 {
     if (!can_form(members, next) || loop_now_ms() < planner->retry_ms ||
-        !json_bool(json_member(status, "ready"), false))
+        !(json_bool(json_member(status, "ready"), false) || members->awaits_cluster))
         return;
     move_mode(next, ROSTER_FORMING);
     next->log++;

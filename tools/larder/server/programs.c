@@ -99,6 +99,8 @@ void programs_master(const struct machine *machine, struct child *child)
     add_shared_options(machine, child);
     if (role_of(machine->members) == ROLE_MEMBER)
         add_cluster_options(machine, child);
+    if (machine->members->awaits_cluster)
+        child_add(child, "--founding");
     if (options->s3_port)
         child_add(child, "--s3=%u", options->s3_port);
     add_text(child, "advertise", machine->own);

@@ -70,6 +70,8 @@ void roster_client_adopt(struct machine *machine, struct roster *roster)
         note_absence(machine, roster);
     roster_free(members->roster);
     members->roster = roster;
+    if (roster->mode == ROSTER_CLUSTER || roster->failover == FAILOVER_OFF)
+        members->awaits_cluster = false;
     if (members->takes_over)
         reconsider_takeover(members);
     if (role_of(members) != ROLE_SOLE)

@@ -260,7 +260,9 @@ static bool prepare_own_ca(struct machine *machine)
     if (!token->ca_key.len && exists(machine, CA))
         return read_path(machine->paths.ca, &token->ca) && read_path(key_path, &token->ca_key);
     if (!token->ca_key.len &&
-        !certificates_create_ca(machine->members->store, &token->ca, &token->ca_key)) {
+        !(machine->options->peers.count
+              ? certificates_derive_ca(&token->ca, &token->ca_key)
+              : certificates_create_ca(machine->members->store, &token->ca, &token->ca_key))) {
         output_error("OpenSSL could not create a CA. Give your own certificate with --tls-cert");
         return false;
     }

@@ -1,7 +1,7 @@
 /*
- * This module runs evhttp for the console. It accepts connections, with or without TLS, and limits
- * their number, their memory and their time. Each connection carries one request. Everything runs
- * on the event loop.
+ * This module runs evhttp for the console and for a waiting `larder server`. It accepts
+ * connections, with or without TLS, and limits their number, their memory and their time. Each
+ * connection carries one request. Everything runs on the event loop.
  */
 #ifndef LARDER_TOOLS_CONNECTIONS_H
 #define LARDER_TOOLS_CONNECTIONS_H

@@ -8,7 +8,7 @@
  * A connection is closed after its response. If a response is shorter than its Content-Length, the
  * browser therefore sees the connection close, and does not wait for the rest.
  */
-#include "tools/larder/console/connections.h"
+#include "tools/larder/http/connections.h"
 
 #include <errno.h>
 #include <event2/buffer.h>

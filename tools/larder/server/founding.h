@@ -1,0 +1,35 @@
+/*
+ * Implements --machines, with which a machine whose directories are empty needs no token. It asks
+ * its peers (peers.h) for their roster until one of these is true:
+ *
+ * - A peer has a store. The machine builds a token from that roster and the cluster secret, from
+ *   which the store's CA is derived, and joins like any other (join.h).
+ * - All peers respond that they have none (empty_reply.h), and this machine is the first in the
+ *   sorted list. It creates the store, which refuses writes until its cluster has formed.
+ *
+ * A peer that does not respond may have a store, so silence never leads to a new one. The response
+ * proves that the peer has the same secret and the same list, so only one machine can be first.
+ */
+#ifndef LARDER_TOOLS_FOUNDING_H
+#define LARDER_TOOLS_FOUNDING_H
+
+#include <stdbool.h>
+
+#include "common/base/attr.h"
+#include "tools/larder/server/machine.h"
+
+enum founding_end {
+    FOUNDING_DECIDED, /* The machine joins if `machine->token` names a store. */
+    FOUNDING_STOPPED, /* A signal has ended the wait. */
+    FOUNDING_REFUSED, /* The options are invalid. */
+    FOUNDING_FAILED
+};
+
+/* Waits without a deadline, and writes nothing. The record must have the settings already. */
+enum founding_end founding_decide(struct machine *machine) MUST_CHECK;
+/* Sets `machine->token` for the store that has this roster, which it takes over. */
+bool founding_make_token(struct machine *machine, struct roster *roster) MUST_CHECK;
+/* Warns if a machine with empty directories could not rejoin, because the store has another CA. */
+void founding_check_ca(const struct machine *machine);
+
+#endif
