@@ -34,7 +34,7 @@ struct ldb_options {
  * ldb_log_check() and then replayed. A process must not open the same database twice.
  *
  * While the database is open, no other process can open it. That includes minikeyvalue, the store
- * whose index format larder supports (larder-migration(7)). minikeyvalue uses goleveldb, a Go
+ * whose index format larder supports (larder-minikeyvalue(7)). minikeyvalue uses goleveldb, a Go
  * implementation of LevelDB.
  *
  * On failure, *to is NULL. If `error` is not NULL, *error receives a message that the caller must

@@ -181,7 +181,7 @@ void status_add_problems(const struct shard_responses *all, struct health *healt
         else
             health_add(health, HEALTH_SOME_KEYS,
                        "Start its master. If it is running, check its --advertise and --db. If its "
-                       "index is lost, see larder-recovery(7)",
+                       "index is lost, see larder-services(7)",
                        "shard %u (%s) does not respond: its keys and all listings are unavailable, "
                        "and counts are partial",
                        name, response->address);

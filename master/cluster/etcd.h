@@ -48,8 +48,8 @@ void etcd_note_managed(void);
 #define ETCD_EMPTIED "etcd no longer has the log of this store, so it was emptied or replaced"
 #define ETCD_EMPTIED_ADVICE                                                                        \
     "Start a new log from the most recent index; "                                                 \
-    "see larder-recovery(7), 'etcd was lost or rolled back'"
-#define ETCD_MANAGED_ADVICE "see larder-failover(7), or larder-recovery(7) if you run etcd yourself"
+    "see larder-services(7), 'etcd was lost or rolled back'"
+#define ETCD_MANAGED_ADVICE "see larder-failover(7), or larder-services(7) if you run etcd yourself"
 void etcd_note_emptied(bool emptied);
 /* Returns true if etcd responds but has lost that log. */
 bool etcd_is_emptied(void);

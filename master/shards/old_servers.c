@@ -34,7 +34,7 @@ static enum status refuse_member(const char *address, char why[OLD_SERVERS_WHY])
     (void)snprintf(why, OLD_SERVERS_WHY,
                    "the master %s last ran a release that is too old for object versions: upgrade "
                    "and start it. If it is gone for good, delete its position key from etcd; "
-                   "see larder-recovery(7), 'A retired master prevents versioning'",
+                   "see larder-services(7), 'A retired master prevents versioning'",
                    address);
     return ST_CONFLICT;
 }

@@ -1,4 +1,4 @@
-"""Runs the procedures of larder-recovery(7) as written, and then reads the disks without larder."""
+"""Runs the procedures for recovery as written, and then reads the disks without larder."""
 import collections
 import os
 import unittest
@@ -10,6 +10,7 @@ from shards import Groups, ShardsTest
 from timing import real_timeouts
 
 PAGE = "tools/manual/larder-recovery.7.md"
+SERVICES = "tools/manual/larder-services.7.md"
 CHECK, SHARD = "Check that all is well", "A shard's index is lost"
 RESTORE, REBUILD = "Restore the index from a backup", "Rebuild the index of a separate master"
 REBUILD_SERVER = "Rebuild the index from the objects"  # clients/test_production.py runs this one.
@@ -24,15 +25,15 @@ def index_of(master):
 
 def follow(store, heading, master, start, skip=(), shard="2"):
     """Runs a procedure for one master, without the commands that contain a string in `skip`."""
-    instead = {}
-    for line in (line for step in procedures.steps(PAGE, heading) for line in step):
+    page, instead = PAGE if heading == RESTORE else SERVICES, {}
+    for line in (line for step in procedures.steps(page, heading) for line in step):
         if line.startswith("systemctl "):
             instead[line] = {"stop": master.stop, "start": start}[line.split()[1]]
         elif any(text in line for text in ("scp ", *skip)):  # The backup is already here.
             instead[line] = lambda: None
     fill = {"INDEX": index_of(master), "VOLUMES": ",".join(store.names()), "URL": store.url,
             "NAME": shard, "OPTIONS": []}
-    return procedures.run(store, PAGE, heading, fill, instead)
+    return procedures.run(store, page, heading, fill, instead)
 
 
 class RecoveryPageTest(ShardsTest):
@@ -73,8 +74,9 @@ class RecoveryPageTest(ShardsTest):
                                  for key, data in self.objects.items()})
 
     def test_every_procedure_is_tested(self):
-        self.assertEqual(procedures.headings(PAGE),
-                         [TOO_LATE, CLOCK, RESTORE, REBUILD_SERVER, REBUILD, SHARD, *ETCD, CHECK])
+        self.assertEqual(procedures.headings(PAGE), [RESTORE, REBUILD_SERVER, CHECK, TOO_LATE, CLOCK])
+        separate = procedures.headings(SERVICES)
+        self.assertEqual(separate[separate.index(REBUILD):], [REBUILD, SHARD, *ETCD])
 
     def test_one_index(self):
         store = self.used_store(1)

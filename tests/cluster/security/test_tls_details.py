@@ -36,7 +36,7 @@ class TlsDetailsTest(ClusterTest):
             self.assertEqual(done.returncode, 0, done.stderr)
 
     def test_the_example_certificate_is_not_a_ca(self):
-        page = Path(ROOT, "tools/manual/larder-security.7.md").read_text()
+        page = Path(ROOT, "tools/manual/larder-services.7.md").read_text().split("### Turn TLS on or off")[1]
         command = re.search(r"^openssl req (.*\\\n)*.*", page, re.MULTILINE).group(0)
         subprocess.run(["sh", "-c", command], cwd=CA.dir, check=True, capture_output=True)
         cert = CA.dir + "/cert.pem"

@@ -1,9 +1,12 @@
 """`larder server`: adding, moving and removing disks, and the directories that it refuses."""
 import os
+import pathlib
 import shutil
 import signal
+import subprocess
 import time
 
+from harness import ROOT
 from namespaces import NetworkTest
 from supervised import Endpoint, ServerTest, objects, wipe
 from timing import has_speed_limit, real_timeouts, speed_limit
@@ -34,6 +37,22 @@ class DisksTest(ServerTest):
         self.assert_readable(store, stored)
         self.assertIn("2 disks and 2 replicas", store.restart(*"ac", "--replicas", "2"))
         self.fill(store, objects(2, "/later/"))
+
+    def test_reading_objects_without_larder(self):
+        store = self.local_machine()
+        store.start("a")
+        # The second key has a slash in base64, and the third is too long for one file name.
+        stored = {"/photo": b"old", "/a/ab?cd": b"slash", "/" + "long" * 100: b"long"}
+        for key, data in [*stored.items(), ("/photo", b"new")]:
+            (store / "input").write_bytes(data)
+            store.larder("put", "--raw", key, str(store / "input"))
+            stored[key] = data
+        store.stop()
+        page = pathlib.Path(ROOT, "tools/manual/larder-recovery.7.md").read_text()
+        script = page.split("## Read objects without larder")[1].split("```sh")[1].split("```")[0]
+        output = subprocess.check_output(["sh", "-c", script.replace("DIR", "a")], cwd=store / ".", text=True)
+        files = sorted(line.split() for line in output.splitlines())
+        self.assertEqual({key: (store / "a/volume" / path).read_bytes() for path, key in files}, stored)
 
     def test_other_paths_and_running_without_a_disk(self):
         store = self.local_machine()

@@ -533,7 +533,7 @@ static const char summary[] =
     "skip it with --without, but objects that exist only there will not be in the index. WebDAV\n"
     "volumes (nginx) do not record MD5s, unlinks or deletions; those cannot be recovered.\n\n"
     "With --join, rebuilds the index of one shard while the others keep running. The volumes,\n"
-    "--replicas and --subvolumes then come from the store. See larder-recovery(7).\n\n"
+    "--replicas and --subvolumes then come from the store. See larder-services(7).\n\n"
     "Prints a summary, the first 20 keys whose replicas differ or are corrupt, and the first 20\n"
     "files that are not replicas.\n"
     "Exit status: 0 success; 1 the rebuild failed, or it finished but some files were unreadable,\n"
