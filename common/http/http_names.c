@@ -1,10 +1,10 @@
 /*
  * Caches the addresses of host names, and resolves them in the background.
  *
- * An entry is fresh for a minute. The next use after that starts a new lookup, and returns the old
- * addresses meanwhile, unless they expired more than STALE_MS ago. If the name server fails, the
- * old addresses stay in use, so that a DNS outage does not stop a healthy store. A lookup drops
- * them only if the name no longer exists.
+ * An entry is fresh for a minute, or until a request to the host fails. The next use after that
+ * starts a new lookup, and returns the old addresses meanwhile, unless they expired more than
+ * STALE_MS ago. If the name server fails, the old addresses stay in use, so that a DNS outage does
+ * not stop a healthy store. A lookup drops them only if the name no longer exists.
  *
  * Each lookup has its own thread, so one slow lookup does not delay the others. The threads are
  * detached, so that the process can exit without waiting for a name server.
@@ -29,7 +29,7 @@ enum {
     THREADS_MAX = 64,
     FRESH_MS = 60000,  /* How long a result is used without a new lookup. */
     STALE_MS = 600000, /* How much longer an expired result may be used during a lookup. */
-    FAILED_MS = 1000,  /* The delay before a failed lookup is repeated. */
+    FAILED_MS = 1000,  /* The delay before a lookup is repeated after it or a request failed. */
     ADDRESS_SIZE = 64
 };
 
@@ -39,6 +39,7 @@ struct name {
     char preferred[ADDRESS_SIZE]; /* The address that last accepted a connection, or "". */
     int error;                    /* The EAI_ code of the last lookup, or 0. */
     bool resolving;               /* A thread is using the entry, so it cannot be replaced. */
+    uint64_t resolved_ms;         /* The loop_now_ms() at which the last lookup ended. */
     uint64_t fresh_ms;            /* The loop_now_ms() at which a new lookup is due. */
     uint64_t used_ms;             /* The loop_now_ms() of the last use. */
 };
@@ -96,7 +97,8 @@ static void *resolve_thread(void *arg)
         memcpy(name->addresses, addresses, sizeof addresses);
     put_preferred_first(name);
     name->error = error;
-    name->fresh_ms = loop_now_ms() + (error ? FAILED_MS : FRESH_MS);
+    name->resolved_ms = loop_now_ms();
+    name->fresh_ms = name->resolved_ms + (error ? FAILED_MS : FRESH_MS);
     name->resolving = false;
     threads--;
     (void)pthread_mutex_unlock(&lock);
@@ -158,6 +160,19 @@ enum http_name http_names_find(const char *host, char addresses[HTTP_NAMES_ADDRE
     }
     (void)pthread_mutex_unlock(&lock);
     return found;
+}
+
+void http_names_expire(const char *host)
+{
+    uint64_t now = loop_now_ms();
+    (void)pthread_mutex_lock(&lock);
+    struct name *name = find_name(host);
+    if (name && name->addresses[0]) {
+        name->fresh_ms = name->resolved_ms + FAILED_MS;
+        if (now >= name->fresh_ms && !name->resolving)
+            start_lookup(name);
+    }
+    (void)pthread_mutex_unlock(&lock);
 }
 
 void http_names_prefer(const char *host, const char *address)

@@ -23,6 +23,9 @@ enum http_name {
  * function. */
 enum http_name http_names_find(const char *host, char addresses[HTTP_NAMES_ADDRESSES],
                                int *error) MUST_CHECK;
+/* Records that a request to `host` got no response, so that the host may have a new address. It is
+ * looked up again in the background, at most once per second. */
+void http_names_expire(const char *host);
 /* Records that a connection to this address of `host` succeeded. http_names_find() lists it first
  * from then on, for as long as the host has it. */
 void http_names_prefer(const char *host, const char *address);

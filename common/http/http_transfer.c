@@ -246,6 +246,9 @@ static void release(struct http_transfer *transfer, bool clean)
     drop_received(transfer);
     loop_timer_clear(transfer->timer);
     loop_later_clear(all->loop, &transfer->later);
+    /* This includes a cancelled call, because some callers have timeouts of their own. */
+    if (!clean && transfer->now.address && !transfer->call->response.status)
+        http_names_expire(transfer->host);
     transfer->call->transfer = NULL;
     if (clean && !transfer->now.paused && transfer->now.attempts == 1 &&
         all->spare_count < SPARE_TRANSFERS) {

@@ -171,6 +171,22 @@ START_TEST(a_connection_is_not_reused_after_the_name_has_moved)
 }
 END_TEST
 
+/* A replaced container has the same name and a new address. A lookup is otherwise due after a
+ * minute. */
+START_TEST(a_failed_call_causes_a_new_lookup)
+{
+    uint64_t began = loop_now_ms();
+    atomic_store(&moved, true);
+    ck_assert_int_eq(fetch("pod.test", 30000), ST_UNAVAILABLE);
+    atomic_store(&moved, false);
+    while (fetch("pod.test", 30000)) {
+        ck_assert_uint_lt(loop_now_ms(), began + 30000);
+        (void)usleep(10000);
+    }
+    ck_assert_uint_le(atomic_load(&asked), 2 + (loop_now_ms() - began) / 1000);
+}
+END_TEST
+
 int main(void)
 {
     const TTest *const tests[] = {a_late_answer_is_kept,
@@ -179,6 +195,7 @@ int main(void)
                                   the_second_address_answers,
                                   unusual_host_names_work,
                                   a_connection_is_not_reused_after_the_name_has_moved,
+                                  a_failed_call_causes_a_new_lookup,
                                   NULL};
     Suite *suite = suite_create("http names");
     tcase_add_checked_fixture(suite_case(suite, "names", tests), setup, teardown);
