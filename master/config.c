@@ -132,7 +132,7 @@ static const struct option_spec specs[] = {
     {"lifecycle-day", 0, OPTION_DURATION, &parsed.lifecycle_day_ms, 1, DAY_MS, NULL, "TIME",
      "length of a day in lifecycle rules, for tests (default: 1d)"},
     {"relay", 0, OPTION_FLAG, &parsed.relay, 0, 0, NULL, NULL,
-     "respond to a GET with the object instead of a redirect"},
+     "relay objects and changes instead of redirecting clients"},
     {"cors", 0, OPTION_LIST, &parsed.cors, 0, 0, NULL, "ORIGIN,...",
      "web origins that may use the store; '*' allows all"},
     {"trusted-proxy", 0, OPTION_LIST, &parsed.trusted_proxies, 0, 0, NULL, "ADDRESS[/BITS],...",

@@ -14,6 +14,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/access/secret.h"
 #include "common/base/buf.h"
 #include "common/base/json.h"
 #include "common/base/json_writer.h"
@@ -26,9 +27,9 @@
 #include "master/cluster/peer_check.h"
 #include "master/context.h"
 #include "master/http/input.h"
+#include "master/http/readiness.h"
 #include "master/index/index.h"
 #include "master/index/trust.h"
-#include "master/objects/health.h"
 #include "master/repair/census.h"
 #include "master/repair/flag.h"
 #include "master/repair/janitor.h"
@@ -39,9 +40,13 @@
 #include "master/shards/view.h"
 #include "master/volumes/volumes.h"
 
-void admin_health(struct worker *worker UNUSED, struct http_request *req)
+void admin_health(struct worker *worker, struct http_request *req)
 {
     const char *padding = http_request_header(req, PADDING_HEADER);
+    const char *checker = padding ? http_request_header(req, CHECKER_HEADER) : NULL;
+    if (checker && worker->master->cluster &&
+        (!secret_is_set() || secret_has_signed(http_request_head(req))))
+        peer_check_note(worker->master->cluster, checker);
     if (padding)
         http_reply_header(req, PADDING_HEADER, padding);
     http_reply_status(req, ST_OK, NULL);
@@ -52,11 +57,7 @@ void admin_health(struct worker *worker UNUSED, struct http_request *req)
  * the body mentions the problem. Load balancers use this route. */
 void admin_ready(struct worker *worker, struct http_request *req)
 {
-    struct health health;
-    char text[HEALTH_TEXT];
-    health_assess(worker->master, &health);
-    health_summary(&health, text);
-    http_reply_status(req, health_is_ready(&health) ? ST_OK : ST_UNAVAILABLE, text);
+    readiness_respond(worker->master, req);
 }
 
 /* Lists the volumes. If this master's shard has been removed from the store, its own list would

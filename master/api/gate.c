@@ -2,10 +2,10 @@
  * Decides when a member of a master cluster may handle a request (see 'Several masters' in
  * larder-api(7)).
  *
- * A write is handled only by the leader, and a follower redirects it there. During an election, it
- * first waits for the result, unless it is for an /admin/ route and has no account to confirm. A
- * read can be handled by any member, but first waits for the read index: the position in the
- * cluster's log that the local index must reach in order to include every acknowledged write. A
+ * A write is handled only by the leader, and a follower redirects or forwards it there. During an
+ * election, it first waits for the result, unless it is for an /admin/ route and has no account to
+ * confirm. A read can be handled by any member, but first waits for the read index: the position in
+ * the cluster's log that the local index must reach in order to include every acknowledged write. A
  * stale read skips that wait.
  */
 #include <assert.h>
@@ -15,6 +15,8 @@
 #include "common/access/secret.h"
 #include "common/format/key.h"
 #include "common/http/http_server.h"
+#include "common/http/http_trace.h"
+#include "master/api/forwarded.h"
 #include "master/api/permit.h"
 #include "master/cluster/cluster.h"
 #include "master/cluster/etcd.h"
@@ -44,14 +46,17 @@ static bool is_read(const struct http_request *req)
     return method == HTTP_GET || method == HTTP_HEAD;
 }
 
-/* Redirects the client to the leader. Returns false, without responding, if no other master is
- * known to be the leader. */
+/* Redirects the client to the leader, or forwards its request. Returns false, without responding,
+ * if no other master is known to be the leader, or if the request has been forwarded already. */
 static bool redirect(struct worker *worker, struct http_request *req)
 {
     char leader[CLUSTER_ADDRESS_MAX];
-    if (!cluster_leader(worker->master->cluster, leader))
+    if (forwarded_is_received(req) || !cluster_leader(worker->master->cluster, leader))
         return false;
-    route_to_master(worker, req, leader);
+    if (!is_read(req) && forwarded_is_wanted(worker->master->config, req))
+        forwarded_start(worker, req, leader);
+    else
+        route_to_master(worker, req, leader);
     return true;
 }
 
@@ -78,10 +83,12 @@ static bool read_sequence(const struct master *master, const char *text, uint64_
 }
 
 /* Does nothing for a read, because read_now() adds the header before the read runs. A sequence
- * number taken now could be newer than the data that the read returned. */
+ * number taken now could be newer than the data that the read returned. A forwarded write keeps the
+ * leader's number. */
 void gate_responding(const struct master *master, struct http_request *req)
 {
-    if (master->cluster && !is_read(req))
+    size_t len;
+    if (master->cluster && !is_read(req) && !http_reply_find_header(req, "Larder-Sequence", &len))
         add_sequence(master, req, index_logged(master->index));
 }
 

@@ -227,6 +227,7 @@ void cluster_free(struct cluster *cluster)
     buf_free(&cluster->masters);
     buf_free(&cluster->difference);
     buf_free(&cluster->unreachable);
+    buf_free(&cluster->checkers);
     (void)pthread_mutex_destroy(&cluster->lock);
     free(cluster);
 }

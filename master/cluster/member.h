@@ -114,7 +114,8 @@ struct cluster {
     uint64_t difference_ms;  /* when they began to differ */
     /* The masters that peer_check.c cannot reach, in CLUSTER_ADDRESS_MAX bytes each. */
     struct buf unreachable;
-    bool releases_known;                  /* true once `old_master` has been read from etcd */
+    struct buf checkers; /* Likewise, the masters whose checks have arrived here. */
+    bool releases_known; /* true once `old_master` has been read from etcd */
     char old_master[CLUSTER_ADDRESS_MAX]; /* see cluster_old_master() */
 };
 

@@ -7,6 +7,7 @@
  */
 #include "master/cluster/peer_check.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -57,14 +58,49 @@ static void share_results(struct peer_check *check)
     (void)pthread_mutex_unlock(&cluster->lock);
 }
 
-bool cluster_cannot_reach(struct cluster *cluster, const char *address)
+static bool is_listed(struct cluster *cluster, const struct buf *list, const char *address)
 {
     bool found = false;
     (void)pthread_mutex_lock(&cluster->lock);
-    for (size_t at = 0; at < cluster->unreachable.len && !found; at += CLUSTER_ADDRESS_MAX)
-        found = strcmp(cluster->unreachable.data + at, address) == 0;
+    for (size_t at = 0; at < list->len && !found; at += CLUSTER_ADDRESS_MAX)
+        found = strcmp(list->data + at, address) == 0;
     (void)pthread_mutex_unlock(&cluster->lock);
     return found;
+}
+
+bool cluster_cannot_reach(struct cluster *cluster, const char *address)
+{
+    return is_listed(cluster, &cluster->unreachable, address);
+}
+
+/* Only running masters are recorded, which bounds the list. */
+void peer_check_note(struct cluster *cluster, const char *checker)
+{
+    struct cluster_master master;
+    if (is_listed(cluster, &cluster->checkers, checker))
+        return;
+    for (size_t i = 0; cluster_running_master(cluster, i, &master); i++) {
+        if (strcmp(master.address, checker) != 0)
+            continue;
+        (void)pthread_mutex_lock(&cluster->lock);
+        if (!buf_ok(&cluster->checkers))
+            buf_clear(&cluster->checkers);
+        buf_add(&cluster->checkers, master.address, sizeof master.address);
+        (void)pthread_mutex_unlock(&cluster->lock);
+    }
+}
+
+bool peer_check_all_arrived(struct cluster *cluster)
+{
+    struct cluster_master master;
+    bool lists_self = false;
+    for (size_t i = 0; cluster_running_master(cluster, i, &master); i++) {
+        if (strcmp(master.address, cluster_address(cluster)) == 0)
+            lists_self = true;
+        else if (!is_listed(cluster, &cluster->checkers, master.address))
+            return false;
+    }
+    return lists_self;
 }
 
 /* Any response counts, because even a master that is overloaded has been reached. */
@@ -94,7 +130,10 @@ static void check_done(void *arg, struct http_call *call, enum status st)
 /* If memory runs out, a later tick tries again. */
 static void send_check(struct peer *peer)
 {
-    const char *const headers[] = {"Connection: close", peer->check->padding, NULL};
+    char checker[sizeof CHECKER_HEADER ": " + CLUSTER_ADDRESS_MAX];
+    (void)snprintf(checker, sizeof checker, CHECKER_HEADER ": %s",
+                   cluster_address(peer->check->cluster));
+    const char *const headers[] = {"Connection: close", checker, peer->check->padding, NULL};
     struct buf url = BUF_INIT;
     url_begin(&url, peer->address, "/admin/health");
     const struct http_call_spec spec = {.method = "GET",

@@ -12,14 +12,23 @@
 
 #include "common/base/attr.h"
 
+struct cluster;
 struct peer_check;
 struct worker;
 
 /* A check is a GET /admin/health with this header, which the response repeats. */
 #define PADDING_HEADER "Larder-Padding"
+/* In this header, a check names the master that sends it. */
+#define CHECKER_HEADER "Larder-Checker"
 
 /* Returns NULL if memory runs out. The job does nothing in a master without a cluster. */
 struct peer_check *peer_check_new(struct worker *worker) MUST_CHECK;
 void peer_check_free(void *job);
+
+/* Records that a check from this master has arrived. Any thread may call this and the next
+ * function. */
+void peer_check_note(struct cluster *cluster, const char *checker);
+/* Returns true if every other running master has reached this one since it started. */
+bool peer_check_all_arrived(struct cluster *cluster) MUST_CHECK;
 
 #endif

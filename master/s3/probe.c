@@ -10,7 +10,7 @@
 
 #include "common/http/http_server.h"
 #include "master/context.h"
-#include "master/objects/health.h"
+#include "master/http/readiness.h"
 #include "master/s3/s3.h"
 
 /* No bucket can be named "admin" (s3_read_path()), but one can be named "minio". */
@@ -47,14 +47,9 @@ void s3_probe_respond(struct s3 *s3)
     /* The larder command shows this port to a user who has pointed it at the S3 port. */
     http_reply_headerf(s3->req, "Larder-Native-Port", "%u",
                        (unsigned)http_server_port(s3->worker->server));
-    if (s3->probe->needs_ready) {
-        struct health health;
-        char text[HEALTH_TEXT];
-        health_assess(s3->worker->master, &health);
-        health_summary(&health, text);
-        http_reply_status(s3->req, health_is_ready(&health) ? ST_OK : ST_UNAVAILABLE, text);
-    } else {
+    if (s3->probe->needs_ready)
+        readiness_respond(s3->worker->master, s3->req);
+    else
         http_reply_status(s3->req, ST_OK, NULL);
-    }
     s3_free(s3);
 }

@@ -23,20 +23,26 @@ static void name_sender(struct http_request *req, struct buf *url)
         secret_add_holder(url, http_request_trace(req)->user);
 }
 
-void route_to_master(struct worker *worker, struct http_request *req, const char *address)
+void route_url(struct worker *worker, struct http_request *req, const char *address,
+               struct buf *url)
 {
     size_t path_len, query_len;
     const char *path = http_request_path(req, &path_len);
     const char *query = http_request_query(req, &query_len);
-    struct buf url = BUF_INIT;
-    buf_addf(&url, "%s%s%.*s%s%.*s", url_scheme(), address, (int)path_len, path,
+    buf_addf(url, "%s%s%.*s%s%.*s", url_scheme(), address, (int)path_len, path,
              query_len ? "?" : "", (int)query_len, query);
     /* Clients drop their credentials on a redirect to another host. Add a ticket, a short-lived
      * signature in the URL, which authorizes the request instead. */
     if (worker->master->credentials) {
-        name_sender(req, &url);
-        secret_add_ticket(&url, TICKET_FOR_MASTER, http_request_head(req));
+        name_sender(req, url);
+        secret_add_ticket(url, TICKET_FOR_MASTER, http_request_head(req));
     }
+}
+
+void route_to_master(struct worker *worker, struct http_request *req, const char *address)
+{
+    struct buf url = BUF_INIT;
+    route_url(worker, req, address, &url);
     if (buf_ok(&url)) {
         http_reply_header(req, "Location", buf_text(&url));
         http_reply(req, 307, NULL, 0);

@@ -4,7 +4,12 @@
 
 #include "master/shards/map/shards.h"
 
+struct buf;
 struct http_request;
+
+/* Writes the URL of the same request at `address`, with a ticket if the store has credentials. */
+void route_url(struct worker *worker, struct http_request *req, const char *address,
+               struct buf *url);
 
 /* Responds with a 307 to the same URI at `address`. A client that waits for 100 Continue sends its
  * body only to that master. */

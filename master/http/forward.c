@@ -1,0 +1,215 @@
+/*
+ * Forwards a request to another master; see forward.h.
+ *
+ * forward_start_eager() starts the call. body_received() and supply_body() pass on the body.
+ * response_received() collects the response, and call_done() gives it to the endpoint.
+ *
+ * If the leader has stopped and the request certainly did not reach it, send_again() sends it to
+ * the next leader. A request that may have arrived is never repeated, because it could take effect
+ * twice.
+ */
+#include "master/http/forward.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "common/http/http_client.h"
+#include "common/http/http_request.h"
+#include "master/cluster/cluster.h"
+#include "master/context.h"
+#include "master/objects/health.h"
+
+enum {
+    WATCH_MS = 500,
+    RETRY_MS = 100,
+    /* This timeout must be longer than the receiving master's waits for a key lock and for its
+       volume servers. */
+    STALL_MS = 300000,
+    RESPONSE_MAX = 16 * 1024 * 1024
+};
+
+void forward_clear(struct forward *forward)
+{
+    if (forward->call)
+        http_call_cancel(forward->call);
+    loop_timer_free(forward->watch);
+    buf_free(&forward->piece);
+    buf_free(&forward->response);
+}
+
+static void fail(struct forward *forward, enum status st, const char *why)
+{
+    forward->endpoint->failed(forward->arg, st, why);
+}
+
+static size_t body_received(void *arg, const char *data, size_t len)
+{
+    struct forward *forward = arg;
+    if (forward->sent < forward->piece.len)
+        return 0;
+    buf_truncate(&forward->piece, forward->sent = 0);
+    buf_add(&forward->piece, data, len);
+    if (forward->call)
+        http_call_resume(forward->call);
+    return len;
+}
+
+static void body_ended(void *arg, enum status st)
+{
+    struct forward *forward = arg;
+    forward->ended = true;
+    if (st)
+        fail(forward, st, NULL);
+    else if (forward->call)
+        http_call_resume(forward->call);
+}
+
+static size_t supply_body(void *arg, char *to, size_t max)
+{
+    struct forward *forward = arg;
+    size_t left = forward->piece.len - forward->sent;
+    size_t len = left < max ? left : max;
+    if (!buf_ok(&forward->piece))
+        return HTTP_READ_ABORT;
+    if (!len)
+        return forward->ended ? 0 : HTTP_READ_PAUSE;
+    memcpy(to, forward->piece.data + forward->sent, len);
+    forward->sent += len;
+    forward->supplied = true;
+    if (len == left && !forward->ended)
+        http_request_resume_body(forward->req);
+    return len;
+}
+
+static bool response_received(void *arg, const char *data, size_t len)
+{
+    struct forward *forward = arg;
+    if (forward->endpoint->receiving)
+        forward->endpoint->receiving(forward, len);
+    buf_add(&forward->response, data, len);
+    return buf_ok(&forward->response) && forward->response.len < RESPONSE_MAX;
+}
+
+void forward_give_up(struct forward *forward, const char *what, const char *advice)
+{
+    char why[HEALTH_TEXT];
+    if (forward->shard)
+        (void)snprintf(why, sizeof why, "shard %u (%s) %s; %s", forward->shard, forward->address,
+                       what, advice);
+    else
+        (void)snprintf(why, sizeof why, "the leader (%s) %s; %s", forward->address, what, advice);
+    fail(forward, ST_NOT_LEADER, why);
+}
+
+void forward_lost(struct forward *forward, const char *what)
+{
+    enum http_method method = http_request_method(forward->req);
+    bool is_read = method == HTTP_GET || method == HTTP_HEAD;
+    forward_give_up(forward, what, is_read ? "try again" : status_text(ST_OUTCOME_UNKNOWN));
+}
+
+static void call_done(void *arg, struct http_call *call, enum status st)
+{
+    struct forward *forward = arg;
+    forward->call = NULL;
+    loop_timer_clear(forward->watch);
+    if (!st)
+        forward->endpoint->responded(forward, call);
+    else if (http_may_have_arrived(st))
+        forward_lost(forward, "did not respond");
+    else if (!forward->supplied && loop_now_ms() < forward->retry_until_ms)
+        loop_timer_set(forward->watch, RETRY_MS);
+    else
+        forward_give_up(forward, "did not respond", "try again");
+}
+
+/* Like cluster_leader(), but the leader may be this master. */
+static bool find_leader(struct cluster *cluster, char address[CLUSTER_ADDRESS_MAX])
+{
+    if (!cluster_may_write(cluster))
+        return cluster_leader(cluster, address);
+    (void)snprintf(address, CLUSTER_ADDRESS_MAX, "%s", cluster_address(cluster));
+    return true;
+}
+
+/*
+ * Returns whether the destination is down or has been replaced by another master.
+ *
+ * A shard that was removed from the store during the request does not count as lost, although
+ * shards_address() no longer has an address for it. Its master has already been sent the request,
+ * and will forward it to the shard that now has the key.
+ */
+static bool is_lost(const struct forward *forward)
+{
+    const struct master *master = forward->worker->master;
+    char now[SHARD_ADDRESS];
+    if (!forward->shard)
+        return find_leader(master->cluster, now) && strcmp(now, forward->address) != 0;
+    bool up = shards_address(master->shards, forward->shard, now);
+    return now[0] && (!up || strcmp(now, forward->address) != 0);
+}
+
+static struct http_call *start_call(struct forward *forward)
+{
+    struct buf url = BUF_INIT, lines = BUF_INIT;
+    forward->endpoint->describe(forward, &url, &lines);
+    const char *const headers[] = {lines.data, NULL};
+    const struct http_call_spec spec = {.method = http_request_method_name(forward->req),
+                                        .url = url.data,
+                                        .headers = headers,
+                                        .no_signing = forward->endpoint->no_signing,
+                                        .has_body = !http_request_no_length(forward->req),
+                                        .body_length = http_request_body_length(forward->req),
+                                        .read = supply_body,
+                                        .write = response_received,
+                                        .done = call_done,
+                                        .arg = forward,
+                                        .stall_ms = STALL_MS};
+    struct http_call *call =
+        buf_ok(&url) && buf_ok(&lines) ? http_call_start(forward->worker->client, &spec) : NULL;
+    buf_free(&url);
+    buf_free(&lines);
+    return call;
+}
+
+/* If this master has become the leader, it forwards the request to itself, because it has already
+ * begun to read the body. */
+static void send_again(struct forward *forward)
+{
+    bool known = find_leader(forward->worker->master->cluster, forward->address);
+    if (!known && loop_now_ms() >= forward->retry_until_ms)
+        forward_give_up(forward, "did not respond", "try again");
+    else if (known && !(forward->call = start_call(forward)))
+        fail(forward, ST_NO_MEMORY, NULL);
+    else
+        loop_timer_set(forward->watch, known ? WATCH_MS : RETRY_MS);
+}
+
+/* Runs every WATCH_MS, so that a frozen destination is detected long before STALL_MS has passed. */
+static void check_destination(void *arg)
+{
+    struct forward *forward = arg;
+    if (!forward->call)
+        send_again(forward);
+    else if (!is_lost(forward))
+        loop_timer_set(forward->watch, WATCH_MS);
+    else
+        forward_lost(forward,
+                     forward->shard ? "did not respond" : "was replaced before it responded");
+}
+
+void forward_start_eager(struct forward *forward)
+{
+    static const struct http_body_sink sink = {body_received, body_ended};
+    if (!(forward->watch = loop_timer_new(forward->worker->loop, check_destination, forward)) ||
+        !(forward->call = start_call(forward))) {
+        fail(forward, ST_NO_MEMORY, NULL);
+        return;
+    }
+    /* A request that has been held for a leader already gets only the rest of that time. */
+    if (!forward->shard)
+        forward->retry_until_ms = http_request_started_ms(forward->req) + CLUSTER_HOLD_MS;
+    loop_timer_set(forward->watch, WATCH_MS);
+    if (!forward->ended)
+        http_request_read_body(forward->req, &sink, forward);
+}

@@ -1,0 +1,95 @@
+"""Masters behind one address, as in Kubernetes: followers forward native changes, and ?serving keeps a full
+store in service and a machine out of it until it has rejoined."""
+import hashlib
+import os
+from unittest import mock
+
+from access import Secret, basic, file_with
+from access_logs import await_line
+from harness import SLOW, fetch, poll
+from http11 import SIGNERS, curl
+from masters import MastersTest
+
+SECRET = Secret()
+APP = basic("app:the-secret-of-app")
+
+
+def probe(master, query="?serving"):
+    return fetch("GET", master.url + "/admin/ready" + query)
+
+
+def await_probe(master, status, query="?serving", text=b""):
+    def matches():
+        answer = probe(master, query)
+        return answer.status == status and text in answer.body
+    poll(f"/admin/ready{query} of {master.name} returns {status} {text}", 30 * SLOW, matches, every=0.1)
+
+
+class BehindAServiceTest(MastersTest):
+    def test_a_follower_forwards_with_relay(self):
+        credentials = file_with("app the-secret-of-app read,write /app/\n")
+        c = self.new_masters(masters=2, volumes=1, start=False, volume_options=SECRET.options,
+                             master_options=["--relay", "--credentials", credentials, *SECRET.options])
+        for master in c.masters:
+            master.argv += ["--access-log", "changes", "--access-log-dir", master.dir + ".log"]
+        c.volumes[0].start()
+        with mock.patch.dict(SIGNERS, {m.port: SECRET.sign for m in c.masters}):
+            c.start_master()
+            leader, follower = c.writer(), c.followers()[0]
+
+        def ask(method, target, body=None, **headers):
+            return fetch(method, follower.url + target, body, {**APP, **headers}, follow=False)
+
+        value = os.urandom(3 << 20)
+        put = ask("PUT", "/app/a%20b", value, **{"Content-Type": "text/odd", "Cache-Control": "no-store"})
+        self.expect(put, 201)
+        self.assertEqual(put.headers["content-md5"], hashlib.md5(value).hexdigest())
+        before = int(put.headers["larder-sequence"])
+        got = ask("GET", "/app/a%20b")
+        self.assertEqual((got.body == value, got.headers["content-type"], got.headers["cache-control"]),
+                         (True, "text/odd", "no-store"))
+        self.expect(ask("PUT", "/app/copy?from=/app/a%20b", b""), 201)
+        chunked = curl("-u", "app:the-secret-of-app", "--interface", "127.0.0.2", "-T", "-",
+                       follower.url + "/app/chunked", data=b"of unknown length")
+        self.assertEqual((chunked.status, ask("GET", "/app/chunked").body), (201, b"of unknown length"))
+        line = await_line(leader.dir + ".log", "changes", object="chunked", access_key="app")
+        self.assertIn("127.0.0.2", line["client"])
+
+        refused = ask("PUT", "/app/a%20b", value)  # The leader refuses it before it reads the body.
+        self.expect(refused, 403)
+        self.assertTrue(refused.headers["larder-error"] and refused.body)
+        self.expect(ask("PUT", "/other/a", b"value"), 403)
+        self.expect(fetch("DELETE", follower.url + "/app/copy", follow=False), 401)
+        self.expect(ask("PUT", "/app/b?redirect", b"value"), 307)
+        self.expect(ask("PUT", "/app/b", b"value", **{"Larder-Forwarded": "1"}), 503)
+
+        self.expect(ask("UNLINK", "/app/copy"), 204)
+        deleted = ask("DELETE", "/app/a%20b")
+        self.expect(deleted, 204)
+        self.assertGreater(int(deleted.headers["larder-sequence"]), before)
+        self.expect(ask("DELETE", "/app/a%20b"), 404)
+
+    def test_serving(self):
+        c = self.new_masters(masters=3, volumes=1)
+        for master in c.masters:
+            await_probe(master, 200)
+        self.expect(c.put("/old", b"value"), 201)
+
+        frozen, restarted = c.followers()
+        frozen.pause()  # It stays on the list of running masters, but checks no other.
+        restarted.stop()
+        restarted.start()
+        await_probe(restarted, 503, text=b"not all other masters have reached this one")
+        await_probe(restarted, 200, query="")
+        frozen.resume()
+        await_probe(restarted, 200)
+
+        volume = c.volumes[0]
+        volume.stop()
+        await_probe(restarted, 503, text=b"down")
+        volume.argv += ["--reserve", "1000T"]
+        volume.start()
+        for master in c.masters:
+            await_probe(master, 200, text=b"full")
+            self.expect(probe(master, ""), 503)
+        self.patiently(lambda: c.delete("/old"), 204)
