@@ -1,7 +1,4 @@
-"""The README's ```sh blocks, tools/start.sh, tools/demo.sh and tools/check-links.py.
-
-Blocks marked ```bash are not run.
-"""
+"""The README's commands, tools/start.sh, tools/demo.sh and tools/check-links.py."""
 import os
 import pathlib
 import re
@@ -12,6 +9,7 @@ import unittest
 
 from clone import CloneTest
 from harness import ROOT
+from machines import MachinesTest, on
 from store import VENV
 
 # `start COMMAND...` stands for a second terminal, in which a store runs until `stop`.
@@ -28,11 +26,23 @@ DEMO = TERMINAL + """
 start tools/demo.sh
 eval "$(sed -n '/^Try/,$s/^  //p' store.log)"
 """
+# A machine's own /root may hide the S3 clients and their Python.
+MACHINES = """
+mkdir "$TOP/venv"; mount --bind "$VENV" "$TOP/venv"
+aws() { PYTHONPATH=$(echo "$TOP"/venv/lib/python*/site-packages) python3 -m awscli "$@"; }
+export -f aws
+boot 1; boot 2; boot 3
+"""
+SIGN_IN = """
+browse() {{ curl -fsS --cacert /mnt/disk1/larder/security/ca.pem -b cookies -c cookies "$@"; }}
+browse -d access-key={user} -d secret-key="$(cat password)" {console}/sign-in
+browse {console}/buckets
+"""
 
 
 def blocks(text):
     script = "".join(re.findall(r"^```sh\n(.*?)^```", text, re.M | re.S))
-    return re.sub(r"^(?=tools/start\.sh|larder server)", "start ", script, flags=re.M)
+    return re.sub(r"^(?=tools/start\.sh)", "start ", script, flags=re.M)
 
 
 class ReadmeTest(CloneTest):
@@ -53,16 +63,14 @@ class ReadmeTest(CloneTest):
                           + blocks(self.first_screen) + "curl -L localhost:3000/greeting; stop")
         self.assertRegex(said, r"(?s)\[201\]hello\[200\]\[204\].*\[404\]$")
 
-    def test_all_sections(self):
-        disks, use, separate = self.scripts.values()
-        said = self.apart(TERMINAL + "make install; mount -t tmpfs none /mnt; mkdir /mnt/disk{1,2,3}\n"
-                          + disks + "larder --store /mnt/disk1/larder key list; stop\n"
-                          + "start tools/start.sh\n"
+    def test_length(self):
+        self.assertLessEqual(len(self.readme.split()), 1000)
+
+    def test_sections_for_one_machine(self):
+        use, _three_machines, separate = self.scripts.values()
+        said = self.apart(TERMINAL + "make install; start tools/start.sh\n"
                           + use + "stop\n"
                           + separate + "larder verify; larder status")
-        self.assertIn("3 disks and 3 replicas", said)
-        self.assertIn("/mnt/disk1/larder/security/token", said)
-        self.assertRegex(said, r"shop .*/invoices/\nanonymous +download +/public/\n")
         self.assertEqual((self.clone / "copy.md").read_text(), self.readme)
         self.assertRegex(said, r" LICENSE\n.* readme\n")
         self.assertRegex(said, r"(?s)ready\nhello\n.*all is well.*localhost:3004 +up")
@@ -109,6 +117,19 @@ class ReadmeTest(CloneTest):
         said = self.apart(DEMO + "tools/demo.sh --once")
         self.assertEqual(sorted(re.findall(r"Port (\d+) is taken: \w+ is on \d+", said)),
                          ["3000", "3001", "3002", "3003", "3080", "9000"])
+
+
+class ThreeMachinesTest(MachinesTest):
+    def test_from_the_secret_to_a_public_object_and_the_console(self):
+        section = (self.clone / "README.md").read_text().split("\n## Three machines\n")[1].split("\n## ")[0]
+        self.env.update(AWS_EC2_METADATA_DISABLED="true", VENV=VENV)
+        in_background = re.sub(r"^larder server (?:.*\\\n)*.*", r"\g<0> &>$TOP/clone/$(hostname).log &",
+                               section, flags=re.M)
+        console, user = re.search(r"sign in at (\S+) as `(\w+)`", section).groups()
+        said = self.apart(MACHINES + self.blocks(in_background, ["store1", "store2", "store3"])
+                          + on("store1", SIGN_IN.format(console=console, user=user)))
+        self.assertRegex(said, r"^availability: .*any one machine")
+        self.assertRegex(said, r"(?s)\nhello\n.*>site<")
 
 
 class LinkCheckerTest(unittest.TestCase):
