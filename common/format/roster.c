@@ -263,6 +263,7 @@ struct roster *roster_read(const struct json *json)
         roster->failover = json_bool(failover, false) ? FAILOVER_ON : FAILOVER_OFF;
     roster->fixed_replicas = json_bool(json_member(json, "fixed_replicas"), false);
     roster->remembers_options = json_bool(json_member(json, "remembers_options"), false);
+    roster->minio_root = json_bool(json_member(json, "minio_root"), false);
     bool ok = roster_read_id(json_member(json, "store"), roster->store) &&
               roster_read_id(json_member(json, "founder"), roster->founder) &&
               read_mode(roster, json) &&
@@ -348,6 +349,8 @@ void roster_format(const struct roster *roster, const char *name, struct buf *ou
     json_put_uint(out, "replicas", roster->replicas);
     json_put_bool(out, "fixed_replicas", roster->fixed_replicas);
     json_put_bool(out, "remembers_options", roster->remembers_options);
+    if (roster->minio_root)
+        json_put_bool(out, "minio_root", true);
     json_open_object(out, "options");
     for (size_t i = 0; i < ROSTER_OPTIONS; i++)
         if (roster->options[i])

@@ -1,5 +1,6 @@
 """With --machines, all machines start with the same command, in any order."""
 import http.client
+import json
 import ssl
 import subprocess
 
@@ -60,14 +61,17 @@ class SameCommand(FailoverTest):
         # The first machine has disks for two replicas, but accepts no write without the cluster.
         self.give_etcd(third, 'case $1 in --version) echo "etcd Version: 3.5.0";; *) exit 1;; esac')
         third.launch(*COMMAND)
-        first.await_banner()
+        first.home = first / "a"  # Its banner comes only after it has waited for the store to be ready.
+        first.until("it has created the store", lambda: first.read_settings() or True)
+        first.until("its master responds", lambda: status(first))
         first.until("all volumes are up", lambda: [v["state"] for v in first.volumes()] == ["up"] * 6)
         self.assertFalse(status(first)["ready"])
         self.assertIn(b"waiting for three machines", self.expect(first.request("PUT", "/k", b"v"), 503).body)
         third.stop()
         third.env = []
         third.start(*COMMAND)
-        second.await_banner()
+        for machine in first, second:
+            machine.await_banner()
         self.await_cluster(*machines)
         self.assertEqual(status(third)["replicas"], 3)
         self.assertIn(b"invoices", self.soon(lambda: second.s3().get("/"), 200).body)
@@ -81,6 +85,7 @@ class SameCommand(FailoverTest):
         for disk in "ab":
             wipe(first / disk)
         self.assert_refused(first, guarded, "refill new disks from the other machines")
+        self.assert_refused(first, [*guarded, "--replace", "a"], "this machine has had a store")
 
         # While the others are down, it creates no second store. When they return, it refills.
         second.stop()
@@ -103,15 +108,24 @@ class SameCommand(FailoverTest):
     def test_a_store_of_one_machine_grows(self):
         machines = self.prepared_hosts(3)
         common = ["--secret", "secret", "a"]
+        for machine in machines[1:]:
+            machine.env = ["MINIO_ROOT_USER=minioadmin", "MINIO_ROOT_PASSWORD=minioadmin"]
         self.assertIn("has created a new store", machines[0].start("--machines", "10.9.0.1", *common))
         self.stored = self.fill(machines[0], objects(3))
         machines[0].stop()
         self.start_all(machines, "--machines", MACHINES, *common)
         self.assert_serves(machines[2])
+        self.assertIn("the store was not created with them", machines[2].output())
+        self.assertNotIn("minioadmin", machines[0].larder("key", "list"))
+        self.assertIn("--machines lists 1", machines[0].restart("--machines", "10.9.0.1", *common))
 
-        # A first start that was interrupted before it had saved the token needs none.
+        # Only a first start that was interrupted, before its disk had a name, can do without the token.
         machines[1].stop()
         (machines[1] / "a/security/token").unlink()
+        self.assert_refused(machines[1], ["--machines", MACHINES, *common], "its token is missing", 2)
+        record = machines[1].record()
+        record["disks"][0]["name"] = ""
+        (machines[1] / "a/members.json").write_text(json.dumps(record))
         machines[1].start("--machines", MACHINES, *common)
         self.await_cluster(*machines)
 
@@ -125,9 +139,10 @@ class SameCommand(FailoverTest):
                        check=True, capture_output=True)
         for options in ["--no-tls", "plain"], ["--tls-cert", certificate, "own"]:
             for machine in machines:
+                machine.env = ["MINIO_ROOT_USER=root", "MINIO_ROOT_PASSWORD=a-long-password"]
                 machine.launch("--machines", MACHINES, "--secret", "secret", *options)
             for machine in machines:
-                machine.await_banner()
+                self.assertNotIn("are ignored", machine.await_banner())
             machines[1].until("a follower accepts a write", lambda: not machines[1].larder(
                 "put", "greeting", data=b"hello", status=None))
             self.assertEqual(machines[0].larder("get", "greeting"), "hello")

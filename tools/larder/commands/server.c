@@ -131,7 +131,7 @@ static int run_machine(struct machine *machine)
         (machine->options->sole_master && !sole_master_begin(machine)))
         return EXIT_FAILED;
     state_file_create(machine);
-    founding_check_ca(machine);
+    founding_warn(machine);
     if (machine->options->setup_only) {
         shared_options_postpone(machine);
         if (!directories_save(machine))
@@ -349,7 +349,7 @@ int server_run(int argc, char **argv)
         {"overwrite", 0, OPTION_SWITCH, &o.overwrite, 0, 0, NULL, NULL,
          "let a PUT replace an existing object (default: on)"},
         {"relay", 0, OPTION_SWITCH, &o.relay, 0, 0, NULL, NULL,
-         "respond to a GET with the object instead of a redirect"},
+         "relay objects and changes instead of redirecting clients"},
         {"rebalance", 0, OPTION_FLAG, &o.rebalance, 0, 0, NULL, NULL,
          "move objects to new disks automatically (default: on)"},
         {"master-config", 0, OPTION_TEXT, &o.master_config, 0, 0, NULL, "FILE",

@@ -29,15 +29,16 @@ enum {
     SECRET_MIN = 32,
     ASK_EVERY_MS = 250,
     QUIET_MS = 3000, /* Machines that start together need no report on each other. */
-    REASON_SIZE = 512
+    REASON_SIZE = 512,
+    PROOF_SIZE = SHA256_HEX + 1
 };
 
 struct search {
     struct machine *machine;
     const struct peers *peers;
     const struct peer *self;
-    char proof[SHA256_HEX + 1]; /* The value of HEADER_NO_STORE. */
-    struct roster *roster;      /* That of a peer with a store, or NULL. */
+    char proof[PROOF_SIZE]; /* This machine's value of HEADER_NO_STORE. */
+    struct roster *roster;  /* That of a peer with a store, or NULL. */
     bool reports;
     char reported[PEERS_MAX][REASON_SIZE];
 };
@@ -87,15 +88,23 @@ bool founding_make_token(struct machine *machine, struct roster *roster)
     memcpy(token->master, (founder ? founder : roster->machines)->address, sizeof token->master);
     token->replicas = roster->replicas;
     token->fixed_replicas = roster->fixed_replicas;
+    token->minio_root = roster->minio_root;
     token->roster = roster;
     return true;
 }
 
-void founding_check_ca(const struct machine *machine)
+void founding_warn(const struct machine *machine)
 {
+    const struct roster *roster = machine->members->roster;
+    size_t listed = machine->options->peers.count;
     struct buf ca = BUF_INIT, key = BUF_INIT;
-    if (machine->options->peers.count && machine->token.ca_key.len &&
-        certificates_derive_ca(&ca, &key) && !certificates_signed_by(&machine->token.ca, &ca))
+    if (listed && roster && roster->count > listed)
+        output_error(
+            "warning: the store has %zu machines, but --machines lists %zu. List them all, "
+            "or a second store may be created if the listed ones lose their disks",
+            roster->count, listed);
+    if (listed && machine->token.ca_key.len && certificates_derive_ca(&ca, &key) &&
+        !certificates_signed_by(&machine->token.ca, &ca))
         output_error("warning: the store was not created with --machines and this cluster secret, "
                      "so a machine whose directories are empty needs --token to join it");
     buf_free(&ca);
@@ -147,19 +156,22 @@ static void choose_addresses(struct membership *members, const char *host)
     (void)snprintf(members->settings[SETTING_ADVERTISE], DISK_PATH_SIZE, "%s", host);
 }
 
-static bool make_proof(struct search *search)
+/* A proof names its machine, so that one cannot respond for another whose name still leads to it.
+ */
+static bool make_proof(const struct peers *peers, const struct peer *peer, char proof[PROOF_SIZE])
 {
-    struct buf list = BUF_INIT;
-    unsigned char key[SECRET_DERIVED_SIZE], proof[SHA256_SIZE];
-    for (size_t i = 0; i < search->peers->count; i++)
-        buf_addf(&list, "%s\n", search->peers->list[i].address);
-    bool ok = buf_ok(&list) && secret_derive("no store", key) &&
-              crypto_hmac(CRYPTO_SHA256, key, sizeof key, list.data, list.len, proof);
+    struct buf text = BUF_INIT;
+    unsigned char key[SECRET_DERIVED_SIZE], digest[SHA256_SIZE];
+    buf_adds(&text, peer->address);
+    for (size_t i = 0; i < peers->count; i++)
+        buf_addf(&text, " %s", peers->list[i].address);
+    bool ok = buf_ok(&text) && secret_derive("no store", key) &&
+              crypto_hmac(CRYPTO_SHA256, key, sizeof key, text.data, text.len, digest);
     if (ok)
-        hex_encode(search->proof, proof, sizeof proof);
+        hex_encode(proof, digest, sizeof digest);
     else
         output_error("out of memory");
-    buf_free(&list);
+    buf_free(&text);
     return ok;
 }
 
@@ -215,20 +227,33 @@ static void report(struct search *search, const struct peer *peer, const char *w
     output_error("waiting for %s: %s. %s", peer->address, why, advice);
 }
 
+/* Call it after a request to the peer. Its first volume probably has the same port as here. */
+static bool runs_only_volumes(const struct machine *machine, const struct peer *peer)
+{
+    return http_fetch_fault(machine->fetcher) == HTTP_FAULT_PORT_CLOSED &&
+           peer->port == machine->port &&
+           network_accepts(peer->host, machine->options->volume_port);
+}
+
 /* Returns true if the peer has proved that it has no store. Sets `search->roster` if it has one. */
 static bool is_empty(struct search *search, const struct peer *peer)
 {
     struct machine *machine = search->machine;
+    char expected[PROOF_SIZE];
     bool responded;
     search->roster = roster_client_fetch(machine, peer->address, &responded);
     const char *proof = http_fetch_status(machine->fetcher) == 503
                             ? http_fetch_header(machine->fetcher, HEADER_NO_STORE)
                             : NULL;
-    if (proof && strcmp(proof, search->proof) == 0)
+    if (proof && make_proof(search->peers, peer, expected) && strcmp(proof, expected) == 0)
         return true;
     if (proof)
         report(search, peer, "it has no store either, but was given other options",
                "Give all machines the same --machines and --secret");
+    else if (search->reports && runs_only_volumes(machine, peer))
+        report(search, peer, "it has a store, but runs no master",
+               "If this machine had the only master, add --token and --replace; see 'Replace a "
+               "machine' in larder-disks(7)");
     else if (!search->roster)
         report(search, peer, master_client_why(machine), advise(machine));
     return false;
@@ -303,11 +328,14 @@ static enum founding_end search_store(struct search *search)
         return FOUNDING_FAILED;
     choose_addresses(members, search->self->host);
     members->tls = uses_tls(machine);
-    if (!make_proof(search) || !master_client_open(machine) || !load_certificate(search))
+    if (!make_proof(search->peers, search->self, search->proof) || !master_client_open(machine) ||
+        !load_certificate(search))
         return FOUNDING_FAILED;
     enum founding_end end = await_peers(search);
     if (end != FOUNDING_DECIDED)
         return end;
+    if (search->roster && machine->options->failover == OPTION_UNSET)
+        members->new_failover = FAILOVER_UNSET; /* The store has made its choice. */
     bool ok =
         search->roster ? founding_make_token(machine, search->roster) : prepare_new_store(machine);
     return ok ? FOUNDING_DECIDED : FOUNDING_FAILED;

@@ -8,7 +8,7 @@
  *   sorted list. It creates the store, which refuses writes until its cluster has formed.
  *
  * A peer that does not respond may have a store, so silence never leads to a new one. The response
- * proves that the peer has the same secret and the same list, so only one machine can be first.
+ * proves that this peer has the same secret and the same list, so only one machine can be first.
  */
 #ifndef LARDER_TOOLS_FOUNDING_H
 #define LARDER_TOOLS_FOUNDING_H
@@ -29,7 +29,7 @@ enum founding_end {
 enum founding_end founding_decide(struct machine *machine) MUST_CHECK;
 /* Sets `machine->token` for the store that has this roster, which it takes over. */
 bool founding_make_token(struct machine *machine, struct roster *roster) MUST_CHECK;
-/* Warns if a machine with empty directories could not rejoin, because the store has another CA. */
-void founding_check_ca(const struct machine *machine);
+/* Warns if --machines is too short for the store, or the store's CA was not derived. */
+void founding_warn(const struct machine *machine);
 
 #endif

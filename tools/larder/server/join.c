@@ -37,7 +37,8 @@ static bool read_stored_token(struct machine *machine)
             (void)snprintf(path, sizeof path, "%s/%s", disk->path, names[n]);
             return token_read(&machine->token, path);
         }
-    if (machine->options->peers.count && members->roster) /* The first start was interrupted. */
+    bool was_interrupted = members->roster && !members->disks[0].name[0];
+    if (machine->options->peers.count && was_interrupted)
         return founding_make_token(machine, roster_copy(members->roster));
     output_error("these directories have joined a store, but its token is missing from them. Add "
                  "'--token FILE' with the file DIR/security/token from the first machine");
@@ -163,7 +164,8 @@ bool join_load_token(struct machine *machine)
 /* --- The first contact --- */
 
 /* An empty directory at the address of a volume may be an unmounted disk. With --machines, the
- * operator relies on /etc/fstab and --state-file to notice that. */
+ * operator relies on /etc/fstab and --state-file to notice that, unless it has the only replicas.
+ */
 static bool check_address(const struct machine *machine, struct disk *disk,
                           const struct json *volumes)
 {
@@ -174,7 +176,7 @@ static bool check_address(const struct machine *machine, struct disk *disk,
         is_taken = address_same(string_member(json_item(volumes, i), "address"), address);
     if (!is_taken || disk->replaces)
         return true;
-    disk->replaces = machine->options->peers.count > 0;
+    disk->replaces = machine->options->peers.count && machine->members->replicas > 1;
     if (disk->replaces)
         output_error("the store had a disk at %s, but %s is empty, so it is refilled from the "
                      "other machines",

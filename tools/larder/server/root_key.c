@@ -183,7 +183,7 @@ bool root_key_choose(struct machine *machine)
     bool has_own =
         options->root_user || options->root_password_file || is_any_set(values, &own_variables);
     bool has_minio = is_any_set(values, &minio_variables);
-    if (machine->is_new && !options->token)
+    if (machine->is_new && !machine->token.store[0])
         members->minio_root = has_minio && !has_own;
     if (has_minio && (has_own || !members->minio_root))
         output_error("%s and %s are ignored, because %s", origin_of(values, minio_variables.user),

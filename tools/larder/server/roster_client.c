@@ -215,6 +215,7 @@ static struct roster *create(const struct membership *members)
         return NULL;
     memcpy(roster->store, members->store, sizeof roster->store);
     roster->failover = members->new_failover;
+    roster->minio_root = members->minio_root;
     roster->replicas = members->replicas;
     roster->fixed_replicas = members->fixed_replicas;
     return roster;

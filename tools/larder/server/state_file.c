@@ -12,21 +12,30 @@
 #include "tools/larder/files/tree.h"
 #include "tools/larder/terminal/output.h"
 
+static bool replaces_all(const struct membership *members)
+{
+    for (size_t i = 0; i < members->disk_count; i++)
+        if (!members->disks[i].replaces)
+            return false;
+    return true;
+}
+
 /* A token creates no store, and its master knows whether this machine has had disks. With
  * --machines, empty directories would be refilled without that check. */
 bool state_file_check(const struct machine *machine)
 {
     const struct server_options *options = machine->options;
     const char *path = options->state_file;
-    bool is_confirmed = options->peers.count ? options->replace.count > 0 : options->token != NULL;
+    bool is_confirmed =
+        options->peers.count ? replaces_all(machine->members) : options->token != NULL;
     if (!path || !machine->is_new || is_confirmed || access(path, F_OK))
         return true;
     output_error("this machine has had a store, but %s and any other directories are empty or "
                  "missing. Mount the store's disks, or correct the list of directories. To %s "
                  "instead, delete %s",
                  machine->members->disks[0].path,
-                 options->peers.count ? "refill new disks from the other machines"
-                                      : "create a new, empty store",
+                 options->peers.count > 1 ? "refill new disks from the other machines"
+                                          : "create a new, empty store",
                  path);
     return false;
 }
