@@ -1,0 +1,115 @@
+"""The image in LARDER_IMAGE, or else in build/release-tier/image.tar, used as the manual says."""
+import ctypes
+import json
+import os
+import pathlib
+import re
+import shlex
+import shutil
+import subprocess
+import tempfile
+import unittest
+
+import procedures
+from containers import ContainerTest
+from harness import ROOT, poll
+
+IMAGE = os.path.abspath(os.environ.get("LARDER_IMAGE") or os.path.join(ROOT, "build/release-tier/image.tar"))
+VERSION = subprocess.check_output([os.path.join(ROOT, "tools/package/version.sh")], text=True).strip()
+PAGE = "tools/manual/larder-install.7.md"
+CLONE_NEWNS, CLONE_NEWNET = 0x20000, 0x40000000
+
+
+def setUpModule():
+    """With a private network and podman storage, the manual's names and ports are free."""
+    assert ctypes.CDLL(None).unshare(CLONE_NEWNS | CLONE_NEWNET) == 0, "this test needs root"
+    storage = tempfile.mkdtemp()
+    unittest.addModuleCleanup(shutil.rmtree, storage)
+    subprocess.run(["sh", "-ec", """
+        mount --make-rprivate /; ip link set lo up
+        mkdir -p /var/lib/containers /var/lib/cni; mount --bind "$0" /var/lib/containers
+        for directory in /run /dev/shm /var/lib/cni; do mount -t tmpfs none $directory; done
+        podman load --quiet --input "$1" >/dev/null; podman tag "$2" larder
+        """, storage, IMAGE, f"localhost/larder:{VERSION}"], check=True)
+    unittest.addModuleCleanup(subprocess.run, ["umount", "--lazy", "/var/lib/containers"])
+
+
+class ImageTest(ContainerTest):
+    def setUp(self):
+        super().setUp()
+        self.addCleanup(self.shell, "podman rm --all --force --time 0; podman volume rm --all")
+        self.addCleanup(self.show, "podman logs larder")
+
+    def await_store(self):
+        def is_running():
+            is_alive = self.shell("docker inspect -f '{{.State.Running}}' larder") == "true\n"
+            log = self.shell("docker logs larder 2>&1")
+            self.assertTrue(is_alive, log)
+            return "Try it" in log
+        poll("the store runs", 60, is_running, every=0.2)
+
+    def stop(self):
+        self.shell("docker stop larder")
+        self.assertEqual(self.shell("docker inspect -f '{{.State.ExitCode}}' larder"), "0\n")
+        self.shell("docker rm larder")
+
+    def s3(self, user, *args):
+        return self.shell(shlex.join(["curl", "-fsS", "--aws-sigv4", "aws:amz:us-east-1:s3", "-u", user,
+                                      "-H", "x-amz-content-sha256: UNSIGNED-PAYLOAD", *args]))
+
+    def test_the_versions_agree(self):
+        labels = json.loads(self.shell("docker image inspect -f '{{json .Labels}}' larder"))
+        label = labels["org.opencontainers.image.version"]
+        said = self.shell("""docker run --rm --network none larder sh -ec '
+            dpkg-query -W larder; larder --version; larder-master --version; larder-volume --version
+            etcd --version; test -s /etc/ssl/certs/ca-certificates.crt'""")
+        self.assertEqual(said.split()[1:8:2], [label, VERSION, VERSION, VERSION])
+        suffix = r"\+\d+\.\d+" if os.path.exists(os.path.join(ROOT, ".git")) else ""
+        self.assertRegex(label, f"^{re.escape(VERSION)}{suffix}$")
+
+    def test_the_procedure_in_the_manual(self):
+        (build, choose_secret, run), *steps = procedures.steps(PAGE, "Containers")
+        # build-image.sh has run this command, with another tag and base image.
+        self.assertEqual(" ".join(build.split()), "docker build -t larder -f tools/package/Containerfile "
+                         "--build-arg VERSION=$(tools/package/version.sh --package) .")
+        readme = pathlib.Path(shutil.copy(os.path.join(ROOT, "README.md"), self.dir)).read_text()
+        secret = self.shell(choose_secret + "; echo $secret").strip()
+        self.shell(f"secret={secret}; {run}")
+        self.await_store()
+        said = self.shell("\n".join([f"secret={secret}", *(line for step in steps for line in step)]))
+        self.assertIn(readme + "ready\n", said)
+
+        state = self.shell("docker exec larder cat /proc/1/status /proc/1/mounts")
+        for line in r"Uid:(\t900){4}$", r"Gid:(\t900){4}$", r"CapBnd:\t0+$", r"\S+ / \S+ ro,":
+            self.assertRegex(state, "(?m)^" + line)
+
+        client = f"app:{secret}", "--cacert", "ca.pem"
+        self.s3(*client, "-X", "PUT", "https://localhost:9000/photos")
+        self.s3(*client, "-T", "README.md", "https://localhost:9000/photos/readme")
+        self.assertEqual(self.shell("curl -s --cacert ca.pem -o /dev/null -w '%{http_code}' "
+                                    "https://localhost:9000/photos/readme"), "403")
+        self.assertIn("<html", self.shell("curl -fsSL --cacert ca.pem https://localhost:3080/"))
+        self.shell("docker exec larder larder verify --deep")
+
+        # A new container finds the objects and the CA in the volume.
+        self.stop()
+        self.shell(f"secret={secret}; {run}")
+        self.await_store()
+        self.assertEqual(self.s3(*client, "https://localhost:9000/photos/readme"), readme)
+        self.assertNotIn(secret, self.shell("docker logs larder 2>&1"))
+        self.stop()
+
+    def test_plain_http_with_the_secrets_of_a_minio_container(self):
+        command = json.loads(self.shell("docker inspect -f '{{json .Config.Cmd}}' larder"))
+        self.shell(f"""
+            mkdir -m 755 secrets; echo app >secrets/user; echo change-me >secrets/password
+            chmod 644 secrets/*
+            docker run -d --name larder --read-only --cap-drop ALL --security-opt no-new-privileges \\
+                -v "$PWD/secrets:/run/secrets:ro" -p 127.0.0.1:9000:9000 -e LARDER_BUCKETS=uploads \\
+                -e MINIO_ROOT_USER_FILE=user -e MINIO_ROOT_PASSWORD_FILE=/run/secrets/password \\
+                larder {shlex.join(command)} --no-tls""")
+        self.await_store()
+        self.assertFalse(self.succeeds("docker exec larder touch /tmp/file"))
+        self.s3("app:change-me", "-X", "PUT", "-d", "hello", "http://127.0.0.1:9000/uploads/greeting")
+        self.assertEqual(self.s3("app:change-me", "http://127.0.0.1:9000/uploads/greeting"), "hello")
+        self.stop()
