@@ -1,0 +1,232 @@
+"""Checks the Helm chart on the cluster that chart.sh has started. The checks of a store build on each other,
+so the first failure ends them."""
+import json
+import os
+import sys
+import tarfile
+import time
+import traceback
+
+from botocore.exceptions import ClientError
+from chart_stores import BUCKET, CHART, Ledger, Store, is_ready, poll, run
+
+SERVICE_MONITORS = {
+    "apiVersion": "apiextensions.k8s.io/v1", "kind": "CustomResourceDefinition",
+    "metadata": {"name": "servicemonitors.monitoring.coreos.com"},
+    "spec": {"group": "monitoring.coreos.com", "scope": "Namespaced",
+             "names": {"kind": "ServiceMonitor", "plural": "servicemonitors"},
+             "versions": [{"name": "v1", "served": True, "storage": True, "schema": {
+                 "openAPIV3Schema": {"type": "object", "x-kubernetes-preserve-unknown-fields": True}}}]}}
+
+
+def render(values):
+    return run("helm", "template", "shop", CHART, "--set", values, check=False)
+
+
+def expect_refusal(values, cause):
+    done = render(values)
+    assert done.returncode and cause in done.stderr, (values, done.stderr)
+
+
+def templates():
+    everything = ("pods=5,ingress.enabled=true,ingress.host=s3.example,ingress.tlsSecret=public,"
+                  "ingress.className=nginx,serviceMonitor.enabled=true,serviceMonitor.labels.release=main,"
+                  "antiAffinity=required,names={10.0.0.1,store.example},storage.class=fast,nodeSelector.a=b,"
+                  "tolerations[0].operator=Exists,image.pullSecrets[0].name=registry,image.tag=1,"
+                  "service.type=NodePort,service.annotations.a=b,priorityClassName=high,extraArgs={--replicas,2}")
+    for values in ("pods=3", "pods=1,tls.enabled=false", "existingSecret=a,tls.existingSecret=b", everything):
+        run("helm", "lint", "--strict", CHART, "--set", values)
+        accepted = run("kubectl", "create", "--dry-run=server", "-f", "-", data=render(values).stdout).stdout
+    for kind in ("ingress", "servicemonitor", "poddisruptionbudget"):
+        assert kind in accepted, accepted
+    assert "kind: Secret" not in render("existingSecret=a,tls.existingSecret=b").stdout
+    expect_refusal("pods=2", "pods cannot be 2")
+    expect_refusal("replicas=5", "replicas")
+    expect_refusal("ingress.enabled=true", "ingress.host")
+    expect_refusal("serviceMonitor.enabled=true,tls.enabled=false", "needs tls.enabled")
+
+
+# --- Three pods ---
+
+def install(store, _ledger):
+    notes = store.helm("install")
+    store.trust_generated_ca()
+    assert [bucket["Name"] for bucket in store.s3().list_buckets()["Buckets"]] == [BUCKET, "other"]
+    store.await_failover()
+    assert len(store.pods()) == 3 and store.get("statefulset", "larder")["spec"]["minReadySeconds"] <= 10
+    poll("one pod may be evicted", lambda: store.get("pdb", "larder")["status"]["disruptionsAllowed"] == 1)
+    command = next(line for line in notes.splitlines() if "root-password" in line)
+    assert tuple(run("sh", "-c", command).stdout.split()) == store.root_key()
+
+
+def native_api(store, _ledger):
+    key = store.root_key()
+    for pod in store.pods():
+        assert store.native("PUT", "/other/native", key, b"value", pod)[0] == 201, pod
+        assert store.native("GET", "/other/native", key) == (200, b"value")
+        assert store.native("DELETE", "/other/native", key, pod=pod)[0] == 204, pod
+
+
+def rollout_restart(store, ledger):
+    old = store.pod_ids()
+    with ledger:
+        store.kubectl("rollout", "restart", "statefulset/larder")
+        store.await_rollout(old)
+    return ledger.expect_no_errors()
+
+
+def upgrade(store, ledger):
+    old, secrets = store.pod_ids(), [store.secret(name) for name in ("larder", "larder-tls")]
+    with ledger:
+        store.helm("upgrade", "serviceMonitor.enabled=true", f"buckets={{{BUCKET},added}}")
+    assert not old & store.pod_ids()
+    assert secrets == [store.secret(name) for name in ("larder", "larder-tls")]
+    store.s3().head_bucket(Bucket="added")
+    return ledger.expect_no_errors()
+
+
+def metrics(store, _ledger):
+    secret = store.secret("larder-metrics")
+    key = secret["user"], secret["password"]
+    for pod in store.pods():
+        assert store.native("GET", "/admin/metrics", key, pod=pod)[0] == 200, pod
+        assert store.native("GET", "/admin/metrics", None, pod=pod, port=3001)[0] == 200, pod
+    assert store.native("GET", f"/{BUCKET}/?list", key)[0] == 403
+
+
+def delete_the_leader(store, ledger):
+    pod = store.leader()
+    old = store.pods()[pod]["metadata"]["uid"]
+    with ledger:
+        store.kubectl("delete", "pod", pod)
+        store.await_rollout({old})
+    return ledger.expect_no_errors()
+
+
+def delete_each_volume(store, ledger):
+    """In the end, no pod has its first volume, so every object has been refilled."""
+    with ledger:
+        for pod in sorted(store.pods()):
+            store.await_failover()
+            old = store.volume_of(pod)
+            store.kubectl("delete", "pvc/data-" + pod, "pod/" + pod)
+            store.await_rollout()
+            assert store.volume_of(pod) != old
+        store.await_failover()
+    return ledger.expect_no_errors() + ", " + ledger.expect_nothing_lost()
+
+
+def delete_all_pods(store, ledger):
+    old = store.pod_ids()
+    with ledger:
+        store.kubectl("delete", "pods", "--all", "--grace-period=1")
+        store.await_rollout(old)
+    store.await_failover()
+    store.larder("verify")
+    return ledger.expect_nothing_lost()
+
+
+def is_refused_for_space(s3):
+    try:
+        s3.put_object(Bucket="other", Key="filler-" + os.urandom(8).hex(), Body=os.urandom(16 << 20))
+    except ClientError as error:
+        assert error.response["ResponseMetadata"]["HTTPStatusCode"] == 507, error
+        return True
+    return False
+
+
+def full_store(store, ledger):
+    s3 = store.s3()
+    for pod in store.pods():  # This leaves about 100 MiB above the reserve of 5%.
+        disk = os.statvfs(store.volume_of(pod))
+        size = (disk.f_bavail - disk.f_blocks // 20) * disk.f_frsize - (100 << 20)
+        run("fallocate", "-l", str(size), store.volume_of(pod) + "/ballast")
+    poll("an upload is refused", lambda: is_refused_for_space(s3))
+    for pod in store.pods():  # The last upload did not fit, but a smaller one would.
+        run("fallocate", "-l", "32M", store.volume_of(pod) + "/more-ballast")
+    poll("the store is full", lambda: all(
+        store.native("GET", "/admin/ready", None, pod=pod)[0] == 503 for pod in store.pods()))
+    old = store.pods()["larder-1"]["metadata"]["uid"]
+    store.kubectl("delete", "pod", "larder-1")
+    store.await_rollout({old})
+    for pod in store.pods():
+        assert store.native("GET", "/admin/ready?serving", None, pod=pod)[0] == 200, pod
+    result = ledger.expect_nothing_lost()
+    assert all(map(is_ready, store.pods().values()))
+    for entry in s3.list_objects_v2(Bucket="other", Prefix="filler-")["Contents"]:
+        s3.delete_object(Bucket="other", Key=entry["Key"])
+    poll("the store accepts writes again", lambda: store.native("GET", "/admin/ready", None)[0] == 200)
+    s3.put_object(Bucket="other", Key="again", Body=b"value")
+    return result
+
+
+# --- One pod ---
+
+def one_pod_with_an_existing_secret(store, ledger):
+    store.secret_name = "mine"
+    store.kubectl("create", "secret", "generic", "mine", "--from-literal=root-user=owner",
+                  "--from-literal=root-password=only-for-this-test",
+                  "--from-literal=cluster-secret=" + os.urandom(32).hex())
+    store.helm("install", "pods=1", "existingSecret=mine", "tls.enabled=false")
+    assert store.kubectl("get", "secret", "larder", check=False).returncode
+    with ledger:
+        store.larder("status")
+    return ledger.expect_no_errors()
+
+
+def reinstall(store, ledger):
+    store.uninstall()
+    store.helm("install")
+    return ledger.expect_nothing_lost()
+
+
+def grow_to_three(store, ledger):
+    store.helm("upgrade", "pods=3")
+    store.await_failover()
+    return ledger.expect_nothing_lost()
+
+
+STORES = {"three": [install, native_api, rollout_restart, upgrade, metrics, delete_the_leader,
+                    delete_each_volume, delete_all_pods, full_store],
+          "one": [one_pod_with_an_existing_secret, reinstall, grow_to_three]}
+
+
+def passes(check, *args):
+    began = time.monotonic()
+    try:
+        remark = check(*args)
+    except Exception:
+        print(f"FAIL {check.__name__}\n{traceback.format_exc()}")
+        return False
+    print(f"ok   {check.__name__} ({time.monotonic() - began:.0f} s{', ' + remark if remark else ''})")
+    return True
+
+
+def main(archive, *wanted):
+    """A store's first check installs it, so it runs whenever another of its checks is wanted."""
+    unknown = set(wanted) - {check.__name__ for checks in ([templates], *STORES.values()) for check in checks}
+    if unknown:
+        sys.exit("chart.py has no check called " + ", ".join(unknown))
+    with tarfile.open(archive) as tar:
+        image = json.load(tar.extractfile("manifest.json"))[0]["RepoTags"][0]
+    run("kubectl", "create", "-f", "-", data=json.dumps(SERVICE_MONITORS))
+    run("kubectl", "wait", "--for=condition=Established", "crd", "--all")
+    results = [passes(templates)]
+    for name, checks in STORES.items():
+        chosen = [check for check in checks if not wanted or check.__name__ in wanted]
+        if not chosen:
+            continue
+        store = Store(name, image)
+        ledger = Ledger(store)
+        for check in dict.fromkeys([checks[0], *chosen]):
+            results.append(passes(check, store, ledger))
+            if not results[-1]:
+                print(store.describe())
+                break
+        run("helm", "-n", name, "uninstall", "larder", check=False)
+    print(f"chart: {results.count(True)} passed, {results.count(False)} failed")
+    return 0 if all(results) else 1
+
+
+if __name__ == "__main__":
+    sys.exit(main(*sys.argv[1:]))

@@ -1,0 +1,60 @@
+{{/* The length leaves room for suffixes, such as the revision in a pod's label. */}}
+{{- define "larder.name" -}}
+{{- contains "larder" .Release.Name | ternary .Release.Name (print .Release.Name "-larder") | trunc 50 | trimSuffix "-" -}}
+{{- end }}
+
+{{- define "larder.selector" -}}
+app.kubernetes.io/name: larder
+app.kubernetes.io/instance: {{ .Release.Name | quote }}
+{{- end }}
+
+{{- define "larder.labels" -}}
+{{ include "larder.selector" . }}
+app.kubernetes.io/managed-by: {{ .Release.Service }}
+helm.sh/chart: {{ print .Chart.Name "-" .Chart.Version | replace "+" "_" }}
+{{- end }}
+
+{{- define "larder.scheme" -}}
+{{ .Values.tls.enabled | ternary "https" "http" }}
+{{- end }}
+
+{{- define "larder.secret" -}}
+{{ .Values.existingSecret | default (include "larder.name" .) }}
+{{- end }}
+
+{{- define "larder.tlsSecret" -}}
+{{ .Values.tls.existingSecret | default (print (include "larder.name" .) "-tls") }}
+{{- end }}
+
+{{/* The name of the Service for clients. */}}
+{{- define "larder.host" -}}
+{{ include "larder.name" . }}.{{ .Release.Namespace }}.svc.{{ .Values.clusterDomain }}
+{{- end }}
+
+{{/* Each pod has a name in this domain. */}}
+{{- define "larder.podDomain" -}}
+{{ include "larder.name" . }}-pods.{{ .Release.Namespace }}.svc.{{ .Values.clusterDomain }}
+{{- end }}
+
+{{/* The names of the pods, separated by commas. */}}
+{{- define "larder.machines" -}}
+{{- range $i := until (int .Values.pods) -}}
+{{ if $i }},{{ end }}{{ include "larder.name" $ }}-{{ $i }}.{{ include "larder.podDomain" $ }}
+{{- end -}}
+{{- end }}
+
+{{/* The names under which clients reach the store, separated by commas. */}}
+{{- define "larder.names" -}}
+{{- $name := include "larder.name" . -}}
+{{- $qualified := print $name "." .Release.Namespace -}}
+{{- $own := list (include "larder.host" .) (print $qualified ".svc") $qualified $name -}}
+{{ concat $own .Values.names (list .Values.ingress.host) | compact | uniq | join "," }}
+{{- end }}
+
+{{/* The metadata of a generated Secret. Like the volumes, it outlasts `helm uninstall`. */}}
+{{- define "larder.kept" -}}
+namespace: {{ .Release.Namespace | quote }}
+labels: {{- include "larder.labels" . | nindent 2 }}
+annotations:
+  helm.sh/resource-policy: keep
+{{- end }}

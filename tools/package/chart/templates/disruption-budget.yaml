@@ -1,0 +1,13 @@
+{{- /* With one pod, a budget would either allow everything or block every drain of its node. */}}
+{{- if gt (int .Values.pods) 1 }}
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: {{ include "larder.name" . }}
+  namespace: {{ .Release.Namespace | quote }}
+  labels: {{- include "larder.labels" . | nindent 4 }}
+spec:
+  maxUnavailable: 1
+  selector:
+    matchLabels: {{- include "larder.selector" . | nindent 6 }}
+{{- end }}

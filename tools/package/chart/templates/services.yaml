@@ -1,0 +1,33 @@
+{{- $scheme := include "larder.scheme" . -}}
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ include "larder.name" . }}
+  namespace: {{ .Release.Namespace | quote }}
+  labels: {{- include "larder.labels" . | nindent 4 }}
+  {{- with .Values.service.annotations }}
+  annotations: {{- toYaml . | nindent 4 }}
+  {{- end }}
+spec:
+  type: {{ .Values.service.type }}
+  selector: {{- include "larder.selector" . | nindent 4 }}
+  ports:
+    - {name: s3, port: 9000, appProtocol: {{ $scheme }}}
+    - {name: api, port: 3000, appProtocol: {{ $scheme }}}
+---
+# This Service gives each pod its name. The pods must find each other before any of them is ready.
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ include "larder.name" . }}-pods
+  namespace: {{ .Release.Namespace | quote }}
+  labels:
+    {{- include "larder.labels" . | nindent 4 }}
+    app.kubernetes.io/component: pods
+spec:
+  clusterIP: None
+  publishNotReadyAddresses: true
+  selector: {{- include "larder.selector" . | nindent 4 }}
+  ports:
+    - {name: api, port: 3000}
+    - {name: volume, port: 3001}

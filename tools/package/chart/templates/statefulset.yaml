@@ -1,0 +1,143 @@
+{{- if eq (int .Values.pods) 2 }}
+{{- fail "pods cannot be 2, because the store would stop if either pod failed. Choose 1, or 3 or more" }}
+{{- end }}
+{{- $scheme := include "larder.scheme" . | upper -}}
+apiVersion: apps/v1
+kind: StatefulSet
+metadata:
+  name: {{ include "larder.name" . }}
+  namespace: {{ .Release.Namespace | quote }}
+  labels: {{- include "larder.labels" . | nindent 4 }}
+spec:
+  replicas: {{ .Values.pods }}
+  serviceName: {{ include "larder.name" . }}-pods
+  # No pod becomes ready alone. Updates still replace one pod at a time.
+  podManagementPolicy: Parallel
+  minReadySeconds: 5
+  selector:
+    matchLabels: {{- include "larder.selector" . | nindent 6 }}
+  template:
+    metadata:
+      labels: {{- include "larder.selector" . | nindent 8 }}
+      {{- with .Values.podAnnotations }}
+      annotations: {{- toYaml . | nindent 8 }}
+      {{- end }}
+    spec:
+      automountServiceAccountToken: false
+      enableServiceLinks: false
+      terminationGracePeriodSeconds: 45
+      securityContext: {{- toYaml .Values.podSecurityContext | nindent 8 }}
+      {{- with .Values.image.pullSecrets }}
+      imagePullSecrets: {{- toYaml . | nindent 8 }}
+      {{- end }}
+      {{- with .Values.priorityClassName }}
+      priorityClassName: {{ quote . }}
+      {{- end }}
+      {{- with .Values.nodeSelector }}
+      nodeSelector: {{- toYaml . | nindent 8 }}
+      {{- end }}
+      {{- with .Values.tolerations }}
+      tolerations: {{- toYaml . | nindent 8 }}
+      {{- end }}
+      affinity:
+        podAntiAffinity:
+          {{- $term := dict "topologyKey" "kubernetes.io/hostname" "labelSelector" (dict "matchLabels" (include "larder.selector" . | fromYaml)) }}
+          {{- if eq .Values.antiAffinity "required" }}
+          requiredDuringSchedulingIgnoredDuringExecution: [{{ toJson $term }}]
+          {{- else }}
+          preferredDuringSchedulingIgnoredDuringExecution: [{weight: 100, podAffinityTerm: {{ toJson $term }}}]
+          {{- end }}
+      containers:
+        - name: larder
+          image: {{ printf "%s:%v" .Values.image.repository (.Values.image.tag | default .Chart.AppVersion | default "latest") | quote }}
+          imagePullPolicy: {{ .Values.image.pullPolicy }}
+          command: [larder, server]
+          args:
+            - --machines={{ include "larder.machines" . }}
+            - {{ print "--name=" (include "larder.names" .) | quote }}
+            - --relay
+            - --secret=/run/secrets/store/cluster-secret
+            - --root-password-file=/run/secrets/store/root-password
+            {{- if .Values.tls.enabled }}
+            - --tls-cert=/run/secrets/tls/tls.crt
+            - --tls-key=/run/secrets/tls/tls.key
+            - --tls-ca=/run/secrets/tls/ca.crt
+            {{- else }}
+            - --no-tls
+            {{- end }}
+            # The empty value is needed, because the store remembers this option.
+            - --credentials={{ if .Values.serviceMonitor.enabled }}/run/secrets/metrics/credentials{{ end }}
+            {{- with .Values.buckets }}
+            - {{ print "--buckets=" (join "," .) | quote }}
+            {{- end }}
+            {{- range .Values.extraArgs }}
+            - {{ quote . }}
+            {{- end }}
+            - /var/lib/larder/store
+          env:
+            - name: LARDER_ROOT_USER
+              valueFrom:
+                secretKeyRef: {name: {{ include "larder.secret" . | quote }}, key: root-user}
+          ports:
+            - {name: s3, containerPort: 9000}
+            - {name: api, containerPort: 3000}
+            - {name: volume, containerPort: 3001}
+            - {name: console, containerPort: 3080}
+          # An empty pod fails this probe while it waits for the others.
+          startupProbe:
+            httpGet: {path: /admin/health, port: api, scheme: {{ $scheme }}}
+            periodSeconds: 2
+            timeoutSeconds: 2
+            failureThreshold: 1800
+          livenessProbe:
+            httpGet: {path: /admin/health, port: api, scheme: {{ $scheme }}}
+            periodSeconds: 10
+            timeoutSeconds: 5
+            failureThreshold: 12
+          # The threshold outlasts an election, during which every pod fails this probe and holds its requests.
+          readinessProbe:
+            httpGet: {path: "/admin/ready?serving", port: api, scheme: {{ $scheme }}}
+            periodSeconds: 2
+            timeoutSeconds: 2
+            failureThreshold: 8
+          # The Service keeps sending new connections for a moment after a pod has been deleted.
+          lifecycle:
+            preStop:
+              exec: {command: [sleep, "5"]}
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: {drop: [ALL]}
+          resources: {{- toYaml .Values.resources | nindent 12 }}
+          volumeMounts:
+            - {name: data, mountPath: /var/lib/larder}
+            - {name: tmp, mountPath: /tmp} # For `larder verify`.
+            - {name: store, mountPath: /run/secrets/store, readOnly: true}
+            {{- if .Values.tls.enabled }}
+            - {name: tls, mountPath: /run/secrets/tls, readOnly: true}
+            {{- end }}
+            {{- if .Values.serviceMonitor.enabled }}
+            - {name: metrics, mountPath: /run/secrets/metrics, readOnly: true}
+            {{- end }}
+      volumes:
+        - {name: tmp, emptyDir: {}}
+        - name: store
+          secret: {secretName: {{ include "larder.secret" . | quote }}, defaultMode: 0440}
+        {{- if .Values.tls.enabled }}
+        - name: tls
+          secret: {secretName: {{ include "larder.tlsSecret" . | quote }}, defaultMode: 0440}
+        {{- end }}
+        {{- if .Values.serviceMonitor.enabled }}
+        - name: metrics
+          secret: {secretName: {{ include "larder.name" . }}-metrics, defaultMode: 0440}
+        {{- end }}
+  volumeClaimTemplates:
+    - metadata:
+        name: data
+      spec:
+        accessModes: [ReadWriteOnce]
+        {{- with .Values.storage.class }}
+        storageClassName: {{ quote . }}
+        {{- end }}
+        resources:
+          requests: {storage: {{ .Values.storage.size | quote }}}

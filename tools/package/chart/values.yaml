@@ -1,0 +1,76 @@
+# The settings of the chart; see larder-kubernetes(7).
+
+# One pod, or three and more. From three on, any one of them may fail.
+pods: 3
+
+image:
+  # Build tools/package/Containerfile, and push the image to your registry.
+  repository: larder
+  # The default is the chart's appVersion, or "latest" in the source tree.
+  tag: ""
+  pullPolicy: IfNotPresent
+  pullSecrets: [] # For example: [{name: my-registry}]
+
+# Each pod has one persistent volume. Helm cannot change these two values later.
+storage:
+  size: 10Gi
+  class: "" # The cluster's default.
+
+# A Secret with root-user, root-password and cluster-secret (at least 32 characters).
+# Without one, the chart generates it.
+existingSecret: ""
+
+# Buckets to create if they do not exist.
+buckets: []
+
+# Choose this at the installation, because pods with and without TLS cannot work together.
+tls:
+  enabled: true
+  # A Secret with tls.crt, tls.key and ca.crt. Without one, the chart generates it.
+  existingSecret: ""
+
+# Further names under which clients reach the store. A generated certificate covers those that are
+# listed at the installation.
+names: []
+
+service:
+  type: ClusterIP
+  annotations: {}
+
+# Publishes the S3 endpoint. With tls.enabled, the controller must use HTTPS to reach the pods.
+ingress:
+  enabled: false
+  host: ""
+  className: ""
+  tlsSecret: ""
+  annotations: {}
+
+# For the Prometheus operator. The chart also creates an access key that can only read metrics.
+serviceMonitor:
+  enabled: false
+  interval: 15s
+  labels: {}
+
+# With "required", two pods never share a node. With "preferred", they do if there is no other way.
+antiAffinity: preferred
+nodeSelector: {}
+tolerations: []
+priorityClassName: ""
+podAnnotations: {}
+
+resources:
+  requests: {cpu: 100m, memory: 512Mi}
+
+podSecurityContext:
+  runAsNonRoot: true
+  runAsUser: 900
+  runAsGroup: 900
+  fsGroup: 900
+  # Otherwise, every start would change the mode of every file, including the private ones.
+  fsGroupChangePolicy: OnRootMismatch
+  seccompProfile: {type: RuntimeDefault}
+
+clusterDomain: cluster.local
+
+# Further options for `larder server`, such as ["--replicas", "2"].
+extraArgs: []
