@@ -183,7 +183,8 @@ START_TEST(a_failed_call_causes_a_new_lookup)
         ck_assert_uint_lt(loop_now_ms(), began + 30000);
         (void)usleep(10000);
     }
-    ck_assert_uint_le(atomic_load(&asked), 2 + (loop_now_ms() - began) / 1000);
+    int lookups = atomic_load(&asked);
+    ck_assert_int_le(lookups, 2 + (int)((loop_now_ms() - began) / 1000));
 }
 END_TEST
 
