@@ -5,6 +5,7 @@ import http.client
 import json
 import os
 import random
+import socket
 import ssl
 import subprocess
 import tempfile
@@ -58,11 +59,20 @@ class Store:
         self.values += values
         notes = run("helm", "-n", self.name, command, "larder", CHART, "--set", ",".join(self.values)).stdout
         self.await_rollout()
+        poll("the Service leads to a pod", self.accepts_connections, 30)
         return notes
+
+    def accepts_connections(self):
+        """kube-proxy learns of a ready pod later than kubectl does."""
+        try:
+            socket.create_connection((self.host, 9000), 2).close()
+        except OSError:
+            return False
+        return True
 
     def uninstall(self):
         run("helm", "-n", self.name, "uninstall", "larder")
-        poll("the pods are gone", lambda: not self.pods())
+        poll("the pods and their endpoints are gone", lambda: not self.get("pods,endpointslices")["items"])
 
     def pods(self):
         return {pod["metadata"]["name"]: pod for pod in self.get("pods")["items"]}
