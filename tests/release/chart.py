@@ -86,6 +86,8 @@ def upgrade(store, ledger):
 
 
 def metrics(store, _ledger):
+    notes = run("helm", "-n", store.name, "get", "notes", "larder").stdout
+    run("sh", "-c", next(line for line in notes.splitlines() if "key add prometheus" in line))
     secret = store.secret("larder-metrics")
     key = secret["user"], secret["password"]
     for pod in store.pods():

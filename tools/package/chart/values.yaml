@@ -45,7 +45,7 @@ ingress:
   tlsSecret: ""
   annotations: {}
 
-# For the Prometheus operator. The chart also creates an access key that can only read metrics.
+# For the Prometheus operator. The notes of the release show how to add its access key.
 serviceMonitor:
   enabled: false
   interval: 15s

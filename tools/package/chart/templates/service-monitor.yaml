@@ -13,7 +13,6 @@ metadata:
 data:
   user: {{ b64enc "prometheus" | quote }}
   password: {{ b64enc $password | quote }}
-  credentials: {{ printf "prometheus %s metrics\n" $password | b64enc | quote }}
 ---
 apiVersion: monitoring.coreos.com/v1
 kind: ServiceMonitor

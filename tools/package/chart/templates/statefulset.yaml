@@ -65,8 +65,6 @@ spec:
             {{- else }}
             - --no-tls
             {{- end }}
-            # The empty value is needed, because the store remembers this option.
-            - --credentials={{ if .Values.serviceMonitor.enabled }}/run/secrets/metrics/credentials{{ end }}
             {{- with .Values.buckets }}
             - {{ print "--buckets=" (join "," .) | quote }}
             {{- end }}
