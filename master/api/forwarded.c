@@ -21,11 +21,18 @@
 
 #define FORWARDED "Larder-Forwarded"
 
+/* Without a ticket, the leader would see an anonymous request. Without the client's address, it
+ * would apply policies to that of this master. */
+static bool can_speak_for_client(const struct config *config, const struct http_request *req)
+{
+    return (secret_is_set() || !config->credentials) && client_address(req);
+}
+
 bool forwarded_is_wanted(const struct config *config, const struct http_request *req)
 {
     const struct http_head *head = http_request_head(req);
-    return config->relay && !http_request_has(req, "redirect") &&
-           !key_is_admin(head->path, head->path_len);
+    return config->relay && can_speak_for_client(config, req) &&
+           !http_request_has(req, "redirect") && !key_is_admin(head->path, head->path_len);
 }
 
 bool forwarded_is_received(const struct http_request *req)

@@ -110,6 +110,7 @@ def delete_each_volume(store, ledger):
     with ledger:
         for pod in sorted(store.pods()):
             store.await_failover()
+            store.larder("repair", "--wait")
             old = store.volume_of(pod)
             store.kubectl("delete", "pvc/data-" + pod, "pod/" + pod)
             store.await_rollout()
@@ -188,9 +189,16 @@ def grow_to_three(store, ledger):
     return ledger.expect_nothing_lost()
 
 
+def shrinking_needs_confirmation(store, _ledger):
+    command = ["helm", "-n", store.name, "upgrade", "larder", CHART, "--reuse-values", "--dry-run=server"]
+    refused = run(*command, "--set", "pods=1", check=False)
+    assert refused.returncode and "shrinkTo=1" in refused.stderr, refused.stderr
+    run(*command, "--set", "pods=1,shrinkTo=1")
+
+
 STORES = {"three": [install, native_api, rollout_restart, upgrade, metrics, delete_the_leader,
                     delete_each_volume, delete_all_pods, full_store],
-          "one": [one_pod_with_an_existing_secret, reinstall, grow_to_three]}
+          "one": [one_pod_with_an_existing_secret, reinstall, grow_to_three, shrinking_needs_confirmation]}
 
 
 def passes(check, *args):

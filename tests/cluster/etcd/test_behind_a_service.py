@@ -29,7 +29,8 @@ class BehindAServiceTest(MastersTest):
     def test_a_follower_forwards_with_relay(self):
         credentials = file_with("app the-secret-of-app read,write /app/\n")
         c = self.new_masters(masters=2, volumes=1, start=False, volume_options=SECRET.options,
-                             master_options=["--relay", "--credentials", credentials, *SECRET.options])
+                             master_options=["--relay", "--credentials", credentials, *SECRET.options,
+                                             "--trusted-proxy", "127.0.0.3"])
         for master in c.masters:
             master.argv += ["--access-log", "changes", "--access-log-dir", master.dir + ".log"]
         c.volumes[0].start()
@@ -61,6 +62,9 @@ class BehindAServiceTest(MastersTest):
         self.expect(ask("PUT", "/other/a", b"value"), 403)
         self.expect(fetch("DELETE", follower.url + "/app/copy", follow=False), 401)
         self.expect(ask("PUT", "/app/b?redirect", b"value"), 307)
+        hidden = curl("-u", "app:the-secret-of-app", "--interface", "127.0.0.3", "-H", "X-Forwarded-For: ?",
+                      "--no-location", "-X", "DELETE", follower.url + "/app/copy")
+        self.assertEqual(hidden.status, 307)  # The leader would take the follower for the client.
         self.expect(ask("PUT", "/app/b", b"value", **{"Larder-Forwarded": "1"}), 503)
 
         self.expect(ask("UNLINK", "/app/copy"), 204)

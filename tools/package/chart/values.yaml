@@ -2,6 +2,8 @@
 
 # One pod, or three and more. From three on, any one of them may fail.
 pods: 3
+# To lower `pods`, first retire the last ones, and then repeat the new number here.
+shrinkTo: 0
 
 image:
   # Build tools/package/Containerfile, and push the image to your registry.

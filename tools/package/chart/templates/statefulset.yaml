@@ -1,6 +1,10 @@
 {{- if eq (int .Values.pods) 2 }}
 {{- fail "pods cannot be 2, because the store would stop if either pod failed. Choose 1, or 3 or more" }}
 {{- end }}
+{{- $live := lookup "apps/v1" "StatefulSet" .Release.Namespace (include "larder.name" .) }}
+{{- if and $live (lt (int .Values.pods) (int $live.spec.replicas)) (ne (int .Values.shrinkTo) (int .Values.pods)) }}
+{{- fail (printf "pods is %d, but the store has %d, and removing several at once can lose data. Keep pods=%d, or retire the last pods as in larder-kubernetes(7), and add shrinkTo=%d" (int .Values.pods) (int $live.spec.replicas) (int $live.spec.replicas) (int .Values.pods)) }}
+{{- end }}
 {{- $scheme := include "larder.scheme" . | upper -}}
 apiVersion: apps/v1
 kind: StatefulSet
