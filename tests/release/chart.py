@@ -55,6 +55,7 @@ def install(store, _ledger):
     store.await_failover()
     assert len(store.pods()) == 3 and store.get("statefulset", "larder")["spec"]["minReadySeconds"] <= 10
     poll("one pod may be evicted", lambda: store.get("pdb", "larder")["status"]["disruptionsAllowed"] == 1)
+    assert f"https://{store.host}:9000" in store.larder("key", "add", "app", "--bucket", BUCKET).stdout
     command = next(line for line in notes.splitlines() if "root-password" in line)
     assert tuple(run("sh", "-c", command).stdout.split()) == store.root_key()
 

@@ -48,10 +48,10 @@ class SameCommand(FailoverTest):
         # A machine that is silent, or has another secret or another list, may have a store.
         first.launch(*COMMAND)
         second.launch(*COMMAND)
-        self.assert_waits(first, "waiting for 10.9.0.3:3000: no connection")
+        self.assert_waits(first, "waiting for 10.9.0.3:3000")
         (third / "other").write_text(SECRET.upper())
         third.launch(*COMMAND, "--secret", "other")
-        self.assert_waits(first, "Check that all machines have the same --secret")
+        self.assert_waits(first, "this cluster secret. Check that all machines have the same --secret")
         third.stop()
         third.launch(*COMMAND, "--machines", "10.9.0.9")
         self.assert_waits(first, "was given other options")

@@ -28,9 +28,16 @@ enum {
     /* Any client could test guesses of the secret against the CA's certificate. */
     SECRET_MIN = 32,
     ASK_EVERY_MS = 250,
-    QUIET_MS = 3000, /* Machines that start together need no report on each other. */
-    REASON_SIZE = 512,
+    QUIET_MS = 3000, /* A peer that is starting passes through shorter obstacles. */
     PROOF_SIZE = SHA256_HEX + 1
+};
+
+/* Why the machine is waiting for one peer. The advice identifies that, because the error of an
+ * unreachable peer varies from request to request. */
+struct obstacle {
+    const char *advice; /* A constant, or NULL. */
+    uint64_t since_ms;
+    bool is_reported;
 };
 
 struct search {
@@ -39,8 +46,7 @@ struct search {
     const struct peer *self;
     char proof[PROOF_SIZE]; /* This machine's value of HEADER_NO_STORE. */
     struct roster *roster;  /* That of a peer with a store, or NULL. */
-    bool reports;
-    char reported[PEERS_MAX][REASON_SIZE];
+    struct obstacle obstacles[PEERS_MAX];
 };
 
 static bool uses_tls(const struct machine *machine)
@@ -214,16 +220,20 @@ static const char *advise(const struct machine *machine)
     if (status == 401 || status == 403 ||
         http_fault_is_rejection(http_fetch_fault(machine->fetcher)))
         return "Check that all machines have the same --secret and the same TLS options";
+    if (http_fetch_fault(machine->fetcher) == HTTP_FAULT_NAME)
+        return "Check the spelling in --machines, and the name service";
     return status ? "See the log there" : "Start 'larder server' there, or check the network";
 }
 
 static void report(struct search *search, const struct peer *peer, const char *why,
                    const char *advice)
 {
-    char *reported = search->reported[peer - search->peers->list];
-    if (!search->reports || strncmp(reported, why, REASON_SIZE - 1) == 0)
+    struct obstacle *obstacle = &search->obstacles[peer - search->peers->list];
+    if (!obstacle->advice || strcmp(obstacle->advice, advice) != 0)
+        *obstacle = (struct obstacle){.advice = advice, .since_ms = loop_now_ms()};
+    if (obstacle->is_reported || loop_now_ms() - obstacle->since_ms < QUIET_MS)
         return;
-    (void)snprintf(reported, REASON_SIZE, "%s", why);
+    obstacle->is_reported = true;
     output_error("waiting for %s: %s. %s", peer->address, why, advice);
 }
 
@@ -250,7 +260,10 @@ static bool is_empty(struct search *search, const struct peer *peer)
     if (proof)
         report(search, peer, "it has no store either, but was given other options",
                "Give all machines the same --machines and --secret");
-    else if (search->reports && runs_only_volumes(machine, peer))
+    else if (derives_ca(machine) && http_fetch_fault(machine->fetcher) == HTTP_FAULT_CERTIFICATE)
+        report(search, peer, "its certificate does not fit its name or this cluster secret",
+               advise(machine));
+    else if (runs_only_volumes(machine, peer))
         report(search, peer, "it has a store, but runs no master",
                "If this machine had the only master, add --token and --replace; see 'Replace a "
                "machine' in larder-disks(7)");
@@ -281,9 +294,10 @@ static enum founding_end await_peers(struct search *search)
               : NULL;
     enum founding_end end = reply ? FOUNDING_DECIDED : FOUNDING_FAILED;
     uint64_t began_ms = loop_now_ms();
+    bool has_said = false;
     while (end == FOUNDING_DECIDED && !ask_peers(search)) {
-        if (!search->reports && loop_now_ms() - began_ms >= QUIET_MS) {
-            search->reports = true;
+        if (!has_said && loop_now_ms() - began_ms >= QUIET_MS) {
+            has_said = true;
             say("This machine has no store yet. It joins that of another machine in --machines, or "
                 "waits until all have responded that they have none.\n");
             (void)!output_flush();

@@ -220,7 +220,8 @@ static void report_unusable_store(const char *dir, int error)
     static const char other_disk[] = "If that disk has failed, name another disk of the store";
     if (error == ENOENT || error == ENOTDIR)
         output_error("--store or LARDER_STORE: %s has no client.conf, so its disk is missing, or "
-                     "'larder server' has not run on it. Mount that disk, name another disk of "
+                     "'larder server' has yet to create or join a store on it. Mount that disk, "
+                     "name another disk of "
                      "the store, or name a master with -m URL",
                      dir);
     else if (error != EINVAL)

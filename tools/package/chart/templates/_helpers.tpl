@@ -31,6 +31,15 @@ helm.sh/chart: {{ print .Chart.Name "-" .Chart.Version | replace "+" "_" }}
 {{ include "larder.name" . }}.{{ .Release.Namespace }}.svc.{{ .Values.clusterDomain }}
 {{- end }}
 
+{{/* The URL that new access keys and shared links name. */}}
+{{- define "larder.s3Url" -}}
+{{- if .Values.ingress.enabled -}}
+{{ .Values.ingress.tlsSecret | empty | ternary "http" "https" }}://{{ .Values.ingress.host }}
+{{- else -}}
+{{ include "larder.scheme" . }}://{{ include "larder.host" . }}:9000
+{{- end -}}
+{{- end }}
+
 {{/* Each pod has a name in this domain. */}}
 {{- define "larder.podDomain" -}}
 {{ include "larder.name" . }}-pods.{{ .Release.Namespace }}.svc.{{ .Values.clusterDomain }}

@@ -59,6 +59,7 @@ spec:
           args:
             - --machines={{ include "larder.machines" . }}
             - {{ print "--name=" (include "larder.names" .) | quote }}
+            - {{ print "--s3-url=" (include "larder.s3Url" .) | quote }}
             - --relay
             - --secret=/run/secrets/store/cluster-secret
             - --root-password-file=/run/secrets/store/root-password
