@@ -31,7 +31,9 @@ class SoleMasterTest(ClusterTest):
         # The keys are long and random, so that they do not fit in the cache.
         keys = [f"/{n:03}" + random.Random(n).randbytes(490).hex() for n in range(600)]
         with ThreadPoolExecutor(8) as pool:
-            self.assertEqual(set(pool.map(lambda key: c.put(key, "value").status, keys)), {201})
+            # Threads cannot share c.put(), whose one connection would mix up their responses.
+            statuses = pool.map(lambda key: fetch("PUT", c.key_url(key), b"value").status, keys)
+            self.assertEqual(set(statuses), {201})
             c.master.stop()
             disk = SlowIndex(c.path("slow"))
             disk.govern(c.master)
