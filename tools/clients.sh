@@ -4,7 +4,7 @@
 # the directory to get newer ones. If PyPI cannot be reached, this script prints a warning and succeeds,
 # so that only the test step `clients` fails.
 set -u
-PACKAGES="awscli boto3 pyarrow"
+PACKAGES="awscli boto3 minio pyarrow"
 
 cache=${XDG_CACHE_HOME:-$HOME/.cache}/larder-tests
 venv=$cache/clients

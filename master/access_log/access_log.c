@@ -106,6 +106,8 @@ static void format_line(struct buf *line, const struct access_entry *entry)
     buf_adds(line, "{\"time\":\"");
     add_time(line);
     add_text(line, "\",\"access_key\":", entry->access_key);
+    if (entry->session)
+        add_text(line, ",\"session\":", entry->session);
     add_text(line, ",\"client\":", entry->client);
     if (entry->via)
         add_text(line, ",\"via\":", entry->via);

@@ -23,8 +23,9 @@ enum access_stream { ACCESS_CHANGES, ACCESS_OTHER, ACCESS_STREAMS };
 struct access_entry {
     enum access_stream stream;
     const char *access_key, *client;
-    bool may_write;  /* The sender has the permission to write somewhere. This is not logged. */
-    const char *via; /* The master, console or proxy that has passed the request on. */
+    const char *session; /* The temporary access key that was used or issued, or NULL. */
+    bool may_write;      /* The sender has the permission to write somewhere. This is not logged. */
+    const char *via;     /* The master, console or proxy that has passed the request on. */
     const char *operation;
     const char *detail; /* What an admin request has changed. It is left out if there is none. */
     const char *key;    /* "/BUCKET/OBJECT", "/BUCKET/" or "/OBJECT". It may contain any byte. */

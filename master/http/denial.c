@@ -25,6 +25,8 @@ const char *denial_text(const struct account *account, unsigned right, const cha
 {
     if (!account || account_is_anonymous(account))
         return NULL;
+    if (right & RIGHT_ADMIN && account_session_key(account))
+        return "a temporary access key never has the admin permission; use a permanent one";
     if (!right && !account_may_see(account, key, len))
         return "this access key is limited to other buckets" ADVICE("--bucket LIST");
     if (right & RIGHT_LIST && !account_may(account, right, key, len) &&

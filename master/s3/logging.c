@@ -19,6 +19,7 @@ static void describe_s3_sender(struct access_entry *entry, const struct s3 *s3)
         entry->access_key = account_name(account);
     else if (!account && secret_has_signed(s3->sent))
         entry->access_key = REQUEST_LOG_BY_SECRET;
+    entry->session = s3->issued_key[0] ? s3->issued_key : account_session_key(account);
     entry->may_write =
         entry->access_key && (!account || account_permissions(account) & RIGHT_WRITE);
     request_log_set_client(entry, s3->req, s3->peer);
@@ -60,7 +61,8 @@ static const char *name_s3_operation(const struct s3 *s3, char text[REQUEST_LOG_
     static const char *const verbs[HTTP_OTHER + 1] = {
         [HTTP_GET] = "Get", [HTTP_HEAD] = "Head", [HTTP_PUT] = "Put", [HTTP_DELETE] = "Delete"};
     const struct s3_operation *operation = s3->operation;
-    const char *name = operation ? irregular_name(s3) : NULL, *verb = verbs[s3->head->method];
+    const char *name = operation ? irregular_name(s3) : s3->sts_action,
+               *verb = verbs[s3->head->method];
     if (name)
         return name;
     if (!operation || !verb) {

@@ -60,12 +60,12 @@ class Store(Cluster):
     def curl(self, key, *args, **how):
         return super().curl(key, "-L", "--cacert", CA.cert, "-u", KEY + ":" + SECRET, *args, **how)
 
-    def boto3(self, secret=SECRET, **config):
+    def boto3(self, secret=SECRET, key=KEY, token=None, service="s3", **config):
         """A client that does not try again, which would hide errors."""
         import boto3
         import botocore.config
-        return boto3.client("s3", REGION, endpoint_url=self.s3_url, verify=CA.cert,
-                            aws_access_key_id=KEY, aws_secret_access_key=secret,
+        return boto3.client(service, REGION, endpoint_url=self.s3_url, verify=CA.cert,
+                            aws_access_key_id=key, aws_secret_access_key=secret, aws_session_token=token,
                             config=botocore.config.Config(retries={"total_max_attempts": 1}, **config))
 
 

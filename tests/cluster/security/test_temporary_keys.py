@@ -1,0 +1,336 @@
+"""Temporary access keys: what STS refuses, what a session may do, and how it follows its parent."""
+import base64
+import hmac
+import json
+import os
+import pathlib
+import re
+import subprocess
+import time
+
+import access_logs
+from access import Secret, basic, file_with
+from clocks import Clock
+from harness import BIN, SLOW, Raw, curl, free_port, poll
+from masters import MastersTest
+from s3 import S3, V4, S3Test, b64, delete_document, endpoint_of, sha256, text, texts, with_endpoint
+from s3_stores import ANN, READER, ROOT, Guarded, S3Masters
+from sessions import FORM, Session, ask, policy, statement
+from shards import ShardsTest
+
+ARN = "arn:aws:s3:::"
+CREDENTIALS = ("%s %s keys,metrics\n%s %s read,write /home/ann/\n%s %s read\nanonymous - read /public/\n"
+               % (*ROOT, *ANN, *READER))
+
+
+def forge(port, parent_secret, content, key="ASIA0123456789ABCDEF"):
+    """Makes a session without a master, as the holder of the parent's secret key can."""
+    token = b64(content.encode())
+    secret = hmac.digest(parent_secret.encode(), f"larder session\n{key}\n{token}".encode(), "sha256")
+    return Session(port, key, secret.hex()[:40], token)
+
+
+def put_in_signed_chunks(session, path, value, secret=None):
+    fields = {"x-amz-content-sha256": "STREAMING-AWS4-HMAC-SHA256-PAYLOAD", "content-encoding": "aws-chunked",
+              "x-amz-decoded-content-length": str(len(value))}
+    frame = b"%x;chunk-signature=%s\r\n%s\r\n"
+    head = session.request_head("PUT", path, b"".join(
+        frame % (len(chunk), bytes(64), chunk) for chunk in (value, b"")), fields)
+    date, scope, last = (re.search(pattern, head.decode())[1] for pattern in (
+        r"x-amz-date: (\w+)", r"Credential=\w+/([^,]+)", r"Signature=(\w+)"))
+    key, body = b"AWS4" + (secret or session.secret).encode(), b""
+    for step in scope.split("/"):
+        key = hmac.digest(key, step.encode(), "sha256")
+    for chunk in (value, b""):
+        signed = "\n".join([V4 + "-PAYLOAD", date, scope, last, sha256(b""), sha256(chunk)])
+        last = hmac.digest(key, signed.encode(), "sha256").hex()
+        body += frame % (len(chunk), last.encode(), chunk)
+    with Raw(session.port, 60) as connection:
+        return connection.send(head + body).answer("PUT")
+
+
+def post_form(session, bucket, name):
+    rules = b64(json.dumps({"expiration": "2100-01-01T00:00:00Z", "conditions": [
+        {"bucket": bucket[1:]}, {"key": name}, {"x-amz-security-token": session.token}]}).encode())
+    fields = {"key": name, "AWSAccessKeyId": session.key, "x-amz-security-token": session.token,
+              "policy": rules, "signature": b64(hmac.digest(session.secret.encode(), rules.encode(), "sha1"))}
+    words = [word for field in fields.items() for word in ("--form-string", "=".join(field))]
+    return curl(*words, "-F", "file=@-", f"http://{session.host}{bucket}", data=b"value")
+
+
+class SessionTest(S3Test):
+    def options(self, *more):
+        secret = Secret().options
+        return with_endpoint("--credentials", file_with(CREDENTIALS), *secret, *more, volumes=1,
+                             volume_options=secret)
+
+    def sts_refused(self, answer, status, code, message=""):
+        self.assertEqual(text(self.expect(answer, status), "Error/Code"), code, answer)
+        self.assertIn(message, text(answer, "Error/Message"))
+        self.assertEqual(text(answer, "RequestId"), answer.headers["x-amz-request-id"])
+
+
+class OneMaster(SessionTest):
+    def secured(self, *more):
+        c = self.new_cluster(**self.options(*more))
+        self.enter(c.master, account=ROOT)
+        return c
+
+    def test_what_sts_refuses(self):
+        c = self.secured()
+        s3, everything = self.s3, statement("s3:*", "*")
+        longest = policy(everything).ljust(2048)
+        for good in ({"DurationSeconds": 900}, {"DurationSeconds": 604800}, {"Action": "GetSessionToken"},
+                     {"Policy": longest},
+                     {"Version": "2011-06-15", "RoleArn": "r", "RoleSessionName": "n", "ExternalId": "e",
+                      "SourceIdentity": "s", "Tags.member.1.Key": "k", "TransitiveTagKeys.member.1": "k"}):
+            session = Session.of(s3, **good)
+            self.ok(session.get(self.b))
+            self.ok(session.get(self.b, expires=60))
+        self.ok(s3.post("/", Action="GetSessionToken"))
+
+        for seconds in (899, 604801, "", "-1", "1h", 2 ** 64 + 3600):
+            self.sts_refused(ask(s3, DurationSeconds=seconds), 400, "InvalidArgument", "DurationSeconds")
+        for name in ("PolicyArns.member.1.arn", "SerialNumber", "TokenCode", "policy", "Policy.1"):
+            self.sts_refused(ask(s3, **{name: "x"}), 400, "InvalidArgument", f"'{name}'")
+        for more, name in ((b"Policy=a&Policy=b", "Policy"), (b"RoleArn=a&RoleArn=a", "RoleArn"),
+                           (b"Policy=%zz", "Policy"), (b"Policy=a%00", "Policy"), (b"<a>\1\xff=1", "<a>")):
+            self.sts_refused(s3.post("/", b"Action=AssumeRole&" + more, FORM), 400, "InvalidArgument",
+                             f"'{name}'")
+        for bad in ("", "{", policy(), longest + " ", policy({**everything, "Principal": "*"}),
+                    policy(statement("s3:GetObjekt", "*", "Deny")),
+                    policy(statement("s3:*", "bucket/*", "Deny")),
+                    policy({"Effect": "Allow", "NotAction": "s3:PutObjekt", "Resource": "*"}),
+                    policy({"Effect": "Allow", "Action": "s3:*", "NotResource": "bucket/*"}),
+                    policy({"Effect": "Allow", "Action": "kms:Decrypt"}),
+                    policy({**everything, "Condition": {"Bool": {"aws:Unknown": "true"}}})):
+            self.sts_refused(ask(s3, Policy=bad), 400, "MalformedPolicyDocument")
+        self.sts_refused(ask(s3, RoleArn="x" * 16384), 400, "MaxMessageLengthExceeded")
+        self.sts_refused(ask(s3, Action="GetCallerIdentity"), 501, "NotImplemented")
+
+        body = b"Action=AssumeRole"
+        for claimed in ("UNSIGNED-PAYLOAD", sha256(b"other")):
+            answer = s3.post("/", body, {**FORM, "x-amz-content-sha256": claimed})
+            self.sts_refused(answer, 400, "XAmzContentSHA256Mismatch")
+        anonymous = endpoint_of(c.master)
+        self.sts_refused(ask(anonymous), 403, "AccessDenied")
+        self.sts_refused(ask(Session.of(s3)), 403, "AccessDenied")
+        self.sts_refused(s3.post("/", body, FORM, expires=60), 403, "AccessDenied")
+        self.sts_refused(ask(S3(s3.port, (ROOT[0], "wrong"))), 403, "SignatureDoesNotMatch")
+        self.expect(anonymous.post("/", body, {**FORM, **basic(":".join(ROOT))}), 403)
+
+    def test_a_store_without_credentials(self):
+        self.store(volumes=1)
+        self.sts_refused(ask(self.s3), 501, "NotImplemented", "--credentials")
+
+    def test_a_policy_for_one_table(self):
+        self.secured()
+        b, name = self.b, self.b[1:]
+        self.ok(self.s3.put("/other"))
+        for key in ("/t/a", "/t/secret", "/u/a"):
+            self.ok(self.s3.put(b + key, b"value"))
+        self.ok(self.s3.put(b + "/tagged", b"value", {"x-amz-tagging": "open=yes"}))
+        table = policy(
+            statement(["s3:GetObject*", "s3:PutObject", "s3:DeleteObject*", "s3:Unknown"],
+                      [ARN + name + "/t/*", "arn:aws:kms:::key"]),
+            statement("s3:ListBucket", ARN + name, Condition={"StringLike": {"s3:prefix": "t/*"}}),
+            statement("s3:GetBucketLocation", ARN + name),
+            statement("kms:Decrypt", "*", Condition={"StringLike": {"kms:ViaService": "s3.*"}}),
+            statement("s3:GetObject", "*", Condition={"StringEquals": {"s3:ExistingObjectTag/open": "yes"}}),
+            statement(["s3:GetObject", "s3:DeleteObject"], ARN + name + "/t/secret", "Deny"))
+        session = Session.of(self.s3, Policy=table)
+        # A bucket's policy cannot add to the session's.
+        self.expect(self.s3.put(b, policy(statement("s3:*", ARN + name + "/u/*", Principal="*")).encode(),
+                                policy=""), 204)
+
+        self.assertEqual(self.ok(session.get(b + "/t/a")).body, b"value")
+        self.ok(session.get(b + "/tagged"))
+        self.refused(session.get(b + "/t/missing"), 404, "NoSuchKey")
+        self.assertEqual(texts(session.get(b, prefix="t/"), "Contents/Key"), ["t/a", "t/secret"])
+        self.assertEqual(texts(session.get("/"), "Buckets/Bucket/Name"), [name])
+        self.ok(session.copy(b + "/t/a", b + "/t/copy"))
+        upload = text(self.ok(session.post(b + "/t/parts", uploads="")), "UploadId")
+        self.ok(session.put(b + "/t/parts", b"part", uploadId=upload, partNumber=1))
+        foreign = self.upload(b + "/u/parts", [b"part"])
+        for answer in (session.get(b + "/u/a"), session.get(b + "/u/missing"), session.get(b + "/t/secret"),
+                       session.get(b + "/t/secret", versionId="null"),
+                       session.delete(b + "/t/secret", versionId="null"),
+                       session.get(b), session.get(b, prefix="u/"), session.put(b + "/u/b", b"x"),
+                       session.copy(b + "/u/a", b + "/t/b"), session.copy(b + "/t/a", b + "/u/b"),
+                       session.copy(b + "/u/a", b + "/t/parts", uploadId=upload, partNumber=2),
+                       session.post(b + "/u/parts", uploads=""),
+                       session.put(b + "/u/parts", b"x", uploadId=foreign, partNumber=1),
+                       session.complete(b + "/u/parts", foreign, [b"part"])):
+            self.refused(answer, 403, "AccessDenied")
+            self.assertIn("policy of this temporary access key", text(answer, "Message"))
+        self.ok(Session.of(self.s3, Policy=table).complete(b + "/t/parts", upload, [b"part"]))
+        self.has(b + "/t/parts", b"part")
+        answer = self.ok(session.post(b, delete_document(["t/a", "t/secret", "u/a"]), delete=""))
+        self.assertEqual((texts(answer, "Deleted/Key"), texts(answer, "Error/Key")),
+                         (["t/a"], ["t/secret", "u/a"]))
+        self.assertEqual(texts(self.s3.get(b), "Contents/Key"),
+                         ["t/copy", "t/parts", "t/secret", "tagged", "u/a"])
+
+    def test_a_session_has_less_than_its_parent(self):
+        c = self.secured()
+        everything = policy(statement("s3:*", "*"))
+        self.ok(self.s3.put("/home"))
+        ann = Session.of(S3(self.s3.port, ANN), Policy=everything)
+        self.ok(ann.put("/home/ann/a", b"x"))
+        self.refused(ann.put("/home/bob/a", b"x"), 403, "AccessDenied")
+        self.refused(Session.of(S3(self.s3.port, READER)).put("/home/a", b"x"), 403, "AccessDenied")
+        denial = policy(statement("s3:GetObject", ARN + "home/*", "Deny", Principal={"AWS": "ann"})).encode()
+        self.expect(self.s3.put("/home", denial, policy=""), 204)
+        self.refused(ann.get("/home/ann/a"), 403, "AccessDenied")
+
+        for root in (Session.of(self.s3), Session.of(self.s3, Policy=everything)):
+            for answer in (root.put("/home", denial, policy=""), root.delete("/home", policy="")):
+                self.refused(answer, 403, "AccessDenied")
+                self.assertIn("never has the admin permission", text(answer, "Message"))
+            for path in ("/home/ann/a", "/admin/metrics", "/admin/accounts", "/admin/buckets/"):
+                answer = self.expect(root.but(port=c.master.port).get(path), 403)
+                self.assertIn(b"only on the S3 port", answer.body)
+                self.expect(S3(c.master.port, ROOT).get(path), 200, 302)
+        for stray in ("a stray token", ann.token):
+            self.ok(Session(self.s3.port, *ROOT, stray).get("/home", policy=""))
+
+        self.ok(put_in_signed_chunks(ann, "/home/ann/chunks", b"value"))
+        self.has("/home/ann/chunks", b"value")
+        self.expect(put_in_signed_chunks(ann, "/home/ann/chunks", b"other", ANN[1]), 403)
+
+    def test_changed_tokens(self):
+        self.secured()
+        port, reading = self.s3.port, policy(statement("s3:ListBucket", "*"))
+        session, other = Session.of(self.s3, Policy=reading), Session.of(self.s3, DurationSeconds=900)
+        self.ok(session.get(self.b))
+        content = base64.b64decode(session.token).decode()
+        expires = int(content.split()[1])
+        self.assertEqual(content, f"1 {expires} root\n{reading}")
+        changed = [f"1 {expires} root\n", f"1 {expires + 1} root\n{reading}",
+                   f"1 {expires} reader\n{reading}", f"1 {expires} nobody\n{reading}", "1", ""]
+        for bad in (*(session.but(token=b64(content.encode())) for content in changed),
+                    session.but(token="?"), session.but(token="A" * 4000), session.but(token=other.token),
+                    session.but(key=other.key), session.but(secret=other.secret), S3(port, session.account),
+                    forge(port, "-", f"1 {expires} anonymous\n"), forge(port, ROOT[1], "1 0 root\n"),
+                    forge(port, ROOT[1], f"2 {expires} root\n"),
+                    forge(port, ROOT[1], f"1 {expires} root\nnot a policy"),
+                    forge(port, ROOT[1], f"1 {expires} root\n", key="someone-else")):
+            self.expect(bad.get(self.b), 403)
+            self.expect(bad.get("/public"), 403)
+        self.ok(forge(port, ROOT[1], f"1 {expires} root\n").get(self.b))
+        self.refused(forge(port, ROOT[1], "1 1000 root\n").get(self.b), 400, "ExpiredToken")
+
+    def test_expiry_and_logs(self):
+        c = self.new_cluster(**self.options(), start=False)
+        clock, directory = Clock(c.path("clock")), c.path("access-log")
+        c.master.argv += ["--access-log", "all", "--access-log-dir", directory]
+        clock.govern(c.master)
+        c.volumes[0].start()
+        c.start_master()
+        self.enter(c.master, account=ROOT)
+        short, long = Session.of(self.s3, DurationSeconds=900), Session.of(self.s3)
+        self.ok(short.put(self.b + "/a", b"x", expires=60))
+        self.refused(short.put("/missing/a", b"x"), 404, "NoSuchBucket")
+        for name, operation in (("other", "AssumeRole"), ("changes", "PutObject")):
+            access_logs.await_line(directory, name, operation=operation, access_key="root", session=short.key)
+        log = pathlib.Path(c.path("master.log"))
+        poll("the refusal is logged", 20 * SLOW,
+             lambda: f"account=root session={short.key}" in log.read_text())
+        for path in (log, *pathlib.Path(directory).iterdir()):
+            self.assertNotIn(short.token.rstrip("="), path.read_text())
+            self.assertNotIn(short.secret, path.read_text())
+
+        clock.shift(910)
+        short.skew = long.skew = 910
+        poll("the session expires", 20 * SLOW, lambda: short.get(self.b).status != 200)
+        self.refused(short.get(self.b), 400, "ExpiredToken")
+        self.refused(short.get(self.b, expires=60), 400, "ExpiredToken")
+        self.refused(post_form(short, self.b, "form"), 400, "ExpiredToken")
+        self.ok(long.get(self.b))
+
+
+class ParentTest(SessionTest):
+    def key(self, master, *args):
+        done = subprocess.run([BIN + "/larder", "key", *args, "-m", master.url], capture_output=True,
+                              text=True, timeout=120 * SLOW,
+                              env={**os.environ, "LARDER_ACCESS_KEY": ROOT[0], "LARDER_SECRET_KEY": ROOT[1]})
+        self.assertEqual(done.returncode, 0, done)
+        return done.stdout
+
+    def add(self, master, *options):
+        secret = json.loads(self.key(master, "add", "app", "--json", *options))["secret_key"]
+        return endpoint_of(master, account=("app", secret))
+
+    def follow_parent(self, masters, keys):
+        """Changes the parent through the first master. Each master gets a request for each key."""
+        first = masters[0]
+
+        def status(s3, method, key):
+            """A follower that learns of a change during the request asks the client to try again."""
+            def attempt():
+                answer = s3.request(method, key, b"x" if method == "PUT" else None)
+                return answer.status != 503 and answer.status
+            return poll("the master decides", 30 * SLOW, attempt)
+
+        def statuses(session, method):
+            return {status(session.but(port=endpoint_of(master).port), method, key)
+                    for master in masters for key in keys}
+
+        own = policy(statement("s3:*", [ARN + key[1:] for key in keys]))
+        app = self.add(first)
+        session = Session.of(endpoint_of(masters[1], account=app.account), Policy=own)
+        self.assertEqual((statuses(session, "PUT"), statuses(session, "GET")), ({200}, {200}))
+        self.assertEqual(statuses(Session.of(app, Policy=policy(statement("s3:Get*", "*"))), "PUT"), {403})
+
+        self.key(first, "add", "app", "--update", "--permissions", "read")
+        self.assertEqual((statuses(session, "PUT"), statuses(session, "GET")), ({403}, {200}))
+
+        app = self.add(first, "--rotate")
+        self.assertEqual(statuses(session, "GET"), {403})
+
+        session = Session.of(app)
+        self.key(first, "add", "app", "--update", "--expires", "10m")
+        capped = text(self.ok(ask(app)), "*/Credentials/Expiration")
+        self.assertLess(capped, time.strftime("%Y-%m-%dT%H:%M:%S", time.gmtime(time.time() + 700)))
+        self.key(first, "add", "app", "--update", "--expires", "2s")
+        poll("the parent expires", 30 * SLOW, lambda: statuses(session, "GET") == {400}, every=0.5)
+        self.key(first, "add", "app", "--update", "--expires", "never")
+        poll("the parent works again", 30 * SLOW, lambda: statuses(session, "GET") == {200})
+
+        self.key(first, "remove", "app")
+        self.assertEqual(statuses(session, "GET"), {403})
+
+
+class SeveralMasters(ParentTest, MastersTest):
+    cluster_class = S3Masters
+
+    def test_a_session_follows_its_parent_and_survives_a_failover(self):
+        secret = Secret().options
+        c = self.new_masters(masters=2, etcds=1, volumes=1, volume_options=secret,
+                             master_options=["--credentials", file_with(CREDENTIALS), *secret])
+        leader, follower = sorted(c.masters, key=lambda master: curl(
+            "-u", ":".join(ROOT), "-X", "DELETE", master.url + "/k").status == 307)
+        self.enter(leader, account=ROOT)
+        self.follow_parent([leader, follower], [self.b + "/a"])
+
+        session = Session.of(self.s3, Policy=policy(statement("s3:PutObject", ARN + self.b[1:] + "/*"),
+                                                    statement("s3:PutObject", ARN + "*/denied", "Deny")))
+        session = session.but(port=endpoint_of(follower).port)
+        self.expect(post_form(session, self.b, "form"), 204)
+        self.refused(post_form(session, self.b, "denied"), 403, "AccessDenied")
+        self.ok(put_in_signed_chunks(session, self.b + "/chunks", b"value"))
+        self.ok(session.put(self.b + "/url", b"value", expires=60))
+        leader.stop()
+        poll("the new leader accepts it", 30 * SLOW, lambda: session.put(self.b + "/b", b"x").status == 200)
+
+
+class SeveralShards(ParentTest, ShardsTest):
+    def test_a_session_follows_its_parent(self):
+        secret = Secret().options
+        options = ["--credentials", file_with(CREDENTIALS), *secret]
+        store = self.new_store(Guarded, **with_endpoint(*options, volumes=1, volume_options=secret))
+        store.join([*options, "--s3", str(free_port())])
+        self.enter(store.master, account=ROOT)
+        keys = {store.owner(key): key for key in (f"{self.b}/{n}" for n in range(30))}
+        self.assertEqual(len(keys), 2)
+        self.follow_parent(store.shards, list(keys.values()))
