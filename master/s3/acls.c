@@ -210,7 +210,8 @@ bool s3_collect_acl(struct s3 *s3, struct buf *lines)
         else if (use == ACLS_OFF)
             s3_refuse(s3, S3_AccessControlListNotSupported, NULL);
         else if (!s3_allows_with_upload(s3, ACTION_PutObjectAcl))
-            s3_fail(s3, ST_DENIED, "an upload with this ACL needs the permission s3:PutObjectAcl");
+            s3_deny_extra(s3, ACTION_PutObjectAcl,
+                          "an upload with this ACL needs the permission s3:PutObjectAcl");
         else
             collected = s3_check(s3, stored_headers_add(lines, PROPERTY_ACL, acl.data), NULL);
     }
@@ -296,11 +297,22 @@ static void change_bucket_acl(struct s3 *s3, const struct xml *document)
     buf_free(&acl);
 }
 
-/* An account that may write objects but not read them must not be able to make them readable. */
-static bool is_write_only(const struct s3 *s3)
+/* An account that may write objects but not read them must not be able to make them readable. The
+ * same goes for a session whose policy keeps it from reading. */
+static bool is_write_only(const struct s3 *s3, const struct stored *object)
 {
+    if (account_policy_text(s3->signer.account) && !s3_allows_object(s3, ACTION_GetObject, object))
+        return true;
     enum right reading = s3_version(s3).kind ? RIGHT_READ : RIGHT_DOWNLOAD;
     return s3_may(s3, RIGHT_WRITE, &s3->key) && !s3_may(s3, reading, &s3->key);
+}
+
+static const char *why_not_shared(const struct s3 *s3)
+{
+    return account_policy_text(s3->signer.account)
+               ? "an access key that may not read an object cannot share it. Both the policy of "
+                 "this temporary access key and its parent must allow reading it"
+               : "an access key that may not read an object cannot share it";
 }
 
 static void change_object_acl(struct s3 *s3, const struct stored *object)
@@ -312,8 +324,8 @@ static void change_object_acl(struct s3 *s3, const struct stored *object)
         s3_refuse(s3, S3_MalformedACLError, NULL);
     } else if (read_acl(s3, document, object_acl(s3, object), &acl) &&
                check_effect(s3, acl_in(&acl))) {
-        if (!acl_is_private(acl_in(&acl)) && is_write_only(s3))
-            s3_fail(s3, ST_DENIED, "an access key that may not read an object cannot share it");
+        if (!acl_is_private(acl_in(&acl)) && is_write_only(s3, object))
+            s3_fail(s3, ST_DENIED, why_not_shared(s3));
         else
             s3_change_property(s3, PROPERTY_ACL, is_default(acl_in(&acl)) ? "" : acl.data, 200);
     }

@@ -388,7 +388,8 @@ static void configuration_read(void *state)
                   "larder has no directory buckets; leave out <Location> and <Bucket>");
     else if (creation->tags.len &&
              !s3_allows(s3, ACTION_PutBucketTagging, s3->key.bytes, s3->key.len))
-        s3_fail(s3, ST_DENIED, "creating a bucket with tags needs the admin permission");
+        s3_deny_extra(s3, ACTION_PutBucketTagging,
+                      "creating a bucket with tags needs the admin permission");
     else if (s3_check(s3, buf_ok(&creation->tags) ? ST_OK : ST_NO_MEMORY, NULL))
         s3_find_bucket_eager(s3, &s3->key, s3_may(s3, RIGHT_WRITE, &s3->key), create_missing);
 }

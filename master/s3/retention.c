@@ -95,9 +95,11 @@ bool s3_initial_lock(struct s3 *s3, struct settings_change *settings)
     char why[OLD_SERVERS_WHY];
     if (!wanted || strcasecmp(wanted, "true") != 0)
         return true;
-    if (!s3_allows(s3, ACTION_PutBucketObjectLockConfiguration, s3->key.bytes, s3->key.len))
-        return refuse(s3, S3_AccessDenied,
+    if (!s3_allows(s3, ACTION_PutBucketObjectLockConfiguration, s3->key.bytes, s3->key.len)) {
+        s3_deny_extra(s3, ACTION_PutBucketObjectLockConfiguration,
                       "creating a bucket with object lock takes the admin permission");
+        return false;
+    }
     enum status st = old_servers_check(s3->worker->master, why);
     if (st)
         return refuse(s3, st == ST_CONFLICT ? S3_InvalidBucketState : s3_error_of(st), why);

@@ -1,4 +1,5 @@
 """Asks for temporary access keys, and signs requests with them."""
+import copy
 import json
 from urllib.parse import urlencode
 
@@ -15,8 +16,14 @@ def policy(*statements):
     return json.dumps({"Version": "2012-10-17", "Statement": statements})
 
 
+def for_sts(s3):
+    sts = copy.copy(s3)
+    sts.service = "sts"
+    return sts
+
+
 def ask(s3, **parameters):
-    return s3.post("/", urlencode({"Action": "AssumeRole", **parameters}).encode(), FORM)
+    return for_sts(s3).post("/", urlencode({"Action": "AssumeRole", **parameters}).encode(), FORM)
 
 
 class Session(S3):

@@ -5,6 +5,7 @@ import json
 import os
 import pathlib
 import re
+import shutil
 import subprocess
 import time
 
@@ -13,9 +14,9 @@ from access import Secret, basic, file_with
 from clocks import Clock
 from harness import BIN, SLOW, Raw, curl, free_port, poll
 from masters import MastersTest
-from s3 import S3, V4, S3Test, b64, delete_document, endpoint_of, sha256, text, texts, with_endpoint
+from s3 import S3, V4, S3Test, b64, delete_document, endpoint_of, files_of, sha256, text, texts, with_endpoint
 from s3_stores import ANN, READER, ROOT, Guarded, S3Masters
-from sessions import FORM, Session, ask, policy, statement
+from sessions import FORM, Session, ask, for_sts, policy, statement
 from shards import ShardsTest
 
 ARN = "arn:aws:s3:::"
@@ -60,7 +61,7 @@ def post_form(session, bucket, name):
 
 class SessionTest(S3Test):
     def options(self, *more):
-        secret = Secret().options
+        secret = self.secret = Secret().options
         return with_endpoint("--credentials", file_with(CREDENTIALS), *secret, *more, volumes=1,
                              volume_options=secret)
 
@@ -78,7 +79,7 @@ class OneMaster(SessionTest):
 
     def test_what_sts_refuses(self):
         c = self.secured()
-        s3, everything = self.s3, statement("s3:*", "*")
+        s3, everything = for_sts(self.s3), statement("s3:*", "*")
         longest = policy(everything).ljust(2048)
         for good in ({"DurationSeconds": 900}, {"DurationSeconds": 604800}, {"Action": "GetSessionToken"},
                      {"Policy": longest},
@@ -118,6 +119,89 @@ class OneMaster(SessionTest):
         self.sts_refused(s3.post("/", body, FORM, expires=60), 403, "AccessDenied")
         self.sts_refused(ask(S3(s3.port, (ROOT[0], "wrong"))), 403, "SignatureDoesNotMatch")
         self.expect(anonymous.post("/", body, {**FORM, **basic(":".join(ROOT))}), 403)
+
+    def test_the_service_and_a_byte_order_mark(self):
+        self.secured()
+        with self.subTest("a signature for S3"):
+            self.sts_refused(self.s3.post("/", b"Action=AssumeRole", FORM), 403, "AccessDenied", "'sts'")
+        session = Session.of(self.s3, Policy="\ufeff" + policy(statement("s3:ListBucket", "*")))
+        self.ok(session.get(self.b))
+        self.refused(session.put(self.b + "/a", b"x"), 403, "AccessDenied")
+
+    def test_sharing_and_extra_actions(self):
+        c = self.secured()
+        path, public = self.b + "/a", {"x-amz-acl": "public-read"}
+        self.ok(self.s3.put(path, b"value", {"x-amz-tagging": "open=yes"}))
+        self.ok(self.s3.put(self.b + "/closed", b"value"))
+        writing = statement("s3:Put*", "*")
+        tagged = Session.of(self.s3, Policy=policy(writing, statement(
+            "s3:GetObject", "*", Condition={"StringEquals": {"s3:ExistingObjectTag/open": "yes"}})))
+        writer = Session.of(self.s3, Policy=policy(writing))
+        creator = Session.of(self.s3, Policy=policy(statement(["s3:PutObject", "s3:CreateBucket"], "*")))
+        tags = (b"<CreateBucketConfiguration><Tags><Tag><Key>k</Key><Value>v</Value></Tag></Tags>"
+                b"</CreateBucketConfiguration>")
+        for case, answer in enumerate((
+                writer.put(path, None, public, acl=""), tagged.put(self.b + "/closed", None, public, acl=""),
+                creator.put(self.b + "/b", b"x", {"x-amz-grant-read": 'id="ann"'}),
+                creator.put("/new", tags),
+                creator.put("/new", None, {"x-amz-bucket-object-lock-enabled": "true"}))):
+            with self.subTest(case):
+                self.refused(answer, 403, "AccessDenied")
+                self.assertIn("policy of this temporary access key", text(answer, "Message"))
+        self.ok(writer.put(path, None, {"x-amz-acl": "private"}, acl=""))
+        self.expect(endpoint_of(c.master).get(path), 403)
+        self.ok(tagged.put(path, None, public, acl=""))
+        self.ok(endpoint_of(c.master).get(path))
+
+    def test_tags_that_cannot_be_looked_up(self):
+        c = self.secured()
+        path, writing = self.b + "/a", statement("s3:PutObject", "*")
+        self.ok(self.s3.put(path, b"value", {"x-amz-tagging": "open=yes"}))
+        tagged = Session.of(self.s3, Policy=policy(writing, statement(
+            "s3:GetObject", "*", Condition={"StringEquals": {"s3:ExistingObjectTag/open": "yes"}})))
+        self.ok(tagged.get(path))
+        c.master.stop()
+        shutil.rmtree(c.path("index"))
+        os.truncate(*files_of(c, path), 0)  # The rebuild then records no metadata for it.
+        done = c.larder("rebuild", "--db", c.path("index"), "--replicas", "1", "--subvolumes", "2",
+                        "--volumes", ",".join(c.names()), *self.secret)
+        self.assertEqual(done.returncode, 1, done)
+        c.start_master()
+        self.ok(self.s3.put(self.b + "/other", b"x"))
+        c.volumes[0].stop()
+        for case, answer in enumerate((tagged.get(path), tagged.copy(path, self.b + "/copy"))):
+            with self.subTest(case):
+                self.expect(answer, 503)
+        writer = Session.of(self.s3, Policy=policy(writing))
+        self.expect(writer.get(path), 403)
+        self.expect(writer.copy(path, self.b + "/copy"), 403)
+
+    def test_a_bucket_policy_gives_more_than_the_permissions(self):
+        self.secured()
+        bucket = ARN + self.b[1:]
+        document = policy(statement("s3:*", [bucket, bucket + "/*"], Principal={"AWS": "ann"})).encode()
+        self.expect(self.s3.put(self.b, document, policy=""), 204)
+        ann = S3(self.s3.port, ANN)
+        self.expect(Session.of(ann).put(self.b, document, policy=""), 204)
+        narrow = Session.of(ann, Policy=policy(statement("s3:PutObject", "*")))
+        self.expect(narrow.put(self.b, document, policy=""), 403)
+        self.expect(narrow.put("/new"), 403)
+        self.ok(Session.of(self.s3).put("/new"))
+
+    def test_errors_name_the_token(self):
+        self.secured()
+        session, other = Session.of(self.s3), Session.of(self.s3, DurationSeconds=900)
+        missing = S3(session.port, session.account).get(self.b)
+        self.refused(missing, 403, "InvalidAccessKeyId")
+        self.assertIn("AWS_SESSION_TOKEN", text(missing, "Message"))
+        messages = set()
+        for token in (session.token[:7], other.token, b64(b"1 4000000000 ann\n"), b64(b"1 4000000000 bob\n")):
+            bad = session.but(token=token)
+            for answer in (bad.get(self.b), bad.get(self.b, expires=60), post_form(bad, self.b, "form")):
+                self.refused(answer, 403, "SignatureDoesNotMatch")
+                self.assertIn("AWS_SESSION_TOKEN", text(answer, "Message"))
+                messages.add(text(answer, "Message"))
+        self.assertEqual(len(messages), 2, "one for forms and one for other requests, whoever the parent is")
 
     def test_a_store_without_credentials(self):
         self.store(volumes=1)
@@ -247,6 +331,7 @@ class OneMaster(SessionTest):
         self.refused(short.get(self.b, expires=60), 400, "ExpiredToken")
         self.refused(post_form(short, self.b, "form"), 400, "ExpiredToken")
         self.ok(long.get(self.b))
+        access_logs.await_line(directory, "other", status=400, access_key="root", session=short.key)
 
 
 class ParentTest(SessionTest):
