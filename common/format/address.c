@@ -252,3 +252,9 @@ size_t address_host_length(const char *address)
     const char *colon = memrchr(address, ':', strcspn(address, "/"));
     return colon ? (size_t)(colon - address) : strcspn(address, "/");
 }
+
+bool address_same_host(const char *a, const char *b)
+{
+    size_t len = address_host_length(a);
+    return address_host_length(b) == len && memcmp(a, b, len) == 0;
+}

@@ -78,6 +78,8 @@ bool address_is_wildcard(const char *host) MUST_CHECK;
 
 /* Returns the length of the host in "HOST:PORT[/PATH]". */
 size_t address_host_length(const char *address);
+/* Returns whether the hosts of two such addresses are spelled exactly alike. */
+bool address_same_host(const char *a, const char *b) MUST_CHECK;
 
 /* Writes "HOST:PORT", with brackets around an IPv6 address. Returns what snprintf() returns. */
 int address_format(char *out, size_t size, const char *host, unsigned port);

@@ -63,13 +63,11 @@ static struct machine_state *machine_of(const struct availability *availability,
                                         const struct volume *volume)
 {
     struct machine_state *same_host = NULL;
-    size_t len = address_host_length(volume->facts.address);
     for (size_t i = 0; i < availability->count; i++) {
         const struct roster_machine *entry = availability->machines[i].entry;
         if (roster_has_volume(entry, volume->name))
             return &availability->machines[i];
-        if (address_host_length(entry->address) == len &&
-            memcmp(entry->address, volume->facts.address, len) == 0)
+        if (address_same_host(entry->address, volume->facts.address))
             same_host = &availability->machines[i];
     }
     return same_host;

@@ -61,9 +61,7 @@ static bool is_only_full(const struct master *master, const struct health *healt
 
 static bool is_on_this_machine(const struct cluster *cluster, const char *address)
 {
-    const char *own = cluster_address(cluster);
-    size_t len = address_host_length(own);
-    return address_host_length(address) == len && memcmp(address, own, len) == 0;
+    return address_same_host(cluster_address(cluster), address);
 }
 
 static bool awaits_own_etcd(struct cluster *cluster)

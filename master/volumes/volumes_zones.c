@@ -200,9 +200,8 @@ bool volumes_can_spread(struct volumes *volumes, const struct key *key,
 
 static bool share_host(const struct volume *a, const struct volume *b)
 {
-    size_t len = address_host_length(a->facts.address);
-    return !a->facts.removed && !b->facts.removed && address_host_length(b->facts.address) == len &&
-           memcmp(a->facts.address, b->facts.address, len) == 0;
+    return !a->facts.removed && !b->facts.removed &&
+           address_same_host(a->facts.address, b->facts.address);
 }
 
 bool volumes_on_most_hosts(struct volumes *volumes, bool (*test)(const void *arg, size_t i),

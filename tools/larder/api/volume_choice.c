@@ -38,12 +38,6 @@ bool volume_choice_is_machine(const char *text)
 
 /* --- Comparing --- */
 
-static bool is_same_host(const char *a, const char *b)
-{
-    size_t len = address_host_length(a);
-    return len == address_host_length(b) && strncasecmp(a, b, len) == 0;
-}
-
 bool volume_choice_has_host(const char *address, const char *host)
 {
     struct address parsed;
@@ -103,7 +97,7 @@ static void collect(void *arg, const char *machine, bool first UNUSED, const str
     if (!choice->count)
         (void)snprintf(search->first_machine, sizeof search->first_machine, "%s", machine);
     else if (search->dir || strcmp(machine, search->first_machine) != 0 ||
-             !is_same_host(report_address(volume), report_address(choice->items[0].entry)))
+             !report_is_same_host(report_address(volume), report_address(choice->items[0].entry)))
         search->is_ambiguous = true;
     struct chosen_volume *item = &choice->items[choice->count++];
     item->entry = volume;
