@@ -131,6 +131,12 @@ static const struct option_spec specs[] = {
      "delete multipart uploads left open this long (default: 7d)"},
     {"lifecycle-day", 0, OPTION_DURATION, &parsed.lifecycle_day_ms, 1, DAY_MS, NULL, "TIME",
      "length of a day in lifecycle rules, for tests (default: 1d)"},
+    {"webhooks", 0, OPTION_TEXT, &parsed.webhooks, 0, 0, NULL, "FILE",
+     "targets for event notifications, one NAME URL [TOKEN] per line"},
+    {"webhook-backlog", 0, OPTION_UNSIGNED, &parsed.webhook_backlog, 1, 1000000000, NULL, "N",
+     "events kept for each target (default: 1000000)"},
+    {"webhook-max-age", 0, OPTION_DURATION, &parsed.webhook_max_age_ms, 1000, 0xffffffff, NULL,
+     "TIME", "drop events that have waited this long (default: 7d)"},
     {"relay", 0, OPTION_FLAG, &parsed.relay, 0, 0, NULL, NULL,
      "relay objects and changes instead of redirecting clients"},
     {"cors", 0, OPTION_LIST, &parsed.cors, 0, 0, NULL, "ORIGIN,...",
@@ -172,6 +178,8 @@ static const struct config defaults = {
     .repair_share = 20,
     .abandon_after_ms = ABANDON_AFTER_MS,
     .lifecycle_day_ms = DAY_MS,
+    .webhook_backlog = 1000000,
+    .webhook_max_age_ms = 7 * DAY_MS,
     .grace_ms = 3000,
     .max_connections = 4096,
     .upload_pause_ms = 600000,
@@ -378,6 +386,7 @@ static bool finish_config(struct config *config)
                            "ADDRESS or ADDRESS/BITS, such as 10.0.0.5 or fd00::/64"))
             return false;
     }
+    (void)drop_if_empty(&config->webhooks);
     if (drop_if_empty(&config->s3_domain) && !read_s3_domain(config->s3_domain))
         return false;
     if (drop_if_empty(&config->s3_url) && !read_s3_url(config->s3_url))

@@ -71,7 +71,9 @@ struct config {
     unsigned access_log;       /* An enum access_log_level. */
     char *access_log_dir;      /* It is never NULL if the access log is on. */
     unsigned long long access_log_bytes;
-    unsigned log_level; /* An enum log_level. */
+    char *webhooks; /* The path of the file of webhook targets, or NULL. */
+    unsigned webhook_backlog, webhook_max_age_ms; /* The limits of each target's queue. */
+    unsigned log_level;                           /* An enum log_level. */
 };
 
 /* Parses the command line, and prints any error to standard error. Sets *rest to the index of the

@@ -156,6 +156,7 @@ static const struct route routes[] = {
     {POST, PERMIT_ADMIN, "/admin/remove-volume", membership_remove, ON_ADMIN("lost? remember? ")},
     {POST, PERMIT_ADMIN, "/admin/repair", admin_repair, ON_ADMIN("")},
     {POST, PERMIT_ADMIN, "/admin/scrub", admin_scrub, ON_ADMIN("")},
+    {POST, PERMIT_ADMIN, "/admin/drop-events", admin_drop_events, ON_ADMIN("")},
     {POST, PERMIT_ADMIN, "/admin/confirm-clock", admin_confirm_clock, ON_ADMIN("")},
     {POST, PERMIT_ADMIN, "/admin/findings", findings_start,
      ON_ADMIN("key generation fingerprint missing corrupt ")},

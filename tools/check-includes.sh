@@ -44,7 +44,7 @@ layers()
         }'
 }
 found=$(
-    layers master "s3,admin,api http objects shards cluster repair copies volumes buckets shards/map buckets index access_log"
+    layers master "s3,admin,api http objects shards cluster webhooks repair copies volumes buckets shards/map buckets index access_log"
     layers volume "requests scrub masters objects disk"
     layers tools/larder "commands console,server,status recovery bench api http terminal files"
     layers common "checkpoint access http format base"

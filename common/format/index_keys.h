@@ -8,12 +8,13 @@
 
 /* --- Prefixes, which are followed by a key, a bucket or volume name, or an epoch ID --- */
 
-#define INDEX_WORK   "!w"      /* A key's outstanding work (record.h). */
-#define INDEX_META   "!i"      /* An object's size, time and stored headers (meta.h). */
-#define INDEX_VOLUME "!v"      /* The JSON that describes a volume. */
-#define INDEX_DISKS  "!mdisks" /* What this master last saw of a volume's disks. */
-#define INDEX_BUCKET "!b"      /* The copy of a bucket's settings. */
-#define INDEX_EPOCHS "!t"      /* The last sequence number of an earlier epoch. */
+#define INDEX_WORK         "!w"      /* A key's outstanding work (record.h). */
+#define INDEX_META         "!i"      /* An object's size, time and stored headers (meta.h). */
+#define INDEX_VOLUME       "!v"      /* The JSON that describes a volume. */
+#define INDEX_DISKS        "!mdisks" /* What this master last saw of a volume's disks. */
+#define INDEX_BUCKET       "!b"      /* The copy of a bucket's settings. */
+#define INDEX_NOTIFICATION "!n" /* An undelivered event (master/index/index_notifications.h). */
+#define INDEX_EPOCHS       "!t" /* The last sequence number of an earlier epoch. */
 /* An event for clients that watch for changes (?watch). It is one of the operations of a commit, so
  * it reaches every master of a cluster, but it is never written to LevelDB. */
 #define INDEX_EVENT "!e"

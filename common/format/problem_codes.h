@@ -31,4 +31,7 @@
 #define PROBLEM_MASTER_LACKS_VOLUMES "master-lacks-volumes"
 #define PROBLEM_INDEX_DISK_FULL      "index-disk-full"
 
+/* A leaving shard has undelivered events. The subject is their target, and `cause` says why. */
+#define PROBLEM_EVENTS_HOLD_SHARD "events-hold-shard"
+
 #endif

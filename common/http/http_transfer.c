@@ -476,7 +476,8 @@ static CURLcode on_tls_setup(CURL *easy UNUSED, void *context, void *arg)
 {
     struct http_transfer *transfer = arg;
     uint64_t began_ms = loop_now_ms();
-    if (!http_tls_trust(context, transfer->host))
+    if (!http_tls_trust(context, transfer->host) ||
+        (transfer->call->spec.trusts_system_cas && !http_tls_trust_system_cas(context)))
         return CURLE_OUT_OF_MEMORY;
     const struct http_tls_files *files = transfer->call->spec.tls_files;
     if (files && !http_tls_use_files(context, files))

@@ -39,6 +39,9 @@
 #include "master/shards/shard_requests.h"
 #include "master/shards/view.h"
 #include "master/volumes/volumes.h"
+#include "master/webhooks/webhooks.h"
+
+enum { BROADCAST_MS = 4000 };
 
 void admin_health(struct worker *worker, struct http_request *req)
 {
@@ -89,9 +92,8 @@ static void broadcast_done(void *req, const struct shard_responses *responses)
 static void start_janitor_job(struct worker *worker, struct http_request *req,
                               const char *local_path, void (*begin)(struct janitor *janitor))
 {
-    enum { TIMEOUT_MS = 4000 };
     if (shards_should_broadcast(worker, req)) {
-        shards_broadcast(worker, "PUT", local_path, TIMEOUT_MS, broadcast_done, req);
+        shards_broadcast(worker, "PUT", local_path, BROADCAST_MS, broadcast_done, req);
         return;
     }
     begin(worker->master->janitor);
@@ -252,6 +254,21 @@ void admin_shards(struct worker *worker, struct http_request *req)
     input_body(worker, req, SHARDS_BODY_MAX, shards_posted, 0,
                "the request needs a body; to remove a shard, use ?remove and send the URL of its "
                "master");
+}
+
+/* Lets a shard leave although its webhook targets are stuck. Only a shard that has sent away all
+ * its keys drops anything. */
+void admin_drop_events(struct worker *worker, struct http_request *req)
+{
+    struct shard_view view;
+    if (shards_should_broadcast(worker, req)) {
+        shards_broadcast(worker, "PUT", "/admin/drop-events?own", BROADCAST_MS, broadcast_done,
+                         req);
+        return;
+    }
+    if (shards_view(worker->master->shards, &view) && view.name && view.emptied)
+        webhooks_give_up(worker->master->webhooks);
+    http_reply(req, 204, NULL, 0);
 }
 
 void admin_take(struct worker *worker, struct http_request *req)

@@ -18,6 +18,7 @@ admin_handler admin_digest;        /* GET /admin/digest */
 admin_handler admin_confirm_clock; /* POST /admin/confirm-clock */
 admin_handler admin_repair;        /* POST /admin/repair */
 admin_handler admin_scrub;         /* POST /admin/scrub */
+admin_handler admin_drop_events;   /* POST /admin/drop-events */
 admin_handler admin_damaged;       /* POST /admin/damaged */
 admin_handler admin_shards;        /* POST /admin/shards */
 admin_handler admin_take;          /* POST /admin/take */

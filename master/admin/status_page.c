@@ -18,7 +18,8 @@
  * - `machines`, `crowded` and `single_master` are as in survival.h. `crowded` includes internal
  *   keys.
  *
- * availability_report.c describes `availability`, and totals_page.c describes `buckets`.
+ * availability_report.c describes `availability`, totals_page.c describes `buckets`, and
+ * webhook_status.h describes `webhooks`.
  *
  * `census` has these members:
  *
@@ -72,6 +73,7 @@
 #include "master/admin/status_shards.h"
 #include "master/admin/survival.h"
 #include "master/admin/totals_page.h"
+#include "master/admin/webhook_status.h"
 #include "master/cluster/cluster.h"
 #include "master/config.h"
 #include "master/context.h"
@@ -392,6 +394,7 @@ static void reply_status(const struct page_request *request, const struct shard_
         status_sum_census(all, &census);
         status_merge_survival(all, &census, &survival);
         status_add_problems(all, &health);
+        webhook_status_compare(all, &health);
         health_of_replicas(master->volumes, &census, config->replicas, &health);
     }
     json_begin(&text);
@@ -408,6 +411,7 @@ static void reply_status(const struct page_request *request, const struct shard_
     census_json(&census, config->replicas, &text);
     add_room(request, &capacity, census.exact, &text);
     totals_page_status(master, all, &text);
+    webhook_status_json(master, all, &text);
     if (all)
         status_write_shards(all, &text);
     else
@@ -632,6 +636,7 @@ static void reply_metrics(struct page_request *request)
     cluster_metrics(master->cluster, &text);
     volumes_metrics(master->volumes, &text);
     bucket_metrics(master, &text);
+    webhook_status_metrics(master, &text);
     http_text_reply(request->req, 200, HTTP_TEXT_METRICS, &text);
     buf_free(&text);
     release(request);

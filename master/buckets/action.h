@@ -67,13 +67,13 @@ enum action_scope {
     X(PutLifecycleConfiguration, BUCKET, RIGHT_ADMIN)                                              \
     X(GetEncryptionConfiguration, BUCKET, 0)                                                       \
     X(PutEncryptionConfiguration, BUCKET, RIGHT_ADMIN)                                             \
+    X(GetBucketNotification, BUCKET, 0)                                                            \
+    X(PutBucketNotification, BUCKET, RIGHT_ADMIN)                                                  \
     /* S3 has no quotas. No action allows changing one; see s3_check_quota_change(). */            \
     X(GetBucketQuota, BUCKET, 0)                                                                   \
     /* The remaining settings are never configured, so deleting one changes nothing. */            \
     X(GetBucketLogging, BUCKET, 0)                                                                 \
     X(PutBucketLogging, BUCKET, RIGHT_WRITE)                                                       \
-    X(PutBucketNotification, BUCKET, RIGHT_WRITE)                                                  \
-    X(GetBucketNotification, BUCKET, 0)                                                            \
     X(GetAccelerateConfiguration, BUCKET, 0)                                                       \
     X(GetBucketRequestPayment, BUCKET, 0)                                                          \
     X(GetBucketWebsite, BUCKET, 0)                                                                 \

@@ -9,6 +9,7 @@
 #include "master/buckets/cors_rules.h"
 #include "master/buckets/encryption.h"
 #include "master/buckets/lifecycle.h"
+#include "master/buckets/notification.h"
 #include "master/buckets/object_lock.h"
 #include "master/buckets/quota.h"
 #include "master/buckets/sealed_accounts.h"
@@ -34,6 +35,7 @@ static const struct {
     [SETTING_LIFECYCLE] = {"lifecycle", &lifecycle_kind},
     [SETTING_QUOTA] = {"quota", &quota_kind},
     [SETTING_ENCRYPTION] = {"encryption", &encryption_kind},
+    [SETTING_NOTIFICATION] = {"notification", &notification_kind},
 
     [SETTING_ACCOUNTS] = {"accounts", &sealed_accounts_kind},
 };

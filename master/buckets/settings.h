@@ -31,6 +31,7 @@ enum setting {
     SETTING_LIFECYCLE,
     SETTING_QUOTA,
     SETTING_ENCRYPTION,
+    SETTING_NOTIFICATION,
     SETTING_ACCOUNTS, /* No bucket has this one; see sealed_accounts.h. */
     SETTING_COUNT
 };

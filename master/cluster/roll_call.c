@@ -12,6 +12,7 @@
 #include "master/cluster/etcd.h"
 #include "master/cluster/member.h"
 #include "master/cluster/self_check.h"
+#include "master/webhooks/webhooks.h"
 
 enum {
     SETTINGS_MAX = 1024,
@@ -50,6 +51,10 @@ void roll_call_describe(struct cluster *cluster, uint64_t synced, struct buf *ou
         buf_addf(&options, "%s%s", i ? "," : " --cors=", config->cors.items[i]);
     if (config->s3_domain)
         buf_addf(&options, " --s3-domain=%s", config->s3_domain);
+    if (config->webhooks) { /* The targets' names stand for the file. */
+        buf_adds(&options, " --webhooks=");
+        webhooks_list_names(cluster->master->webhooks, ",", &options);
+    }
     json_begin(out);
     json_put_uint(out, "applied", index_sequence(cluster->master->index));
     json_put_uint(out, "synced", synced);

@@ -155,8 +155,9 @@ struct index_change {
      * one iteration then finish together, and their requests to volumes share batches.
      * index_commit() must be called on the thread of `loop`. */
     bool at_end_of_iteration;
+    enum status refusal; /* If it is not ST_OK, the change fails with this status. */
     /* The remaining members are private. */
-    bool refused; /* One of the records violates an invariant. */
+    unsigned notifications; /* The number of entries that it adds to the notification queues. */
     enum status st;
     struct loop_later wake;
     struct loop_message message;

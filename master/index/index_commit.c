@@ -28,6 +28,7 @@
 #include "common/base/thread.h"
 #include "common/format/entry.h"
 #include "common/format/shard_map.h"
+#include "master/index/index_notifications.h"
 #include "master/index/index_state.h"
 #include "master/index/ledger.h"
 
@@ -46,7 +47,9 @@ void index_change_begin(struct index_change *change, struct loop *loop,
                         void (*committed)(void *arg, enum status st), void *arg)
 {
     buf_clear(&change->ops);
-    change->lazy = change->at_end_of_iteration = change->refused = change->uses_reserve = false;
+    change->lazy = change->at_end_of_iteration = change->uses_reserve = false;
+    change->refusal = ST_OK;
+    change->notifications = 0;
     change->loop = loop;
     change->committed = committed;
     change->arg = arg;
@@ -92,7 +95,8 @@ void index_change_record(struct index_change *change, const struct key *key,
 {
     struct buf value = BUF_INIT;
     take_term(change, rec);
-    change->refused |= !record_check(rec, key);
+    if (!record_check(rec, key))
+        change->refusal = ST_INTERNAL;
     bool present = record_encode(rec, key, &value);
     add_op(change, "", key, &value, present);
     bool work = record_encode_work(rec, &value);
@@ -216,6 +220,7 @@ static bool apply_internal(struct index *index, const struct entry_op *op)
         *(is_entry(op, INDEX_BORN) ? &index->born_ms : &index->owning_ms) =
             strtoull(time, NULL, 10);
     }
+    index->notifications_next |= index_adds_notification(op);
     index->shards_changed |= is_entry(op, SHARD_MAP_ENTRY) || is_entry(op, INDEX_RESTORED);
     if (is_entry(op, INDEX_RESTORED)) {
         /* Keep an existing value, because it may hold the time of the backup. */
@@ -336,6 +341,7 @@ static enum status reopen(struct index *index)
     index_drop_snapshots(index);
     ldb_close(index->db);
     index->reopenings++;
+    index->notifications_stamp++;
     ledger_forget(index->options.ledger);
     index_suspect_all(index);
     st = ldb_open(&index->db, index->path, &index->db_options, &error);
@@ -397,6 +403,9 @@ enum status index_write_changes(struct index *index, bool sync, uint64_t sequenc
      * record. */
     if (index->record_cache)
         record_cache_changed(index->record_cache);
+    if (index->notifications_next)
+        index->notifications_stamp++;
+    index->notifications_next = false;
     if (st)
         index->mark_next = index->mark;
     else
@@ -530,6 +539,9 @@ static void commit_group(struct index *index, struct index_change *group, uint64
     enum status space = check_reserve(index); /* A leader needs it too, to apply what it logs. */
     struct index_change *refused = space ? take_refused(index, &group, &count) : NULL;
     enum status st = ST_OK;
+    uint64_t sequence = index->sequence;
+    for (struct index_change *change = group; change; change = change->next)
+        index_number_notifications(change, ++sequence);
     if (count && term == INDEX_NO_TERM)
         st = ST_NOT_LEADER;
     else if (count)
@@ -563,8 +575,9 @@ static void wake_committer(void *arg)
 
 void index_commit(struct index *index, struct index_change *change)
 {
-    if (change->refused || !buf_ok(&change->ops)) {
-        loop_post(change->loop, result_of(change, change->refused ? ST_INTERNAL : ST_NO_MEMORY));
+    if (change->refusal || !buf_ok(&change->ops)) {
+        loop_post(change->loop,
+                  result_of(change, change->refusal ? change->refusal : ST_NO_MEMORY));
         return;
     }
     bool deferred = change->at_end_of_iteration;
@@ -622,6 +635,7 @@ enum status index_open_db(struct index *index)
         (void)!swap_sync_parent(index->path);
     enum status st = ldb_open(&index->db, index->path, &index->db_options, &error);
     index_suspect_all(index);
+    index->notifications_stamp++;
     ledger_forget(index->options.ledger);
     if (!st)
         st = index_load(index);

@@ -41,6 +41,7 @@ struct index {
      * `suspicions_cleared`, unless it changed during the scan. If the two are equal, no key is
      * suspect. */
     _Atomic uint64_t suspicions, suspicions_cleared;
+    _Atomic uint64_t notifications_stamp;           /* See index_notifications_stamp(). */
     _Atomic uint64_t suspects[INDEX_SUSPECT_WORDS]; /* A bitmap of the hashes of suspect keys. */
 
     pthread_rwlock_t db_lock; /* Locked for writing only to reopen or replace the database. */
@@ -93,12 +94,13 @@ struct index {
 
     /* Serializes writes, and protects the members from `broken` to `synced`. */
     pthread_mutex_t write_lock;
-    bool broken;         /* A write failed, and the database has not been reopened since. */
-    bool reopened;       /* The database was reopened, and watchers have not been reset yet. */
-    bool shards_changed; /* options.shards needs to be called. */
-    bool buckets_stale;  /* options.buckets needs to be called for all buckets. */
-    bool id_marked;      /* The stored INDEX_ID ends with INDEX_ID_VERSIONS. */
-    bool suspects_next;  /* Writing the batch must increment `suspicions`. */
+    bool broken;             /* A write failed, and the database has not been reopened since. */
+    bool reopened;           /* The database was reopened, and watchers have not been reset yet. */
+    bool shards_changed;     /* options.shards needs to be called. */
+    bool buckets_stale;      /* options.buckets needs to be called for all buckets. */
+    bool id_marked;          /* The stored INDEX_ID ends with INDEX_ID_VERSIONS. */
+    bool notifications_next; /* Writing the batch must increment `notifications_stamp`. */
+    bool suspects_next;      /* Writing the batch must increment `suspicions`. */
     enum index_mark mark_next; /* The value that `mark` has once the batch is written. */
     struct buf buckets;        /* The buckets that the batch concerns, each followed by a NUL. */
     struct staged_size *sizes; /* The metadata that the batch changes in the ledger's buckets. */
@@ -173,5 +175,10 @@ enum status index_commit_to_log(struct index *index, const struct index_change *
 void index_drop_snapshots(struct index *index);
 /* Stops the thread of index_warm(), if it was started. */
 void index_warm_stop(struct index *index);
+
+/* --- index_notifications.c --- */
+
+struct entry_op;
+bool index_adds_notification(const struct entry_op *op) MUST_CHECK;
 
 #endif

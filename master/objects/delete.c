@@ -42,6 +42,7 @@ static void delete_locked(void *arg, enum status st)
     struct edit *edit = arg;
     if (!st)
         st = record_mark_deleted(&edit->rec);
+    edit->notification = NOTIFY_DELETE;
     if (st)
         edit_end(edit, st, NULL);
     else

@@ -40,6 +40,7 @@
 #include "master/repair/late_md5.h"
 #include "master/shards/map/shards.h"
 #include "master/volumes/volumes.h"
+#include "master/webhooks/enqueue.h"
 
 /*
  * An edit that has to wait tries again every RETRY_MS. It waits at most:
@@ -428,7 +429,24 @@ static void edit_begin(struct edit *edit, enum status st)
 
 /* --- Functions for the flows --- */
 
-static void begin_change(struct edit *edit, void (*committed)(void *edit, enum status st))
+static void add_notification(struct edit *edit, const struct meta *meta)
+{
+    struct object_event what = {edit->notification, &edit->key, edit->result.id, meta,
+                                edit->rec.md5};
+    edit->notification = NOTIFY_NOTHING;
+    if (what.event == NOTIFY_NOTHING || key_is_internal(edit->key.bytes, edit->key.len))
+        return;
+    if (edit->op.is_expiry)
+        what.event = what.event == NOTIFY_MARKER ? NOTIFY_EXPIRY_MARKER : NOTIFY_EXPIRY_DELETE;
+    enum status st = webhooks_enqueue(edit->worker->master, &edit->change, &what);
+    if (st) {
+        edit->change.refusal = st;
+        edit->why = SETTINGS_UNKNOWN;
+    }
+}
+
+static void begin_change(struct edit *edit, const struct meta *meta,
+                         void (*committed)(void *edit, enum status st))
 {
     index_change_begin(&edit->change, edit->worker->loop, committed, edit);
     edit->change.at_end_of_iteration = true;
@@ -440,11 +458,12 @@ static void begin_change(struct edit *edit, void (*committed)(void *edit, enum s
     /* A version that has left the key must not leave its metadata behind. */
     if (edit->rec.state == KEY_DELETED || (edit->history && !edit->rec.location_count))
         index_change_meta(&edit->change, &edit->key, &edit->rec, NULL);
+    add_notification(edit, meta);
 }
 
 void edit_commit(struct edit *edit, bool lazy, void (*committed)(void *edit, enum status st))
 {
-    begin_change(edit, committed);
+    begin_change(edit, NULL, committed);
     edit->change.lazy = lazy;
     index_commit(edit->worker->master->index, &edit->change);
 }
@@ -452,7 +471,7 @@ void edit_commit(struct edit *edit, bool lazy, void (*committed)(void *edit, enu
 void edit_publish(struct edit *edit, enum changes_event event, const struct meta *meta,
                   void (*committed)(void *edit, enum status st))
 {
-    begin_change(edit, committed);
+    begin_change(edit, meta, committed);
     if (meta || edit->history)
         index_change_meta(&edit->change, &edit->key, &edit->rec, meta);
     if (edit->flow->publish)

@@ -18,6 +18,7 @@
 #include "common/format/key.h"
 #include "common/format/record.h"
 #include "common/format/version.h"
+#include "master/buckets/notification.h"
 #include "master/index/index.h"
 #include "master/objects/put_quota.h"
 
@@ -94,6 +95,7 @@ struct edit_operation {
     uint64_t *time_ms; /* receives the time of the object that put_flow stores; may be NULL */
     /* The key is a history key, and the caller holds the lock of the object's own key. */
     bool nested;
+    bool is_expiry; /* A lifecycle rule deletes the object, which notifications report. */
     /*
      * Decides how this edit competes with other clients for the key:
      *
@@ -123,6 +125,8 @@ struct edit {
     /* The flow stores an object, so it is refused on a full store. Other edits free space or
      * protect data, and may use the reserves of the index and the volumes. */
     bool adds_data;
+    /* The next commit also queues this event for webhooks, with the version in `result`. */
+    enum notification_event notification;
     bool repeats; /* An earlier request has already made the change in the index. */
     /* The remaining members are private to edit.c. */
     const struct edit_flow *flow;

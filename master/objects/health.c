@@ -898,6 +898,7 @@ void health_of_master(struct master *master, struct health *health)
     check_accounts(master, health);
     check_reloads(master, health);
     check_clock(master, health);
+    health_of_webhooks(master, &view, health);
 }
 
 /* `larder server` deletes the file, so a health check that passes means that clients can begin. It

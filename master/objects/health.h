@@ -18,6 +18,7 @@ struct buf;
 struct census_report;
 struct json;
 struct master;
+struct shard_view;
 struct volumes;
 
 /* The effect of a finding on clients, from best to worst. */
@@ -94,6 +95,9 @@ void health_add_labeled(struct health *health, struct health_label label, enum h
                         const char *advice, const char *format, ...) PRINTF_LIKE(5, 6);
 /* Adds findings for this master's sickness, and for that of the others in its cluster. */
 void health_of_sickness(struct master *master, struct health *health);
+/* Adds findings for webhook targets whose events are stuck. */
+void health_of_webhooks(struct master *master, const struct shard_view *view,
+                        struct health *health);
 /* Adds a finding if a drain cannot finish because there are too few other volumes. */
 void health_of_draining(struct volumes *volumes, unsigned replicas, struct health *health);
 /* Adds findings for keys that are unreadable or under-replicated. */

@@ -92,6 +92,17 @@ static void publish_marker(struct put *put, const struct meta *meta, bool was_li
         edit_commit(&put->edit, false, put_committed);
 }
 
+static enum notification_event event_of(const struct put *put)
+{
+    if (put->stores != OBJECT)
+        return NOTIFY_MARKER;
+    if (put->op.joins_parts)
+        return NOTIFY_MULTIPART;
+    if (put->op.original)
+        return NOTIFY_COPY;
+    return put->op.is_from_form ? NOTIFY_POST : NOTIFY_PUT;
+}
+
 void put_publish(struct put *put)
 {
     bool was_live = put->edit.rec.state == KEY_LIVE;
@@ -99,6 +110,7 @@ void put_publish(struct put *put)
     if (put_is_versioned(put))
         put->edit.result = (struct version_result){version_id_of(put->generation, put->naming),
                                                    put->stores != OBJECT};
+    put->edit.notification = event_of(put);
     if (put->edit.op.time_ms)
         *put->edit.op.time_ms = put->time_ms;
     struct buf lines = BUF_INIT;

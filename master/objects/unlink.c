@@ -42,6 +42,7 @@ static void unlink_settled(void *arg, enum status st, const char *why)
         unlink_recorded(edit, ST_OK);
     } else {
         record_move(&edit->rec, KEY_UNLINKED);
+        edit->notification = NOTIFY_DELETE;
         edit_publish(edit, CHANGES_UNLINK, NULL, unlink_recorded);
     }
 }

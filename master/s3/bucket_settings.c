@@ -118,14 +118,15 @@ static void reading_clear(void *state)
     buf_free(&reading->body);
 }
 
-/* S3 limits a policy to 20 KiB and CORS rules to 64 KiB. It limits the number of tags and lifecycle
+/* S3 limits a policy to 20 KiB and CORS rules to 64 KiB. It limits the number of tags and of other
  * rules instead of their size. */
 static size_t kib_max(enum setting setting)
 {
-    return setting == SETTING_POLICY      ? 20
-           : setting == SETTING_TAGS      ? 128
-           : setting == SETTING_LIFECYCLE ? 1024
-                                          : 64;
+    return setting == SETTING_POLICY         ? 20
+           : setting == SETTING_TAGS         ? 128
+           : setting == SETTING_NOTIFICATION ? 256
+           : setting == SETTING_LIFECYCLE    ? 1024
+                                             : 64;
 }
 
 /* Returns false if it has refused the request. */
@@ -165,6 +166,8 @@ static enum status normalize(const struct reading *reading, struct buf *text)
     const struct buf *body = &reading->body;
     struct xml *root = NULL;
     enum status st = ST_OK;
+    if (reading->setting == SETTING_NOTIFICATION && !body->len)
+        return buf_ok(body) ? ST_OK : ST_NO_MEMORY; /* An empty body removes the rules. */
     if (reading->setting != SETTING_POLICY)
         st = xml_parse(&root, buf_text(body), body->len);
     else if (!text_decode(text, buf_text(body), body->len) || !is_utf8_text(text))

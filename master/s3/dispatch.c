@@ -113,7 +113,7 @@ static const struct s3_operation operations[] = {
     {ON_BUCKET, HTTP_PUT, "quota", 0, ACTION_GetBucketQuota, s3_put_setting, "", CHECKSUMS},
     {ON_BUCKET, HTTP_PUT, "encryption", 0, ACTION_PutEncryptionConfiguration, s3_put_encryption, "",
      CHECKSUMS},
-    {ON_BUCKET, HTTP_PUT, "notification", 0, ACTION_PutBucketNotification, s3_put_empty_setting, "",
+    {ON_BUCKET, HTTP_PUT, "notification", 0, ACTION_PutBucketNotification, s3_put_notification, "",
      CHECKSUMS "x-amz-skip-destination-validation "},
     {ON_BUCKET, HTTP_PUT, "logging", 0, ACTION_PutBucketLogging, s3_put_empty_setting, "",
      CHECKSUMS},

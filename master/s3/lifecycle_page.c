@@ -159,6 +159,7 @@ static void expire(struct walk *walk, const struct lifecycle_rule *rule)
     const struct catalog_entry *entry = entry_of(walk);
     struct edit_operation op = {.request_id = "lifecycle",
                                 .exclusive = true,
+                                .is_expiry = true,
                                 .result = &walk->result,
                                 .done = expired,
                                 .arg = walk};

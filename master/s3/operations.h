@@ -39,6 +39,7 @@ void s3_keep_bucket_eager(struct s3 *s3, edit_done *done);
 void s3_get_setting(struct s3 *s3);
 /* Accepts the document that turns off a feature that larder does not have. */
 void s3_put_empty_setting(struct s3 *s3);
+void s3_put_notification(struct s3 *s3);
 void s3_put_policy(struct s3 *s3);
 void s3_delete_setting(struct s3 *s3);
 /* Returns the name of the bucket setting that the query names, or NULL. */

@@ -187,6 +187,7 @@ void s3_edit(struct s3 *s3, const struct key *key, struct put_operation *put, ed
         order.result = &s3->changed;
         if (put) {
             put->overwrite = s3->worker->master->config->s3_overwrite;
+            put->is_from_form = s3->form != NULL;
         } else {
             order.version = s3_version(s3);
             order.bypass_governance = s3_bypasses_governance(s3, key->bytes, key->len);

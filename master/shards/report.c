@@ -28,6 +28,7 @@
 #include "master/index/trust.h"
 #include "master/shards/internal.h"
 #include "master/volumes/volumes.h"
+#include "master/webhooks/webhooks.h"
 
 enum { VOUCH_MS = 5000 };
 
@@ -86,6 +87,8 @@ void report_write(struct shards *shards, const struct shard_report *requester, s
     bool placed = map->state == SHARD_PLACED && self && !strcmp(self->id, report.id);
     report.stale = !placed && (shards->restored || map->state != SHARD_NORMAL);
     report.map = shards->map;
+    /* This is read after the map, so that it covers the last change of the last key. */
+    report.has_events = map->self && map->leaves == map->self && webhooks_may_have_events(master);
     json_begin(out);
     shard_report_write(&report, out);
     shards_release(shards);

@@ -5,7 +5,8 @@
  * - For ?join, probe_joiner() checks that the new master is reachable, and decide_join() adds it.
  * - For ?remove, decide_removal() starts to move the shard's keys away.
  *
- * members_advance() ends a move when all keys have arrived. A new move starts only when all shards
+ * members_advance() ends a move when all keys have arrived, and a leaving shard has delivered its
+ * notifications. A new move starts only when all shards
  * have the current list, so that no shard skips a version.
  */
 #include "master/shards/shard_requests.h"
@@ -308,7 +309,7 @@ static bool is_move_complete(const struct shard_map *map, const struct peer_stat
 {
     for (size_t i = 0; i < map->count; i++)
         if (map->shards[i].name != map->self &&
-            (news[i].number != map->number || !news[i].sent_all))
+            (news[i].number != map->number || !news[i].sent_all || news[i].has_events))
             return false;
     return shard_map_sent_all(map) && shard_map_received_all(map);
 }

@@ -9,6 +9,7 @@
 #include "common/format/record.h"
 #include "master/index/index.h"
 #include "master/index/record_cache.h"
+#include "master/webhooks/enqueue.h"
 #include "tests/flow/fake_base.h"
 #include "tests/flow/fake_prefetch.h"
 
@@ -157,6 +158,13 @@ void index_change_event(struct index_change *change UNUSED, enum changes_event e
     (void)md5;
     snprintf(fake_index.event, sizeof fake_index.event, "%s:%llu", words[event],
              (unsigned long long)size);
+}
+
+/* No bucket has notification rules. */
+enum status webhooks_enqueue(const struct master *master UNUSED, struct index_change *change UNUSED,
+                             const struct object_event *what UNUSED)
+{
+    return ST_OK;
 }
 
 void index_change_free(struct index_change *change)

@@ -45,6 +45,11 @@ uint64_t index_corrupt_count(struct index *index UNUSED)
     return 0;
 }
 
+void health_of_webhooks(struct master *master UNUSED, const struct shard_view *view UNUSED,
+                        struct health *health UNUSED)
+{
+}
+
 void health_of_sickness(struct master *master UNUSED, struct health *health UNUSED)
 {
 }

@@ -15,6 +15,7 @@
 #include "master/objects/reader.h"
 #include "master/objects/sidecar.h"
 #include "master/objects/volume_copy.h"
+#include "master/webhooks/enqueue.h"
 #include "tests/flow/fake_fanout.h"
 #include "tests/flow/fake_health.h"
 #include "tests/flow/fake_index_object.h"
@@ -165,6 +166,13 @@ void index_change_event(struct index_change *change, enum changes_event event,
                         const struct key *key UNUSED, uint64_t size UNUSED, const char *md5 UNUSED)
 {
     entry_add_op(&change->ops, INDEX_EVENT, "", 0, &(char){(char)event}, 1);
+}
+
+/* No bucket has notification rules. */
+enum status webhooks_enqueue(const struct master *master UNUSED, struct index_change *change UNUSED,
+                             const struct object_event *what UNUSED)
+{
+    return ST_OK;
 }
 
 void index_change_free(struct index_change *change)

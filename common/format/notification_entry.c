@@ -1,0 +1,169 @@
+/* Encodes and decodes a notification, and writes its JSON; see notification_entry.h. */
+#include "common/format/notification_entry.h"
+
+#include <ctype.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+#include <strings.h>
+
+#include "common/base/buf.h"
+#include "common/base/json_writer.h"
+#include "common/base/text.h"
+#include "common/format/iso_time.h"
+#include "common/format/key.h"
+#include "common/format/meta.h"
+#include "common/format/stored_headers.h"
+
+#define TYPE_HEADER "Content-Type"
+
+/* --- The stored form --- */
+
+static bool is_reported(const char *line)
+{
+    return !strncmp(line, TYPE_HEADER ":", strlen(TYPE_HEADER ":")) ||
+           stored_headers_is_user_metadata(line);
+}
+
+void notification_entry_encode(struct buf *out, const struct notification_entry *entry)
+{
+    buf_addf(out, "N1 %s %" PRIu64 " %" PRIu64 " %s %s ", entry->event, entry->time_ms, entry->size,
+             entry->etag, entry->version);
+    key_encode(out, entry->rule, strlen(entry->rule));
+    buf_addc(out, ' ');
+    key_encode(out, entry->key, strlen(entry->key));
+    buf_addc(out, '\n');
+    for (const char *line = entry->headers, *end; (end = strchr(line, '\n')); line = end + 1)
+        if (is_reported(line))
+            buf_add(out, line, (size_t)(end + 1 - line));
+}
+
+static bool decode_in_place(char *text)
+{
+    long len = key_decode(text, strlen(text), text, strlen(text));
+    if (len >= 0)
+        text[len] = '\0';
+    return len >= 0 && strlen(text) == (size_t)len;
+}
+
+bool notification_entry_decode(struct notification_entry *entry, char *text)
+{
+    enum { FORMAT, EVENT, TIME, SIZE, ETAG, VERSION, RULE, KEY, FIELDS };
+    char *line = strsep(&text, "\n"), *fields[FIELDS];
+    for (size_t i = 0; i < FIELDS; i++)
+        if (!(fields[i] = strsep(&line, " ")))
+            return false;
+    *entry = (struct notification_entry){.event = fields[EVENT],
+                                         .etag = fields[ETAG],
+                                         .version = fields[VERSION],
+                                         .rule = fields[RULE],
+                                         .key = fields[KEY],
+                                         .headers = text};
+    return text && !line && !strcmp(fields[FORMAT], "N1") &&
+           decimal_parse(fields[TIME], &entry->time_ms) &&
+           decimal_parse(fields[SIZE], &entry->size) && decode_in_place(fields[RULE]) &&
+           decode_in_place(fields[KEY]) && entry->key[0] == '/' && strchr(entry->key + 1, '/');
+}
+
+/* --- JSON --- */
+
+/* S3 encodes the name as a form does, with '+' for a space. */
+static void put_form_encoded(struct buf *out, const char *member, const char *name)
+{
+    struct buf text = BUF_INIT;
+    for (; *name; name++) {
+        if (*name == ' ' || *name == '/')
+            buf_adds(&text, *name == ' ' ? "+" : "%2F");
+        else
+            key_encode(&text, name, 1);
+    }
+    json_put_text(out, member, buf_text(&text));
+    out->failed |= !buf_ok(&text);
+    buf_free(&text);
+}
+
+static void capitalize_words(char *name)
+{
+    for (size_t i = 0; name[i]; i++)
+        name[i] = (char)(!i || name[i - 1] == '-' ? toupper : tolower)((unsigned char)name[i]);
+}
+
+/* The names have MinIO's spelling: "content-type", but "X-Amz-Meta-Name". */
+static void put_metadata(struct buf *out, const char *headers)
+{
+    struct buf copy = BUF_INIT;
+    const char *name, *value, *type = META_TYPE_DEFAULT;
+    buf_adds(&copy, headers);
+    json_open_object(out, "userMetadata");
+    for (char *lines = copy.data; lines && stored_headers_next(&lines, &name, &value);) {
+        if (!strcmp(name, TYPE_HEADER)) {
+            type = value;
+        } else {
+            capitalize_words(copy.data + (name - copy.data));
+            json_put_text(out, name, value);
+        }
+    }
+    json_put_text(out, "content-type", type);
+    json_close_object(out);
+    json_put_text(out, "contentType", type);
+    out->failed |= !buf_ok(&copy);
+    buf_free(&copy);
+}
+
+static void put_object(struct buf *out, const struct notification_entry *entry, const char *name,
+                       uint64_t sequencer)
+{
+    char digits[17];
+    json_open_object(out, "object");
+    put_form_encoded(out, "key", name);
+    if (*entry->etag) {
+        json_put_uint(out, "size", entry->size);
+        json_put_text(out, "eTag", entry->etag);
+        put_metadata(out, entry->headers);
+    }
+    if (*entry->version)
+        json_put_text(out, "versionId", entry->version);
+    (void)snprintf(digits, sizeof digits, "%016" PRIX64, sequencer);
+    json_put_text(out, "sequencer", digits);
+    json_close_object(out);
+}
+
+static void put_bucket(struct buf *out, const char *name, size_t len)
+{
+    struct buf arn = BUF_INIT;
+    buf_adds(&arn, "arn:aws:s3:::");
+    buf_add(&arn, name, len);
+    json_open_object(out, "bucket");
+    json_put_bytes(out, "name", name, len);
+    json_put_text(out, "arn", buf_text(&arn));
+    json_close_object(out);
+    out->failed |= !buf_ok(&arn);
+    buf_free(&arn);
+}
+
+void notification_entry_json(struct buf *out, const struct notification_entry *entry,
+                             uint64_t sequencer)
+{
+    const char *bucket = entry->key + 1;
+    size_t bucket_len = strcspn(bucket, "/");
+    char time[ISO_TIME_TEXT];
+    json_begin(out);
+    json_put_text(out, "EventName", entry->event);
+    json_put_text(out, "Key", bucket);
+    json_open_array(out, "Records");
+    json_open_object(out, NULL);
+    json_put_text(out, "eventVersion", "2.0");
+    json_put_text(out, "eventSource", "minio:s3"); /* Receivers choose their parser by this. */
+    json_put_text(out, "awsRegion", "");
+    json_put_text(out, "eventTime", iso_time_text(entry->time_ms, time));
+    json_put_text(out, "eventName", entry->event);
+    json_open_object(out, "s3");
+    json_put_text(out, "s3SchemaVersion", "1.0");
+    json_put_text(out, "configurationId", entry->rule);
+    put_bucket(out, bucket, bucket_len);
+    put_object(out, entry, bucket + bucket_len + 1, sequencer);
+    json_close_object(out);
+    json_close_object(out);
+    json_close_array(out);
+    json_close_object(out);
+}

@@ -1,0 +1,73 @@
+/* Handles PutBucketNotificationConfiguration. */
+#include <string.h>
+
+#include "master/buckets/notification.h"
+#include "master/context.h"
+#include "master/s3/allows.h"
+#include "master/s3/bucket_settings.h"
+#include "master/s3/operations.h"
+#include "master/s3/s3.h"
+#include "master/webhooks/webhooks.h"
+
+#define NO_RULES "<NotificationConfiguration></NotificationConfiguration>"
+
+/* A rule may keep a target that has since been removed, so that the other rules can be edited. */
+static bool is_known(const struct s3 *s3, const char *target)
+{
+    const struct notification_rules *old = s3_settings(s3)->parsed[SETTING_NOTIFICATION];
+    return webhooks_has_target(s3->worker->master->webhooks, target) ||
+           (old && notification_has_target(old->list, old->count, target));
+}
+
+static void refuse_target(struct s3 *s3, const char *target)
+{
+    struct buf names = BUF_INIT, why = BUF_INIT;
+    webhooks_list_names(s3->worker->master->webhooks, ", ", &names);
+    buf_addf(&why, "There is no webhook target '%s'. ", target);
+    if (names.len)
+        buf_addf(&why, "The targets are: %s", buf_text(&names));
+    else
+        buf_adds(&why, "The operator names the targets with --webhooks; see "
+                       "larder-notifications(7)");
+    s3_refuse(s3, S3_InvalidArgument, buf_ok(&why) ? why.data : NULL);
+    buf_free(&names);
+    buf_free(&why);
+}
+
+/* Returns false if it has refused the request. */
+static bool check_rules(struct s3 *s3, const char *text)
+{
+    struct setting_error error = {0};
+    void *parsed = NULL;
+    bool valid = notification_kind.parse("", text, strlen(text), &parsed, &error);
+    const struct notification_rules *rules = parsed;
+    if (!valid)
+        s3_refuse_setting(s3, &error);
+    for (size_t i = 0; valid && i < rules->count; i++)
+        if (!(valid = is_known(s3, rules->list[i].target)))
+            refuse_target(s3, rules->list[i].target);
+    if (parsed)
+        notification_kind.free(parsed);
+    return valid;
+}
+
+/* Tools send an empty document to a bucket without rules, so a request that changes nothing needs
+ * only the write permission. */
+static void document_read(struct s3 *s3, const char *text)
+{
+    const struct settings_change change = {.text[SETTING_NOTIFICATION] =
+                                               strcmp(text, NO_RULES) ? text : ""};
+    if (s3_allows_fully(s3)) {
+        if (!*change.text[SETTING_NOTIFICATION] || check_rules(s3, text))
+            s3_change_settings(s3, &change, 200);
+    } else if (settings_change_is_void(&change, s3_settings(s3))) {
+        s3_respond(s3, 200);
+    } else {
+        s3_fail(s3, ST_DENIED, NULL);
+    }
+}
+
+void s3_put_notification(struct s3 *s3)
+{
+    s3_read_setting(s3, SETTING_NOTIFICATION, document_read);
+}

@@ -1,0 +1,47 @@
+/* See enqueue.h. */
+#include "master/webhooks/enqueue.h"
+
+#include <string.h>
+
+#include "common/base/buf.h"
+#include "common/format/meta.h"
+#include "common/format/notification_entry.h"
+#include "master/index/clock.h"
+#include "master/index/index_notifications.h"
+
+enum status webhooks_enqueue(const struct master *master, struct index_change *change,
+                             const struct object_event *what)
+{
+    const struct key *key = what->key;
+    const struct bucket_settings *settings = bucket_settings_of(master, key->bytes, key->len);
+    if (settings->unknown)
+        return ST_LAGGING;
+    if (!settings->parsed[SETTING_NOTIFICATION])
+        return ST_OK;
+    const struct notification_rule *rules[WEBHOOK_TARGETS_MAX];
+    size_t skip = strlen(settings->bucket) + strlen("//");
+    size_t count = notification_match(settings->parsed[SETTING_NOTIFICATION], what->event,
+                                      key->bytes + skip, key->len - skip, rules);
+    char version[VERSION_ID_TEXT], etag[META_ETAG];
+    struct notification_entry entry = {.event = notification_event_name(what->event),
+                                       .time_ms = clock_latest_ms(master),
+                                       .etag = "",
+                                       .version = version_id_text(what->version, version),
+                                       .key = key->bytes,
+                                       .headers = ""};
+    if (notification_is_creation(what->event)) {
+        meta_etag(what->meta, what->md5, etag);
+        etag[strlen(etag) - 1] = '\0'; /* The JSON has it without quotes. */
+        entry.etag = etag + 1;
+        entry.size = what->meta->size;
+        entry.headers = what->meta->headers;
+    }
+    for (size_t i = 0; i < count; i++) {
+        struct buf value = BUF_INIT;
+        entry.rule = rules[i]->id;
+        notification_entry_encode(&value, &entry);
+        index_change_notification(change, rules[i]->target, &value);
+        buf_free(&value);
+    }
+    return ST_OK;
+}

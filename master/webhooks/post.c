@@ -1,0 +1,83 @@
+/* See post.h. */
+#include "master/webhooks/post.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "common/base/buf.h"
+#include "common/format/webhook_targets.h"
+
+enum { CONNECT_MS = 5000, TIMEOUT_MS = 10000 };
+
+/* The timeout ends a response that never does. Only its status matters. */
+static bool discard(void *arg UNUSED, const char *data UNUSED, size_t len UNUSED)
+{
+    return true;
+}
+
+/* As in MinIO, a token with a space already begins with its scheme, such as "Basic". */
+struct http_call *post_start(struct http_client *client, const struct webhook_target *target,
+                             const struct buf *body,
+                             void (*done)(void *arg, struct http_call *call, enum status st),
+                             void *arg)
+{
+    char authorization[sizeof "Authorization: Bearer " + WEBHOOK_TOKEN_MAX];
+    (void)snprintf(authorization, sizeof authorization, "Authorization: %s%s",
+                   strchr(target->token, ' ') ? "" : "Bearer ", target->token);
+    const char *const headers[] = {"Content-Type: application/json", "User-Agent: larder",
+                                   *target->token ? authorization : NULL, NULL};
+    const struct http_call_spec spec = {.method = "POST",
+                                        .url = target->url,
+                                        .headers = headers,
+                                        .no_signing = true,
+                                        .trusts_system_cas = true,
+                                        .repeatable = true,
+                                        .has_body = true,
+                                        .body = body->data,
+                                        .body_length = (int64_t)body->len,
+                                        .write = discard,
+                                        .done = done,
+                                        .arg = arg,
+                                        .connect_timeout_ms = CONNECT_MS,
+                                        .timeout_ms = TIMEOUT_MS};
+    return http_call_start(client, &spec);
+}
+
+/* http_call_why() is not used, because it may quote the host. */
+static const char *why_unavailable(const struct http_call *call)
+{
+    switch (http_call_fault(call)) {
+    case HTTP_FAULT_NAME:
+        return "its host name cannot be resolved";
+    case HTTP_FAULT_PORT_CLOSED:
+        return "the connection was refused";
+    case HTTP_FAULT_UNKNOWN_CA:
+        return "its certificate is from an unknown CA; add the CA to the system's certificates";
+    case HTTP_FAULT_CERTIFICATE:
+        return "its certificate has expired or is for another host name";
+    case HTTP_FAULT_NO_TLS:
+        return "it does not speak TLS; use http://";
+    case HTTP_FAULT_HANDSHAKE:
+        return "the TLS handshake failed";
+    default:
+        return "it cannot be reached";
+    }
+}
+
+bool post_succeeded(const struct http_call *call, enum status st, char error[POST_ERROR])
+{
+    int status = http_call_status(call);
+    if (status / 100 == 2)
+        return true;
+    if (status >= 300)
+        (void)snprintf(error, POST_ERROR, "it responded with HTTP %d%s", status,
+                       status < 400 ? ", and larder follows no redirect" : "");
+    else if (st == ST_PEER_TIMEOUT)
+        (void)snprintf(error, POST_ERROR, "it did not respond in %d seconds", TIMEOUT_MS / 1000);
+    else if (st == ST_PEER)
+        (void)snprintf(error, POST_ERROR, "it closed the connection without an HTTP response");
+    else
+        (void)snprintf(error, POST_ERROR, "%s",
+                       st == ST_UNAVAILABLE ? why_unavailable(call) : status_text(st));
+    return false;
+}

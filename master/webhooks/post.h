@@ -1,0 +1,24 @@
+/* Posts one event to a target. */
+#ifndef LARDER_MASTER_WEBHOOKS_POST_H
+#define LARDER_MASTER_WEBHOOKS_POST_H
+
+#include <stdbool.h>
+
+#include "common/http/http_client.h"
+
+struct buf;
+struct webhook_target;
+
+enum { POST_ERROR = 96 };
+
+/* Starts the POST, as http_call_start() does. `body` must stay unchanged until it ends. */
+struct http_call *post_start(struct http_client *client, const struct webhook_target *target,
+                             const struct buf *body,
+                             void (*done)(void *arg, struct http_call *call, enum status st),
+                             void *arg) MUST_CHECK;
+/* Returns true if the target has accepted the event. Otherwise it writes the cause, which has
+ * nothing of the URL or of the response's text. */
+bool post_succeeded(const struct http_call *call, enum status st,
+                    char error[POST_ERROR]) MUST_CHECK;
+
+#endif

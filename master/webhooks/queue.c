@@ -1,0 +1,386 @@
+/*
+ * An event takes these steps:
+ *
+ * 1. begin_scan() has the thread pool load it into the window (window.h).
+ * 2. send_due() posts it, until the target accepts it or a limit drops it.
+ * 3. begin_removal() removes it from the index, together with others and without a sync. If that
+ *    commit is lost, the event is sent again.
+ *
+ * The position in the index and the window are valid for one term, and until the index is reopened.
+ * After that, the queue discards both, and starts again at its first entry.
+ */
+#include "master/webhooks/queue.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/base/log.h"
+#include "common/base/pool.h"
+#include "master/config.h"
+#include "master/context.h"
+#include "master/index/clock.h"
+#include "master/index/index.h"
+#include "master/index/index_notifications.h"
+#include "master/index/trust.h"
+#include "master/webhooks/scan.h"
+
+enum {
+    BATCH = WINDOW_EVENTS / 4, /* Between ticks, fewer are not worth a scan or a commit. */
+    INDEX_RETRY_MS = 1000,
+    DROP_LOG_MS = 1000,     /* Drops are summed up for this long. */
+    FAILURE_LOG_MS = 60000, /* the least time between two log lines about failures */
+    STUCK_MS = 3000 /* A target is stuck if events fail, and it accepts none for this long. */
+};
+
+enum drop { DROP_BACKLOG, DROP_AGE, DROP_REFUSED, DROP_CORRUPT, DROP_FORCED, DROPS };
+static const char *const drop_causes[DROPS] = {
+    [DROP_BACKLOG] = "the backlog exceeded --webhook-backlog",
+    [DROP_AGE] = "they were older than --webhook-max-age",
+    [DROP_REFUSED] = "the target refused their key for an hour while it accepted others",
+    [DROP_CORRUPT] = "they were corrupt in the index",
+    [DROP_FORCED] = "the shard was removed with --force",
+};
+
+/* It belongs to the thread pool while `running` is set. */
+struct scan {
+    struct pool_job job;
+    bool running;
+    struct scan_position position;
+    size_t room;
+    struct window_events loaded;
+    enum status st;
+};
+
+struct queue {
+    struct worker *worker;
+    struct http_client *client;
+    struct webhook_target target; /* Its URL is "" if it is not configured. */
+    char name[WEBHOOK_NAME_MAX + 1];
+    bool is_active; /* `position`, `window` and `finished` are valid. */
+    bool stopped, drops_all;
+    uint64_t term, reopenings;
+    struct scan_position position;
+    struct scan scan;
+    struct window window;
+    /* The numbers of the events that were delivered or dropped, but are still in the index. The
+     * commit in progress removes the first `removing` of them. */
+    uint64_t finished[WINDOW_EVENTS];
+    size_t finished_count, removing;
+    struct index_change change;
+    uint64_t index_retry_ms; /* After an error, the index is left alone until this time. */
+    uint64_t accepted_ms, drop_log_ms, failure_log_ms;
+    uint64_t dropped, unlogged[DROPS];
+    char error[POST_ERROR];
+};
+
+static void advance(struct queue *queue, size_t batch);
+
+/* --- Ending events --- */
+
+static void forget(struct queue *queue, struct window_event *event)
+{
+    if (event->call)
+        http_call_cancel(event->call);
+    window_remove(&queue->window, event);
+}
+
+static void drop(struct queue *queue, struct window_event *event, enum drop cause)
+{
+    queue->finished[queue->finished_count++] = event->number;
+    queue->dropped++;
+    queue->unlogged[cause]++;
+    forget(queue, event);
+}
+
+static void log_drops(struct queue *queue)
+{
+    for (enum drop cause = 0; cause < DROPS; cause++) {
+        if (!queue->unlogged[cause])
+            continue;
+        log_event(LOG_ERROR, "webhooks", "target=%s event=dropped count=%" PRIu64 " cause=\"%s\"",
+                  queue->name, queue->unlogged[cause], drop_causes[cause]);
+        queue->unlogged[cause] = 0;
+        queue->drop_log_ms = loop_now_ms() + DROP_LOG_MS;
+    }
+}
+
+static bool is_stuck(const struct queue *queue)
+{
+    return !*queue->target.url ||
+           (queue->window.failing && loop_now_ms() - queue->accepted_ms >= STUCK_MS);
+}
+
+/* Events that are being sent are spared. Otherwise a target that is merely too slow would have
+ * every POST cancelled. */
+static void apply_limits(struct queue *queue)
+{
+    const struct master *master = queue->worker->master;
+    struct window *window = &queue->window;
+    uint64_t now = clock_earliest_ms(master);
+    queue->drops_all |= webhooks_has_given_up(master->webhooks) && is_stuck(queue);
+    for (struct window_event *event = TAILQ_FIRST(&window->events), *next; event; event = next) {
+        uint64_t waiting = queue->position.unloaded + window->count - window->sending;
+        next = TAILQ_NEXT(event, entry);
+        if (queue->drops_all)
+            drop(queue, event, DROP_FORCED);
+        else if (event->is_sending)
+            continue;
+        else if (waiting > master->config->webhook_backlog)
+            drop(queue, event, DROP_BACKLOG);
+        else if (now > event->time_ms && now - event->time_ms > master->config->webhook_max_age_ms)
+            drop(queue, event, DROP_AGE);
+        else
+            break;
+    }
+}
+
+/* --- Sending --- */
+
+static void log_failure(struct queue *queue)
+{
+    if (loop_now_ms() < queue->failure_log_ms)
+        return;
+    queue->failure_log_ms = loop_now_ms() + FAILURE_LOG_MS;
+    log_event(LOG_WARN, "webhooks",
+              "target=%s event=post-failed error=\"%s\" advice=\"check the receiver; the event "
+              "will be sent again\"",
+              queue->name, queue->error);
+}
+
+static void posted(void *arg, struct http_call *call, enum status st)
+{
+    struct window_event *event = arg;
+    struct queue *queue = event->owner;
+    event->call = NULL;
+    if (post_succeeded(call, st, queue->error)) {
+        queue->finished[queue->finished_count++] = event->number;
+        queue->accepted_ms = loop_now_ms();
+        window_accepted(&queue->window, event);
+    } else {
+        log_failure(queue);
+        if (!window_failed(&queue->window, event, loop_now_ms()))
+            drop(queue, event, DROP_REFUSED);
+    }
+    advance(queue, BATCH);
+}
+
+static void send_due(struct queue *queue)
+{
+    uint64_t now = loop_now_ms();
+    struct window_event *event = NULL;
+    while (*queue->target.url && (event = window_take(&queue->window, event, now))) {
+        event->call = post_start(queue->client, &queue->target, &event->body, posted, event);
+        if (event->call)
+            continue;
+        (void)snprintf(queue->error, sizeof queue->error, "%s", status_text(ST_NO_MEMORY));
+        (void)!window_failed(&queue->window, event, now);
+    }
+}
+
+/* --- Reading from the index, and removing from it --- */
+
+static void index_failed(struct queue *queue, enum status st)
+{
+    queue->index_retry_ms = loop_now_ms() + INDEX_RETRY_MS;
+    (void)snprintf(queue->error, sizeof queue->error, "the index failed: %s", status_text(st));
+}
+
+static void run_scan(void *arg)
+{
+    struct queue *queue = arg;
+    struct scan *scan = &queue->scan;
+    scan->st = scan_queue(queue->worker->master->index, queue->name, &scan->position, scan->room,
+                          &scan->loaded);
+}
+
+static void take_loaded(struct queue *queue)
+{
+    struct window_event *event;
+    while ((event = TAILQ_FIRST(&queue->scan.loaded))) {
+        TAILQ_REMOVE(&queue->scan.loaded, event, entry);
+        event->owner = queue;
+        window_add(&queue->window, event);
+        if (!queue->is_active)
+            forget(queue, event);
+        else if (!event->body.len)
+            drop(queue, event, DROP_CORRUPT);
+    }
+}
+
+static void scanned(void *arg)
+{
+    struct queue *queue = arg;
+    queue->scan.running = false;
+    queue->position = queue->scan.position;
+    take_loaded(queue);
+    if (queue->scan.st)
+        index_failed(queue, queue->scan.st);
+    advance(queue, BATCH);
+}
+
+/* New events are counted even if the window is full, so that the limit on the backlog applies. */
+static void begin_scan(struct queue *queue, size_t batch)
+{
+    struct master *master = queue->worker->master;
+    struct scan *scan = &queue->scan;
+    size_t room = WINDOW_EVENTS - queue->window.count - queue->finished_count;
+    bool loads = queue->position.unloaded && room >= batch;
+    bool counts = batch == 1 && queue->position.stamp != index_notifications_stamp(master->index);
+    if (scan->running || !(loads || counts))
+        return;
+    scan->position = queue->position;
+    scan->room = room;
+    scan->job = (struct pool_job){
+        .run = run_scan, .done = scanned, .arg = queue, .loop = queue->worker->loop};
+    scan->running = true;
+    pool_continue(master->pool, &scan->job);
+}
+
+static void begin_removal(struct queue *queue, size_t batch);
+
+static void removed(void *arg, enum status st)
+{
+    struct queue *queue = arg;
+    if (st) {
+        index_failed(queue, st);
+    } else {
+        queue->finished_count -= queue->removing;
+        memmove(queue->finished, queue->finished + queue->removing,
+                queue->finished_count * sizeof *queue->finished);
+    }
+    queue->removing = 0;
+    if (!queue->stopped)
+        advance(queue, BATCH);
+    else if (!st)
+        begin_removal(queue, 1);
+}
+
+static void begin_removal(struct queue *queue, size_t batch)
+{
+    if (queue->removing || queue->finished_count < batch)
+        return;
+    index_change_begin(&queue->change, queue->worker->loop, removed, queue);
+    for (; queue->removing < queue->finished_count; queue->removing++)
+        index_change_notified(&queue->change, queue->name, queue->finished[queue->removing]);
+    queue->change.lazy = queue->change.uses_reserve = true;
+    queue->change.term = queue->term;
+    index_commit(queue->worker->master->index, &queue->change);
+}
+
+/* --- Starting over --- */
+
+static void deactivate(struct queue *queue)
+{
+    queue->is_active = false;
+    while (queue->window.count)
+        forget(queue, TAILQ_FIRST(&queue->window.events));
+}
+
+/* Returns true if this master is to send the events now. */
+static bool activate(struct queue *queue)
+{
+    struct master *master = queue->worker->master;
+    uint64_t term = index_reading_term(master->index);
+    uint64_t reopenings = index_reopenings(master->index);
+    bool may_send = !queue->stopped && term != INDEX_NO_TERM && master_may_write(master) &&
+                    trust_may_maintain(master);
+    if (!may_send || term != queue->term || reopenings != queue->reopenings)
+        deactivate(queue);
+    if (queue->is_active || !may_send || !queue_idle(queue))
+        return queue->is_active;
+    queue->term = term;
+    queue->reopenings = reopenings;
+    queue->position = (struct scan_position){0};
+    queue->finished_count = 0;
+    queue->accepted_ms = loop_now_ms();
+    queue->drops_all = false;
+    queue->is_active = true;
+    return true;
+}
+
+/* A scan or a removal begins only if it concerns at least `batch` events. */
+static void advance(struct queue *queue, size_t batch)
+{
+    if (!activate(queue))
+        return;
+    apply_limits(queue);
+    send_due(queue);
+    if (loop_now_ms() < queue->index_retry_ms)
+        return;
+    begin_removal(queue, batch);
+    begin_scan(queue, batch);
+}
+
+/* --- The interface --- */
+
+struct queue *queue_new(struct worker *worker, struct http_client *client, const char *name)
+{
+    struct queue *queue = calloc(1, sizeof *queue);
+    if (!queue)
+        return NULL;
+    queue->worker = worker;
+    queue->client = client;
+    (void)snprintf(queue->name, sizeof queue->name, "%s", name);
+    window_init(&queue->window);
+    TAILQ_INIT(&queue->scan.loaded);
+    return queue;
+}
+
+void queue_free(struct queue *queue)
+{
+    deactivate(queue);
+    take_loaded(queue);
+    log_drops(queue);
+    index_change_free(&queue->change);
+    free(queue);
+}
+
+/* An operator who has corrected a URL or a token need not wait for the next retry. */
+void queue_set_target(struct queue *queue, const struct webhook_target *target)
+{
+    if (target && !strcmp(target->url, queue->target.url) &&
+        !strcmp(target->token, queue->target.token))
+        return;
+    queue->target = target ? *target : (struct webhook_target){0};
+    window_retry_now(&queue->window);
+}
+
+void queue_tick(struct queue *queue)
+{
+    advance(queue, 1);
+    if (loop_now_ms() >= queue->drop_log_ms)
+        log_drops(queue);
+}
+
+void queue_stop(struct queue *queue)
+{
+    if (queue->is_active)
+        begin_removal(queue, 1);
+    queue->stopped = true;
+    deactivate(queue);
+}
+
+bool queue_idle(const struct queue *queue)
+{
+    return !queue->scan.running && !queue->removing;
+}
+
+void queue_report(const struct queue *queue, struct webhook_report *report)
+{
+    const struct window_event *oldest = TAILQ_FIRST(&queue->window.events);
+    uint64_t now = clock_latest_ms(queue->worker->master);
+    *report = (struct webhook_report){.is_configured = *queue->target.url != '\0',
+                                      .is_sender = queue->is_active,
+                                      .delivered = queue->window.accepted,
+                                      .dropped = queue->dropped};
+    memcpy(report->name, queue->name, sizeof report->name);
+    if (!queue->is_active)
+        return;
+    report->backlog = queue->position.unloaded + queue->window.count;
+    if (oldest && now > oldest->time_ms)
+        report->oldest_ms = now - oldest->time_ms;
+    if (queue->window.failing || loop_now_ms() < queue->index_retry_ms)
+        memcpy(report->error, queue->error, sizeof report->error);
+}

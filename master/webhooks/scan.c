@@ -1,0 +1,131 @@
+/* See scan.h. */
+#include "master/webhooks/scan.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/base/table.h"
+#include "common/format/notification_entry.h"
+#include "master/index/index_cursor.h"
+#include "master/index/index_notifications.h"
+
+enum { COUNT_MAX = 16 * WINDOW_EVENTS }; /* per scan, so that sending begins early */
+
+static void begin_at(struct index_cursor *cursor, struct index *index, const char *target,
+                     uint64_t number)
+{
+    struct buf start = BUF_INIT;
+    index_notification_name(&start, target, number);
+    size_t prefix_len = buf_ok(&start) ? strlen(INDEX_NOTIFICATION "/") + strlen(target) : 0;
+    index_cursor_begin(cursor, index, buf_text(&start), prefix_len, &start);
+    cursor->prefix.failed |= !buf_ok(&start);
+    buf_free(&start);
+}
+
+/* Stops at an error, because a cursor would skip what it cannot read. */
+static bool next_entry(struct index_cursor *cursor, uint64_t *number)
+{
+    char target[WEBHOOK_NAME_MAX + 1];
+    while (index_cursor_next(cursor) && !cursor->st)
+        if (index_notification_parse(cursor->key, cursor->key_len, target, number))
+            return true;
+    return false;
+}
+
+static enum status count(struct index *index, const char *target, struct scan_position *position)
+{
+    uint64_t stamp = index_notifications_stamp(index), number;
+    struct index_cursor cursor;
+    size_t counted = 0;
+    if (stamp == position->stamp)
+        return ST_OK;
+    begin_at(&cursor, index, target, position->count_from);
+    for (; counted < COUNT_MAX && next_entry(&cursor, &number); counted++)
+        position->count_from = number + 1;
+    position->unloaded += counted;
+    enum status st = index_cursor_end(&cursor);
+    if (!st && counted < COUNT_MAX)
+        position->stamp = stamp;
+    return st;
+}
+
+/* Returns NULL if memory runs out. */
+static struct window_event *decode_event(char *text, uint64_t number)
+{
+    struct window_event *event = calloc(1, sizeof *event);
+    struct notification_entry entry;
+    if (!event)
+        return NULL;
+    event->number = number;
+    if (notification_entry_decode(&entry, text)) {
+        event->time_ms = entry.time_ms;
+        event->key_hash = hash_bytes(0, entry.key, strlen(entry.key));
+        notification_entry_json(&event->body, &entry, number);
+    }
+    if (buf_ok(&event->body))
+        return event;
+    buf_free(&event->body);
+    free(event);
+    return NULL;
+}
+
+static enum status load(struct index *index, const char *target, struct scan_position *position,
+                        size_t room, struct window_events *loaded)
+{
+    uint64_t wanted = room < position->unloaded ? room : position->unloaded, number;
+    struct index_cursor cursor;
+    bool has_memory = true;
+    if (!wanted)
+        return ST_OK;
+    begin_at(&cursor, index, target, position->load_from);
+    index_cursor_expect(&cursor, wanted);
+    while (wanted && has_memory && next_entry(&cursor, &number)) {
+        struct window_event *event = decode_event(cursor.value, number);
+        has_memory = event != NULL;
+        if (event) {
+            TAILQ_INSERT_TAIL(loaded, event, entry);
+            position->load_from = number + 1;
+            position->unloaded--;
+            wanted--;
+        }
+    }
+    enum status st = index_cursor_end(&cursor);
+    /* A counted event is missing only if the term has ended, and another leader has removed it. */
+    if (!st && wanted)
+        st = has_memory ? ST_GONE : ST_NO_MEMORY;
+    return st;
+}
+
+enum status scan_queue(struct index *index, const char *target, struct scan_position *position,
+                       size_t room, struct window_events *loaded)
+{
+    enum status counted = count(index, target, position);
+    enum status st = load(index, target, position, room, loaded);
+    return st ? st : counted;
+}
+
+enum status scan_heads(struct index *index, struct buf *heads)
+{
+    struct index_cursor cursor;
+    struct buf end = BUF_INIT;
+    index_cursor_begin(&cursor, index, INDEX_NOTIFICATION, strlen(INDEX_NOTIFICATION), NULL);
+    for (bool found = index_cursor_next(&cursor); found && buf_ok(&end);) {
+        struct scan_head head = {0};
+        struct notification_entry entry;
+        uint64_t number;
+        if (!index_notification_parse(cursor.key, cursor.key_len, head.target, &number)) {
+            found = index_cursor_next(&cursor);
+            continue;
+        }
+        if (notification_entry_decode(&entry, cursor.value))
+            head.time_ms = entry.time_ms;
+        buf_add(heads, &head, sizeof head);
+        buf_clear(&end);
+        index_notification_name(&end, head.target, UINT64_MAX);
+        found = index_cursor_next(&cursor) && index_cursor_seek(&cursor, &end);
+    }
+    bool has_memory = buf_ok(&end) && buf_ok(heads);
+    buf_free(&end);
+    enum status st = index_cursor_end(&cursor);
+    return st || has_memory ? st : ST_NO_MEMORY;
+}

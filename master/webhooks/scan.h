@@ -1,0 +1,35 @@
+/* Reads the notification queues of the index. These functions block, so they run on the thread
+ * pool. */
+#ifndef LARDER_MASTER_WEBHOOKS_SCAN_H
+#define LARDER_MASTER_WEBHOOKS_SCAN_H
+
+#include "common/base/status.h"
+#include "common/format/webhook_targets.h"
+#include "master/webhooks/window.h"
+
+struct index;
+
+/* How far one queue has been read. Its events are counted ahead of being loaded, so that the
+ * backlog is known however long it is. A zeroed struct is the start of the queue. */
+struct scan_position {
+    uint64_t count_from, load_from; /* the lowest numbers that have not been counted and loaded */
+    uint64_t unloaded;              /* the events between those two */
+    /* The index_notifications_stamp() at which counting reached the end of the queue. */
+    uint64_t stamp;
+};
+
+/* Counts some more events, and appends at most `room` to `loaded`. After an error, the position is
+ * still consistent with what was loaded. */
+enum status scan_queue(struct index *index, const char *target, struct scan_position *position,
+                       size_t room, struct window_events *loaded) MUST_CHECK;
+
+/* A queue that is not empty. */
+struct scan_head {
+    char target[WEBHOOK_NAME_MAX + 1];
+    uint64_t time_ms; /* the time of its oldest event, or 0 if that is corrupt */
+};
+
+/* Appends a struct scan_head for each queue that is not empty. */
+enum status scan_heads(struct index *index, struct buf *heads) MUST_CHECK;
+
+#endif

@@ -1,0 +1,20 @@
+/* The background job that delivers notifications. It runs on every master, but only the leader's
+ * sends anything. */
+#ifndef LARDER_MASTER_WEBHOOKS_SENDER_H
+#define LARDER_MASTER_WEBHOOKS_SENDER_H
+
+#include <stdbool.h>
+
+#include "common/base/attr.h"
+
+struct sender;
+struct worker;
+
+/* Returns NULL if memory runs out. The other functions are those of a background job in
+ * master/server.c. */
+struct sender *webhook_sender_new(struct worker *worker) MUST_CHECK;
+void webhook_sender_stop(void *arg);
+bool webhook_sender_idle(const void *arg) MUST_CHECK;
+void webhook_sender_free(void *arg);
+
+#endif
