@@ -1,0 +1,145 @@
+/* The order in which a webhook's events are sent, their retries, and when one is given up. */
+#include <stdlib.h>
+
+#include "master/webhooks/window.h"
+#include "tests/unit/suite.h"
+
+enum { MINUTE = 60000, KEYS = 24, REFUSED_KEY = 0 };
+
+static struct window window;
+static uint64_t now, added;
+
+static void begin(void)
+{
+    window_init(&window);
+    now = added = 0;
+}
+
+static void end(void)
+{
+    while (window.count)
+        window_remove(&window, TAILQ_FIRST(&window.events));
+    ck_assert_uint_eq(window.sending, 0);
+    ck_assert_uint_eq(window.failing, 0);
+}
+
+static void add(uint64_t key)
+{
+    struct window_event *event = calloc(1, sizeof *event);
+    event->number = ++added;
+    event->key_hash = key;
+    window_add(&window, event);
+}
+
+/* Sends all that is due to a target that refuses one key, or all. Returns the number of drops. */
+static unsigned send_due(bool is_down)
+{
+    unsigned dropped = 0;
+    for (struct window_event *event; (event = window_take(&window, NULL, now));) {
+        if (!is_down && event->key_hash != REFUSED_KEY) {
+            window_accepted(&window, event);
+        } else if (!window_failed(&window, event, now)) {
+            window_remove(&window, event);
+            dropped++;
+        }
+    }
+    return dropped;
+}
+
+START_TEST(retries_back_off_from_a_second_to_a_minute)
+{
+    static const unsigned seconds[] = {1, 2, 4, 8, 16, 32, 60, 60};
+    add(1);
+    for (size_t i = 0; i < sizeof seconds / sizeof *seconds; i++) {
+        struct window_event *event = window_take(&window, NULL, now);
+        ck_assert_ptr_nonnull(event);
+        ck_assert(window_failed(&window, event, now));
+        now += 1000ULL * seconds[i];
+        ck_assert_ptr_null(window_take(&window, NULL, now - 1));
+    }
+    window_retry_now(&window);
+    ck_assert_ptr_nonnull(window_take(&window, NULL, now - 1));
+}
+END_TEST
+
+START_TEST(a_refused_key_is_dropped_after_an_hour_and_delays_no_other)
+{
+    unsigned dropped = 0;
+    for (int i = 0; i < 5; i++)
+        add(REFUSED_KEY);
+    for (; !dropped; now += 1000) {
+        ck_assert_uint_eq(window.count, 5);
+        ck_assert_uint_le(now, WINDOW_REFUSED_MS + 2 * MINUTE);
+        add(1);
+        dropped = send_due(false);
+    }
+    ck_assert_uint_ge(now, WINDOW_REFUSED_MS);
+    ck_assert_uint_eq(dropped, 5);
+}
+END_TEST
+
+START_TEST(an_outage_drops_nothing_even_between_two_successes)
+{
+    add(REFUSED_KEY);
+    add(1);
+    ck_assert_uint_eq(send_due(false), 0);
+    add(2);
+    for (; now < 24ULL * WINDOW_REFUSED_MS; now += MINUTE)
+        ck_assert_uint_eq(send_due(true), 0);
+    for (int i = 0; i < 3; i++, now += MINUTE)
+        ck_assert_uint_eq(send_due(false), 0);
+    ck_assert_uint_eq(window.count, 1);
+}
+END_TEST
+
+/* POSTs end in random order, some fail, and a limit sometimes drops any event. */
+START_TEST(each_key_is_sent_in_order_and_one_event_at_a_time)
+{
+    struct window_event *sending[KEYS] = {0};
+    uint64_t last[KEYS] = {0}, dropped = 0;
+    size_t most = 0;
+    unsigned seed = 1;
+    for (int step = 0; step < 100000 || window.count; step++, now += 10) {
+        size_t key = (size_t)rand_r(&seed) % KEYS;
+        struct window_event *event = sending[key];
+        sending[key] = NULL;
+        if (event && rand_r(&seed) % 50 == 0) {
+            ck_assert(window_failed(&window, event, now));
+        } else if (event) {
+            last[key] = event->number;
+            window_accepted(&window, event);
+        }
+        if (step < 100000 && window.count < 200)
+            add((uint64_t)rand_r(&seed) % KEYS);
+        event = TAILQ_FIRST(&window.events);
+        for (int skip = step % 50 ? 200 : rand_r(&seed) % 200; event && skip; skip--)
+            event = TAILQ_NEXT(event, entry);
+        if (event && !event->is_sending) {
+            window_remove(&window, event);
+            dropped++;
+        }
+        for (event = NULL; (event = window_take(&window, event, now));) {
+            ck_assert_ptr_null(sending[event->key_hash]);
+            ck_assert_uint_gt(event->number, last[event->key_hash]);
+            sending[event->key_hash] = event;
+        }
+        most = window.sending > most ? window.sending : most;
+    }
+    ck_assert_uint_eq(most, WINDOW_SENDING);
+    ck_assert_uint_gt(dropped, 0);
+    ck_assert_uint_eq(window.accepted + dropped, added);
+}
+END_TEST
+
+int main(void)
+{
+    Suite *suite = suite_create("webhook window");
+    TCase *tcase = suite_case(
+        suite, "window",
+        (const TTest *const[]){retries_back_off_from_a_second_to_a_minute,
+                               a_refused_key_is_dropped_after_an_hour_and_delays_no_other,
+                               an_outage_drops_nothing_even_between_two_successes,
+                               each_key_is_sent_in_order_and_one_event_at_a_time, NULL});
+    tcase_add_checked_fixture(tcase, begin, end);
+    return suite_run(suite);
+}
