@@ -41,7 +41,7 @@ static void add_to_sum(struct webhook_reports *sum, const struct json *target)
     report->backlog += number_of(target, "backlog");
     report->delivered += number_of(target, "delivered");
     report->dropped += number_of(target, "dropped");
-    report->oldest_ms = oldest_ms > report->oldest_ms ? oldest_ms : report->oldest_ms;
+    report->oldest_age_ms = oldest_ms > report->oldest_age_ms ? oldest_ms : report->oldest_age_ms;
     if (*error)
         (void)snprintf(report->error, sizeof report->error, "%s", error);
 }
@@ -98,7 +98,7 @@ void webhook_status_json(struct master *master, const struct shard_responses *al
         json_put_bool(out, "configured", report->is_configured);
         if (report->is_sender)
             json_put_uint(out, "backlog", report->backlog);
-        json_put_uint(out, "oldest_seconds", report->oldest_ms / 1000);
+        json_put_uint(out, "oldest_seconds", report->oldest_age_ms / 1000);
         json_put_uint(out, "delivered", report->delivered);
         json_put_uint(out, "dropped", report->dropped);
         if (*report->error)
@@ -132,7 +132,7 @@ void webhook_status_metrics(struct master *master, struct buf *out)
                  metrics[figure].type);
         for (size_t i = 0; i < reports.count; i++) {
             const struct webhook_report *report = &reports.list[i];
-            const uint64_t values[FIGURES] = {report->backlog, report->oldest_ms / 1000,
+            const uint64_t values[FIGURES] = {report->backlog, report->oldest_age_ms / 1000,
                                               *report->error != '\0', report->delivered,
                                               report->dropped};
             buf_addf(out, "%s{target=\"%s", name, report->name);

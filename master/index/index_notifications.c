@@ -37,8 +37,8 @@ static void add_op(struct index_change *change, const char *target, uint64_t num
     buf_free(&name);
 }
 
-void index_change_notification(struct index_change *change, const char *target,
-                               const struct buf *value)
+void index_change_add_notification(struct index_change *change, const char *target,
+                                   const struct buf *value)
 {
     add_op(change, target, 0, buf_text(value), value->len);
     change->ops.failed |= !buf_ok(value);
@@ -46,7 +46,8 @@ void index_change_notification(struct index_change *change, const char *target,
         change->refusal = ST_INTERNAL;
 }
 
-void index_change_notified(struct index_change *change, const char *target, uint64_t number)
+void index_change_remove_notification(struct index_change *change, const char *target,
+                                      uint64_t number)
 {
     add_op(change, target, number, NULL, 0);
 }

@@ -25,10 +25,11 @@ struct index_change;
 enum { INDEX_NOTIFICATIONS_PER_CHANGE = 1024 };
 
 /* Adds an entry to the end of a target's queue. */
-void index_change_notification(struct index_change *change, const char *target,
-                               const struct buf *value);
+void index_change_add_notification(struct index_change *change, const char *target,
+                                   const struct buf *value);
 /* Removes an entry. */
-void index_change_notified(struct index_change *change, const char *target, uint64_t number);
+void index_change_remove_notification(struct index_change *change, const char *target,
+                                      uint64_t number);
 
 /* Appends the name of an entry. */
 void index_notification_name(struct buf *out, const char *target, uint64_t number);

@@ -14,7 +14,9 @@ enum { LATE_MS = 5 * 60 * 1000 };
 static void check_target(const struct webhook_report *report, const struct shard_view *view,
                          struct health *health)
 {
-    bool waits = report->backlog || report->oldest_ms;
+    /* An error without a backlog means that the events cannot be read from the index. */
+    bool is_unreadable = *report->error && !report->backlog;
+    bool waits = report->backlog || report->oldest_age_ms || is_unreadable;
     const char *cause = report->is_configured ? report->error : "it is not in the --webhooks file";
     const char *colon = *cause ? ": " : "";
     const struct health_label holds = {PROBLEM_EVENTS_HOLD_SHARD, report->name, cause};
@@ -23,10 +25,14 @@ static void check_target(const struct webhook_report *report, const struct shard
                            TARGET_ADVICE ". To drop the events, run 'larder remove-shard --force'",
                            "shard %u cannot leave until the webhook target '%s' has its events: %s",
                            view->name, report->name, cause);
-    else if (report->oldest_ms >= LATE_MS)
+    else if (report->oldest_age_ms >= LATE_MS)
         health_add(health, HEALTH_WARNING, TARGET_ADVICE,
                    "events have waited for the webhook target '%s' for %u minutes%s%s",
-                   report->name, (unsigned)(report->oldest_ms / 60000), colon, cause);
+                   report->name, (unsigned)(report->oldest_age_ms / 60000), colon, cause);
+    else if (is_unreadable)
+        health_add(health, HEALTH_WARNING, "Find the cause in the master's log",
+                   "the events for the webhook target '%s' cannot be sent: %s", report->name,
+                   report->error);
     else if (waits && !report->is_configured)
         health_add(health, HEALTH_WARNING,
                    "Add the target to the file on every master, or remove the bucket's rule",

@@ -9,7 +9,13 @@
 #include "master/s3/s3.h"
 #include "master/webhooks/webhooks.h"
 
-#define NO_RULES "<NotificationConfiguration></NotificationConfiguration>"
+#define ROOT "<NotificationConfiguration>"
+
+/* `text` is well-formed, or empty. */
+static bool has_no_rules(const char *text)
+{
+    return !*text || (!strncmp(text, ROOT, strlen(ROOT)) && strchr(text + 1, '<')[1] == '/');
+}
 
 /* A rule may keep a target that has since been removed, so that the other rules can be edited. */
 static bool is_known(const struct s3 *s3, const char *target)
@@ -56,7 +62,7 @@ static bool check_rules(struct s3 *s3, const char *text)
 static void document_read(struct s3 *s3, const char *text)
 {
     const struct settings_change change = {.text[SETTING_NOTIFICATION] =
-                                               strcmp(text, NO_RULES) ? text : ""};
+                                               has_no_rules(text) ? "" : text};
     if (s3_allows_fully(s3)) {
         if (!*change.text[SETTING_NOTIFICATION] || check_rules(s3, text))
             s3_change_settings(s3, &change, 200);

@@ -6,8 +6,8 @@
  * - For ?remove, decide_removal() starts to move the shard's keys away.
  *
  * members_advance() ends a move when all keys have arrived, and a leaving shard has delivered its
- * notifications. A new move starts only when all shards
- * have the current list, so that no shard skips a version.
+ * notifications. A new move starts only when all shards have the current list, so that no shard
+ * skips a version.
  */
 #include "master/shards/shard_requests.h"
 

@@ -40,7 +40,7 @@ enum status webhooks_enqueue(const struct master *master, struct index_change *c
         struct buf value = BUF_INIT;
         entry.rule = rules[i]->id;
         notification_entry_encode(&value, &entry);
-        index_change_notification(change, rules[i]->target, &value);
+        index_change_add_notification(change, rules[i]->target, &value);
         buf_free(&value);
     }
     return ST_OK;

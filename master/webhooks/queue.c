@@ -263,7 +263,8 @@ static void begin_removal(struct queue *queue, size_t batch)
         return;
     index_change_begin(&queue->change, queue->worker->loop, removed, queue);
     for (; queue->removing < queue->finished_count; queue->removing++)
-        index_change_notified(&queue->change, queue->name, queue->finished[queue->removing]);
+        index_change_remove_notification(&queue->change, queue->name,
+                                         queue->finished[queue->removing]);
     queue->change.lazy = queue->change.uses_reserve = true;
     queue->change.term = queue->term;
     index_commit(queue->worker->master->index, &queue->change);
@@ -380,7 +381,7 @@ void queue_report(const struct queue *queue, struct webhook_report *report)
         return;
     report->backlog = queue->position.unloaded + queue->window.count;
     if (oldest && now > oldest->time_ms)
-        report->oldest_ms = now - oldest->time_ms;
+        report->oldest_age_ms = now - oldest->time_ms;
     if (queue->window.failing || loop_now_ms() < queue->index_retry_ms)
         memcpy(report->error, queue->error, sizeof report->error);
 }

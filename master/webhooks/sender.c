@@ -11,6 +11,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/log.h"
 #include "common/base/pool.h"
 #include "master/context.h"
 #include "master/index/clock.h"
@@ -103,8 +104,14 @@ static void surveyed(void *arg)
     const struct buf *heads = &sender->survey.heads;
     struct scan_head head;
     sender->timed.running = false;
-    if (!sender->survey.st && !heads->len)
-        webhooks_note_empty(sender->timed.worker->master->webhooks, sender->survey.stamp);
+    struct webhooks *webhooks = sender->timed.worker->master->webhooks;
+    bool abandons = sender->survey.st == ST_CORRUPT && webhooks_has_given_up(webhooks);
+    if (abandons)
+        log_event(LOG_ERROR, "webhooks",
+                  "event=dropped cause=\"the shard was removed with --force, and its index is too "
+                  "corrupt to count the events\"");
+    if (abandons || (!sender->survey.st && !heads->len))
+        webhooks_note_empty(webhooks, sender->survey.stamp);
     for (struct named_queue *named = sender->queues; named; named = named->next)
         named->oldest_ms = 0;
     for (size_t at = 0; at < heads->len && !sender->timed.stopped; at += sizeof head) {
@@ -142,8 +149,8 @@ static void publish(const struct sender *sender)
         struct webhook_report *report = &reports.list[reports.count];
         queue_report(named->queue, report);
         if (!report->is_sender && named->oldest_ms && now > named->oldest_ms)
-            report->oldest_ms = now - named->oldest_ms;
-        if (report->is_configured || report->backlog || report->oldest_ms || report->dropped)
+            report->oldest_age_ms = now - named->oldest_ms;
+        if (report->is_configured || report->backlog || report->oldest_age_ms || report->dropped)
             reports.count++;
     }
     webhooks_publish(master->webhooks, &reports);

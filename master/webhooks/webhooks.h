@@ -46,9 +46,9 @@ void webhooks_list_names(struct webhooks *webhooks, const char *separator, struc
 struct webhook_report {
     char name[WEBHOOK_NAME_MAX + 1];
     bool is_configured; /* This master has a target of that name. */
-    bool is_sender;     /* This master sends the events. If not, it knows only `oldest_ms`. */
+    bool is_sender;     /* This master sends the events. If not, it knows only `oldest_age_ms`. */
     uint64_t backlog;   /* the events that wait */
-    uint64_t oldest_ms; /* the age of the oldest of them */
+    uint64_t oldest_age_ms;      /* the age of the oldest of them */
     uint64_t delivered, dropped; /* since this master started */
     char error[POST_ERROR];      /* the last error if a failed event waits, and otherwise "" */
 };

@@ -22,7 +22,8 @@ void window_add(struct window *window, struct window_event *event)
 }
 
 /* The key's next event inherits the time for which the key was refused. Otherwise a key that is
- * written often would lose only one event per hour, and soon fill the window. */
+ * written often would lose only one event per hour, and soon fill the window. That event is still
+ * dropped only after a refusal of its own. */
 void window_remove(struct window *window, struct window_event *event)
 {
     if (event->earlier)
@@ -39,9 +40,12 @@ void window_remove(struct window *window, struct window_event *event)
     free(event);
 }
 
-static bool is_due(const struct window_event *event, uint64_t now)
+static bool is_due(const struct window *window, const struct window_event *event, uint64_t now)
 {
-    return !event->is_sending && !event->earlier && now - event->failed_ms >= event->retry_ms;
+    if (event->is_sending || event->earlier)
+        return false;
+    return !event->retry_ms ||
+           (now - event->failed_ms >= event->retry_ms && window->sending < WINDOW_RETRYING);
 }
 
 struct window_event *window_take(struct window *window, struct window_event *after, uint64_t now)
@@ -49,7 +53,7 @@ struct window_event *window_take(struct window *window, struct window_event *aft
     if (window->sending == WINDOW_SENDING)
         return NULL;
     struct window_event *event = after ? TAILQ_NEXT(after, entry) : TAILQ_FIRST(&window->events);
-    while (event && !is_due(event, now))
+    while (event && !is_due(window, event, now))
         event = TAILQ_NEXT(event, entry);
     if (event) {
         event->is_sending = true;
@@ -70,7 +74,8 @@ void window_accepted(struct window *window, struct window_event *event)
  * ends. */
 bool window_failed(struct window *window, struct window_event *event, uint64_t now)
 {
-    if (window->accepted != event->accepted_then)
+    bool is_refused = event->retry_ms && window->accepted != event->accepted_then;
+    if (is_refused)
         event->refused_ms += event->retry_ms;
     window->sending--;
     window->failing += !event->retry_ms;
@@ -80,7 +85,7 @@ bool window_failed(struct window *window, struct window_event *event, uint64_t n
     event->retry_ms = event->retry_ms ? 2 * event->retry_ms : WINDOW_FIRST_RETRY_MS;
     if (event->retry_ms > WINDOW_LAST_RETRY_MS)
         event->retry_ms = WINDOW_LAST_RETRY_MS;
-    return event->refused_ms < WINDOW_REFUSED_MS;
+    return !is_refused || event->refused_ms < WINDOW_REFUSED_MS;
 }
 
 void window_retry_now(struct window *window)

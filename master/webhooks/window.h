@@ -19,7 +19,8 @@
 
 enum {
     WINDOW_EVENTS = 1024,
-    WINDOW_SENDING = 16, /* the POSTs in progress at once */
+    WINDOW_SENDING = 16,  /* the POSTs in progress at once */
+    WINDOW_RETRYING = 12, /* Retries leave the others to new events, even if they all hang. */
     WINDOW_FIRST_RETRY_MS = 1000,
     WINDOW_LAST_RETRY_MS = 60000,
     WINDOW_REFUSED_MS = 3600000 /* how long a target may refuse a key while it accepts others */

@@ -74,7 +74,31 @@ START_TEST(a_refused_key_is_dropped_after_an_hour_and_delays_no_other)
         dropped = send_due(false);
     }
     ck_assert_uint_ge(now, WINDOW_REFUSED_MS);
+    ck_assert_uint_eq(dropped, 1);
+    /* The key's later events need only one refusal each. The second has just had its own, and an
+     * outage counts for none. */
+    for (int i = 0; i < 10; i++, now += MINUTE)
+        dropped += send_due(true);
+    ck_assert_uint_eq(dropped, 2);
+    for (int i = 0; i < 10; i++, now += MINUTE) {
+        add(1);
+        dropped += send_due(false);
+    }
     ck_assert_uint_eq(dropped, 5);
+}
+END_TEST
+
+START_TEST(retries_that_hang_leave_room_for_new_events)
+{
+    for (uint64_t key = 1; key <= 100; key++)
+        add(key);
+    ck_assert_uint_eq(send_due(true), 0);
+    now += MINUTE;
+    while (window_take(&window, NULL, now))
+        continue;
+    add(101);
+    const struct window_event *event = window_take(&window, NULL, now);
+    ck_assert(event && event->number == added);
 }
 END_TEST
 
@@ -138,6 +162,7 @@ int main(void)
         suite, "window",
         (const TTest *const[]){retries_back_off_from_a_second_to_a_minute,
                                a_refused_key_is_dropped_after_an_hour_and_delays_no_other,
+                               retries_that_hang_leave_room_for_new_events,
                                an_outage_drops_nothing_even_between_two_successes,
                                each_key_is_sent_in_order_and_one_event_at_a_time, NULL});
     tcase_add_checked_fixture(tcase, begin, end);
