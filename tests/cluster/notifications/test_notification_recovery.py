@@ -1,0 +1,77 @@
+"""No event is lost when a master is killed or replaced, and a backup carries the queue."""
+import shutil
+import time
+
+from harness import seed
+from masters import MastersTest
+from notifying import NotificationTest, Writers, fails_sometimes
+from receivers import Receiver, rule, targets_file, wait_queue, write_targets
+from s3_stores import S3Masters
+from timing import real_timeouts
+from tool_cases import BackupTest
+
+
+class OneMaster(NotificationTest, BackupTest):
+    def test_kills(self):
+        c = self.notifying_store(status=fails_sometimes())
+        writers = Writers(self, [c.master], seed(1))
+        for _ in range(4):
+            writers.more(80)
+            c.master.kill()
+            c.start_master()
+        writers.check(c.master)
+
+    def test_a_restored_index_sends_its_queue_once_it_is_reconciled(self):
+        c = self.notifying_store(status=503)
+        for name in "abc":
+            self.put(name)
+        path, _ = self.backup(c)
+        self.put("after-the-backup")
+        self.lose_index(c)
+        receiver = Receiver(self)
+        write_targets(self.targets, app=receiver)
+        self.start_restored(c, path)
+        time.sleep(1)  # A sender that was running would post in this time.
+        self.assertEqual(receiver.posts, [])
+        self.repair(c)
+        c.wait_master_ready()
+        self.has(self.b + "/after-the-backup", b"v")
+        self.put("new")
+        self.assertEqual([event.key[len(self.b) + 1:] for event in self.all_events(c.master, receiver)],
+                         ["a", "b", "c", "new"])
+
+
+class SeveralMasters(NotificationTest, MastersTest):
+    cluster_class = S3Masters
+
+    @real_timeouts
+    def test_leaders_are_replaced_with_their_indexes(self):
+        self.receiver = Receiver(self, fails_sometimes())
+        c = self.new_masters(volumes=1, master_options=["--webhooks", targets_file(app=self.receiver)])
+        self.enter(c.writer())
+        self.notify(rule("app"))
+        writers = Writers(self, c.masters, seed(2))
+        for _ in range(2):
+            leader = c.writer()
+            writers.more(100)
+            leader.kill()
+            shutil.rmtree(leader.dir)
+            c.writer()
+            leader.start()
+            c.wait_master_ready()
+        writers.more(20)
+        writers.check(c.writer())
+        for follower in c.followers():
+            wait_queue(follower, "app", oldest_seconds=0, backlog=None)
+        self.wait_same(c)
+
+    def test_masters_whose_targets_differ(self):
+        receiver = Receiver(self)
+        c = self.new_masters(masters=2, volumes=1, master_options=["--webhooks", targets_file(app=receiver)])
+        (follower,), other = c.followers(), targets_file(app=receiver, more=receiver)
+        follower.stop()
+        follower.argv += ["--webhooks", other]
+        follower.start()
+        self.wait_problem(c.writer(), "--webhooks=app,more")
+        write_targets(other, app=receiver)
+        self.wait_problem(c.writer(), "options differ", is_reported=False)

@@ -1,0 +1,88 @@
+"""A bucket's notification rules: what they select, which ones are refused, and who may set them."""
+from access import file_with
+from notifying import NotificationTest
+from receivers import Receiver, document, rule, targets_file
+from s3 import endpoint_of, text, texts
+from s3_stores import ANN, READER, ROOT
+
+
+class Rules(NotificationTest):
+    def stored(self):
+        return texts(self.ok(self.s3.get(self.b, notification="")), "QueueConfiguration/Id")
+
+    def test_filters(self):
+        self.receiver, other = Receiver(self), Receiver(self)
+        c = self.store("--webhooks", targets_file(app=self.receiver, other=other), volumes=1)
+        self.put("before")
+        self.notify(rule("app", "s3:ObjectCreated:Put", name="photos", prefix="in/", suffix=".jpg"),
+                    rule("App", "s3:ObjectCreated:*", name="rest", prefix="in/"),
+                    rule("other", "s3:ObjectRemoved:*", "s3:ObjectCreated:Copy", name="odd", suffix=" &ü"))
+        self.assertEqual(self.stored(), ["photos", "rest", "odd"])
+        for name in ("in/a.jpg", "in/a.JPG", "in", "out/in/a.jpg", "in/b &ü"):
+            self.put(name)
+        for name in ("in/c.jpg", "in/c &ü"):
+            self.ok(self.s3.copy(self.b + "/in", self.b + "/" + name))
+            self.expect(self.s3.delete(self.b + "/" + name), 204)
+        self.expect(c.put(self.b + "-2/in/a.jpg", "v"), 201)
+        self.notify()
+        self.assertEqual(self.stored(), [])
+        self.put("in/after.jpg")
+
+        def selected(*target):
+            return [(event.key[len(self.b) + 1:], event.record["s3"]["configurationId"])
+                    for event in self.all_events(c.master, *target)]
+        self.assertEqual(selected(), [("in/a.jpg", "photos"), ("in/a.JPG", "rest"), ("in/b &ü", "rest"),
+                                      ("in/c.jpg", "rest"), ("in/c &ü", "rest")])
+        self.assertEqual(selected(other, "other"), [("in/c &ü", "odd")] * 2)
+        self.assertEqual(self.receiver.keys(self.b + "-2"), set())
+
+    def test_refusals_and_permissions(self):
+        receiver = Receiver(self)
+        credentials = file_with("%s %s admin\n%s %s read,write\n%s %s read\n" % (*ROOT, *ANN, *READER))
+        c = self.store("--webhooks", targets_file(app=receiver, other=receiver), "--credentials", credentials,
+                       account=ROOT, volumes=1)
+        writer, reader = (endpoint_of(c.master, account=key) for key in (ANN, READER))
+        kept = rule("app", name="kept")
+        for body in (None, b"", document(), b"<NotificationConfiguration/>"):
+            self.ok(writer.put(self.b, body, notification=""))
+            self.refused(reader.put(self.b, body, notification=""), 403, "AccessDenied")
+        # The refusal does not tell whether a target exists.
+        for body in (document(kept), document(rule("unknown"))):
+            self.refused(writer.put(self.b, body, notification=""), 403, "AccessDenied")
+        self.notify(*[kept] * 100)
+        self.notify(kept)
+        self.ok(writer.put(self.b, document(kept), notification=""))
+        for body in (b"", document(), document(rule("other"))):
+            self.refused(writer.put(self.b, body, notification=""), 403, "AccessDenied")
+
+        for rules, status, code, advice in (
+                (rule("unknown"), 400, "InvalidArgument", "app, other"),
+                (kept.replace("arn:minio:sqs::app:webhook", receiver.url), 400, "InvalidArgument", "arn:"),
+                (kept.replace(":webhook", ":kafka"), 501, "NotImplemented", "only to webhooks"),
+                (rule("app", "s3:ObjectAccessed:*"), 501, "NotImplemented", "--event put,delete"),
+                (rule("app", infix="a"), 400, "InvalidArgument", "'prefix'"),
+                (rule("app", name="x" * 256), 400, "InvalidArgument", "255"),
+                (kept * 101, 400, "MalformedXML", "100"),
+                ("<QueueConfiguration/>", 400, "MalformedXML", "<Queue>"),
+                ("<unclosed>", 400, "MalformedXML", ""),
+                *(("<%sConfiguration/>" % kind, 501, "NotImplemented", "only to webhooks")
+                  for kind in ("Topic", "CloudFunction", "EventBridge"))):
+            response = self.s3.put(self.b, document(rules), notification="")
+            self.refused(response, status, code)
+            self.assertIn(advice, text(response, "Message"))
+        self.refused(self.s3.put("/no-bucket", document(kept), notification=""), 404, "NoSuchBucket")
+        self.assertEqual(self.stored(), ["kept"])
+
+        self.ok(self.s3.put(self.b, b"", notification=""))
+        self.assertEqual(self.stored(), [])
+        self.notify(kept)
+        self.expect(self.s3.delete(self.b), 204)
+        self.ok(self.s3.put(self.b))
+        self.assertEqual(self.stored(), [])
+
+    def test_a_store_without_targets(self):
+        c = self.store(volumes=1)
+        response = self.s3.put(self.b, document(rule("app")), notification="")
+        self.refused(response, 400, "InvalidArgument")
+        self.assertIn("--webhooks", text(response, "Message"))
+        self.assertNotIn("webhooks", c.admin("/admin/status"))

@@ -1,0 +1,135 @@
+"""Receivers that misbehave, the limits on a queue, and changes to the file of targets."""
+import re
+
+from harness import SANITIZED, SLOW, fetch, free_port, poll
+from notifying import NotificationTest
+from receivers import ENDLESS, HANG, Receiver, rule, targets_file, wait_queue, write_targets
+from s3 import MIB
+from shards import ShardsTest
+
+UNSYNCED = ["--sync", "none"]
+
+
+class Targets(NotificationTest, ShardsTest):
+    def test_bad_receivers_delay_nothing_else(self):
+        good, endless, redirecting = Receiver(self), Receiver(self, ENDLESS), Receiver(self, 307)
+        hanging = Receiver(self, lambda event: 200 if event.key in {e.key for e in hanging.posts} else HANG)
+        choosy = Receiver(self, lambda event: 400 if event.key.endswith("/bad") else 204)
+        targets = {"good": good, "endless": endless, "redirecting": redirecting, "hanging": hanging,
+                   "choosy": choosy, "closed": "http://127.0.0.1:%d/" % free_port()}
+        c = self.store("--webhooks", targets_file(**targets), volumes=1)
+        self.notify(*(rule(name, prefix={"endless": "00", "hanging": "0"}.get(name, "")) for name in targets))
+        names = ["bad", "bad", *("%02d" % number for number in range(40))]
+        for name in names:
+            self.put(name)
+        good.wait(len(names))
+        memory = c.master.peak_memory()
+
+        self.assertIn("HTTP 400", wait_queue(c.master, "choosy", backlog=2, delivered=40)["error"])
+        self.assertEqual(len({e.sequencer for e in choosy.posts if e.key.endswith("/bad")}), 1)
+        choosy.status = 200
+        first, second = choosy.wait(2, self.b + "/bad")
+        self.assertLess(first.sequencer, second.sequencer)
+        wait_queue(c.master, "choosy", backlog=0, error=None)
+
+        wait_queue(c.master, "closed", backlog=len(names), error="the connection was refused")
+        wait_queue(c.master, "redirecting", backlog=len(names), delivered=0,
+                   error="it responded with HTTP 307, and larder follows no redirect")
+        self.assertEqual({event.path for event in redirecting.posts}, {"/hook"})
+        metrics = fetch("GET", c.url + "/admin/metrics").body.decode()
+        for line in ('backlog{target="closed"} 42', 'failing{target="closed"} 1',
+                     'failing{target="choosy"} 0'):
+            self.assertIn("\nlarder_webhook_%s\n" % line, metrics)
+
+        # The timeout ends both kinds of POST. The endless response has a status, which counts.
+        wait_queue(c.master, "hanging", backlog=0, delivered=10, dropped=0)
+        self.assertRegex(c.master.log_text(), "target=hanging .*did not respond in 10 seconds")
+        wait_queue(c.master, "endless", backlog=0, delivered=1)
+        if not SANITIZED:
+            self.assertLess(c.master.peak_memory() - memory, 32 * MIB)
+        self.expect(fetch("GET", c.url + "/admin/ready"), 200)
+
+        # The master must stop cleanly with a POST in progress.
+        self.put("0-last")
+        poll("the POST hangs", 20 * SLOW, lambda: hanging.posts[-1].key.endswith("-last"))
+
+    def assert_dropped(self, master, count, cause):
+        wait_queue(master, "app", dropped=count)
+        pattern = r'target=app event=dropped count=(\d+) cause="[^"]*' + cause
+        poll("%d drops are logged" % count, 20 * SLOW,
+             lambda: sum(map(int, re.findall(pattern, master.log_text()))) == count)
+        self.assertIn(b'\nlarder_webhook_dropped_total{target="app"} %d\n' % count,
+                      fetch("GET", master.url + "/admin/metrics").body)
+
+    def test_the_oldest_events_are_dropped_from_a_long_backlog(self):
+        limit, excess = 1100, 150  # The limit is more than the sender holds in memory.
+        c = self.notifying_store("--webhook-backlog", str(limit), *UNSYNCED, volume_options=UNSYNCED)
+        write_targets(self.targets)
+        self.wait_log(c.master, "(?s)webhooks-read.*webhooks-read")
+        keys = ["%s/%04d" % (self.b, number) for number in range(limit + excess)]
+        for key in keys:
+            self.expect(c.put(key, "v"), 201)
+        wait_queue(c.master, "app", backlog=limit, dropped=excess)
+        self.assert_dropped(c.master, excess, "--webhook-backlog")
+        c.master.stop()
+        write_targets(self.targets, app=self.receiver)
+        c.start_master()
+        wait_queue(c.master, "app", backlog=0, delivered=limit, dropped=0)
+        self.assertEqual(self.receiver.keys(), set(keys[excess:]))
+
+    def test_old_events_are_dropped(self):
+        c = self.notifying_store("--webhook-max-age", "1s", status=503)
+        for name in "aabcd":
+            self.put(name)
+        self.assert_dropped(c.master, 5, "--webhook-max-age")
+        c.master.stop()
+        c.master.argv += ["--webhook-max-age", "1h"]
+        self.receiver.status = 200
+        c.start_master()
+        self.assertEqual(self.all_events(c.master), [])
+
+    def test_reloading(self):
+        c, moved = self.notifying_store(status=503), Receiver(self)
+        self.put("waiting")
+        wait_queue(c.master, "app", backlog=1, error="it responded with HTTP 503")
+        write_targets(self.targets, app=moved.url + " token", second=moved)
+        self.assertEqual(moved.wait(1)[0].headers["authorization"], "Bearer token")
+
+        write_targets(self.targets, app=self.receiver, second="app.example")
+        self.wait_problem(c.master, "--webhooks file could not be reloaded")
+        self.wait_log(c.master, "line 2: the URL must begin with http")
+        self.put("after-a-mistake")
+        moved.wait(2)
+
+        write_targets(self.targets, second=moved)
+        self.wait_problem(c.master, "--webhooks file could not be reloaded", is_reported=False)
+        wait_queue(c.master, "second", configured=True)
+        poll("the target is gone", 20 * SLOW, lambda: len(c.admin("/admin/status")["webhooks"]) == 1)
+        self.notify(rule("app"), rule("second", prefix="other"))  # A rule may keep a removed target.
+        self.put("without-a-target")
+        c.master.stop()
+        c.start_master()
+        wait_queue(c.master, "app", configured=False, backlog=1)
+        self.wait_problem(c.master, "events wait for the webhook target 'app'")
+
+        write_targets(self.targets, app=moved)
+        wait_queue(c.master, "app", configured=True)
+        self.assertEqual([event.key[len(self.b) + 1:] for event in self.all_events(c.master, moved)],
+                         ["waiting", "after-a-mistake", "without-a-target"])
+        self.wait_problem(c.master, "events wait for", is_reported=False)
+
+        c.master.stop()
+        write_targets(self.targets, app="")
+        c.master.start(wait=False)
+        self.assertNotEqual(c.master.process.wait(20 * SLOW), 0)
+        c.master.process = None
+        self.assertIn("line 1: the URL is missing", c.master.log_text())
+
+    def test_shards_whose_targets_differ(self):
+        receiver = Receiver(self)
+        c = self.new_store(volumes=1, subvolumes=1, master_options=["--webhooks", targets_file(app=receiver)])
+        other = targets_file()
+        c.join(["--webhooks", other])
+        self.wait_problem(c.master, "shard 1 has the webhook target 'app', but shard 2 does not")
+        write_targets(other, app=receiver)
+        self.wait_problem(c.master, "has the webhook target", is_reported=False)
