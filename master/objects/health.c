@@ -158,7 +158,14 @@ void health_merge_shard(struct health *health, const struct json *problems, unsi
          * shard. */
         if (advice && strstr(advice, "--lost"))
             advice = "Check that the shard can reach these volumes (their --listen and --base)";
-        health_add(health, effect, advice, "shard %u (%s): %s", shard, address, what);
+        /* The other codes would be taken to describe this master. */
+        struct health_label label = {0};
+        if (!strcmp(string_member(problem, "code"), PROBLEM_EVENTS_HOLD_SHARD))
+            label =
+                (struct health_label){PROBLEM_EVENTS_HOLD_SHARD, string_member(problem, "subject"),
+                                      string_member(problem, "cause")};
+        health_add_labeled(health, label, effect, advice, "shard %u (%s): %s", shard, address,
+                           what);
     }
 }
 

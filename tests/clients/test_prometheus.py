@@ -9,6 +9,7 @@ from urllib.parse import urlencode
 
 from certificates import Authority
 from harness import ROOT, SLOW, Server, fetch, free_port, poll
+from receivers import Receiver, targets_file
 from s3 import with_endpoint
 from shards import ShardsTest
 
@@ -51,7 +52,7 @@ class Prometheus(ShardsTest):
              lambda: text in str(c.admin("/api/v1/alerts", self.prometheus)))
 
     def test_dashboard_and_alerts(self):
-        c = self.new_cluster(**with_endpoint())
+        c = self.new_cluster(**with_endpoint("--webhooks", targets_file(hook=Receiver(self))))
 
         def write():
             self.expect(c.put(self.key(), b"value"), 201)

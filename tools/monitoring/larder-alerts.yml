@@ -122,6 +122,21 @@ groups:
           summary: "{{ $labels.instance }} could not reload its credentials or certificates"
           description: "The old ones are still in use. Find the cause in the server's log, and correct the file."
 
+      - alert: LarderEventsLate
+        expr: max by (store, target) (larder_webhook_oldest_seconds) > 300
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Events have waited {{ $value | humanizeDuration }} for the webhook target {{ $labels.target }}"
+          description: "'larder status' shows the last error. Check the receiver, and the target's line in the --webhooks file."
+
+      - alert: LarderEventsDropped
+        expr: sum by (store, target) (increase(larder_webhook_dropped_total[1h])) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "Events for the webhook target {{ $labels.target }} were dropped in the last hour"
+          description: "The master's log says why. List the bucket to find the changes that the receiver has missed."
+
       - alert: LarderRequestsFailing
         expr: |
           sum without (class) (rate(larder_requests_total{class="5xx"}[5m]))

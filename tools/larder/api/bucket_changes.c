@@ -64,8 +64,9 @@ bool bucket_changes_read(struct client *client, const char *bucket, struct bucke
     *values = (struct bucket_values){0};
     for (enum bucket_field field = 0; field < BUCKET_FIELDS; field++) {
         enum fetch_result result = fetch_field(client, bucket, field, values, why);
-        /* A master that is too old for quotas may still have the other settings. */
-        if (result == FETCH_FAILED || (result == FETCH_TOO_OLD && field != BUCKET_QUOTA))
+        /* A master that is too old for these two may still have the other settings. */
+        bool is_recent = field == BUCKET_QUOTA || field == BUCKET_NOTIFY;
+        if (result == FETCH_FAILED || (result == FETCH_TOO_OLD && !is_recent))
             return false;
     }
     buf_clear(why);

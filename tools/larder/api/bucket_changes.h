@@ -1,7 +1,7 @@
 /*
  * Reads and changes the everyday settings of a bucket (bucket_values.h) through S3's documents.
- * Expiry, CORS and public downloads are rules and a statement with fixed IDs. Other rules and
- * statements are neither reported as values nor changed.
+ * Notifications, expiry, CORS and public downloads are rules and a statement with fixed IDs. Other
+ * rules and statements are neither reported as values nor changed.
  *
  * These functions print nothing. On failure, they return false and set `why` in the form that
  * client_why() uses.

@@ -17,6 +17,7 @@ static const struct {
     const char *id; /* The ID of the field's rule or statement, or NULL if it has the document. */
 } places[BUCKET_FIELDS] = {
     [BUCKET_QUOTA] = {"quota", "BucketQuota", NULL},
+    [BUCKET_NOTIFY] = {"notification", "NotificationConfiguration", "larder-notify-"},
     [BUCKET_VERSIONING] = {"versioning", "VersioningConfiguration", NULL},
     [BUCKET_RETENTION] = {"object-lock", "ObjectLockConfiguration", NULL},
     [BUCKET_EXPIRE] = {"lifecycle", "LifecycleConfiguration", "larder-expire"},
@@ -41,6 +42,15 @@ static bool is_own_statement(const struct json *statement)
     return !strcmp(string_member(statement, "Sid"), places[BUCKET_PUBLIC].id);
 }
 
+/* Each notification target has its own rule, whose ID ends with the target's name. */
+static bool is_own_rule(const struct xml *rule, enum bucket_field field)
+{
+    if (field != BUCKET_NOTIFY)
+        return xml_has_text(rule, "ID", places[field].id);
+    const char *id = xml_text(rule, "Id");
+    return id && !strncmp(id, places[field].id, strlen(places[field].id));
+}
+
 static const struct xml *first_rule(const struct bucket_document *document)
 {
     return document->xml ? document->xml->first : NULL;
@@ -57,7 +67,7 @@ static uint64_t number_in(const struct xml *parent, const char *name)
 static const struct xml *own_rule(const struct bucket_document *document, enum bucket_field field)
 {
     const struct xml *rule = first_rule(document);
-    while (rule && !xml_has_text(rule, "ID", places[field].id))
+    while (rule && !is_own_rule(rule, field))
         rule = rule->next;
     return rule;
 }
@@ -98,11 +108,23 @@ static void read_origins(const struct xml *rule, char origins[BUCKET_ORIGINS_SIZ
     }
 }
 
+static void read_targets(const struct bucket_document *document, char targets[BUCKET_TARGETS_SIZE])
+{
+    for (const struct xml *rule = first_rule(document); rule; rule = rule->next) {
+        size_t len = strlen(targets);
+        if (is_own_rule(rule, BUCKET_NOTIFY))
+            (void)snprintf(targets + len, BUCKET_TARGETS_SIZE - len, "%s%s", len ? "," : "",
+                           xml_text(rule, "Id") + strlen(places[BUCKET_NOTIFY].id));
+    }
+}
+
 void bucket_document_read(const struct bucket_document *document, enum bucket_field field,
                           struct bucket_values *values)
 {
     if (field == BUCKET_QUOTA)
         values->quota = number_in(document->xml, "Bytes");
+    else if (field == BUCKET_NOTIFY)
+        read_targets(document, values->targets);
     else if (field == BUCKET_VERSIONING)
         values->versioning = xml_has_text(document->xml, "Status", "Enabled");
     else if (field == BUCKET_RETENTION)
@@ -120,7 +142,7 @@ void bucket_document_read(const struct bucket_document *document, enum bucket_fi
 static bool rule_bears_on(const struct xml *rule, enum bucket_field field)
 {
     const struct xml *expiration = xml_child(rule, "Expiration");
-    if (field == BUCKET_CORS)
+    if (field == BUCKET_CORS || field == BUCKET_NOTIFY)
         return true;
     return xml_has_text(rule, "Status", "Enabled") &&
            (field == BUCKET_EXPIRE ? xml_child(expiration, "Days") || xml_child(expiration, "Date")
@@ -133,9 +155,10 @@ const char *bucket_document_others(const struct bucket_document *document, enum 
         if (!strcmp(string_member(statement_at(document->policy, i), "Effect"), "Deny"))
             return "The Deny statements in the bucket's policy still apply.";
     for (const struct xml *rule = first_rule(document); places[field].id && rule; rule = rule->next)
-        if (!xml_has_text(rule, "ID", places[field].id) && rule_bears_on(rule, field))
-            return field == BUCKET_CORS ? "The bucket's other CORS rules still apply."
-                                        : "The bucket's other lifecycle rules still apply.";
+        if (!is_own_rule(rule, field) && rule_bears_on(rule, field))
+            return field == BUCKET_CORS     ? "The bucket's other CORS rules still apply."
+                   : field == BUCKET_NOTIFY ? "The bucket's other notification rules still apply."
+                                            : "The bucket's other lifecycle rules still apply.";
     return NULL;
 }
 
@@ -214,8 +237,8 @@ static void describe_rule(struct buf *out, const struct xml *rule, enum bucket_f
 /* An S3 client may have edited the field's own rule. */
 static bool is_just_the_value(const struct xml *rule, enum bucket_field field)
 {
-    return xml_has_text(rule, "ID", places[field].id) && selects_all(rule) &&
-           days_of(rule, field) && !versions_kept(rule, field);
+    return is_own_rule(rule, field) && selects_all(rule) && days_of(rule, field) &&
+           !versions_kept(rule, field);
 }
 
 /* The rules for the whole bucket come first, because they matter most. */
@@ -279,15 +302,30 @@ static void add_cors(struct buf *out, const char *origins)
     buf_adds(out, "<AllowedHeader>*</AllowedHeader><ExposeHeader>ETag</ExposeHeader></CORSRule>");
 }
 
-/* The field's own rule comes last, because the first CORS rule that matches is used. */
+static void add_notifications(struct buf *out, const char *targets)
+{
+    for (int len; *targets; targets += len + (targets[len] != 0)) {
+        len = (int)strcspn(targets, ",");
+        buf_addf(out,
+                 "<QueueConfiguration><Id>%s%.*s</Id><Queue>arn:minio:sqs::%.*s:webhook</Queue>"
+                 "<Event>s3:ObjectCreated:*</Event><Event>s3:ObjectRemoved:*</Event>"
+                 "<Event>s3:LifecycleExpiration:*</Event></QueueConfiguration>",
+                 places[BUCKET_NOTIFY].id, len, targets, len, targets);
+    }
+}
+
+/* The field's own rule comes last, because the first CORS or notification rule that matches is
+ * used. */
 static void add_content(struct buf *out, const struct bucket_document *document,
                         enum bucket_field field, const struct bucket_values *values)
 {
     for (const struct xml *rule = first_rule(document); places[field].id && rule; rule = rule->next)
-        if (!xml_has_text(rule, "ID", places[field].id))
+        if (!is_own_rule(rule, field))
             xml_add_element(out, rule);
     if (field == BUCKET_QUOTA && values->quota)
         buf_addf(out, "<Bytes>%" PRIu64 "</Bytes>", values->quota);
+    else if (field == BUCKET_NOTIFY)
+        add_notifications(out, values->targets);
     else if (field == BUCKET_VERSIONING)
         buf_addf(out, "<Status>%s</Status>", values->versioning ? "Enabled" : "Suspended");
     else if (field == BUCKET_RETENTION)
@@ -362,7 +400,8 @@ void bucket_document_write(struct buf *out, const struct bucket_document *docume
     buf_addf(out, "<%s>", places[field].root);
     size_t opened = out->len;
     add_content(out, document, field, values);
-    if (out->len == opened)
+    /* S3 cannot delete the notification rules, but accepts an empty list of them. */
+    if (out->len == opened && field != BUCKET_NOTIFY)
         buf_truncate(out, start);
     else
         buf_addf(out, "</%s>", places[field].root);

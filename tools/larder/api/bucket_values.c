@@ -3,6 +3,7 @@
 
 #include <ctype.h>
 #include <inttypes.h>
+#include <stdio.h>
 #include <string.h>
 
 #include "common/base/buf.h"
@@ -15,14 +16,11 @@ enum { YEARS_MAX = 100, YEAR_DAYS = 365, QUOTED_MAX = 100 };
 
 const char *bucket_field_title(enum bucket_field field)
 {
-    static const char *const titles[BUCKET_FIELDS] = {[BUCKET_QUOTA] = "quota",
-                                                      [BUCKET_VERSIONING] = "versioning",
-                                                      [BUCKET_RETENTION] = "default retention",
-                                                      [BUCKET_EXPIRE] = "expiry",
-                                                      [BUCKET_EXPIRE_OLD] =
-                                                          "expiry of old versions",
-                                                      [BUCKET_CORS] = "CORS origin",
-                                                      [BUCKET_PUBLIC] = "public downloads"};
+    static const char *const titles[BUCKET_FIELDS] = {
+        [BUCKET_QUOTA] = "quota",           [BUCKET_NOTIFY] = "notifications",
+        [BUCKET_VERSIONING] = "versioning", [BUCKET_RETENTION] = "default retention",
+        [BUCKET_EXPIRE] = "expiry",         [BUCKET_EXPIRE_OLD] = "expiry of old versions",
+        [BUCKET_CORS] = "CORS origin",      [BUCKET_PUBLIC] = "public downloads"};
     return titles[field];
 }
 
@@ -145,6 +143,31 @@ static const char *parse_origins(char *text, char origins[BUCKET_ORIGINS_SIZE])
     return problem;
 }
 
+static const char *parse_targets(char *text, char targets[BUCKET_TARGETS_SIZE])
+{
+    char names[WEBHOOK_TARGETS_MAX][WEBHOOK_NAME_MAX + 1], name[WEBHOOK_NAME_MAX + 1];
+    size_t count = 0, len = 0;
+    while (text) {
+        const char *word = text_trim(strsep(&text, ",; \t\r\n"));
+        if (!*word)
+            continue;
+        if (!webhook_name_parse(name, word, strlen(word)) || is_one_of(OFF, name))
+            return "is neither 'off' nor a list of webhook targets. Give their names, as 'larder "
+                   "status' shows them, and no URL or ARN";
+        size_t at = 0;
+        while (at < count && strcmp(names[at], name) != 0)
+            at++;
+        if (at < count)
+            continue;
+        if (count == WEBHOOK_TARGETS_MAX)
+            return "names more than 16 targets";
+        memcpy(names[count++], name, sizeof name);
+        len += (size_t)snprintf(targets + len, BUCKET_TARGETS_SIZE - len, "%s%s", len ? "," : "",
+                                name);
+    }
+    return count ? NULL : "names no webhook target; to turn the setting off, use 'off'";
+}
+
 static const char *parse_field(struct bucket_values *values, enum bucket_field field, char *text)
 {
     bool off = is_one_of(OFF, text);
@@ -153,6 +176,9 @@ static const char *parse_field(struct bucket_values *values, enum bucket_field f
     case BUCKET_QUOTA:
         values->quota = 0;
         return off ? NULL : parse_quota(text, &values->quota);
+    case BUCKET_NOTIFY:
+        values->targets[0] = 0;
+        return off ? NULL : parse_targets(text, values->targets);
     case BUCKET_VERSIONING:
         return parse_switch(text, &values->versioning);
     case BUCKET_RETENTION:
@@ -193,6 +219,7 @@ bool bucket_values_parse(struct bucket_values *values, enum bucket_field field, 
 static bool is_on(const struct bucket_values *values, enum bucket_field field)
 {
     const bool on[BUCKET_FIELDS] = {[BUCKET_QUOTA] = values->quota != 0,
+                                    [BUCKET_NOTIFY] = values->targets[0] != 0,
                                     [BUCKET_VERSIONING] = values->versioning,
                                     [BUCKET_RETENTION] = values->retention != RETENTION_NONE,
                                     [BUCKET_EXPIRE] = values->expire_days != 0,
@@ -224,6 +251,8 @@ void bucket_values_format(struct buf *out, const struct bucket_values *values,
         buf_adds(out, "off");
     } else if (field == BUCKET_QUOTA) {
         add_size(out, values->quota);
+    } else if (field == BUCKET_NOTIFY) {
+        buf_adds(out, values->targets);
     } else if (field == BUCKET_RETENTION) {
         buf_adds(out, values->retention == RETENTION_COMPLIANCE ? "compliance " : "governance ");
         add_period(out, values->retention_days, values->retention_years);
@@ -239,6 +268,8 @@ static const char *effect_of(const struct bucket_values *values, enum bucket_fie
     switch (field) {
     case BUCKET_QUOTA:
         return "Uploads are refused once objects, old versions and open uploads exceed it.";
+    case BUCKET_NOTIFY:
+        return "An event is sent for every object that is created, deleted or expired.";
     case BUCKET_VERSIONING:
         return "Overwritten and deleted objects are kept as old versions.";
     case BUCKET_RETENTION:

@@ -8,13 +8,16 @@
 
 #include "common/base/attr.h"
 #include "common/format/properties.h"
+#include "common/format/webhook_targets.h"
 
 struct buf;
 
 /* Changes are made in this order. The quota comes first, because it needs the most permissions.
- * Expiry comes after versioning, without which it destroys objects. */
+ * Expiry comes after notifications, which report it, and after versioning, without which it
+ * destroys objects. */
 enum bucket_field {
     BUCKET_QUOTA,      /* "10G" */
+    BUCKET_NOTIFY,     /* "thumbs", or several webhook targets with commas between them */
     BUCKET_VERSIONING, /* "on" */
     BUCKET_RETENTION,  /* "30d", which means governance mode, "compliance 30d" or "compliance:7y" */
     BUCKET_EXPIRE,     /* "30" or "30d" */
@@ -24,12 +27,16 @@ enum bucket_field {
     BUCKET_FIELDS
 };
 
-enum { BUCKET_ORIGINS_SIZE = 1024 };
+enum {
+    BUCKET_ORIGINS_SIZE = 1024,
+    BUCKET_TARGETS_SIZE = WEBHOOK_TARGETS_MAX * (WEBHOOK_NAME_MAX + 1)
+};
 
 /* A value of 0, false or "" means that the setting is off. */
 struct bucket_values {
     bool has[BUCKET_FIELDS]; /* The fields that were read, or that are to be changed. */
     uint64_t quota;
+    char targets[BUCKET_TARGETS_SIZE]; /* Separated by commas. */
     bool versioning;
     enum retention_mode retention;
     unsigned retention_days, retention_years; /* At most one of the two is not 0. */

@@ -19,6 +19,7 @@ static const char *const names[BUCKET_SETTINGS][2] = {
     {"ownershipControls", "Ownership controls"},
     {"publicAccessBlock", "Public access block"},
     {"cors", "CORS rules"},
+    {"notification", "Notifications"},
     {"tagging", "Tags"},
     {"quota", "Quota"},
     {"encryption", "Encryption"},
@@ -101,7 +102,8 @@ static bool fetch_one(struct client *client, const char *bucket, struct shown_se
     enum status st = bucket_route_get(client, bucket, setting->name, &root);
     int http = st ? 0 : client_status(client);
     bool unset = bucket_route_is_unset(http, root);
-    bool too_new = bucket_route_is_too_old(http, root) && !strcmp(setting->name, "quota");
+    bool too_new = bucket_route_is_too_old(http, root) &&
+                   (!strcmp(setting->name, "quota") || !strcmp(setting->name, "notification"));
     setting->denied = bucket_route_is_denied(http, root) || too_new;
     if (unset) {
         buf_adds(&setting->text, "not configured\n");

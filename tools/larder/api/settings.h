@@ -12,7 +12,7 @@
 
 struct client;
 
-enum { BUCKET_SETTINGS = 11 };
+enum { BUCKET_SETTINGS = 12 };
 
 struct shown_setting {
     const char *name;    /* The query parameter in S3, such as "cors". */

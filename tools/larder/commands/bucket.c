@@ -22,7 +22,7 @@ static const char *const option_names[BUCKET_FIELDS] = {
     [BUCKET_QUOTA] = "quota",           [BUCKET_VERSIONING] = "versioning",
     [BUCKET_RETENTION] = "retention",   [BUCKET_EXPIRE] = "expire",
     [BUCKET_EXPIRE_OLD] = "expire-old", [BUCKET_CORS] = "cors",
-    [BUCKET_PUBLIC] = "public"};
+    [BUCKET_PUBLIC] = "public",         [BUCKET_NOTIFY] = "notify"};
 
 /* The state of one run. Its output is printed before its error. */
 struct job {
@@ -329,6 +329,7 @@ int bucket_run(int argc, char **argv)
         FIELD_OPTION(BUCKET_PUBLIC, "on|off", "let anyone download objects"),
         FIELD_OPTION(BUCKET_CORS, "ORIGIN", "allow requests from pages of this origin"),
         FIELD_OPTION(BUCKET_QUOTA, "SIZE", "limit the bucket's size, such as 10G"),
+        FIELD_OPTION(BUCKET_NOTIFY, "TARGET,...", "send events to these webhook targets"),
     };
     const struct option_program program = {"larder bucket", "[NAME]", summary, options,
                                            sizeof options / sizeof options[0]};

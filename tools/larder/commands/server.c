@@ -22,6 +22,7 @@
 #include "tools/larder/server/sole_master.h"
 #include "tools/larder/server/state_file.h"
 #include "tools/larder/server/supervisor.h"
+#include "tools/larder/server/webhook_file.h"
 #include "tools/larder/terminal/commands.h"
 #include "tools/larder/terminal/output.h"
 
@@ -127,7 +128,8 @@ static int run_machine(struct machine *machine)
     if (!addresses_check_ports(machine) ||
         (machine->is_new && machine->members->joined && !join_contact_master(machine)) ||
         !directories_initialize(machine) || !security_prepare(machine) ||
-        !provisions_prepare(machine) || !master_client_open(machine) ||
+        !provisions_prepare(machine) || !webhook_file_prepare(machine) ||
+        !master_client_open(machine) ||
         (machine->options->sole_master && !sole_master_begin(machine)))
         return EXIT_FAILED;
     state_file_create(machine);
@@ -330,6 +332,8 @@ int server_run(int argc, char **argv)
          "file with its secret key (default: LARDER_ROOT_PASSWORD has it)"},
         {"buckets", 0, OPTION_LIST, &buckets, 0, 0, NULL, "LIST",
          "buckets to create if missing (default: LARDER_BUCKETS)"},
+        {"webhooks", 0, OPTION_TEXT, &o.webhooks, 0, 0, NULL, "FILE",
+         "targets for event notifications, one NAME URL [TOKEN] per line"},
         {"credentials", 0, OPTION_TEXT, &settings[SETTING_CREDENTIALS], 0, 0, NULL, "FILE",
          "your own credentials file"},
         {"secret", 0, OPTION_TEXT, &settings[SETTING_SECRET], 0, 0, NULL, "FILE",
@@ -378,8 +382,8 @@ int server_run(int argc, char **argv)
               network_check_names(&names) && join_list(&program, "name", &names, &o.name) &&
               join_list(&program, "trusted-proxy", &proxies, &o.trusted_proxies) &&
               join_list(&program, "buckets", &buckets, &o.buckets) && variables_take(o.variables) &&
-              peers_parse(&o.peers, &machines, o.port) && check_secret(&o) &&
-              (!o.sole_master || check_sole_master(argc, argv));
+              webhook_file_choose(&o) && peers_parse(&o.peers, &machines, o.port) &&
+              check_secret(&o) && (!o.sole_master || check_sole_master(argc, argv));
     if (ok && !o.dirs.count && !o.replace.count) {
         output_error("server: give at least one directory, as in 'larder server data'; see "
                      "'larder server --help'");
@@ -393,6 +397,7 @@ int server_run(int argc, char **argv)
     int result = ok ? run(&o) : parsed == OPTIONS_EXIT ? EXIT_OK : EXIT_TROUBLE;
     options_free(&program);
     variables_free(o.variables);
+    buf_free(&o.minio_webhooks);
     free(o.buckets);
     free(o.name);
     free(o.trusted_proxies);

@@ -11,6 +11,7 @@
 
 #include "common/base/buf.h"
 #include "common/base/json.h"
+#include "common/format/problem_codes.h"
 #include "common/format/shard_map.h"
 #include "tools/larder/api/client.h"
 #include "tools/larder/api/wait.h"
@@ -23,10 +24,12 @@ enum { PAUSE_MS = 300, REASON_SIZE = 1024 };
 
 struct removal {
     char *master;
+    bool force;
     struct client *client;
     unsigned name;
     uint64_t final_version;        /* The first version of the shard map without the shard. */
     char last_reason[REASON_SIZE]; /* The reason for waiting that was printed last. */
+    bool is_held; /* When last seen, the shard was waiting only for a webhook target. */
 };
 
 /* --- Finding the shard. On failure, these functions print an error and return false or 0. --- */
@@ -145,19 +148,54 @@ static bool has_ended(const struct removal *removal, const struct json *shards)
     return json_count(shards) > 0;
 }
 
+/* Returns the first problem that says that a webhook target holds up the shard, or NULL. */
+static const struct json *find_stuck_target(const struct json *status)
+{
+    const struct json *problems = json_member(status, "problems");
+    for (size_t i = 0; i < json_count(problems); i++)
+        if (!strcmp(string_member(json_item(problems, i), "code"), PROBLEM_EVENTS_HOLD_SHARD))
+            return json_item(problems, i);
+    return NULL;
+}
+
+/* Says why the shard cannot leave, and with --force tells it to drop the events. That is repeated
+ * at every poll, because a new leader would not know of it. Returns false if it is refused. */
+static bool wait_for_target(struct removal *removal, const struct json *problem)
+{
+    struct buf why = BUF_INIT;
+    if (removal->force && !client_post(removal->client, "/admin/drop-events", NULL) &&
+        client_status(removal->client) / 100 == 4) {
+        client_explain(removal->client, ST_OK, "drop the events", NULL);
+        return false;
+    }
+    buf_addf(&why, "the webhook target '%s' does not accept the events of shard %u: %s. ",
+             string_member(problem, "subject"), removal->name, string_member(problem, "cause"));
+    buf_adds(&why, removal->force
+                       ? "Unless it recovers at once, the shard drops them, and logs their number"
+                       : string_member(problem, "advice"));
+    pause_for(removal, buf_text(&why));
+    buf_free(&why);
+    return true;
+}
+
 static bool wait_for_end(struct removal *removal)
 {
     struct progress *progress = progress_new("moving", "keys", 0);
     struct json *status;
-    bool ended = false;
-    while (!ended && !wait_fetch_json(removal->client, "/admin/status", &status)) {
+    bool ended = false, refused = false;
+    while (!ended && !refused && !wait_fetch_json(removal->client, "/admin/status", &status)) {
         const struct json *move = json_member(status, "move");
         bool waits =
             json_unsigned(move, "awaited") || json_bool(json_member(status, "partial"), false);
         ended = has_ended(removal, json_member(status, "shards"));
-        if (progress && json_unsigned(move, "leaves") == removal->name)
+        bool is_leaving = json_unsigned(move, "leaves") == removal->name;
+        const struct json *stuck = is_leaving ? find_stuck_target(status) : NULL;
+        removal->is_held = stuck != NULL;
+        if (progress && is_leaving)
             progress_set(progress, json_unsigned(move, "passed"), json_unsigned(move, "total"));
-        if (!ended)
+        if (stuck)
+            refused = !wait_for_target(removal, stuck);
+        else if (!ended)
             pause_for(removal, waits ? report_worst_problem(status) : NULL);
         json_free(status);
     }
@@ -182,9 +220,9 @@ static int run(void *arg, char *const *args, int count UNUSED)
             "no client or volume server uses that master's address\n",
             removal->name);
     else if (started)
-        output_error("the shard is still moving its keys, so keep its master running. To wait for "
+        output_error("the shard is still %s, so keep its master running. To wait for "
                      "it again, run 'larder remove-shard %u'",
-                     removal->name);
+                     removal->is_held ? "sending its events" : "moving its keys", removal->name);
     else if (interrupt_seen())
         output_error("interrupted; run the command again to continue");
     free(store.map);
@@ -197,6 +235,8 @@ int remove_shard_run(int argc, char **argv)
     struct removal removal = {0};
     const struct option_spec options[] = {
         {"master", 'm', OPTION_TEXT, &removal.master, 0, 0, NULL, "URL", "any master of the store"},
+        {"force", 0, OPTION_FLAG, &removal.force, 0, 0, NULL, NULL,
+         "drop the shard's events if their webhook target is stuck"},
     };
     const struct option_program program = {
         "larder remove-shard", "[OPTION]... URL|NUMBER",
@@ -206,6 +246,7 @@ int remove_shard_run(int argc, char **argv)
         "clients can keep using the store. The command waits for shards that are down, and "
         "returns\n"
         "when you can stop the shard's master. Interrupting it does not stop the move.\n"
+        "The shard leaves only after its webhook targets have accepted its events.\n"
         "If the store has credentials, that master refuses clients once its keys have moved, so\n"
         "point them at another master first.\n"
         "To add a shard, start 'larder-master --join URL'.\n"

@@ -131,7 +131,7 @@ static const struct choice on_off[] = {{"off", "Off"}, {"on", "On"}, {NULL, NULL
 static const struct setting {
     enum bucket_field field;
     const char *name, *label, *example, *hint;
-} settings[BUCKET_FIELDS] = {
+} settings[] = {
     {BUCKET_VERSIONING, "versioning", "Versioning", NULL,
      "Keeps replaced and deleted objects, so that you can restore them."},
     {BUCKET_QUOTA, "quota", "Quota", "10G",
@@ -264,7 +264,7 @@ void page_bucket(struct page *page, const struct bucket_page *bucket)
          "<section><form id=settings class='card fields' method=post action='/bucket?prefix=$u'>"
          "<input type=hidden name=token value=$t>",
          bucket->folder, page->token);
-    for (size_t i = 0; i < BUCKET_FIELDS; i++)
+    for (size_t i = 0; i < sizeof settings / sizeof *settings; i++)
         add_setting(out, bucket, &settings[i]);
     if (bucket->may.settings)
         html(out, "<p class=buttons><button class='primary busy'>Save changes</button></p>");

@@ -140,6 +140,8 @@ static bool read_edits(struct visit *visit, struct setting_edit edits[BUCKET_FIE
 {
     char was[FIELD_SIZE], was_name[32];
     for (enum bucket_field field = 0; field < BUCKET_FIELDS; field++) {
+        if (field == BUCKET_NOTIFY) /* The form does not have it. */
+            continue;
         const char *name = page_setting_name(field);
         (void)snprintf(was_name, sizeof was_name, "was-%s", name);
         if (!visit_field(visit, name, edits[field].text) || !visit_field(visit, was_name, was))
@@ -165,7 +167,7 @@ static bool parse_edits(const struct setting_edit edits[BUCKET_FIELDS],
 
 void route_change_bucket(struct visit *visit)
 {
-    struct setting_edit edits[BUCKET_FIELDS];
+    struct setting_edit edits[BUCKET_FIELDS] = {0};
     struct bucket_values wanted = {0};
     struct buf report = BUF_INIT, why = BUF_INIT, problem = BUF_INIT;
     char bucket[KEY_BUCKET_MAX + 1];

@@ -61,6 +61,8 @@ struct server_options {
     bool rebalance, setup_only, sole_master, encrypted_disks;
     const char *log_level, *access_log;
     char *access_log_dir;
+    char *webhooks;
+    struct buf minio_webhooks; /* The targets in MinIO's variables, as the lines of a file. */
 };
 
 /* The paths that the programs are given. A path is "" if the store does not use that file. */
@@ -118,6 +120,7 @@ struct machine {
     struct access_keys access_keys;
     struct root_key root_key;
     struct provisions provisions;
+    char webhooks[FILE_PATH_SIZE]; /* The master's file of webhook targets, or "". */
 
     struct http_fetcher *fetcher; /* The client for requests to the master, or NULL. */
 };

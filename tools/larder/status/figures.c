@@ -169,6 +169,7 @@ static const struct {
     {"shards", NULL, NULL},
     {"move", NULL, NULL},
     {"buckets", NULL, NULL},
+    {"webhooks", NULL, NULL},
 };
 
 /* Prints a member of /admin/status, unless it is listed in `formatters`. A JSON object is printed

@@ -13,6 +13,7 @@
 #include "tools/larder/api/report.h"
 #include "tools/larder/api/story.h"
 #include "tools/larder/api/wait.h"
+#include "tools/larder/status/webhook_table.h"
 #include "tools/larder/terminal/output.h"
 
 /* Returns the length of the word or 'quoted command' at `text`, with the spaces before it. */
@@ -214,4 +215,5 @@ void section_tables(const struct json *status)
     print_machines(json_member(json_member(status, "availability"), "machines"));
     print_shards(status);
     print_buckets(json_member(status, "buckets"));
+    webhook_table_print(status);
 }

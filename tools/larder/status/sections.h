@@ -23,7 +23,7 @@ void section_health(const struct json *status, unsigned columns, bool verbose);
 /* Prints the story of an outage, which replaces that summary on a terminal. */
 void section_story(const struct json *status, const struct story *story, unsigned columns);
 
-/* Prints the tables of machines, shards and buckets, if the store has any. */
+/* Prints the tables of machines, shards, buckets and webhook targets, if the store has any. */
 void section_tables(const struct json *status);
 
 #endif

@@ -19,7 +19,8 @@ storage:
   class: "" # The cluster's default.
 
 # A Secret with root-user, root-password and cluster-secret (at least 32 characters).
-# Without one, the chart generates it.
+# Without one, the chart generates it. For event notifications, add the key webhooks to your Secret,
+# and --webhooks=/run/secrets/store/webhooks to extraArgs.
 existingSecret: ""
 
 # Buckets to create if they do not exist.

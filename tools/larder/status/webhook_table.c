@@ -1,0 +1,86 @@
+/* See webhook_table.h. master/admin/webhook_status.h describes the JSON. */
+#include "tools/larder/status/webhook_table.h"
+
+#include "common/base/buf.h"
+#include "common/base/json.h"
+#include "common/format/url.h"
+#include "common/http/http_fetch.h"
+#include "tools/larder/api/client.h"
+#include "tools/larder/api/report.h"
+#include "tools/larder/terminal/output.h"
+
+enum { LEADER_MS = 1000 };
+
+/* Only a leader knows the backlog, the errors and the counts. */
+static bool is_complete(const struct json *targets)
+{
+    return json_member(json_item(targets, 0), "backlog") != NULL;
+}
+
+/* Returns NULL if there is no leader, or if it does not respond in time. */
+static struct json *fetch_leader_status(const struct json *status)
+{
+    const char *leader = string_member(json_member(status, "cluster"), "writer");
+    struct http_fetcher *fetcher = *leader ? http_fetcher_new() : NULL;
+    if (!fetcher)
+        return NULL;
+    struct buf url = BUF_INIT;
+    struct json *json = NULL;
+    url_begin(&url, leader, "/admin/status?part");
+    const struct http_call_spec spec = {.method = "GET",
+                                        .url = buf_text(&url),
+                                        .timeout_ms = LEADER_MS,
+                                        .name_timeout_ms = LEADER_MS};
+    if (buf_ok(&url) && !http_fetch(fetcher, &spec) && http_fetch_status(fetcher) == 200) {
+        size_t len;
+        const char *text = http_fetch_body(fetcher, &len);
+        json = json_parse(text, len, NULL);
+    }
+    buf_free(&url);
+    http_fetcher_free(fetcher);
+    return json;
+}
+
+static void print_count(const struct json *target, const char *name, bool is_known)
+{
+    struct buf text = BUF_INIT;
+    progress_number(&text, json_unsigned(target, name));
+    say(" %10s", is_known ? buf_text(&text) : "?");
+    buf_free(&text);
+}
+
+static void print_target(const struct json *target, bool has_counts)
+{
+    struct buf age = BUF_INIT;
+    uint64_t seconds = json_unsigned(target, "oldest_seconds");
+    if (seconds || json_unsigned(target, "backlog"))
+        progress_duration(&age, seconds * 1000);
+    say("%-33s", string_member(target, "name"));
+    print_count(target, "backlog", has_counts);
+    say(" %10s", age.len ? buf_text(&age) : "-");
+    print_count(target, "delivered", has_counts);
+    print_count(target, "dropped", has_counts);
+    say("\n");
+    if (!report_flag(target, "configured"))
+        say("  It is not in the --webhooks file.\n");
+    if (*string_member(target, "error"))
+        say("  Last error: %s.\n", string_member(target, "error"));
+    buf_free(&age);
+}
+
+void webhook_table_print(const struct json *status)
+{
+    const struct json *targets = json_member(status, "webhooks");
+    if (!json_count(targets))
+        return;
+    struct json *leader = is_complete(targets) ? NULL : fetch_leader_status(status);
+    if (is_complete(json_member(leader, "webhooks")))
+        targets = json_member(leader, "webhooks");
+    say("%-33s %10s %10s %10s %10s\n", "WEBHOOK", "BACKLOG", "OLDEST", "DELIVERED", "DROPPED");
+    for (size_t i = 0; i < json_count(targets); i++)
+        print_target(json_item(targets, i), is_complete(targets));
+    if (!is_complete(targets))
+        say("  Only the leader has the other figures, and it has not reported them.\n");
+    say("\n");
+    json_free(leader);
+}

@@ -1,0 +1,11 @@
+/* Prints the table of webhook targets in `larder status`. */
+#ifndef LARDER_TOOLS_WEBHOOK_TABLE_H
+#define LARDER_TOOLS_WEBHOOK_TABLE_H
+
+struct json;
+
+/* Prints nothing if the store has no target. If `status` is a follower's, this asks the leader, and
+ * waits briefly for its response. */
+void webhook_table_print(const struct json *status);
+
+#endif
