@@ -9,8 +9,8 @@
 #define ADMIN_PATH   "/minio/admin/"
 #define NO_ADMIN_API "larder does not have MinIO's admin API. "
 #define NO_REPLICATION                                                                             \
-    "larder does not replicate buckets to other stores. To keep a copy elsewhere, use rclone as "  \
-    "in larder-offsite(7)"
+    "larder does not replicate buckets to other stores. To keep a copy elsewhere, use "            \
+    "'larder follow'; see larder-offsite(7)"
 
 /* The first entry that has one of its words in the request's path applies. */
 static const struct {

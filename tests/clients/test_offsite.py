@@ -7,6 +7,7 @@ import subprocess
 import time
 
 import procedures
+from following import Follower
 from harness import BIN, ROOT, SLOW, patience, poll
 from s3 import texts
 from store import ODD_NAMES
@@ -31,12 +32,21 @@ class OffsiteTest(ServerTest):
         machine.start("a", env=["LARDER_ROOT_USER=owner", "LARDER_ROOT_PASSWORD=for-this-test"])
         return machine
 
+    def localize(self, text):
+        """Fills in the page's placeholders, and moves its paths into the test's directory."""
+        text = re.sub(r"(?<==)[A-Z_]+\b(?!=)|READER_SECRET", lambda word: self.values[word[0]], text)
+        return re.sub(r"/etc/larder|/run", str(self.home), text).replace("/usr/bin/larder", BIN + "/larder")
+
+    def start_service(self, unit):
+        unit = self.localize(unit)
+        env = {"HOME": str(self.home), "PATH": "/usr/bin:/bin", "LARDER_CONFIG_DIR": "",
+               **dict(re.findall(r"Environment=(\w+)=(.*)", unit))}
+        return Follower(self, re.search(r"ExecStart=(.*)", unit)[1].split(), env, self.home / "offsite")
+
     def follow(self, lines, machine=None):
-        """Runs lines of the page. `larder` uses the machine's store, and the units are not installed."""
-        script = "\n".join(self.job if line == "systemctl start larder-offsite" else line for line in lines
-                           if not re.fullmatch(r"systemctl (en|dis)able --now larder-offsite.timer", line))
+        """Runs lines of the page. `larder` uses the machine's store."""
+        script = self.localize("\n".join(lines))
         self.assertNotIn("systemctl", script)
-        script = re.sub(r"(?<==)[A-Z_]+\b", lambda word: self.values[word[0]], script)
         env = {"HOME": str(self.home), "PATH": BIN + ":/usr/bin:/bin", "LARDER_CONFIG_DIR": "",
                "LARDER_STORE": str(machine.home) if machine else ""}
         done = subprocess.run(["bash", "-ec", script], env=env, stdin=subprocess.DEVNULL, text=True,
@@ -65,21 +75,25 @@ class OffsiteTest(ServerTest):
         self.assertEqual(procedures.headings(PAGE), [SETUP, RESTORE])
         source, offsite, new = self.store(), self.store(), self.store()
         self.home, self.values = offsite.root, {"PASSPHRASE": "for-this-test"}
-        units = dict(re.findall(r"(?s)```ini\n +# (\S+)\n(.*?)```", pathlib.Path(ROOT, PAGE).read_text()))
-        for name, text in units.items():
-            (self.home / name).write_text(text)
-        self.assertNotIn("offsite", self.follow(["cd; systemd-analyze verify ./larder-offsite.*"]))
-        self.job = re.search(r"ExecStart=(.*)", units["larder-offsite.service"])[1]
+        self.values["MASTER_URLS"] = source.settings["master"]
+        (name, unit), = re.findall(r"(?s)```ini\n +# (\S+)\n(.*?)```", pathlib.Path(ROOT, PAGE).read_text())
+        (self.home / name).write_text(self.localize(unit))
+        self.assertNotIn("offsite", self.follow(["cd; systemd-analyze verify ./larder-offsite.service"]))
         s3 = source.s3()
         for bucket in "/photos", "/files":
             self.expect(s3.request("PUT", bucket), 200)
         for key, body in OBJECTS.items():
             self.expect(s3.request("PUT", key, body, headers_of(key)), 200)
 
-        reader, writer, remotes, _, first_copy = procedures.steps(PAGE, SETUP)
+        reader, writer, remotes, save_key, _, (enable, *check) = procedures.steps(PAGE, SETUP)
         self.create_key(reader, source, "STORE_URL", "READER_SECRET")
         self.create_key(writer, offsite, "OFFSITE_URL", "WRITER_SECRET")
-        self.assertIn(" 0 differences found", self.follow(remotes + first_copy))
+        self.follow(remotes + save_key)
+        self.assertEqual(enable, "systemctl enable --now larder-offsite")
+        service = self.start_service(unit)
+        self.assertIn(" 0 differences found", self.follow(check))
+        service.wait_for_change(
+            lambda: self.expect(s3.request("PUT", GZIPPED, OBJECTS[GZIPPED], headers_of(GZIPPED)), 200))
         copy = self.contents(offsite)
         self.assertEqual(len(copy), len(OBJECTS))
         self.assertNotRegex(repr(copy), "confidential|overwritten")
@@ -88,10 +102,14 @@ class OffsiteTest(ServerTest):
         self.expect(s3.request("DELETE", "/files/deleted"), 204)
         self.expect(s3.request("PUT", "/files/overwritten", b"pay a ransom"), 200)
         self.expect(s3.request("PUT", "/files/README", b"pay a ransom"), 200)
-        self.assertIn(" 0 differences found", self.follow(first_copy))
+        service.wait_for_change(lambda: self.expect(s3.request("PUT", "/files/last", b"x"), 200))
+        self.assertIn(" 0 differences found", self.follow(check))
+        self.assertEqual(service.comparisons(), 1)
 
         stop, restorer, restore = procedures.steps(PAGE, RESTORE)
-        self.create_key(stop + restorer, new, "NEW_URL", "RESTORER_SECRET")
+        self.assertEqual(stop, ["systemctl disable --now larder-offsite"])
+        service.stop()
+        self.create_key(restorer, new, "NEW_URL", "RESTORER_SECRET")
         self.assertIn(" 0 differences found", self.follow(restore))
         self.assertEqual(self.contents(new), OBJECTS)
         for key in OBJECTS:

@@ -48,6 +48,7 @@ static const struct command commands[] = {
     {"repair", "add replicas to under-replicated objects", repair_run},
     {"scrub", "read every replica, and replace missing and corrupt ones", scrub_run},
     {"watch", "print changes to keys as they happen", watch_run},
+    {"follow", "keep a copy of the objects at another site, with rclone", follow_run},
     {"backup", "save the index of a running master to a file", backup_run},
     {"restore", "restore the index from a backup", restore_run},
     {"rebuild", "create a new index from the files on the volumes", rebuild_run},

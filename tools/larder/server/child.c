@@ -76,7 +76,7 @@ static bool split_arguments(const struct child *child, char *argv[ARGUMENTS_MAX 
  * If the parent dies, the child gets SIGKILL, which frees its port and its locks at once for the
  * next start. That loses no acknowledged write.
  */
-static void execute(char **argv, int output, bool hides_output, pid_t parent)
+static void execute(char **argv, const struct child *child, int output, pid_t parent)
 {
     static const char failure[] = "the program could not be executed\n";
     sigset_t none;
@@ -84,8 +84,11 @@ static void execute(char **argv, int output, bool hides_output, pid_t parent)
     (void)unsetenv("NOTIFY_SOCKET"); /* Only the parent reports to the service manager. */
     (void)umask(umask(0) | S_IRWXO); /* Other users must not read the index. */
     int null = open("/dev/null", O_RDWR | O_CLOEXEC);
+    int results = child->hides_output ? null : output;
+    if (child->results)
+        results = child->results;
     if (setsid() >= 0 && !prctl(PR_SET_PDEATHSIG, SIGKILL) && getppid() == parent && null >= 0 &&
-        dup2(null, STDIN_FILENO) >= 0 && dup2(hides_output ? null : output, STDOUT_FILENO) >= 0 &&
+        dup2(null, STDIN_FILENO) >= 0 && dup2(results, STDOUT_FILENO) >= 0 &&
         dup2(output, STDERR_FILENO) >= 0 && !sigprocmask(SIG_SETMASK, &none, NULL))
         (void)execvp(argv[0], argv);
     (void)!write(output, failure, sizeof failure - 1);
@@ -113,7 +116,7 @@ bool child_start(struct child *child)
     }
     pid_t parent = getpid(), pid = fcntl(ends[0], F_SETFL, O_NONBLOCK) ? -1 : fork();
     if (pid == 0)
-        execute(argv, ends[1], child->hides_output, parent);
+        execute(argv, child, ends[1], parent);
     if (pid < 0) {
         output_error("cannot start %s: %s", argv[0], strerror(errno));
         (void)close(ends[0]);

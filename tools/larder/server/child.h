@@ -1,6 +1,6 @@
 /*
- * A child process of `larder server`. Its standard output and standard error go to a pipe, and are
- * copied line by line to the parent's standard error, after a label.
+ * A child process of `larder server` or `larder follow`. Its standard output and standard error go
+ * to a pipe, and are copied line by line to the parent's standard error, after a label.
  */
 #ifndef LARDER_TOOLS_CHILD_H
 #define LARDER_TOOLS_CHILD_H
@@ -20,6 +20,7 @@ struct child {
     const char *label;    /* Names the child in the log. The caller owns the string. */
     struct buf arguments; /* The program and its arguments, each followed by a NUL. */
     bool hides_output;    /* Standard output is discarded, and only standard error is copied. */
+    int results;          /* Unless it is 0, this descriptor receives standard output instead. */
     const char *noise;    /* Lines that contain this text are not copied. It may be NULL. */
     pid_t pid;            /* 0 unless the child is running. */
     int output;           /* The pipe, which is valid only while the child is running. */

@@ -38,6 +38,7 @@ int remove_shard_run(int argc, char **argv);
 int repair_run(int argc, char **argv);
 int scrub_run(int argc, char **argv);
 int watch_run(int argc, char **argv);
+int follow_run(int argc, char **argv);
 int backup_run(int argc, char **argv);
 int restore_run(int argc, char **argv);
 int rebuild_run(int argc, char **argv);

@@ -1,0 +1,250 @@
+"""`larder follow` keeps a second store equal to the first, with the real rclone."""
+import os
+import pathlib
+import time
+
+from following import Follower
+from harness import BIN, free_port, quote
+from masters import have_etcd
+from s3 import S3Test, endpoint_of, text, with_endpoint
+from shards import Groups, ShardsTest
+from store import ODD_NAMES
+from timing import real_timeouts
+
+SAME_TIME = {"x-amz-meta-mtime": "1700000000"}
+# rclone spells each of these differently, and some like another of them.
+ENCODED_NAMES = ["line\nbreak", "line\u240abreak", "return\r", "a\uff0fb", "tab\there"]
+
+
+class FollowTest(S3Test, ShardsTest):
+    def start_stores(self, *master_options):
+        self.source = self.new_store(**with_endpoint(*master_options, volumes=1))
+        self.target = self.new_cluster(**with_endpoint(volumes=1))
+        self.home = pathlib.Path(self.target.dir)
+        self.s3 = endpoint_of(self.source.master)
+        self.ok(self.s3.put("/photos"))
+
+    def follow(self, *args, masters=None, **variables):
+        env = {"HOME": str(self.home), "PATH": os.environ["PATH"], "LARDER_CONFIG_DIR": "",
+               "LARDER_MASTER": masters or self.source.url, **variables,
+               **{name: value for name, value in os.environ.items() if name.endswith("SAN_OPTIONS")}}
+        for name, store in ("STORE", self.source), ("COPY", self.target):
+            url = "http://" + endpoint_of(store.master).host
+            remote = {"TYPE": "s3", "PROVIDER": "Other", "ENDPOINT": url}
+            env.update({f"RCLONE_CONFIG_{name}_{option}": value for option, value in remote.items()})
+        stamp = self.home / "stamp"
+        stamp.unlink(missing_ok=True)
+        return Follower(self, [BIN + "/larder", "follow", "--stamp", stamp, *args], env, stamp)
+
+    def contents(self, store, prefix="/"):
+        """An object that is deleted meanwhile has the text of an error."""
+        return {key[len(prefix):]: store.get(key).body for key in store.list(prefix)["keys"]}
+
+    def put(self, name, value=None, fields=None):
+        self.ok(self.s3.put("/photos/" + name, value or os.urandom(8), fields))
+
+    def churn(self, round_number):
+        """Writes, overwrites and deletes objects that all have the same size and time."""
+        for number in range(round_number, round_number + 6):
+            self.put(f"churn/{number}", fields=SAME_TIME)
+        self.expect(self.s3.delete(f"/photos/churn/{round_number}"), 204)
+
+    def catch_up(self, follower):
+        follower.wait_for_change(lambda: self.put("churn/last"))
+
+    def expect_equal(self, follower):
+        self.catch_up(follower)
+        self.assertEqual(self.contents(self.target), self.contents(self.source), follower.log())
+
+    def test_the_copy_catches_up_after_kills_and_a_rebuild(self):
+        self.start_stores()
+        self.churn(0)
+        follower = self.follow("store:", "copy:")
+        follower.wait_for_stamp(1)
+        self.churn(1)
+        self.expect_equal(follower)
+        self.assertEqual(follower.comparisons(), 1)
+
+        self.churn(2)
+        follower.kill()
+        self.churn(3)
+        follower = self.follow("store:", "copy:")
+        follower.wait_for_stamp(1)
+        self.assertEqual(self.contents(self.target), self.contents(self.source))
+
+        self.churn(4)
+        self.source.master.kill()
+        self.source.start_master()
+        self.churn(5)
+        self.expect_equal(follower)
+
+        self.churn(6)
+        self.source.lose_index(self.source.master)
+        rebuilt = self.source.larder("rebuild", "--db", self.source.path("index"), "--replicas", "1",
+                                     "--subvolumes", "2", "--volumes", *self.source.names(), master=False)
+        self.assertEqual(rebuilt.returncode, 0, rebuilt.stderr)
+        self.source.start_master()
+        self.churn(7)
+        self.expect_equal(follower)
+
+        # A new, empty store takes the place of the old one.
+        before = self.contents(self.target)
+        self.source.lose_index(self.source.master)
+        self.source.master = self.source.new_master(volumes=[self.source.new_volume().address])
+        self.source.start_master()
+        self.assertEqual(follower.exit_status(), 2, follower.log())
+        for path in "", "photos":
+            follower = self.follow("store:" + path, "copy:" + path)
+            self.assertEqual(follower.exit_status(), 2, follower.log())
+            self.assertIn("--allow-empty", follower.log())
+        self.assertEqual(self.contents(self.target), before)
+        follower = self.follow("--allow-empty", "store:photos", "copy:photos")
+        follower.wait_for_stamp(1)
+        self.assertEqual(self.contents(self.target), {})
+        follower.stop()
+
+    def test_names_versions_and_a_deleted_bucket(self):
+        self.start_stores()
+        self.ok(self.s3.put("/brief"))
+        self.ok(self.s3.put("/brief/a", b"a"))
+        self.ok(self.s3.put("/photos", b"<VersioningConfiguration><Status>Enabled</Status>"
+                                       b"</VersioningConfiguration>", versioning=""))
+        self.put("undone", b"first")
+        newest = self.ok(self.s3.put("/photos/undone", b"later")).headers["x-amz-version-id"]
+        follower = self.follow("store:", "copy:")
+        follower.wait_for_stamp(1)
+        names = [*ODD_NAMES, " blanks ", "\u00e9", "line", "break", "return", "a/b"]
+        for name in names:
+            self.put(name)
+        self.expect(self.s3.delete("/photos/undone", versionId=newest), 204)
+        self.expect(self.s3.delete("/brief/a"), 204)
+        self.expect(self.s3.delete("/brief"), 204)
+        self.expect_equal(follower)
+
+        # Neither writing nor deleting these may affect a/b.
+        impossible = ["/photos/" + name for name in ("a//b", "/a/b", "a/b/", "a/./b", "x/../a/b")]
+        impossible.append("/outside")
+        for key in impossible:
+            self.expect(self.source.put(key, b"wrong"), 201)
+        self.catch_up(follower)
+        for key in impossible:
+            self.expect(self.source.delete(key), 204)
+        self.expect_equal(follower)
+        self.assertIn("key=/photos/a//b", follower.log())
+        self.assertEqual(follower.comparisons(), 1, follower.log())
+
+        for name in ENCODED_NAMES:
+            self.put(name)
+        self.expect_equal(follower)
+        self.assertIn("key=" + quote("/photos/line\nbreak"), follower.log())
+        for name in ENCODED_NAMES[1:]:
+            self.expect(self.s3.delete("/photos/" + name), 204)
+        self.expect_equal(follower)
+        follower.stop()
+
+    def test_a_folder_and_a_target_that_fails(self):
+        self.start_stores()
+        for name in "churn", "churning", "churn/0":
+            self.put(name)
+        follower = self.follow("store:photos/churn", "copy:backup/here/")
+        follower.wait_for_stamp(1)
+        self.target.master.stop()
+        moment = time.time()
+        self.expect(self.s3.delete("/photos/churn/0"), 204)
+        follower.wait("a comparison fails", lambda: "event=comparison_failed" in follower.log())
+        self.assertIn("key=/photos/churn/0 ", follower.log())
+        self.assertLess(follower.stamped(), moment)
+        self.churn(1)
+        self.target.start_master()
+        self.catch_up(follower)
+        self.assertEqual(self.contents(self.target, "/backup/here/"),
+                         self.contents(self.source, "/photos/churn/"))
+
+        self.target.master.pause()
+        self.put("churn/stuck")
+        children = pathlib.Path("/proc/{0}/task/{0}/children".format(follower.process.pid))
+        rclone = follower.wait("rclone runs", lambda: children.read_text().strip())
+        follower.stop()
+        self.assertFalse(os.path.exists("/proc/" + rclone))
+        self.target.master.resume()
+
+    def test_a_key_that_always_fails_holds_up_no_others(self):
+        self.start_stores()
+        self.put("first")
+        copy = self.home / "files"
+        follower = self.follow("store:photos/", str(copy))
+        follower.wait_for_stamp(1)
+        moment, too_long = time.time(), "x" * 300
+        self.put(too_long)
+        follower.wait("a comparison fails", lambda: "event=comparison_failed" in follower.log())
+        self.put("second")
+        follower.wait("the other key is copied", (copy / "second").exists)
+        self.assertLess(follower.stamped(), moment)
+        follower.stop()
+
+    def test_a_watch_that_falls_behind_and_a_shard_that_joins(self):
+        self.start_stores("--watch-log", "64k")
+        self.churn(0)
+        follower = self.follow("store:", "copy:")
+        follower.wait_for_stamp(1)
+        with follower.paused():
+            self.source.master.stop()
+            self.source.start_master()
+            for _ in range(120):
+                self.put("/".join(["long" * 50] * 4), fields=SAME_TIME)
+            self.churn(1)
+        self.expect_equal(follower)
+        self.assertIn("event=missed", follower.log())
+        self.source.new_shard(options=[]).start()
+        self.churn(2)
+        self.source.wait_settled()
+        self.churn(3)
+        self.expect_equal(follower)
+        follower.stop()
+        self.churn(4)
+        follower = self.follow("store:", "copy:")
+        self.expect_equal(follower)
+        follower.stop()
+
+    @real_timeouts
+    def test_failover(self):
+        if not have_etcd():
+            self.skipTest("etcd is not installed")
+        self.source = self.new_store(Groups, masters=2, etcds=1, volumes=1, start=False,
+                                     master_options=["--session-ttl", "2s"])
+        for master in self.source.masters:
+            master.argv += ["--s3", str(free_port())]
+        self.source.volumes[0].start()
+        self.source.start_master()
+        self.target = self.new_cluster(**with_endpoint(volumes=1))
+        self.home = pathlib.Path(self.target.dir)
+        leader, (survivor,) = self.source.writer(), self.source.followers()
+        self.source.master, self.source.url, self.s3 = survivor, survivor.url, endpoint_of(survivor)
+        self.ok(self.s3.put("/photos"))
+        self.churn(0)
+        follower = self.follow("store:", "copy:", masters=f"{leader.url},{survivor.url}")
+        follower.wait_for_stamp(1)
+        self.churn(1)
+        leader.kill()
+        self.source.put_soon(survivor, "/photos/elected", b"x", seconds=60)
+        self.churn(2)
+        self.expect_equal(follower)
+        follower.stop()
+
+    def test_refusals(self):
+        self.start_stores()
+        for source, target, status, message in [
+                ("s3://photos", "copy:", 2, "must be rclone paths"), ("", "copy:", 2, "must be rclone paths"),
+                (str(self.home), "copy:", 1, "SOURCE must be"), ("typo:", "copy:", 1, "cannot open SOURCE"),
+                ("store:", "typo:", 1, "cannot open TARGET"), ("store:", "store:backup", 1, "overlap")]:
+            follower = self.follow(source, target)
+            self.assertEqual(follower.exit_status(), status, follower.log())
+            self.assertIn(message, follower.log())
+        for message in "cannot run rclone; install", "rclone 1.53 is too old":
+            follower = self.follow("store:", "copy:", PATH=str(self.home))
+            self.assertEqual(follower.exit_status(), 1)
+            self.assertIn(message, follower.log())
+            (self.home / "rclone").write_text("#!/bin/sh\necho rclone v1.53.3-DEV\n")
+            (self.home / "rclone").chmod(0o755)
+        refusal = self.expect(self.s3.put("/photos", b"<ReplicationConfiguration/>", replication=""), 501)
+        self.assertIn("'larder follow'", text(refusal, "Message"))

@@ -1,0 +1,395 @@
+/*
+ * Implements `larder follow`, which keeps a copy of the store's current objects with rclone. One
+ * thread collects the events of a watch. The main thread repeats these steps:
+ *
+ * 1. Take the collected events, and keep the last one of each key.
+ * 2. Delete and copy those keys, in batches.
+ * 3. Compare everything, if the target may lack changes for which there is no event.
+ * 4. If the target has every change that was taken, update the stamp.
+ *
+ * An event only says which key to check, and the bytes always come from the current object. A
+ * comparison is requested only once the watch is open, so no change falls between them. It follows
+ * the events from before a gap, so an outdated deletion cannot undo its work. Nothing is stored.
+ */
+#include <errno.h>
+#include <fcntl.h>
+#include <signal.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "common/base/json.h"
+#include "common/base/log.h"
+#include "common/base/loop.h"
+#include "common/base/thread.h"
+#include "common/format/key.h"
+#include "tools/larder/api/client.h"
+#include "tools/larder/api/watch_stream.h"
+#include "tools/larder/commands/rclone.h"
+#include "tools/larder/terminal/arguments.h"
+#include "tools/larder/terminal/commands.h"
+#include "tools/larder/terminal/interrupt.h"
+#include "tools/larder/terminal/output.h"
+
+enum {
+    BATCH_KEYS = 10 * 1000,
+    BATCH_TRIES = 3,
+    WAITING_KEYS_MAX = 1000 * 1000,
+    WAITING_BYTES_MAX = 256 * 1024 * 1024,
+    IDLE_MS = 200,
+    /* An object's time has only seconds. If it were copied within its own second, a comparison of
+     * times could not tell the copy from an overwrite in that same second. */
+    SETTLE_MS = 1000,
+    RETRY_MS = 1000, /* The first pause after a failure. It doubles each time. */
+    RETRY_MAX_MS = 5 * 60 * 1000,
+    REST_FACTOR = 4, /* After a comparison, batches get this many times its duration. */
+    REST_MAX_MS = 60 * 60 * 1000,
+    DAY_MS = 24 * 60 * 60 * 1000
+};
+
+enum { WRITTEN = 'w', DELETED = 'd' };
+
+/* What the watch has reported since the main thread last took it. */
+struct news {
+    struct buf events; /* Each is WRITTEN or DELETED, a name relative to the prefix, and a NUL. */
+    size_t count;
+    bool has_gap;          /* Changes before or between the events are unknown. */
+    bool has_encoded_name; /* A key has changed that only a comparison can copy. */
+    bool has_ended;        /* The watch has ended for good. */
+    struct timespec time;  /* When the last event or heartbeat arrived, or zero. */
+};
+
+struct follower {
+    char *master, *stamp; /* The options. */
+    bool allow_empty;
+    struct rclone_remotes remotes;
+    struct buf prefix; /* The prefix of the source's keys, which ends with '/'. */
+
+    /* Only the watch's thread uses these. */
+    struct watch_stream stream;
+    bool is_open;
+
+    pthread_mutex_t lock; /* Protects `news`. */
+    struct news news;
+
+    /* Only the main thread uses these. The times in milliseconds are from loop_now_ms(). */
+    bool needs_comparison;
+    uint64_t rest_until_ms;    /* A needed comparison waits until this time. */
+    uint64_t daily_ms;         /* When the daily comparison is due, or 0 before the first one. */
+    unsigned retry_ms;         /* The last pause after a failed comparison, or 0 after a success. */
+    struct timespec unstamped; /* The time of the last news, or zero if the stamp has it. */
+};
+
+static void log_key(const struct follower *follower, const char *name, const char *message)
+{
+    struct buf key = BUF_INIT;
+    key_encode(&key, follower->prefix.data, follower->prefix.len);
+    key_encode(&key, name, strlen(name));
+    log_event(LOG_WARN, "follow", "event=skipped key=%s why=\"%s\"", buf_text(&key), message);
+    buf_free(&key);
+}
+
+/* --- The watch's thread --- */
+
+static void on_heartbeat(void *arg)
+{
+    struct follower *follower = arg;
+    pthread_mutex_lock(&follower->lock);
+    follower->news.has_gap |= !follower->is_open;
+    (void)clock_gettime(CLOCK_REALTIME, &follower->news.time);
+    pthread_mutex_unlock(&follower->lock);
+    follower->is_open = true;
+}
+
+static void add_event(struct news *news, char kind, const char *name)
+{
+    buf_addc(&news->events, kind);
+    buf_add(&news->events, name, strlen(name) + 1);
+    if (++news->count > WAITING_KEYS_MAX || news->events.len > WAITING_BYTES_MAX ||
+        !buf_ok(&news->events)) {
+        buf_free(&news->events);
+        news->count = 0;
+        news->has_gap = true;
+    }
+}
+
+static bool on_change(void *arg, const struct json *json)
+{
+    struct follower *follower = arg;
+    const char *path = json_text(json_member(json, "key"));
+    const char *event = buf_text(&follower->stream.event);
+    bool deleted = !strcmp(event, "delete") || !strcmp(event, "unlink");
+    struct key key;
+    if (key_from_path(&key, path, strlen(path)) ||
+        strncmp(key.bytes, follower->prefix.data, follower->prefix.len) != 0)
+        return true;
+    const char *name = key.bytes + follower->prefix.len;
+    bool is_in_bucket = strchr(key.bytes + 1, '/');
+    enum rclone_name kind = is_in_bucket ? rclone_classify(name) : RCLONE_NAME_IMPOSSIBLE;
+    bool is_folder = key.bytes[key.len - 1] == '/';
+    if (kind == RCLONE_NAME_ENCODED)
+        log_key(follower, name, "rclone spells this name differently; left to a comparison");
+    else if (kind == RCLONE_NAME_IMPOSSIBLE && !deleted && !is_folder)
+        log_key(follower, name, "rclone cannot copy this key; rename it with 'larder mv'");
+    pthread_mutex_lock(&follower->lock);
+    if (kind == RCLONE_NAME_PLAIN)
+        add_event(&follower->news, deleted ? DELETED : WRITTEN, name);
+    follower->news.has_encoded_name |= kind == RCLONE_NAME_ENCODED;
+    (void)clock_gettime(CLOCK_REALTIME, &follower->news.time);
+    pthread_mutex_unlock(&follower->lock);
+    return true;
+}
+
+static void *watch(void *arg)
+{
+    struct follower *follower = arg;
+    while (watch_stream_run(&follower->stream) == WATCH_MISSED) {
+        log_event(LOG_WARN, "follow", "event=missed why=\"the master no longer has some changes\"");
+        follower->stream.last_id[0] = 0;
+        follower->is_open = false;
+        interrupt_sleep(IDLE_MS);
+    }
+    pthread_mutex_lock(&follower->lock);
+    follower->news.has_ended = true;
+    pthread_mutex_unlock(&follower->lock);
+    return NULL;
+}
+
+/* --- Batches --- */
+
+/* Orders events by name, and those of one name by their arrival. */
+static int event_order(const void *a, const void *b)
+{
+    const char *x = *(const char *const *)a, *y = *(const char *const *)b;
+    int order = strcmp(x + 1, y + 1);
+    return order ? order : (x > y) - (x < y);
+}
+
+/* Fills `events` with the last event of each key, and returns their number. */
+static size_t find_last_events(const struct news *news, const char **events)
+{
+    const char *at = news->events.data;
+    size_t count = 0;
+    for (size_t i = 0; i < news->count; i++, at += strlen(at) + 1)
+        events[i] = at;
+    qsort((void *)events, news->count, sizeof *events, event_order);
+    for (size_t i = 0; i < news->count; i++)
+        if (i + 1 == news->count || strcmp(events[i] + 1, events[i + 1] + 1) != 0)
+            events[count++] = events[i];
+    return count;
+}
+
+/* Deletions come first, because in a file system a file and a directory cannot share a name. */
+static void apply_batch(struct follower *follower, const char *const *events, size_t count)
+{
+    struct buf written = BUF_INIT, deleted = BUF_INIT;
+    for (size_t i = 0; i < count; i++)
+        buf_addf(*events[i] == DELETED ? &deleted : &written, "%s\n", events[i] + 1);
+    bool has_deleted = false, has_copied = false;
+    for (unsigned tries = 0; tries < BATCH_TRIES && !(has_deleted && has_copied); tries++) {
+        interrupt_sleep(tries ? (unsigned)RETRY_MS << (tries - 1) : 0);
+        if (!has_deleted)
+            has_deleted = buf_ok(&deleted) && rclone_delete(&follower->remotes, &deleted);
+        if (!has_copied)
+            has_copied = buf_ok(&written) && rclone_copy(&follower->remotes, &written);
+    }
+    if (has_deleted && has_copied)
+        log_event(LOG_INFO, "follow", "event=batch keys=%zu", count);
+    else
+        follower->needs_comparison = true;
+    for (size_t i = 0; i < count && !interrupt_seen(); i++)
+        if (*events[i] == DELETED ? !has_deleted : !has_copied)
+            log_key(follower, events[i] + 1, "its batch failed three times; left to a comparison");
+    buf_free(&written);
+    buf_free(&deleted);
+}
+
+static void apply_events(struct follower *follower, const struct news *news)
+{
+    const char **events = (const char **)calloc(news->count, sizeof *events);
+    size_t count = events ? find_last_events(news, events) : 0;
+    follower->needs_comparison |= !events;
+    interrupt_sleep(SETTLE_MS);
+    for (size_t at = 0; at < count && !interrupt_seen(); at += BATCH_KEYS)
+        apply_batch(follower, events + at, count - at < BATCH_KEYS ? count - at : BATCH_KEYS);
+    free((void *)events);
+}
+
+/* --- Comparisons --- */
+
+enum comparison { COMPARED, COMPARISON_FAILED, COMPARISON_REFUSED };
+
+static bool has_waiting_events(struct follower *follower)
+{
+    interrupt_sleep(SETTLE_MS);
+    pthread_mutex_lock(&follower->lock);
+    bool waiting = follower->news.count > 0;
+    pthread_mutex_unlock(&follower->lock);
+    return waiting;
+}
+
+static enum comparison make_equal(struct follower *follower)
+{
+    enum rclone_contents source = rclone_contents(follower->remotes.source);
+    enum rclone_contents target = rclone_contents(follower->remotes.target);
+    if (source == RCLONE_UNREADABLE || target == RCLONE_UNREADABLE)
+        return COMPARISON_FAILED;
+    if (source == RCLONE_HAS_OBJECTS)
+        return rclone_sync(&follower->remotes) ? COMPARED : COMPARISON_FAILED;
+    log_event(LOG_WARN, "follow", "event=empty why=\"SOURCE has no objects, or does not exist\"");
+    if (target == RCLONE_EMPTY)
+        return COMPARED;
+    if (follower->allow_empty)
+        return rclone_clear(&follower->remotes) ? COMPARED : COMPARISON_FAILED;
+    /* Clients may just have deleted the last objects, and then their events empty the target. */
+    return has_waiting_events(follower) ? COMPARISON_FAILED : COMPARISON_REFUSED;
+}
+
+/* Compares everything, and schedules the next comparison. New changes wait for a comparison, so a
+ * key that always fails or always needs one must not cause them back to back. */
+static enum comparison compare(struct follower *follower)
+{
+    uint64_t start_ms = loop_now_ms();
+    log_event(LOG_INFO, "follow", "event=comparing");
+    enum comparison result = make_equal(follower);
+    uint64_t now_ms = loop_now_ms(), rest_ms = (now_ms - start_ms) * REST_FACTOR;
+    rest_ms = rest_ms < REST_MAX_MS ? rest_ms : REST_MAX_MS;
+    follower->needs_comparison = result != COMPARED;
+    if (result == COMPARED) {
+        follower->retry_ms = 0;
+        log_event(LOG_INFO, "follow", "event=compared");
+    } else if (result == COMPARISON_FAILED && !interrupt_seen()) {
+        unsigned doubled_ms = follower->retry_ms ? 2 * follower->retry_ms : RETRY_MS;
+        follower->retry_ms = doubled_ms < RETRY_MAX_MS ? doubled_ms : RETRY_MAX_MS;
+        rest_ms = rest_ms > follower->retry_ms ? rest_ms : follower->retry_ms;
+        log_event(LOG_ERROR, "follow", "event=comparison_failed retry_seconds=%u",
+                  (unsigned)(rest_ms / 1000));
+    }
+    follower->rest_until_ms = now_ms + rest_ms;
+    follower->daily_ms = now_ms + DAY_MS;
+    return result;
+}
+
+static bool is_comparison_due(const struct follower *follower)
+{
+    if (follower->needs_comparison)
+        return loop_now_ms() >= follower->rest_until_ms;
+    return follower->daily_ms && loop_now_ms() >= follower->daily_ms;
+}
+
+/* --- The command --- */
+
+/* The stamp gets the time of the news, so that its age includes the time spent copying. */
+static void update_stamp(struct follower *follower)
+{
+    const struct timespec times[] = {follower->unstamped, follower->unstamped};
+    int file = open(follower->stamp, O_WRONLY | O_CREAT | O_CLOEXEC | O_NONBLOCK, 0666);
+    if (file < 0 || futimens(file, times))
+        output_file_error("cannot update the stamp", follower->stamp, strerror(errno));
+    if (file >= 0)
+        (void)close(file);
+    follower->unstamped = (struct timespec){0};
+}
+
+/* Repeats the steps at the top of this file, and returns the exit status. */
+static int keep_up(struct follower *follower)
+{
+    while (!interrupt_seen()) {
+        pthread_mutex_lock(&follower->lock);
+        struct news news = follower->news;
+        follower->news = (struct news){0};
+        pthread_mutex_unlock(&follower->lock);
+        if (news.count)
+            apply_events(follower, &news);
+        buf_free(&news.events);
+        if (news.has_ended && !interrupt_seen())
+            return EXIT_FAILED;
+        follower->needs_comparison |= news.has_gap || news.has_encoded_name;
+        if (news.has_gap && !follower->retry_ms)
+            follower->rest_until_ms = 0;
+        if (is_comparison_due(follower) && compare(follower) == COMPARISON_REFUSED) {
+            output_error("stopped, because SOURCE has no objects but TARGET has some. If the store "
+                         "was lost, restore it as in larder-offsite(7). To delete the objects in "
+                         "TARGET, use --allow-empty");
+            return EXIT_TROUBLE;
+        }
+        if (news.time.tv_sec)
+            follower->unstamped = news.time;
+        if (follower->stamp && follower->unstamped.tv_sec && !follower->needs_comparison &&
+            !interrupt_seen())
+            update_stamp(follower);
+        interrupt_sleep(IDLE_MS);
+    }
+    return EXIT_OK;
+}
+
+static int watch_and_keep_up(struct follower *follower)
+{
+    pthread_t thread;
+    struct watch_stream *stream = &follower->stream;
+    key_encode(&stream->prefix, follower->prefix.data, follower->prefix.len);
+    stream->client = client_new(follower->master);
+    if (!stream->client)
+        return EXIT_FAILED;
+    if (!buf_ok(&stream->prefix) || !thread_start(&thread, watch, follower)) {
+        output_error("cannot start the watch: out of memory or threads");
+        return EXIT_FAILED;
+    }
+    int result = keep_up(follower);
+    if (!interrupt_seen())
+        (void)raise(SIGTERM); /* This ends the watch. */
+    pthread_join(thread, NULL);
+    return result;
+}
+
+static int follow(void *arg, char *const *args, int count UNUSED)
+{
+    struct follower *follower = arg;
+    if (!*args[0] || !*args[1] || !strncmp(args[0], "s3://", 5) || !strncmp(args[1], "s3://", 5)) {
+        output_error("SOURCE and TARGET must be rclone paths, such as store:BUCKET and vault:");
+        return EXIT_TROUBLE;
+    }
+    /* Without a final slash, rclone would copy only an object that has the name of the folder. */
+    struct buf source = BUF_INIT;
+    buf_addf(&source, "%s%s", args[0], strchr(":/", args[0][strlen(args[0]) - 1]) ? "" : "/");
+    follower->remotes = (struct rclone_remotes){buf_text(&source), args[1]};
+    follower->stream = (struct watch_stream){
+        .on_change = on_change, .on_heartbeat = on_heartbeat, .arg = follower};
+    interrupt_watch();
+    int result = EXIT_FAILED;
+    if (buf_ok(&source) && rclone_check_version() &&
+        rclone_find_prefix(&follower->remotes, &follower->prefix))
+        result = watch_and_keep_up(follower);
+    else if (interrupt_seen())
+        result = EXIT_OK;
+    client_free(follower->stream.client);
+    watch_stream_free(&follower->stream);
+    buf_free(&follower->news.events);
+    buf_free(&follower->prefix);
+    buf_free(&source);
+    return result;
+}
+
+int follow_run(int argc, char **argv)
+{
+    struct follower follower = {.lock = PTHREAD_MUTEX_INITIALIZER};
+    const struct option_spec options[] = {
+        {"master", 'm', OPTION_TEXT, &follower.master, 0, 0, NULL, "URL", "address of the master"},
+        {"stamp", 0, OPTION_TEXT, &follower.stamp, 0, 0, NULL, "FILE",
+         "keep this file's age equal to the lag of the copy"},
+        {"allow-empty", 0, OPTION_FLAG, &follower.allow_empty, 0, 0, NULL, NULL,
+         "if SOURCE has no objects, delete all objects in TARGET"},
+    };
+    const struct option_program program = {
+        "larder follow", "SOURCE TARGET",
+        "Keeps TARGET equal to the store's current objects, until it is stopped. It deletes\n"
+        "everything else in TARGET. Both are paths of rclone 1.60 or later, and SOURCE is an S3\n"
+        "remote for the master's store, as in store:, store:BUCKET or store:BUCKET/FOLDER.\n"
+        "Changes are copied within seconds. Everything is compared at the start, once a day, and\n"
+        "if changes were missed. See larder-offsite(7).\n"
+        "Exit status: 0 stopped by a signal, 1 failure, 2 usage error or an empty SOURCE.",
+        options, sizeof options / sizeof options[0]};
+    return arguments_run(&program, argc, argv, 2, 2, follow, &follower);
+}
