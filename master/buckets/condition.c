@@ -13,6 +13,7 @@
 #include "common/format/network.h"
 #include "common/format/query.h"
 #include "common/http/http_head.h"
+#include "master/buckets/encryption.h"
 
 #define DIGITS "0123456789"
 
@@ -51,6 +52,7 @@ enum source {
     S3_HEADER,
     CANNED_ACL,
     DIRECTIVE,
+    ENCRYPTION,
     COPY_SOURCE,
     PREFIX,
     LIST_PARAMETER,
@@ -81,6 +83,7 @@ static const struct condition_key {
     {"s3:x-amz-grant-read-acp", TEXT, S3_HEADER, NULL},
     {"s3:x-amz-grant-write-acp", TEXT, S3_HEADER, NULL},
     {"s3:x-amz-grant-full-control", TEXT, S3_HEADER, NULL},
+    {"s3:x-amz-server-side-encryption", TEXT, ENCRYPTION, NULL},
     {"s3:x-amz-copy-source", TEXT, COPY_SOURCE, NULL},
     {"s3:x-amz-metadata-directive", TEXT, DIRECTIVE, NULL},
     {"s3:RequestObjectTag/", TEXT, REQUEST_TAG, NULL},
@@ -326,6 +329,16 @@ static const char *requested_tags(const struct policy_request *request)
     return http_head_header(head, "x-amz-tagging");
 }
 
+/* The endpoint accepts only one algorithm, in any letter case. An empty header asks for nothing. */
+static long read_encryption(char value[VALUE_MAX], const struct policy_request *request,
+                            const char *header)
+{
+    const char *asked = request->native ? NULL : http_head_header(request->head, header);
+    if (request->assumes_encryption || (asked && !strcasecmp(asked, ENCRYPTION_ALGORITHM)))
+        return copy_text(value, ENCRYPTION_ALGORITHM);
+    return asked && *asked ? copy_text(value, asked) : ABSENT;
+}
+
 static long read_prefix(char value[VALUE_MAX], const struct policy_request *request)
 {
     const char *slash = memchr(request->key + 1, '/', request->len - 1);
@@ -365,6 +378,8 @@ static long read_value(char value[VALUE_MAX], const struct condition *condition,
             value[i] = (char)(key->source == DIRECTIVE ? toupper((unsigned char)value[i])
                                                        : tolower((unsigned char)value[i]));
         return len;
+    case ENCRYPTION:
+        return read_encryption(value, request, field);
     case COPY_SOURCE:
         return read_copy_source(value, request);
     case PREFIX:
@@ -414,6 +429,11 @@ bool condition_applies(const struct condition *condition, enum action action)
 bool condition_reads_object(const struct condition *condition)
 {
     return condition->key->source == EXISTING_TAG;
+}
+
+bool condition_reads_encryption(const struct condition *condition)
+{
+    return condition->key->source == ENCRYPTION;
 }
 
 static bool passes(enum test test, const char *value, long len, const char *wanted)

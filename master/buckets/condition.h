@@ -23,6 +23,8 @@ struct policy_request {
     bool native;      /* The request uses the native API, which has none of S3's headers. */
     const char *peer; /* The client's "ADDRESS:PORT", or NULL if it is not known. */
     bool secure;      /* The request came over TLS. */
+    /* The request counts as one that asks for encryption, whatever its headers say. */
+    bool assumes_encryption;
     /* The tags of the existing object, in the form of a query, or NULL if they are not known. */
     const char *tags;
     size_t tags_len;
@@ -55,6 +57,7 @@ enum truth condition_test(const struct condition *condition, const struct policy
 /* Returns whether the condition's key can have a value in a request for `action`. */
 bool condition_applies(const struct condition *condition, enum action action);
 bool condition_reads_object(const struct condition *condition);
+bool condition_reads_encryption(const struct condition *condition);
 /* Returns whether the condition limits clients to networks that are too small to count as
  * public. */
 bool condition_limits_network(const struct condition *condition);

@@ -2,10 +2,15 @@
 #include "master/s3/encryption.h"
 
 #include "master/buckets/encryption.h"
+#include "master/buckets/policy.h"
 #include "master/context.h"
 #include "master/s3/bucket_settings.h"
 #include "master/s3/s3.h"
 #include "master/volumes/volumes.h"
+
+#define NOT_DECLARED                                                                               \
+    "larder encrypts nothing itself, and not every volume has declared that its disks are "        \
+    "encrypted. If they are, start every machine or volume server with --encrypted-disks"
 
 bool s3_is_encrypted(const struct s3 *s3)
 {
@@ -24,8 +29,16 @@ void s3_put_encryption(struct s3 *s3)
         s3_put_setting(s3);
     else
         s3_refuse(s3, S3_NotImplemented,
-                  "larder encrypts nothing itself, and not every volume has declared that its "
-                  "disks are encrypted. If they are, start every machine or volume server with "
-                  "--encrypted-disks, and " ENCRYPTION_ALGORITHM
-                  " is then accepted; see larder-security(7)");
+                  NOT_DECLARED ", and " ENCRYPTION_ALGORITHM
+                               " is then accepted; see larder-security(7)");
+}
+
+bool s3_check_policy_encryption(struct s3 *s3, const struct policy *policy)
+{
+    if (!policy_reads_encryption(policy) || s3_is_encrypted(s3))
+        return true;
+    s3_refuse(s3, S3_NotImplemented,
+              "The policy has the condition key s3:x-amz-server-side-encryption, but " NOT_DECLARED
+              ". Otherwise, remove the condition; see larder-policies(7)");
+    return false;
 }

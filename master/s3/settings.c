@@ -184,11 +184,16 @@ void s3_put_empty_setting(struct s3 *s3)
     s3_read_optional_property(s3, NULL, accept_if_empty);
 }
 
+static bool repeats_policy(const struct s3 *s3, const char *text)
+{
+    const char *stored = s3_settings(s3)->text[SETTING_POLICY];
+    return stored && !strcmp(text, stored);
+}
+
 /* A change that has no effect is not validated, so BlockPublicPolicy would miss this case. */
 static bool repeats_blocked_policy(const struct s3 *s3, const char *text)
 {
-    const struct bucket_settings *bucket = s3_settings(s3);
-    return public_access_blocks_policy(bucket) && !strcmp(text, bucket->text[SETTING_POLICY]);
+    return public_access_blocks_policy(s3_settings(s3)) && repeats_policy(s3, text);
 }
 
 /* A Deny must not appear to protect a store that lets everyone do everything. */
@@ -196,15 +201,14 @@ static void policy_read(struct s3 *s3, const char *text)
 {
     char bucket[KEY_BUCKET_MAX + 1], why[POLICY_WHY];
     (void)snprintf(bucket, sizeof bucket, "%.*s", (int)s3->bucket_len - 2, s3->key.bytes + 1);
-    struct policy *policy =
-        s3->worker->master->credentials ? NULL : policy_parse(bucket, text, strlen(text), why);
-    if (policy_has_deny(policy))
+    struct policy *policy = policy_parse(bucket, text, strlen(text), why);
+    if (!s3->worker->master->credentials && policy_has_deny(policy))
         s3_refuse(s3, S3_NotImplemented,
                   "A Deny would have no effect, because this store is open to everyone. Start the "
                   "master with --credentials");
     else if (repeats_blocked_policy(s3, text))
         s3_refuse(s3, S3_AccessDenied, BLOCKED_POLICY);
-    else
+    else if (repeats_policy(s3, text) || s3_check_policy_encryption(s3, policy))
         s3_change_settings(s3, &(struct settings_change){.text[SETTING_POLICY] = text}, 204);
     policy_free(policy);
 }

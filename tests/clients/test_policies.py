@@ -1,9 +1,10 @@
 """Bucket policies, ACLs, ownership controls and the public access block, through boto3 and aws."""
 import json
 import pathlib
+import re
 
-from harness import curl
-from store import KEY, REGION, SECRET, ClientTest
+from harness import ROOT, curl
+from store import KEY, MIB, REGION, SECRET, ClientTest, value
 
 ACCOUNTS = {"ann": "read,write /elsewhere/", "writer": "read,write", "dropper": "write",
             "fetcher": "download"}
@@ -332,3 +333,33 @@ class AccessTest(ClientTest):
         self.assertIn("public access block", self.denied(self.anyone.get_object, Key="pub/b"))
         self.s3.delete_public_access_block(**self.b)
         self.expect_public("pub/b")
+
+
+class Encryption(ClientTest):
+    VOLUMES = 1
+
+    def test_the_example_in_the_manual(self):
+        self.cluster.master.stop()
+        self.cluster.volumes[0].stop()
+        self.cluster.volumes[0].argv.append("--encrypted-disks")
+        self.cluster.start()
+        self.bucket, s3 = "photos", self.cluster.boto3(signature_version="s3v4")
+        s3.create_bucket(Bucket=self.bucket)
+        page = pathlib.Path(ROOT, "tools/manual/larder-policies.7.md").read_text()
+        files = {"cat.jpg": value(9 * MIB)}  # The CLI uploads this in two parts.
+        self.write(".", files)
+        self.program("sh", "-ec", re.search(r"### Demand encryption\n```sh\n(.*?)```", page, re.S)[1])
+        self.expect_stored(files)
+        self.assertIn("--sse", self.program("aws", "s3", "cp", "cat.jpg", "s3://photos/", fails=True))
+
+        target = {"Bucket": self.bucket, "Key": "k"}
+        for asked, statuses in (({}, [403, 403]), ({"x-amz-server-side-encryption": "AES256"}, [200, 204])):
+            url = s3.generate_presigned_url(
+                "put_object", {**target, **({"ServerSideEncryption": "AES256"} if asked else {})})
+            form = s3.generate_presigned_post(**target, Fields=dict(asked),
+                                              Conditions=[asked] if asked else [])
+            headers = [word for header in asked.items() for word in ("-H", ": ".join(header))]
+            fields = [word for field in form["fields"].items() for word in ("--form-string", "=".join(field))]
+            responses = [self.visit(url, *headers, "-T", "-", data=b"v"),
+                         self.visit(form["url"], *fields, "-F", "file=@-", data=b"form")]
+            self.assertEqual([response.status for response in responses], statuses, responses)

@@ -1,7 +1,8 @@
 """S3 confirms encryption only while every volume declares that its disks are encrypted."""
-from harness import SLOW, poll
+from harness import SLOW, fetch, poll
 from s3 import text
-from s3_stores import ShardedS3Test
+from s3_stores import ROOT, ShardedS3Test, basic, credentials
+from sessions import Session, ask, policy, statement
 
 HEADER = "x-amz-server-side-encryption"
 METHOD = ("<ApplyServerSideEncryptionByDefault><SSEAlgorithm>%s</SSEAlgorithm>%s"
@@ -64,3 +65,59 @@ class Encryption(ShardedS3Test):
         self.sharded(2, volume_options=["--encrypted-disks"])
         key = next(self.keys_at(2, [1, 2]))
         poll("the confirmations", 10 * SLOW, lambda: self.confirmations(key) == {"AES256"}, every=0.1)
+
+
+class Policies(ShardedS3Test):
+    def rule(self, effect, operator, value, **more):
+        return statement("s3:PutObject", f"arn:aws:s3:::{self.b[1:]}/*", effect,
+                         Condition={operator: {"s3:" + HEADER: value}}, **more)
+
+    def deny(self, operator, value):
+        return self.s3.put(self.b, policy(self.rule("Deny", operator, value, Principal="*")).encode(),
+                           policy="")
+
+    def expect_uploads(self, s3, key, allowed, denied):
+        def attempts(headers):
+            return [s3.put(key, b"v", headers), s3.copy(self.b + "/source", key, headers),
+                    s3.post(key, None, headers, uploads="")]
+
+        for headers in denied:
+            for response in attempts(headers):
+                self.refused(response, 403, "AccessDenied")
+        for headers in allowed:
+            *_, created = map(self.ok, attempts(headers))
+            upload = text(created, "UploadId")
+            self.ok(s3.copy(self.b + "/source", key, uploadId=upload, partNumber=1))
+            self.ok(s3.put(key, b"part", uploadId=upload, partNumber=1))
+            self.ok(s3.complete(key, upload, [b"part"]))
+            self.has(key, b"part")
+
+    def test_accepted_only_with_encrypted_disks_but_always_enforced(self):
+        c = self.store(*credentials(self), account=ROOT, volumes=1, volume_options=["--encrypted-disks"])
+        key, asking, silent = self.b + "/k", [{HEADER: "AES256"}, {HEADER: "aes256"}], [{}, {HEADER: ""}]
+        self.ok(self.s3.put(self.b + "/source", b"v"))
+        narrow = policy(self.rule("Allow", "StringEquals", "AES256"), statement("s3:GetObject", "*"))
+        poll("the volume's report", 10 * SLOW, lambda: ask(self.s3, Policy=narrow).status == 200)
+        session = Session.of(self.s3, Policy=narrow)
+        self.expect(self.deny("StringEquals", "AES256"), 204)
+        self.expect_uploads(self.s3, key, silent, asking)
+        for condition in ("StringNotEquals", "AES256"), ("Null", "true"):
+            self.expect(self.deny(*condition), 204)
+            self.expect_uploads(self.s3, key, asking, silent)
+        self.assertIn(HEADER, text(self.s3.put(key, b"v"), "Message"))
+        for query in ({"partNumber": 1}, {"partNumber": 1, "uploadId": ""}, {"uploadId": ""}):
+            self.expect(self.s3.put(key, b"v", **query), 400, 404)
+        native = self.expect(fetch("PUT", c.master.url + key + "2", b"v", {**basic(ROOT), **asking[0]}), 403)
+        self.assertIn(b"through S3", native.body)
+
+        c.master.stop()
+        c.volumes[0].stop()
+        c.volumes[0].argv.remove("--encrypted-disks")
+        c.volumes[0].start()
+        c.start_master()
+        for refusal in self.deny("StringNotEquals", "AES256"), ask(self.s3, Policy=narrow):
+            self.assertRegex(self.expect(refusal, 501).body.decode(), HEADER + ".*--encrypted-disks")
+        self.expect(self.deny("Null", "true"), 204)  # This one is not new.
+        self.expect_uploads(self.s3, key, asking, silent)
+        self.expect(self.s3.delete(self.b, policy=""), 204)
+        self.expect_uploads(session, key, asking, silent)
