@@ -243,6 +243,12 @@ static void merge_line(const struct merge *merge, const struct account *given,
     }
 }
 
+static bool is_root_key(const char *line)
+{
+    const char *last_word = line ? strrchr(line, ' ') : NULL;
+    return last_word && strcmp(last_word + 1, ACCOUNT_ROOT_MARK) == 0;
+}
+
 static void merge_account(void *arg, const struct account_line *given)
 {
     struct merge *merge = arg;
@@ -250,6 +256,7 @@ static void merge_account(void *arg, const struct account_line *given)
     const char *name = account_name(given->account);
     struct account_text account = {0};
     struct buf line = BUF_INIT;
+    bool was_root_key = is_root_key(account_table_line(table, name));
     merge->accounts++;
     account_text_read(&account, given);
     account_text_compose(&line, name, &account, &account);
@@ -257,6 +264,9 @@ static void merge_account(void *arg, const struct account_line *given)
         merge_line(merge, given->account, &account, line.data);
     struct account_entry *entry = account_table_find(table, name);
     if (entry) {
+        /* The root key comes from options, so it outlasts the mirror that brought it. */
+        if (merge->source == SOURCE_MIRROR && !was_root_key && is_root_key(entry->line))
+            entry->was_listed = false;
         entry->in_file = true;
         entry->has_file_secret =
             entry->line && account_lines_match(entry->line, buf_text(&line), ACCOUNT_SECRET);

@@ -17,6 +17,9 @@
 /* In the response to a merge, this text is followed by the table's `refused`. */
 #define ACCOUNTS_REFUSED "#refused="
 
+/* This comment marks the line of the root access key of `larder server`. */
+#define ACCOUNT_ROOT_MARK "#root-user"
+
 /* How a credentials file relates to the stored accounts. */
 enum account_source {
     /* The file's accounts exist in addition to the stored ones, and hide those of the same name. */

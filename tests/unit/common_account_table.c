@@ -77,6 +77,23 @@ START_TEST(an_imported_file_undoes_only_its_own_changes)
 }
 END_TEST
 
+#define ROOT_LINE "root 1 admin " ACCOUNT_ROOT_MARK "\n"
+
+START_TEST(an_imported_file_removes_the_root_key_only_if_it_had_it)
+{
+    (void)merge(SOURCE_MIRROR, ROOT_LINE, 0);
+    ck_assert_str_eq(merge(SOURCE_IMPORT, "a 2 read\n", 0), ROOT_LINE "a 2 read\n");
+    (void)merge(SOURCE_IMPORT, ROOT_LINE "a 2 read\n", 0);
+    ck_assert_str_eq(merge(SOURCE_IMPORT, "a 2 read\n", 0), "a 2 read\n");
+    clear();
+    /* The root key takes over an access key of the first mirror. */
+    (void)merge(SOURCE_MIRROR, "root 0 admin\n", 0);
+    (void)merge(SOURCE_MIRROR, ROOT_LINE, table.revision);
+    ck_assert_str_eq(merge(SOURCE_IMPORT, "a 2 read\n", 0), ROOT_LINE "a 2 read\n");
+    clear();
+}
+END_TEST
+
 START_TEST(forgotten_removals_revive_nothing)
 {
     (void)merge(SOURCE_MIRROR, "a 1 read\n", 0);
@@ -113,6 +130,7 @@ int main(void)
     const TTest *const tests[] = {mirrors_change_only_what_they_have_seen,
                                   the_newest_mirror_replaces_lost_accounts,
                                   an_imported_file_undoes_only_its_own_changes,
+                                  an_imported_file_removes_the_root_key_only_if_it_had_it,
                                   forgotten_removals_revive_nothing,
                                   lines_are_normalized,
                                   NULL};

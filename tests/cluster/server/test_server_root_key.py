@@ -150,6 +150,15 @@ class RootKeyTest(Checks, ServerTest):
             self.assertEqual(self.buckets(store, account), ["one"])
         self.assertEqual((store / "accounts").read_text(), "mine my-secret admin\n")
 
+    def test_the_key_stays_when_your_own_file_is_added(self):
+        store = self.local_machine()
+        store.start("a", env=variables(OWNER, "one"))
+        store.stop()
+        (store / "accounts").write_text("mine my-secret admin\n")
+        store.start("a", "--credentials", "accounts")  # The variables would add a removed key again.
+        for account in OWNER, ("mine", "my-secret"):
+            self.assertEqual(self.buckets(store, account), ["one"])
+
     def test_bad_values_create_nothing(self):
         store = self.local_machine()
         for env, args, message in (

@@ -8,6 +8,7 @@
 #include <strings.h>
 #include <unistd.h>
 
+#include "common/access/account_merge.h"
 #include "common/access/account_text.h"
 #include "common/access/credentials.h"
 #include "common/access/credentials_edit.h"
@@ -18,7 +19,6 @@
 #include "tools/larder/server/mirror.h"
 #include "tools/larder/terminal/output.h"
 
-#define ROOT_MARK     "#root-user"
 #define PASSWORD_FILE "--root-password-file"
 
 /* --- Choosing the key --- */
@@ -212,7 +212,7 @@ static void survey_account(void *arg, const struct account_line *line)
     struct survey *survey = arg;
     const struct account *account = line->account;
     survey->has_accounts = true;
-    bool is_marked = strcmp(line->comment, ROOT_MARK) == 0;
+    bool is_marked = strcmp(line->comment, ACCOUNT_ROOT_MARK) == 0;
     if (strcmp(account_name(account), survey->key->name) != 0) {
         survey->former_line = is_marked ? line->number : survey->former_line;
         return;
@@ -251,7 +251,7 @@ static bool edit_accounts(const struct root_key *key, struct buf *content,
     outcome->has_replaced_secret = survey.is_marked && !survey.has_secret;
     outcome->has_added = !survey.own_line && survey.has_accounts && !outcome->has_removed;
     struct buf line = BUF_INIT;
-    buf_addf(&line, "%s %s admin " CREDENTIALS_KEYS_MARK " " ROOT_MARK, key->name,
+    buf_addf(&line, "%s %s admin " CREDENTIALS_KEYS_MARK " " ACCOUNT_ROOT_MARK, key->name,
              key->secret.data);
     content->failed |= !buf_ok(&line);
     bool ok = buf_ok(content) &&
