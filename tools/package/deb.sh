@@ -51,7 +51,7 @@ Maintainer: $maintainer
 Installed-Size: $(du -sk --apparent-size --exclude=DEBIAN "$root" | cut -f 1)
 Depends: ${libraries#shlibs:Depends=}, passwd
 Recommends: ca-certificates
-Suggests: bash-completion, etcd-server
+Suggests: bash-completion, etcd-server, rclone
 Section: net
 Priority: optional
 Description: replicated object store with an S3 endpoint
