@@ -13,7 +13,7 @@ IMPLEMENTED = set("""
     GetBucketPolicyStatus PutBucketOwnershipControls PutBucketPolicy PutPublicAccessBlock
     DeleteObjectTagging GetObjectTagging PutObjectTagging GetObjectLegalHold PutObjectLegalHold
     GetObjectRetention PutObjectRetention PutObjectLockConfiguration
-    PutBucketVersioning
+    PutBucketVersioning PutBucketNotification PutBucketNotificationConfiguration
     ListMultipartUploads ListObjects ListObjectsV2 ListObjectVersions ListParts PutObject UploadPart
     UploadPartCopy PutBucketAcl PutObjectAcl""".split())
 # These report or delete a setting that is never set.

@@ -73,9 +73,9 @@ class Receiver:
     `certificate` is a result of certificates.Authority.issue().
     """
 
-    def __init__(self, test, status=200, certificate=None):
+    def __init__(self, test, status=200, certificate=None, port=None):
         self.status, self.posts, self.accepted, self.closed = status, [], [], threading.Event()
-        self.port = free_port()
+        self.port = port or free_port()
         self.url = "%s://127.0.0.1:%d/hook" % ("https" if certificate else "http", self.port)
         self._server = _Server(("127.0.0.1", self.port), _Handler)
         self._server.receiver = self

@@ -1,0 +1,71 @@
+"""Real clients set notification rules."""
+import json
+
+from receivers import Receiver, targets_file
+from store import KEY, REGION, SECRET, ClientTest
+
+import minio  # on the path by way of `store`
+from botocore.exceptions import ClientError
+from minio.notificationconfig import NotificationConfig, QueueConfig, SuffixFilterRule
+
+ARN = "arn:minio:sqs::thumbs:webhook"
+RULES = {"QueueConfigurations": [{
+    "Id": "photos", "QueueArn": ARN, "Events": ["s3:ObjectCreated:*", "s3:ObjectRemoved:Delete"],
+    "Filter": {"Key": {"FilterRules": [{"Name": "suffix", "Value": ".jpg"}]}}}]}
+
+
+class Clients(ClientTest):
+    VOLUMES = 1
+
+    def setUp(self):
+        super().setUp()
+        self.receiver, self.s3, self.at = Receiver(self), self.cluster.boto3(), {"Bucket": self.bucket}
+        self.cluster.master.stop()
+        self.cluster.master.argv += ["--webhooks", targets_file(thumbs=self.receiver)]
+        self.cluster.start_master()
+        self.s3.create_bucket(**self.at)
+
+    def stored(self):
+        return self.s3.get_bucket_notification_configuration(**self.at).get("QueueConfigurations")
+
+    def assert_events(self, *names):
+        events = self.receiver.wait(len(names), "/%s/" % self.bucket)
+        self.assertEqual([(event.name, event.object["key"]) for event in events],
+                         [(name, "a+cat.jpg") for name in names])
+
+    def test_boto3(self):
+        def configure(rules):
+            self.s3.put_bucket_notification_configuration(**self.at, NotificationConfiguration=rules)
+        configure(RULES)
+        self.assertEqual(self.stored(), RULES["QueueConfigurations"])
+        for name in ("notes.txt", "a cat.jpg"):
+            self.s3.put_object(**self.at, Key=name, Body=b"meow")
+            self.s3.delete_object(**self.at, Key=name)
+        self.assert_events("ObjectCreated:Put", "ObjectRemoved:Delete")
+        with self.assertRaisesRegex(ClientError, "InvalidArgument.*thumbs"):
+            configure(json.loads(json.dumps(RULES).replace("thumbs", "other")))
+        with self.assertRaisesRegex(ClientError, "NotImplemented"):
+            configure({"EventBridgeConfiguration": {}})
+        configure({})
+        self.assertIsNone(self.stored())
+
+    def test_aws(self):
+        aws = ["aws", "--endpoint-url", self.cluster.s3_url]
+        self.program(*aws, "s3api", "put-bucket-notification-configuration", "--bucket", self.bucket,
+                     "--notification-configuration", json.dumps(RULES))
+        shown = self.program(*aws, "s3api", "get-bucket-notification-configuration", "--bucket", self.bucket)
+        self.assertEqual(json.loads(shown), RULES)
+        self.program(*aws, "s3", "cp", "-", self.uri + "/a cat.jpg", data=b"meow")
+        self.assert_events("ObjectCreated:Put")
+
+    def test_minio(self):
+        client = minio.Minio(self.cluster.s3_address, KEY, SECRET, secure=False, region=REGION)
+        queue = QueueConfig(queue=ARN, events=["s3:ObjectCreated:*"],
+                            suffix_filter_rule=SuffixFilterRule(".jpg"))
+        client.set_bucket_notification(self.bucket, NotificationConfig(queue_config_list=[queue]))
+        (stored,) = client.get_bucket_notification(self.bucket).queue_config_list
+        self.assertEqual(stored.events, queue.events)
+        self.s3.put_object(**self.at, Key="a cat.jpg", Body=b"meow")
+        self.assert_events("ObjectCreated:Put")
+        client.delete_bucket_notification(self.bucket)
+        self.assertIsNone(self.stored())
