@@ -200,7 +200,7 @@ class SecuredTest(BucketCommandTest):
         said, errors = self.run_bucket("owned", "--create", "--quota", "1G", "--versioning", "on",
                                        user="owner", status=1)
         self.assertEqual(said, "created the bucket owned\n")
-        self.assertRegex(errors, "whole store. Failed: quota. Not attempted: versioning\n")
+        self.assertRegex(errors, "whole store. Failed: quota. Not attempted: versioning. The bucket exists")
         self.bucket("owned", "--public", "on", user="reader", status=1)
         self.bucket("owned", "--versioning", "on", user="reader", status=1)
         self.assertEqual([name for name, value in self.settings("owned").items() if value], ["acl"])

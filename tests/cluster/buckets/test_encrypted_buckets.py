@@ -1,4 +1,7 @@
 """S3 confirms encryption only while every volume declares that its disks are encrypted."""
+import os
+from unittest import mock
+
 from harness import SLOW, fetch, poll
 from s3 import text
 from s3_stores import ROOT, ShardedS3Test, basic, credentials
@@ -117,6 +120,8 @@ class Policies(ShardedS3Test):
         c.start_master()
         for refusal in self.deny("StringNotEquals", "AES256"), ask(self.s3, Policy=narrow):
             self.assertRegex(self.expect(refusal, 501).body.decode(), HEADER + ".*--encrypted-disks")
+        with mock.patch.dict(os.environ, LARDER_ACCESS_KEY=ROOT[0], LARDER_SECRET_KEY=ROOT[1]):
+            self.assertIn(b"--encrypted-disks", c.larder("bucket", self.b[1:], "--public", "on").stderr)
         self.expect(self.deny("Null", "true"), 204)  # This one is not new.
         self.expect_uploads(self.s3, key, asking, silent)
         self.expect(self.s3.delete(self.b, policy=""), 204)

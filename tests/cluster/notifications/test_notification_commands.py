@@ -57,6 +57,8 @@ class BucketAndStatus(CommandTest):
         said = bucket("--notify", "third", "--expire", "1", status=1)
         self.assertIn("The targets are: first, second", said)
         self.assertIn("Not attempted: expiry", said)
+        self.assertIn("try again without --create",
+                      self.command(c, "bucket", "videos", "--create", "--notify", "third", status=1))
         self.assertIn("notifications: off\n", bucket("--notify", "off"))
         self.assertIsNone(rules())
         self.assertIn("Notifications: not configured\n", bucket())

@@ -157,7 +157,8 @@ const char *bucket_document_others(const struct bucket_document *document, enum 
     for (const struct xml *rule = first_rule(document); places[field].id && rule; rule = rule->next)
         if (!is_own_rule(rule, field) && rule_bears_on(rule, field))
             return field == BUCKET_CORS     ? "The bucket's other CORS rules still apply."
-                   : field == BUCKET_NOTIFY ? "The bucket's other notification rules still apply."
+                   : field == BUCKET_NOTIFY ? "The bucket's other notification rules still apply; "
+                                              "remove them with an S3 client."
                                             : "The bucket's other lifecycle rules still apply.";
     return NULL;
 }

@@ -62,8 +62,13 @@ bool bucket_route_change(struct client *client, const char *method, const char *
         st = send_request(client, &spec, name, query, &error);
     /* A slow request gets its 200 early, and reports a failure in the body. */
     bool done = !st && client_status(client) / 100 == 2 && !xml_child(error, "Code");
-    if (!done)
+    if (!st && client_status(client) == 501 && xml_text(error, "Message")) {
+        buf_clear(why); /* A current master refuses some documents with 501 too. */
+        buf_addf(why, ": %s. If the master is too old for this request, upgrade it",
+                 xml_text(error, "Message"));
+    } else if (!done) {
         bucket_route_why(client, st, error, why);
+    }
     xml_free(error);
     buf_free(&header);
     return done;

@@ -169,8 +169,12 @@ static bool change_bucket(struct job *job)
     if (job->options->create && !create_bucket(job))
         return false;
     job->action = "change ";
-    return !job->has_changes || bucket_changes_apply(job->client, job->bucket, &job->wanted,
-                                                     isatty(STDOUT_FILENO), &job->out, &job->why);
+    bool changed =
+        !job->has_changes || bucket_changes_apply(job->client, job->bucket, &job->wanted,
+                                                  isatty(STDOUT_FILENO), &job->out, &job->why);
+    if (!changed && job->options->create)
+        buf_adds(&job->why, ". The bucket exists now, so try again without --create");
+    return changed;
 }
 
 static bool remove_bucket(struct job *job)
