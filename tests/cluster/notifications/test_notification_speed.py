@@ -1,6 +1,7 @@
 """How soon an event arrives, and how the cost of a backlog grows. Only `make bench` uses a long one."""
 import time
 
+from harness import poll
 from notifying import NotificationTest
 from receivers import wait_queue, write_targets
 from timing import ENFORCES_SPEED, has_speed_limit, speed_limit
@@ -23,8 +24,9 @@ class Speed(NotificationTest):
                         "--prefix", "%s/%d-" % (self.b, count), timeout=600)
         self.assertEqual(done.returncode, 0, done)
         wait_queue(c.master, "app", backlog=count)
-        began = cpu_seconds(c.master)
+        began, total = cpu_seconds(c.master), len(self.receiver.accepted) + count
         write_targets(self.targets, app=self.receiver)
+        poll("the backlog arrives", 600, lambda: len(self.receiver.accepted) >= total)
         wait_queue(c.master, "app", backlog=0, delivered=count)
         return (cpu_seconds(c.master) - began) / count
 
