@@ -123,10 +123,12 @@ class FollowTest(S3Test, ShardsTest):
 
         # Neither writing nor deleting these may affect a/b.
         impossible = ["/photos/" + name for name in ("a//b", "/a/b", "a/b/", "a/./b", "x/../a/b")]
-        impossible.append("/outside")
+        impossible += ["/outside", "/my files/a", "/" + "x" * 64 + "/a"]
         for key in impossible:
             self.expect(self.source.put(key, b"wrong"), 201)
         self.catch_up(follower)
+        for key in impossible[-3:]:
+            self.assertIn(f'key={quote(key)} why="rclone cannot copy', follower.log())
         for key in impossible:
             self.expect(self.source.delete(key), 204)
         self.expect_equal(follower)
@@ -174,12 +176,29 @@ class FollowTest(S3Test, ShardsTest):
         copy = self.home / "files"
         follower = self.follow("store:photos/", str(copy))
         follower.wait_for_stamp(1)
+        follower.wait_for_change(lambda: self.put("a/b/c"))
+        self.expect(self.s3.delete("/photos/a/b/c"), 204)
+        follower.wait_for_change(lambda: self.put("a", b"no longer a directory"))
+        self.assertEqual((copy / "a").read_bytes(), b"no longer a directory")
         moment, too_long = time.time(), "x" * 300
         self.put(too_long)
         follower.wait("a comparison fails", lambda: "event=comparison_failed" in follower.log())
         self.put("second")
         follower.wait("the other key is copied", (copy / "second").exists)
         self.assertLess(follower.stamped(), moment)
+        follower.stop()
+
+    def test_the_events_of_another_store_delete_nothing(self):
+        self.start_stores()
+        self.put("kept")
+        copy = self.home / "files"
+        follower = self.follow("store:photos", str(copy), masters=self.target.url)
+        follower.wait_for_stamp(1)
+        self.assertIn("event=watching master=" + self.target.url, follower.log())
+        self.expect(self.target.put("/photos/kept", b"other"), 201)
+        self.expect(self.target.delete("/photos/kept"), 204)
+        follower.wait_for_change(lambda: self.expect(self.target.put(f"/photos/{time.time()}", b"x"), 201))
+        self.assertEqual(os.listdir(copy), ["kept"])
         follower.stop()
 
     def test_a_watch_that_falls_behind_and_a_shard_that_joins(self):
@@ -229,16 +248,32 @@ class FollowTest(S3Test, ShardsTest):
         self.source.put_soon(survivor, "/photos/elected", b"x", seconds=60)
         self.churn(2)
         self.expect_equal(follower)
+
+        # Without etcd, the master stays reachable, but cannot know of changes.
+        start = len(follower.log())
+        self.source.etcds[0].kill()
+        follower.wait("the watch is refused", lambda: "waiting to watch" in follower.log()[start:])
+        self.source.start_etcds()
+        self.source.put_soon(survivor, "/photos/returned", b"x", seconds=60)
+        self.expect_equal(follower)
         follower.stop()
 
     def test_refusals(self):
         self.start_stores()
+        follower = self.follow("store:", "copy:", LARDER_MASTER="", PATH=str(self.home))
+        self.assertEqual(follower.exit_status(), 2, follower.log())
+        self.assertIn("-m URL or LARDER_MASTER", follower.log())
         for source, target, status, message in [
                 ("s3://photos", "copy:", 2, "must be rclone paths"), ("", "copy:", 2, "must be rclone paths"),
                 (str(self.home), "copy:", 1, "SOURCE must be"), ("typo:", "copy:", 1, "cannot open SOURCE"),
                 ("store:", "typo:", 1, "cannot open TARGET"), ("store:", "store:backup", 1, "overlap")]:
             follower = self.follow(source, target)
             self.assertEqual(follower.exit_status(), status, follower.log())
+            self.assertIn(message, follower.log())
+        for args, message in [(["store:", "copy"], "needs a colon"),
+                              (["--stamp", self.home / "no/stamp", "store:", "copy:"], "write the stamp")]:
+            follower = self.follow(*args, PATH=str(self.home))
+            self.assertEqual(follower.exit_status(), 2, follower.log())
             self.assertIn(message, follower.log())
         for message in "cannot run rclone; install", "rclone 1.53 is too old":
             follower = self.follow("store:", "copy:", PATH=str(self.home))

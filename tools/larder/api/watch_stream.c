@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "common/base/json.h"
+#include "common/base/loop.h"
 #include "common/format/url.h"
 #include "common/http/http_client.h"
 #include "tools/larder/api/client.h"
@@ -95,8 +96,10 @@ static bool on_body(void *arg, const char *data, size_t len)
         parse_line(stream, buf_text(&stream->line));
         buf_clear(&stream->line);
     }
+    stream->renewing = stream->renew_ms && loop_now_ms() - stream->opened_ms >= stream->renew_ms;
     /* Flush now, so that a program reading from a pipe sees each event immediately. */
-    return output_flush() && !stream->finished && !stream->malformed && !interrupt_seen();
+    return output_flush() && !stream->finished && !stream->malformed && !stream->renewing &&
+           !interrupt_seen();
 }
 
 /* --- Connections --- */
@@ -115,7 +118,8 @@ static enum status watch_once(struct watch_stream *stream)
     buf_clear(&stream->event);
     buf_clear(&stream->data);
     buf_clear(&stream->error_body);
-    stream->has_id = false;
+    stream->has_id = stream->renewing = false;
+    stream->opened_ms = loop_now_ms();
     stream->resuming = *stream->last_id;
     const struct http_call_spec spec = {
         .method = "GET", .write = on_body, .arg = stream, .stall_ms = STALL_MS};
@@ -172,6 +176,8 @@ enum watch_end watch_stream_run(struct watch_stream *stream)
             return WATCH_MISSED;
         if (report_permanent_error(stream, st, http))
             return WATCH_FAILED;
+        if (stream->renewing)
+            continue;
         int len = reason_len(stream);
         if (!stream->outage_reported && st)
             output_error("the connection was lost; trying again");

@@ -7,6 +7,7 @@
 #define LARDER_TOOLS_WATCH_STREAM_H
 
 #include <stdbool.h>
+#include <stdint.h>
 
 #include "common/base/attr.h"
 #include "common/base/buf.h"
@@ -24,6 +25,7 @@ struct watch_stream {
     /* Is called when the master confirms a new watch, and for each heartbeat. It may be NULL. */
     void (*on_heartbeat)(void *arg);
     void *arg;
+    unsigned renew_ms; /* Unless it is 0, a connection of this age is replaced when data arrives. */
     char last_id[WATCH_ID_TEXT]; /* The ID from which to resume, or "" if there is none yet. */
 
     /* The current event, which on_change() may read. */
@@ -32,6 +34,8 @@ struct watch_stream {
     struct buf error_body; /* The body of a response whose status is not 200. */
 
     struct buf line;
+    uint64_t opened_ms;
+    bool renewing; /* Set when the connection is closed because of `renew_ms`. */
     bool has_id;
     bool was_open; /* Set once a master has accepted a watch. */
     bool resuming; /* Set until the first event of a connection that resumes. */

@@ -13,7 +13,10 @@
  */
 #include <errno.h>
 #include <fcntl.h>
+#include <libgen.h>
+#include <limits.h>
 #include <signal.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -24,6 +27,7 @@
 #include "common/base/log.h"
 #include "common/base/loop.h"
 #include "common/base/thread.h"
+#include "common/format/bucket_name.h"
 #include "common/format/key.h"
 #include "tools/larder/api/client.h"
 #include "tools/larder/api/watch_stream.h"
@@ -39,6 +43,8 @@ enum {
     WAITING_KEYS_MAX = 1000 * 1000,
     WAITING_BYTES_MAX = 256 * 1024 * 1024,
     IDLE_MS = 200,
+    /* A master that has lost etcd refuses new watches, but sends heartbeats on the open ones. */
+    RENEW_MS = 25 * 1000,
     /* An object's time has only seconds. If it were copied within its own second, a comparison of
      * times could not tell the copy from an overwrite in that same second. */
     SETTLE_MS = 1000,
@@ -126,7 +132,9 @@ static bool on_change(void *arg, const struct json *json)
         strncmp(key.bytes, follower->prefix.data, follower->prefix.len) != 0)
         return true;
     const char *name = key.bytes + follower->prefix.len;
-    bool is_in_bucket = strchr(key.bytes + 1, '/');
+    /* If SOURCE names no bucket, a comparison finds only those that ListBuckets shows. */
+    size_t len = strspn(name, BUCKET_NAME_LISTED);
+    bool is_in_bucket = follower->prefix.len > 1 || (len <= KEY_BUCKET_MAX && name[len] == '/');
     enum rclone_name kind = is_in_bucket ? rclone_classify(name) : RCLONE_NAME_IMPOSSIBLE;
     bool is_folder = key.bytes[key.len - 1] == '/';
     if (kind == RCLONE_NAME_ENCODED)
@@ -310,8 +318,10 @@ static int keep_up(struct follower *follower)
         if (news.has_gap && !follower->retry_ms)
             follower->rest_until_ms = 0;
         if (is_comparison_due(follower) && compare(follower) == COMPARISON_REFUSED) {
-            output_error("stopped, because SOURCE has no objects but TARGET has some. If the store "
-                         "was lost, restore it as in larder-offsite(7). To delete the objects in "
+            output_error("stopped, because SOURCE has no objects but TARGET has some. Check the "
+                         "names in SOURCE. "
+                         "If the store was lost, restore it as in larder-offsite(7). To delete the "
+                         "objects in "
                          "TARGET, use --allow-empty");
             return EXIT_TROUBLE;
         }
@@ -333,6 +343,7 @@ static int watch_and_keep_up(struct follower *follower)
     stream->client = client_new(follower->master);
     if (!stream->client)
         return EXIT_FAILED;
+    log_event(LOG_INFO, "follow", "event=watching master=%s", arguments_master(follower->master));
     if (!buf_ok(&stream->prefix) || !thread_start(&thread, watch, follower)) {
         output_error("cannot start the watch: out of memory or threads");
         return EXIT_FAILED;
@@ -344,6 +355,17 @@ static int watch_and_keep_up(struct follower *follower)
     return result;
 }
 
+/* Does not create the stamp, because its existence means that the first copy is complete. */
+static bool check_stamp(const char *stamp)
+{
+    char path[PATH_MAX];
+    (void)snprintf(path, sizeof path, "%s", stamp);
+    if (!access(stamp, W_OK) || (errno == ENOENT && !access(dirname(path), W_OK)))
+        return true;
+    output_file_error("cannot write the stamp", stamp, strerror(errno));
+    return false;
+}
+
 static int follow(void *arg, char *const *args, int count UNUSED)
 {
     struct follower *follower = arg;
@@ -351,12 +373,28 @@ static int follow(void *arg, char *const *args, int count UNUSED)
         output_error("SOURCE and TARGET must be rclone paths, such as store:BUCKET and vault:");
         return EXIT_TROUBLE;
     }
+    const char *target = args[1];
+    if (target[strcspn(target, ":/")] != ':' && *target != '/' && strncmp(target, "./", 2) != 0) {
+        output_error("TARGET needs a colon after the name of its remote, as in vault:. A local "
+                     "directory must begin with / or ./");
+        return EXIT_TROUBLE;
+    }
+    if (follower->stamp && !check_stamp(follower->stamp))
+        return EXIT_TROUBLE;
+    const char *master = follower->master ? follower->master : getenv("LARDER_MASTER");
+    if (!master || !*master) {
+        output_error("specify the master of SOURCE's store with -m URL or LARDER_MASTER, because "
+                     "the default may belong to another store");
+        return EXIT_TROUBLE;
+    }
     /* Without a final slash, rclone would copy only an object that has the name of the folder. */
     struct buf source = BUF_INIT;
     buf_addf(&source, "%s%s", args[0], strchr(":/", args[0][strlen(args[0]) - 1]) ? "" : "/");
-    follower->remotes = (struct rclone_remotes){buf_text(&source), args[1]};
-    follower->stream = (struct watch_stream){
-        .on_change = on_change, .on_heartbeat = on_heartbeat, .arg = follower};
+    follower->remotes = (struct rclone_remotes){buf_text(&source), target};
+    follower->stream = (struct watch_stream){.on_change = on_change,
+                                             .on_heartbeat = on_heartbeat,
+                                             .arg = follower,
+                                             .renew_ms = RENEW_MS};
     interrupt_watch();
     int result = EXIT_FAILED;
     if (buf_ok(&source) && rclone_check_version() &&
@@ -376,7 +414,8 @@ int follow_run(int argc, char **argv)
 {
     struct follower follower = {.lock = PTHREAD_MUTEX_INITIALIZER};
     const struct option_spec options[] = {
-        {"master", 'm', OPTION_TEXT, &follower.master, 0, 0, NULL, "URL", "address of the master"},
+        {"master", 'm', OPTION_TEXT, &follower.master, 0, 0, NULL, "URL",
+         "address of SOURCE's master (required)"},
         {"stamp", 0, OPTION_TEXT, &follower.stamp, 0, 0, NULL, "FILE",
          "keep this file's age equal to the lag of the copy"},
         {"allow-empty", 0, OPTION_FLAG, &follower.allow_empty, 0, 0, NULL, NULL,

@@ -217,10 +217,13 @@ bool rclone_copy(const struct rclone_remotes *remotes, const struct buf *names)
                             "--", remotes->source, remotes->target));
 }
 
+/* Unlike `delete`, `sync` spares an object that the source has, and removes emptied directories.
+ * With a list and --no-traverse, it looks up each name and lists nothing. */
 bool rclone_delete(const struct rclone_remotes *remotes, const struct buf *names)
 {
-    return !names->len ||
-           run_rclone(&(struct run){.names = names}, WORDS("delete", "--", remotes->target));
+    return !names->len || run_rclone(&(struct run){.names = names},
+                                     WORDS("sync", "--metadata", "--no-unicode-normalization", "--",
+                                           remotes->source, remotes->target));
 }
 
 enum rclone_contents rclone_contents(const char *remote)

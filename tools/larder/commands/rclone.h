@@ -32,8 +32,8 @@ enum rclone_name {
 };
 enum rclone_name rclone_classify(const char *name) MUST_CHECK;
 
-/* These functions copy objects to the target, and delete them there. `names` has a plain name on
- * each line, and may be empty. An object that does not exist is skipped. */
+/* These functions copy objects to the target, and delete there those that the source lacks. `names`
+ * has a plain name on each line, and may be empty. An object that does not exist is skipped. */
 bool rclone_copy(const struct rclone_remotes *remotes, const struct buf *names) MUST_CHECK;
 bool rclone_delete(const struct rclone_remotes *remotes, const struct buf *names) MUST_CHECK;
 

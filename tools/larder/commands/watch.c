@@ -86,7 +86,9 @@ static int watch_prefix(void *arg, char *const *args, int count)
     stream->client = client_new(watcher->master);
     if (stream->client && buf_ok(&stream->prefix)) {
         enum watch_end end = watch_stream_run(stream);
-        if (end == WATCH_MISSED)
+        if (end == WATCH_MISSED && client_status(stream->client) == 400)
+            client_explain(stream->client, ST_OK, "watch", NULL);
+        else if (end == WATCH_MISSED)
             explain_gone(stream);
         result = end == WATCH_FINISHED ? EXIT_OK : EXIT_FAILED;
     }
