@@ -37,7 +37,9 @@ def missing():
 class HardDisk:
     """A file system at `path`, kept in the sparse file `image`. Both are in `folder`."""
 
-    def __init__(self, folder, size="1G"):
+    def __init__(self, folder, size="1G", access_ms=ACCESS_MS, parallel=False):
+        """With `parallel`, it serves many accesses at once, like a disk behind a network."""
+        self.access_ms, self.parallel = access_ms, parallel
         self.path, self.image, self.file = (os.path.join(folder, name) for name in ("disk", "image", "nbd"))
         self.size = size
         self.device = self.fuse = None
@@ -78,10 +80,11 @@ class HardDisk:
         open(self.file, "w").close()
         # fuamode=discard keeps the speed of the real disk below the image out of the measurement.
         self.fuse = subprocess.Popen(
-            ["nbdfuse", self.file, "--command", "nbdkit", "-s", "--exit-with-parent", "--filter=noparallel",
+            ["nbdfuse", self.file, "--command", "nbdkit", "-s", "--exit-with-parent",
+             *([] if self.parallel else ["--filter=noparallel"]),
              "--filter=delay", "--filter=fua", *([] if keep else ["--filter=cow"]), "file", self.image,
-             *([] if keep else ["cow-block-size=4096"]), "serialize=all-requests",
-             f"rdelay={ACCESS_MS}ms", f"wdelay={ACCESS_MS}ms", "fuamode=discard"],
+             *([] if keep else ["cow-block-size=4096"]), *([] if self.parallel else ["serialize=all-requests"]),
+             f"rdelay={self.access_ms}ms", f"wdelay={self.access_ms}ms", "fuamode=discard"],
             stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
         poll("nbdfuse serves the disk", 30, lambda: os.path.getsize(self.file) > 0)
 

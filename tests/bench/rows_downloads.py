@@ -1,5 +1,5 @@
-"""Measures the memory that a stalled download holds, and checks that the limits on socket buffers do
-not slow down a distant client."""
+"""Measures the rate of a first download and the memory that a stalled one holds, and checks that the
+limits on socket buffers do not slow down a distant client."""
 import collections
 import contextlib
 import ctypes
@@ -15,6 +15,7 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 from urllib.parse import urlsplit
 
+import hard_disks
 import means
 from means import MIB, Failed
 from rows import Row
@@ -192,7 +193,49 @@ def distant_rows(b, rows):
             b.row(row, lambda s3=s3: distant_rate(*served.target(key, s3)), plain_rate)
 
 
+def first_rate(served):
+    """Returns MiB per second, from the disk."""
+    served.evict()
+    port, path = served.target(served.keys[0], False)
+    began = time.monotonic()
+    with socket.create_connection(("127.0.0.1", port), 30) as client:
+        request(client, path)
+        receive(client, served.size)
+    return served.size / MIB / (time.monotonic() - began)
+
+
+def dd_rate(served):
+    """Returns the better rate of two: with the kernel's read-ahead, and with direct reads of 4 MiB."""
+    seconds = []
+    for options in (["bs=1M"], ["bs=4M", "iflag=direct"]):
+        served.evict()
+        began = time.monotonic()
+        means.run(["dd", "if=" + served.file(served.keys[0]), "of=" + os.devnull, "status=none", *options], 120)
+        seconds.append(time.monotonic() - began)
+    return served.size / MIB / min(seconds)
+
+
+def first_row(b, name, disk_kind, with_latency):
+    row = Row(name, f"first GET of 256 MiB from a volume on {disk_kind}", "dd of the same file", 0.85, "MiB/s")
+    need = b.space(1) or (hard_disks.missing() if with_latency else None)
+    if need or not b.wants(name):
+        b.row(row, need=need)
+        return
+    with contextlib.ExitStack() as stack:
+        folder = b.folder(name)
+        if with_latency:
+            disk = hard_disks.HardDisk(folder, "2G", access_ms=5, parallel=True)
+            stack.callback(disk.unmount)
+            disk.format()
+            disk.mount(slow=True)
+            folder = disk.path + "/store"
+        served = stack.enter_context(Served(folder, 256 * MIB, 1))
+        b.row(row, lambda: first_rate(served), lambda: dd_rate(served))
+
+
 def all_rows(b):
+    first_row(b, "download-first-local", "this disk", False)
+    first_row(b, "download-first-latency", "a disk with 5 ms of latency", True)
     ways = (("volume", "from a volume", False), ("s3", "through S3", True))
     for name, how, s3 in ways:
         for kind, size in (("large", 16 * MIB), ("small", MIB)):
