@@ -83,7 +83,8 @@ class HardDisk:
             ["nbdfuse", self.file, "--command", "nbdkit", "-s", "--exit-with-parent",
              *([] if self.parallel else ["--filter=noparallel"]),
              "--filter=delay", "--filter=fua", *([] if keep else ["--filter=cow"]), "file", self.image,
-             *([] if keep else ["cow-block-size=4096"]), *([] if self.parallel else ["serialize=all-requests"]),
+             *([] if keep else ["cow-block-size=4096"]),
+             *([] if self.parallel else ["serialize=all-requests"]),
              f"rdelay={self.access_ms}ms", f"wdelay={self.access_ms}ms", "fuamode=discard"],
             stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
         poll("nbdfuse serves the disk", 30, lambda: os.path.getsize(self.file) > 0)

@@ -210,13 +210,13 @@ def dd_rate(served):
     for options in (["bs=1M"], ["bs=4M", "iflag=direct"]):
         served.evict()
         began = time.monotonic()
-        means.run(["dd", "if=" + served.file(served.keys[0]), "of=" + os.devnull, "status=none", *options], 120)
+        means.run(["dd", "if=" + served.file(served.keys[0]), "of=" + os.devnull, *options], 120)
         seconds.append(time.monotonic() - began)
     return served.size / MIB / min(seconds)
 
 
 def first_row(b, name, disk_kind, with_latency):
-    row = Row(name, f"first GET of 256 MiB from a volume on {disk_kind}", "dd of the same file", 0.85, "MiB/s")
+    row = Row(name, f"first GET of 256 MiB from a volume on {disk_kind}", "dd of that file", 0.85, "MiB/s")
     need = b.space(1) or (hard_disks.missing() if with_latency else None)
     if need or not b.wants(name):
         b.row(row, need=need)

@@ -14,7 +14,8 @@ enum {
     CHUNK = 256 * 1024,
     MIB = 1024 * 1024,
     LARGE = 3 * MIB + 17,
-    LONG = 5 * MIB + 17, /* A response of this size reads ahead. */
+    LONG = 5 * MIB + 17,  /* A response of this size reads ahead. */
+    HUGE = 17 * MIB + 17, /* An object of this size is written and read in huge pages. */
     MANY_CALLS = 60,
     DEADLINE_MS = 20000
 };
@@ -23,7 +24,7 @@ static const char path[] = "/sv00/aa/bb/value";
 static const size_t sizes[] = {1, 1000, CHUNK + 4000, MIB, MIB + 1, LARGE};
 enum { SIZES = sizeof sizes / sizeof sizes[0], FIRST_LARGE = 4 };
 
-static char value[LONG]; /* of which the first bytes are put */
+static char value[HUGE]; /* of which the first bytes are put */
 
 static void begin(const char *at, size_t len)
 {
@@ -213,6 +214,21 @@ START_TEST(test_failed_direct_read_is_repeated)
     faults_disarm();
     ck_assert_str_eq(faults.failed, "read");
     ck_assert_uint_eq(metric("reads_damaged_total"), 0);
+    end();
+}
+END_TEST
+
+START_TEST(test_huge_chunks_are_complete_and_verified)
+{
+    begin(path, HUGE);
+    faults_reset();
+    faults.uncached = true;
+    ck_assert(value_is(path, value, HUGE));
+    ck_assert_int_eq(ask("GET", path, NULL, 0, "Range: bytes=70001-17000000"), 206);
+    ck_assert(body_is(value + 70001, 17000000 - 70000));
+    flip(path, 13 * MIB + 5);
+    ck_assert_int_ne(get("GET", path, NULL), ST_OK);
+    wait_gone(path);
     end();
 }
 END_TEST
@@ -505,6 +521,7 @@ int main(void)
     tcase_add_loop_test(tcase, test_out_of_the_cache, 0, FIRST_LARGE);
     tcase_add_test(tcase, test_only_cold_long_responses_bypass_the_cache);
     tcase_add_test(tcase, test_failed_direct_read_is_repeated);
+    tcase_add_test(tcase, test_huge_chunks_are_complete_and_verified);
     tcase_add_test(tcase, test_empty_value);
     tcase_add_test(tcase, test_plain_files);
     tcase_add_loop_test(tcase, test_flipped_bits, 0, SIZES * 6);

@@ -7,7 +7,6 @@
 
 #include <stdlib.h>
 #include <string.h>
-#include <sys/mman.h>
 #include <unistd.h>
 
 #include "common/base/planted.h"
@@ -58,17 +57,6 @@ void block_reader_free(struct block_reader *reader)
 void block_reader_bypass_cache(struct block_reader *reader, bool bypass)
 {
     reader->direct = bypass;
-}
-
-/* The buffer is one huge page if the kernel has one to spare. A disk accepts only a limited number
- * of memory segments in a request, so it transfers contiguous memory faster than scattered pages.
- */
-char *block_reader_new_buffer(void)
-{
-    char *buffer = aligned_alloc(BLOCK_READER_BUFFER, BLOCK_READER_BUFFER);
-    if (buffer)
-        (void)madvise(buffer, BLOCK_READER_BUFFER, MADV_HUGEPAGE);
-    return buffer;
 }
 
 bool block_reader_verified_all(const struct block_reader *reader)

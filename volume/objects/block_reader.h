@@ -39,11 +39,6 @@ bool block_reader_read_cached(const struct store_op *op, const struct store_obje
 enum { BLOCK_READER_ALIGNMENT = 4096 };
 void block_reader_bypass_cache(struct block_reader *reader, bool bypass);
 
-/* Allocates an aligned buffer of BLOCK_READER_BUFFER bytes for direct I/O, which the caller
- * releases with free(). Returns NULL if there is no memory. */
-enum { BLOCK_READER_BUFFER = 2 * 1024 * 1024 };
-char *block_reader_new_buffer(void) MUST_CHECK;
-
 /* Returns true if the whole object was compared with its MD5. Call this only after a read has
  * returned CHECK_GOOD. */
 bool block_reader_verified_all(const struct block_reader *reader) MUST_CHECK;

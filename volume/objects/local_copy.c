@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "volume/disk/disk.h"
+#include "volume/disk/huge_pages.h"
 #include "volume/disk/subvolume.h"
 #include "volume/disk/subvolumes.h"
 #include "volume/objects/block_reader.h"
@@ -138,7 +139,7 @@ static enum status copy_blocks_step(struct range *range, struct block_reader *re
     uint64_t start = range->next - skip;
     uint64_t end = (range->end + CHECKSUM_BLOCK - 1) / CHECKSUM_BLOCK * CHECKSUM_BLOCK;
     uint64_t left = (end < range->source->size ? end : range->source->size) - start;
-    size_t len = left < BLOCK_READER_BUFFER ? (size_t)left : BLOCK_READER_BUFFER;
+    size_t len = left < HUGE_PAGE ? (size_t)left : HUGE_PAGE;
     size_t wanted = range->end - start < len ? (size_t)(range->end - start) : len;
     block_reader_bypass_cache(reader, !is_cached(range, start, len));
     enum check_result result = block_reader_read(reader, start, buffer, len);
@@ -155,7 +156,7 @@ static enum status copy_by_blocks(struct range *range)
 {
     struct block_reader *reader =
         block_reader_new(range->copy->backfills, range->op, range->source);
-    char *buffer = block_reader_new_buffer();
+    char *buffer = huge_pages_new(HUGE_PAGE);
     enum status st = reader && buffer ? ST_OK : ST_NO_MEMORY;
     while (!st && range->next < range->end)
         st = copy_blocks_step(range, reader, buffer);

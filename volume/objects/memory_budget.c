@@ -39,7 +39,12 @@ bool memory_budget_take(struct memory_budget *budget, size_t bytes)
 
 bool memory_budget_is_plentiful(const struct memory_budget *budget)
 {
-    return atomic_load(&budget->left) > budget->total - budget->total / 4;
+    return atomic_load(&budget->left) > budget->total - budget->total / 8 * 3;
+}
+
+bool memory_budget_is_nearly_unused(const struct memory_budget *budget)
+{
+    return atomic_load(&budget->left) > budget->total - budget->total / 8;
 }
 
 void memory_budget_release(struct memory_budget *budget, size_t bytes)

@@ -46,6 +46,7 @@
 #include "common/http/http_server.h"
 #include "common/http/http_unsent.h"
 #include "volume/disk/disk.h"
+#include "volume/disk/huge_pages.h"
 #include "volume/disk/subvolumes.h"
 #include "volume/masters/lookup.h"
 #include "volume/objects/block_reader.h"
@@ -63,6 +64,10 @@ enum {
     COPY_MAX = 8 * 1024, /* Up to this size, copying is faster than sendfile(). */
     CHUNK = 256 * 1024,
     DIRECT_CHUNK = 1024 * 1024, /* This is larger because every direct read waits for the disk. */
+    /* The kernel splits a direct read of this size into several requests, which the disk serves at
+     * once. That keeps it busy with only one download, of at least HUGE_RESPONSE bytes. */
+    HUGE_CHUNK = 2 * HUGE_PAGE,
+    HUGE_RESPONSE = 4 * HUGE_CHUNK,
     /* A response of at least this size is long; see plan_reading_ahead(). */
     LONG_RESPONSE = 4 * 1024 * 1024,
     /* The limits on unsent data in the kernel. A stalled download may hold 1 MiB in all, and a
@@ -285,6 +290,8 @@ static bool plan_reading_ahead(struct get *get)
     bool cold =
         get_disk(get)->cached(get->object.fd, block_start(get->plan.offset), CHECKSUM_BLOCK) == 0;
     size_t capacity = cold ? DIRECT_CHUNK : CHUNK;
+    if (cold && get->plan.length >= HUGE_RESPONSE && memory_budget_is_nearly_unused(budget))
+        capacity = HUGE_CHUNK;
     if (!memory_budget_take(budget, 2 * capacity))
         return false;
     get->held = 2 * capacity;
@@ -296,6 +303,8 @@ static bool plan_reading_ahead(struct get *get)
 
 static char *new_buffer(const struct get *get)
 {
+    if (get->direct && get->capacity == HUGE_CHUNK)
+        return huge_pages_new(HUGE_CHUNK);
     /* The extra byte avoids malloc(0). */
     return get->direct ? aligned_alloc(BLOCK_READER_ALIGNMENT, get->capacity)
                        : malloc(get->capacity + 1);
@@ -429,6 +438,15 @@ static enum check_result read_small(struct get *get)
     return result;
 }
 
+/* Direct reads start small, so that little is wasted on a client that soon disconnects, as a video
+ * player does when it seeks. */
+static size_t next_read_max(const struct get *get)
+{
+    if (get->direct && !get->started)
+        return CHUNK;
+    return get->direct && get->streamed < 2 * (uint64_t)DIRECT_CHUNK ? DIRECT_CHUNK : get->capacity;
+}
+
 static enum check_result read_blocks(struct get *get)
 {
     /* Without a body, only the file's size has to be verified. A read of zero bytes does that,
@@ -438,7 +456,7 @@ static enum check_result read_blocks(struct get *get)
         return block_reader_read(get->blocks, 0, NULL, 0);
     uint64_t next = get->plan.offset + get->streamed, start = block_start(next);
     uint64_t wanted = get->plan.offset + get->plan.length - start;
-    size_t max = get->direct && !get->started ? CHUNK : get->capacity;
+    size_t max = next_read_max(get);
     size_t len = blocks_left(get) < max ? (size_t)blocks_left(get) : max;
     get->reading.from = (size_t)(next - start);
     get->reading.to = wanted < len ? (size_t)wanted : len;

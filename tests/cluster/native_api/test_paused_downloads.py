@@ -35,9 +35,9 @@ class StalledVolumeDownloadTest(ClusterTest):
         """This uses TLS, which must repeat the record that was interrupted by the stall."""
         volume = self.new_cluster(volumes=1, volume_options=Authority().options(), start=False).volumes[0]
         volume.start()
-        data = random.Random(1).randbytes(6 * MIB)
+        data = random.Random(1).randbytes(17 * MIB)
         objects = {file_path("/%d" % number).encode(): data[:size]
-                   for number, size in enumerate([MIB] * 12 + [len(data)] * 4)}
+                   for number, size in enumerate([len(data)] + [MIB] * 12 + [6 * MIB] * 3)}
         with Raw(volume.port, 60, tls=True) as upload:
             for path, body in objects.items():
                 upload.send(b"PUT %s HTTP/1.1\r\nHost: x\r\nContent-Length: %d\r\n\r\n" % (path, len(body)))
