@@ -108,6 +108,7 @@ static void check_disks(void *arg)
     struct check *check = arg;
     struct server *server = check->server;
     buffer_pool_shrink(server->service.chunks); /* first, because the calls below can hang */
+    buffer_pool_shrink(server->service.huge_chunks);
     subvolumes_check(server->service.disks);
     scrub_update_disks(server->service.scrub);
     shard_list_enforce(server->service.shards);
@@ -304,11 +305,12 @@ static enum status make_service(struct service *service)
     service->verified = verified_cache_new();
     service->budget = memory_budget_new(MEMORY_BUDGET_BYTES);
     service->chunks = put_chunks_new();
+    service->huge_chunks = put_huge_chunks_new();
     service->backfills = backfills_new();
     service->early_joins = early_joins_new(service->backfills);
     bool ok = service->name && service->pulls && service->masters && service->shards &&
               service->lookups && service->verified && service->budget && service->chunks &&
-              service->backfills && service->early_joins;
+              service->huge_chunks && service->backfills && service->early_joins;
     return ok ? ST_OK : ST_NO_MEMORY;
 }
 
@@ -446,6 +448,7 @@ void server_free(struct server *server)
     backfills_free(server->service.backfills);
     memory_budget_free(server->service.budget);
     buffer_pool_free(server->service.chunks);
+    buffer_pool_free(server->service.huge_chunks);
     store_name_free(server->service.name);
     subvolumes_free(server->service.disks);
     free(server);

@@ -48,6 +48,7 @@ struct service {
     struct early_joins *early_joins;  /* joins of parts whose uploads are still in progress */
     struct memory_budget *budget;     /* limits the memory for GET buffers and for batches */
     struct buffer_pool *chunks;       /* buffers for uploads */
+    struct buffer_pool *huge_chunks;  /* larger ones, for a few very large uploads */
     const struct service_lane *lanes; /* the first lane of the list */
     struct service_counters counters;
     struct fence fence;  /* refuses changes from former leaders */

@@ -13,6 +13,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "volume/disk/huge_pages.h"
+
 struct buffer_pool {
     size_t buffer_size, alignment;
     unsigned max_cached;
@@ -59,6 +61,12 @@ static void *take_cached(struct buffer_pool *pool)
     return buffer;
 }
 
+static void *new_standard(const struct buffer_pool *pool)
+{
+    return pool->alignment == HUGE_PAGE ? huge_pages_new(pool->buffer_size)
+                                        : aligned_alloc(pool->alignment, pool->buffer_size);
+}
+
 void *buffer_pool_take(struct buffer_pool *pool, size_t size)
 {
     void *buffer = NULL;
@@ -72,7 +80,7 @@ void *buffer_pool_take(struct buffer_pool *pool, size_t size)
     (void)pthread_mutex_unlock(&pool->lock);
     if (buffer || !fits)
         return buffer;
-    buffer = standard ? aligned_alloc(pool->alignment, size) : malloc(size);
+    buffer = standard ? new_standard(pool) : malloc(size);
     if (!buffer) {
         (void)pthread_mutex_lock(&pool->lock);
         pool->available += size;

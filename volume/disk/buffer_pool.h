@@ -20,7 +20,7 @@ struct buffer_pool;
  * Creates a pool that hands out at most `limit` bytes at a time. Returns NULL if memory runs out.
  *
  * Only buffers of `buffer_size` bytes are aligned and cached. That size must be a multiple of
- * `alignment`, which must be a power of two.
+ * `alignment`, which must be a power of two. With an alignment of HUGE_PAGE, they are huge pages.
  *
  * A returned buffer is cached only if the cached buffers and those in use together number fewer
  * than `max_cached`, which is capped at BUFFER_POOL_CACHE_MAX. When many slow clients hold buffers,

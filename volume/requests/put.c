@@ -45,6 +45,7 @@
 #include "volume/config.h"
 #include "volume/disk/buffer_pool.h"
 #include "volume/disk/disk_queue.h"
+#include "volume/disk/huge_pages.h"
 #include "volume/objects/checksums.h"
 #include "volume/objects/early_join.h"
 #include "volume/objects/verified_cache.h"
@@ -55,20 +56,24 @@
 
 /* An upload bypasses the page cache if its Content-Length is at least DIRECT_MIN. Copying it into
  * the cache would cost more CPU time than hashing it, and would evict data that clients need. Each
- * direct write waits for the disk, so these uploads use larger chunks. */
+ * direct write waits for the disk, so these uploads use larger chunks. From HUGE_MIN on, a
+ * chunk is a huge page if one of the HUGE_CHUNKS is free, which saves a third of the CPU time. */
 enum {
     SMALL = 64 * 1024,
     CHUNK_BYTES = 256 * 1024,
     DIRECT_CHUNK_BYTES = 512 * 1024,
     DIRECT_MIN = 1024 * 1024,
+    HUGE_MIN = 8 * 1024 * 1024,
+    HUGE_CHUNKS = 4,
     SPARE_CHUNKS = 64,
-    MEMORY_BUDGET_BYTES = 64 * 1024 * 1024, /* The limit for the chunks of all uploads. */
+    MEMORY_BUDGET_BYTES = 64 * 1024 * 1024, /* The limit for all other chunks together. */
     CHUNK_MIN = 16 * 1024 /* Chunks up to this size do not count towards that limit. */
 };
 
 struct chunk {
     char *data; /* NULL until the first byte arrives. */
     size_t len, size;
+    struct buffer_pool *pool; /* Where the data is from, or NULL for malloc(). */
 };
 
 struct put {
@@ -77,7 +82,6 @@ struct put {
     bool complete;               /* True once the whole body has been received. */
     struct chunk filling;        /* The chunk that the event loop is filling. */
     struct chunk flushing;       /* The chunk that the job is writing. */
-    size_t chunk_bytes;          /* The largest size of a chunk. */
     bool working;                /* True while a job is in progress. */
     uint64_t received, max_size; /* The bytes received so far, and their limit. */
     int64_t length;              /* The object's length, or -1 for chunked encoding. */
@@ -115,6 +119,11 @@ struct buffer_pool *put_chunks_new(void)
         (void)mallopt(M_ARENA_MAX, get_nprocs());
     (void)mallopt(M_TRIM_THRESHOLD, 4 * DIRECT_CHUNK_BYTES);
     return buffer_pool_new(DIRECT_CHUNK_BYTES, WRITING_BLOCK, SPARE_CHUNKS, MEMORY_BUDGET_BYTES);
+}
+
+struct buffer_pool *put_huge_chunks_new(void)
+{
+    return buffer_pool_new(HUGE_PAGE, HUGE_PAGE, HUGE_CHUNKS, (size_t)HUGE_CHUNKS * HUGE_PAGE);
 }
 
 void put_start(struct service *service, struct http_request *req, struct path *path)
@@ -196,7 +205,6 @@ static enum status put_check_headers(struct put *put)
     st = put_expect_trailer(put);
     if (st)
         return st;
-    put->chunk_bytes = is_direct(put) ? DIRECT_CHUNK_BYTES : CHUNK_BYTES;
     unsigned long long max_size = put->flow.service->config->max_value;
     put->max_size = max_size ? max_size : UINT64_MAX;
     if (put->length > 0 && (uint64_t)put->length > put->max_size)
@@ -206,33 +214,38 @@ static enum status put_check_headers(struct put *put)
 
 /* --- The body --- */
 
+static bool take_chunk(struct chunk *chunk, struct buffer_pool *pool, size_t size)
+{
+    char *data = pool ? buffer_pool_take(pool, size) : malloc(size);
+    if (data)
+        *chunk = (struct chunk){.data = data, .size = size, .pool = pool};
+    return data != NULL;
+}
+
 /* Allocates the chunk to fill, if there is none. If other uploads have used up the budget, it
  * allocates a small chunk, so this upload slows down but does not stall. Returns false if there is
  * no memory. */
 static bool ensure_chunk(struct put *put)
 {
+    const struct service *service = put->flow.service;
     struct chunk *chunk = &put->filling;
-    if (chunk->data)
+    if (chunk->data ||
+        (put->length >= HUGE_MIN && take_chunk(chunk, service->huge_chunks, HUGE_PAGE)))
         return true;
-    chunk->size = put->chunk_bytes;
-    if (!is_direct(put) && put->length >= 0 && (uint64_t)put->length - put->received < chunk->size)
-        chunk->size = (size_t)((uint64_t)put->length - put->received);
-    if (chunk->size > CHUNK_MIN)
-        chunk->data = buffer_pool_take(put->flow.service->chunks, chunk->size);
-    if (!chunk->data) {
-        chunk->size = chunk->size < CHUNK_MIN ? chunk->size : CHUNK_MIN;
-        chunk->data = malloc(chunk->size);
-    }
-    return chunk->data != NULL;
+    size_t size = is_direct(put) ? DIRECT_CHUNK_BYTES : CHUNK_BYTES;
+    if (!is_direct(put) && put->length >= 0 && (uint64_t)put->length - put->received < size)
+        size = (size_t)((uint64_t)put->length - put->received);
+    return (size > CHUNK_MIN && take_chunk(chunk, service->chunks, size)) ||
+           take_chunk(chunk, NULL, size < CHUNK_MIN ? size : CHUNK_MIN);
 }
 
-static void drop_chunk(const struct put *put, struct chunk *chunk)
+static void drop_chunk(struct chunk *chunk)
 {
-    if (chunk->size > CHUNK_MIN)
-        buffer_pool_return(put->flow.service->chunks, chunk->data, chunk->size);
+    if (chunk->pool)
+        buffer_pool_return(chunk->pool, chunk->data, chunk->size);
     else
         free(chunk->data);
-    *chunk = (struct chunk){NULL, 0, 0};
+    *chunk = (struct chunk){0};
 }
 
 /* Collects bytes of the object, and returns how many were accepted. */
@@ -331,7 +344,7 @@ static void put_body_ended(void *arg, enum status st)
 static void put_write_next(struct put *put, bool last)
 {
     put->flushing = put->filling;
-    put->filling = (struct chunk){NULL, 0, 0};
+    put->filling = (struct chunk){0};
     put->last = last;
     put->working = true;
     if (put->writing)
@@ -412,7 +425,7 @@ static void put_written(void *arg)
 {
     struct put *put = arg;
     put->working = false;
-    drop_chunk(put, &put->flushing); /* Release it now, in case the client pauses. */
+    drop_chunk(&put->flushing); /* Release it now, in case the client pauses. */
     if (put->failure || put->flow.result)
         put_fail(put, put->failure ? put->failure : put->flow.result);
     else if (put->last)
@@ -474,8 +487,8 @@ static void put_finish(void *arg)
         http_reply_header(req, "Content-MD5", put->end.md5);
         http_reply(req, put->end.replaced ? 204 : 201, NULL, 0);
     }
-    drop_chunk(put, &put->filling);
-    drop_chunk(put, &put->flushing);
+    drop_chunk(&put->filling);
+    drop_chunk(&put->flushing);
     buf_free(&put->headers);
     flow_free(&put->flow);
 }

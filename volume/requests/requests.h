@@ -15,8 +15,10 @@ struct pulls;
 /* Routes a request to its handler. This is an http_handler, and `arg` is the struct service. */
 void routes_handle(struct http_request *req, void *arg);
 
-/* Creates the buffer pool for uploads (service->chunks). Returns NULL if there is no memory. */
+/* These create the buffer pools for uploads, service->chunks and service->huge_chunks. They return
+ * NULL if there is no memory. */
 struct buffer_pool *put_chunks_new(void) MUST_CHECK;
+struct buffer_pool *put_huge_chunks_new(void) MUST_CHECK;
 /* Writes several small objects together. `puts` are the flows that flow_join() queued. */
 void put_write_many(void *const *puts, unsigned count, struct disk_queue *queue);
 /* Runs a batch of PUTs or a batch of DELETEs. This is the disk_queue_run function of all disks. */

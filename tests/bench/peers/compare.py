@@ -85,7 +85,7 @@ class Comparison:
                     for name, programs in self.programs.items()]
         if "base" in self.programs:
             self.notes.append(f"The earlier larder is {os.environ.get('BASE')}.")
-        file_system = run("df", "--output=fstype", data).split()[-1]
+        file_system = self.results.file_system = run("df", "--output=fstype", data).split()[-1]
         self.notes += [f"Versions: {'; '.join(versions)}.",
                        f"The servers and the load generator share {len(os.sched_getaffinity(0))} cores and "
                        f"one {file_system} file system.",

@@ -3,7 +3,7 @@ import statistics
 
 from servers import MIB
 from stores import STORES
-from workload import MEMORY_TARGET, XFS_TARGET
+from workload import MEMORY_TARGET, MULTIPART_TARGET, PUT_CPU_TARGET, XFS_TARGET
 
 SETUPS = ("one", "redundant")
 
@@ -29,6 +29,7 @@ class Results:
     def __init__(self, columns, rows, xfs_rows):
         self.columns, self.rows, self.xfs_rows = columns, rows, xfs_rows
         self.records = []
+        self.file_system = ""
         self.limits = []  # One result of limits.measure() for each turn.
 
     def add(self, column, turn, results):
@@ -101,6 +102,17 @@ class Results:
             if target:
                 yield line(f"{row.title}, ratio to MinIO", self.ratio(row, "minio", column[1]),
                            f"at least {target}", lambda ratio, target=target: ratio >= target)
+        rows = {row.name: row for row in self.rows}
+        if "put-large" in rows and column[1] == "redundant":
+            own, minio = (self.median((name, column[1]), "put-large", lambda r: r["cpu"])
+                          for name in ("larder", "minio"))
+            yield line("CPU time of `put-large`, ratio to MinIO", own / minio if own and minio else None,
+                       f"at most {PUT_CPU_TARGET}", lambda ratio: ratio <= PUT_CPU_TARGET)
+        if self.file_system == "xfs" and {"multipart", "put-large"} <= set(rows):
+            parts, single = (self.median(column, name, rows[name].rate)
+                             for name in ("multipart", "put-large"))
+            yield line("`multipart`, ratio to `put-large`", parts / single if parts and single else None,
+                       f"at least {MULTIPART_TARGET}", lambda ratio: ratio >= MULTIPART_TARGET)
         if self.rows:
             yield line("peak memory, MiB", max(self.memory(column), default=None),
                        f"under {MEMORY_TARGET // MIB}", lambda peak: peak < MEMORY_TARGET / MIB)

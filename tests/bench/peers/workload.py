@@ -4,6 +4,8 @@ from dataclasses import dataclass
 from servers import KIB, MIB
 
 MEMORY_TARGET = 128 * MIB
+PUT_CPU_TARGET = 1.5  # times MinIO's, for the redundant put-large
+MULTIPART_TARGET = 0.85  # of put-large, on XFS
 XFS_TARGET = 0.5  # seconds
 
 

@@ -1,0 +1,29 @@
+"""Uploads that are large enough for a volume server to write them from huge pages."""
+import contextlib
+import random
+from pathlib import Path
+
+from harness import ClusterTest, Raw, file_path
+
+MIB = 1024 * 1024
+
+
+class HugeUploadTest(ClusterTest):
+    def test_more_uploads_than_huge_chunks(self):
+        """A volume server has four huge chunks, so these uploads mix them with ordinary ones."""
+        volume = self.new_cluster(volumes=1, start=False).volumes[0]
+        volume.start()
+        data = random.Random(2).randbytes(9 * MIB + 77)
+        paths = [file_path("/%d" % number) for number in range(6)]
+        with contextlib.ExitStack() as stack:
+            uploads = [stack.enter_context(Raw(volume.port, 60)) for _ in paths]
+            for upload, path in zip(uploads, paths):
+                upload.send(b"PUT %s HTTP/1.1\r\nHost: x\r\nContent-Length: %d\r\n\r\n"
+                            % (path.encode(), len(data)))
+            for at in range(0, len(data), MIB):
+                for upload in uploads:
+                    upload.send(data[at:at + MIB])
+            for upload in uploads:
+                self.expect(upload.answer(), 201)
+        for path in paths:
+            self.assertTrue(Path(volume.dir + path).read_bytes() == data)
