@@ -242,6 +242,23 @@ static void probe_index(struct edit *edit)
     index_commit(edit->worker->master->index, &edit->change);
 }
 
+/* If this returns false, the edit has ended or will try again. */
+static bool take_lock(struct edit *edit)
+{
+    struct master *master = edit->worker->master;
+    edit->locked = (edit->op.nested ? keylock_try_nested : keylock_try)(master->locks, &edit->key);
+    if (edit->locked)
+        return true;
+    if (!edit->op.nested && !shards_may_change(master->shards, &edit->key)) {
+        edit_wrong_shard(edit);
+        return false;
+    }
+    bool waits = !edit->op.exclusive || !keylock_held_by_client(master->locks, &edit->key);
+    if (!waits || !retry_later(edit, LOCK_WAIT_MS))
+        edit_end(edit, waits && !edit->timer ? ST_NO_MEMORY : ST_CONFLICT, NULL);
+    return false;
+}
+
 static void edit_lock(struct edit *edit)
 {
     struct master *master = edit->worker->master;
@@ -250,19 +267,9 @@ static void edit_lock(struct edit *edit)
         edit_end(edit, st, NULL);
         return;
     }
-    edit->locked = (edit->op.nested ? keylock_try_nested : keylock_try)(master->locks, &edit->key);
-    if (!edit->locked && !edit->op.nested && !shards_may_change(master->shards, &edit->key)) {
-        edit_wrong_shard(edit);
+    if (!edit->op.shares_lock && !take_lock(edit))
         return;
-    }
-    bool waits = !edit->locked &&
-                 (!edit->op.exclusive || !keylock_held_by_client(master->locks, &edit->key));
-    if (waits && retry_later(edit, LOCK_WAIT_MS))
-        return;
-    if (!edit->locked)
-        st = waits && !edit->timer ? ST_NO_MEMORY : ST_CONFLICT;
-    if (!st)
-        st = index_get_all(master->index, &edit->key, &edit->rec);
+    st = index_get_all(master->index, &edit->key, &edit->rec);
     if (!st && edit->rec.term == INDEX_NO_TERM) {
         probe_index(edit);
         return;

@@ -95,6 +95,9 @@ struct edit_operation {
     uint64_t *time_ms; /* receives the time of the object that put_flow stores; may be NULL */
     /* The key is a history key, and the caller holds the lock of the object's own key. */
     bool nested;
+    /* The caller holds the key's lock for several deletes at once (delete_batch.h). The edit fails
+     * with ST_CONFLICT, and does nothing, if it might change the key's own record. */
+    bool shares_lock;
     bool is_expiry; /* A lifecycle rule deletes the object, which notifications report. */
     /*
      * Decides how this edit competes with other clients for the key:

@@ -251,10 +251,25 @@ static enum status check_seen(const struct edit *edit)
     return seen->alone ? check_none_older(edit) : ST_OK;
 }
 
+/* Returns ST_CONFLICT if a delete might change the key's own record. That record holds the newest
+ * version, the null version's tombstone and the files of failed writes. `found` is the result of
+ * find_named(), which is returned otherwise. */
+static enum status check_sharing(const struct edit *edit, enum status found)
+{
+    bool newest = false;
+    if (!edit->named || edit->op.version.kind == VERSION_NULL || edit->rec.garbage.count ||
+        edit->rec.has_tombstone)
+        return ST_CONFLICT;
+    enum status st = found ? found : history_is_newest(edit, &newest);
+    return !st && newest ? ST_CONFLICT : st;
+}
+
 enum status history_prepare(struct edit *edit, const struct edit_flow **flow)
 {
     struct history_mode mode;
     enum status st = edit->op.version.kind == VERSION_NONE ? ST_OK : find_named(edit);
+    if (edit->op.shares_lock)
+        st = check_sharing(edit, st);
     if (!st && edit->op.seen)
         st = check_seen(edit);
     bool removes = *flow == &delete_flow || *flow == &unlink_flow;

@@ -6,9 +6,11 @@
  * 1. examine() decides whether a version has expired. It always uses the bucket's present rules.
  * 2. If the decision needs tags, or metadata that the listing lacks, the version is looked up, and
  *    looked_up() decides again.
- * 3. expire() submits an ordinary edit, which fails if the version is no longer what was seen, if
- *    its tags have changed, or if a version that the rule keeps is gone. The edit also enforces
- *    object lock and --protect.
+ * 3. expire() adds it to a batch, which collects consecutive versions that have expired. The batch
+ *    runs before any version is kept, because a version that stays counts for the older ones.
+ * 4. submit() starts an ordinary edit for each, which fails if the version is no longer what was
+ *    seen, if its tags have changed, or if a version that the rule keeps is gone. The edit also
+ *    enforces object lock and --protect.
  *
  * Whatever fails is tried again in the next pass.
  */
@@ -24,6 +26,7 @@
 #include "master/context.h"
 #include "master/index/clock.h"
 #include "master/index/trust.h"
+#include "master/objects/delete_batch.h"
 #include "master/objects/history.h"
 #include "master/s3/expiry.h"
 #include "master/s3/names.h"
@@ -39,8 +42,8 @@ struct walk {
     enum lifecycle_role role;
     struct stored object;
     uint64_t properties_stamp; /* This is read before `object`, so it misses no change. */
-    struct version_seen seen;
-    struct version_result result;
+    struct delete_batch batch; /* The entries just before `at` that have expired. */
+    uint64_t settings_number;  /* Identifies the rules by which they have expired. */
     struct loop_message message;
 };
 
@@ -52,12 +55,16 @@ bool lifecycle_page_may_work(const struct lifecycle_page *page)
            (!shards_active(master->shards) || trust_is_accepted(master));
 }
 
-const struct lifecycle *lifecycle_page_rules(const struct lifecycle_page *page)
+static const struct bucket_settings *settings_of(const struct lifecycle_page *page)
 {
     char path[KEY_BUCKET_MAX + 3];
     int len = snprintf(path, sizeof path, "/%s/", page->bucket);
-    const struct bucket_settings *settings =
-        bucket_settings_of(page->worker->master, path, (size_t)len);
+    return bucket_settings_of(page->worker->master, path, (size_t)len);
+}
+
+const struct lifecycle *lifecycle_page_rules(const struct lifecycle_page *page)
+{
+    const struct bucket_settings *settings = settings_of(page);
     return settings->unknown || !lifecycle_page_may_work(page)
                ? NULL
                : settings->parsed[SETTING_LIFECYCLE];
@@ -91,35 +98,47 @@ static struct catalog_entry *entry_of(const struct walk *walk)
     return &walk->page->catalog.entries[walk->at];
 }
 
+static void note_kept(struct lifecycle_history *history, const struct catalog_entry *entry)
+{
+    if (entry->kind == CATALOG_OBJECT && !entry->latest && !entry->marker &&
+        history->newer_count < LIFECYCLE_KEPT_MAX)
+        history->newer[history->newer_count++] = entry->version;
+}
+
 /* If an entry's time is unknown, the older versions age from a later time, which is safe. */
-static void pass_entry(struct walk *walk, bool removed)
+static void pass_entry(struct walk *walk, bool has_expired)
 {
     const struct catalog_entry *entry = entry_of(walk);
-    struct lifecycle_history *history = &walk->history;
-    if (entry->kind == CATALOG_OBJECT) {
-        history->successor_ms = entry->time_ms;
-        if (!removed && !entry->latest && !entry->marker &&
-            history->newer_count < LIFECYCLE_KEPT_MAX)
-            history->newer[history->newer_count++] = entry->version;
-    }
+    if (entry->kind == CATALOG_OBJECT)
+        walk->history.successor_ms = entry->time_ms;
+    if (!has_expired)
+        note_kept(&walk->history, entry);
     walk->page->counts.checked++;
     walk->at++;
 }
 
-/* Continues with the next entry after a lookup or an edit. ST_OK means that the entry was removed,
- * and ST_CONDITION that it need not be. */
-static void resume(struct walk *walk, enum status st, const char *why)
+static void walk_on_later(struct walk *walk)
 {
-    if (st)
-        count_refusal(walk->page, walk->history.key.bytes, walk->history.key.len, st, why);
-    pass_entry(walk, !st);
     walk->message = (struct loop_message){.fn = walk_on, .arg = walk};
     loop_post(walk->page->worker->loop, &walk->message);
 }
 
-static void log_removal(const struct walk *walk)
+/* Continues with the next entry, because this one stays. ST_CONDITION means that it has not
+ * expired. If there is a batch, that runs instead, and the entry is then examined again. */
+static void keep(struct walk *walk, enum status st)
 {
-    const struct catalog_entry *entry = entry_of(walk);
+    if (walk->batch.count) {
+        delete_batch_start_eager(&walk->batch);
+        return;
+    }
+    count_refusal(walk->page, walk->history.key.bytes, walk->history.key.len, st, NULL);
+    pass_entry(walk, false);
+    walk_on_later(walk);
+}
+
+static void log_removal(const struct catalog_entry *entry, enum lifecycle_role role,
+                        const struct version_result *result)
+{
     char version[VERSION_ID_TEXT];
     struct access_entry line = {.stream = ACCESS_CHANGES,
                                 .access_key = "(lifecycle rule)",
@@ -127,58 +146,105 @@ static void log_removal(const struct walk *walk)
                                 .key = entry->key,
                                 .key_len = entry->len,
                                 .status = 204};
-    if (walk->role == LIFECYCLE_UPLOAD) {
+    if (role == LIFECYCLE_UPLOAD) {
         line.operation = "AbortMultipartUpload";
         line.key += strlen(NAMES_UPLOADS);
         line.key_len -= strlen(NAMES_UPLOADS) + UPLOAD_TAIL;
-    } else if (walk->role == LIFECYCLE_CURRENT) {
+    } else if (role == LIFECYCLE_CURRENT) {
         line.operation = "DeleteObject";
-        line.version = version_id_text(walk->result.id, version);
+        line.version = version_id_text(result->id, version);
     } else {
         line.version = version_id_text(entry->version, version);
     }
     access_log_add(&line);
 }
 
-static void expired(void *arg, enum status st, const char *why, const char *md5 UNUSED)
+static enum lifecycle_role role_of(const struct batch_item *item)
+{
+    if (!item->op.seen)
+        return LIFECYCLE_UPLOAD;
+    if (item->seen.noncurrent)
+        return LIFECYCLE_NONCURRENT;
+    return item->seen.alone ? LIFECYCLE_LONE_MARKER : LIFECYCLE_CURRENT;
+}
+
+static void expired(void *arg, const struct batch_item *item, enum status st, const char *why)
 {
     struct walk *walk = arg;
-    if (!st) {
-        walk->page->counts.removed[walk->role]++;
-        log_removal(walk);
+    const struct catalog_entry *entry =
+        entry_of(walk) - walk->batch.count + (item - walk->batch.items);
+    enum lifecycle_role role = role_of(item);
+    if (st) {
+        count_refusal(walk->page, entry->key, entry->len, st, why);
+        note_kept(&walk->history, entry);
+        return;
     }
-    if (!st && walk->role == LIFECYCLE_UPLOAD)
+    walk->page->counts.removed[role]++;
+    log_removal(entry, role, &item->result);
+    if (role == LIFECYCLE_UPLOAD)
         expiry_upload_ended(walk->page->worker->master->expiry, &walk->history.key);
-    resume(walk, st, why);
 }
 
 /* The edit is exclusive and starts at once. It thus gives way to a client that is changing the key,
  * for example to remove the tag that has made it expire. */
+static enum status submit(void *arg, const struct edit_operation *op)
+{
+    const struct walk *walk = arg;
+    if (!lifecycle_page_rules(walk->page) ||
+        settings_of(walk->page)->number != walk->settings_number)
+        return ST_CONDITION;
+    return edit_submit_eager(walk->page->worker, &walk->history.key, &delete_flow, op);
+}
+
+static void batch_done(void *arg)
+{
+    struct walk *walk = arg;
+    free(walk->batch.items);
+    walk->batch = (struct delete_batch){.count = 0};
+    walk_on_later(walk);
+}
+
+static bool begin_batch(struct walk *walk)
+{
+    walk->settings_number = settings_of(walk->page)->number;
+    walk->batch =
+        (struct delete_batch){.worker = walk->page->worker,
+                              .key = &walk->history.key,
+                              .items = calloc(walk->end - walk->at, sizeof *walk->batch.items),
+                              .submit = submit,
+                              .each = expired,
+                              .done = batch_done,
+                              .arg = walk};
+    return walk->batch.items != NULL;
+}
+
 static void expire(struct walk *walk, const struct lifecycle_rule *rule)
 {
     const struct catalog_entry *entry = entry_of(walk);
-    struct edit_operation op = {.request_id = "lifecycle",
-                                .exclusive = true,
-                                .is_expiry = true,
-                                .result = &walk->result,
-                                .done = expired,
-                                .arg = walk};
-    walk->result = (struct version_result){.is_marker = false};
-    walk->seen = (struct version_seen){.generation = entry->generation,
+    if (!walk->batch.count && !begin_batch(walk)) {
+        keep(walk, ST_NO_MEMORY);
+        return;
+    }
+    struct batch_item *item = &walk->batch.items[walk->batch.count++];
+    item->op =
+        (struct edit_operation){.request_id = "lifecycle", .exclusive = true, .is_expiry = true};
+    item->seen = (struct version_seen){.generation = entry->generation,
                                        .time_ms = entry->generation ? 0 : entry->time_ms,
                                        .noncurrent = walk->role == LIFECYCLE_NONCURRENT,
                                        .alone = walk->role == LIFECYCLE_LONE_MARKER,
                                        .properties_stamp = rule->tags ? walk->properties_stamp : 0,
                                        .newer = walk->history.newer};
-    if (walk->seen.noncurrent)
-        walk->seen.newer_count = rule->noncurrent_kept;
+    if (item->seen.noncurrent)
+        item->seen.newer_count = rule->noncurrent_kept;
     if (walk->role != LIFECYCLE_UPLOAD)
-        op.seen = &walk->seen;
-    if (walk->seen.noncurrent || walk->seen.alone)
-        op.version = entry->version;
-    enum status st = edit_submit_eager(walk->page->worker, &walk->history.key, &delete_flow, &op);
-    if (st)
-        resume(walk, st, NULL);
+        item->op.seen = &item->seen;
+    if (item->seen.noncurrent || item->seen.alone)
+        item->op.version = entry->version;
+    pass_entry(walk, true);
+    if (walk->at == walk->end)
+        delete_batch_start_eager(&walk->batch);
+    else
+        walk_on_later(walk);
 }
 
 /* Sets the walk's role, and returns the rule by which the entry has expired, or NULL. If `headers`
@@ -238,10 +304,10 @@ static void looked_up(void *arg, enum status st)
     if (rule)
         expire(walk, rule);
     else
-        resume(walk, st ? st : ST_CONDITION, NULL);
+        keep(walk, st ? st : ST_CONDITION);
 }
 
-/* Returns true if it has started a lookup or an edit, which ends with resume(). */
+/* Returns true if it has taken over the walk, which continues with walk_on(). */
 static bool examine(struct walk *walk, const struct lifecycle *rules)
 {
     const struct lifecycle_page *page = walk->page;
@@ -260,7 +326,7 @@ static bool examine(struct walk *walk, const struct lifecycle *rules)
     enum status st = history_properties_stamp(page->worker->master->index, &walk->history.key,
                                               entry->generation, &walk->properties_stamp);
     if (st)
-        resume(walk, st, NULL);
+        keep(walk, st);
     else
         stored_find_eager(page->worker, &walk->object, looked_up, walk);
     return true;
@@ -273,9 +339,16 @@ static void walk_on(void *arg)
     struct walk *walk = arg;
     struct lifecycle_page *page = walk->page;
     const struct lifecycle *rules = lifecycle_page_rules(page);
-    for (; rules && walk->at < walk->end; pass_entry(walk, false))
+    for (; rules && walk->at < walk->end; pass_entry(walk, false)) {
         if (examine(walk, rules))
             return;
+        if (walk->batch.count)
+            break;
+    }
+    if (walk->batch.count) {
+        delete_batch_start_eager(&walk->batch);
+        return;
+    }
     if (walk->at == page->catalog.count)
         page->after = walk->history;
     stored_free(&walk->object);

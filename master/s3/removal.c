@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "master/objects/delete_batch.h"
 #include "master/objects/shard_client.h"
 
 /* The keys that are in progress together share index commits, batches and syncs. Nobody waits for a
@@ -21,13 +22,15 @@ struct entry {
     const char *key, *match;
 };
 
-/* Consecutive entries with the same key. They are deleted one after the other, because they would
- * otherwise compete for the key's lock, and some could time out. */
+/* Consecutive entries with the same key. They form a batch, because they would otherwise compete
+ * for the key's lock, and some could time out. */
 struct run {
     struct removal *removal;
-    size_t offset, end; /* The part of the list that is still to be deleted. */
-    struct entry entry; /* The entry that is being deleted. */
-    struct version_result result;
+    const char *name;
+    struct key key;
+    enum status key_status; /* The error if `name` is not a valid key. */
+    struct delete_batch batch;
+    struct batch_item items[];
 };
 
 /* Reads the entry at `offset`, and returns the offset of the next one. */
@@ -39,76 +42,79 @@ static size_t read_entry(const struct removal *removal, size_t offset, struct en
     return (size_t)(entry->match - removal->list.data) + strlen(entry->match) + 1;
 }
 
-static void report(const struct run *run, enum status st, const char *why)
+static enum status submit(void *arg, const struct edit_operation *op)
 {
+    const struct run *run = arg;
+    return run->key_status ? run->key_status
+                           : shard_edit_submit(run->removal->worker, &run->key, op);
+}
+
+static void report(void *arg, const struct batch_item *item, enum status st, const char *why)
+{
+    const struct run *run = arg;
     struct removal *removal = run->removal;
-    removal->version = run->entry.options.version;
-    removal->result = run->result;
+    if (st == ST_NOT_FOUND && !item->op.match)
+        st = ST_OK;
+    removal->version = item->op.version;
+    removal->result = item->result;
     if (removal->each)
-        removal->each(removal->arg, run->entry.key, st, why);
+        removal->each(removal->arg, run->name, st, why);
 }
 
-static edit_done deleted;
-
-/* Starts the run's next deletion. If none is left, frees the run and returns false. */
-static bool continue_run(struct run *run)
-{
-    const struct entry *entry = &run->entry;
-    while (run->offset < run->end) {
-        run->offset = read_entry(run->removal, run->offset, &run->entry);
-        run->result = (struct version_result){.is_marker = false};
-        const struct edit_operation operation = {.request_id = run->removal->request,
-                                                 .match = *entry->match ? entry->match : NULL,
-                                                 .version = entry->options.version,
-                                                 .bypass_governance =
-                                                     entry->options.bypass_governance,
-                                                 .result = &run->result,
-                                                 .done = deleted,
-                                                 .arg = run};
-        struct key key;
-        enum status st = key_from_bytes(&key, entry->key, strlen(entry->key));
-        if (!st && !(st = shard_edit_submit(run->removal->worker, &key, &operation)))
-            return true;
-        report(run, st, NULL);
-    }
-    free(run);
-    return false;
-}
-
-static void deleted(void *arg, enum status st, const char *why, const char *md5 UNUSED)
+static void end_run(void *arg)
 {
     struct run *run = arg;
-    struct removal *removal = run->removal;
-    bool unconditional = !*run->entry.match;
-    if (st == ST_NOT_FOUND && unconditional)
-        st = ST_OK;
-    report(run, st, why);
-    if (!continue_run(run))
-        window_finish(&removal->window);
+    window_finish(&run->removal->window);
+    free(run);
+}
+
+/* Returns the number of entries, from the next one on, that have this key. */
+static size_t count_entries(const struct removal *removal, const char *key)
+{
+    struct entry entry;
+    size_t count = 0;
+    for (size_t offset = removal->offset; offset < removal->list.len; count++) {
+        offset = read_entry(removal, offset, &entry);
+        if (strcmp(entry.key, key) != 0)
+            break;
+    }
+    return count;
 }
 
 /* The window counts entries, so this may be called after the runs have taken all of them. */
 static bool start_run(void *arg, size_t i UNUSED)
 {
     struct removal *removal = arg;
-    struct entry first, next;
-    size_t offset = removal->offset;
-    if (offset == removal->list.len)
+    struct entry entry;
+    if (removal->offset == removal->list.len)
         return false;
-    removal->offset = read_entry(removal, offset, &first);
-    while (removal->offset < removal->list.len) {
-        size_t after = read_entry(removal, removal->offset, &next);
-        if (strcmp(first.key, next.key) != 0)
-            break;
-        removal->offset = after;
-    }
-    struct run *run = malloc(sizeof *run);
+    (void)read_entry(removal, removal->offset, &entry);
+    size_t count = count_entries(removal, entry.key);
+    struct run *run = calloc(1, sizeof *run + count * sizeof *run->items);
     if (!run) {
         removal->window.st = ST_NO_MEMORY;
         return false;
     }
-    *run = (struct run){.removal = removal, .offset = offset, .end = removal->offset};
-    return continue_run(run);
+    run->removal = removal;
+    run->name = entry.key;
+    run->key_status = key_from_bytes(&run->key, entry.key, strlen(entry.key));
+    for (struct batch_item *item = run->items; item < run->items + count; item++) {
+        removal->offset = read_entry(removal, removal->offset, &entry);
+        item->op = (struct edit_operation){.request_id = removal->request,
+                                           .match = *entry.match ? entry.match : NULL,
+                                           .version = entry.options.version,
+                                           .bypass_governance = entry.options.bypass_governance};
+    }
+    run->batch = (struct delete_batch){.worker = removal->worker,
+                                       .key = run->key_status ? NULL : &run->key,
+                                       .items = run->items,
+                                       .count = count,
+                                       .submit = submit,
+                                       .each = report,
+                                       .done = end_run,
+                                       .arg = run};
+    delete_batch_start_eager(&run->batch);
+    return true;
 }
 
 static void all_deleted(void *arg, enum status st)

@@ -93,6 +93,32 @@ def parts_row(b, store):
           after=lambda: ask("DELETE", store.s3 + "/bench/whole/0000000000"))
 
 
+def versions_row(b, store):
+    def writes():
+        metrics = ask("GET", store.url + "/admin/metrics").body
+        return int(re.search(rb"^larder_index_writes_total (\d+)", metrics, re.MULTILINE)[1])
+
+    def delete(names):
+        versions = [(name, ask("PUT", f"{bucket}/{name}", b"x").headers["x-amz-version-id"])
+                    for name in names]
+        objects = "".join(f"<Object><Key>{name}</Key><VersionId>{version}</VersionId></Object>"
+                          for name, version in reversed(versions))
+        before = writes()
+        response = ask("POST", bucket + "?delete", f"<Delete>{objects}</Delete>".encode())
+        if b"<Error>" in response.body:
+            raise Failed(f"DeleteObjects: {response!r}")
+        return writes() - before
+    if not b.wants("s3-versions"):
+        return
+    bucket = store.s3 + "/versions"
+    ask("PUT", bucket)
+    means.poll("versioning is enabled", 30, lambda: fetch(
+        "PUT", bucket + "?versioning",
+        b"<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>").status == 200)
+    b.row(Row("s3-versions", "index writes to delete 1,000 versions of one key", "of 1,000 keys", 3.0,
+              "writes", "ratio most"), lambda: delete(["k"] * 1000), lambda: delete(range(1000)), turns=3)
+
+
 def list_row(b):
     def pages():
         times = []
@@ -119,7 +145,7 @@ def list_row(b):
 def all_rows(b):
     if b.wants("s3-list"):
         list_row(b)
-    if not b.wants("s3-get", "s3-put-1K", "s3-put-1M", "s3-parts", "s3-memory"):
+    if not b.wants("s3-get", "s3-put-1K", "s3-put-1M", "s3-parts", "s3-memory", "s3-versions"):
         return
     store = new_store(b, "s3", "full")
     try:
@@ -131,5 +157,6 @@ def all_rows(b):
         b.row(Row("s3-memory", "memory that all that has added to any process", "", 48.0, "MiB",
                   "most"), lambda: max(s.peak_memory() - was for s, was in before.items()) / MIB,
               turns=1)
+        versions_row(b, store)
     finally:
         store.stop(remove=False)

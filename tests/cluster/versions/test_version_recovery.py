@@ -127,11 +127,21 @@ class OneIndexTest(VersionsTest):
         self.assertTrue(self.verify(c)["ok"])
         self.assertEqual(self.state(), expected)
 
+    def delete_many_versions(self, versions):
+        objects = "".join(f"<Object><Key>many</Key><VersionId>{v}</VersionId></Object>" for v in versions)
+        response = self.ok(self.s3.post("/locked", f"<Delete>{objects}</Delete>".encode(), delete=""))
+        self.assertCountEqual(texts(response, "Deleted/VersionId"), versions)
+
     def test_rebuild(self):
         c = self.store(volumes=3, replicas=2)
         rng, retained = self.begin_history(c, 1), self.lock_versions()
         self.hold()
-        expected = self.while_a_volume_is_down(c, lambda: self.change_randomly(rng, 40))
+
+        def change():
+            self.change_randomly(rng, 40)
+            self.delete_many_versions(many[:0:-1])
+        many = [self.write("/locked/many", b"%d" % n) for n in range(12)]
+        expected = self.while_a_volume_is_down(c, change)
         self.rebuild(c)
         c.start_master()
         self.check(c, expected, retained)

@@ -1,0 +1,101 @@
+"""Many versions of one key are deleted together, by DeleteObjects and by lifecycle rules."""
+import random
+import re
+from concurrent.futures import ThreadPoolExecutor
+
+from harness import SLOW, fetch, md5, poll
+from histories import HistoryTest, files_by_version
+from lifecycles import SHORT_DAY, noncurrent, rule
+from notifying import NotificationTest
+from receivers import rule as webhook_rule
+from s3 import texts
+
+COUNT = 140  # This is more than one round of a batch.
+
+
+def index_writes(master):
+    metrics = fetch("GET", master.url + "/admin/metrics").body
+    return int(re.search(rb"^larder_index_writes_total (\d+)", metrics, re.MULTILINE)[1])
+
+
+class Batches(HistoryTest, NotificationTest):
+    def delete(self, name, versions, etags=None):
+        """Returns the IDs of the deleted versions, and the error codes of the others by ID."""
+        objects = "".join("<Object><Key>%s</Key><VersionId>%s</VersionId>%s</Object>" % (
+            name, version, "<ETag>%s</ETag>" % etags[version] if version in (etags or {}) else "")
+            for version in versions)
+        response = self.ok(self.s3.post(self.b, ("<Delete>%s</Delete>" % objects).encode(), delete=""))
+        deleted = texts(response, "Deleted/VersionId")
+        for version in deleted:
+            self.histories[self.b + "/" + name].pop(version, None)
+        errors = zip(texts(response, "Error/VersionId"), texts(response, "Error/Code"), strict=True)
+        return deleted, dict(errors)
+
+    def history(self, name, count):
+        """Adds versions, of which every fifth is a delete marker, and returns their IDs."""
+        return [self.write(self.b + "/" + name, None if n % 5 == 4 else b"%d" % n) for n in range(count)]
+
+    def test_writes_and_notifications(self):
+        """One after the other, each version would take at least two index writes."""
+        c = self.notifying_store(*SHORT_DAY)
+        self.notify()
+        self.write(self.b + "/newest", b"null")
+        self.set_versioning()
+        orders = {"newest": list.reverse, "oldest": lambda _: None, "shuffled": random.Random(1).shuffle}
+        for name, arrange in orders.items():
+            self.history(name, COUNT)
+            versions = list(self.histories[self.b + "/" + name])
+            del versions[7], versions[2]
+            arrange(versions)
+            c.settle()
+            before = index_writes(c.master)
+            deleted, errors = self.delete(name, versions)
+            self.assertLess(index_writes(c.master) - before, 1.5 * COUNT, name)
+            self.assertEqual((sorted(deleted), errors), (sorted(versions), {}))
+        self.assert_histories()
+        self.wait_replicas(c)
+
+        key = self.b + "/expiring"
+        versions = [self.write(key, b"x") for _ in range(COUNT)]
+        c.settle()
+        before = index_writes(c.master)
+        self.set_rules(rule(noncurrent(NoncurrentDays=1, NewerNoncurrentVersions=2), "expiring"))
+        poll("the versions to expire", 30 * SLOW, lambda: set(files_by_version(c, key)) == set(versions[-3:]))
+        self.assertLess(index_writes(c.master) - before, 1.5 * COUNT)
+
+    def test_each_version_has_its_own_result(self):
+        c = self.notifying_store()
+        self.b += "-locked"
+        self.ok(self.s3.put(self.b, b"", {"x-amz-bucket-object-lock-enabled": "true"}))
+        self.notify(webhook_rule("app", "s3:ObjectRemoved:Delete"))
+        versions = self.history("k", 13)
+        held, changed, missing = versions[5], versions[7], versions[1]
+        self.ok(self.s3.put(self.b + "/k", b"<LegalHold><Status>ON</Status></LegalHold>", versionId=held,
+                            **{"legal-hold": ""}))
+        self.delete("k", [missing])
+        deleted, errors = self.delete("k", [*versions[::-1], versions[3]],
+                                      {changed: md5(b"other"), versions[8]: md5(b"8")})
+        self.assertEqual(errors, {held: "AccessDenied", changed: "PreconditionFailed"})
+        gone = [version for version in versions if version not in errors]
+        self.assertCountEqual(deleted, [*gone, versions[3]])
+        self.assert_histories()
+        self.assertCountEqual([event.version for event in self.all_events(c.master)], gone)
+
+    def test_protect_follows_the_order_of_the_request(self):
+        self.store("--protect", volumes=1)
+        self.set_versioning()
+        versions = self.history("k", 5)
+        _, errors = self.delete("k", versions[::-1])
+        self.assertEqual(list(errors), [versions[3]])
+        self.assert_histories()
+
+    def test_other_clients_write_meanwhile(self):
+        c = self.store(volumes=1)
+        self.set_versioning()
+        versions = self.history("k", COUNT)
+        with ThreadPoolExecutor(1) as pool:
+            deleting = pool.submit(self.delete, "k", versions[::-1])
+            self.history("k", 8)
+            self.assertEqual(deleting.result()[1], {})
+        self.assert_histories()
+        self.wait_replicas(c)
