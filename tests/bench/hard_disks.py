@@ -34,6 +34,17 @@ def missing():
     return None
 
 
+def drop_cache(folder):
+    for home, _, names in os.walk(folder):
+        for name in names:
+            try:
+                fd = os.open(os.path.join(home, name), os.O_RDONLY)
+            except FileNotFoundError:
+                continue
+            os.posix_fadvise(fd, 0, 0, os.POSIX_FADV_DONTNEED)
+            os.close(fd)
+
+
 class HardDisk:
     """A file system at `path`, kept in the sparse file `image`. Both are in `folder`."""
 
@@ -92,14 +103,7 @@ class HardDisk:
     def drop_cache(self):
         """Evicts the contents of the files from the page cache. The disk may be in use. Inodes and
         directories stay cached; mount() evicts those too."""
-        for home, _, names in os.walk(self.path):
-            for name in names:
-                try:
-                    fd = os.open(os.path.join(home, name), os.O_RDONLY)
-                except FileNotFoundError:
-                    continue
-                os.posix_fadvise(fd, 0, 0, os.POSIX_FADV_DONTNEED)
-                os.close(fd)
+        drop_cache(self.path)
 
     def _statistics(self):
         with open(f"/sys/block/{os.path.basename(self.device)}/stat") as f:

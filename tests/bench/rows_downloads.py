@@ -193,9 +193,15 @@ def distant_rows(b, rows):
             b.row(row, lambda s3=s3: distant_rate(*served.target(key, s3)), plain_rate)
 
 
+def evict_all(served):
+    """Evicts the block checksums too."""
+    served.evict()
+    hard_disks.drop_cache(served.store.volumes[0].dir)
+
+
 def first_rate(served):
     """Returns MiB per second, from the disk."""
-    served.evict()
+    evict_all(served)
     port, path = served.target(served.keys[0], False)
     began = time.monotonic()
     with socket.create_connection(("127.0.0.1", port), 30) as client:
@@ -205,10 +211,10 @@ def first_rate(served):
 
 
 def dd_rate(served):
-    """Returns the better rate of two: with the kernel's read-ahead, and with direct reads of 4 MiB."""
+    """Returns the best of three rates: with the kernel's read-ahead, and with two sizes of direct read."""
     seconds = []
-    for options in (["bs=1M"], ["bs=4M", "iflag=direct"]):
-        served.evict()
+    for options in (["bs=1M"], ["bs=4M", "iflag=direct"], ["bs=32M", "iflag=direct"]):
+        evict_all(served)
         began = time.monotonic()
         means.run(["dd", "if=" + served.file(served.keys[0]), "of=" + os.devnull, *options], 120)
         seconds.append(time.monotonic() - began)

@@ -90,6 +90,16 @@ void *buffer_pool_take(struct buffer_pool *pool, size_t size)
     return buffer;
 }
 
+void *buffer_pool_take_cached(struct buffer_pool *pool)
+{
+    (void)pthread_mutex_lock(&pool->lock);
+    void *buffer = pool->count && pool->buffer_size <= pool->available ? take_cached(pool) : NULL;
+    if (buffer)
+        pool->available -= pool->buffer_size;
+    (void)pthread_mutex_unlock(&pool->lock);
+    return buffer;
+}
+
 void buffer_pool_return(struct buffer_pool *pool, void *buffer, size_t size)
 {
     if (!buffer)

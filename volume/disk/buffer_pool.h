@@ -25,7 +25,8 @@ struct buffer_pool;
  * A returned buffer is cached only if the cached buffers and those in use together number fewer
  * than `max_cached`, which is capped at BUFFER_POOL_CACHE_MAX. When many slow clients hold buffers,
  * the cache therefore empties, and further clients get new buffers. That saves memory, because a
- * new buffer takes memory only as it is filled, whereas a reused one is fully resident.
+ * new buffer takes memory only as it is filled, whereas a reused one, or a huge page, is fully
+ * resident.
  */
 enum { BUFFER_POOL_CACHE_MAX = 64 };
 struct buffer_pool *buffer_pool_new(size_t buffer_size, size_t alignment, unsigned max_cached,
@@ -37,6 +38,8 @@ void buffer_pool_free(struct buffer_pool *pool);
  * buffer_pool_return(). Returns NULL, without waiting, if the limit is reached or memory runs out.
  */
 void *buffer_pool_take(struct buffer_pool *pool, size_t size) MUST_CHECK;
+/* Works like buffer_pool_take() for a buffer of `buffer_size` bytes, but only if one is cached. */
+void *buffer_pool_take_cached(struct buffer_pool *pool) MUST_CHECK;
 /* Releases a buffer. `size` must be the size that was requested. NULL is allowed. */
 void buffer_pool_return(struct buffer_pool *pool, void *buffer, size_t size);
 

@@ -57,7 +57,8 @@
 /* An upload bypasses the page cache if its Content-Length is at least DIRECT_MIN. Copying it into
  * the cache would cost more CPU time than hashing it, and would evict data that clients need. Each
  * direct write waits for the disk, so these uploads use larger chunks. From HUGE_MIN on, a
- * chunk is a huge page if one of the HUGE_CHUNKS is free, which saves a third of the CPU time. */
+ * chunk is a huge page if one of the HUGE_CHUNKS is free, which saves a third of this
+ * server's CPU time. */
 enum {
     SMALL = 64 * 1024,
     CHUNK_BYTES = 256 * 1024,
@@ -65,6 +66,7 @@ enum {
     DIRECT_MIN = 1024 * 1024,
     HUGE_MIN = 8 * 1024 * 1024,
     HUGE_CHUNKS = 4,
+    HUGE_WRITE_MS = 500, /* See prepare_huge_chunk(). */
     SPARE_CHUNKS = 64,
     MEMORY_BUDGET_BYTES = 64 * 1024 * 1024, /* The limit for all other chunks together. */
     CHUNK_MIN = 16 * 1024 /* Chunks up to this size do not count towards that limit. */
@@ -82,6 +84,7 @@ struct put {
     bool complete;               /* True once the whole body has been received. */
     struct chunk filling;        /* The chunk that the event loop is filling. */
     struct chunk flushing;       /* The chunk that the job is writing. */
+    bool takes_huge;             /* True if the next chunk may be a huge page. */
     bool working;                /* True while a job is in progress. */
     uint64_t received, max_size; /* The bytes received so far, and their limit. */
     int64_t length;              /* The object's length, or -1 for chunked encoding. */
@@ -94,7 +97,8 @@ struct put {
     /* These members belong to the job while one is in progress. */
     struct writing *writing; /* NULL before the first chunk is written. */
     struct writing_end end;
-    bool last; /* True if `flushing` is the last chunk. */
+    bool last;       /* True if `flushing` is the last chunk. */
+    bool suits_huge; /* The next value of `takes_huge`. */
 };
 
 static enum status put_check_headers(struct put *put);
@@ -214,9 +218,9 @@ static enum status put_check_headers(struct put *put)
 
 /* --- The body --- */
 
-static bool take_chunk(struct chunk *chunk, struct buffer_pool *pool, size_t size)
+/* Returns false if `data` is NULL. */
+static bool set_chunk(struct chunk *chunk, char *data, size_t size, struct buffer_pool *pool)
 {
-    char *data = pool ? buffer_pool_take(pool, size) : malloc(size);
     if (data)
         *chunk = (struct chunk){.data = data, .size = size, .pool = pool};
     return data != NULL;
@@ -227,16 +231,18 @@ static bool take_chunk(struct chunk *chunk, struct buffer_pool *pool, size_t siz
  * no memory. */
 static bool ensure_chunk(struct put *put)
 {
-    const struct service *service = put->flow.service;
+    struct buffer_pool *pool = put->flow.service->chunks, *huge = put->flow.service->huge_chunks;
     struct chunk *chunk = &put->filling;
     if (chunk->data ||
-        (put->length >= HUGE_MIN && take_chunk(chunk, service->huge_chunks, HUGE_PAGE)))
+        (put->takes_huge && set_chunk(chunk, buffer_pool_take_cached(huge), HUGE_PAGE, huge)))
         return true;
     size_t size = is_direct(put) ? DIRECT_CHUNK_BYTES : CHUNK_BYTES;
     if (!is_direct(put) && put->length >= 0 && (uint64_t)put->length - put->received < size)
         size = (size_t)((uint64_t)put->length - put->received);
-    return (size > CHUNK_MIN && take_chunk(chunk, service->chunks, size)) ||
-           take_chunk(chunk, NULL, size < CHUNK_MIN ? size : CHUNK_MIN);
+    if (size > CHUNK_MIN && set_chunk(chunk, buffer_pool_take(pool, size), size, pool))
+        return true;
+    size = size < CHUNK_MIN ? size : CHUNK_MIN;
+    return set_chunk(chunk, malloc(size), size, NULL);
 }
 
 static void drop_chunk(struct chunk *chunk)
@@ -387,12 +393,32 @@ static void mark_verified(struct put *put)
         verified_cache_add(put->flow.service->verified, &put->end.stored, NULL, loop_now_ms());
 }
 
+/* A slow disk keeps the ordinary chunks, because the master drops a replica that reads nothing for
+ * a few seconds. A new huge page is touched here and then cached, because its first use may wait
+ * for the kernel to compact memory, which must not happen on the event loop. */
+static void prepare_huge_chunk(struct put *put, uint64_t write_ms)
+{
+    struct buffer_pool *pool = put->flow.service->huge_chunks;
+    put->suits_huge = put->length >= HUGE_MIN && write_ms < HUGE_WRITE_MS;
+    if (!put->suits_huge || put->flushing.pool == pool)
+        return;
+    char *page = buffer_pool_take(pool, HUGE_PAGE);
+    if (page)
+        *page = 0;
+    buffer_pool_return(pool, page, HUGE_PAGE);
+}
+
 static void put_write(void *arg)
 {
     struct put *put = arg;
+    uint64_t began_ms = loop_coarse_ms();
     put->flow.result = put_write_chunk(put);
-    if (put->flow.result || !put->last)
+    if (put->flow.result)
         return;
+    if (!put->last) {
+        prepare_huge_chunk(put, loop_coarse_ms() - began_ms);
+        return;
+    }
     put->flow.result = writing_finish(put->writing, &put->end);
     put->writing = NULL;
     mark_verified(put);
@@ -425,6 +451,7 @@ static void put_written(void *arg)
 {
     struct put *put = arg;
     put->working = false;
+    put->takes_huge = put->suits_huge;
     drop_chunk(&put->flushing); /* Release it now, in case the client pauses. */
     if (put->failure || put->flow.result)
         put_fail(put, put->failure ? put->failure : put->flow.result);

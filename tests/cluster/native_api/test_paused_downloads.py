@@ -52,6 +52,11 @@ class StalledVolumeDownloadTest(ClusterTest):
             for download, path in zip(downloads, objects):
                 download.send(b"GET %s HTTP/1.1\r\nHost: x\r\nRange: bytes=77-\r\n\r\n" % path)
                 self.assertEqual(download.head()[0], 206)
+            first = downloads[0]  # It must stall after its reads have grown to their full size.
+            while len(first.buffer) < 7 * MIB:
+                piece = first.sock.recv(MIB)
+                self.assertTrue(piece)
+                first.buffer += piece
             if not SANITIZED:
                 poll("the buffers are released", 10 * SLOW,
                      lambda: held_memory(volume) - before < len(objects) * MIB)
