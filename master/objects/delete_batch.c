@@ -127,10 +127,12 @@ static const struct edit_flow holder_flow = {
  * not depend on theirs. With --protect, deleting a marker can make an older version protected. */
 static bool may_join_round(const struct delete_batch *batch)
 {
-    enum version_kind previous = batch->items[batch->end - 1].op.version.kind;
+    const struct edit_operation *previous = &batch->items[batch->end - 1].op;
+    bool may_promote =
+        previous->version.kind != VERSION_OBJECT && !(previous->seen && previous->seen->noncurrent);
     struct version_id id = batch->items[batch->end].op.version;
-    if (previous == VERSION_NONE || id.kind == VERSION_NONE ||
-        (previous != VERSION_OBJECT && batch->worker->master->config->protect))
+    if (previous->version.kind == VERSION_NONE || id.kind == VERSION_NONE ||
+        (may_promote && batch->worker->master->config->protect))
         return false;
     for (size_t i = batch->next; i < batch->end; i++)
         if (version_id_equal(batch->items[i].op.version, id))

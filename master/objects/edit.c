@@ -267,6 +267,11 @@ static void edit_lock(struct edit *edit)
         edit_end(edit, st, NULL);
         return;
     }
+    /* The lock may be from an earlier term, after which another leader has moved the key. */
+    if (edit->op.shares_lock && !shards_may_change(master->shards, &edit->key)) {
+        edit_end(edit, ST_CONFLICT, NULL);
+        return;
+    }
     if (!edit->op.shares_lock && !take_lock(edit))
         return;
     st = index_get_all(master->index, &edit->key, &edit->rec);

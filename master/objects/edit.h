@@ -30,7 +30,7 @@ struct settling;
 struct sidecar_operation;
 struct worker;
 
-/* Receives the result of an edit, once, after the key has been unlocked. `why` is a message for the
+/* Receives the result of an edit, once, after it has released its locks. `why` is a message for the
  * client, or NULL. On success, `md5` is the MD5 in the key's record, or "" if it has none. Both
  * strings are valid only during the call. */
 typedef void edit_done(void *arg, enum status st, const char *why, const char *md5);

@@ -9,8 +9,9 @@
  *    other version leaves them under its version key.
  * 4. A sidecar is deleted in the same commit as its version.
  *
- * An edit locks its own key first and then the history keys. Background jobs lock only one key at a
- * time, so waiting for a history key cannot deadlock.
+ * An edit locks its own key first and then the history keys. Edits that share the first lock name
+ * different versions, and background jobs lock only one key at a time, so waiting for a history key
+ * cannot deadlock.
  */
 #include "master/objects/history_change.h"
 

@@ -125,7 +125,7 @@ static void walk_on_later(struct walk *walk)
 
 /* Continues with the next entry, because this one stays. ST_CONDITION means that it has not
  * expired. If there is a batch, that runs instead, and the entry is then examined again. */
-static void keep(struct walk *walk, enum status st)
+static void run_batch_or_keep(struct walk *walk, enum status st)
 {
     if (walk->batch.count) {
         delete_batch_start_eager(&walk->batch);
@@ -206,7 +206,6 @@ static void batch_done(void *arg)
 
 static bool begin_batch(struct walk *walk)
 {
-    walk->settings_number = settings_of(walk->page)->number;
     walk->batch =
         (struct delete_batch){.worker = walk->page->worker,
                               .key = &walk->history.key,
@@ -222,7 +221,7 @@ static void expire(struct walk *walk, const struct lifecycle_rule *rule)
 {
     const struct catalog_entry *entry = entry_of(walk);
     if (!walk->batch.count && !begin_batch(walk)) {
-        keep(walk, ST_NO_MEMORY);
+        run_batch_or_keep(walk, ST_NO_MEMORY);
         return;
     }
     struct batch_item *item = &walk->batch.items[walk->batch.count++];
@@ -286,11 +285,19 @@ static const struct lifecycle_rule *expired_by(struct walk *walk, const struct l
                                                                                              : NULL;
 }
 
+/* A batch's settings number is read before its first rules, so that it is never the newer. */
+static const struct lifecycle *read_rules(struct walk *walk)
+{
+    if (!walk->batch.count)
+        walk->settings_number = settings_of(walk->page)->number;
+    return lifecycle_page_rules(walk->page);
+}
+
 static void looked_up(void *arg, enum status st)
 {
     struct walk *walk = arg;
     struct catalog_entry *entry = entry_of(walk);
-    const struct lifecycle *rules = lifecycle_page_rules(walk->page);
+    const struct lifecycle *rules = read_rules(walk);
     const struct meta *meta = &walk->object.meta;
     if (!st && walk->object.rec.generation != entry->generation)
         st = ST_CONDITION;
@@ -304,7 +311,7 @@ static void looked_up(void *arg, enum status st)
     if (rule)
         expire(walk, rule);
     else
-        keep(walk, st ? st : ST_CONDITION);
+        run_batch_or_keep(walk, st ? st : ST_CONDITION);
 }
 
 /* Returns true if it has taken over the walk, which continues with walk_on(). */
@@ -326,7 +333,7 @@ static bool examine(struct walk *walk, const struct lifecycle *rules)
     enum status st = history_properties_stamp(page->worker->master->index, &walk->history.key,
                                               entry->generation, &walk->properties_stamp);
     if (st)
-        keep(walk, st);
+        run_batch_or_keep(walk, st);
     else
         stored_find_eager(page->worker, &walk->object, looked_up, walk);
     return true;
@@ -338,7 +345,7 @@ static void walk_on(void *arg)
 {
     struct walk *walk = arg;
     struct lifecycle_page *page = walk->page;
-    const struct lifecycle *rules = lifecycle_page_rules(page);
+    const struct lifecycle *rules = read_rules(walk);
     for (; rules && walk->at < walk->end; pass_entry(walk, false)) {
         if (examine(walk, rules))
             return;

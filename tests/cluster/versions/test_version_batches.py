@@ -35,10 +35,9 @@ class Batches(HistoryTest, NotificationTest):
         """Adds versions, of which every fifth is a delete marker, and returns their IDs."""
         return [self.write(self.b + "/" + name, None if n % 5 == 4 else b"%d" % n) for n in range(count)]
 
-    def test_writes_and_notifications(self):
+    def test_versions_share_index_writes(self):
         """One after the other, each version would take at least two index writes."""
-        c = self.notifying_store(*SHORT_DAY)
-        self.notify()
+        c = self.store(*SHORT_DAY, volumes=1)
         self.write(self.b + "/newest", b"null")
         self.set_versioning()
         orders = {"newest": list.reverse, "oldest": lambda _: None, "shuffled": random.Random(1).shuffle}
@@ -62,6 +61,15 @@ class Batches(HistoryTest, NotificationTest):
         self.set_rules(rule(noncurrent(NoncurrentDays=1, NewerNoncurrentVersions=2), "expiring"))
         poll("the versions to expire", 30 * SLOW, lambda: set(files_by_version(c, key)) == set(versions[-3:]))
         self.assertLess(index_writes(c.master) - before, 1.5 * COUNT)
+
+    def test_each_expired_version_has_its_own_event(self):
+        c = self.notifying_store(*SHORT_DAY, "--protect")
+        self.notify(webhook_rule("app", "s3:LifecycleExpiration:*"))
+        self.set_versioning()
+        versions = self.history("k", 13)
+        self.set_rules(rule(noncurrent(NoncurrentDays=1), "k"))
+        self.receiver.wait(12, self.b + "/")
+        self.assertCountEqual([event.version for event in self.all_events(c.master)], versions[:-1])
 
     def test_each_version_has_its_own_result(self):
         c = self.notifying_store()
