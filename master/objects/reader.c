@@ -38,7 +38,11 @@ enum {
     /* A read is not sent in a batch if the volume may need longer than this to verify the object,
      * because it would delay the batch's other requests. */
     VERIFY_IN_BATCH_MS = 1000,
-    VERIFY_MAX_MS = 5 * 60 * 1000
+    VERIFY_MAX_MS = 5 * 60 * 1000,
+    /* A read of this size gets a new connection. A used one may have advertised a window that its
+     * limited receive buffer (http_sockets.c) cannot hold, and TCP then needs 200 ms to recover
+     * from the dropped packets. For a shorter read, a TLS handshake would cost too much. */
+    NEW_CONNECTION_BYTES = 32 * 1024 * 1024
 };
 
 struct reader {
@@ -218,6 +222,7 @@ static enum status request_next_replica(struct reader *reader)
         .method = "GET",
         .headers = headers,
         .small = read->length <= HTTP_BATCH_OBJECT_MAX && verify_ms <= VERIFY_IN_BATCH_MS,
+        .new_connection = read->length - reader->received >= NEW_CONNECTION_BYTES,
         .write = data_received,
         .pause_after_write = true,
         .done = call_done,
