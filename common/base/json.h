@@ -50,6 +50,14 @@ bool json_copy_text(const struct json *object, const char *name, char *to, size_
 void json_each(const struct json *object,
                void (*fn)(void *arg, const char *name, const struct json *value), void *arg);
 
+/* Returns a numeric member of a JSON object. Returns 0 if the member is negative, or if it is
+ * missing, as it may be in the response of an older server. */
+static inline MUST_CHECK uint64_t json_unsigned(const struct json *json, const char *name)
+{
+    int64_t n = json_int(json_member(json, name), 0);
+    return n > 0 ? (uint64_t)n : 0;
+}
+
 /* Returns a string member of a JSON object, or "" if there is no such member. */
 static inline const char *string_member(const struct json *object, const char *name)
 {

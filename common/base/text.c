@@ -196,6 +196,18 @@ size_t text_space(const char *at)
     return strncmp(at, "\xe3\x80\x80", 3) == 0 || strncmp(at, "\xef\xbb\xbf", 3) == 0 ? 3 : 0;
 }
 
+char *text_next_word(char **at)
+{
+    while (text_space(*at))
+        *at += text_space(*at);
+    char *word = *at, *end = word;
+    while (*end && !text_space(end))
+        end++;
+    *at = end + text_space(end);
+    *end = 0;
+    return word;
+}
+
 char *text_trim(char *text)
 {
     size_t space;

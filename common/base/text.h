@@ -119,6 +119,9 @@ size_t text_characters(const char *text) MUST_CHECK; /* Counts the characters in
 /* Returns the length in bytes of the white space character at `at`, or 0 if there is none. No-break
  * spaces and other typographic spaces in UTF-8 count as white space. */
 size_t text_space(const char *at) MUST_CHECK;
+/* Returns the next word, terminated in place, and advances *at. Returns "" at the end of the
+ * line. */
+char *text_next_word(char **at);
 /* Removes leading and trailing white space in place, and returns a pointer into `text`. */
 char *text_trim(char *text) MUST_CHECK;
 

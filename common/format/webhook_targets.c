@@ -92,17 +92,6 @@ const char *webhook_targets_add(struct webhook_targets *targets, const char *nam
     return NULL;
 }
 
-/* Removes the first word from a trimmed line, and returns it. */
-static char *cut_word(char **line)
-{
-    char *word = *line, *end = word;
-    while (*end && !text_space(end))
-        end++;
-    *line = text_trim(end);
-    *end = '\0';
-    return word;
-}
-
 /* A comment begins with a '#' that starts a word. */
 static void cut_comment(char *line)
 {
@@ -130,9 +119,9 @@ static const char *parse_line(struct webhook_targets *targets, char *line)
     line = text_trim(line);
     if (!*line)
         return NULL;
-    const char *name = unquote(cut_word(&line));
-    const char *url = unquote(cut_word(&line));
-    return webhook_targets_add(targets, name, url, unquote(line));
+    const char *name = unquote(text_next_word(&line));
+    const char *url = unquote(text_next_word(&line));
+    return webhook_targets_add(targets, name, url, unquote(text_trim(line)));
 }
 
 bool webhook_targets_parse(struct webhook_targets *targets, const char *text, size_t len,

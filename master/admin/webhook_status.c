@@ -18,11 +18,6 @@ static const struct json *targets_of(const struct shard_responses *all, size_t s
     return json_member(all->list[shard].json, "webhooks");
 }
 
-static uint64_t number_of(const struct json *target, const char *name)
-{
-    return (uint64_t)json_int(json_member(target, name), 0);
-}
-
 static void add_to_sum(struct webhook_reports *sum, const struct json *target)
 {
     const char *name = string_member(target, "name"), *error = string_member(target, "error");
@@ -36,11 +31,11 @@ static void add_to_sum(struct webhook_reports *sum, const struct json *target)
         (void)snprintf(report->name, sizeof report->name, "%s", name);
         sum->count++;
     }
-    uint64_t oldest_ms = number_of(target, "oldest_seconds") * 1000;
+    uint64_t oldest_ms = json_unsigned(target, "oldest_seconds") * 1000;
     report->is_configured &= json_bool(json_member(target, "configured"), false);
-    report->backlog += number_of(target, "backlog");
-    report->delivered += number_of(target, "delivered");
-    report->dropped += number_of(target, "dropped");
+    report->backlog += json_unsigned(target, "backlog");
+    report->delivered += json_unsigned(target, "delivered");
+    report->dropped += json_unsigned(target, "dropped");
     report->oldest_age_ms = oldest_ms > report->oldest_age_ms ? oldest_ms : report->oldest_age_ms;
     if (*error)
         (void)snprintf(report->error, sizeof report->error, "%s", error);

@@ -668,12 +668,6 @@ struct json *client_json(const struct client *client)
     return json_parse(text, len, NULL);
 }
 
-uint64_t json_unsigned(const struct json *json, const char *name)
-{
-    int64_t n = json_int(json_member(json, name), 0);
-    return n > 0 ? (uint64_t)n : 0;
-}
-
 /* --- Error messages --- */
 
 /* larder's servers describe an error in one line of text. HTML from a proxy and JSON are not worth

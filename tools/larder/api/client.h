@@ -111,9 +111,6 @@ bool client_refused(const struct client *client, enum refusal refusal) MUST_CHEC
 /* Parses the body as JSON, or returns NULL if it is not valid JSON. Free the result with
  * json_free(). */
 struct json *client_json(const struct client *client) MUST_CHECK;
-/* Returns a numeric member of a JSON object. Returns 0 if the member is negative, or if it is
- * missing, as it may be in the response of an older server. */
-uint64_t json_unsigned(const struct json *json, const char *name) MUST_CHECK;
 
 /* Appends the first line of the last response's body. Returns false if that line is empty, or looks
  * like HTML or JSON. */
