@@ -43,7 +43,8 @@ class RefusalMessages(RebuildTest):
         for response, advice in ((self.s3.get(admin + "info", mc), "larder status"),
                                  (self.s3.put(admin + "add-user", b"x", mc), "larder key"),
                                  (self.s3.put(admin + "set-bucket-quota", b"x", mc, bucket="b"), "--quota"),
-                                 (self.s3.put(admin + "set-remote-target", b"x", mc, bucket="b"), "larder follow"),
+                                 (self.s3.put(admin + "set-remote-target", b"x", mc, bucket="b"),
+                                  "larder follow"),
                                  (self.s3.put(self.b, b"<Replication/>", replication=""), "larder follow"),
                                  (self.s3.get(admin + "tier", mc), "larder-migration(7)")):
             self.refused(response, 501, "NotImplemented")
