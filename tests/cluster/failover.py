@@ -1,8 +1,13 @@
 """Stores of several machines that `larder server` runs with failover, in network namespaces."""
+import contextlib
 import json
 import os
+import pathlib
+import resource
 import shutil
+import threading
 
+from harness import SLOW
 from namespaces import NetworkTest, ip
 from supervised import objects
 
@@ -34,6 +39,49 @@ def is_redundant(machine, masters):
     roles = sorted(member["role"] for member in cluster.get("members", []))
     return (found.get("ready") and roles == ["follower"] * (masters - 1) + ["writer"]
             and [member["healthy"] for member in cluster["etcd"]] == [True] * 3)
+
+
+def etcd_connections(pid):
+    """Returns the inodes of a process's connections to the client ports of etcd."""
+    own = set()
+    for link in pathlib.Path(f"/proc/{pid}/fd").iterdir():
+        with contextlib.suppress(FileNotFoundError):
+            own.add(os.readlink(link))
+    rows = map(str.split, pathlib.Path(f"/proc/{pid}/net/tcp").read_text().splitlines()[1:])
+    return {row[9] for row in rows if row[2].endswith(f":{2998:04X}") and f"socket:[{row[9]}]" in own}
+
+
+@contextlib.contextmanager
+def without_descriptors(machine):
+    """The machine's master cannot open a file or a socket, but stays connected to etcd.
+
+    Unlike a real shortage, a low limit also keeps the master from reusing a descriptor that it has closed.
+    One timeout on a busy machine would thus cut it off from etcd for good, which is a different fault. If a
+    connection has gone, the limit is therefore lifted for a moment, though rarely enough for the master to
+    fall sick in between."""
+    pid, ended = machine.parts()["master"], threading.Event()
+    usual = resource.prlimit(pid, resource.RLIMIT_NOFILE)
+
+    def restrict():
+        connections = etcd_connections(pid)
+        resource.prlimit(pid, resource.RLIMIT_NOFILE, (10, usual[1]))
+        return connections
+
+    def watch(connections):
+        while not ended.wait(20 * SLOW):
+            if not connections <= etcd_connections(pid):
+                resource.prlimit(pid, resource.RLIMIT_NOFILE, usual)
+                ended.wait(3 * SLOW)
+                connections = restrict()
+
+    watcher = threading.Thread(target=watch, args=(restrict(),))
+    watcher.start()
+    try:
+        yield
+    finally:
+        ended.set()
+        watcher.join()
+        resource.prlimit(pid, resource.RLIMIT_NOFILE, usual)
 
 
 class FailoverTest(NetworkTest):

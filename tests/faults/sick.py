@@ -1,13 +1,13 @@
 """Ways to make a machine sick: its processes keep responding, but cannot do their job."""
 import contextlib
 import os
-import resource
 import time
 import types
 from concurrent.futures import ThreadPoolExecutor
 
 import means  # first: it says where the harness is
 from availability import await_status
+from failover import without_descriptors
 from harness import fetch
 from timing import speed_limit
 
@@ -77,15 +77,8 @@ class SickMachinesTest(MachinesTest):
     def disk_very_slow(self, machine):
         return self.disk_slow(machine, 3)
 
-    @contextlib.contextmanager
     def without_descriptors(self, machine):
-        pid = machine.parts()["master"]
-        limits = resource.prlimit(pid, resource.RLIMIT_NOFILE)
-        resource.prlimit(pid, resource.RLIMIT_NOFILE, (10, limits[1]))
-        try:
-            yield
-        finally:
-            resource.prlimit(pid, resource.RLIMIT_NOFILE, limits)
+        return without_descriptors(machine)
 
     # --- The network ---
 

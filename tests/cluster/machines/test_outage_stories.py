@@ -2,13 +2,12 @@
 import os
 import pty
 import re
-import resource
 import shutil
 import signal
 import subprocess
 import tty
 
-from failover import FailoverTest, status
+from failover import FailoverTest, status, without_descriptors
 from harness import SLOW, patience
 from supervised import LARDER, objects
 from timing import real_timeouts
@@ -95,15 +94,10 @@ class OutageStories(FailoverTest):
         leader = status(self.machines[0])["cluster"]["writer"]
         victim = next(machine for machine in self.machines if leader == machine.host + ":3000")
         other = next(machine for machine in self.machines if machine is not victim)
-        pid = victim.parts()["master"]
-        limits = resource.prlimit(pid, resource.RLIMIT_NOFILE)
-        resource.prlimit(pid, resource.RLIMIT_NOFILE, (10, limits[1]))
-        try:
+        with without_descriptors(victim):
             self.tells(other, rf"The master on store{victim.host[-1]} is sick: it cannot write to its index "
                               r"disk \(Too many open files\)\. Your data is safe, and the store is serving.* "
                               r"Check the disk and the kernel log on that machine\.")
-        finally:
-            resource.prlimit(pid, resource.RLIMIT_NOFILE, limits)
         self.await_health()
 
     def check_dead_machines(self):
