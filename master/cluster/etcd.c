@@ -194,6 +194,9 @@ static void explain(struct etcd_response *response, const char *endpoint, enum s
         (void)snprintf(to, size, "no connection to etcd at %.100s", endpoint);
     else if (st == ST_PEER_TIMEOUT)
         (void)snprintf(to, size, "etcd at %.100s did not respond in time", endpoint);
+    else if (st == ST_BUSY || st == ST_NO_MEMORY)
+        (void)snprintf(to, size, "no connection to etcd at %.100s: this master is out of %s",
+                       endpoint, st == ST_BUSY ? "file descriptors" : "memory");
     else if (st)
         (void)snprintf(to, size, "etcd at %.100s sent an incomplete response", endpoint);
     else if (http == 404)

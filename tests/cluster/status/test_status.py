@@ -1,7 +1,9 @@
 """What is said is so: `larder status`, /admin/ready and refused writes tell the same, and what to do."""
 import contextlib
+import http.client
 import json
 import os
+import resource
 import shutil
 import subprocess
 import unittest
@@ -156,6 +158,20 @@ class VerdictTest(ClusterTest):
         self.wait_said(c, "writes and reads are refused: ",  # it is no pause
                        "no connection to etcd at " + c.etcds[0].url)
         self.assertIn("majority", self.verdict(c, 1)[1])
+        # If the master cannot even create a socket, etcd is not to blame.
+        connection = http.client.HTTPConnection(c.master.address, timeout=60 * SLOW)
+        self.addCleanup(connection.close)
+
+        def ask():
+            connection.request("GET", "/admin/ready")
+            return connection.getresponse().read().decode()
+        ask()
+        limits = resource.prlimit(c.master.process.pid, resource.RLIMIT_NOFILE)
+        resource.prlimit(c.master.process.pid, resource.RLIMIT_NOFILE, (3, limits[1]))
+        try:
+            poll("the cause is named", 30 * SLOW, lambda: "this master is out of file descriptors" in ask())
+        finally:
+            resource.prlimit(c.master.process.pid, resource.RLIMIT_NOFILE, limits)
 
 
 class CensusTest(ClusterTest):
