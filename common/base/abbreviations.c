@@ -1,0 +1,77 @@
+/* The reserved abbreviations of options; see abbreviations.h. */
+#include "common/base/abbreviations.h"
+
+#include <stdio.h>
+#include <string.h>
+
+/* In each option, a '|' follows the shortest abbreviation. test_abbreviations finds missing ones.
+ */
+static const struct {
+    const char *program, *options;
+} reserved[] = {
+    {"larder add-volume", "c|onfig s|ecret"},
+    {"larder backup", "c|onfig s|ecret"},
+    {"larder bench", "d|uration n|o-json pr|efix se|ed"},
+    {"larder bucket", "co|nfig cr|edentials n|o-json p|roxy v|ersion"},
+    {"larder console", "n|o-open p|ort s|ecret t|ls-ca"},
+    {"larder cp", "s|ecret v|ersion"},
+    {"larder drain", "c|onfig p|atience s|top"},
+    {"larder du", "s|ecret v|ersion"},
+    {"larder get", "c|onfig n|o-raw r|aw s|ecret v|ersion"},
+    {"larder key", "s|tore"},
+    {"larder ls", "c|onfig v|ersion"},
+    {"larder mv", "s|ecret"},
+    {"larder put", "c|onfig no-r|aw r|aw s|ecret t|ype"},
+    {"larder rebalance", "c|onfig s|ecret v|ersion"},
+    {"larder rebuild", "c|onfig s|ubvolumes t|hreads"},
+    {"larder remove-shard", "s|ecret"},
+    {"larder remove-volume", "c|onfig n|o-lost s|ecret"},
+    {"larder repair", "c|onfig p|atience s|ecret"},
+    {"larder restore", "c|onfig"},
+    {"larder rm", "c|onfig n|o-raw r|aw s|ecret v|ersion"},
+    {"larder scrub", "c|onfig p|atience s|ecret"},
+    {"larder server", "a|dvertise f|orget m|aster-config no-s|etup-only p|ort w|ithout"},
+    {"larder stat", "c|onfig n|o-raw s|ecret v|ersion"},
+    {"larder status", "c|onfig n|o-json s|ecret v|ersion"},
+    {"larder sync", "s|ecret"},
+    {"larder undo", "n|o-raw r|aw"},
+    {"larder unlink", "c|onfig n|o-raw r|aw s|ecret"},
+    {"larder verify", "c|onfig se|ttle t|hreads"},
+    {"larder watch", "n|o-json s|ince"},
+    {"larder-master",
+     "a|dvertise cluster-|prefix co|nfig cr|edentials do|wn-after f|allback li|sten "
+     "no-f|allback no-s|tale-reads pr|otect rep|licas "
+     "s3-|domain se|ssion-ttl t|hreads u|pload-pause w|atch-log"},
+    {"larder-volume", "d|ir t|hreads"},
+};
+
+static const char *options_of(const char *program)
+{
+    for (size_t i = 0; i < sizeof reserved / sizeof *reserved; i++)
+        if (strcmp(reserved[i].program, program) == 0)
+            return reserved[i].options;
+    return "";
+}
+
+static bool has_word(const char *words, const char *word)
+{
+    size_t len = strlen(word);
+    for (const char *at = words; (at = strstr(at, word)); at++)
+        if ((at == words || at[-1] == ' ') && (!at[len] || at[len] == ' '))
+            return true;
+    return false;
+}
+
+bool abbreviation_is_reserved(const char *program, const char *option, const char *abbreviation)
+{
+    size_t len = strlen(abbreviation);
+    if (strncmp(option, abbreviation, len) != 0)
+        return false;
+    for (size_t shortest = 1; shortest <= len; shortest++) {
+        char entry[80];
+        (void)snprintf(entry, sizeof entry, "%.*s|%s", (int)shortest, option, option + shortest);
+        if (has_word(options_of(program), entry))
+            return true;
+    }
+    return false;
+}

@@ -1,0 +1,54 @@
+"""Checks that the abbreviations of options that earlier releases accepted still work."""
+import re
+import subprocess
+import unittest
+
+from harness import BIN, build_release
+
+RELEASES = "78e279e", "d0d497b", "d51e1cb", "86706ca"
+
+
+def run(programs, command, *args):
+    return subprocess.run([f"{programs}/{command[0]}", *command[1:], *args], capture_output=True, text=True,
+                          stdin=subprocess.DEVNULL, timeout=300)
+
+
+def commands_of(programs):
+    listed = run(programs, ["larder", "help"]).stdout.partition("Commands:")[2].partition("\n\n")[0]
+    names = set(re.findall(r"^  ([a-z-]+) ", listed, re.M)) - {"help"}
+    return [("larder-master",), ("larder-volume",), *(("larder", name) for name in names)]
+
+
+def shortest_forms(programs, command):
+    """Returns the shortest form of each option in --help, with a value if it needs one."""
+    text = run(programs, command, "--help").stdout
+    options = dict(re.findall(r"^ +(?:-\w, )?--([\w-]+)( \S)?", text, re.M))
+    options |= {"no-" + name: "" for name, value in options.items()
+                if not value and not name.startswith(("no-", "help", "version"))}
+    forms = {}
+    for name, value in options.items():
+        prefixes = (name[:length] for length in range(1, len(name)))
+        unique = (prefix for prefix in prefixes if sum(other.startswith(prefix) for other in options) == 1)
+        forms[name] = "--" + next(unique, name) + ("=/dev/null" if value else "")
+    return forms
+
+
+class Abbreviations(unittest.TestCase):
+    def test_earlier_releases(self):
+        lines = set()
+        for programs in map(build_release, RELEASES):
+            commands = commands_of(programs)
+            self.assertGreater(len(commands), 15, programs)
+            for command in commands:
+                forms = shortest_forms(programs, command)
+                # The parser stops at either of these, before it checks any value.
+                last = forms.pop("help"), forms.pop("version")
+                lines |= {(command, *forms.values(), last[0]), (command, last[1])}
+        for command, *args in lines:
+            with self.subTest(command=command):
+                done = run(BIN, command, *args)
+                self.assertEqual((done.returncode, done.stderr), (0, ""))
+
+
+if __name__ == "__main__":
+    unittest.main()
