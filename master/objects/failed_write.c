@@ -18,8 +18,9 @@
 #include "master/volumes/volumes.h"
 
 #define OUTRANKED                                                                                  \
-    "a failed upload to this key may have left a file on a volume that is offline, and a rebuild " \
-    "of the index would prefer that file. Start that volume, or store the object again"
+    "a failed upload to this key may have left a file on a volume that is offline or has only "    \
+    "just started, and a rebuild of the index would prefer that file. Try again in a few "         \
+    "seconds, start that volume if it is down, or store the object again"
 
 struct settling {
     struct edit *edit;
