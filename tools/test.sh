@@ -132,7 +132,7 @@ $(tail -n 60 "$log")"
 }
 
 # summarize LOG: prints a few lines that say what failed. For Python, these are the first failed test, the
-# first line of its exception and the last three, which often name the cause, and two more failed tests.
+# first three and the last three lines of its exception, which often name the cause, and two more tests.
 summarize()
 {
     if ! grep -qE '^(FAIL|ERROR): ' "$1"; then
@@ -145,7 +145,7 @@ summarize()
         /^Traceback / { traced = 1; lines = 0; next }
         /^(==========|----------)/ && lines {
             for (i = 1; i <= lines; i++)
-                if (i == 1 || i > lines - 3)
+                if (i <= 3 || i > lines - 3)
                     print (i == 1 ? "" : "    ") message[i]
             finished = 1
         }
