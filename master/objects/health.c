@@ -155,7 +155,7 @@ void health_merge_shard(struct health *health, const struct json *problems, unsi
         const char *advice = json_text(json_member(problem, "advice"));
         /* Do not pass on a shard's advice to give up a volume with --lost. This master has not
          * reported the same problem, so the volume may be running, and only unreachable from that
-         * shard. */
+         * shard. However that advice is worded, it must name the option. */
         if (advice && strstr(advice, "--lost"))
             advice = "Check that the shard can reach these volumes (their --listen and --base)";
         /* The other codes would be taken to describe this master. */

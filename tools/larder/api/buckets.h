@@ -61,7 +61,7 @@ void buckets_free(struct bucket_list *list);
 
 /* Returns "on", "off" or "suspended", or NULL if the state is not known. */
 const char *buckets_versioning_name(enum bucket_versioning state);
-/* Appends "no", "?", or a text such as "yes, writable (policy; anonymous account)". */
+/* Appends "no", "?", or a text such as "yes, writable (policy; anonymous access key)". */
 void buckets_add_public(struct buf *out, const struct bucket_summary *bucket);
 /* Appends sentences that say why figures are missing or outdated, or nothing if none are. */
 void buckets_add_caveat(struct buf *out, const struct bucket_list *list);
