@@ -329,6 +329,12 @@ struct client *client_new(const char *masters)
     return client;
 }
 
+void client_skip_master(struct client *client)
+{
+    client->current = (client->current + 1) % client->count;
+    client->alive_until = 0;
+}
+
 /* --- Sending requests --- */
 
 /* Makes the master at the start of `url` the current one, and adds it to the list if necessary.

@@ -81,6 +81,8 @@ bool client_is_leader(const struct json *status);
 /* Finds the leader, so that the next request goes directly to it. Changes nothing if the master is
  * not part of a cluster. */
 void client_find_leader(struct client *client);
+/* Makes the next request start with the next master in the list. */
+void client_skip_master(struct client *client);
 
 /* --- The last response. These results are valid until the next request. --- */
 

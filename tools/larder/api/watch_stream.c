@@ -184,6 +184,9 @@ enum watch_end watch_stream_run(struct watch_stream *stream)
         else if (!stream->outage_reported && len)
             output_error("waiting to watch: %.*s", len, buf_text(&stream->error_body));
         stream->outage_reported = stream->outage_reported || st || len;
+        /* A master that is cut off from etcd may refuse for hours, while the others work. */
+        if (http == 503)
+            client_skip_master(stream->client);
         interrupt_sleep(PAUSE_MS);
     }
 }
