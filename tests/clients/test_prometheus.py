@@ -5,6 +5,7 @@ import pathlib
 import re
 import shutil
 import subprocess
+import tempfile
 from urllib.parse import urlencode
 
 from certificates import Authority
@@ -75,6 +76,23 @@ class Prometheus(ShardsTest):
         self.wait_for('ALERTS{alertname="LarderVolumeDown",alertstate="firing",volume="%s"}' % c.names()[0])
         self.wait_for('ALERTS{alertname="LarderCopiesMissing",alertstate="firing"}')
         self.wait_for_alert(c, "Volume %s is not up" % c.names()[0])
+
+    def test_webhook_alerts(self):
+        """promtool simulates the time, because these alerts need many minutes."""
+        def expect(minutes, *names):
+            return {"expr": 'count by (alertname, target) (ALERTS{alertstate="firing",target!=""})',
+                    "eval_time": f"{minutes}m", "exp_samples": [
+                        {"labels": f'{{alertname="{name}",target="hook"}}', "value": 1} for name in names]}
+        series = {"oldest_seconds": "0+60x15 0x90", "dropped_total": "0x13 7x90"}
+        test = {"interval": "1m",
+                "input_series": [{"series": f'larder_webhook_{name}{{store="main",target="hook"}}',
+                                  "values": values} for name, values in series.items()],
+                "promql_expr_test": [expect(10), expect(12, "LarderEventsLate"),
+                                     expect(30, "LarderEventsDropped"), expect(90)]}
+        with tempfile.NamedTemporaryFile("w") as file:
+            json.dump({"rule_files": [str(FILES / "larder-alerts.yml")], "tests": [test]}, file)
+            file.flush()
+            self.promtool("test", "rules", file.name)
 
     def test_shards_are_added_up(self):
         c = self.new_store(shards=2, volumes=1)
