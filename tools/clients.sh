@@ -3,6 +3,8 @@
 # ${XDG_CACHE_HOME:-~/.cache}/larder-tests/clients. Clients that are there already are kept; remove
 # the directory to get newer ones. If PyPI cannot be reached, this script prints a warning and succeeds,
 # so that only the test step `clients` fails.
+#
+# MinIO's mc comes from conda-forge, if micromamba is installed. Without it, the tests of mc are skipped.
 set -u
 PACKAGES="awscli boto3 minio pyarrow"
 
@@ -10,6 +12,11 @@ cache=${XDG_CACHE_HOME:-$HOME/.cache}/larder-tests
 venv=$cache/clients
 wanted="$PACKAGES for $(python3 --version)"
 mkdir -p "$cache" && exec 9>"$venv.lock" && flock 9 || exit 1
+if [ ! -x "$cache/mc/bin/mc" ] && command -v micromamba >/dev/null; then
+    echo "clients.sh: installing mc"
+    timeout 300 micromamba create --quiet --yes --prefix "$cache/mc" --override-channels --channel conda-forge \
+        minio-client || echo "clients.sh: mc could not be installed, so its tests will be skipped"
+fi
 [ "$(cat "$venv/installed" 2>/dev/null)" != "$wanted" ] || exit 0
 
 echo "clients.sh: installing $wanted"

@@ -100,6 +100,15 @@ class ClientTest(ClusterTest):
         self.assertEqual(done.returncode != 0, fails, "%s\n%s%s" % (argv, out[-2000:], errors[-4000:]))
         return errors if fails else out
 
+    def mc(self):
+        """Returns the command line of MinIO's mc, in which the alias `store` stands for the store."""
+        argv = [os.path.join(os.path.dirname(VENV), "mc/bin/mc"), "--no-color"]
+        if not os.path.exists(argv[0]):
+            self.skipTest("needs mc, which tools/deps.sh installs if it finds micromamba")
+        os.environ["MC_UPDATE"] = "off"
+        self.program(*argv, "alias", "set", "store", self.cluster.s3_url, KEY, SECRET)
+        return argv
+
     def begin(self, *argv, data):
         """A program that has read `data` and waits for more."""
         process = self.enterContext(subprocess.Popen(argv, cwd=self.home, stdin=subprocess.PIPE))

@@ -1,6 +1,10 @@
 """Real clients set notification rules."""
 import json
+import pathlib
+import re
+import shlex
 
+from harness import ROOT
 from receivers import Receiver, targets_file
 from store import KEY, REGION, SECRET, ClientTest
 
@@ -57,6 +61,22 @@ class Clients(ClientTest):
         self.assertEqual(json.loads(shown), RULES)
         self.program(*aws, "s3", "cp", "-", self.uri + "/a cat.jpg", data=b"meow")
         self.assert_events("ObjectCreated:Put")
+
+    def test_mc(self):
+        page = pathlib.Path(ROOT, "tools/manual/larder-notifications.7.md").read_text()
+        example = re.search(r"^mc (event add .*?)^```", page, re.M | re.S)[1].replace("\\\n", "")
+        mc, bucket = self.mc(), "store/" + self.bucket
+        self.program(*mc, *shlex.split(example.replace("store/photos", bucket)))
+        self.assertRegex(self.program(*mc, "event", "ls", bucket), ARN + r".*s3:ObjectCreated:\*.*\.jpg")
+        for name in ("notes.txt", "a cat.jpg"):
+            self.write(".", {name: b"meow"})
+            self.program(*mc, "cp", name, bucket)
+        self.assert_events("ObjectCreated:Put")
+        # By default, mc also asks for the events of reads.
+        self.assertIn("--event put,delete", self.program(*mc, "event", "add", bucket, ARN, "--suffix", ".png",
+                                                         fails=True))
+        self.program(*mc, "event", "rm", "--force", bucket)
+        self.assertIsNone(self.stored())
 
     def test_minio(self):
         client = minio.Minio(self.cluster.s3_address, KEY, SECRET, secure=False, region=REGION)
