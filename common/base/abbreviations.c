@@ -4,7 +4,12 @@
 #include <stdio.h>
 #include <string.h>
 
-/* In each option, a '|' follows the shortest abbreviation. test_abbreviations finds missing ones.
+/*
+ * In each option, a '|' follows the shortest abbreviation. test_abbreviations finds missing ones.
+ *
+ * A few are left ambiguous, because a user who means the newer option could lose data: those of
+ * --version, which would make a command succeed without doing its job; --n for --no-raw, if -n is a
+ * dry run; and --f for --forget.
  */
 static const struct {
     const char *program, *options;
@@ -12,36 +17,36 @@ static const struct {
     {"larder add-volume", "c|onfig s|ecret"},
     {"larder backup", "c|onfig s|ecret"},
     {"larder bench", "d|uration n|o-json pr|efix se|ed"},
-    {"larder bucket", "co|nfig cr|edentials n|o-json p|roxy v|ersion"},
+    {"larder bucket", "co|nfig cr|edentials n|o-json p|roxy"},
     {"larder console", "n|o-open p|ort s|ecret t|ls-ca"},
-    {"larder cp", "s|ecret v|ersion"},
+    {"larder cp", "s|ecret"},
     {"larder drain", "c|onfig p|atience s|top"},
-    {"larder du", "s|ecret v|ersion"},
-    {"larder get", "c|onfig n|o-raw r|aw s|ecret v|ersion"},
+    {"larder du", "s|ecret"},
+    {"larder get", "c|onfig n|o-raw r|aw s|ecret"},
     {"larder key", "s|tore"},
-    {"larder ls", "c|onfig v|ersion"},
+    {"larder ls", "c|onfig"},
     {"larder mv", "s|ecret"},
     {"larder put", "c|onfig no-r|aw r|aw s|ecret t|ype"},
-    {"larder rebalance", "c|onfig s|ecret v|ersion"},
+    {"larder rebalance", "c|onfig s|ecret"},
     {"larder rebuild", "c|onfig s|ubvolumes t|hreads"},
     {"larder remove-shard", "s|ecret"},
     {"larder remove-volume", "c|onfig n|o-lost s|ecret"},
     {"larder repair", "c|onfig p|atience s|ecret"},
     {"larder restore", "c|onfig"},
-    {"larder rm", "c|onfig n|o-raw r|aw s|ecret v|ersion"},
+    {"larder rm", "c|onfig no|-raw r|aw s|ecret"},
     {"larder scrub", "c|onfig p|atience s|ecret"},
-    {"larder server", "a|dvertise f|orget m|aster-config no-s|etup-only p|ort w|ithout"},
-    {"larder stat", "c|onfig n|o-raw s|ecret v|ersion"},
-    {"larder status", "c|onfig n|o-json s|ecret v|ersion"},
+    {"larder server", "a|dvertise m|aster-config no-s|etup-only p|ort w|ithout"},
+    {"larder stat", "c|onfig n|o-raw s|ecret"},
+    {"larder status", "c|onfig n|o-json s|ecret"},
     {"larder sync", "s|ecret"},
-    {"larder undo", "n|o-raw r|aw"},
-    {"larder unlink", "c|onfig n|o-raw r|aw s|ecret"},
+    {"larder undo", "no|-raw r|aw"},
+    {"larder unlink", "c|onfig no|-raw r|aw s|ecret"},
     {"larder verify", "c|onfig se|ttle t|hreads"},
     {"larder watch", "n|o-json s|ince"},
     {"larder-master",
      "a|dvertise cluster-|prefix co|nfig cr|edentials do|wn-after f|allback li|sten "
-     "no-f|allback no-s|tale-reads pr|otect rep|licas "
-     "s3-|domain se|ssion-ttl t|hreads u|pload-pause w|atch-log"},
+     "no-s|tale-reads pr|otect rep|licas s3-|domain se|ssion-ttl t|hreads u|pload-pause "
+     "w|atch-log"},
     {"larder-volume", "d|ir t|hreads"},
 };
 

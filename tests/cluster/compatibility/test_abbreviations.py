@@ -6,6 +6,8 @@ import unittest
 from harness import BIN, build_release
 
 RELEASES = "78e279e", "d0d497b", "d51e1cb", "86706ca"
+# abbreviations.c says why these stay ambiguous.
+UNSAFE = {"rm": "--n", "undo": "--n", "unlink": "--n", "server": "--f=/dev/null"}
 
 
 def run(programs, command, *args):
@@ -41,13 +43,19 @@ class Abbreviations(unittest.TestCase):
             self.assertGreater(len(commands), 15, programs)
             for command in commands:
                 forms = shortest_forms(programs, command)
-                # The parser stops at either of these, before it checks any value.
-                last = forms.pop("help"), forms.pop("version")
-                lines |= {(command, *forms.values(), last[0]), (command, last[1])}
+                del forms["version"]
+                last = forms.pop("help")  # The parser stops here, before it checks any value.
+                lines.add((command, *sorted(set(forms.values()) - {UNSAFE.get(command[-1])}), last))
         for command, *args in lines:
             with self.subTest(command=command):
                 done = run(BIN, command, *args)
                 self.assertEqual((done.returncode, done.stderr), (0, ""))
+
+    def test_unsafe_ones_are_refused(self):
+        for name, form in [*UNSAFE.items(), ("cp", "-v"), ("status", "--v")]:
+            done = run(BIN, ["larder", name], form, "--help")
+            self.assertEqual(done.returncode, 2, (name, form))
+            self.assertIn("is ambiguous", done.stderr)
 
 
 if __name__ == "__main__":
