@@ -1,7 +1,7 @@
 """`larder watch` leaves a master that responds, but cannot serve a watch."""
 import unittest
 
-from harness import ClusterTest, free_port
+from harness import SLOW, ClusterTest, free_port, poll
 from masters import Masters, have_etcd
 
 
@@ -15,10 +15,13 @@ class WatchFailover(ClusterTest):
         cut_off.stop()
         cut_off.argv[cut_off.argv.index("--cluster") + 1] = f"http://127.0.0.1:{free_port()}"
         cut_off.start()
-        done = c.larder("watch", "-m", f"{cut_off.url},{leader.url}", "--since", "0", "-n", "1", "/photos/",
-                        timeout=40)
-        self.assertIn(b"waiting to watch", done.stderr)
-        self.assertIn(b"put /photos/cat ", done.stdout)
+
+        def was_refused():
+            """A master that is slow to respond is skipped without being asked."""
+            done = c.larder("watch", "-m", f"{cut_off.url},{leader.url}", "--since=0", "-n1", "/photos/")
+            self.assertIn(b"put /photos/cat ", done.stdout, done.stderr)
+            return b"waiting to watch" in done.stderr
+        poll("the first master refuses the watch", 120 * SLOW, was_refused)
 
 
 if __name__ == "__main__":

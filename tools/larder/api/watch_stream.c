@@ -16,6 +16,10 @@
 enum {
     STALL_MS = 45 * 1000, /* The idle timeout. The master sends a heartbeat every 15 seconds. */
     PAUSE_MS = 500,
+    /* After this many 503s in a row, the next master is tried, because one that is cut off from
+     * etcd may refuse for hours. An election is waited out, because another master may lack some
+     * events. */
+    REFUSALS_MAX = 20,
     LINE_MAX = 16 * 1024
 };
 
@@ -164,6 +168,7 @@ static bool report_permanent_error(struct watch_stream *stream, enum status st, 
 
 enum watch_end watch_stream_run(struct watch_stream *stream)
 {
+    unsigned refusals = 0;
     stream->behind = false;
     for (;;) {
         enum status st = watch_once(stream);
@@ -184,8 +189,8 @@ enum watch_end watch_stream_run(struct watch_stream *stream)
         else if (!stream->outage_reported && len)
             output_error("waiting to watch: %.*s", len, buf_text(&stream->error_body));
         stream->outage_reported = stream->outage_reported || st || len;
-        /* A master that is cut off from etcd may refuse for hours, while the others work. */
-        if (http == 503)
+        refusals = http == 503 ? refusals + 1 : 0;
+        if (refusals && refusals % REFUSALS_MAX == 0)
             client_skip_master(stream->client);
         interrupt_sleep(PAUSE_MS);
     }
