@@ -7,7 +7,7 @@ import resource
 import shutil
 import threading
 
-from harness import SLOW
+from harness import SLOW, patience
 from namespaces import NetworkTest, ip
 from supervised import objects
 
@@ -42,13 +42,13 @@ def is_redundant(machine, masters):
 
 
 def etcd_connections(pid):
-    """Returns the inodes of a process's connections to the client ports of etcd."""
+    """Counts a process's connections to the client ports of etcd."""
     own = set()
     for link in pathlib.Path(f"/proc/{pid}/fd").iterdir():
         with contextlib.suppress(FileNotFoundError):
             own.add(os.readlink(link))
     rows = map(str.split, pathlib.Path(f"/proc/{pid}/net/tcp").read_text().splitlines()[1:])
-    return {row[9] for row in rows if row[2].endswith(f":{2998:04X}") and f"socket:[{row[9]}]" in own}
+    return sum(row[2].endswith(f":{2998:04X}") and f"socket:[{row[9]}]" in own for row in rows)
 
 
 @contextlib.contextmanager
@@ -57,8 +57,8 @@ def without_descriptors(machine):
 
     Unlike a real shortage, a low limit also keeps the master from reusing a descriptor that it has closed.
     One timeout on a busy machine would thus cut it off from etcd for good, which is a different fault. If a
-    connection has gone, the limit is therefore lifted for a moment, though rarely enough for the master to
-    fall sick in between."""
+    connection has gone, the limit is therefore lifted for a moment. The checks are 20 seconds apart, so
+    that the master has time to fall sick."""
     pid, ended = machine.parts()["master"], threading.Event()
     usual = resource.prlimit(pid, resource.RLIMIT_NOFILE)
 
@@ -67,12 +67,12 @@ def without_descriptors(machine):
         resource.prlimit(pid, resource.RLIMIT_NOFILE, (10, usual[1]))
         return connections
 
-    def watch(connections):
+    def watch(most):
         while not ended.wait(20 * SLOW):
-            if not connections <= etcd_connections(pid):
+            if etcd_connections(pid) < most:
                 resource.prlimit(pid, resource.RLIMIT_NOFILE, usual)
-                ended.wait(3 * SLOW)
-                connections = restrict()
+                ended.wait(3 * SLOW * patience())
+                most = max(most, restrict())
 
     watcher = threading.Thread(target=watch, args=(restrict(),))
     watcher.start()
