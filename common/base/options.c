@@ -565,6 +565,13 @@ static enum options_result parse_arguments(const struct option_program *program,
             report_mistake(program, tables, argc, argv);
             return OPTIONS_BAD;
         }
+        /* The user means "verbose", and must not be told that the command has succeeded. */
+        if (code == CODE_VERSION && argc > 2 && strcmp(argv[optind - 1], "-v") == 0) {
+            (void)fprintf(
+                stderr, "%s: nothing was done, because -v stands for --version here. Remove it.\n",
+                program->name);
+            return OPTIONS_BAD;
+        }
         if (code == CODE_HELP || code == CODE_VERSION) {
             if (code == CODE_HELP)
                 print_help(program);

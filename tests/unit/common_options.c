@@ -148,6 +148,16 @@ START_TEST(a_new_option_does_not_take_an_old_abbreviation)
 }
 END_TEST
 
+START_TEST(a_stray_v_is_no_success)
+{
+    const struct option_program plain = {.name = "larder-test", .options = specs, .count = 1};
+    char *argv[] = {"larder-test", "-v", "file", NULL};
+    ck_assert_int_eq(options_parse(&plain, 2, argv, &rest), OPTIONS_EXIT);
+    ck_assert_int_eq(options_parse(&plain, 3, argv, &rest), OPTIONS_BAD);
+    ck_assert_ptr_nonnull(strstr(printed(), "nothing was done"));
+}
+END_TEST
+
 START_TEST(lists_are_split_and_added)
 {
     ck_assert_int_eq(parse("-v a:1,b:2 --volumes c:3 -volumes=d:4"), OPTIONS_OK);
@@ -496,6 +506,7 @@ int main(void)
     tcase_add_test(tcase, a_line_without_its_equals_sign_is_not_quoted);
     tcase_add_test(tcase, only_a_percentage_may_have_its_sign);
     tcase_add_test(tcase, a_new_option_does_not_take_an_old_abbreviation);
+    tcase_add_test(tcase, a_stray_v_is_no_success);
     tcase_add_test(tcase, a_comment_may_follow_a_flag);
     tcase_add_loop_test(tcase, command_line_wins, 0, 2);
     return suite_run(suite);
