@@ -167,8 +167,8 @@ class Snapshots(SnapshotTest):
         fourth.restart("a", "--no-failover")
         self.await_sole(*machines)
         # A machine that returns while the cluster is still dissolving just follows, and gives up nothing.
-        for machine in machines:
-            machine.until("the cluster has dissolved", lambda each=machine: roster(each)["mode"] == "single")
+        # It asks the master, whose index gets the new roster later than the other machines do.
+        first.until("the cluster has dissolved", lambda: first.admin("machines")["mode"] == "single")
         self.restore(second, "seated")
         second.start("a")
         self.await_sole(*machines)
