@@ -565,8 +565,10 @@ static enum options_result parse_arguments(const struct option_program *program,
             report_mistake(program, tables, argc, argv);
             return OPTIONS_BAD;
         }
-        /* The user means "verbose", and must not be told that the command has succeeded. */
-        if (code == CODE_VERSION && argc > 2 && strcmp(argv[optind - 1], "-v") == 0) {
+        /* The user means "verbose", and must not be told that the command has succeeded. Only the
+         * commands of `larder`, whose names have a space, have work to do without arguments. */
+        bool has_work = argc > 2 || strchr(program->name, ' ');
+        if (code == CODE_VERSION && has_work && strcmp(argv[optind - 1], "-v") == 0) {
             (void)fprintf(
                 stderr, "%s: nothing was done, because -v stands for --version here. Remove it.\n",
                 program->name);

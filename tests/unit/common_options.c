@@ -150,11 +150,13 @@ END_TEST
 
 START_TEST(a_stray_v_is_no_success)
 {
-    const struct option_program plain = {.name = "larder-test", .options = specs, .count = 1};
+    struct option_program plain = {.name = "larder-test", .options = specs, .count = 1};
     char *argv[] = {"larder-test", "-v", "file", NULL};
     ck_assert_int_eq(options_parse(&plain, 2, argv, &rest), OPTIONS_EXIT);
     ck_assert_int_eq(options_parse(&plain, 3, argv, &rest), OPTIONS_BAD);
     ck_assert_ptr_nonnull(strstr(printed(), "nothing was done"));
+    plain.name = "larder verify";
+    ck_assert_int_eq(options_parse(&plain, 2, argv, &rest), OPTIONS_BAD);
 }
 END_TEST
 
