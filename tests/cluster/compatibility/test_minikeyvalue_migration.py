@@ -54,8 +54,8 @@ class CommandLineTest(ClusterTest):
     """minikeyvalue's, as its scripts have it."""
 
     def run_master(self, *args):
-        return subprocess.run([BIN + "/larder-master", "-port", "0", *args], timeout=120,
-                              stdout=subprocess.PIPE, stderr=subprocess.STDOUT, check=False)
+        return subprocess.run([BIN + "/larder-master", "-port", "0", "-voltimeout", "60s", *args],
+                              timeout=120, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, check=False)
 
     def test_rebalance_to_fewer_volumes(self):
         c = self.new_cluster(volumes=3, replicas=1)
