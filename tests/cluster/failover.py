@@ -32,6 +32,11 @@ def status(machine):
     return json.loads(response.body) if response.status == 200 else {}
 
 
+def recorded_volumes(machine, key):
+    response = machine.request("GET", key + "?record")
+    return json.loads(response.body)["volumes"] if response.status == 200 else []
+
+
 def is_redundant(machine, masters):
     """Returns whether the machine's master is ready, and sees that many masters and three members of etcd."""
     found = status(machine)
@@ -117,6 +122,10 @@ class FailoverTest(NetworkTest):
         self.await_cluster(*machines)
         first.until("the objects have three replicas", lambda: all(
             sum(key in machine.holds("a", [key]) for machine in machines) >= 3 for key in self.stored))
+        # A replica is recorded only after its file exists, and a follower learns of that later still.
+        for machine in machines:
+            machine.until(f"the index on {machine.host} lists three replicas", lambda machine=machine: all(
+                len(recorded_volumes(machine, key)) >= 3 for key in self.stored))
         return machines
 
     def await_cluster(self, *machines):

@@ -79,6 +79,7 @@ class Returns(FailoverTest):
         self.delete(first, missed)
         first.until("the deletions have left no trace",
                     lambda: all(first.request("GET", key + "?record").status == 404 for key in missed))
+        self.assertEqual(third.holds("a", missed), set())
         third.stop()
         self.assert_serves(first)
         self.stored = {key: body for key, body in self.stored.items() if "through" not in key}
