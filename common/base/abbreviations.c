@@ -4,8 +4,10 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "common/base/text.h"
+
 /*
- * In each option, a '|' follows the shortest abbreviation. test_abbreviations finds missing ones.
+ * In each option, a '/' follows the shortest abbreviation. test_abbreviations finds missing ones.
  *
  * A few are left ambiguous, because a user who means the newer option could lose data: those of
  * --version, which would make a command succeed without doing its job; --n for --no-raw, if -n is a
@@ -14,40 +16,40 @@
 static const struct {
     const char *program, *options;
 } reserved[] = {
-    {"larder add-volume", "c|onfig s|ecret"},
-    {"larder backup", "c|onfig s|ecret"},
-    {"larder bench", "d|uration n|o-json pr|efix se|ed"},
-    {"larder bucket", "co|nfig cr|edentials n|o-json p|roxy"},
-    {"larder console", "n|o-open p|ort s|ecret t|ls-ca"},
-    {"larder cp", "s|ecret"},
-    {"larder drain", "c|onfig p|atience s|top"},
-    {"larder du", "s|ecret"},
-    {"larder get", "c|onfig n|o-raw r|aw s|ecret"},
-    {"larder key", "s|tore"},
-    {"larder ls", "c|onfig"},
-    {"larder mv", "s|ecret"},
-    {"larder put", "c|onfig no-r|aw r|aw s|ecret t|ype"},
-    {"larder rebalance", "c|onfig s|ecret"},
-    {"larder rebuild", "c|onfig s|ubvolumes t|hreads"},
-    {"larder remove-shard", "s|ecret"},
-    {"larder remove-volume", "c|onfig n|o-lost s|ecret"},
-    {"larder repair", "c|onfig p|atience s|ecret"},
-    {"larder restore", "c|onfig"},
-    {"larder rm", "c|onfig no|-raw r|aw s|ecret"},
-    {"larder scrub", "c|onfig p|atience s|ecret"},
-    {"larder server", "a|dvertise m|aster-config no-s|etup-only p|ort w|ithout"},
-    {"larder stat", "c|onfig n|o-raw s|ecret"},
-    {"larder status", "c|onfig n|o-json s|ecret"},
-    {"larder sync", "s|ecret"},
-    {"larder undo", "no|-raw r|aw"},
-    {"larder unlink", "c|onfig no|-raw r|aw s|ecret"},
-    {"larder verify", "c|onfig se|ttle t|hreads"},
-    {"larder watch", "n|o-json s|ince"},
+    {"larder add-volume", "c/onfig|s/ecret"},
+    {"larder backup", "c/onfig|s/ecret"},
+    {"larder bench", "d/uration|n/o-json|pr/efix|se/ed"},
+    {"larder bucket", "co/nfig|cr/edentials|n/o-json|p/roxy"},
+    {"larder console", "n/o-open|p/ort|s/ecret|t/ls-ca"},
+    {"larder cp", "s/ecret"},
+    {"larder drain", "c/onfig|p/atience|s/top"},
+    {"larder du", "s/ecret"},
+    {"larder get", "c/onfig|n/o-raw|r/aw|s/ecret"},
+    {"larder key", "s/tore"},
+    {"larder ls", "c/onfig"},
+    {"larder mv", "s/ecret"},
+    {"larder put", "c/onfig|no-r/aw|r/aw|s/ecret|t/ype"},
+    {"larder rebalance", "c/onfig|s/ecret"},
+    {"larder rebuild", "c/onfig|s/ubvolumes|t/hreads"},
+    {"larder remove-shard", "s/ecret"},
+    {"larder remove-volume", "c/onfig|n/o-lost|s/ecret"},
+    {"larder repair", "c/onfig|p/atience|s/ecret"},
+    {"larder restore", "c/onfig"},
+    {"larder rm", "c/onfig|no/-raw|r/aw|s/ecret"},
+    {"larder scrub", "c/onfig|p/atience|s/ecret"},
+    {"larder server", "a/dvertise|m/aster-config|no-s/etup-only|p/ort|w/ithout"},
+    {"larder stat", "c/onfig|n/o-raw|s/ecret"},
+    {"larder status", "c/onfig|n/o-json|s/ecret"},
+    {"larder sync", "s/ecret"},
+    {"larder undo", "no/-raw|r/aw"},
+    {"larder unlink", "c/onfig|no/-raw|r/aw|s/ecret"},
+    {"larder verify", "c/onfig|se/ttle|t/hreads"},
+    {"larder watch", "n/o-json|s/ince"},
     {"larder-master",
-     "a|dvertise cluster-|prefix co|nfig cr|edentials do|wn-after f|allback li|sten "
-     "no-s|tale-reads pr|otect rep|licas s3-|domain se|ssion-ttl t|hreads u|pload-pause "
-     "w|atch-log"},
-    {"larder-volume", "d|ir t|hreads"},
+     "a/dvertise|cluster-/prefix|co/nfig|cr/edentials|do/wn-after|f/allback|li/sten|"
+     "no-s/tale-reads|pr/otect|rep/licas|s3-/domain|se/ssion-ttl|t/hreads|u/pload-pause|"
+     "w/atch-log"},
+    {"larder-volume", "d/ir|t/hreads"},
 };
 
 static const char *options_of(const char *program)
@@ -58,15 +60,6 @@ static const char *options_of(const char *program)
     return "";
 }
 
-static bool has_word(const char *words, const char *word)
-{
-    size_t len = strlen(word);
-    for (const char *at = words; (at = strstr(at, word)); at++)
-        if ((at == words || at[-1] == ' ') && (!at[len] || at[len] == ' '))
-            return true;
-    return false;
-}
-
 bool abbreviation_is_reserved(const char *program, const char *option, const char *abbreviation)
 {
     size_t len = strlen(abbreviation);
@@ -74,8 +67,8 @@ bool abbreviation_is_reserved(const char *program, const char *option, const cha
         return false;
     for (size_t shortest = 1; shortest <= len; shortest++) {
         char entry[80];
-        (void)snprintf(entry, sizeof entry, "%.*s|%s", (int)shortest, option, option + shortest);
-        if (has_word(options_of(program), entry))
+        (void)snprintf(entry, sizeof entry, "%.*s/%s", (int)shortest, option, option + shortest);
+        if (text_choice(options_of(program), entry, strlen(entry)) >= 0)
             return true;
     }
     return false;
