@@ -183,7 +183,7 @@ start_etcds()
     fail "etcd does not start"
 }
 
-tools/build.sh ${masters:+masters} || exit 1
+tools/internal/build.sh ${masters:+masters} || exit 1
 
 dir=$(mktemp -d "${TMPDIR:-/tmp}/larder-demo.XXXXXX") || exit 1
 volumes=

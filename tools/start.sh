@@ -44,6 +44,6 @@ if [[ ${1:-} == --help || ${1:-} == -h ]]; then
     usage
     exit
 fi
-"$clone/tools/build.sh"
+"$clone/tools/internal/build.sh"
 names_directory "$@" || set -- "$clone/data" "$@"
 exec "$clone/bin/larder" server "$@"

@@ -75,7 +75,7 @@ SYNCED_WORKLOADS = [
 
 
 def limit_for(b, limits, default=TOLERANCE):
-    """Chooses the limit for the earlier build. tools/build-commit.sh names a directory in its path
+    """Chooses the limit for the earlier build. tools/internal/build-commit.sh names a directory in its path
     after the commit."""
     for commit, limit in limits.items():
         if re.search(f"/{commit}[0-9a-f]*(/|$)", b.base):

@@ -1,5 +1,5 @@
 """Measures larder beside its limits (the rows of rows.py), or beside an earlier build (rows_base.py),
-by the means of means.py, into the table of report.py. tools/bench.sh says how it is called.
+by the means of means.py, into the table of report.py. tools/internal/bench.sh says how it is called.
 Everything is below one directory of its own, and goes away at the end; an interrupted run writes what
 it has.
 

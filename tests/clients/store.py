@@ -16,7 +16,7 @@ from unittest import mock
 from certificates import Authority
 from harness import SLOW, Cluster, ClusterTest, curl, free_port, patience, scheme, start_together
 
-# Made by tools/clients.sh.
+# Made by tools/internal/clients.sh.
 VENV = (os.environ.get("XDG_CACHE_HOME") or os.path.expanduser("~/.cache")) + "/larder-tests/clients"
 if not os.path.exists(VENV + "/installed"):
     raise RuntimeError("the S3 clients are not in %s: run tools/deps.sh test" % VENV)

@@ -1,4 +1,4 @@
-"""The README's commands, tools/start.sh, tools/demo.sh and tools/check-links.py."""
+"""The README's commands, tools/start.sh, tools/demo.sh and tools/internal/check-links.py."""
 import os
 import pathlib
 import re
@@ -139,11 +139,12 @@ class LinkCheckerTest(unittest.TestCase):
         """Returns what the checker prints for a small tree with this file added or replaced."""
         root = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
         (root / "tools/manual").mkdir(parents=True)
+        (root / "tools/internal").mkdir()
         files = {"manual/README.md": "[@a(7)](@a.7.md)\n",
                  "manual/@a.7.md": "## The master's disk\n## Use `ls`\n```\n# Comment\n```\n", name: text}
         for path, content in files.items():
             (root / "tools" / path.replace("@", "larder-")).write_text(content.replace("@", "larder-"))
-        script = shutil.copy(os.path.join(ROOT, "tools/check-links.py"), root / "tools")
+        script = shutil.copy(os.path.join(ROOT, "tools/internal/check-links.py"), root / "tools/internal")
         done = subprocess.run(["python3", script], capture_output=True, text=True, timeout=60)
         self.assertEqual(done.stderr, "")
         # The checker's own help text refers to pages that this tree lacks.

@@ -91,7 +91,7 @@ def server_command(program, *options):
 
 def build_release(commit):
     """Builds a commit and returns the directory of its programs. Skips the test in a shallow clone."""
-    built = subprocess.run([ROOT + "/tools/build-commit.sh", commit, "quick"],
+    built = subprocess.run([ROOT + "/tools/internal/build-commit.sh", commit, "quick"],
                            stdout=subprocess.PIPE, text=True)
     if built.returncode == 2:
         raise unittest.SkipTest("this clone does not have commit " + commit)

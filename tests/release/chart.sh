@@ -6,6 +6,6 @@ set -euo pipefail
 [[ -f ${1-} ]] || { echo "usage: chart.sh IMAGE.tar [CHECK]..." >&2; exit 2; }
 archive=$(realpath "$1") && shift
 cd "$(dirname "$0")/../.."
-tools/clients.sh
+tools/internal/clients.sh
 python=${XDG_CACHE_HOME:-$HOME/.cache}/larder-tests/clients/bin/python
 exec tests/release/one-node-kubernetes.sh "$archive" "$python" -Bu tests/release/chart.py "$archive" "$@"

@@ -28,7 +28,7 @@ class AptUpgradeTest(ContainerTest):
     def boot(self):
         (self.dir / "Containerfile").write_text(CONTAINERFILE)
         self.shell(f"""
-            here=$PWD programs=$("$ROOT/tools/build-commit.sh" 86706ca quick)
+            here=$PWD programs=$("$ROOT/tools/internal/build-commit.sh" 86706ca quick)
             (cd "$programs/.." && SOURCE_DATE_EPOCH=0 BIN=bin tools/package/deb.sh "$here/old")
             make -C "$ROOT" -j"$(nproc)" deb DEBDIR="$here/new"
             base=$(base_image {DEBIAN['VERSION_CODENAME']} {DEBIAN['VERSION_ID']}-slim)

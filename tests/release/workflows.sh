@@ -13,4 +13,4 @@ if ! command -v actionlint >/dev/null; then
     micromamba create --quiet --yes --prefix "$prefix" --override-channels --channel conda-forge actionlint
 fi
 actionlint .github/workflows/*.yml
-tools/check-links.py .github
+tools/internal/check-links.py .github

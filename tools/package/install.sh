@@ -76,11 +76,11 @@ configuration master.conf
 configuration volume.conf
 
 if [ "$action" = uninstall ]; then
-    tools/man.sh --remove "$top/share/man"
+    tools/internal/man.sh --remove "$top/share/man"
     find "$doc" -type d -empty -delete 2>/dev/null || true
     rmdir "$etc" "$top/share/larder" "$top/lib/larder" 2>/dev/null || true
 elif command -v lowdown >/dev/null; then
-    tools/man.sh "$top/share/man"
+    tools/internal/man.sh "$top/share/man"
 else
     echo "The manual pages were not installed, because lowdown is missing (apt-get install lowdown)."
 fi

@@ -147,7 +147,7 @@ def interrupt_once(*_):
 
 
 def main():
-    parser = argparse.ArgumentParser(prog="PEERS=DIR tools/bench.sh", description=__doc__)
+    parser = argparse.ArgumentParser(prog="PEERS=DIR tools/internal/bench.sh", description=__doc__)
     parser.add_argument("rows", nargs="*", metavar="ROW", help="the name of a row, or a prefix of names")
     parser.add_argument("--quick", action="store_true", help="use small sizes, to see that everything works")
     arguments = parser.parse_args()

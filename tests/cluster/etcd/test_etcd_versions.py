@@ -1,4 +1,4 @@
-"""Several masters over other etcds than the installed one (tools/etcds.sh builds them), and over one
+"""Several masters over other etcds than the installed one (tools/internal/etcds.sh builds them), and over one
 that is set up as people do it."""
 import glob
 import os

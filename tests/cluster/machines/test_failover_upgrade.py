@@ -37,7 +37,7 @@ class Upgrades(FailoverTest):
     def test_etcd_is_upgraded_and_downgraded(self):
         newer = sorted(glob.glob(os.path.join(CACHE, "etcd-*[0-9]")))
         if len(newer) < 2:
-            self.skipTest("tools/etcds.sh has not built other versions of etcd")
+            self.skipTest("tools/internal/etcds.sh has not built other versions of etcd")
         first, second, third = machines = self.start_cluster()
         for program in newer:
             version = program.rpartition("etcd-")[2]

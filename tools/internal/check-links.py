@@ -21,7 +21,7 @@ from collections.abc import Iterator
 from pathlib import Path
 from urllib.parse import unquote
 
-ROOT = Path(__file__).resolve().parent.parent
+ROOT = Path(__file__).resolve().parents[2]
 SOURCES = ("README.md", "Makefile", "common", "master", "tests", "tools", "volume")
 MANUAL = ROOT / "tools/manual"
 INDEX = MANUAL / "README.md"

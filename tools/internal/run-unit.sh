@@ -57,7 +57,7 @@ fi
 
 dir=$(mktemp -d) || exit 1
 trap 'rm -rf "$dir"' EXIT
-list=$(dirname "$0")/../build/failed/${TEST_STEP:-unit}
+list=$(dirname "$0")/../../build/failed/${TEST_STEP:-unit}
 mkdir -p "$(dirname "$list")" && cat "$list" >"$dir/earlier" 2>/dev/null
 printf '%s\n' "$@" | if [ "$only_failed" ]; then grep -Fx -f "$dir/earlier"; else cat; fi >"$dir/programs"
 if [ ! -s "$dir/programs" ]; then

@@ -11,7 +11,7 @@
 #   BENCH_SECONDS    of each measurement (1; FULL: 3)
 #   TMPDIR           where the servers' directories are: its disk is what is measured
 # Writes build/bench.md and build/bench.svg. It needs nginx; gnuplot for the plot.
-root=$(cd "$(dirname "$0")/.." && pwd)
+root=$(cd "$(dirname "$0")/../.." && pwd)
 : "${LARDER_BIN:=$root/bin}"
 : "${BENCH_TOOLS:=$root/build/release/tests/bench}"
 export LARDER_BIN BENCH_TOOLS
@@ -19,7 +19,7 @@ if [ -d "${BASE:-}" ]; then
     BENCH_BASE=$(cd "$BASE" && pwd)
     export BENCH_BASE
 elif [ -n "${BASE:-}" ]; then
-    BENCH_BASE=$("$root/tools/build-commit.sh" "$BASE") || exit 1
+    BENCH_BASE=$("$root/tools/internal/build-commit.sh" "$BASE") || exit 1
     export BENCH_BASE
 fi
 if [ -n "${PEERS:-}" ]; then

@@ -12,8 +12,8 @@ elif ! command -v lowdown >/dev/null; then
     exit 1
 fi
 dir=${1:?Usage: man.sh [--remove] DIR}
-manual=$(dirname "$0")/manual
-version=$("$(dirname "$0")/package/version.sh")
+manual=$(dirname "$0")/../manual
+version=$("$(dirname "$0")/../package/version.sh")
 
 # convert FILE NAME.SECTION: prints the manual page. The last sed turns off hyphenation, which would split
 # names. It also removes the frames of lowdown's tables, and gives the remaining width to their last column.

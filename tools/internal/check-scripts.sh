@@ -2,11 +2,11 @@
 # Checks the shell scripts with shellcheck, and the Python code with ruff as configured in tests/ruff.toml.
 # The Python code in tools/ must also pass mypy --strict. If ruff is missing, it is installed from PyPI into
 # build/ruff. If that fails, the script prints a warning and skips ruff.
-cd "$(dirname "$0")/.." && mkdir -p build || exit 1
+cd "$(dirname "$0")/../.." && mkdir -p build || exit 1
 failed=0
 # SC1007 is excluded because `CDPATH= cd` is intentional. Notes below the level of a warning are ignored.
 if command -v shellcheck >/dev/null; then
-    shellcheck --severity=warning --exclude=SC1007 tools/*.sh tools/package/*.sh tools/package/*.bash \
+    shellcheck --severity=warning --exclude=SC1007 tools/*.sh tools/*/*.sh tools/package/*.bash \
         tools/package/debian/* tests/release/*.sh .ci/run || failed=1
 else
     echo "check-scripts.sh: skipped shellcheck, which is not here (tools/deps.sh test)"

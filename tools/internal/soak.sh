@@ -6,7 +6,7 @@
 # has begun runs to its end, so a part can overrun, and the later parts then get less. Every part runs even
 # if an earlier one has failed. The logs stay in build/logs/soak.
 set -u
-cd "$(dirname "${BASH_SOURCE[0]}")/.." || exit 1
+cd "$(dirname "${BASH_SOURCE[0]}")/../.." || exit 1
 if ! [[ $# = 1 && "$1" =~ ^[1-9][0-9]*$ ]]; then
     echo "soak.sh: the time budget must be a whole number of minutes above 0, such as MINUTES=20." >&2
     exit 2

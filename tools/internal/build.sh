@@ -2,7 +2,7 @@
 # Installs the missing packages, and builds bin/ if it is out of date. The compiler's output is shown only
 # if the build fails. Usage: build.sh [PACKAGES], where PACKAGES is an argument of deps.sh (default: build).
 set -eu
-cd "$(dirname "$0")/.."
+cd "$(dirname "$0")/../.."
 
 tools/deps.sh "${1:-build}"
 make --question --no-print-directory >/dev/null 2>&1 && exit

@@ -4,7 +4,7 @@
 # - Every page has NAME, SYNOPSIS and DESCRIPTION, and formats in 80 columns without warnings.
 # LARDER_BIN is the directory of the programs (default: bin/). Needs lowdown and groff.
 # check-links.py checks the links and the references to pages.
-cd "$(dirname "$0")/.." || exit 1
+cd "$(dirname "$0")/../.." || exit 1
 bin=${LARDER_BIN:-bin}
 bad=0
 
@@ -30,7 +30,7 @@ check tools/manual/larder-volume.8.md < <("$bin/larder-volume" --help)
 
 formatted=$(mktemp -d)
 trap 'rm -rf "$formatted"' EXIT
-tools/man.sh "$formatted" || exit 1
+tools/internal/man.sh "$formatted" || exit 1
 for page in tools/manual/*.md; do
     name=$(basename "$page" .md)
     [ "$name" != README ] || name=larder-manual.7
