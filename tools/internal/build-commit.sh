@@ -9,7 +9,8 @@ if [ ! -e "$tree/built" ]; then
     # Ignore the variables of a calling make, and the warnings that newer compilers give for old code.
     # ccache keeps the objects for other clones.
     mkdir -p "$tree" && git -C "$root" archive "$commit" | tar -x -C "$tree" &&
-        MAKEFLAGS='' CCACHE_NOHASHDIR=1 make -s -C "$tree" -j2 CC="$("$root/tools/internal/find-ccache.sh") ${CC:-cc}" \
+        MAKEFLAGS='' CCACHE_NOHASHDIR=1 make -s -C "$tree" -j2 \
+            CC="$("$root/tools/internal/find-ccache.sh") ${CC:-cc}" \
             CCACHE= SAN= PLANTED= WARN= ${2:+OPT=-O0 HARDEN=-fPIE} all >&2 &&
         : >"$tree/built" || exit 1
 fi
