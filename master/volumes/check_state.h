@@ -15,6 +15,7 @@ struct check {
     size_t volume;
     char address[VOLUME_NAME_MAX + 1]; /* The address to which the last check was sent. */
     struct http_call *call;            /* The check in progress, or NULL. */
+    uint64_t started_ms;               /* When the last check was sent (loop_now_ms()). */
     struct registry_change change;     /* Saves the volume's ID or disks in the index. */
     char id[IDENTITY_SIZE + 1];
     struct zoning zoning;        /* The zone and weight that `change` saves. */

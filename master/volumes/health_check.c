@@ -30,6 +30,14 @@ enum {
 
 static void send_check(struct check *check);
 
+/* Returns true if the master is still saving or sending something because of a check. */
+static bool has_follow_up(const struct check *check)
+{
+    const struct health_check *health = check->health;
+    return check->saving || check->name_call || health->saver.busy ||
+           (claims_owns(check->claims) && member_list_is_pending(health->members, check->volume));
+}
+
 /* Handles the response to a health check, or its failure. Checking a WebDAV volume can take several
  * requests (plain_owner.h). */
 static void check_finished(void *arg, struct http_call *call, enum status st)
@@ -52,6 +60,8 @@ static void check_finished(void *arg, struct http_call *call, enum status st)
     free(report.subvolumes);
     if (plain_owner_has_claim(check->plain))
         send_check(check);
+    else if (!has_follow_up(check))
+        volumes_check_completed(check_master(check)->volumes, check->volume, check->started_ms);
 }
 
 /* Sends a check to the volume's current address. If out of memory, a later tick tries again. */
@@ -62,6 +72,7 @@ static void send_check(struct check *check)
     const char *name = volumes_name(worker->master->volumes, check->volume);
     (void)volumes_facts(worker->master->volumes, name, &facts);
     memcpy(check->address, facts.address, sizeof check->address);
+    check->started_ms = loop_now_ms();
     check->call = plain_owner_request(check->plain, check->address, facts.id[0] ? facts.id : NULL,
                                       check_finished, check);
     if (check->call)

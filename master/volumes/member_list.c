@@ -151,6 +151,13 @@ static struct delivery *delivery_at(struct member_list *list, size_t volume)
     return list->deliveries[volume];
 }
 
+bool member_list_is_pending(const struct member_list *list, size_t volume)
+{
+    const struct delivery *delivery = volume < list->count ? list->deliveries[volume] : NULL;
+    return list->volumes.len &&
+           (!delivery || (delivery->stored != list->version && !delivery->failed));
+}
+
 void member_list_send(struct member_list *list, size_t volume)
 {
     struct master *master = list->worker->master;

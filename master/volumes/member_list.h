@@ -6,6 +6,7 @@
 #ifndef LARDER_MASTER_MEMBER_LIST_H
 #define LARDER_MASTER_MEMBER_LIST_H
 
+#include <stdbool.h>
 #include <stddef.h>
 
 #include "common/base/attr.h"
@@ -23,5 +24,7 @@ void member_list_update(struct member_list *list);
 /* Sends the list to the volume at this position in the table, unless the volume has it already. The
  * master must own the volume. */
 void member_list_send(struct member_list *list, size_t volume);
+/* Returns true if the volume lacks the current list, unless the last attempt to send it failed. */
+bool member_list_is_pending(const struct member_list *list, size_t volume) MUST_CHECK;
 
 #endif

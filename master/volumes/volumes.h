@@ -358,6 +358,9 @@ void volumes_will_be_claimed(struct volumes *volumes);
 
 /* Records that a health check of volume `i` has started. volumes_checked() ends it. */
 void volumes_check_started(struct volumes *volumes, size_t i);
+/* Records that the check which started at `started_ms` (loop_now_ms()) left nothing to save or to
+ * send. Does nothing while the volume's disks are being claimed. */
+void volumes_check_completed(struct volumes *volumes, size_t i, uint64_t started_ms);
 
 /* The status of one replica, as needed to serve a read. */
 struct replica_status {

@@ -119,6 +119,10 @@ static void volume_json(const struct volume *volume, unsigned subvolumes, struct
     json_put_uint(out, "usable", volume->usable);
     json_put_bool(out, "encrypted", volume->encrypted);
     downtime_json(volume->down_since_ms, out);
+    if (volume->completed_ms)
+        json_put_uint(out, "check_age_ms", loop_now_ms() - volume->completed_ms);
+    else
+        json_put_raw(out, "check_age_ms", "null");
     if (volume->stale)
         json_put_bool(out, "stale", true);
     if (volume->displaced)

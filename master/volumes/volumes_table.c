@@ -563,6 +563,14 @@ void volumes_check_started(struct volumes *volumes, size_t i)
     (void)pthread_rwlock_unlock(&volumes->lock);
 }
 
+void volumes_check_completed(struct volumes *volumes, size_t i, uint64_t started_ms)
+{
+    (void)pthread_rwlock_wrlock(&volumes->lock);
+    if (!volumes_is_settling(volumes->list[i]))
+        volumes->list[i]->completed_ms = started_ms;
+    (void)pthread_rwlock_unlock(&volumes->lock);
+}
+
 /* Records a health check that got no response. `why` is empty unless TLS or the cluster secret is
  * the cause. Such a cause is shown to operators only for as long as it persists. */
 static void check_failed(struct volume *volume, const char *why)

@@ -26,9 +26,11 @@ def basic(user):
 
 
 class Secret:
-    def __init__(self):
-        self.text = os.urandom(16).hex()
-        self.path = file_with(self.text + "\n")
+    def __init__(self, path=None):
+        """A new cluster secret, or the one in the first line of a file."""
+        self.path = path or file_with(os.urandom(16).hex() + "\n")
+        with open(self.path, errors="replace") as file:
+            self.text = file.readline().strip()
         self.options = ["--secret", self.path]
 
     def proof(self, kind, method, target, fields=(), life=900):

@@ -10,6 +10,7 @@ import threading
 from harness import SLOW, patience
 from namespaces import NetworkTest, ip
 from supervised import objects
+from timing import racing
 
 ETCD = shutil.which("etcd")
 
@@ -117,8 +118,9 @@ class FailoverTest(NetworkTest):
         first, *others = machines = machines or self.new_hosts(3)
         self.found(first)
         self.stored = self.fill(first, objects(5))
-        for machine in others:
-            self.join(machine, first)
+        with racing():  # One barrier at the end is enough.
+            for machine in others:
+                self.join(machine, first)
         self.await_cluster(*machines)
         first.until("the objects have three replicas", lambda: all(
             sum(key in machine.holds("a", [key]) for machine in machines) >= 3 for key in self.stored))
@@ -134,6 +136,7 @@ class FailoverTest(NetworkTest):
             machine.until(f"{machine.host} is part of a healthy cluster",
                           lambda machine=machine: self.has_own_master(machine)
                           and is_redundant(machine, len(machines)))
+        machines[0].catch_up()
 
     def await_sole(self, machine, *others):
         machine.until(f"{machine.host} has the only master", lambda: self.has_own_master(machine)
@@ -142,6 +145,7 @@ class FailoverTest(NetworkTest):
             unwanted = {"etcd"} if each is machine else {"etcd", "master", "console"}
             each.until(f"{each.host} has left the cluster", lambda each=each, unwanted=unwanted:
                        not unwanted & set(each.parts()) and not (each.home / "etcd").exists())
+        machine.catch_up()
 
     def has_own_master(self, machine):
         machine.read_settings()

@@ -18,6 +18,7 @@ import subprocess
 import sys
 import tempfile
 import unittest
+import weakref
 
 import http11
 import settling
@@ -57,7 +58,8 @@ def free_port():
     global _port_locks
     if _port_locks is None:
         # Not below TMPDIR: tests that run side by side have one each, and share the ports.
-        _port_locks = open("/tmp/larder-test-ports.%d" % os.getuid(), "ab")
+        _port_locks = open(os.environ.get("TEST_PORT_LOCKS") or "/tmp/larder-test-ports.%d" % os.getuid(),
+                           "ab")
     while True:
         port = random.SystemRandom().randrange(10000, 32000)
         if port in _ports:
@@ -120,6 +122,15 @@ def scheme(options):
     return "https://" if "--tls-cert" in options else "http://"
 
 
+_clusters = weakref.WeakSet()
+
+
+def _catch_up_with(servers):
+    for cluster in list(_clusters):
+        if any(server in servers for server in cluster.servers()):
+            cluster.catch_up()
+
+
 class Server:
     """One process, and the log that it writes."""
 
@@ -143,7 +154,13 @@ class Server:
                                             stderr=log, preexec_fn=prepare, env=self.environment)
         if wait:
             self.wait_ready()
+            _catch_up_with([self])
         return self
+
+    def option(self, name):
+        """Returns the last value of an option on the command line, or None."""
+        words = [word for argument in self.argv for word in str(argument).split("=", 1)]
+        return dict(zip(words, words[1:])).get(name)
 
     def wait_ready(self, seconds=30):
         def is_ready():
@@ -237,6 +254,7 @@ def start_together(servers):
         server.start(wait=False)
     for server in servers:
         server.wait_ready()
+    _catch_up_with(servers)
 
 
 NGINX_CONF = """daemon off;
@@ -302,6 +320,7 @@ class Cluster:
         self.port = free_port()
         self.url = scheme(self.master_options) + "127.0.0.1:%d" % self.port
         atexit.register(self._remove)
+        _clusters.add(self)
         try:
             for _ in range(volumes):
                 self.new_volume(nginx=nginx, start=False)
@@ -348,19 +367,37 @@ class Cluster:
     def start_master(self, ready=True):
         """A new store is ready once it has a volume for each replica, but tests count on all volumes."""
         first = not os.path.exists(self.master.log)
-        self.master.start()
+        with timing.racing():
+            for master in self.first_masters():
+                master.start()
         if ready:
             self.wait_master_ready()
         if ready and first:
             self.settle()
+        elif ready:
+            self.catch_up()
+
+    def first_masters(self):
+        """Returns the masters that start_master() starts, in that order."""
+        return [self.master]
 
     def running_masters(self):
         return [s for s in self.servers() if s.running() and "--db" in s.argv]
 
+    def _survey(self):
+        masters = [settling.master_at(m.name, m.url, m.option("--secret"), m.option("--credentials"))
+                   for m in self.running_masters()]
+        volumes = [volume.address for volume in self.volumes if volume.running()]
+        return masters, volumes, all(server.running() for server in self.servers())
+
+    def catch_up(self):
+        """Waits at the barrier of settling.py, unless the test races or has paused a server."""
+        if not timing.is_racing() and not any(s.paused and s.running() for s in self.servers()):
+            settling.wait(self._survey, 60 * SLOW, healthy=False)
+
     def settle(self, seconds=60):
         """Waits until the masters agree, the running volumes are claimed, and no work is queued."""
-        settling.wait(self.running_masters(), [v.address for v in self.volumes if v.running()],
-                      seconds * SLOW)
+        settling.wait(self._survey, seconds * SLOW, healthy=True)
 
     def wait_master_ready(self):
         poll("the master can write", 30 * SLOW,
@@ -441,10 +478,13 @@ class Cluster:
         env.pop("LARDER_MASTER", None)
         if master:
             env["LARDER_MASTER"] = self.url
-        return subprocess.run([BIN + "/larder", *args], env=env, input=data,
+        done = subprocess.run([BIN + "/larder", *args], env=env, input=data,
                               stdin=subprocess.DEVNULL if data is None else None,
                               stdout=subprocess.PIPE, stderr=subprocess.PIPE,
                               timeout=timeout * SLOW * patience())
+        if done.returncode == 0 and settling.ADMINISTRATIVE.intersection(args):
+            self.catch_up()
+        return done
 
     # --- files ---
 
@@ -511,6 +551,7 @@ class Cluster:
                 server.process.wait()
         shutil.rmtree(self.dir, ignore_errors=True)
         atexit.unregister(self._remove)
+        _clusters.discard(self)
 
 
 class ClusterTest(unittest.TestCase):

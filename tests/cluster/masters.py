@@ -125,14 +125,8 @@ class Masters(Cluster):
         self.masters.append(server)
         return server
 
-    def start_master(self, ready=True):
-        first = not os.path.exists(self.master.log)
-        for master in self.masters:  # the first one makes the store, where there is none yet
-            master.start()
-        if ready:
-            self.wait_master_ready()
-        if ready and first:
-            self.settle()
+    def first_masters(self):
+        return self.masters  # the first one makes the store, where there is none yet
 
     def wait_master_ready(self):
         for master in self.masters:

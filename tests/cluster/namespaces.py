@@ -26,7 +26,7 @@ class NetworkTest(ServerTest):
         original = os.open("/proc/thread-self/ns/net", os.O_RDONLY)
         self.addCleanup(os.close, original)
         if os.getuid() != 0 or LIBC.unshare(CLONE_NEWNET):
-            self.skipTest("network namespaces need root")
+            self.skipTest("needs network namespaces, which are not allowed here")
         self.addCleanup(lambda: self.assertEqual(LIBC.setns(original, CLONE_NEWNET), 0))
         ip(["link set lo up", "link add name switch type bridge", "addr add 10.9.0.254/24 dev switch",
             "link set switch up"])
@@ -62,6 +62,8 @@ class NetworkTest(ServerTest):
     def disconnect(self, machine):
         """Makes the switch drop the machine's packets, without telling either side."""
         ip([f"link set {machine.link} nomaster"])
+        machine.is_cut_off = True
 
     def reconnect(self, machine):
         ip([f"link set {machine.link} master switch"])
+        machine.is_cut_off = False

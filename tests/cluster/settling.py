@@ -1,8 +1,25 @@
-"""Decides whether a store has settled. Tests call Cluster.settle()."""
+"""The harness's barrier. It waits until the processes of a store have learned what a test has done.
+
+The barrier passes once all of these hold, in this order:
+
+1. Every master has completed a health check of each volume, and that check began after the call.
+2. Shards reach each other, and followers have applied everything that their leader has.
+3. No repair is queued, except those on which a whole round of the janitor has made no progress.
+
+A broken store passes too, so the harness calls the barrier by default, as catch_up(). Tests call settle(),
+which also requires that every master is ready and that no work at all is queued.
+"""
 import json
+import pathlib
+import time
+import types
 
-from http11 import fetch, poll
+import access
+import http11
+from http11 import Client, poll
 
+# The harness calls the barrier after these commands of `larder` have succeeded.
+ADMINISTRATIVE = {"add-volume", "drain", "remove-volume", "retire", "remove-shard", "--repair"}
 UNCLAIMED = ("unknown", "read-only", "down")
 
 
@@ -10,52 +27,134 @@ class Unsettled(Exception):
     pass
 
 
-def _require(condition, master, why):
+class Hidden(Exception):
+    """The master refuses the harness's credentials, so the barrier can see only whether it is ready."""
+
+
+def require(condition, master, why):
     if not condition:
-        raise Unsettled("%s %s" % (master.name, why))
+        raise Unsettled(f"{master.name} {why}")
 
 
-def _check(masters, volumes):
-    def page(master, path):
-        answer = fetch("GET", master.url + path)
-        _require(answer.status == 200, master, "responds to %s with %r" % (path, answer))
-        return json.loads(answer.body)
-
-    maps, leaders = set(), {}
-    for master in masters:
-        _require(fetch("GET", master.url + "/admin/ready").status == 200, master, "is not ready")
-        if fetch("GET", master.url + "/admin/volumes").status in (401, 403):
-            continue  # Without an access key, readiness is all that the test can see.
-        for volume in page(master, "/admin/volumes")["volumes"]:
-            _require(volume["state"] not in UNCLAIMED or volume.get("address") not in volumes, master,
-                     "sees %s as %s" % (volume["name"], volume["state"]))
-        status, shards = page(master, "/admin/status"), page(master, "/admin/shards")["map"]
-        _require(not status.get("partial"), master, "does not reach all shards")
-        _require(not shards["joins"] + shards["leaves"], master, "is moving keys")
-        maps.add(shards["number"])
-        _require(len(maps) == 1, master, "has a different shard map")
-        # A follower serves this page only after it has applied the whole log.
-        work = page(master, "/admin/keys?limit=5&work")["records"]
-        _require(not work and not status["work"], master, "has work queued: %s" % work)
-        if "cluster" in status:
-            leader = status["cluster"]["writer"]
-            _require(leader and leaders.setdefault(shards["self"], leader) == leader, master,
-                     "takes '%s' for the leader" % leader)
+def signer(secret, credentials):
+    """Returns a function like those in http11.SIGNERS. The arguments are paths of files, or None."""
+    if secret and pathlib.Path(secret).is_file():
+        return access.Secret(secret).sign
+    has_accounts = credentials and pathlib.Path(credentials).is_file()
+    lines = pathlib.Path(credentials).read_text(errors="replace").splitlines() if has_accounts else []
+    admins = [":".join(words[:2]) for words in map(str.split, lines)
+              if len(words) > 2 and words[0][0] != "#" and "admin" in words[2].split(",")]
+    return lambda *_: access.basic(admins[0]) if admins else {}
 
 
-def wait(masters, volumes, seconds):
-    """`volumes` are the addresses that must be claimed."""
-    reason = None
+def master_at(name, url, secret=None, credentials=None):
+    return types.SimpleNamespace(name=name, url=url, sign=signer(secret, credentials))
+
+
+class Barrier:
+    def __init__(self, healthy):
+        self.healthy, self.began, self.client = healthy, time.monotonic(), Client()
+        self.heads = {}  # By leader: the sequence number that its followers must reach.
+        self.queues = {}  # By leader: its queued repairs, and the janitor's round when they last changed.
+
+    def get(self, master, path):
+        host = master.url.partition("//")[2]
+        is_signed = int(host.rpartition(":")[2]) in http11.SIGNERS
+        headers = {} if is_signed else master.sign("GET", host, path, {})
+        return self.client.request("GET", master.url + path, None, headers, follow=self.healthy)
+
+    def page(self, master, path):
+        response = self.get(master, path)
+        if response.status in (401, 403):
+            raise Hidden
+        require(response.status == 200, master, f"responds to {path} with {response!r}")
+        return json.loads(response.body)
+
+    def check_volumes(self, master, addresses):
+        """Returns whether the master can use all of its volumes."""
+        elapsed_ms = (time.monotonic() - self.began) * 1000
+        volumes = self.page(master, "/admin/volumes" if self.healthy else "/admin/volumes?own")["volumes"]
+        for volume in (volume for volume in volumes if volume.get("address") in addresses):
+            age_ms = volume.get("check_age_ms", -1)  # Earlier releases do not report it.
+            require(age_ms is not None and age_ms + 1 < elapsed_ms, master,
+                    f"has not completed a new check of {volume['name']}")
+            require(not self.healthy or volume["state"] not in UNCLAIMED, master,
+                    f"sees {volume['name']} as {volume['state']}")
+        return all(volume["state"] in ("up", "draining") for volume in volumes)
+
+    def check_followers(self, statuses):
+        members = [(master, status.get("shard"), status["cluster"])
+                   for master, status in statuses if "cluster" in status]
+        for master, shard, own in members:
+            leaders = [other for _, number, other in members if number == shard and other["role"] == "writer"]
+            require(own["writer"] or not self.healthy, master, "has no leader")
+            if not self.healthy and (len(leaders) != 1 or own["role"] == "refused"):
+                continue
+            for leader in leaders:
+                require(own["writer"] == leader["address"], master, f"takes '{own['writer']}' for the leader")
+                head = self.heads.setdefault((leader["address"], leader["term"]), leader["applied"])
+                require(own["applied"] >= head, master, f"has applied {own['applied']} of {head} changes")
+
+    def check_repairs(self, master, status):
+        if not status.get("ready") or status.get("cluster", {}).get("role", "writer") != "writer":
+            return
+        require(not status["sweep"]["running"], master, "is sweeping its index")
+        records = self.page(master, "/admin/keys?limit=1000&work&own")["records"]
+        queue = {record["key"] for record in records if record.get("few") or record.get("suspect")}
+        if self.queues.get(master.url, [None])[0] != queue:
+            self.queues[master.url] = queue, status["repair"]["rounds"]
+        # The round that was in progress may have missed these keys.
+        is_stuck = status["repair"]["rounds"] >= self.queues[master.url][1] + 2
+        require(not queue or is_stuck, master, f"is repairing {sorted(queue)[:5]}")
+
+    def check_idle(self, statuses):
+        maps = set()
+        for master, status in statuses:
+            shards = self.page(master, "/admin/shards")["map"]
+            require(not shards["joins"] + shards["leaves"], master, "is moving keys")
+            maps.add(shards["number"])
+            require(len(maps) == 1, master, "has a different shard map")
+            # A follower serves this page only after it has applied the whole log.
+            work = self.page(master, "/admin/keys?limit=5&work")["records"]
+            require(not work and not status["work"], master, f"has work queued: {work}")
+
+    def check(self, masters, addresses, all_running):
+        visible, all_usable = [], True
+        for master in masters:
+            require(not self.healthy or self.get(master, "/admin/ready").status == 200, master, "is not ready")
+            try:
+                all_usable &= self.check_volumes(master, addresses)
+                visible.append(master)
+            except Hidden:
+                pass
+        statuses = [(master, self.page(master, "/admin/status")) for master in visible]
+        if self.healthy or (all_running and all_usable):
+            for master, status in statuses:
+                require(not status.get("partial"), master, "does not reach all shards")
+        self.check_followers(statuses)
+        if self.healthy:
+            self.check_idle(statuses)
+        elif all_running and all_usable:
+            for master, status in statuses:
+                self.check_repairs(master, status)
+
+
+def wait(survey, seconds, healthy):
+    """survey() describes the store as it is now, or raises Unsettled. It returns the running masters (see
+    master_at()), the addresses of the running volumes, and whether all of the store's servers are running."""
+    barrier, reason = Barrier(healthy), None
 
     def has_settled():
         nonlocal reason
         try:
-            _check(masters, volumes)
-        except (Unsettled, OSError) as error:
+            barrier.check(*survey())
+        except (Unsettled, Hidden, OSError) as error:
             reason = error
             return False
         return True
     try:
-        poll("the store has settled", seconds, has_settled, every=0.05)
+        poll("the store has settled" if healthy else "the store has caught up", seconds, has_settled, every=0.1)
     except AssertionError as error:
-        raise AssertionError("%s: %s" % (error, reason)) from None
+        raise AssertionError(f"{error}: {reason!r}") from None
+    finally:
+        barrier.client.close()

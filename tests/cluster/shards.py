@@ -6,6 +6,7 @@ import shutil
 from harness import (SLOW, Cluster, ClusterTest, Server, fetch, free_port, poll, quote, to_bytes,
                      server_command)
 from masters import Masters
+from timing import racing
 
 
 def owner(key, names):
@@ -47,8 +48,10 @@ class Joining:
 
     def join(self, options=None, via=None):
         """Another shard, which has its keys."""
-        server = self.new_shard(options, via).start()
+        with racing():
+            server = self.new_shard(options, via).start()
         self.wait_settled()
+        self.catch_up()
         return server
 
     def remove(self, server, wait=True):
@@ -56,6 +59,7 @@ class Joining:
             "POST", server.url + "/admin/shards?remove", server.url.encode(), follow=True).status == 200)
         if wait:
             self.wait_settled()
+            self.catch_up()
 
     def lose_index(self, server):
         server.kill()
@@ -116,10 +120,12 @@ class Groups(Joining, Masters):
     def join_group(self, masters=2):
         options = [*self.master_options, "--cluster", ",".join(e.url for e in self.etcds),
                    "--cluster-prefix", "/shard%d" % (len(self.joined) + 2)]
-        group = [self.new_shard(options, via=self.running_masters()[-1]).start() for _ in range(masters)]
+        with racing():
+            group = [self.new_shard(options, via=self.running_masters()[-1]).start() for _ in range(masters)]
         self.wait_settled()
         for server in group:  # A follower can have the shard map before it knows its leader.
             self.wait_ready(server)
+        self.catch_up()
         return group
 
 

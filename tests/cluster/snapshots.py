@@ -14,6 +14,7 @@ class SnapshotTest(FailoverTest):
     def snapshot(self, machine, name):
         """Copies the directory of a machine, and leaves the machine stopped."""
         if machine.running():
+            machine.catch_up()
             machine.stop()
         subprocess.run(["cp", "-a", machine / "a", machine.root / name], check=True)
 

@@ -1,4 +1,5 @@
 """Runs `larder server` for the tests, and examines the store as its users would."""
+import functools
 import json
 import os
 import pathlib
@@ -10,6 +11,8 @@ import sys
 import tempfile
 
 import http11
+import settling
+import timing
 from access import basic
 from harness import (BIN, COMPLAINTS, SLOW, ClusterTest, Raw, Server, fetch, file_path, free_port,
                      from_release, patience, poll)
@@ -78,6 +81,9 @@ class Machine:
         self.options, self.prefix = list(options), list(prefix)
         self.program, self.env, self.more = LARDER, [], {"master": [], "volume": []}
         self.server, self.runs, self.home, self.mounts = None, 0, None, ""
+        self.host = None  # The address at which the test reaches the machine, if it has one.
+        self.peers = [self]  # All machines of the test.
+        self.has_banner = self.is_cut_off = False
 
     def __truediv__(self, name):
         return self.top / name
@@ -97,6 +103,7 @@ class Machine:
 
     def launch(self, *args, env=()):
         self.runs += 1
+        self.has_banner = False
         argv = [*self.prefix, "env", "-C", self.top, *self.env, *env, self.program, "server",
                 *self.defaults("master"), *self.defaults("volume"), *self.options, *args]
         self.server = Server("larder server", list(map(str, argv)), 0, None, self.root / f"{self.runs}.log")
@@ -113,6 +120,7 @@ class Machine:
         self.await_output(" status\n", count)
         self.home = pathlib.Path(re.findall(r"--store (\S+) status\n", self.output())[-1])
         self.read_settings()
+        self.has_banner = True
         return self.output()
 
     def read_settings(self):
@@ -126,7 +134,9 @@ class Machine:
     def start(self, *args, **how):
         """Returns the output up to the end of the banner."""
         self.launch(*args, **how)
-        return self.await_banner()
+        banner = self.await_banner()
+        self.catch_up()
+        return banner
 
     def running(self):
         return bool(self.server and self.server.running())
@@ -191,6 +201,44 @@ class Machine:
                 self.server.kill()
             shutil.rmtree(self.root, ignore_errors=True)
 
+    # --- The barrier ---
+
+    def _own_master(self):
+        """Returns the machine's master, or None if it has none that the test can reach."""
+        self.read_settings()
+        if self.url.partition("//")[2].rpartition(":")[0] != self.host:
+            return None
+        secret, accounts = (name in self.settings and self.seen(self.settings[name])
+                            for name in ("secret", "accounts"))
+        return settling.master_at(f"the master on {self.host}", self.url, secret, accounts)
+
+    def _survey(self):
+        """Describes the machines of this store for settling.wait(), once their rosters agree."""
+        records = {machine: machine.record() for machine in self.peers
+                   if machine.running() and machine.has_banner and not machine.is_cut_off
+                   and machine.seen(machine.home / "members.json").exists()}
+        if self not in records:
+            return [], [], False
+        records = {machine: record for machine, record in records.items()
+                   if record["store"] == records[self]["store"]}
+        roster = records[self].get("roster")
+        all_running = not roster or ({entry["id"] for entry in roster["machines"]}
+                                     == {record["machine"] for record in records.values()})
+        if all_running and any(record.get("roster", roster) != roster for record in records.values()):
+            raise settling.Unsettled("the machines have different rosters")
+        names = {disk["name"] for record in records.values() for disk in record["disks"]}
+        volumes = [volume["address"] for volume in records[self]["volumes"] if volume["name"] in names]
+        return list(filter(None, map(Machine._own_master, records))), volumes, all_running
+
+    def catch_up(self):
+        """Waits at the barrier of settling.py, unless the test races or has paused a machine."""
+        if not timing.is_racing() and not any(peer.running() and peer.server.paused for peer in self.peers):
+            settling.wait(self._survey, 60 * SLOW, healthy=False)
+
+    def settle(self, seconds=60):
+        """Waits until the machines of this store agree, its masters are ready, and no work is queued."""
+        settling.wait(self._survey, seconds * SLOW, healthy=True)
+
     # --- The store ---
 
     def larder(self, *args, status=0, data=b""):
@@ -200,6 +248,8 @@ class Machine:
                               timeout=60 * SLOW * patience())
         text = done.stdout.decode()
         assert status in (None, done.returncode) and not COMPLAINTS.search(text), done
+        if done.returncode == 0 and settling.ADMINISTRATIVE.intersection(args):
+            self.catch_up()
         return text
 
     def account(self):
@@ -224,7 +274,7 @@ class Machine:
         return self.admin("volumes")["volumes"]
 
     def record(self):
-        return json.loads((self.home / "members.json").read_text())
+        return json.loads(self.seen(self.home / "members.json").read_text())
 
     def holds(self, disk, keys):
         """Returns those of the keys of which the disk has a replica."""
@@ -246,8 +296,14 @@ class Machine:
 
 
 class ServerTest(ClusterTest):
+    @functools.cached_property
+    def all_machines(self):
+        return []
+
     def machine(self, *args, **how):
         machine = Machine(*args, **how)
+        machine.peers = self.all_machines
+        machine.peers.append(machine)
         self.addCleanup(self._close, machine)
         return machine
 

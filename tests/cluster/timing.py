@@ -3,9 +3,11 @@
 @real_timeouts   The servers that the test creates get the production failure detector and lease.
                  Stall mode leaves the test alone.
 @no_stalls       Stall mode leaves the test alone, because it depends on a timer that has no option.
+@races           The harness does not call its barrier (settling.py) by default, because the test must act
+                 before the store has caught up. `with racing():` does the same for a few lines.
 @has_speed_limit `make bench` runs the test too, on an idle machine, and then enforces its speed_limit().
 
-The first two apply to a method or a class. On a method, they do not cover setUp().
+The first three apply to a method or a class. On a method, they do not cover setUp().
 """
 import contextlib
 import functools
@@ -14,7 +16,7 @@ import os
 import stalls
 
 ENFORCES_SPEED = bool(os.environ.get("TEST_SPEED_LIMITS"))
-_real_timeouts = []
+_real_timeouts, _races = [], []
 
 
 def wants_real_timeouts():
@@ -31,6 +33,19 @@ def _with_real_timeouts():
         _real_timeouts.pop()
 
 
+def is_racing():
+    return bool(_races)
+
+
+@contextlib.contextmanager
+def racing():
+    _races.append(True)
+    try:
+        yield
+    finally:
+        _races.pop()
+
+
 def _run_within(context, test):
     if not isinstance(test, type):
         return context()(test)
@@ -45,6 +60,7 @@ def _run_within(context, test):
 
 real_timeouts = functools.partial(_run_within, _with_real_timeouts)
 no_stalls = functools.partial(_run_within, stalls.suspended)
+races = functools.partial(_run_within, racing)
 
 
 def has_speed_limit(method):

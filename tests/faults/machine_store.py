@@ -4,12 +4,8 @@ import os
 import subprocess
 import time
 import types
-from unittest import mock
 
 import means  # first: it says where the harness is
-import access
-import http11
-import settling
 from harness import SLOW, Cluster, patience
 from supervised import LARDER
 
@@ -99,9 +95,7 @@ class MachineStore(Versioned):
 
     def settle(self):
         self.test.await_recovery()
-        signers = {3000: lambda *_: access.basic(":".join(secure.ADMIN))}
-        with mock.patch.dict(http11.SIGNERS, signers):
-            settling.wait(self.masters, [volume.address for volume in self.volumes], 120 * SLOW)
+        self.test.machines[0].settle(120)
 
     def files(self, volume):
         return Cluster.files(self, volume)
