@@ -49,7 +49,7 @@ step()
 {
     local good=0 bad=0 counts
     ! run "$@" || good=1
-    counts=$(sed -n 's/^[a-z]*: \([0-9]*\) passed, \([0-9]*\) failed$/\1 \2/p' "$logs/release-$1.log" | tail -n 1)
+    counts=$(sed -n 's/^[a-z]*: \([0-9]*\) passed, \([0-9]*\) failed.*/\1 \2/p' "$logs/release-$1.log" | tail -n 1)
     # run() has counted one of the failures, unless the command succeeded in spite of them.
     [ ! "$counts" ] || { bad=$((${counts#* } - !good)) good=${counts% *}; }
     passed=$((passed + good)) failed=$((failed + (bad > 0 ? bad : 0)))

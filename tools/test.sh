@@ -1,27 +1,34 @@
 #!/bin/bash
-# Runs every test of correctness, from a bare Debian on. It installs what is missing, compiles, checks
-# the style, and runs the tests with fixed seeds. The last line is "N passed, N failed"; a check
-# of the style or a run under ThreadSanitizer counts as one test. The logs stay in build/logs.
+# Tests larder, from a bare Debian on. It installs what is missing, compiles, and runs the tests with fixed
+# seeds. The last line is "N passed, N failed", followed by ", N skipped" if any were. A check of the style
+# or a run under ThreadSanitizer counts as one test. A failed test is never retried.
 #
-# A failed test is never retried. The programs have AddressSanitizer and UBSan in them, except in the fault
-# suite, the client tests and the tests that cannot run with a sanitizer. ThreadSanitizer runs the tests
-# with the most concurrency once more.
+# The first tier, which is the default, tests every feature with one release build. In the full suite, the
+# programs have AddressSanitizer and UBSan in them, except in the fault suite, the client tests and the
+# tests that cannot run with a sanitizer. ThreadSanitizer runs the tests with the most concurrency once more.
 set -u
 cd "$(dirname "${BASH_SOURCE[0]}")/.." || exit 1
 logs=build/logs
 mkdir -p "$logs" || exit 1
-steps=" format includes scripts pages tidy model unit tsan-unit fuzz faults clients cluster cluster-installed"
-steps+=" tsan-cluster cluster-alone "
-usage="Usage: test.sh [--failed] [--repeat N] [--stall] [STEP]...
+quick_steps="quick-unit model quick-cluster quick-clients quick-faults"
+full_steps="format includes scripts pages first-tier tidy model unit tsan-unit fuzz faults clients cluster"
+full_steps+=" cluster-installed tsan-cluster cluster-alone"
+steps=" ${quick_steps/ model/} $full_steps "
+usage="Usage: test.sh [--full] [--failed] [--repeat N] [--stall] [STEP]...
+Without arguments, it runs the first tier, which tests every feature within ten minutes.
+  --full      run the full suite: every test, with sanitizers, and the style checks
   --failed    run only the tests that failed last time, and the steps that were interrupted
   --repeat N  run each unit, cluster, client and fault test N times
   --stall     pause the servers of the cluster tests at random
-$(fmt <<<"The steps are:$steps")
+$(fmt <<<"The first tier's steps are: $quick_steps")
+$(fmt <<<"The full suite's steps are: $full_steps")
 cluster-installed has the tests that cannot run with a sanitizer. The logs are in $logs."
-only=" " only_failed='' repeat=1 stall=()
+only=" " full='' only_failed='' repeat=1 stall=()
 while [ $# -gt 0 ]; do
     if [ "$1" = --failed ]; then
         only_failed=yes
+    elif [ "$1" = --full ]; then
+        full=yes
     elif [ "$1" = --stall ]; then
         stall=(--stall)
     elif [[ "$1" = --repeat && "${2:-}" =~ ^[1-9][0-9]*$ ]]; then
@@ -38,7 +45,11 @@ while [ $# -gt 0 ]; do
     fi
     shift
 done
-[ "$only" != " " ] || only=$steps
+if [ "$only" = " " ]; then
+    only=" $quick_steps "
+    [ ! "$only_failed" ] || only=$steps
+    [ ! "$full" ] || only=" $full_steps "
+fi
 # Each step that is to run has a file here until it passes. Its runner lists the failed tests in that file.
 # If the file is empty, the step has not run to its end, or consists of one test.
 unfinished=build/failed/steps
@@ -55,6 +66,8 @@ else
 fi
 counts=$logs/counts # a line a step: PASSED FAILED
 failures=$logs/failures # what is said once more at the end
+skips=$logs/skips # lines of the form "N in NAME: REASON"
+: >"$skips"
 : >"$counts"
 : >"$failures"
 # A step that takes so long hangs. Its tests have limits of their own, so this is not for slow machines.
@@ -89,22 +102,24 @@ wanted()
 #        needed   counts only where it fails, and then nothing after it makes sense
 step()
 {
-    local kind=$1 name=$2 log="$logs/$2.log" code passed failed began=$SECONDS
+    local kind=$1 name=$2 log="$logs/$2.log" code passed failed began=$SECONDS options=(--kill-after=20)
     shift 2
     [ "$kind" = needed ] || wanted "$name" || return
-    TEST_STEP=steps/$name timeout --kill-after=20 $((limit * repeat)) "$@" </dev/null >"$log" 2>&1 &
+    [ "$name" != deps ] || options+=(--foreground) # sudo may ask for a password.
+    TEST_STEP=steps/$name timeout "${options[@]}" $((limit * repeat)) "$@" </dev/null >"$log" 2>&1 &
     wait $!
     code=$?
     passed=$((code == 0)) failed=$((code != 0))
     if [ "$kind" = counted ]; then
         # A run that broke off, or says less than its exit status, is a failure too.
-        read -r passed failed < <(sed -n 's/^[a-z]*: \([0-9]*\) passed, \([0-9]*\) failed$/\1 \2/p' "$log" |
+        read -r passed failed < <(sed -n 's/^[a-z]*: \([0-9]*\) passed, \([0-9]*\) failed.*/\1 \2/p' "$log" |
             tail -n 1) || { passed=0 failed=1; }
         [ "$code" -eq 0 ] || [ "$failed" -gt 0 ] || failed=1
     elif [ "$kind" = needed ] && [ "$code" -eq 0 ]; then
         passed=0
     fi
     echo "$passed $failed" >>"$counts"
+    sed -n 's/^ *skipped \([0-9]* in \)/\1/p' "$log" >>"$skips"
     if [ "$failed" -eq 0 ]; then
         rm -f "$unfinished/$name"
     elif [ "$kind" != needed ]; then
@@ -156,13 +171,17 @@ summarize()
 finish()
 {
     [ "$BASHPID" = $$ ] || exit 1
+    tools/internal/list-skips.sh "$skips" || echo 0 1 >>"$counts"
     cat "$failures"
     [ ! -s "$failures" ] || echo "To run only what has not passed: tools/test.sh --failed"
-    awk '{passed += $1; failed += $2}
-        END {print passed + 0 " passed, " failed + 0 " failed"; exit failed || !passed}' "$counts"
+    awk '$2 == "in" {skipped += $1; next} {passed += $1; failed += $2}
+        END {print passed + 0 " passed, " failed + 0 " failed" (skipped ? ", " skipped " skipped" : "")
+            exit failed || !passed}' "$counts" "$skips"
     exit
 }
 
+export WERROR=${WERROR-1}
+jobs=-j$(nproc)
 # The sanitizers map much memory at fixed places; without randomized addresses they always find them.
 plain_addresses=()
 setarch -R true 2>/dev/null && plain_addresses=(setarch -R)
@@ -170,10 +189,9 @@ export ASAN_OPTIONS=detect_leaks=1:abort_on_error=0:${ASAN_OPTIONS:-}
 export UBSAN_OPTIONS=print_stacktrace=1:${UBSAN_OPTIONS:-}
 export TSAN_OPTIONS=halt_on_error=0:second_deadlock_stack=1:${TSAN_OPTIONS:-}
 # Their reports need only line numbers, which compile faster than full debug information.
-jobs=-j$(nproc)
-quick="OPT=-O1 -g1 -fno-omit-frame-pointer"
-sanitized=("${plain_addresses[@]}" make "$jobs" "SAN=address,undefined" "$quick")
-threads=("${plain_addresses[@]}" make "$jobs" SAN=thread "$quick")
+lean="OPT=-O1 -g1 -fno-omit-frame-pointer"
+sanitized=("${plain_addresses[@]}" make "$jobs" "SAN=address,undefined" "$lean")
+threads=("${plain_addresses[@]}" make "$jobs" SAN=thread "$lean")
 # Files with tests that do not go together with a sanitizer, and are skipped there.
 mapfile -t unsanitized < <(grep -rlE --include='test_*.py' 'skipIf\((SANITIZED|SMALL)' tests/cluster |
     xargs -n 1 basename -s .py)
@@ -230,12 +248,31 @@ compute()
     return 0
 }
 
-step needed deps tools/deps.sh test
+# Runs the chosen steps of the first tier. Those that mostly wait run next to one that computes.
+first_tier()
+{
+    wanted quick-unit && step needed quick-unit-build make "$jobs" unit-build
+    start suite counted quick-cluster release cluster quick
+    start step counted model nice -n 10 make model
+    wait
+    start suite counted quick-faults release faults quick
+    start suite counted quick-clients release clients quick
+    start unit counted quick-unit nice -n 5 make unit
+    wait
+    only=${only/ model / }
+}
+
+# shellcheck disable=SC2086 # a list of steps
+if wanted ${full_steps/ model/}; then packages='test'; else packages=quick; fi
+echo "Installing any missing packages, building and testing. The logs are in $logs."
+step needed deps tools/deps.sh "$packages"
 step needed build make "$jobs" programs
+[[ "$only" != *" quick-"* ]] || first_tier
 step one format make -s format-check
 step one includes make includes
 step one scripts make scripts
 step one pages make pages
+step one first-tier make first-tier
 wanted cluster && step needed asan-build "${sanitized[@]}" programs
 wanted cluster && step needed earlier-releases make -s earlier-releases
 start compute

@@ -19,6 +19,7 @@ import unittest
 
 # Most files wait most of the time: for timers, disks and each other.
 JOBS = 4 * len(os.sched_getaffinity(0))
+NICE = ["nice", "-n", "5"]  # Such a process gets a third of the CPU time of another one.
 
 _running, _lock, _ending = set(), threading.Lock(), False
 
@@ -60,6 +61,16 @@ def processor_seconds():
     return sum(used.ru_utime + used.ru_stime for used in both)
 
 
+def become_root_of_namespace():
+    """Starts this process again in a user namespace, in which any user may create networks and mounts. Does
+    nothing if the user is root already, or if the machine forbids that."""
+    enter = ["unshare", "--map-root-user", "--net", "--mount",
+             "sh", "-c", 'ip link set lo up && exec "$@"', "sh"]
+    if os.getuid() and shutil.which("unshare") and not subprocess.call([*enter, "true"]):
+        os.environ["TEST_PORT_LOCKS"] = tempfile.gettempdir() + "/ports"  # The network is private.
+        os.execvp(enter[0], [*enter, sys.executable, "-B", *sys.argv])
+
+
 def _end_with_parent():
     """Between fork and exec: SIGTERM comes when the parent's thread ends, however that happens."""
     ctypes.CDLL(None).prctl(1, signal.SIGTERM)
@@ -90,11 +101,11 @@ def _wait(child, limit):
         return child.communicate()[0] + late
 
 
-def _run(script, name, limit, env):
+def _run(script, name, limit, env, prefix):
     """One file, in at most so many seconds: its counts, what it said, its duration in seconds."""
     began = time.monotonic()
     with tempfile.NamedTemporaryFile(prefix="larder-result.") as result:
-        child = _start([sys.executable, "-B", script, "--here", name, result.name], env)
+        child = _start([*prefix, sys.executable, "-B", script, "--here", name, result.name], env)
         try:
             out = _wait(child, limit)
         finally:
@@ -128,11 +139,13 @@ def _scratch():
     return None
 
 
-def run_apart(script, name, limit, on_disk=False):
-    """As _run(), with a folder of its own for all that it makes."""
+def run_apart(script, name, limit, on_disk=False, yields=False):
+    """As _run(), with a folder of its own for all that it makes. If it `yields`, it has a lower priority
+    than the tests with real timeouts."""
     folder = tempfile.mkdtemp(prefix="larder-tests.", dir=None if on_disk else _scratch())
     try:
-        return _run(script, name, limit, dict(os.environ, TMPDIR=folder))
+        env = dict(os.environ, TMPDIR=folder, PATH=os.environ["PATH"] + ":/usr/sbin:/sbin")
+        return _run(script, name, limit, env, NICE if yields else [])
     finally:
         _sweep(folder)
 
@@ -156,24 +169,36 @@ def choose(names, found, alone):
             [n for n in names if n.split(".")[0] in alone])
 
 
-def in_turns(names, jobs, first, play, report):
+def in_turns(names, jobs, first, play, report, timed=()):
     """play(name) for all of them, so many at a time, those of the files in `first` before the others;
     report(name, result) as each ends. A name may occur several times. With a deadline, the order is
-    random, and none begins after it."""
+    random, and none begins after it. The files in `timed` have real timeouts, and get at most half of the
+    jobs, so that they do not starve each other."""
     def turn(name):
         if has_deadline():
             return random.random()
         stem = name.split(".")[0]
-        return first.index(stem) if stem in first else len(first)
+        return first.index(stem) if stem in first else len(first) + (stem not in timed)
 
+    def is_timed(name):
+        return name.split(".")[0] in timed
+
+    def next_name():
+        has_timed_job = sum(map(is_timed, running.values())) < (jobs + 1) // 2
+        return next((name for name in waiting if has_timed_job or not is_timed(name)), None)
+
+    waiting, running = sorted(names, key=turn), {}
     signal.signal(signal.SIGTERM, signal.default_int_handler)  # Either way, the children are cleaned up.
     with concurrent.futures.ThreadPoolExecutor(jobs) as pool:
         try:
-            running = {pool.submit(lambda name: has_time_left() and play(name), n): n
-                       for n in sorted(names, key=turn)}
-            for ended in concurrent.futures.as_completed(running):
+            while waiting or running:
+                while len(running) < jobs and (name := next_name()):
+                    waiting.remove(name)
+                    running[pool.submit(lambda name: has_time_left() and play(name), name)] = name
+                ended = next(concurrent.futures.as_completed(running))
+                name = running.pop(ended)
                 if ended.result():
-                    report(running[ended], ended.result())
+                    report(name, ended.result())
         except KeyboardInterrupt:
             end_all()
             sys.exit(130)
@@ -190,8 +215,8 @@ def tell(name, result, total, says_all):
     print("%s %s: %d passed, %d failed, %d skipped (%.0f s, %.0f s of a processor)" % (
         "FAIL" if counts["failed"] else "ok  ", name, counts["passed"], counts["failed"],
         counts["skipped"], seconds, counts.get("processor", 0)))
-    for why in counts.get("why", ()):
-        print("     skipped: %s" % why)
+    for why, count in counts.get("skips", {}).items():
+        print("     skipped %d in %s: %s" % (count, name, why))
     if counts["failed"] or says_all:
         print(out)
     elif os.environ.get("TEST_SPEED_LIMITS"):

@@ -5,12 +5,11 @@ they wait for timers, disks and each other most of the time.
 Usage: run.py [OPTION]... [test_NAME[.CLASS[.METHOD]] | FOLDER | alone | together | quick]...
 --help lists the options.
 """
-import json
 import os
 import sys
-import unittest
 
 import children
+import outcomes
 import selection
 
 ALONE = {"test_05_latency", "test_09_memory", "test_12_standstill"}
@@ -31,15 +30,9 @@ LIMIT = int(os.environ.get("CLUSTER_LIMIT", "1800"))  # seconds for one file: a 
 def run_here(name, result_path):
     """In the child: runs one file (or a part of it), and writes its counts."""
     suite = selection.load(name)
-    result = unittest.TextTestRunner(sys.stdout, verbosity=2, resultclass=children.TimedResult).run(suite)
-    # A class that could not be set up is one error, and none of its tests ran.
-    failed = len(result.failures) + len(result.errors) + len(result.unexpectedSuccesses)
-    bad_tests = sum(1 for t, _ in result.failures + result.errors
-                    if isinstance(t, unittest.TestCase))
-    passed = max(0, result.testsRun - bad_tests - len(result.skipped))
-    with open(result_path, "w") as f:
-        json.dump({"passed": passed, "failed": failed, "skipped": len(result.skipped),
-                   "names": selection.failed_in(name, result), "processor": children.processor_seconds()}, f)
+    if any(getattr(test, "NAMESPACES", None) for test in selection.each(suite)):
+        children.become_root_of_namespace()
+    outcomes.run(name, suite, result_path)
 
 
 def main(script, on_disk):
@@ -52,19 +45,19 @@ def main(script, on_disk):
     options = selection.parse(folder, names)
     together, alone = children.choose(options.names, found, ALONE)
     jobs = 1 if options.speed_limits else int(os.environ.get("CLUSTER_JOBS") or children.JOBS)
-    total = {"passed": 0, "failed": 0, "skipped": 0, "names": []}
+    total, timed = outcomes.no_counts(), selection.with_real_timeouts(folder)
 
     def play(name):
-        return children.run_apart(script, name, LIMIT, name.split(".")[0] in on_disk)
+        stem = name.split(".")[0]
+        return children.run_apart(script, name, LIMIT, stem in on_disk, yields=stem not in timed | ALONE)
 
     def report(name, result):
         children.tell(name, result, total, os.environ.get("CLUSTER_VERBOSE"))
     for _ in children.rounds():
-        children.in_turns(together * options.repeat, jobs, LONG, play, report)
+        children.in_turns(together * options.repeat, jobs, LONG, play, report, timed)
         children.in_turns(alone * options.repeat, 1, (), play, report)
     selection.update_failed(options, together + alone, total["names"])
-    print("%s: %d passed, %d failed" % (os.path.basename(folder), total["passed"], total["failed"]))
-    return 1 if total["failed"] or not total["passed"] else 0
+    return outcomes.conclude(os.path.basename(folder), total)
 
 
 if __name__ == "__main__":

@@ -2,7 +2,6 @@
 import argparse
 import os
 import pathlib
-import re
 import time
 import unittest
 
@@ -20,12 +19,23 @@ def files_in(folder):
     return paths
 
 
+def quick(folder):
+    """Returns the folder's tests that belong to the first tier."""
+    return [line for line in pathlib.Path(folder, "quick.txt").read_text().splitlines()
+            if line and not line.startswith("#")]
+
+
+def with_real_timeouts(folder):
+    """Returns the names of the files in which a delay can look like a failure."""
+    return {name for name, path in files_in(folder).items()
+            if any(mark in path.read_text() for mark in ("@real_timeouts", "@no_stalls"))}
+
+
 def _expand(folder, name):
     """Returns the tests that a name on the command line stands for."""
     name = os.path.basename(name.rstrip("/"))
     if name == "quick":
-        return [line for line in pathlib.Path(folder, "quick.txt").read_text().splitlines()
-                if line and not line.startswith("#")]
+        return quick(folder)
     return list(files_in(os.path.join(folder, name))) or [name.removesuffix(".py")]
 
 
@@ -58,7 +68,7 @@ def parse(folder, arguments):
     suite = os.path.basename(folder) + ("-speed-limits" if options.speed_limits else "")
     options.list = FAILED / os.environ.get("TEST_STEP", suite)
     if options.failed:
-        options.names = [name for name in _read(options.list) if _is_among(name, tests)]
+        options.names = [name for name in _read(options.list) if is_among(name, tests)]
         if not options.names:
             parser.exit(0, "%s lists no such failed test, so there is nothing to run.\n" % options.list)
     if options.for_seconds is not None:
@@ -75,7 +85,7 @@ def _has_speed_limit(path):
     return "@has_speed_limit" in path.read_text()
 
 
-def _is_among(name, names):
+def is_among(name, names):
     return not names or any((name + ".").startswith(other + ".") for other in names)
 
 
@@ -86,7 +96,7 @@ def _read(path):
 def update_failed(options, ran, failed):
     """Replaces the entries for the tests that ran. Entries for other tests stay."""
     may_be_incomplete = options.for_seconds is not None
-    names = {name for name in _read(options.list) if may_be_incomplete or not _is_among(name, ran)}
+    names = {name for name in _read(options.list) if may_be_incomplete or not is_among(name, ran)}
     names |= set(failed)
     if names:
         options.list.parent.mkdir(parents=True, exist_ok=True)
@@ -109,11 +119,8 @@ def load(name):
                               if hasattr(getattr(test, test._testMethodName), "has_speed_limit"))
 
 
-def failed_in(name, result):
-    """Returns the names with which the failures in a unittest result can be run again."""
+def names_to_repeat(name, failed):
+    """Returns the names with which the failed tests of load(name) can be run again."""
     if any("has no attribute" in error for error in unittest.defaultTestLoader.errors) and "." in name:
         return []  # The class or method does not exist, so it could never pass and leave the list.
-    tests = [test for test, _ in result.failures + result.errors] + result.unexpectedSuccesses
-    # A subtest has a test_case. A failed setUpClass() is reported as "setUpClass (FILE.CLASS)".
-    names = {re.sub(r"^\w+ \((.*)\)$", r"\1", getattr(test, "test_case", test).id()) for test in tests}
-    return sorted({found if _is_among(found, [name]) else name for found in names})
+    return sorted({found if is_among(found, [name]) else name for found in failed})

@@ -233,7 +233,7 @@ class DiskTest(ReadsTest):
 
 
 class MemoryTest(ReadsTest):
-    @unittest.skipIf(SANITIZED, "a sanitizer's memory is its own")
+    @unittest.skipIf(SANITIZED, "runs in builds without a sanitizer, which would need memory too")
     def test_slow_readers(self):
         """Two hundred that take nothing of values that have to be verified."""
         c = self.mastered(volumes=1, replicas=1)

@@ -208,7 +208,7 @@ class LimitsTest(WatchTest):
         done = self.run_tool(c, 1, "watch", "--since", str(start))
         self.assertIn(b"no longer has the changes", done.stderr)
 
-    @unittest.skipIf(SMALL, "needs many writes")
+    @unittest.skipIf(SMALL, "runs in builds without a sanitizer, because it needs many writes")
     def test_slow_reader_is_cut_off(self):
         """It costs the master no memory, and others nothing."""
         c = self.new_cluster(volumes=1, master_options=["--watch-log", "1m", "--overwrite"])

@@ -9,19 +9,19 @@ Usage: run.py [OPTION]... [test_NAME[.CLASS[.METHOD]]]...   (--help lists the op
 FAULTS_SEED repeats a run (its second pass has the next seed); LARDER_BIN: the programs; FAULTS_SECURE:
 see secure.py
 """
-import json
 import os
 import sys
 import time
-import unittest
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 ROOT = os.path.dirname(os.path.dirname(HERE))
 sys.path.insert(0, HERE)
 import means  # noqa: E402  first: it says where children.py is
 import children  # noqa: E402
+import outcomes  # noqa: E402
 import selection  # noqa: E402
 import table  # noqa: E402
+import timing  # noqa: E402
 
 ALONE = {"test_frozen"}  # Its readers give up on a request after a second.
 BENCH_ONLY = {"test_speed", "test_machine_speed"}
@@ -35,32 +35,25 @@ SHORT_LIMIT, FULL_LIMIT = 1800, 3 * 3600  # seconds for one file: a longer one h
 
 def run_here(name, result_path):
     """In the child: runs one file (or a part of it), and writes its counts."""
-    suite = selection.load(name)
-    result = unittest.TextTestRunner(verbosity=2, stream=sys.stdout, warnings="ignore",
-                                     resultclass=children.TimedResult).run(suite)
-    bad = {str(t) for t, _ in result.failures + result.errors} | {
-        str(t) for t in result.unexpectedSuccesses}
-    # A part of a test (subTest) that fails is one failure of that test.
-    tests = {text.split(" [")[0].split(" (watcher")[0] for text in bad}
-    for text in sorted(tests):  # also of those that did not come as far as their judgement
+    with timing.racing():  # A fault may come at any moment, so this suite calls the barrier only to judge.
+        failed = outcomes.run(name, selection.load(name), result_path, warnings="ignore")
+    for text in failed:  # also of those that did not come as far as their judgement
         table.add_row("FAILED: %s" % text, 1, 0, seed=means.seed() if FIXED_SEED else None)
-    with open(result_path, "w") as f:
-        json.dump({"passed": max(0, result.testsRun - len(tests) - len(result.skipped)),
-                   "failed": len(tests), "skipped": len(result.skipped),
-                   "names": selection.failed_in(name, result), "processor": children.processor_seconds(),
-                   "why": sorted({why for _, why in result.skipped})}, f)
 
 
 def run_all(files, limit, total, over):
     """All files; `over` says before each whether that is enough."""
+    timed = selection.with_real_timeouts(HERE)
+
     def play_one(name):
-        return None if over() else children.run_apart(__file__, name, limit)
+        yields = name.split(".")[0] not in timed
+        return None if over() else children.run_apart(__file__, name, limit, yields=yields)
 
     def report(name, result):
         children.tell(name, result, total, os.environ.get("FAULTS_VERBOSE"))
     jobs = 1 if os.environ.get("TEST_SPEED_LIMITS") else int(os.environ.get("FAULTS_JOBS") or children.JOBS)
     together, alone = files
-    children.in_turns(together, jobs, LONG, play_one, report)
+    children.in_turns(together, jobs, LONG, play_one, report, timed)
     children.in_turns(alone, 1, (), play_one, report)
 
 
@@ -77,7 +70,7 @@ def main(names):
     open(rows, "w").close()
     if hours:
         os.environ["FAULTS_FULL"] = "1"
-    total, end = {"passed": 0, "failed": 0, "skipped": 0, "names": []}, time.monotonic() + hours * 3600
+    total, end = outcomes.no_counts(), time.monotonic() + hours * 3600
     try:
         for _ in children.rounds():
             run_all(files, FULL_LIMIT if os.environ.get("FAULTS_FULL") else SHORT_LIMIT, total, lambda: False)
@@ -91,9 +84,7 @@ def main(names):
             f.write(text)
         print(text)
     selection.update_failed(options, files[0] + files[1], total["names"])
-    print("%d skipped" % total["skipped"])
-    print("faults: %d passed, %d failed" % (total["passed"], total["failed"]))
-    return 1 if total["failed"] or not total["passed"] else 0
+    return outcomes.conclude("faults", total)
 
 
 if __name__ == "__main__":

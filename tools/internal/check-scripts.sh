@@ -9,7 +9,7 @@ if command -v shellcheck >/dev/null; then
     shellcheck --severity=warning --exclude=SC1007 tools/*.sh tools/*/*.sh tools/package/*.bash \
         tools/package/debian/* tests/release/*.sh .ci/run || failed=1
 else
-    echo "check-scripts.sh: skipped shellcheck, which is not here (tools/deps.sh test)"
+    echo "skipped 1 in scripts: needs shellcheck, which is not here (tools/deps.sh test)"
 fi
 
 ruff=$(command -v ruff) || ruff=build/ruff/bin/ruff
@@ -18,12 +18,12 @@ if [ -x "$ruff" ]; then
     "$ruff" check --quiet --no-cache tests || failed=1
     "$ruff" check --quiet --no-cache --config tests/ruff.toml tools || failed=1
 else
-    echo "check-scripts.sh: skipped ruff, which is neither here nor to be had from PyPI (build/ruff.log)"
+    echo "skipped 1 in scripts: needs ruff, which is neither here nor to be had from PyPI (build/ruff.log)"
 fi
 
 if command -v mypy >/dev/null; then
     mypy --strict --no-error-summary --cache-dir build/mypy tools || failed=1
 else
-    echo "check-scripts.sh: skipped mypy, which is not installed (tools/deps.sh test)"
+    echo "skipped 1 in scripts: needs mypy, which is not installed (tools/deps.sh test)"
 fi
 exit "$failed"

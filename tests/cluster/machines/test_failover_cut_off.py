@@ -45,7 +45,7 @@ class CutOff(SnapshotTest):
             self.assert_set_aside(machine)
             self.assert_unchanged(machine)
 
-    @unittest.skipUnless(os.environ.get("SOAK"), "this runs in make soak")
+    @unittest.skipUnless(os.environ.get("SOAK"), "runs in `make soak`")
     def test_a_machine_that_was_given_up_knows_nobody(self):
         first, second, third = machines = self.new_hosts(3)
         self.found(first)

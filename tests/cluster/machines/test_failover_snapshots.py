@@ -144,7 +144,7 @@ class Snapshots(SnapshotTest):
         self.await_cluster(*machines)
         self.assert_serves(first)
 
-    @unittest.skipUnless(os.environ.get("SOAK"), "this runs in make soak")
+    @unittest.skipUnless(os.environ.get("SOAK"), "runs in `make soak`")
     @real_timeouts
     def test_machines_return_from_before_a_seat_moved_and_the_cluster_dissolved(self):
         machines = self.new_hosts(4)

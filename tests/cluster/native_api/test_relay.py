@@ -35,7 +35,7 @@ class SlowClientTest(ClusterTest):
                 response = connection.answer()
                 self.assertTrue(response and response.body == content, number)
 
-    @unittest.skipIf(SANITIZED, "the sanitizers keep freed memory")
+    @unittest.skipIf(SANITIZED, "runs in builds without a sanitizer, which would keep freed memory")
     def test_memory_does_not_grow_with_the_object(self):
         store = self.new_cluster(volumes=1)
         content = os.urandom(MIB) * 192

@@ -74,7 +74,7 @@ class Cluster(AddressTest):
         self.assertEqual(seats(first), ["10.9.0.1", "10.9.0.2", "10.9.0.3"])
         self.assert_serves(second)
 
-    @unittest.skipUnless(os.environ.get("SOAK"), "only in make soak")
+    @unittest.skipUnless(os.environ.get("SOAK"), "runs in `make soak`")
     def test_addresses_change_while_the_machines_run(self):
         first, second, third = machines = self.new_hosts(3)
         self.add_other_network(third)

@@ -16,8 +16,8 @@ def output(*argv):
     return subprocess.run(argv, check=True, capture_output=True, text=True).stdout
 
 
-@unittest.skipUnless(shutil.which("systemd-analyze") and not SANITIZED,
-                     "needs systemd-analyze, and programs without a sanitizer")
+@unittest.skipIf(SANITIZED, "runs in builds without a sanitizer, which would make system calls too")
+@unittest.skipUnless(shutil.which("systemd-analyze"), "needs systemd-analyze")
 class SystemCallTest(ServerTest):
     def setUp(self):
         listing = re.sub(r"#.*", "", output("systemd-analyze", "syscall-filter"))

@@ -65,7 +65,7 @@ class VolumeTest(ClusterTest):
         self.assertEqual(c.get("/k").body, b"value")
 
 
-@unittest.skipIf(SANITIZED, "sanitizers do not go together with LD_PRELOAD")
+@unittest.skipIf(SANITIZED, "runs in builds without a sanitizer, which would conflict with LD_PRELOAD")
 class NameTest(ClusterTest):
     def preload(self, c):
         source, library = c.path("late.c"), c.path("late.so")
