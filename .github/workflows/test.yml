@@ -18,18 +18,47 @@ jobs:
     timeout-minutes: 180
     container:
       image: debian:12
-      # The tests use mounts, loop devices and network namespaces, and keep their stores in /dev/shm.
-      options: --privileged --init --shm-size 4g
+      # The tests use mounts, loop devices, FUSE and network namespaces. They keep their stores in /dev/shm
+      # only while more than 4 GiB is free there. Extended attributes in /dev/shm need Linux 6.6 or later.
+      options: --privileged --init --shm-size 10g
+      # Tests of disk blocks and the page cache get the runner's file system instead of overlayfs.
+      volumes: [/tmp, /var/tmp]
     steps:
-      - name: Install git
+      - name: Install git and sysctl
         run: |
           apt-get update
-          apt-get install -y --no-install-recommends git ca-certificates
+          apt-get install -y --no-install-recommends git ca-certificates procps
           git config --system --add safe.directory "$GITHUB_WORKSPACE"
       - uses: actions/checkout@v4
         with:
           fetch-depth: 0 # The upgrade tests build earlier commits.
           persist-credentials: false
+      - name: Prepare the container
+        run: |
+          # Docker mounts /dev/shm with noexec, but tests run programs and preload libraries from there.
+          mount -o remount,bind,exec /dev/shm
+          chmod 1777 /tmp /var/tmp
+
+          # The kernel adds loop devices on demand, but their nodes do not appear in a running container.
+          for number in $(seq 0 255); do
+            [ -e "/dev/loop$number" ] || mknod -m 660 "/dev/loop$number" b 7 "$number"
+          done
+
+          # Docker may disable IPv6, and it lets every user listen on every port. Both make tests skip.
+          sysctl -w net.ipv6.conf.lo.disable_ipv6=0 net.ipv4.ip_unprivileged_port_start=1024
+          # Ubuntu restricts user namespaces, in which the tests simulate containers.
+          sysctl -e -w kernel.apparmor_restrict_unprivileged_userns=0
+          # Debian 12's sanitizers and fuzzers can crash if addresses have more random bits than this.
+          sysctl -w vm.mmap_rnd_bits=28
+      - name: Install Go for tools/internal/etcds.sh
+        uses: actions/setup-go@v5
+        with:
+          go-version: "1.26" # The newest etcd in that script requires this version.
+          cache: false
+      - name: Install micromamba for tools/internal/clients.sh
+        uses: mamba-org/setup-micromamba@v2
+        with:
+          init-shell: none
       - run: .ci/run
       - if: failure()
         uses: actions/upload-artifact@v4
