@@ -1,21 +1,29 @@
+# Runs both tiers of tests. The soak and release workflows call this one, so that they share its setup.
 name: test
 
 on:
   push:
     branches: [main]
   pull_request:
+  workflow_call:
+    inputs:
+      soak:
+        description: Run `make soak` instead of the two tiers.
+        type: boolean
+        default: false
 
 permissions:
   contents: read
 
 concurrency:
-  group: test-${{ github.ref }}
+  # In a called workflow, github.workflow names the caller, so a push does not cancel a soak.
+  group: test-${{ github.workflow }}-${{ github.ref }}
   cancel-in-progress: true
 
 jobs:
   test:
     runs-on: ubuntu-24.04
-    timeout-minutes: 180
+    timeout-minutes: ${{ inputs.soak && 240 || 180 }}
     container:
       image: debian:12
       # The tests use mounts, loop devices, FUSE and network namespaces. They keep their stores in /dev/shm
@@ -59,9 +67,14 @@ jobs:
         uses: mamba-org/setup-micromamba@v2
         with:
           init-shell: none
-      - run: .ci/run
-      - if: failure()
+      - if: ${{ !inputs.soak }}
+        run: .ci/run
+      - if: inputs.soak
+        run: tools/deps.sh test && make soak MINUTES=120
+      - if: failure() || cancelled() # A job that times out is cancelled.
         uses: actions/upload-artifact@v4
         with:
           name: logs
-          path: build/logs
+          path: |
+            build/logs
+            build/fuzz/crash-*
