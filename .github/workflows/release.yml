@@ -50,6 +50,11 @@ jobs:
           make -j"$(nproc)" deb
           apt-get install -y ./larder_*.deb
           larder --version
+      - name: Add the Debian release to the file name
+        # The name omits the +TIME.COUNT suffix, because GitHub may rename files with special characters.
+        env:
+          PLATFORM: debian${{ matrix.debian }}_${{ matrix.arch }}
+        run: mv larder_*.deb "larder_${GITHUB_REF_NAME#v}_$PLATFORM.deb"
       - uses: actions/upload-artifact@v4
         with:
           name: package-debian${{ matrix.debian }}-${{ matrix.arch }}
