@@ -1,5 +1,6 @@
-# Builds the packages, the images and the chart from a tag such as v1.0.0. They become artifacts of the run.
-# The workflow pushes nothing to a registry or a package repository.
+# Builds the packages, the images and the chart from a tag such as v1.0.0. If the tests pass, it pushes
+# the image to the repository's registry, and attaches the other files to a release.
+# The two jobs that have write permissions do not check out or run the source.
 name: release
 
 on:
@@ -12,6 +13,8 @@ permissions:
 jobs:
   version:
     runs-on: ubuntu-24.04
+    outputs:
+      image: ${{ steps.image.outputs.name }}
     steps:
       - uses: actions/checkout@v4
         with:
@@ -23,6 +26,13 @@ jobs:
             echo "The tag is $GITHUB_REF_NAME, but common/base/version.h has $version." >&2
             exit 1
           fi
+      - name: Choose the image's name, which must be in lower case
+        id: image
+        run: echo "name=ghcr.io/${GITHUB_REPOSITORY,,}" >>"$GITHUB_OUTPUT"
+
+  test:
+    needs: version
+    uses: ./.github/workflows/test.yml
 
   package:
     needs: version
@@ -73,9 +83,12 @@ jobs:
           fetch-depth: 0
           persist-credentials: false
       - name: Build and save the image
+        env:
+          ARCH: ${{ matrix.arch }}
         run: |
-          image=larder:$(tools/package/version.sh)
+          image=larder:$ARCH
           docker build -t "$image" -f tools/package/Containerfile \
+            --label "org.opencontainers.image.source=$GITHUB_SERVER_URL/$GITHUB_REPOSITORY" \
             --build-arg VERSION="$(tools/package/version.sh --package)" .
           docker run --rm "$image" larder --version
           docker save -o larder-image.tar "$image"
@@ -92,9 +105,67 @@ jobs:
       - uses: actions/checkout@v4
         with:
           persist-credentials: false
-      - run: make chart
+      - name: Package the chart with this release's image as its default
+        env:
+          IMAGE: ${{ needs.version.outputs.image }}
+        run: |
+          values=tools/package/chart/values.yaml
+          sed -i "s|^  repository: larder$|  repository: $IMAGE|" "$values"
+          if ! grep -qxF "  repository: $IMAGE" "$values"; then
+            echo "Cannot set the image: $values has no line 'repository: larder'. Update this step." >&2
+            exit 1
+          fi
+          make chart
       - uses: actions/upload-artifact@v4
         with:
           name: chart
           path: larder-*.tgz
           if-no-files-found: error
+
+  push-image:
+    needs: [version, test, package, image, chart]
+    runs-on: ubuntu-24.04
+    permissions:
+      packages: write
+    steps:
+      - uses: actions/download-artifact@v4
+        with:
+          pattern: image-*
+      - name: Push both architectures, and combine them under one tag
+        env:
+          IMAGE: ${{ needs.version.outputs.image }}
+          TOKEN: ${{ github.token }}
+        run: |
+          tag=$IMAGE:${GITHUB_REF_NAME#v}
+          echo "$TOKEN" | docker login "${IMAGE%%/*}" --username "$GITHUB_ACTOR" --password-stdin
+          for arch in amd64 arm64; do
+            docker load -i "image-$arch/larder-image.tar"
+            docker tag "larder:$arch" "$tag-$arch"
+            docker push "$tag-$arch"
+          done
+          docker buildx imagetools create --tag "$tag" "$tag-amd64" "$tag-arm64"
+
+  release:
+    needs: [version, push-image]
+    runs-on: ubuntu-24.04
+    permissions:
+      contents: write
+    steps:
+      - uses: actions/download-artifact@v4
+        with:
+          pattern: package-*
+          merge-multiple: true
+      - uses: actions/download-artifact@v4
+        with:
+          name: chart
+      - name: Create the release
+        env:
+          GH_REPO: ${{ github.repository }}
+          GH_TOKEN: ${{ github.token }}
+          IMAGE: ${{ needs.version.outputs.image }}
+        run: |
+          version=${GITHUB_REF_NAME#v}
+          notes=$GITHUB_SERVER_URL/$GH_REPO/blob/$GITHUB_REF_NAME/tools/package/NEWS.md
+          gh release create "$GITHUB_REF_NAME" --verify-tag --title "larder $version" \
+            --notes "Read the [release notes]($notes) before you upgrade. The image is \`$IMAGE:$version\`." \
+            larder_*.deb larder-*.tgz
