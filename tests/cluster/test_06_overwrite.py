@@ -6,6 +6,7 @@ import unittest
 
 import harness
 from harness import SANITIZED, SLOW, Client, ClusterTest, file_path, key_of_path, md5, poll
+from timing import racing
 
 
 def make_value(number, size):
@@ -210,7 +211,8 @@ class ReadersTest(ClusterTest):
                      lambda: self.acknowledged >= goal or self.failures)
                 victim.kill()
                 time.sleep(self.random.random() * 0.2)
-                victim.start()
+                with racing():  # The next kill may come before the store has recovered.
+                    victim.start()
         self.run_beside(kill)
 
 

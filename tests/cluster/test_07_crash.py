@@ -11,6 +11,7 @@ import unittest
 
 import harness
 from harness import SANITIZED, SLOW, Client, ClusterTest, fetch, md5, poll
+from timing import racing
 
 WRITERS = 8
 ROUNDS = int(os.environ.get("CLUSTER_ROUNDS", "5" if SANITIZED else "10"))
@@ -132,7 +133,8 @@ class CrashTest(ClusterTest):
         time.sleep(rng.random() * 0.05)  # not always just after an acknowledgement
         victim.kill()
         time.sleep(rng.random() * 0.3)
-        victim.start()
+        with racing():  # The next kill may come before the store has recovered.
+            victim.start()
 
     def check_all(self, c, writers):
         c.client.close()

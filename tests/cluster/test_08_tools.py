@@ -9,6 +9,7 @@ import threading
 import unittest
 
 from harness import BIN, SLOW, Client, fetch, md5, mkv_path, placement, poll
+from timing import racing
 from tool_cases import ToolTest
 
 MIB = 1024 * 1024
@@ -163,7 +164,8 @@ class RebuildTest(ToolTest):
         c.volumes[0].start()
         self.assertEqual(len(c.files(c.volumes[0])), 10)
         self.rebuild(c)
-        c.start_master()
+        with racing():  # The reads must come before the janitor removes the files.
+            c.start_master()
         c.client.close()
         for key in keys:
             self.expect(c.get(key), 404)

@@ -6,6 +6,7 @@ import time
 
 from harness import SLOW, Client, Raw, fetch, file_path, placement, poll
 from healing import SOON, HealingTest
+from timing import racing
 
 
 class RepairTest(HealingTest):
@@ -140,7 +141,8 @@ class LeavingTest(HealingTest):
         self.assertIn("larder drain", refused)
         with Traffic(c, values) as traffic:
             poll("there is traffic", 20 * SLOW, lambda: len(traffic.values) > len(values) + 20)
-            self.run_tool(c, 0, "drain", leaving.address, "--wait")
+            with racing():  # The command itself must wait.
+                self.run_tool(c, 0, "drain", leaving.address, "--wait")
         self.assertEqual(traffic.failures, [])
         self.assertEqual(c.admin("/admin/volume-keys?volume=" + leaving.address)["keys"], 0)
         poll("no file is left", SOON, lambda: not c.files(leaving), every=0.2)
@@ -177,7 +179,8 @@ class LeavingTest(HealingTest):
                  lambda: any(os.path.getsize(os.path.join(folder, n))
                              for folder, _, names in os.walk(leaving.dir) for n in names
                              if folder.endswith(".larder/tmp")))
-            self.run_tool(c, 0, "drain", "--no-wait", leaving.address)
+            with racing():  # The upload is still in progress.
+                self.run_tool(c, 0, "drain", "--no-wait", leaving.address)
             self.run_tool(c, 0, "repair", "--wait")  # so the look through the index is over
             slow.send(value[1 << 20:])
             self.expect(slow.answer("PUT"), 201)
@@ -205,7 +208,8 @@ class LeavingTest(HealingTest):
         values = self.fill(c)
         c.volumes[0].kill()
         self.run_tool(c, 1, "remove-volume", c.names()[0])
-        self.run_tool(c, 0, "remove-volume", "--lost", c.names()[0])
+        with racing():  # The next command must wait for the repairs.
+            self.run_tool(c, 0, "remove-volume", "--lost", c.names()[0])
         self.run_tool(c, 0, "repair", "--wait")
         self.wait_healed(c, values, 3, without=[c.volumes[0]])
         self.assertTrue(self.verify(c)["ok"])

@@ -7,6 +7,7 @@ import threading
 import time
 
 from harness import SLOW, fetch, file_path, free_port, placement, poll
+from timing import racing
 from tool_cases import ToolTest
 
 SOON = 35 * SLOW
@@ -151,6 +152,7 @@ class RegisteringTest(MovingTest):
 
     def copy_of(self, c, original):
         """Returns a server on a copy of the volume's directory. It is not started."""
+        c.catch_up()
         original.stop()
         shutil.copytree(original.dir, c.path("copy"))
         original.start()
@@ -179,7 +181,8 @@ class RegisteringTest(MovingTest):
         c, original = self.c, self.c.volumes[0]
         copy = self.copy_of(c, original)
         c.settle()
-        copy.start()
+        with racing():  # The copy must have only just started.
+            copy.start()
         with concurrent.futures.ThreadPoolExecutor(1) as pool:
             answer = pool.submit(fetch, "POST", c.url + "/admin/add-volume", copy.url.encode())
             time.sleep(0.1)
@@ -353,7 +356,8 @@ class OperatorTest(ToolTest):
         poll("it knows its name", SOON, lambda: c.admin("/admin/name", moved)["name"] == name)
         moved.stop()
         again = c.new_volume(directory=moved.dir)
-        said = self.run_tool(c, 0, "add-volume", again.address).stdout.decode()
+        with racing():  # The new address must work at once.
+            said = self.run_tool(c, 0, "add-volume", again.address).stdout.decode()
         self.assertIn("%s is now at %s" % (name, again.address), said)
         c.volumes.remove(moved)
         for key, value in values.items():
@@ -378,7 +382,8 @@ class OperatorTest(ToolTest):
         key = next(k for k in map("/want/{}".format, range(1000))
                    if c.names()[0] in " ".join(placement(k, c.names())[:3]))
         self.expect(c.put(key, "x"), 201)
-        self.run_tool(c, 0, "drain", c.names()[0], "--wait")
+        with racing():  # The command itself must wait.
+            self.run_tool(c, 0, "drain", c.names()[0], "--wait")
         record = c.record(key)
         self.assertEqual(record["wanted"], placement(key, c.names()[1:])[:3])
         self.assertEqual(sorted(record["wanted"]), sorted(record["volumes"]))

@@ -7,6 +7,7 @@ import time
 import unittest
 
 from harness import (BIN, SLOW, SMALL, Client, fetch, md5, poll, quote)
+from timing import racing
 from tool_cases import ToolTest
 from watching import Watch
 
@@ -189,7 +190,8 @@ class LimitsTest(WatchTest):
         self.assertIn(b" put /t/1 ", tool.stdout.readline())
         c.wait_idle()
         c.master.stop()
-        c.start_master()
+        with racing():  # The write should come before the command has reconnected.
+            c.start_master()
         self.expect(fetch("PUT", c.url + "/t/2", b"v"), 201)
         out, err = tool.communicate(timeout=30 * SLOW)
         self.assertIn(b" put /t/2 ", out)

@@ -8,6 +8,7 @@ import time
 import unittest
 
 from harness import BIN, SLOW, Raw, fetch, placement, poll, to_bytes
+from timing import racing
 from tool_cases import BackupTest
 
 
@@ -290,7 +291,8 @@ class WholeTest(BackupTest):
         record = c.record("/n/2")
         os.remove(self.path_at(c, record["volumes"][1], "/n/2"))
         self.run_tool(c, 1, "verify")
-        self.assertIn("1 key repaired; all is well", self.repair(c))
+        with racing():  # The command itself must wait for the repair.
+            self.assertIn("1 key repaired; all is well", self.repair(c))
         self.assertEqual(len(c.places_with("/n/2")), 3)
         self.expect(fetch("POST", c.url + "/admin/reconcile", b'{"records":[]}'), 409)
 

@@ -5,7 +5,7 @@ import unittest
 
 from harness import SLOW, Raw, fetch, poll
 from masters import Load, MastersTest
-from timing import has_speed_limit, real_timeouts, speed_limit
+from timing import has_speed_limit, racing, real_timeouts, speed_limit
 
 ROUNDS = int(os.environ.get("CLUSTER_ROUNDS", "10"))
 TTL = 3  # --session-ttl
@@ -64,7 +64,8 @@ class BasicTest(MastersTest):
         for master in c.masters:
             poll("%s has checked" % master.name, 10 * SLOW,
                  lambda m=master: set(states(m).values()) == {"up"})
-        done = c.larder("drain", "--wait", "-m", c.followers()[0].url, gone.address)
+        with racing():  # The command itself must wait.
+            done = c.larder("drain", "--wait", "-m", c.followers()[0].url, gone.address)
         self.assertEqual(done.returncode, 0, done.stderr)
         for master in c.masters:
             poll("%s knows of the drain" % master.name, 10 * SLOW,
@@ -165,7 +166,8 @@ class WriterTest(MastersTest):
         (writer,) = c.masters
         self.expect(c.put_at(writer, "/before", "value"), 201)
         writer.kill()
-        writer.start()
+        with racing():  # The writes must begin before the old lease expires.
+            writer.start()
 
         def taken():
             status = c.put_at(writer, "/after", "value", follow=False).status

@@ -8,6 +8,7 @@ import unittest
 
 from harness import SLOW, fetch, poll
 from masters import Load, MastersTest
+from timing import racing
 from watching import Watch
 
 
@@ -56,6 +57,7 @@ class SetBackTest(MastersTest):
         values = {"/back/%d" % i: (b"%d" % i, 0) for i in range(6)}
         for i, (key, (value, _)) in enumerate(values.items()):
             if i == 3:
+                c.catch_up()
                 etcd.stop()
                 shutil.copytree(c.path("etcd1"), c.path("backup"))
                 etcd.start()
@@ -65,7 +67,8 @@ class SetBackTest(MastersTest):
         etcd.stop()
         shutil.rmtree(c.path("etcd1"))
         os.rename(c.path("backup"), c.path("etcd1"))
-        etcd.start()
+        with racing():  # The masters cannot catch up with this etcd.
+            etcd.start()
         for master in c.masters:
             poll("%s has noticed" % master.name, 20 * SLOW,
                  lambda m=master: "ahead of the log in etcd" in m.log_text())
@@ -101,7 +104,8 @@ class MemberTest(MastersTest):
             c.put_soon(c.writer(), key, value)
         time.sleep(7)  # the writer trims every 5 s: there must be something left after it has
         self.assertGreater(c.log_keys(), 0)
-        away.start()
+        with racing():  # It must serve as soon as it reports that it is ready.
+            away.start()
         c.wait_master_ready()
         self.check_all(c, values)
         self.wait_same(c)
@@ -111,7 +115,8 @@ class MemberTest(MastersTest):
     def test_joins_an_empty_store(self):
         c = self.new_masters(masters=1)
         joining = c.add_master()
-        joining.start()
+        with racing():  # It must serve as soon as it reports that it is ready.
+            joining.start()
         c.wait_master_ready()
         self.expect(c.put_at(joining, "/joined", "value"), 201)
         self.assertEqual(c.get_at(joining, "/joined").body, b"value")
@@ -139,7 +144,8 @@ class MemberTest(MastersTest):
         self.check_all(c, values)
         self.wait_same(c)
         joining.kill()
-        joining.start()
+        with racing():  # It must serve as soon as it reports that it is ready.
+            joining.start()
         c.wait_master_ready()
         self.expect(c.put_at(joining, "/restarted", "value"), 201)
         self.wait_same(c)
@@ -159,7 +165,8 @@ class MemberTest(MastersTest):
         start, end = (base64.b64encode(b"/larder/log/%020d" % n).decode() for n in (0, missed + 1))
         poll("the next entry that it needs is deleted", 40 * SLOW,
              lambda: "kvs" not in c.etcd("kv/range", key=start, range_end=end)[1], every=0.2)
-        away.start()
+        with racing():  # It must serve as soon as it reports that it is ready.
+            away.start()
         c.wait_master_ready()
         self.check_all(c, values)
         self.assertIn("checkpoint-loaded", away.log_text())

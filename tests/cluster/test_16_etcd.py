@@ -5,7 +5,7 @@ import unittest
 from etcd_quota import QuotaCases
 from harness import SLOW, fetch, poll
 from masters import Load, MastersTest, base64_of
-from timing import has_speed_limit, real_timeouts, speed_limit
+from timing import has_speed_limit, racing, real_timeouts, speed_limit
 
 
 class EtcdTest(MastersTest):
@@ -31,7 +31,8 @@ class EtcdTest(MastersTest):
             self.expect(c.get_at(master, "/before"), 503)
             self.expect(fetch("GET", master.url + "/admin/health"), 200)
         for etcd in c.etcds[:2]:
-            etcd.start()
+            with racing():  # The recovery is timed.
+                etcd.start()
         began = time.monotonic()
         c.put_soon(other, "/after", "value", seconds=30)
         speed_limit("seconds until writes work with etcd back", time.monotonic() - began, 15)
@@ -47,7 +48,8 @@ class EtcdTest(MastersTest):
                 etcd.kill()
                 seen = len(load.taken)
                 poll("writes go on", 20 * SLOW, lambda: len(load.taken) > seen + 20)
-                etcd.start()
+                with racing():  # The next kill may come before the store has recovered.
+                    etcd.start()
         self.check_all(c, dict(list(load.taken.items())[-50:]))
         self.wait_same(c)
 

@@ -7,6 +7,7 @@ import unittest
 import masters
 from etcd_quota import QuotaCases
 from harness import SLOW, fetch, poll
+from timing import racing
 
 CACHE = os.path.join(os.environ.get("XDG_CACHE_HOME") or os.path.expanduser("~/.cache"),
                      "larder-tests")
@@ -56,7 +57,8 @@ class ConfigFileTest(masters.MastersTest):
         advice = "enable-grpc-gateway: true"
         etcd.kill()
         c.write(c.etcd_argv, "enable-grpc-gateway: false\n")
-        etcd.start()
+        with racing():  # The master cannot use this etcd.
+            etcd.start()
         poll("a refusal says what to do", 20 * SLOW,
              lambda: advice in fetch("GET", master.url + "/before").body.decode())
         poll("so does the log", 20 * SLOW, lambda: advice in master.log_text())

@@ -5,6 +5,7 @@ from http.server import BaseHTTPRequestHandler
 from harness import SLOW, fetch, poll
 from lossy_relay import Loopback
 from masters import MastersTest, base64_of
+from timing import racing
 
 LOG = base64_of(b"/larder/log/")
 
@@ -45,11 +46,13 @@ class UnconfirmedLeaderTest(MastersTest):
         successor.stop()
         relay = EtcdRelay(self, c.etcds[0].url)
         old.argv[old.argv.index("--cluster") + 1] = "http://" + relay.address
-        old.start()
+        with racing():  # Its term is never confirmed.
+            old.start()
         self.addCleanup(old.kill)  # It would keep retrying the append until its lease ends.
         poll("the term has begun", 30 * SLOW, lambda: relay.refuses)
         lease = c.etcd("kv/range", key=base64_of(b"/larder/writer"))[1]["kvs"][0]["lease"]
         self.assertEqual(c.etcd("lease/revoke", ID=lease)[0], 200)
-        successor.start()
+        with racing():  # The old leader can never learn of this one.
+            successor.start()
         c.put_soon(successor, "/new", "value", seconds=60)
         self.expect(fetch("DELETE", old.url + "/new", follow=False, timeout=60 * SLOW), 503)

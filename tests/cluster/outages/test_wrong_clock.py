@@ -13,6 +13,7 @@ from lifecycles import LifecycleTest, days, noncurrent, rule
 from locks import MODE, UNTIL, LockTest, configuration
 from masters import MastersTest
 from s3 import text, texts, with_endpoint
+from timing import racing
 
 ONE_YEAR = configuration("<Mode>COMPLIANCE</Mode><Years>1</Years>")
 EXPIRY = rule(days(30) + noncurrent(NoncurrentDays=1))
@@ -35,7 +36,8 @@ class OneMaster(LockTest, LifecycleTest):
     def restart(self, shift):
         self.c.master.stop()
         self.clock.shift(shift)
-        self.c.start_master()
+        with racing():  # A wrong clock must do no harm from the first moment on.
+            self.c.start_master()
 
     def warning(self):
         return " ".join(str(p) for p in self.c.admin("/admin/status")["problems"] if "clock" in str(p))
@@ -188,7 +190,8 @@ class OneMaster(LockTest, LifecycleTest):
         self.lose_index(shift)
         self.run_with_clock("rebuild", "--db", self.c.path("index"), "--volumes", self.c.names()[0],
                             "--replicas", "1")
-        self.c.start_master()
+        with racing():  # A wrong clock must do no harm from the first moment on.
+            self.c.start_master()
 
     def test_a_restore_under_a_clock_that_is_ahead(self):
         self.start()

@@ -7,6 +7,7 @@ import unittest
 import minikeyvalue
 from harness import (SLOW, ClusterTest, Server, fetch, file_path, free_port, mkv_path, placement,
                      poll, server_command)
+from timing import racing
 
 FAST = ("--orphan-after", "1ms", "--grace", "100ms")
 
@@ -87,6 +88,7 @@ class OwnersTest(ClusterTest):
         """The index as it was an hour ago, started after the newer one was stopped or killed."""
         cluster = self.new_cluster(master_options=FAST)
         values = self.fill(cluster, name="before")
+        cluster.catch_up()
         cluster.master.stop()
         shutil.copytree(cluster.path("index"), cluster.path("copy"))
         self.start_again(cluster)
@@ -106,9 +108,11 @@ class OwnersTest(ClusterTest):
         """What a newer one wrote since, just before it ended, is there again, and stays so."""
         cluster = self.new_cluster(master_options=(*FAST, "--overwrite"))
         values = self.fill(cluster, name="before")
+        cluster.catch_up()
         cluster.master.stop()
         shutil.copytree(cluster.path("index"), cluster.path("copy"))
-        self.start_again(cluster)
+        with racing():  # The master must write and die soon after its start.
+            self.start_again(cluster)
         values.update(self.fill(cluster, 30, "after"))
         cluster.master.kill()
         shutil.rmtree(cluster.path("index"))
@@ -128,6 +132,7 @@ class OwnersTest(ClusterTest):
         """A copy of the very index, while the first one is up."""
         cluster = self.new_cluster(master_options=FAST)
         values = self.fill(cluster)
+        cluster.catch_up()
         cluster.master.stop()
         shutil.copytree(cluster.path("index"), cluster.path("copy"))
         self.start_again(cluster)
@@ -144,7 +149,8 @@ class OwnersTest(ClusterTest):
         turns = {owner(cluster.volumes[0])[1]}
         for end in (cluster.master.stop, cluster.master.kill, cluster.master.kill):
             end()
-            self.start_again(cluster)
+            with racing():  # It must serve as soon as it reports that it is ready.
+                self.start_again(cluster)
             values.update(self.fill(cluster, 3, str(len(turns))))
             turns.add(owner(cluster.volumes[0])[1])
         self.assertEqual(len(turns), 4)

@@ -127,6 +127,7 @@ class DivergedTest(MastersTest):
         (etcd,) = c.etcds
         ahead, *others = c.masters
         self.expect(c.put_soon(ahead, "/before", "x"), 201)
+        c.catch_up()
         for server in (*c.masters, etcd):
             server.stop()
         restored = [c.path("etcd1"), *(master.dir for master in others), *(v.dir for v in c.volumes)]

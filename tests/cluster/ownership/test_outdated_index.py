@@ -66,6 +66,7 @@ class ChangedObjectsTest(IndexTest):
     def test_outdated_copy(self):
         c = self.store(volumes=2)
         self.fill(c)
+        c.catch_up()
         c.master.stop()
         shutil.copytree(c.path("index"), c.path("older"))
         c.client.close()
@@ -141,6 +142,7 @@ class ChangedObjectsTest(IndexTest):
         c = self.store(volumes=1)
         self.expect(c.put("/b/k", "x"), 201)
         first, first_url, first_port = c.master, c.url, c.port
+        c.catch_up()
         first.pause()
         shutil.copytree(c.path("index"), c.path("copy"))
         c.port = free_port()
@@ -222,6 +224,7 @@ class SeededClusterTest(MastersTest):
         c = self.new_masters(masters=1, etcds=1, volumes=3, replicas=2)
         master = c.masters[0]
         c.put_soon(master, "/before", "x")
+        c.catch_up()
         master.stop()
         shutil.copytree(master.dir, c.path("older"))
         behind = c.volumes[0]

@@ -7,7 +7,7 @@ import unittest
 
 from harness import SLOW, fetch, free_port, poll
 from shards import Shards, ShardsTest
-from timing import no_stalls
+from timing import no_stalls, racing
 from tool_cases import BackupTest
 
 
@@ -73,6 +73,7 @@ class WrongIndexTest(BackupTest):
     def test_an_older_index_claims_no_minority(self):
         c = self.new_cluster(volumes=3, replicas=2)
         self.expect(c.put("/before", "x"), 201)
+        c.catch_up()
         c.master.stop()
         shutil.copytree(c.path("index"), c.path("older"))
         behind, *others = c.volumes
@@ -117,7 +118,8 @@ class LeftoverShardTest(ShardsTest):
         store.client.close()
         store.start_master()
         self.expect(store.delete(key), 204)
-        leftover.start()
+        with racing():  # It must refuse requests from the first moment on.
+            leftover.start()
         for method, path in ("GET", key), ("GET", "/?list&own"), ("DELETE", key):
             self.expect(fetch(method, leftover.url + path), 503)
 

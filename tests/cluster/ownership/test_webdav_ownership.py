@@ -6,6 +6,7 @@ import time
 import unittest
 
 from harness import SLOW, ClusterTest, Server, fetch, free_port, poll, server_command
+from timing import racing
 
 FAST = ("--orphan-after", "1ms", "--grace", "100ms")
 
@@ -82,6 +83,7 @@ class PlainOwnersTest(ClusterTest):
         """Started after the newer index was stopped or killed, and beside it."""
         c = self.nginx_cluster()
         values = self.fill(c, "before")
+        c.catch_up()
         c.master.stop()
         shutil.copytree(c.path("index"), c.path("copy"))
         self.start_again(c)
@@ -103,7 +105,8 @@ class PlainOwnersTest(ClusterTest):
         """Of two masters that find a volume free at the same time one gets it."""
         c = self.nginx_cluster(volumes=1, start=False)
         c.volumes[0].start()
-        c.master.start()
+        with racing():  # Both masters must find the volume free.
+            c.master.start()
         second = self.master_beside(c, c.path("other"))
 
         def ready():
@@ -119,7 +122,8 @@ class PlainOwnersTest(ClusterTest):
         for end in (c.master.stop, c.master.kill):
             end()
             self.assertEqual(owner(c.volumes[0])[4] == "-", end == c.master.stop)
-            self.start_again(c)
+            with racing():  # It must serve as soon as it reports that it is ready.
+                self.start_again(c)
             values.update(self.fill(c, str(len(turns))))
             turns.add(owner(c.volumes[0])[1])
         self.assertEqual(len(turns), 3)
@@ -193,10 +197,12 @@ class PlainOwnersTest(ClusterTest):
         self.fill(c, "v", 2)
         c.volumes[0].kill()
         self.expect(c.delete("/v/0"), 204)
-        c.volumes[0].start()
+        with racing():  # The janitor must not get to the garbage before the stop.
+            c.volumes[0].start()
         c.master.stop()
         began = time.monotonic()
-        self.start_again(c)
+        with racing():  # The delete must come just after the claim.
+            self.start_again(c)
         self.expect(c.delete("/v/1"), 204)
         self.assertEqual(c.places_with("/v/1"), [])
         poll("the janitor has removed it", 40 * SLOW, lambda: not c.places_with("/v/0"))

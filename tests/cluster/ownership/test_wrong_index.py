@@ -4,6 +4,7 @@ import shutil
 import unittest
 
 from harness import SLOW, fetch, file_path, poll
+from timing import racing
 from tool_cases import OperatorTest
 
 
@@ -16,6 +17,7 @@ class WrongIndexTest(OperatorTest):
         """Its index knows /before, which was deleted since, and not /after."""
         c = self.new_cluster(volumes=2, replicas=1)
         self.expect(c.put("/before", "x"), 201)
+        c.catch_up()
         c.master.stop()
         shutil.copytree(c.path("index"), c.path("copy"))
         c.client.close()
@@ -43,7 +45,8 @@ class WrongIndexTest(OperatorTest):
 
     def test_writes_are_taken_when_that_is_said(self):
         c = self.with_older_copy()
-        self.assertIn("writes are accepted", self.tool(c, 0, "verify", "--repair"))
+        with racing():  # The command itself must wait.
+            self.assertIn("writes are accepted", self.tool(c, 0, "verify", "--repair"))
         self.expect(fetch("GET", c.url + "/admin/ready"), 200)
 
     def test_empty_index(self):

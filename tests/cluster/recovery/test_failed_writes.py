@@ -6,7 +6,7 @@ from healing import wait_state
 from locks import EARLY, LATE, versioning
 from rebuilds import RebuildTest, tagging
 from s3 import delete_document, text, texts
-from timing import no_stalls
+from timing import no_stalls, racing
 
 
 class FailedWrites(RebuildTest):
@@ -29,7 +29,8 @@ class FailedWrites(RebuildTest):
             self.expect(response.result(), 503)
         for volume in c.volumes:
             wait_state(c, volume, "down")
-        self.start_volumes(c, others)
+        with racing():  # The next requests must not wait for the janitor.
+            self.start_volumes(c, others)
 
     def set_hold(self, key, status):
         body = "<LegalHold><Status>%s</Status></LegalHold>" % status
@@ -135,7 +136,8 @@ class FailedWrites(RebuildTest):
         requests = [lambda: self.s3.delete(plain), lambda: self.s3.delete(self.k, uploadId=upload)]
         for request in requests * 2:
             self.soon(request, 503)
-        self.start_volumes(c, c.volumes[:1])
+        with racing():  # The retries must not wait for the janitor.
+            self.start_volumes(c, c.volumes[:1])
         for request in requests:
             poll("a volume records the deletion", 30 * SLOW, lambda r=request: r().status == 404)
         self.rebuild(c)
@@ -164,7 +166,8 @@ class FailedWrites(RebuildTest):
             for request, _ in requests:
                 self.soon(request, 503)
             self.assertEqual(batch(), [])
-        self.start_volumes(c, c.volumes[:1])
+        with racing():  # The retries must not wait for the janitor.
+            self.start_volumes(c, c.volumes[:1])
         for request, status in requests:
             poll("a volume records the deletion", 30 * SLOW, lambda r=request, s=status: r().status == s)
         poll("a volume records the deletion", 30 * SLOW, batch)

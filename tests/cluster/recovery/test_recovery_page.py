@@ -7,7 +7,7 @@ import procedures
 from harness import key_of_path, poll
 from masters import have_etcd
 from shards import Groups, ShardsTest
-from timing import real_timeouts
+from timing import racing, real_timeouts
 
 PAGE = "tools/manual/larder-recovery.7.md"
 SERVICES = "tools/manual/larder-services.7.md"
@@ -55,7 +55,8 @@ class RecoveryPageTest(ShardsTest):
         store.lose_index(master)
 
         def start():  # systemctl returns when the master is ready, or after five seconds
-            master.start()
+            with racing():  # A restored shard leaves the status partial until a later step.
+                master.start()
             if heading == REBUILD or "larder restore" in skip:
                 poll("the master is ready", 30, lambda: store.admin("/admin/status", master)["ready"])
                 store.wait_connected()
@@ -117,7 +118,8 @@ class RecoveryPageTest(ShardsTest):
             store.lose_index(master)
         # Steps 1 to 3 are done for each shard. The first round skips the later steps.
         follow(store, SHARD, second, second.start, ["larder restore", "larder verify"])
-        self.confirm(store, follow(store, SHARD, third, third.start, ["larder restore"], shard="3"))
+        with racing():  # The status stays partial until the index is repaired.
+            self.confirm(store, follow(store, SHARD, third, third.start, ["larder restore"], shard="3"))
 
     def test_all_shards(self):
         store = self.used_store(2)

@@ -6,6 +6,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 from harness import SLOW, poll
 from s3 import PART, S3Test, damage, etag, files_of, joined_etag, parts_document, text, texts
+from timing import racing
 
 PARTS = [PART, b"the end"]
 WHOLE = b"".join(PARTS)
@@ -112,7 +113,8 @@ class FailureTest(S3Test):
         with self.s3.begin("POST", key, body, uploadId=upload).send(body):
             poll("the join has begun", 20 * SLOW, lambda: c.record(key), every=0.002)
             c.master.kill()
-        c.start_master()
+        with racing():  # The retry must not wait for the janitor.
+            c.start_master()
         self.ok(self.s3.complete(key, upload, PARTS))
         self.has(key, WHOLE, FIELDS)
         self.wait_no_uploads(c)

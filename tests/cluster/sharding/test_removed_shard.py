@@ -10,6 +10,7 @@ from masters import Masters, have_etcd
 from s3 import S3Test, endpoint_of, with_endpoint
 from s3_stores import ROOT, Guarded, credentials
 from shards import ShardsTest
+from timing import racing
 
 ADMIN = ("-u", ":".join(ROOT))
 
@@ -32,7 +33,8 @@ class RemovedShard(S3Test, ShardsTest):
             poll("the object is public", 30 * SLOW,
                  lambda master=master: curl("-L", master.url + self.key).status == 200)
         with mock.patch.dict(os.environ, LARDER_ACCESS_KEY=ROOT[0], LARDER_SECRET_KEY=ROOT[1]):
-            done = store.larder("remove-shard", "2")
+            with racing():  # A removed shard refuses requests.
+                done = store.larder("remove-shard", "2")
         self.assertEqual(done.returncode, 0, done.stderr)
 
     def expect_refusals(self, master):
@@ -55,7 +57,8 @@ class RemovedShard(S3Test, ShardsTest):
         self.expect(endpoint_of(second).put(self.key, b"w"), 503)
         store.master.stop()
         second.stop()
-        second.start()
+        with racing():  # It must refuse requests from the first moment on.
+            second.start()
         self.expect(curl(second.url + self.key), 503)
 
     @unittest.skipUnless(have_etcd(), "etcd is not installed")

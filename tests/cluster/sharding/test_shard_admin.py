@@ -14,6 +14,7 @@ from console import Console
 from harness import BIN, SLOW, fetch, free_port, poll
 from masters import have_etcd
 from shards import Groups, ShardsTest, owner
+from timing import racing
 
 SMALL = dict(volumes=1, subvolumes=1)
 KEYS = ["/k%02d" % n for n in range(30)]
@@ -151,7 +152,8 @@ class Status(Operated):
     def test_a_master_that_is_not_as_it_should_be(self):
         store = self.new_store(shards=2, **SMALL)
         first, second = store.shards
-        outsider = store.new_shard(["--advertise", "127.0.0.1:%d" % free_port()]).start()
+        with racing():  # It can never join.
+            outsider = store.new_shard(["--advertise", "127.0.0.1:%d" % free_port()]).start()
         self.assert_ready(outsider, 503, "has not joined")
         for command in "status", "repair":
             self.assertIn("has not joined", self.tool(store, outsider, command, status=1))
@@ -161,6 +163,7 @@ class Status(Operated):
         first.argv.append("--protect")
         first.start()
         self.status(store, first, lambda s: "--protect" in s["verdict"] and "Restart" in str(s["problems"]))
+        store.catch_up()
         second.stop()
         shutil.copytree(second.dir, store.path("copy"))
         second.start()
@@ -169,7 +172,8 @@ class Status(Operated):
         store.join()
         store.lose_index(second)
         shutil.move(store.path("copy"), second.dir)
-        second.start()
+        with racing():  # The status stays partial until the index is repaired.
+            second.start()
         self.assert_ready(second, 503, "writes and reads are refused")
         status = self.status(store, first, lambda s: s["shards"][1]["state"] == "restored")
         self.assertTrue(status["partial"] and status["ready"] and not status["restored"])
@@ -191,7 +195,8 @@ class Removal(Operated):
         self.counted(store, first)
         self.tool(store, first, "status")
         first.kill()
-        self.tool(store, second, "remove-shard", third.url)
+        with racing():  # The shard may be killed as soon as the command returns.
+            self.tool(store, second, "remove-shard", third.url)
         third.kill()
         self.assertEqual(store.own_keys(second), KEYS)
 
@@ -204,7 +209,8 @@ class Removal(Operated):
         with self.holding_up(store, second):
             removal, says = self.begin(store, second, "remove-shard", "2")
             says("all shards must be up")
-            third.start()
+            with racing():  # The test acts during the move.
+                third.start()
             self.status(store, first, lambda s: s.get("move", {}).get("moved") == own)
             self.assertIn("shard 2 is leaving: %d of about" % own, self.tool(store, third, "status"))
             self.assertEqual(store.admin("/admin/volume-keys?volume=" + store.names()[0]), {"keys": 30})
@@ -218,7 +224,8 @@ class Removal(Operated):
             removal.terminate()
             self.assertEqual(removal.wait(30 * SLOW), 1)
             says("keep its master running")
-            third.start()
+            with racing():  # The test acts during the move.
+                third.start()
         self.tool(store, first, "remove-shard", second.url)
         scrub_says("30 keys compared, 0 with a missing or wrong replica; 30 files")
 
@@ -228,10 +235,12 @@ class Volumes(Operated):
         store = self.filled(shards=3, **SMALL)
         _, second, third = store.shards
         old, new = store.volumes[0], store.new_volume()
-        self.tool(store, second, "add-volume", new.url)
+        with racing():  # The command itself must wait for all shards.
+            self.tool(store, second, "add-volume", new.url)
         self.assertIn(new.address, str(store.admin("/admin/volumes", third)))
         self.assertIn("30 keys still", self.tool(store, second, "remove-volume", old.url, status=1))
-        self.assertIn("no key has a replica", self.tool(store, third, "drain", "--wait", old.url))
+        with racing():  # The command itself must wait.
+            self.assertIn("no key has a replica", self.tool(store, third, "drain", "--wait", old.url))
         self.assertEqual((len(store.files(old)), len(store.files(new))), (0, 30))
         third.kill()
         self.assertIn(b"shard 3", self.expect(

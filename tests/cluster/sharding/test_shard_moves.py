@@ -7,7 +7,7 @@ import unittest
 from harness import SLOW, Cluster, curl, fetch, free_port, poll
 from masters import have_etcd
 from shards import Groups, ShardsTest, owner
-from timing import real_timeouts
+from timing import racing, real_timeouts
 
 SMALL = dict(volumes=1, subvolumes=1)
 ODD = ["/ü /%41?", "/" + "ä" * 500, "/a\x01", "/a"]
@@ -62,7 +62,8 @@ class Moves(Filled):
         store = self.new_store(**SMALL)
         keys = self.fill(store)
         for server in [store.new_shard() for _ in range(3)]:
-            server.start()
+            with racing():  # The joins must overlap.
+                server.start()
         store.wait_settled()
         self.assert_spread(store, keys, {store.map(s)["self"]: s for s in store.shards})
 
@@ -86,7 +87,8 @@ class Moves(Filled):
             upload.sendall(b"PUT %s HTTP/1.1\r\nHost: x\r\nContent-Length: 4\r\n\r\n/k" % slow.encode())
             poll("the key is locked", 10 * SLOW,
                  lambda: store.admin("/admin/status")["queues"]["locked_keys"])
-            second = store.new_shard().start()
+            with racing():  # The test acts during the move.
+                second = store.new_shard().start()
             poll("the move has come to it", 30 * SLOW, lambda: store.map(store.master)["given"] == slow)
             self.fill(store, [before, behind])
             self.assertEqual(store.own_keys(second), [before])
@@ -125,6 +127,7 @@ class Absences(Filled):
     def test_an_index_from_before_a_move_serves_nothing(self):
         store = self.new_store(shards=2, **SMALL)
         keys, second = self.fill(store), store.shards[1]
+        store.catch_up()
         second.stop()
         shutil.copytree(second.dir, store.path("copy"))
         second.start()
@@ -132,7 +135,8 @@ class Absences(Filled):
         store.lose_index(second)
         store.volumes[0].kill()  # which would tell it, too
         shutil.move(store.path("copy"), second.dir)
-        second.start()
+        with racing():  # This index can never catch up.
+            second.start()
         poll("it finds out", 20 * SLOW, lambda: store.report(second)["astray"])
         for key in keys:
             self.assertIn(b"verify --repair", self.expect(store.at(second, "GET", key), 503).body)
@@ -153,7 +157,8 @@ class Joining(Filled):
         store.master.stop()
         second.stop()
         del second.argv[-2:]  # --join URL
-        second.start()
+        with racing():  # It must have the settings from the first moment on.
+            second.start()
         self.assertEqual(store.report(second)["settings"], settings)
         store.wait_ready(second)
         for value in b"1", b"2":
@@ -167,7 +172,8 @@ class Joining(Filled):
             server.stop()
         store.master.argv.append("--protect")
         for server in store.shards:
-            self.assertIn("--protect", store.report(server.start())["settings"])
+            with racing():  # They must have the setting from the first moment on.
+                self.assertIn("--protect", store.report(server.start())["settings"])
 
     def test_a_join_without_keys_is_taken_back(self):
         store = self.new_store(shards=2, **SMALL)
@@ -198,7 +204,8 @@ class Joining(Filled):
 
     def test_who_cannot_be_reached_is_not_let_in(self):
         store = self.new_store(**SMALL)
-        second = store.new_shard(["--advertise", "127.0.0.1:%d" % free_port()]).start()
+        with racing():  # It can never join.
+            second = store.new_shard(["--advertise", "127.0.0.1:%d" % free_port()]).start()
         poll("it is told", 20 * SLOW, lambda: "--advertise" in second.log_text())
         self.assertEqual(store.map(store.master)["number"], 0)
 

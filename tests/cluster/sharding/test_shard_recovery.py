@@ -12,7 +12,7 @@ from certificates import Authority
 from harness import SLOW, fetch, poll
 from masters import have_etcd
 from shards import Groups, ShardsTest, owner
-from timing import no_stalls, real_timeouts
+from timing import no_stalls, racing, real_timeouts
 
 KEYS = ["/k%02d" % n for n in range(40)]
 LONG = ["/%d%s" % (n, "x" * 900) for n in range(200)]
@@ -65,7 +65,8 @@ class Recovery(ShardsTest):
         if server.running():
             self.store.lose_index(server)
         self.tool("restore", self.store.path("backup"), "--db", db(server), "--shard", str(name))
-        return server.start()
+        with racing():  # The status stays partial until the index is repaired.
+            return server.start()
 
     def rebuild(self, server, *args, status=0):
         return self.tool("rebuild", "--db", db(server), "--join", self.any().url, *args, status=status)
@@ -90,7 +91,8 @@ class Recovery(ShardsTest):
 
     def hold_join(self):
         store = self.begin(1)
-        return store, self.hold_move(store.master, [1], [1, 2], store.new_shard().start)
+        with racing():  # The test acts during the move.
+            return store, self.hold_move(store.master, [1], [1, 2], store.new_shard().start)
 
     def hold_leave(self):
         store = self.begin(3)
@@ -228,7 +230,8 @@ class Backups(Recovery):
         self.expect(post("?begin"), 204)
         self.expect(post("", store.key_of(store.master)), 409)
         self.expect(post("?end"), 409)
-        second.start()
+        with racing():  # The status stays partial until the index is repaired.
+            second.start()
         poll("it is placed", 20 * SLOW, lambda: store.map(store.master)["standing"] == PLACED)
         self.expect(post("", foreign), 409)
         self.expect(post("?end"), 204)
@@ -258,10 +261,12 @@ class Rebuild(Recovery):
             old.kill()
             new = store.new_shard([], via=self.any())
             self.assertNotIn("under-replicated", self.rebuild(new, *args))
-            self.assertEqual(store.report(new.start())["settings"], settings)
+            with racing():  # It must have the settings from the first moment on.
+                self.assertEqual(store.report(new.start())["settings"], settings)
             self.assert_well()
             self.assertIn(b"draining", fetch("GET", new.url + "/admin/checkpoint?own").body)
-        poll("the old index finds out", 20 * SLOW, lambda old=old.start(): store.report(old)["astray"])
+        with racing():  # This index can never catch up.
+            poll("the old index finds out", 20 * SLOW, lambda old=old.start(): store.report(old)["astray"])
 
     @no_stalls  # A volume counts its master as inactive after one second.
     def test_what_is_refused(self):
@@ -295,7 +300,8 @@ class Rebuild(Recovery):
             store.lose_index(server)
         for server in store.shards[:2]:
             self.assertIn("verify --repair", self.rebuild(server, "--shard", server.address))
-            server.start()
+            with racing():  # The status stays partial until the index is repaired.
+                server.start()
         self.repair()
         self.assert_well()
 
@@ -311,7 +317,8 @@ class Rebuild(Recovery):
         store = self.begin(2)
         self.go_on()
         self.make_one_of_all(store)
-        bygone = store.shards[1].start()
+        with racing():  # This index can never catch up.
+            bygone = store.shards[1].start()
         fetch("POST", store.url + "/admin/shards", json.dumps(store.report(bygone)).encode())
         self.assertFalse(store.report(store.master)["astray"])
         store.master.stop()

@@ -72,6 +72,7 @@ class AtRest(ShardedS3Test):
     def test_an_old_copy_of_an_index_ends_no_upload(self):
         store = self.sharded(2)
         second, key = store.shards[1], self.b + "/large"
+        store.catch_up()
         second.stop()
         shutil.copytree(second.dir, store.path("copy"))
         second.start()

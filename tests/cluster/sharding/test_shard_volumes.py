@@ -14,6 +14,7 @@ from concurrent.futures import ThreadPoolExecutor
 from harness import SLOW, ClusterTest, fetch, free_port, poll
 from layout import file_path
 from shards import ShardsTest
+from timing import racing
 
 STORE, OTHER = "a" * 32, "b" * 32
 
@@ -201,7 +202,8 @@ class SharedVolumesTest(ShardsTest):
         self.writes(c, first)
         self.writes(c, second)
         second.kill()
-        second.start()
+        with racing():  # The first shard must accept writes while the second claims the volume.
+            second.start()
         poll("it is ready again", 30 * SLOW,
              lambda: self.expect(c.put(c.key_of(first, self.key("-")), "more"), 201)
              and fetch("GET", second.url + "/admin/ready").status == 200)
@@ -214,18 +216,21 @@ class SharedVolumesTest(ShardsTest):
     def test_older_copy_of_a_shard(self):
         c = self.store(shards=2)
         second = c.shards[1]
+        c.catch_up()
         second.stop()
         shutil.copytree(second.dir, c.path("copy"))
         c.client.close()
         self.writes(c, second.start())
         c.lose_index(second)
         os.rename(c.path("copy"), second.dir)
-        self.says(c, second.start(), "this index is older than")
+        with racing():  # The status stays partial until the index is repaired.
+            self.says(c, second.start(), "this index is older than")
         self.writes(c, c.master)
 
     def test_index_from_before_the_shards(self):
         """Also where its own shard has left, and the other one is stopped."""
         c = self.store()
+        c.catch_up()
         c.master.stop()
         shutil.copytree(c.path("index"), c.path("copy"))
         c.start_master()

@@ -12,6 +12,7 @@ from harness import SLOW
 from histories import HistoryTest
 from s3 import text, with_endpoint
 from shards import ShardsTest, owner
+from timing import racing
 
 VERSIONS = 300  # With this padding, they take more than one batch.
 PADDING = {"x-amz-meta-padding": "x" * 1900}
@@ -71,7 +72,8 @@ class LongHistoryTest(HistoryTest, ShardsTest):
         self.addCleanup(gate.close)
         shard = store.new_shard(["--advertise", "127.0.0.1:%d" % gate.server_address[1]])
         gate.port = shard.port
-        shard.start()
+        with racing():  # The test acts during the move.
+            shard.start()
         self.assertTrue(gate.holding.wait(60 * SLOW), "the history was not split")
 
         # The newest versions have arrived. The others must not be reported as missing, or without their tags.
@@ -81,7 +83,8 @@ class LongHistoryTest(HistoryTest, ShardsTest):
             self.expect(self.s3.get(key, versionId=version), 503)
 
         shard.kill()
-        shard.start()
+        with racing():  # The test acts during the move.
+            shard.start()
         gate.opened.set()
         store.wait_settled()
         self.assert_histories()

@@ -11,6 +11,7 @@ from xml.etree import ElementTree
 import harness
 from s3 import S3Test, texts, with_endpoint
 from shards import ShardsTest
+from timing import racing
 from tool_cases import BackupTest
 
 # The second name sorts among the version keys of the first, and the last is as long as S3 allows.
@@ -226,7 +227,8 @@ class ShardTest(VersionsTest, ShardsTest):
 
         store.lose_index(second)
         self.run_tool(store, 0, "restore", backup, "--db", db, "--shard", "2")
-        second.start()
+        with racing():  # The status stays partial until the index is repaired.
+            second.start()
         self.repair(store)
         store.wait_settled()
         self.assertEqual(self.state(), expected)
