@@ -9,7 +9,7 @@ from masters import have_etcd
 from s3 import S3Test, endpoint_of, text, with_endpoint
 from shards import Groups, ShardsTest
 from store import ODD_NAMES
-from timing import real_timeouts
+from timing import racing, real_timeouts
 
 SAME_TIME = {"x-amz-meta-mtime": "1700000000"}
 # rclone spells each of these differently, and some like another of them.
@@ -74,7 +74,8 @@ class FollowTest(S3Test, ShardsTest):
 
         self.churn(4)
         self.source.master.kill()
-        self.source.start_master()
+        with racing():  # The next changes happen before the watch has reconnected.
+            self.source.start_master()
         self.churn(5)
         self.expect_equal(follower)
 
@@ -214,7 +215,8 @@ class FollowTest(S3Test, ShardsTest):
             self.churn(1)
         self.expect_equal(follower)
         self.assertIn("event=missed", follower.log())
-        self.source.new_shard(options=[]).start()
+        with racing():  # The next changes happen while keys move.
+            self.source.new_shard(options=[]).start()
         self.churn(2)
         self.source.wait_settled()
         self.churn(3)

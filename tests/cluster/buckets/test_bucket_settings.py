@@ -12,6 +12,7 @@ from harness import SLOW, fetch, free_port, poll
 from masters import MastersTest
 from s3 import S3Test, b64, endpoint_of, files_of, texts, with_endpoint
 from shards import ShardsTest, owner
+from timing import racing
 from tool_cases import BackupTest
 
 
@@ -119,7 +120,8 @@ class Recovery(SettingsTest, BackupTest):
         self.assertIn(b"/admin/s3/c%s: the bucket's settings cannot be read" % lost.encode(), done.stdout)
         for path in stored:
             os.remove(path)
-        c.start_master()
+        with racing():  # Requests must be refused from the first moment.
+            c.start_master()
         self.assertEqual(self.tags(), 503)
         self.refused(self.s3.put(self.b + "/k", b"v"), 503, "ServiceUnavailable")
         self.ok(self.s3.put(self.b + "-other", b""))
@@ -181,7 +183,8 @@ class Sharded(SettingsTest, ShardsTest):
         self.ok(self.s3.put(key, b"v"))
         self.rebuild(store, second, store.master)
         store.master.stop()
-        second.start()
+        with racing():  # Requests must be refused from the first moment.
+            second.start()
         self.expect(endpoint_of(second).get(key), 503)
         store.master.start()
         self.assertEqual(self.patiently(lambda: endpoint_of(second).get(key), 200).body, b"v")
@@ -200,7 +203,8 @@ class Sharded(SettingsTest, ShardsTest):
         spoil(path, store.path("hidden"))
         self.rebuild(store, store.master, second, status=1)
         os.remove(path)
-        store.master.start()
+        with racing():  # Requests must also be refused while the shards reconnect.
+            store.master.start()
         self.assert_keeps_refusing(lambda: endpoint_of(second).get(bucket, tagging=""))
         shutil.move(store.path("hidden"), path)
         self.wait_tags({"a": "1"}, endpoint_of(second), bucket)
@@ -209,7 +213,8 @@ class Sharded(SettingsTest, ShardsTest):
         store = self.new_store(**with_endpoint(volumes=1))
         self.enter(store.master)
         self.set_tags({"before": "join"})
-        second = self.join(store)
+        with racing():  # The shard must have the settings as soon as it has joined.
+            second = self.join(store)
         endpoints = [self.s3, endpoint_of(second)]
         self.assertEqual(self.tags(endpoints[1]), {"before": "join"})
         buckets = [self.bucket_at(shard, [1, 2]) for shard in (1, 2)]

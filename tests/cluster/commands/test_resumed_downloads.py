@@ -4,6 +4,7 @@ import subprocess
 import unittest
 
 from harness import BIN, SLOW, ClusterTest
+from timing import racing
 
 SIZE = 24 * 1024 * 1024  # more than sockets and pipes hold
 
@@ -43,7 +44,8 @@ class ResumeTest(ClusterTest):
         self.expect(c.put("/k", value), 201)
         tool, first, volume = self.begin(c, "/k")
         volume.kill()
-        volume.start()
+        with racing():  # The download resumes before the master has checked the volume.
+            volume.start()
         rest = tool.stdout.read()
         self.assertEqual((tool.wait(60 * SLOW), tool.stderr.read()), (0, b""))
         self.assertTrue(first + rest == value)

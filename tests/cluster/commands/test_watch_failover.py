@@ -3,6 +3,7 @@ import unittest
 
 from harness import SLOW, ClusterTest, free_port, poll
 from masters import Masters, have_etcd
+from timing import racing
 
 
 @unittest.skipUnless(have_etcd(), "needs etcd")
@@ -14,7 +15,8 @@ class WatchFailover(ClusterTest):
         c.put_soon(leader, "/photos/cat", b"meow")
         cut_off.stop()
         cut_off.argv[cut_off.argv.index("--cluster") + 1] = f"http://127.0.0.1:{free_port()}"
-        cut_off.start()
+        with racing():  # This master can never catch up.
+            cut_off.start()
 
         def was_refused():
             """A master that is slow to respond is skipped without being asked."""

@@ -4,7 +4,7 @@ import signal
 
 from failover import FailoverTest, roster, status
 from supervised import objects
-from timing import real_timeouts
+from timing import racing, real_timeouts
 
 
 class SoleMaster(FailoverTest):
@@ -23,6 +23,7 @@ class SoleMaster(FailoverTest):
     def test_two_machines_are_lost(self):
         """The survivor's master has missed writes that reached its disk."""
         first, second, third = self.start_cluster()
+        third.catch_up()
         third.stop()
         for name in ("index", "etcd"):
             shutil.copytree(third / "a" / name, third / name)
@@ -38,7 +39,8 @@ class SoleMaster(FailoverTest):
 
         self.assertIn("may lack the latest writes",
                       third.run("a", "--sole-master", "--replicas", "1", "--setup-only"))
-        third.start("a")
+        with racing():  # The index must be distrusted from the first moment.
+            third.start("a")
         self.assertFalse(status(third)["ready"])
         self.expect(third.request("GET", "/later/0"), 200, 503)
         lost = ("10.9.0.1:3001", "10.9.0.2:3001")

@@ -4,7 +4,7 @@ import signal
 from failover import ETCD, FailoverTest, roster, seats, status
 from harness import fetch, poll
 from supervised import objects
-from timing import no_stalls
+from timing import no_stalls, racing
 
 
 class Growth(FailoverTest):
@@ -155,7 +155,8 @@ class WithoutEtcd(FailoverTest):
         self.found(first)
         self.stored = self.fill(first, objects(2))
         self.join(second, first)
-        self.join(third, first)
+        with racing():  # The store must serve while it tries to form a cluster.
+            self.join(third, first)
         self.assert_serves(first)
         poll("the attempt is given up", 180, lambda: roster(first).get("failure"), every=0.5)
         self.assertIn("etcd on 10.9.0.3 does not respond", first.larder("status", status=None))

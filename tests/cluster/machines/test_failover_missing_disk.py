@@ -1,7 +1,7 @@
 """A machine of a cluster runs only its volumes while the disk with its index is missing."""
 from failover import FailoverTest
 from supervised import snapshot, wipe
-from timing import real_timeouts
+from timing import racing, real_timeouts
 
 
 class MissingDisk(FailoverTest):
@@ -42,7 +42,8 @@ class MissingDisk(FailoverTest):
         first.stop()
         (first / "a").rename(first / "away")
         (first / "a").mkdir()
-        first.start("a", "b")
+        with racing():  # The machine has no master for the barrier to ask.
+            first.start("a", "b")
         self.assert_runs_only_volumes(first, third)
         (first / "away").rename(first / "a")
         first.await_banner(2)

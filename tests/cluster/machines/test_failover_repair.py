@@ -5,7 +5,7 @@ import signal
 from failover import FailoverTest, roster, seats, status
 from namespaces import ip
 from supervised import wipe
-from timing import real_timeouts
+from timing import racing, real_timeouts
 
 
 class OneMachine(FailoverTest):
@@ -119,7 +119,8 @@ class PowerCycle(FailoverTest):
         for machine in (first, second):
             machine.stop()
 
-        third.start("a")
+        with racing():  # Reads must be refused from the first moment.
+            third.start("a")
         self.assertFalse(status(third)["ready"])
         self.expect(third.request("GET", "/photos/0"), 503)
         second.start("a")

@@ -69,6 +69,7 @@ class Returns(FailoverTest):
         first, second, third = self.start_cluster()
 
         # The survivor's index misses two deletions, and the others go on without the survivor.
+        third.catch_up()
         third.stop()
         for name in ("index", "etcd"):
             shutil.copytree(third / "a" / name, third / name)
@@ -133,6 +134,7 @@ class Returns(FailoverTest):
     @real_timeouts
     def test_after_the_others_went_on_from_a_snapshot(self):
         first, second, third = self.start_cluster()
+        third.catch_up()
         third.stop()
         second.stop()
         shutil.copytree(second / "a", second / "snapshot")

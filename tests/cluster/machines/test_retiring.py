@@ -5,6 +5,7 @@ import subprocess
 from failover import FailoverTest, roster, seats, status
 from harness import SLOW, patience
 from supervised import LARDER, objects
+from timing import racing
 
 
 class RetiringTest(FailoverTest):
@@ -28,7 +29,8 @@ class RetiringTest(FailoverTest):
             self.assertIn(b"being moved", command.stdout.readline())
             command.send_signal(signal.SIGINT)
             self.assertNotEqual(command.wait(60 * SLOW * patience()), 0)
-        said = first.larder("retire", "Store1")
+        with racing():  # The machine is switched off as soon as the command allows it.
+            said = first.larder("retire", "Store1")
         self.assertEqual(said.count("the volume is removed"), 3)
         self.assertNotIn("failover", said)
         self.assertTrue(said.endswith("Store1 is retired, and may be switched off\n"), said)
@@ -39,7 +41,8 @@ class RetiringTest(FailoverTest):
         self.assertIn("store2:", second.larder("retire", "store1", status=2))
 
         fourth.until("the store is ready", lambda: status(fourth).get("ready"))
-        said = fourth.larder("retire", "10.9.0.4")
+        with racing():
+            said = fourth.larder("retire", "10.9.0.4")
         self.assertRegex(said, r"(?s)^larder: this ends failover.*only \S+ serves clients.*switched off\n$")
         fourth.stop(signal.SIGKILL)
         second.until("the roster has arrived", lambda: roster(second)["mode"] == "single")

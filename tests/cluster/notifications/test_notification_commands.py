@@ -15,6 +15,7 @@ from receivers import Receiver, document, rule, targets_file, write_targets
 from shards import ShardsTest
 from supervised import ServerTest
 from terminals import on_terminal
+from timing import racing
 
 MINIO = "MINIO_NOTIFY_WEBHOOK_"
 
@@ -175,7 +176,8 @@ class LeavingShard(CommandTest, ShardsTest):
         shard, dropped = self.join_and_write(store, "/photos/dropped")
         own = store.key_of(store.master, "/photos/own")
         self.soon(lambda: store.put(own, b"v"), 201)
-        self.assertIn("the shard drops them", self.command(store, "remove-shard", "--force", "3"))
+        with racing():  # The shard is killed as soon as the command returns.
+            self.assertIn("the shard drops them", self.command(store, "remove-shard", "--force", "3"))
         shard.kill()
         counts = re.findall(r"target=(\w+) event=dropped count=(\d+)", shard.log_text())
         self.assertEqual({name for name, _ in counts}, {"hook"})

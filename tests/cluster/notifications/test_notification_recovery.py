@@ -7,7 +7,7 @@ from masters import MastersTest
 from notifying import NotificationTest, Writers, fails_sometimes
 from receivers import Receiver, rule, targets_file, wait_queue, write_targets
 from s3_stores import S3Masters
-from timing import real_timeouts
+from timing import racing, real_timeouts
 from tool_cases import BackupTest
 
 
@@ -18,7 +18,8 @@ class OneMaster(NotificationTest, BackupTest):
         for _ in range(4):
             writers.more(80)
             c.master.kill()
-            c.start_master()
+            with racing():  # The next kill must not wait for the recovery.
+                c.start_master()
         writers.check(c.master)
 
     def test_a_restored_index_sends_its_queue_once_it_is_reconciled(self):
@@ -57,7 +58,8 @@ class SeveralMasters(NotificationTest, MastersTest):
             leader.kill()
             shutil.rmtree(leader.dir)
             c.writer()
-            leader.start()
+            with racing():  # The next kill must not wait for the recovery.
+                leader.start()
             c.wait_master_ready()
         writers.more(20)
         writers.check(c.writer())

@@ -10,6 +10,7 @@ from masters import MastersTest
 from s3 import S3Test, endpoint_of, files_of, with_endpoint
 from s3_stores import ROOT, S3Masters, Guarded, credentials
 from shards import ShardsTest
+from timing import racing
 from tool_cases import BackupTest
 
 ADMIN = ("-u", ":".join(ROOT))
@@ -115,6 +116,7 @@ class OneMaster(PolicyTest, BackupTest):
                       "--volumes", ",".join(c.names()))
         for path in files_of(c, "/admin/s3/c" + self.b):
             os.remove(path)
-        c.start_master()
+        with racing():  # The listing must be refused from the first moment.
+            c.start_master()
         self.expect(curl(*ADMIN, everything), 503)
         self.expect(curl(*ADMIN, c.master.url + "/other?list"), 200)

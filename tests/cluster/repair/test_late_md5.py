@@ -9,7 +9,7 @@ from late_md5 import MD5, PARTS, WHOLE, LateTest
 from masters import MastersTest, have_etcd
 from s3 import PART, endpoint_of, etag, files_of, joined_etag, text, with_endpoint
 from shards import ShardsTest
-from timing import no_stalls
+from timing import no_stalls, racing
 from watching import Watch
 
 
@@ -84,7 +84,8 @@ class FailureTest(LateTest):
         busy = self.keep_busy(c.master)
         key = self.pending(c)
         c.master.kill()
-        c.start_master()
+        with racing():  # The janitor postpones the MD5 only for a limited time.
+            c.start_master()
         self.assert_pending(c, key)
         c.volumes[0].kill()
         self.assertEqual(c.record(key)["md5"], MD5)
@@ -126,7 +127,8 @@ class FailureTest(LateTest):
         shutil.rmtree(c.path("index"))
         self.tool(c, "rebuild", "--db", c.path("index"), "--replicas", "2", "--subvolumes", "2",
                   "--volumes", ",".join(c.names()))
-        c.start_master()
+        with racing():  # The request must arrive before the janitor computes the MD5.
+            c.start_master()
         self.assertEqual(c.request("HEAD", key, follow=False).headers["content-md5"], MD5)
         self.assert_finished(c, key)
 
@@ -139,7 +141,8 @@ class FailureTest(LateTest):
         shutil.rmtree(c.path("index"))
         self.tool(c, "restore", c.path("backup"), "--db", c.path("index"))
         c.start_master(ready=False)
-        self.tool(c, "verify", "--repair")
+        with racing():  # The request must arrive before the janitor computes the MD5.
+            self.tool(c, "verify", "--repair")
         self.assertEqual(c.record(key)["md5"], MD5)
         self.assert_finished(c, key)
 

@@ -6,10 +6,11 @@ from late_md5 import MD5, EventTest
 from masters import Masters, MastersTest, have_etcd
 from s3 import endpoint_of, with_endpoint
 from shards import ShardsTest, owner
-from timing import real_timeouts
+from timing import races, racing, real_timeouts
 
 
 class ShardMoveTest(EventTest, ShardsTest):
+    @races  # The janitor postpones the MD5s only for a limited time.
     def test_a_shard_joins_and_leaves(self):
         c = self.new_store(**with_endpoint(volumes=2))
         self.enter(c.master)
@@ -57,7 +58,8 @@ class LeaderChangeTest(EventTest, MastersTest):
         self.assertEqual(self.stored_md5s(c, key), [None, None])
         self.assertIs(c.writer(), new)
         c.url, self.s3 = new.url, endpoint_of(new)
-        old.start()
+        with racing():
+            old.start()
         c.wait_master_ready()
         # The janitor of a new leader waits for ten seconds, so a request starts the computation here.
         self.assertEqual(c.get_at(old, key, follow=False).headers["content-md5"], MD5)

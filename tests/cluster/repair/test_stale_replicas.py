@@ -5,6 +5,7 @@ import unittest
 
 import replicas
 from harness import SLOW, fetch, poll
+from timing import racing
 from tool_cases import BackupTest
 
 
@@ -21,6 +22,7 @@ class StaleReplicaTest(BackupTest):
         for key in "/changed", "/same":
             self.expect(c.put(key, "old"), 201)
         c.wait_idle()
+        c.catch_up()
         first.stop()
         subprocess.run(["cp", "-a", first.dir, c.path("copy")], check=True)
         first.start()
@@ -35,7 +37,8 @@ class StaleReplicaTest(BackupTest):
         self.wait_for_volumes(c, 0)
         shutil.rmtree(first.dir)
         shutil.move(c.path("copy"), first.dir)
-        first.start()
+        with racing():  # The first check must not wait for the sweep.
+            first.start()
 
         def check():
             self.wait_for_volumes(c, 1)

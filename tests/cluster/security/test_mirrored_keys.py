@@ -9,6 +9,7 @@ from unittest.mock import patch
 from access import basic
 from harness import BIN, build_release, fetch
 from supervised import ServerTest, wipe
+from timing import racing
 
 SECRET = "a cluster secret that is long enough\n"
 
@@ -89,7 +90,8 @@ class TwoMachines(MirrorTest):
         self.await_line(second, theirs, "kept ")
         first.stop()
         wipe(first / "a")
-        first.start("--token", second / "a/security/token", "--replace", "a")
+        with racing():  # The access keys must work as soon as the banner appears.
+            first.start("--token", second / "a/security/token", "--replace", "a")
         self.assertEqual([self.status(first, user) for user in (kept, ":".join(admin))], [200, 200])
         first.until("the removed key is refused", lambda: self.status(first, gone) == 403)
         self.await_stored(first)
@@ -110,7 +112,8 @@ class OneMachine(MirrorTest):
 
         shutil.rmtree(store / "a/index")
         store.larder("restore", store / "backup", "--db", store / "a/index")
-        store.start("a")
+        with racing():  # The removed access key must not work even for a moment.
+            store.start("a")
         self.assertEqual([self.status(store, user) for user in (newer, offline, gone)], [200, 200, 503])
         # A key can be revoked although no object can be written.
         self.assertIn("edits the credentials file", store.larder("key", "remove", "newer"))
@@ -150,7 +153,8 @@ class OneMachine(MirrorTest):
         for number in range(2):
             store.stop()
             (store / "secret").write_text(f"{number} {SECRET}")
-            store.start("a")
+            with racing():  # The access keys must work before they are sealed again.
+                store.start("a")
             self.assertEqual([self.status(store, user) for user in users], [200, 403, 200])
             previous = store / "a/security/previous-secret"
             store.until("the old secret is gone",
@@ -169,7 +173,8 @@ class OneMachine(MirrorTest):
         store.stop()
         monitor, gone = self.add(store, "monitor", "--permissions", "admin"), self.add(store, "gone")
         before = (store / "a/security/credentials").read_text()
-        store.start("a")
+        with racing():  # The access keys must work before they are stored.
+            store.start("a")
         self.assertEqual([self.status(store, user) for user in (monitor, gone)], [200, 200])
         path = self.await_stored(store)
 

@@ -7,7 +7,7 @@ from access import basic
 from failover import FailoverTest
 from harness import build_release, fetch
 from supervised import ServerTest
-from timing import real_timeouts
+from timing import racing, real_timeouts
 
 MANY = "".join(f"user{number} {'s' * 40} read\n" for number in range(8000))
 
@@ -108,7 +108,8 @@ class OneOrTwoMachines(ServerTest):
         store.stop()
         mirror(store).unlink()
         (store / "b/security-copy/credentials").write_text(snapshot)
-        said = store.start("a", "b", env=["LARDER_ROOT_USER=root", "LARDER_ROOT_PASSWORD=first-password"])
+        with racing():  # The revoked access keys must not work even for a moment.
+            said = store.start("a", "b", env=["LARDER_ROOT_USER=root", "LARDER_ROOT_PASSWORD=first-password"])
         self.assertIn("warning: the root access key had another secret key", said)
         self.assertEqual(answers(store, old, gone, new, "root:first-password"), [403, 403, 200, 200])
         self.assertNotIn("-password", store.logs())

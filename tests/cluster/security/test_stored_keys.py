@@ -16,6 +16,7 @@ from masters import MastersTest
 from s3 import endpoint_of, with_endpoint
 from s3_stores import ROOT, Guarded, S3Masters
 from shards import ShardsTest
+from timing import racing
 from tool_cases import BackupTest
 
 OWNER, MONITOR = ":".join(ROOT), "monitor:the-secret-of-monitor"
@@ -276,7 +277,8 @@ class SeveralShards(KeysTest, ShardsTest):
     def test_every_shard_has_the_keys(self):
         store = self.new_store(Guarded, **self.options())
         users = [self.add(store.master, "early")]
-        second = store.join([*store.master_options, "--s3", str(free_port())])
+        with racing():  # The shard must have the access keys as soon as it has joined.
+            second = store.join([*store.master_options, "--s3", str(free_port())])
         users += [self.add(master, master.name) for master in store.shards]
         for master in store.shards:
             self.assertEqual([self.status(master, user) for user in users], [200] * 3)

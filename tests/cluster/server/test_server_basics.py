@@ -6,10 +6,11 @@ import time
 
 from harness import SLOW, fetch
 from supervised import ServerTest, objects
-from timing import no_stalls
+from timing import no_stalls, races
 
 
 class BasicsTest(ServerTest):
+    @races  # Every service must work as soon as the banner appears.
     def test_services_and_persistence(self):
         store = self.local_machine()
         banner = store.start("new/data")

@@ -7,6 +7,7 @@ from certificates import NEW_KEY, openssl
 from clocks import YEAR, Clock
 from harness import fetch
 from supervised import ServerTest, objects
+from timing import racing
 
 
 class CertificateTest(ServerTest):
@@ -36,7 +37,8 @@ class CertificateTest(ServerTest):
 
     def test_a_new_ca_is_valid_whenever_it_was_created(self):
         self.clock.shift(YEAR)
-        self.store.start("a", "--tls", env=self.wrong)
+        with racing():  # The barrier does not share the store's wrong clock.
+            self.store.start("a", "--tls", env=self.wrong)
         ca = (self.security / "ca.pem").read_text()
         self.store.restart("a")
         self.assert_readable(self.store, self.fill(self.store, objects(1)))
@@ -70,7 +72,8 @@ class CertificateTest(ServerTest):
         self.clock.unset()
         self.set_up_store()
         self.date_the_ca()
-        store.start("a", env=self.wrong)
+        with racing():  # The barrier would reject the CA, which is not valid now.
+            store.start("a", env=self.wrong)
         self.clock.shift(0)
         store.await_output("signed again")
         ca = (self.security / "ca.pem").read_text()

@@ -6,9 +6,11 @@ import time
 
 from namespaces import NetworkTest
 from supervised import LARDER, snapshot
+from timing import races
 
 
 class JoiningTest(NetworkTest):
+    @races  # The barrier would add to the measured time, and one machine is unreachable.
     def test_tokens_and_unreachable_machines(self):
         """The cases share one test, so that their long waits overlap."""
         first, second, early, hidden, other = (self.host() for _ in range(5))

@@ -5,6 +5,7 @@ import signal
 from harness import poll
 from s3 import texts
 from supervised import ServerTest, objects, wipe
+from timing import racing
 
 
 class ReplaceTest(ServerTest):
@@ -32,7 +33,8 @@ class ReplaceTest(ServerTest):
         store = self.stopped_store("ab")
         for disk in "ba":
             wipe(store / disk)
-            self.assertEqual("Rebuilding the index" in store.start(*"ab", "--replace", disk), disk == "a")
+            with racing():  # The objects must be readable while the disk is refilled.
+                self.assertEqual("Rebuilding the index" in store.start(*"ab", "--replace", disk), disk == "a")
             self.assert_recovered(store, "ab")
             store.larder("repair", "--wait")
             store.stop()

@@ -6,6 +6,7 @@ from failover import FailoverTest
 from harness import fetch
 from s3 import texts
 from supervised import Endpoint, ServerTest, snapshot
+from timing import races
 
 OWNER = ("ops+s3@example.com", "#p@ss:w/rd+=$&%'\\é")
 
@@ -40,6 +41,7 @@ class RootKeyTest(Checks, ServerTest):
                 return False
         machine.until("the probe passes", is_ready)
 
+    @races  # The variables must apply as soon as the banner appears.
     def test_every_start_applies_the_variables(self):
         store = self.local_machine()
         many = [f"b{number:02}" for number in range(40)]
@@ -87,6 +89,7 @@ class RootKeyTest(Checks, ServerTest):
         for secret in OWNER[1], "minio123", "from-a-file", "minioadmin":
             self.assertNotIn(secret, store.logs())
 
+    @races
     def test_minio_variables_and_setup_only(self):
         store = self.local_machine()
         default, changed = ("minioadmin", "minioadmin"), ("minio", "password")
@@ -122,6 +125,7 @@ class RootKeyTest(Checks, ServerTest):
             store.stop()
             self.assertNotIn(OWNER[1], store.logs())
 
+    @races
     def test_an_open_store_gets_buckets_and_declares_encryption(self):
         store = self.local_machine()
         said = store.start("a", "b", "--buckets", "one two", "--encrypted-disks")
@@ -137,6 +141,7 @@ class RootKeyTest(Checks, ServerTest):
         self.assertEqual(self.buckets(store, OWNER), ["one", "two"])
         self.assertEqual([volume["encrypted"] for volume in store.volumes()], [False, False])
 
+    @races
     def test_your_own_credentials_file_is_not_written(self):
         store = self.local_machine()
         (store / "accounts").write_text("mine my-secret admin\n")

@@ -10,6 +10,7 @@ from certificates import NEW_KEY, Authority, openssl
 from harness import curl, fetch
 from namespaces import NetworkTest
 from supervised import ServerTest, objects, wipe
+from timing import racing
 
 
 def served_certificate(host, port, ca):
@@ -36,7 +37,8 @@ class LoopbackTest(ServerTest):
         secret = re.search(r"Secret key: +(\S+)", store.larder("key", "add", "late"))[1]
         store.stop()
         wipe(store / "a")
-        store.start("b", "--replace", "a")
+        with racing():  # The store must not be open even for a moment.
+            store.start("b", "--replace", "a")
         self.expect(fetch("GET", store.url + "/photos/0"), 401)
         self.expect(fetch("GET", store.url + "/photos/0", None, basic("late:" + secret)), 200)
 

@@ -10,6 +10,7 @@ from console import Console
 from harness import ClusterTest, fetch, md5, poll
 from masters import MastersTest
 from shards import ShardsTest
+from timing import racing
 
 
 def file_of(volume, data):
@@ -89,12 +90,14 @@ class VerifyTest(Checks, ClusterTest):
         del self.objects["/object/1"]
         self.run_tool(c, 1, "verify")
         self.assertEqual(self.below(c), 1)
-        self.run_tool(c, 0, "verify", "--repair")
+        with racing():  # The command must wait for the repair itself.
+            self.run_tool(c, 0, "verify", "--repair")
         replicas.confirm(c, self.objects)
 
     def test_deep_repair_replaces_a_flipped_bit(self):
         flip(self.file(0))
-        self.run_tool(self.c, 0, "verify", "--deep", "--repair")
+        with racing():  # The command must wait for the repair itself.
+            self.run_tool(self.c, 0, "verify", "--deep", "--repair")
         replicas.confirm(self.c, self.objects)
 
     def test_a_report_about_other_replicas_is_ignored(self):

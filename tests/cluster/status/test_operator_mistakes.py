@@ -11,7 +11,7 @@ import unittest
 from harness import SLOW, ClusterTest, fetch, free_port, poll
 from healing import wait_state
 from masters import MastersTest
-from timing import real_timeouts
+from timing import racing, real_timeouts
 from tool_cases import OperatorTest
 
 
@@ -218,7 +218,8 @@ class NoRoomTest(OperatorTest):
         self.assertIn("larder add-volume", text)
         self.assertIn("drain cannot finish", c.larder("status").stdout.decode())
         c.new_volume()
-        self.tool(c, 0, "add-volume", c.names()[3])
+        with racing():  # The warning must end before the drain does.
+            self.tool(c, 0, "add-volume", c.names()[3])
         self.assertNotIn("drain cannot finish", c.larder("status").stdout.decode())
         self.tool(c, 0, "drain", "--wait", c.names()[0])
 

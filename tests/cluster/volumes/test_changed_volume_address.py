@@ -4,6 +4,7 @@ import shutil
 import unittest
 
 from harness import SLOW, ClusterTest, poll
+from timing import racing
 
 
 def elsewhere(server):
@@ -88,7 +89,8 @@ class SecondAddressTest(ClusterTest):
         c.volumes[0].pause()  # Its temporary files could otherwise disappear during the copy.
         shutil.copytree(c.volumes[0].dir, copy)
         c.volumes[0].resume()
-        second = c.new_volume(directory=copy)
+        with racing():
+            second = c.new_volume(directory=copy)
         for options in [], [], ["--replace"]:
             self.assertIn("a copy of a volume's directory cannot be added",
                           self.tool(c, 1, "add-volume", *options, second.address))

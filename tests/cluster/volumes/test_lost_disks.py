@@ -10,6 +10,7 @@ from console import Console
 from harness import BIN, ClusterTest, poll
 from masters import MastersTest
 from shards import ShardsTest
+from timing import races, racing
 
 
 def replace_disk(volume, disk):
@@ -40,6 +41,7 @@ class ReplacedTest(ClusterTest):
         poll("the disk is refilled", 20, lambda: not replicas.short(c, objects), every=0.1)
         self.assertIn("disk=sv00 event=disk-replaced", c.master.log_text())
 
+    @races  # The commands must wait for the repair themselves.
     def test_a_disk_is_replaced_while_the_index_is_restored(self):
         c = self.new_cluster(volumes=3, subvolumes=2)
         objects = replicas.fill(c)
@@ -70,7 +72,8 @@ class ReplacedTest(ClusterTest):
         self.assertEqual(c.larder("repair", "--wait", "--patience", "1s").returncode, 1)
         count_below(c, missing)
         c.master.kill()
-        c.start_master()
+        with racing():  # The status must be right from the first moment.
+            c.start_master()
         self.assertEqual(c.larder("status").returncode, 1)
         count_below(c, missing)
         self.assertEqual(replicas.metric(c.master, "larder_keys_below"), missing)
@@ -79,7 +82,8 @@ class ReplacedTest(ClusterTest):
             self.assertNotIn("is safe", console.text())
         volume.stop()
         del volume.argv[-2:]
-        volume.start()
+        with racing():  # The command must wait for the repair itself.
+            volume.start()
         self.assertEqual(c.larder("repair", "--wait").returncode, 0)
         replicas.confirm(c, objects)
 
@@ -117,7 +121,8 @@ class ReplacedWithShardsTest(ShardsTest):
              lambda: not own & set(replicas.short(c, objects)), every=0.1)
         self.assertTrue(replicas.short(c, objects))
         self.assertEqual(c.larder("status").returncode, 1)
-        second.start()
+        with racing():  # The command must wait for the repair itself.
+            second.start()
         c.wait_connected()
         repair = c.larder("repair", "--wait")
         self.assertEqual(repair.returncode, 0, repair.stderr)
@@ -250,7 +255,8 @@ class RemovedTest(ClusterTest):
             volume.start()
             poll("the master has responded", 20, lambda: volume.log_text().count(" base=") > before)
         poll("it has registered", 20, listed)
-        self.assertEqual(c.larder("drain", "--wait", volume.address).returncode, 0)
+        with racing():  # The volume must be removable as soon as the command returns.
+            self.assertEqual(c.larder("drain", "--wait", volume.address).returncode, 0)
         self.assertEqual(c.larder("remove-volume", volume.address).returncode, 0)
         register()
         self.assertFalse(listed())

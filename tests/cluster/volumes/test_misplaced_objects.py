@@ -58,6 +58,7 @@ class KeepingTest(ClusterTest):
         c = self.new_cluster(volumes=1)
         self.expect(c.put("/a/b", b"value"), 201)
         volume = c.volumes[0]
+        c.catch_up()
         c.master.stop()
         shutil.copytree(c.path("index"), c.path("copy"))
         owner = next(pathlib.Path(volume.dir).glob("sv*/.larder/owner"))

@@ -5,6 +5,7 @@ import unittest
 
 import replicas
 from harness import ClusterTest, poll
+from timing import racing
 
 
 class OlderCopyTest(ClusterTest):
@@ -31,6 +32,7 @@ class OlderCopyTest(ClusterTest):
         replicas.wait_recorded(self.c, [self.c.master])
 
     def test_one_disk_is_refilled_automatically(self):
+        self.c.catch_up()
         self.volume.stop()
         self.copy("/sv01")
         self.restart_and_write()
@@ -43,6 +45,7 @@ class OlderCopyTest(ClusterTest):
         self.assertEqual(log.count("event=disk-replaced"), 1)
 
     def test_a_whole_volume_while_the_master_is_down(self):
+        self.c.catch_up()
         self.volume.stop()
         self.copy("")
         self.restart_and_write()
@@ -50,7 +53,8 @@ class OlderCopyTest(ClusterTest):
         self.volume.stop()
         self.put_back("")
         self.volume.start()
-        self.c.start_master()
+        with racing():  # The command must wait for the repair itself.
+            self.c.start_master()
         self.assertEqual(self.c.larder("repair", "--wait").returncode, 0)
         replicas.confirm(self.c, self.objects)
 
@@ -69,6 +73,7 @@ class DeletedKeysTest(ClusterTest):
         c = self.new_cluster(volumes=3, subvolumes=1, master_options=["--orphan-after", "1ms"])
         volume = c.volumes[0]
         objects = replicas.fill(c, 10)
+        c.catch_up()
         volume.stop()
         subprocess.run(["cp", "-a", volume.dir, c.path("copy")], check=True)
         volume.start()

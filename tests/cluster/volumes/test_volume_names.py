@@ -6,6 +6,7 @@ import subprocess
 from console import Console
 from harness import BIN, SLOW, ClusterTest, free_port, poll
 from terminals import on_terminal
+from timing import racing
 
 
 class NamesTest(ClusterTest):
@@ -80,7 +81,8 @@ class NamesTest(ClusterTest):
         self.assertIn("cannot be recreated", warned)
         self.assertNotIn("is running", warned)
 
-        self.tool(0, "add-volume", c.new_volume().address)
+        with racing():  # The next command must wait for the repair itself.
+            self.tool(0, "add-volume", c.new_volume().address)
         status, screen = on_terminal(c, "repair")
         self.assertEqual(status, 0)
         self.assertNotIn("under-replicated", screen)

@@ -7,6 +7,7 @@ import unittest
 import procedures
 import replicas
 from harness import ClusterTest, free_port, poll
+from timing import racing
 
 PAGE = "tools/manual/larder-services.7.md"
 STOP, START = "systemctl stop larder-volume", "systemctl start larder-volume"
@@ -28,7 +29,8 @@ class ProceduresTest(ClusterTest):
 
     def follow(self, heading, instead=None, without=None, **fill):
         """Runs a procedure, and checks the replicas. `without` is a volume that has left."""
-        output = procedures.run(self.c, PAGE, heading, dict(self.fill, **fill), instead)
+        with racing():  # A procedure must include all the waiting that it needs.
+            output = procedures.run(self.c, PAGE, heading, dict(self.fill, **fill), instead)
         replicas.confirm(self.c, self.objects, [v for v in self.c.volumes if v is not without])
         return output
 

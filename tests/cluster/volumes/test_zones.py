@@ -9,6 +9,7 @@ from healing import wait_state
 from masters import MastersTest
 from s3 import PART, S3Test, with_endpoint
 from shards import Shards
+from timing import racing
 
 
 class Zones(ClusterTest):
@@ -71,7 +72,8 @@ class Zones(ClusterTest):
 
         wait_state(c, first, "up")
         wait_state(c, second, "up")
-        self.tool(c, "drain", "--wait", first.address)
+        with racing():  # The command must wait for the drain itself.
+            self.tool(c, "drain", "--wait", first.address)
         self.assertEqual(self.layouts(c, keys + narrow), {"abc"})
         for key in keys + narrow:
             self.assertEqual(sorted(c.places_with(key)), sorted(c.record(key)["volumes"]))
@@ -108,7 +110,8 @@ class Zones(ClusterTest):
         self.assertEqual(c.admin("/admin/status")["sweep"]["flagged"], 0)
         self.tool(c, "remove-volume", "--lost", c.volumes[4].address)
 
-        self.tool(c, "add-volume", c.new_volume(options=["--zone", "c"]).address)
+        with racing():  # The next command must wait for the moves itself.
+            self.tool(c, "add-volume", c.new_volume(options=["--zone", "c"]).address)
         self.tool(c, "repair", "--wait")
         self.assertEqual(self.layouts(c, keys), {"abc"})
 
