@@ -69,6 +69,8 @@ jobs:
           init-shell: none
       - if: ${{ !inputs.soak }}
         run: .ci/run
+        env:
+          EXPECTED_SKIPS: needs the memory cgroup # The runner has only version 2 of cgroups.
       - if: inputs.soak
         run: tools/deps.sh test && make soak MINUTES=120
       - if: failure() || cancelled() # A job that times out is cancelled.

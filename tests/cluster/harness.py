@@ -482,7 +482,7 @@ class Cluster:
                               stdin=subprocess.DEVNULL if data is None else None,
                               stdout=subprocess.PIPE, stderr=subprocess.PIPE,
                               timeout=timeout * SLOW * patience())
-        if done.returncode == 0 and settling.ADMINISTRATIVE.intersection(args):
+        if done.returncode == 0 and settling.follows(args):
             self.catch_up()
         return done
 

@@ -6,8 +6,9 @@ The barrier passes once all of these hold, in this order:
 2. Shards reach each other, and followers have applied everything that their leader has.
 3. No repair is queued, except those on which a whole round of the janitor has made no progress.
 
-A broken store passes too, so the harness calls the barrier by default, as catch_up(). Tests call settle(),
-which also requires that every master is ready and that no work at all is queued.
+It waits for shards and repairs only while all servers work, and for followers only if they have a leader.
+A broken store thus passes too, and the harness calls the barrier by default, as catch_up(). Tests can call
+settle(), which also requires that every master is ready and that no work at all is queued.
 """
 import json
 import pathlib
@@ -18,8 +19,6 @@ import access
 import http11
 from http11 import Client, poll
 
-# The harness calls the barrier after these commands of `larder` have succeeded.
-ADMINISTRATIVE = {"add-volume", "drain", "remove-volume", "retire", "remove-shard", "--repair"}
 UNCLAIMED = ("unknown", "read-only", "down")
 
 
@@ -29,6 +28,13 @@ class Unsettled(Exception):
 
 class Hidden(Exception):
     """The master refuses the harness's credentials, so the barrier can see only whether it is ready."""
+
+
+def follows(args):
+    """Returns whether the harness calls the barrier after `larder` has succeeded with these arguments. With
+    --wait, it would hide a command that returns too early."""
+    changes_store = {"add-volume", "drain", "remove-volume", "retire", "remove-shard", "--repair"}
+    return not changes_store.isdisjoint(args) and {"--wait", "--no-wait"}.isdisjoint(args)
 
 
 def require(condition, master, why):
@@ -121,20 +127,22 @@ class Barrier:
     def check(self, masters, addresses, all_running):
         visible, all_usable = [], True
         for master in masters:
-            require(not self.healthy or self.get(master, "/admin/ready").status == 200, master, "is not ready")
+            if self.healthy:
+                require(self.get(master, "/admin/ready").status == 200, master, "is not ready")
             try:
                 all_usable &= self.check_volumes(master, addresses)
                 visible.append(master)
             except Hidden:
                 pass
         statuses = [(master, self.page(master, "/admin/status")) for master in visible]
-        if self.healthy or (all_running and all_usable):
+        is_intact = all_running and all_usable and not any(status["restored"] for _, status in statuses)
+        if self.healthy or is_intact:
             for master, status in statuses:
                 require(not status.get("partial"), master, "does not reach all shards")
         self.check_followers(statuses)
         if self.healthy:
             self.check_idle(statuses)
-        elif all_running and all_usable:
+        elif is_intact:
             for master, status in statuses:
                 self.check_repairs(master, status)
 
@@ -153,7 +161,7 @@ def wait(survey, seconds, healthy):
             return False
         return True
     try:
-        poll("the store has settled" if healthy else "the store has caught up", seconds, has_settled, every=0.1)
+        poll("the store has " + ("settled" if healthy else "caught up"), seconds, has_settled, every=0.1)
     except AssertionError as error:
         raise AssertionError(f"{error}: {reason!r}") from None
     finally:

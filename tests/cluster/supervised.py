@@ -248,7 +248,7 @@ class Machine:
                               timeout=60 * SLOW * patience())
         text = done.stdout.decode()
         assert status in (None, done.returncode) and not COMPLAINTS.search(text), done
-        if done.returncode == 0 and settling.ADMINISTRATIVE.intersection(args):
+        if done.returncode == 0 and settling.follows(args):
             self.catch_up()
         return text
 
