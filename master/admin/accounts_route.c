@@ -15,11 +15,11 @@
 #include "common/base/text.h"
 #include "common/http/http_request.h"
 #include "common/http/http_text.h"
+#include "master/accounts/accounts.h"
 #include "master/config.h"
 #include "master/context.h"
 #include "master/http/input.h"
 #include "master/http/request_log.h"
-#include "master/objects/accounts.h"
 #include "master/objects/accounts_change.h"
 
 enum { BODY_MAX = 2 * 1024 * 1024 }; /* Enough for a sealed credentials file of any size. */

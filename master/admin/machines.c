@@ -14,9 +14,9 @@
 #include "common/http/http_text.h"
 #include "master/admin/admin.h"
 #include "master/context.h"
+#include "master/health/health.h"
 #include "master/http/input.h"
 #include "master/index/index.h"
-#include "master/objects/health.h"
 
 struct exchange {
     struct worker *worker;

@@ -25,7 +25,7 @@
 #include "common/base/json_writer.h"
 #include "master/admin/survival.h"
 #include "master/context.h"
-#include "master/objects/health.h"
+#include "master/health/health.h"
 #include "master/repair/census.h"
 #include "master/shards/view.h"
 

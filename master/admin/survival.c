@@ -9,8 +9,8 @@
 #include "master/cluster/cluster.h"
 #include "master/config.h"
 #include "master/context.h"
+#include "master/health/health.h"
 #include "master/index/trust.h"
-#include "master/objects/health.h"
 #include "master/repair/census.h"
 #include "master/volumes/redundancy.h"
 

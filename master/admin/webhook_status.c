@@ -7,7 +7,7 @@
 #include "common/base/json.h"
 #include "common/base/json_writer.h"
 #include "master/context.h"
-#include "master/objects/health.h"
+#include "master/health/health.h"
 #include "master/shards/broadcast.h"
 #include "master/webhooks/webhooks.h"
 

@@ -15,10 +15,10 @@
 #include "common/format/key.h"
 #include "common/http/http_request.h"
 #include "common/http/http_text.h"
+#include "master/accounts/accounts.h"
 #include "master/config.h"
 #include "master/context.h"
 #include "master/http/public_url.h"
-#include "master/objects/accounts.h"
 
 /* Appends the members that say what the account may do with all keys that start with `prefix`. */
 static void add_permissions(struct buf *out, const struct account *account, const char *prefix)

@@ -22,9 +22,9 @@
 #include "master/cluster/etcd.h"
 #include "master/config.h"
 #include "master/context.h"
+#include "master/health/health.h"
 #include "master/http/input.h"
 #include "master/index/index.h"
-#include "master/objects/health.h"
 #include "master/shards/route.h"
 
 /* A request on its way through the gate. Nothing else uses the request while it waits. If the

@@ -1,5 +1,5 @@
 /*
- * The stored accounts (objects/accounts.h) are a setting of ACCOUNTS_BUCKET, a name that no bucket
+ * The stored accounts (accounts/accounts.h) are a setting of ACCOUNTS_BUCKET, a name that no bucket
  * can have. They therefore reach every master, shard, backup and rebuilt index as settings do.
  *
  * The document is "BASE SEALED". SEALED is the sealed table, and BASE is the number of the settings

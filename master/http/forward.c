@@ -17,7 +17,7 @@
 #include "common/http/http_request.h"
 #include "master/cluster/cluster.h"
 #include "master/context.h"
-#include "master/objects/health.h"
+#include "master/health/health.h"
 
 enum {
     WATCH_MS = 500,

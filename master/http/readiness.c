@@ -16,7 +16,7 @@
 #include "master/cluster/peer_check.h"
 #include "master/config.h"
 #include "master/context.h"
-#include "master/objects/health.h"
+#include "master/health/health.h"
 #include "master/volumes/volumes_state.h"
 
 /* --- A full store --- */

@@ -5,14 +5,14 @@
 
 #include "common/access/secret.h"
 #include "common/base/log.h"
+#include "master/accounts/accounts.h"
 #include "master/buckets/sealed_accounts.h"
 #include "master/buckets/value.h"
 #include "master/config.h"
 #include "master/context.h"
+#include "master/health/health.h"
 #include "master/index/clock.h"
 #include "master/index/trust.h"
-#include "master/objects/accounts.h"
-#include "master/objects/health.h"
 #include "master/objects/settings_change.h"
 #include "master/timed_job.h"
 

@@ -12,7 +12,7 @@ struct shard_view {
     bool removed, serves, low_on_space;
     /* True if this shard is not in the shard list, or is leaving and has sent all its keys. It then
      * only redirects clients. Volume servers may already refuse its requests, so its health summary
-     * (master/objects/health.c) leaves out problems with volumes. */
+     * (master/health/health.c) leaves out problems with volumes. */
     bool emptied;
     size_t count;
     size_t unavailable;         /* the number of shards that are down or have a stale index */

@@ -3,7 +3,7 @@
 #define LARDER_TESTS_FLOW_FAKE_HEALTH_H
 
 #include "common/base/attr.h"
-#include "master/objects/health.h"
+#include "master/health/health.h"
 
 const char *health_explain(struct master *master UNUSED, enum status st UNUSED,
                            char text[HEALTH_TEXT] UNUSED)

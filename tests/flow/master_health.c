@@ -4,11 +4,11 @@
  */
 #define WALL_MS 1700000000000
 
-#include "master/objects/health.h"
+#include "master/health/health.h"
 
+#include "master/accounts/accounts.h"
 #include "master/cluster/cluster.h"
 #include "master/cluster/etcd.h"
-#include "master/objects/accounts.h"
 #include "master/repair/census.h"
 #include "master/shards/view.h"
 #include "tests/flow/fake_master.h"

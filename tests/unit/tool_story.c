@@ -1,5 +1,5 @@
 /* The story of an outage, from status documents of three machines with two directories each. */
-#include "tools/larder/api/story.h"
+#include "tools/larder/diagnosis/story.h"
 
 #include <stdlib.h>
 #include <string.h>

@@ -44,14 +44,15 @@ layers()
         }'
 }
 found=$(
-    layers master "s3,admin,api http objects shards cluster webhooks repair copies volumes buckets shards/map buckets index access_log"
+    layers master "s3,admin,api http objects health accounts shards cluster webhooks repair copies volumes buckets shards/map buckets index access_log"
     layers volume "requests scrub masters objects disk"
-    layers tools/larder "commands console,server,status recovery bench api http terminal files"
+    layers tools/larder "commands console,server,status diagnosis recovery bench api http terminal files"
     layers common "checkpoint access http format base"
 )
 [ -z "$found" ] || { echo "$found"; bad=1; }
-# The object layer does not handle HTTP requests.
-grep -rnE '#include "(common/http/http_(request|server)|master/shards/route)[.]h' master/objects && bad=1
+# The object layer, the health summary and the accounts do not handle HTTP requests.
+grep -rnE '#include "(common/http/http_(request|server)|master/shards/route)[.]h' \
+    master/objects master/health master/accounts && bad=1
 grep -rnE '#include "(master|volume|tools)/' common && bad=1
 grep -rnE '#include "(volume|tools)/' master && bad=1
 grep -rnE '#include "(master|tools)/' volume && bad=1

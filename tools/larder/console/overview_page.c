@@ -5,13 +5,13 @@
 #include <time.h>
 
 #include "common/base/json.h"
-#include "tools/larder/api/outage.h"
 #include "tools/larder/api/report.h"
-#include "tools/larder/api/story.h"
 #include "tools/larder/api/wait.h"
 #include "tools/larder/console/html.h"
 #include "tools/larder/console/pages.h"
 #include "tools/larder/console/store.h"
+#include "tools/larder/diagnosis/outage.h"
+#include "tools/larder/diagnosis/story.h"
 
 static void add_button(struct page *page, const char *action, const char *volume, const char *label)
 {

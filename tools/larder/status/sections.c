@@ -11,8 +11,8 @@
 #include "common/base/json.h"
 #include "tools/larder/api/client.h"
 #include "tools/larder/api/report.h"
-#include "tools/larder/api/story.h"
 #include "tools/larder/api/wait.h"
+#include "tools/larder/diagnosis/story.h"
 #include "tools/larder/status/webhook_table.h"
 #include "tools/larder/terminal/output.h"
 

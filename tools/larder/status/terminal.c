@@ -10,7 +10,7 @@
 #include "common/format/zoning.h"
 #include "tools/larder/api/client.h"
 #include "tools/larder/api/report.h"
-#include "tools/larder/api/story.h"
+#include "tools/larder/diagnosis/story.h"
 #include "tools/larder/status/figures.h"
 #include "tools/larder/status/layouts.h"
 #include "tools/larder/status/sections.h"

@@ -2,7 +2,7 @@
  * The accounts in force are computed again whenever a request finds that their inputs have changed.
  * A change is therefore in force as soon as this master's index has it.
  */
-#include "master/objects/accounts.h"
+#include "master/accounts/accounts.h"
 
 #include <pthread.h>
 #include <stdlib.h>

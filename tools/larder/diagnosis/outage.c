@@ -1,5 +1,5 @@
 /* Finds the causes of an outage; see outage.h. A machine is identified by the host in addresses. */
-#include "tools/larder/api/outage.h"
+#include "tools/larder/diagnosis/outage.h"
 
 #include <stdlib.h>
 #include <string.h>

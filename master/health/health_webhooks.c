@@ -3,7 +3,7 @@
 
 #include "common/format/problem_codes.h"
 #include "master/context.h"
-#include "master/objects/health.h"
+#include "master/health/health.h"
 #include "master/shards/view.h"
 #include "master/webhooks/webhooks.h"
 

@@ -1,5 +1,5 @@
 /* Puts the causes that outage.c has found into words; see story.h. */
-#include "tools/larder/api/story.h"
+#include "tools/larder/diagnosis/story.h"
 
 #include <ctype.h>
 #include <stdlib.h>
@@ -8,8 +8,8 @@
 #include "common/base/json.h"
 #include "common/format/problem_codes.h"
 #include "tools/larder/api/client.h"
-#include "tools/larder/api/outage.h"
 #include "tools/larder/api/report.h"
+#include "tools/larder/diagnosis/outage.h"
 #include "tools/larder/terminal/output.h"
 
 enum { NAMES_MAX = 3, DAY_SECONDS = 24 * 60 * 60 };

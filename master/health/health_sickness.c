@@ -8,7 +8,7 @@
 #include "master/cluster/cluster.h"
 #include "master/cluster/self_check.h"
 #include "master/context.h"
-#include "master/objects/health.h"
+#include "master/health/health.h"
 
 #define LINK_ADVICE                                                                                \
     "Check the network between the two machines: the firewall, the MTU and the TLS certificates"

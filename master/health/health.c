@@ -3,7 +3,7 @@
  * one part of the master and adds the problems that it finds. The checks use the same conditions
  * that make a PUT fail, so that the summary agrees with what clients see.
  */
-#include "master/objects/health.h"
+#include "master/health/health.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -21,6 +21,7 @@
 #include "common/format/iso_time.h"
 #include "common/format/problem_codes.h"
 #include "common/http/http_tls.h"
+#include "master/accounts/accounts.h"
 #include "master/cluster/cluster.h"
 #include "master/cluster/etcd.h"
 #include "master/config.h"
@@ -28,7 +29,6 @@
 #include "master/index/clock.h"
 #include "master/index/index.h"
 #include "master/index/trust.h"
-#include "master/objects/accounts.h"
 #include "master/repair/census.h"
 #include "master/shards/view.h"
 #include "master/volumes/disks.h"
