@@ -8,6 +8,7 @@
  */
 #include "common/format/ldb_gaps.h"
 
+#include <assert.h>
 #include <pthread.h>
 #include <stdlib.h>
 #include <string.h>
@@ -97,6 +98,7 @@ static bool follows_gap_ending_at(const struct gap_set *set, size_t i, struct bo
 /* Removes a gap from the set, and returns it for the caller to free. */
 static struct gap *take(struct gap_set *set, size_t i)
 {
+    assert(i < set->count);
     struct gap *gap = set->list[i];
     set->count--;
     memmove((void *)&set->list[i], (void *)&set->list[i + 1],
@@ -111,6 +113,14 @@ static void forget_oldest(struct gap_set *set)
         if (set->list[i]->tick < set->list[oldest]->tick)
             oldest = i;
     free(take(set, oldest));
+}
+
+/* Only add() inserts or widens a gap, so checking its neighbours there covers the whole set. */
+static void assert_in_order(const struct gap_set *set, size_t i)
+{
+    assert(compare(set->list[i]->from, set->list[i]->to) < 0);
+    assert(i == 0 || compare(set->list[i - 1]->to, set->list[i]->from) < 0);
+    assert(i + 1 == set->count || compare(set->list[i]->to, set->list[i + 1]->from) < 0);
 }
 
 /* Adds a range, and joins it with the gaps that it touches. */
@@ -140,6 +150,7 @@ static void add(struct gap_set *set, struct bound from, struct bound to, uint64_
             (set->count - end) * sizeof(struct gap *));
     set->list[first] = gap;
     set->count = set->count + 1 - (end - first);
+    assert_in_order(set, first);
 }
 
 /* Sets *after to the smallest key that is greater than `key`. Returns false if out of memory. */
@@ -168,6 +179,7 @@ static void split(struct ldb_gaps *gaps, struct gap_set *set, struct bound key)
         add(set, gap->from, key, lower_weight, gap->tick);
     if (has_upper)
         add(set, after, gap->to, gap->weight - lower_weight, gap->tick);
+    assert(!starts_by(set, find(set, key), key)); /* Iterators would skip a key in a gap. */
     free(gap);
 }
 
@@ -275,6 +287,7 @@ bool ldb_gaps_begin_write(struct ldb_gaps *gaps)
 void ldb_gaps_end_write(struct ldb_gaps *gaps)
 {
     (void)pthread_mutex_lock(&gaps->lock);
+    assert(gaps->writes > 0);
     gaps->writes--;
     (void)pthread_mutex_unlock(&gaps->lock);
 }

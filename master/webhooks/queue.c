@@ -11,6 +11,7 @@
  */
 #include "master/webhooks/queue.h"
 
+#include <assert.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -86,9 +87,17 @@ static void forget(struct queue *queue, struct window_event *event)
     window_remove(&queue->window, event);
 }
 
+/* Schedules the event's removal from the index. begin_scan() has left space for its number. */
+static void mark_finished(struct queue *queue, const struct window_event *event)
+{
+    assert(queue->is_active);
+    assert(queue->finished_count < WINDOW_EVENTS);
+    queue->finished[queue->finished_count++] = event->number;
+}
+
 static void drop(struct queue *queue, struct window_event *event, enum drop cause)
 {
-    queue->finished[queue->finished_count++] = event->number;
+    mark_finished(queue, event);
     queue->dropped++;
     queue->unlogged[cause]++;
     forget(queue, event);
@@ -155,7 +164,7 @@ static void posted(void *arg, struct http_call *call, enum status st)
     struct queue *queue = event->owner;
     event->call = NULL;
     if (post_succeeded(call, st, queue->error)) {
-        queue->finished[queue->finished_count++] = event->number;
+        mark_finished(queue, event);
         queue->accepted_ms = loop_now_ms();
         window_accepted(&queue->window, event);
     } else {
@@ -212,6 +221,7 @@ static void take_loaded(struct queue *queue)
 static void scanned(void *arg)
 {
     struct queue *queue = arg;
+    assert(queue->scan.running);
     queue->scan.running = false;
     queue->position = queue->scan.position;
     take_loaded(queue);
@@ -225,6 +235,7 @@ static void begin_scan(struct queue *queue, size_t batch)
 {
     struct master *master = queue->worker->master;
     struct scan *scan = &queue->scan;
+    assert(queue->window.count + queue->finished_count <= WINDOW_EVENTS);
     size_t room = WINDOW_EVENTS - queue->window.count - queue->finished_count;
     bool loads = queue->position.unloaded && room >= batch;
     bool counts = batch == 1 && queue->position.stamp != index_notifications_stamp(master->index);
@@ -243,6 +254,7 @@ static void begin_removal(struct queue *queue, size_t batch);
 static void removed(void *arg, enum status st)
 {
     struct queue *queue = arg;
+    assert(queue->removing > 0 && queue->removing <= queue->finished_count);
     if (st) {
         index_failed(queue, st);
     } else {
@@ -291,6 +303,7 @@ static bool activate(struct queue *queue)
         deactivate(queue);
     if (queue->is_active || !may_send || !queue_idle(queue))
         return queue->is_active;
+    assert(queue->window.count == 0); /* Otherwise its events would be loaded twice. */
     queue->term = term;
     queue->reopenings = reopenings;
     queue->position = (struct scan_position){0};

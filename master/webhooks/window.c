@@ -1,7 +1,16 @@
 /* See window.h. */
 #include "master/webhooks/window.h"
 
+#include <assert.h>
 #include <stdlib.h>
+
+static void assert_counts(const struct window *window)
+{
+    assert(window->count <= WINDOW_EVENTS);
+    assert((window->count == 0) == TAILQ_EMPTY(&window->events));
+    assert(window->sending <= window->count && window->sending <= WINDOW_SENDING);
+    assert(window->failing <= window->count);
+}
 
 void window_init(struct window *window)
 {
@@ -14,11 +23,13 @@ void window_add(struct window *window, struct window_event *event)
     struct window_event *earlier = TAILQ_LAST(&window->events, window_events);
     while (earlier && earlier->key_hash != event->key_hash)
         earlier = TAILQ_PREV(earlier, window_events, entry);
+    assert(!earlier || !earlier->later);
     event->earlier = earlier;
     if (earlier)
         earlier->later = event;
     TAILQ_INSERT_TAIL(&window->events, event, entry);
     window->count++;
+    assert_counts(window);
 }
 
 /* The key's next event inherits the time for which the key was refused. Otherwise a key that is
@@ -26,6 +37,8 @@ void window_add(struct window *window, struct window_event *event)
  * dropped only after a refusal of its own. */
 void window_remove(struct window *window, struct window_event *event)
 {
+    assert(!event->earlier || event->earlier->later == event);
+    assert(!event->later || event->later->earlier == event);
     if (event->earlier)
         event->earlier->later = event->later;
     if (event->later) {
@@ -36,6 +49,7 @@ void window_remove(struct window *window, struct window_event *event)
     window->sending -= event->is_sending;
     window->failing -= event->retry_ms != 0;
     TAILQ_REMOVE(&window->events, event, entry);
+    assert_counts(window);
     buf_free(&event->body);
     free(event);
 }
@@ -58,12 +72,14 @@ struct window_event *window_take(struct window *window, struct window_event *aft
     if (event) {
         event->is_sending = true;
         window->sending++;
+        assert_counts(window);
     }
     return event;
 }
 
 void window_accepted(struct window *window, struct window_event *event)
 {
+    assert(event->is_sending && !event->earlier);
     window->accepted++;
     event->refused_ms = 0;
     window_remove(window, event);
@@ -74,6 +90,7 @@ void window_accepted(struct window *window, struct window_event *event)
  * ends. */
 bool window_failed(struct window *window, struct window_event *event, uint64_t now)
 {
+    assert(event->is_sending && !event->earlier);
     bool is_refused = event->retry_ms && window->accepted != event->accepted_then;
     if (is_refused)
         event->refused_ms += event->retry_ms;
@@ -85,6 +102,7 @@ bool window_failed(struct window *window, struct window_event *event, uint64_t n
     event->retry_ms = event->retry_ms ? 2 * event->retry_ms : WINDOW_FIRST_RETRY_MS;
     if (event->retry_ms > WINDOW_LAST_RETRY_MS)
         event->retry_ms = WINDOW_LAST_RETRY_MS;
+    assert_counts(window);
     return !is_refused || event->refused_ms < WINDOW_REFUSED_MS;
 }
 
