@@ -213,6 +213,16 @@ void address_trim_host(char *host)
     (void)stpcpy(host, address.host);
 }
 
+static bool hosts_equal(const char *a, size_t a_len, const char *b, size_t b_len)
+{
+    return a_len == b_len && strncasecmp(a, b, a_len) == 0;
+}
+
+bool address_hosts_equal(const char *a, const char *b)
+{
+    return hosts_equal(a, strlen(a), b, strlen(b));
+}
+
 /* Returns the length of the host without a final dot, and points `rest` at what follows it. */
 static size_t host_length(const char *text, const char **rest)
 {
@@ -225,8 +235,7 @@ bool address_same(const char *a, const char *b)
 {
     const char *rest_a, *rest_b;
     size_t len = host_length(a, &rest_a);
-    return len == host_length(b, &rest_b) && strncasecmp(a, b, len) == 0 &&
-           strcmp(rest_a, rest_b) == 0;
+    return hosts_equal(a, len, b, host_length(b, &rest_b)) && strcmp(rest_a, rest_b) == 0;
 }
 
 bool address_is_loopback(const char *host)
@@ -256,5 +265,14 @@ size_t address_host_length(const char *address)
 bool address_same_host(const char *a, const char *b)
 {
     size_t len = address_host_length(a);
-    return address_host_length(b) == len && memcmp(a, b, len) == 0;
+    return len && hosts_equal(a, len, b, address_host_length(b));
+}
+
+bool address_has_host(const char *address, const char *host)
+{
+    struct address parsed;
+    if (hosts_equal(address, address_host_length(address), host, strlen(host)))
+        return true;
+    return !address_parse(&parsed, address, strlen(address), ADDRESS_PATH) &&
+           address_hosts_equal(parsed.host, host);
 }

@@ -78,8 +78,14 @@ bool address_is_wildcard(const char *host) MUST_CHECK;
 
 /* Returns the length of the host in "HOST:PORT[/PATH]". */
 size_t address_host_length(const char *address);
-/* Returns whether the hosts of two such addresses are spelled exactly alike. */
+/* Returns whether two such addresses have the same host, in any letter case. An empty host matches
+ * nothing. */
 bool address_same_host(const char *a, const char *b) MUST_CHECK;
+/* Returns whether such an address has this host, in any letter case. If `host` is an IPv6 address,
+ * its brackets are optional. */
+bool address_has_host(const char *address, const char *host) MUST_CHECK;
+/* Returns whether two hosts without ports are equal, in any letter case. */
+bool address_hosts_equal(const char *a, const char *b) MUST_CHECK;
 
 /* Writes "HOST:PORT", with brackets around an IPv6 address. Returns what snprintf() returns. */
 int address_format(char *out, size_t size, const char *host, unsigned port);

@@ -2,6 +2,7 @@
 #include "master/admin/availability.h"
 
 #include <fcntl.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -77,7 +78,9 @@ static void add_unlisted(struct availability *availability, const char *address)
 {
     size_t len = address_host_length(address);
     for (const char *at = buf_text(&availability->unlisted); *at; at += strspn(at, ", ")) {
-        if (strcspn(at, ",") == len && memcmp(at, address, len) == 0)
+        char host[ADDRESS_HOST_SIZE];
+        (void)snprintf(host, sizeof host, "%.*s", (int)strcspn(at, ","), at);
+        if (address_has_host(address, host))
             return;
         at += strcspn(at, ",");
     }

@@ -12,7 +12,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <strings.h>
 
 #include "common/base/json.h"
 #include "common/base/json_writer.h"
@@ -52,7 +51,8 @@ static bool has_same_host(const char *a, const char *b)
     struct address first, second;
     unsigned flags = ADDRESS_ANY_SCHEME | ADDRESS_EXTRAS | ADDRESS_PATH;
     return !address_parse(&first, a, strlen(a), flags) &&
-           !address_parse(&second, b, strlen(b), flags) && !strcasecmp(first.host, second.host);
+           !address_parse(&second, b, strlen(b), flags) &&
+           address_hosts_equal(first.host, second.host);
 }
 
 static bool slows_member(const struct etcd_probe *probe, const char *master,

@@ -191,6 +191,36 @@ START_TEST(wildcard_hosts)
 }
 END_TEST
 
+START_TEST(hosts_match_in_any_letter_case)
+{
+    static const struct {
+        const char *a, *b;
+        bool same;
+    } rows[] = {
+        {"store1:3000", "Store1:3001/a:b", true},
+        {"store1", "STORE1:1", true},
+        {"[fe80::a]:1", "[FE80::A]:2", true},
+        {"[::1]:1", "[::2]:1", false},
+        {"store1:1", "store10:1", false},
+        {"store1:1", "store1.example:1", false},
+        {"", "store1:1", false},
+        {"", "", false},
+    };
+    for (size_t i = 0; i < COUNT(rows); i++) {
+        ck_assert_msg(address_same_host(rows[i].a, rows[i].b) == rows[i].same, "row %zu", i);
+        ck_assert_msg(address_same_host(rows[i].b, rows[i].a) == rows[i].same, "row %zu", i);
+    }
+    ck_assert(address_hosts_equal("fe80::a", "FE80::A"));
+    ck_assert(!address_hosts_equal("::1", "::2"));
+    ck_assert(address_has_host("Store1:1/a", "store1"));
+    ck_assert(address_has_host("[fe80::a]:1", "FE80::A"));
+    ck_assert(address_has_host("[fe80::a]:1", "[FE80::A]"));
+    ck_assert(!address_has_host("store10:1", "store1"));
+    ck_assert(address_same("Store1.:1/a", "store1:1/a"));
+    ck_assert(!address_same("store1:1/A", "store1:1/a"));
+}
+END_TEST
+
 int main(void)
 {
     const TTest *const tests[] = {volume_names_keep_their_spelling,
@@ -202,6 +232,7 @@ int main(void)
                                   listeners,
                                   loopback_hosts,
                                   wildcard_hosts,
+                                  hosts_match_in_any_letter_case,
                                   NULL};
     Suite *suite = suite_create("common_address");
     (void)suite_case(suite, "address", tests);

@@ -152,12 +152,6 @@ static bool add_to_list(struct buf *out, size_t count, const struct json *volume
 
 /* --- States --- */
 
-bool report_is_same_host(const char *a, const char *b)
-{
-    size_t len = address_host_length(a);
-    return len && len == address_host_length(b) && strncasecmp(a, b, len) == 0;
-}
-
 bool report_is_offline(const struct json *volume)
 {
     return report_is(volume, "down") || report_is(volume, "lost");

@@ -36,8 +36,6 @@ size_t report_count_notes(const struct json *statement);
 
 /* Returns the volume's address. Older masters do not report it, and use the name. */
 const char *report_address(const struct json *volume);
-/* Returns true if two addresses have the same host, in any letter case. "" matches nothing. */
-bool report_is_same_host(const char *a, const char *b);
 /* Returns true if the volume is down or lost. What it last said about its disks is then stale. */
 bool report_is_offline(const struct json *volume);
 /* Returns false if the volume is offline or foreign, so that the store cannot use its disks. */

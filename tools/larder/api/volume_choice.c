@@ -38,17 +38,6 @@ bool volume_choice_is_machine(const char *text)
 
 /* --- Comparing --- */
 
-bool volume_choice_has_host(const char *address, const char *host)
-{
-    struct address parsed;
-    size_t len = address_host_length(address);
-    if (strlen(host) == len && strncasecmp(address, host, len) == 0)
-        return true;
-    /* The status prints an IPv6 address without its brackets. */
-    return !address_parse(&parsed, address, strlen(address), ADDRESS_PATH) &&
-           strcasecmp(parsed.host, host) == 0;
-}
-
 static bool is_directory_of(const struct json *volume, const char *typed)
 {
     const char *dir = string_member(volume, "dir");
@@ -73,7 +62,7 @@ struct search {
 static bool matches(const struct search *search, const char *machine, const struct json *volume)
 {
     bool is_on_machine = !search->machine || strcasecmp(search->machine, machine) == 0 ||
-                         volume_choice_has_host(report_address(volume), search->machine);
+                         address_has_host(report_address(volume), search->machine);
     return is_on_machine && (!search->dir || is_directory_of(volume, search->dir));
 }
 
@@ -97,7 +86,7 @@ static void collect(void *arg, const char *machine, bool first UNUSED, const str
     if (!choice->count)
         (void)snprintf(search->first_machine, sizeof search->first_machine, "%s", machine);
     else if (search->dir || strcmp(machine, search->first_machine) != 0 ||
-             !report_is_same_host(report_address(volume), report_address(choice->items[0].entry)))
+             !address_same_host(report_address(volume), report_address(choice->items[0].entry)))
         search->is_ambiguous = true;
     struct chosen_volume *item = &choice->items[choice->count++];
     item->entry = volume;

@@ -45,7 +45,4 @@ void volume_choice_free(struct volume_choice *choice);
 /* Replaces each item of `list` with the names of its volumes. Prints an error on failure. */
 bool volume_choice_expand(struct option_list *list, const struct json *volumes) MUST_CHECK;
 
-/* Returns whether `address`, which is HOST:PORT[/PATH], has this host. */
-bool volume_choice_has_host(const char *address, const char *host) MUST_CHECK;
-
 #endif

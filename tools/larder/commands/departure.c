@@ -184,7 +184,7 @@ const struct roster_machine *departure_find_leaving(const struct departure *depa
     for (size_t i = 0; roster && i < roster->count; i++) {
         const struct roster_machine *machine = &roster->machines[i];
         if (!keeps_volume(departure, machine, NULL) &&
-            (!host || volume_choice_has_host(machine->address, host)))
+            (!host || address_has_host(machine->address, host)))
             return machine;
     }
     return NULL;

@@ -31,12 +31,12 @@ void outage_add_machine(struct buf *out, const struct json *volumes, const char 
     char name[ADDRESS_HOST_SIZE] = "";
     bool is_shared = false;
     for (size_t i = 0; !*name && i < json_count(volumes); i++)
-        if (report_is_same_host(report_address(json_item(volumes, i)), address))
+        if (address_same_host(report_address(json_item(volumes, i)), address))
             report_find_machine(volumes, json_item(volumes, i), name);
     for (size_t i = 0; i < json_count(volumes); i++)
         is_shared =
             is_shared || (has(json_item(volumes, i), "host", name) &&
-                          !report_is_same_host(report_address(json_item(volumes, i)), address));
+                          !address_same_host(report_address(json_item(volumes, i)), address));
     int len = (int)address_host_length(address);
     if (!*name)
         buf_addf(out, "%.*s", len, address);
@@ -56,7 +56,7 @@ static const struct json *machine_at(const struct outage *outage, const char *ad
 {
     const struct json *machines = machines_of(outage);
     for (size_t i = 0; i < json_count(machines); i++)
-        if (report_is_same_host(string_member(json_item(machines, i), "address"), address))
+        if (address_same_host(string_member(json_item(machines, i), "address"), address))
             return json_item(machines, i);
     return NULL;
 }
@@ -98,7 +98,7 @@ static bool has_working_volume(const struct outage *outage, const char *address)
 {
     for (size_t i = 0; i < json_count(outage->volumes); i++) {
         const struct json *volume = json_item(outage->volumes, i);
-        if (report_is_same_host(report_address(volume), address) && !report_is_offline(volume) &&
+        if (address_same_host(report_address(volume), address) && !report_is_offline(volume) &&
             strcmp(report_volume_state(volume), "disk down") != 0)
             return true;
     }
@@ -110,7 +110,7 @@ static bool has_working_volume(const struct outage *outage, const char *address)
 static bool has_lost_master(const struct outage *outage, const char *address)
 {
     const struct json *machine = machine_at(outage, address);
-    if (report_is_same_host(address, own_address(outage)))
+    if (address_same_host(address, own_address(outage)))
         return outage_problem(outage->status, PROBLEM_INDEX_MISSING) &&
                (json_member(outage->status, "cluster") || report_is_supervised(outage->status));
     return has(machine, "master", "down") ||
@@ -126,11 +126,11 @@ static bool is_machine_down(const struct outage *outage, const char *address)
     const struct json *machine = machine_at(outage, address);
     bool is_silent =
         has(machine, "etcd", "down") || (lacks_master(machine) && !has(machine, "etcd", "up"));
-    if (!is_silent || report_is_same_host(address, own_address(outage)))
+    if (!is_silent || address_same_host(address, own_address(outage)))
         return false;
     for (size_t i = 0; i < json_count(outage->volumes); i++) {
         const struct json *volume = json_item(outage->volumes, i);
-        if (report_is_same_host(report_address(volume), address) && !report_is_offline(volume))
+        if (address_same_host(report_address(volume), address) && !report_is_offline(volume))
             return false;
     }
     return true;
@@ -173,8 +173,7 @@ static struct cause *cause_at(const struct outage *outage, enum cause_kind kind,
                               const char *address)
 {
     for (size_t i = 0; i < outage->count; i++)
-        if (outage->causes[i].kind == kind &&
-            report_is_same_host(outage->causes[i].address, address))
+        if (outage->causes[i].kind == kind && address_same_host(outage->causes[i].address, address))
             return &outage->causes[i];
     return NULL;
 }
@@ -239,7 +238,7 @@ static void examine_volume(struct outage *outage, const struct json *volume)
             add_cause(outage, cause);
     } else if (machine_at(outage, cause.address) ||
                (report_is_supervised(outage->status) &&
-                report_is_same_host(cause.address, own_address(outage)))) {
+                address_same_host(cause.address, own_address(outage)))) {
         /* `larder server` runs there, and restarts a volume server unless its disk is gone. */
         (void)add_disk_cause(outage, cause, "down");
     } else {

@@ -22,6 +22,7 @@
 #include "tools/larder/server/master_client.h"
 #include "tools/larder/server/parts.h"
 #include "tools/larder/server/roster_client.h"
+#include "tools/larder/server/security.h"
 #include "tools/larder/terminal/output.h"
 
 enum {
@@ -181,17 +182,11 @@ static bool make_proof(const struct peers *peers, const struct peer *peer, char 
     return ok;
 }
 
-/* Trusts the same CAs as prepare_given_ca() in security.c does later. */
 static bool load_given_certificate(struct membership *members)
 {
     char *cert = members->settings[SETTING_TLS_CERT], *key = members->settings[SETTING_TLS_KEY];
-    char *ca = members->settings[SETTING_TLS_CA], why[HTTP_TLS_WHY_SIZE];
-    struct buf pem = BUF_INIT;
-    if (!*ca && !durable_read(AT_FDCWD, cert, &pem) && certificates_signed_by(&pem, &pem))
-        ca = cert;
-    buf_free(&pem);
-    bool ok =
-        http_tls_setup(&(struct http_tls_files){cert, *key ? key : NULL, *ca ? ca : NULL}, why);
+    char *ca = security_given_ca(members), why[HTTP_TLS_WHY_SIZE];
+    bool ok = http_tls_setup(&(struct http_tls_files){cert, *key ? key : NULL, ca}, why);
     if (!ok)
         output_error("%s", why);
     return ok;

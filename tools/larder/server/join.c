@@ -56,7 +56,8 @@ static bool adopt_volumes(struct machine *machine, const char *lost_host)
         (void)addresses_split(volume->address, host);
         if (!member_volumes_find(volumes, volume->name) &&
             !member_volumes_add(volumes, volume->name, volume->address,
-                                lost_host && (volume->lost || !strcasecmp(host, lost_host)))) {
+                                lost_host &&
+                                    (volume->lost || address_hosts_equal(host, lost_host)))) {
             output_error("out of memory");
             return false;
         }
@@ -200,7 +201,7 @@ static void choose_zone(struct membership *members, const struct json *volumes)
         const struct json *volume = json_item(volumes, i);
         (void)addresses_split(string_member(volume, "address"), host);
         if (strcasecmp(string_member(volume, "zone"), name) != 0 ||
-            strcasecmp(host, members->host) == 0)
+            address_hosts_equal(host, members->host))
             continue;
         (void)snprintf(zone, DISK_PATH_SIZE, "%s-%s", name, members->host);
         for (char *colon; (colon = strchr(zone, ':'));)

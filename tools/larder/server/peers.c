@@ -78,11 +78,6 @@ bool peers_parse(struct peers *peers, const struct option_list *typed, unsigned 
 
 /* --- Finding this machine --- */
 
-static bool is_named(const char *host, const char *name)
-{
-    return strcasecmp(host, name) == 0;
-}
-
 /* Either name may have a domain that the other lacks. */
 static bool has_first_label(const char *host, const char *name)
 {
@@ -117,9 +112,10 @@ const struct peer *peers_find_self(const struct peers *peers, unsigned port, con
 {
     char name[NETWORK_HOST_SIZE];
     network_host_name(name);
-    const struct peer *self = find_one(peers, port, *advertise ? advertise : listen, is_named);
+    const struct peer *self =
+        find_one(peers, port, *advertise ? advertise : listen, address_hosts_equal);
     if (!self && !*advertise)
-        self = find_one(peers, port, name, is_named);
+        self = find_one(peers, port, name, address_hosts_equal);
     if (!self && !*advertise)
         self = find_one(peers, port, name, has_first_label);
     if (!self && !*advertise)

@@ -269,6 +269,17 @@ static bool prepare_own_ca(struct machine *machine)
     return store(machine, CA_KEY, &token->ca_key) && store(machine, CA, &token->ca);
 }
 
+char *security_given_ca(struct membership *members)
+{
+    char *ca = members->settings[SETTING_TLS_CA], *cert = members->settings[SETTING_TLS_CERT];
+    if (*ca)
+        return ca;
+    struct buf pem = BUF_INIT;
+    bool is_self_signed = !durable_read(AT_FDCWD, cert, &pem) && certificates_signed_by(&pem, &pem);
+    buf_free(&pem);
+    return is_self_signed ? cert : NULL;
+}
+
 /* Chooses whom to trust if the operator has given a certificate: the CA in --tls-ca, that of the
  * token, a self-signed certificate itself, or else the system's CAs. */
 static bool prepare_given_ca(struct machine *machine)
@@ -281,9 +292,11 @@ static bool prepare_given_ca(struct machine *machine)
         return store(machine, CA, &token->ca);
     }
     struct buf pem = BUF_INIT;
-    bool ok = read_path(*given ? given : paths->cert, &pem);
-    if (ok && (*given || certificates_signed_by(&pem, &pem))) {
-        set_path(machine, paths->ca, *given ? given : paths->cert, CA);
+    const char *ca = security_given_ca(machine->members);
+    /* Without a CA, the certificate is read only to report an error if it is unreadable. */
+    bool ok = read_path(ca ? ca : paths->cert, &pem);
+    if (ok && ca) {
+        set_path(machine, paths->ca, ca, CA);
         buf_clear(&token->ca);
         ok = certificates_extract(&pem, &token->ca);
         if (!ok)

@@ -18,6 +18,9 @@ bool security_check_files(const struct membership *members) MUST_CHECK;
 /* Decides whether the store uses credentials and TLS, and notes that in the record. It writes
  * nothing. */
 bool security_decide(struct machine *machine) MUST_CHECK;
+/* Returns the operator's file with the CAs to trust: --tls-ca, or else --tls-cert if that is
+ * self-signed. Returns NULL if there is no such file. The result points into `members`. */
+char *security_given_ca(struct membership *members) MUST_CHECK;
 /* Creates the files that are missing, sets `machine->paths` and `machine->token`, and writes
  * DIR/client.conf. */
 bool security_prepare(struct machine *machine) MUST_CHECK;
