@@ -188,8 +188,8 @@ static void note_replicas(const struct availability *availability, struct buf *o
     static const char *const notes[] = {
         [REPLICAS_UNKNOWN] = "It is not known yet whether every object has its replicas.",
         [REPLICAS_MISSING] = "Some objects lack replicas; 'larder repair --wait' waits for them.",
-        [REPLICAS_TOGETHER] = "Some objects may have all their replicas on the same machine; see "
-                              "larder-disks(7), 'Zones and weights'."};
+        [REPLICAS_TOGETHER] = ("Some objects may have all their replicas on the same machine; see "
+                               "larder-disks(7), 'Zones and weights'.")};
     if (availability->replicas != REPLICAS_SPREAD)
         note(out, "%s", notes[availability->replicas]);
 }

@@ -338,7 +338,7 @@ static uint64_t allow_keys(struct audit *audit, bool *behind)
 static uint64_t allow_listings(struct audit *audit, bool *behind)
 {
     audit->scan_pace.items = audit->scanned.listings;
-    audit->scan_pace.done = (double)audit->position.slice / ORPHANS_SLICES;
+    audit->scan_pace.done = (double)audit->position.slice / (double)ORPHANS_SLICES;
     return allow(audit, &audit->scan_pace, behind);
 }
 

@@ -16,7 +16,7 @@ static double lag(const struct audit_pace *pace)
 
 uint64_t audit_pace_step(struct audit_pace *pace)
 {
-    double steps = (double)pace->period_ms * planned / AUDIT_STEP_MS;
+    double steps = (double)pace->period_ms * planned / (double)AUDIT_STEP_MS;
     double items = (double)pace->items / steps * (1 + catch_up * lag(pace));
     items = pace->carry + (items < 1 ? 1 : items);
     uint64_t whole = (uint64_t)items;

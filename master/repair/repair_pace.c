@@ -53,11 +53,11 @@ static void measure_free_rate(struct repair_pace *pace, const struct repair_pace
 /* A tick with more requests than expected makes up for one with fewer. */
 static void count_loss(struct repair_pace *pace, const struct repair_pace_tick *tick)
 {
-    if (pace->free_rate * 1000 < MIN_RATE || !has_clients(pace)) {
+    if (pace->free_rate * 1000 < (double)MIN_RATE || !has_clients(pace)) {
         pace->lost_ms = 0;
     } else if (pace->worked) {
         pace->lost_ms += (double)tick->elapsed_ms - (double)tick->requests / pace->free_rate;
-        pace->lost_ms = MIN(MAX(pace->lost_ms, 0), LOST_MAX_MS);
+        pace->lost_ms = MIN(MAX(pace->lost_ms, 0), (double)LOST_MAX_MS);
     }
 }
 
@@ -68,7 +68,7 @@ static void adapt_shared_window(struct repair_pace *pace)
 {
     if (!has_clients(pace))
         pace->shared_window = 0;
-    else if (pace->lost_ms >= MIN(2 * budget_ms(pace), LOST_MAX_MS))
+    else if (pace->lost_ms >= MIN(2 * budget_ms(pace), (double)LOST_MAX_MS))
         pace->shared_window = pace->min_window / 2;
     else if (pace->in_progress >= pace->min_window && pace->lost_ms < budget_ms(pace))
         pace->shared_window = 2 * pace->min_window;
@@ -78,7 +78,7 @@ static void adapt_shared_window(struct repair_pace *pace)
 static void begin_cycle(struct repair_pace *pace)
 {
     adapt_shared_window(pace);
-    pace->ceiling = MIN(1.1 * pace->ceiling, REPAIR_PACE_WINDOW_MAX);
+    pace->ceiling = MIN(1.1 * pace->ceiling, (double)REPAIR_PACE_WINDOW_MAX);
     pace->lost_ms = MAX(pace->lost_ms - budget_ms(pace), 0);
     if (pace->cycle % PROBE_CYCLES == 0 && pace->stale_ms >= CYCLE_MS && has_clients(pace))
         pace->probe_ms = PROBE_MAX_MS;
@@ -114,14 +114,14 @@ void repair_pace_begin(struct repair_pace *pace)
 
 static double ceiling(const struct repair_pace *pace)
 {
-    return pace->ceiling > 0 ? pace->ceiling : REPAIR_PACE_WINDOW_MAX;
+    return pace->ceiling > 0 ? pace->ceiling : (double)REPAIR_PACE_WINDOW_MAX;
 }
 
 /* Once a whole window of repairs has ended, these steps have multiplied it by about TARGET_MS /
  * took_ms, but at most by two. */
 void repair_pace_end(struct repair_pace *pace, uint64_t took_ms, bool small, bool progressed)
 {
-    double step = (TARGET_MS - (double)took_ms) / (double)MAX(took_ms, TARGET_MS);
+    double step = ((double)TARGET_MS - (double)took_ms) / (double)MAX(took_ms, TARGET_MS);
     double window = MAX(pace->window, (double)pace->min_window);
     /* A window that is mostly unused, as during a pause, says nothing about the right size. */
     bool used = 2 * (double)pace->in_progress >= window;
@@ -129,7 +129,7 @@ void repair_pace_end(struct repair_pace *pace, uint64_t took_ms, bool small, boo
      * all of it collects at that disk, whose requests would time out. */
     if (used && small && took_ms > SLOW_MS)
         pace->ceiling =
-            MIN(ceiling(pace), MAX((double)pace->in_progress * SLOW_MS / (double)took_ms,
+            MIN(ceiling(pace), MAX((double)pace->in_progress * (double)SLOW_MS / (double)took_ms,
                                    (double)pace->min_window));
     if (step < 0 || (progressed && used))
         pace->window = MIN(window + step, ceiling(pace));

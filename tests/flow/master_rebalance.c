@@ -272,7 +272,7 @@ END_TEST
 
 START_TEST(a_drained_volume_has_the_only_copy)
 {
-    static const char *const answers[] = {"404", "-", "200=" OTHER};
+    static const char *const answers[] = {"404", "-", ("200=" OTHER)};
     static const char *const again[] = {"404 200=" MD5, "- 200=" MD5, "200=" OTHER " 200=" MD5};
     drain(0);
     start("HASH" MD5 "v1:1,v2:1", "W1;few 1;since 1700000000;");

@@ -47,7 +47,7 @@ END_TEST
 
 START_TEST(test_none)
 {
-    ck_assert_int_eq(check((struct conditions){NULL}), 200);
+    ck_assert_int_eq(check((struct conditions){0}), 200);
 }
 END_TEST
 

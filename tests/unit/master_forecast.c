@@ -182,7 +182,7 @@ START_TEST(placement_fills_what_was_forecast)
         struct volumes *volumes = store_of(list, replicas);
         struct forecast found;
         ck_assert(forecast_space(volumes, replicas, replicas, &found));
-        double ratio = (double)found.bytes / UNIT / fill(volumes, list, replicas);
+        double ratio = (double)found.bytes / (double)UNIT / fill(volumes, list, replicas);
         ck_assert_msg(ratio > 0.85 && ratio < 1.15, "store %d: %f", store, ratio);
         volumes_free(volumes);
     }

@@ -93,7 +93,7 @@ START_TEST(the_window_follows_the_speed_of_the_disks)
     run(MINUTE_MS);
     ck_assert_double_ge(world.repaired, 0.99 * rates[_i]);
     ck_assert_uint_le(world.slowest_ms, 2000);
-    double expected = MIN(rates[_i], REPAIR_PACE_WINDOW_MAX);
+    double expected = MIN(rates[_i], (double)REPAIR_PACE_WINDOW_MAX);
     ck_assert_double_eq_tol((double)world.count, expected, 0.2 * expected);
     world.repair_rate = 10;
     run(5ULL * MINUTE_MS);

@@ -119,7 +119,7 @@ START_TEST(light_volumes_get_no_more_than_their_share)
     for (size_t i = 0; i < count; i++) {
         struct volume_facts facts = facts_of(i);
         rate = cases[_i].keys_per_weight[i] > 0 ? cases[_i].keys_per_weight[i] : rate;
-        double share = KEYS * rate * (double)facts.zoning.weight / WEIGHT_ONE;
+        double share = (double)KEYS * rate * (double)facts.zoning.weight / (double)WEIGHT_ONE;
         ck_assert_double_eq_tol(held[i] / share, 1, 0.05);
     }
 }
@@ -155,8 +155,8 @@ START_TEST(a_new_volume_moves_little_more_than_its_share)
     }
     double total = 0;
     for (size_t i = 0; i <= count; i++)
-        total += (double)facts_of(i).zoning.weight / WEIGHT_ONE;
-    double share = (double)KEYS * REPLICAS * added[_i].weight / total;
+        total += (double)facts_of(i).zoning.weight / (double)WEIGHT_ONE;
+    double share = (double)KEYS * (double)REPLICAS * added[_i].weight / total;
     ck_assert_double_le(moved / share, 1.2);
     ck_assert_double_ge(moved / share, 0.5);
 }
