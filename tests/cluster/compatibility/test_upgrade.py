@@ -1,5 +1,6 @@
 """Checks that the data and command lines of earlier releases still work. They are built from git."""
 import os
+import pathlib
 import socket
 import subprocess
 import unittest
@@ -341,3 +342,32 @@ class FailoverUpgradeTest(VersionedUpgradeTest):
         self.assert_whole(store)
         if os.environ.get("SOAK"):
             poll("the audit resumes", 120 * SLOW, lambda: "event=resumed" in store.master.log_text())
+
+
+class NotifyingUpgradeTest(EveryRelease, ShardsTest):
+    """test_server_upgrade.py covers this release's versions, settings, notifications and access keys."""
+
+    EARLIER = "48906a19"  # It added notifications, temporary access keys and the list of given-up volumes.
+
+    def test_given_up_volume(self):
+        store = self.new_store(volumes=3, replicas=2, subvolumes=2, start=False)
+        self.start(store, self.earlier)
+        store.settle()
+        names, lost = store.names(), store.volumes[-1]
+        for key, value in VALUES.items():
+            self.expect(store.put(key, value), 201)
+        lists = [pathlib.Path(volume.dir, ".larder/members") for volume in store.volumes]
+        poll("the volumes have the member list", 20 * SLOW, lambda: all(path.exists() for path in lists))
+        lost.kill()
+        self.tool(store, "remove-volume", "--lost", lost.address)
+        poll("the other volumes know of the loss", 20 * SLOW,
+             lambda: all("given_up" in path.read_text() for path in lists[:-1]))
+
+        self.start(store, BIN)
+        store.wait_master_ready()
+        self.assertIn(b"has files from before the store", store.larder("add-volume", lost.address).stderr)
+        store.lose_index(store.master)
+        done = store.larder("rebuild", "--db", store.path("index"), "--volumes", ",".join(names),
+                            "--replicas", "2", "--subvolumes", "2")
+        self.assertEqual(done.returncode, 1)
+        self.assertIn(b"has given up the volume", done.stderr)

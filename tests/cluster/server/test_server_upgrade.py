@@ -1,4 +1,4 @@
-"""The directories of `larder server` from the release 86706ca open whole, also in a running cluster."""
+"""The directories of `larder server` from earlier releases open intact, also in a running cluster."""
 import contextlib
 import itertools
 import json
@@ -6,14 +6,18 @@ import subprocess
 import threading
 
 from access import basic
+from access_logs import await_line, lines
 from failover import FailoverTest, roster
 from harness import build_release, fetch
 from histories import versioning
-from supervised import LARDER, Endpoint, ServerTest, objects
+from receivers import Receiver, document, rule
+from sessions import Session, policy, statement
+from supervised import LARDER, Endpoint, ServerTest, objects, wipe
 
-EARLIER = "86706ca"
 ROOT = ("root", "root-password")
 VARIABLES = [f"LARDER_ROOT_USER={ROOT[0]}", f"LARDER_ROOT_PASSWORD={ROOT[1]}", "LARDER_BUCKETS=photos"]
+MINIO_VARIABLES = [f"MINIO_ROOT_USER={ROOT[0]}", f"MINIO_ROOT_PASSWORD={ROOT[1]}", "LARDER_BUCKETS=photos"]
+S3_URL = "https://s3.example"
 DOCUMENTS = {
     ("/photos", "quota"): b"<BucketQuota><Bytes>1000000000</Bytes></BucketQuota>",
     ("/photos", "object-lock"): b"<ObjectLockConfiguration><ObjectLockEnabled>Enabled</ObjectLockEnabled>"
@@ -24,10 +28,10 @@ DOCUMENTS = {
 
 
 class EarlierStore:
-    """Gives a store of the earlier release access keys, versions and settings, and checks them later."""
+    """Gives a store of the release EARLIER access keys, versions and settings, and checks them later."""
 
     def use_earlier(self, *machines):
-        program = build_release(EARLIER) + "/larder"
+        program = build_release(self.EARLIER) + "/larder"
         for machine in machines:
             machine.program = program
 
@@ -36,8 +40,8 @@ class EarlierStore:
         return subprocess.run([*machine.prefix, machine.program, "--store", machine.home, *args],
                               stdout=subprocess.PIPE, text=True, check=True).stdout
 
-    def add_key(self, machine, name):
-        output = self.earlier_command(machine, "key", "add", name, "--json")
+    def add_key(self, machine, name, *options):
+        output = self.earlier_command(machine, "key", "add", name, "--json", *options)
         [line] = [line for line in output.splitlines() if line.startswith("{")]
         return name, json.loads(line)["secret_key"]
 
@@ -74,6 +78,8 @@ class EarlierStore:
 
 
 class OneMachine(EarlierStore, ServerTest):
+    EARLIER = "86706ca"
+
     def test_directories(self):
         store = self.local_machine()
         self.use_earlier(store)
@@ -99,7 +105,58 @@ class OneMachine(EarlierStore, ServerTest):
         self.await_key(store, self.kept, 200)
 
 
+class NotifyingMachine(EarlierStore, ServerTest):
+    EARLIER = "48906a19"
+
+    def test_events_access_keys_and_access_log(self):
+        receiver, store = Receiver(self, 503), self.local_machine()
+        store.env = [f"MINIO_NOTIFY_WEBHOOK_ENDPOINT_APP={receiver.url}",
+                     "MINIO_NOTIFY_WEBHOOK_AUTH_TOKEN_APP=token"]
+        self.use_earlier(store)
+        store.start("a", env=MINIO_VARIABLES)
+        scraper = self.add_key(store, "scraper", "--permissions", "metrics")
+        self.furnish(store)
+        s3 = Endpoint(store.settings["s3"], ROOT)
+        session = Session.of(Endpoint(store.settings["s3"], self.kept),
+                             Policy=policy(statement("s3:GetObject", "arn:aws:s3:::photos/new/*")))
+        self.expect(s3.put("/photos", document(rule("app", prefix="new/")), notification=""), 200)
+        rules = self.expect(s3.get("/photos", notification=""), 200).body
+        self.expect(s3.put("/photos/new/a", b"queued", {"x-amz-meta-owner": "ann"}), 200)
+        self.expect(s3.delete("/photos/new/a"), 204)
+        refused = store.until("the receiver refuses the first event", lambda: receiver.posts)[0]
+        log = store.home / "access-log"
+        await_line(log, "changes", operation="DeleteObject", object="new/a")
+        store.stop()
+        logged, targets = lines(log, "changes"), (store.home / "minio-webhooks").read_text()
+
+        store.program, receiver.status = LARDER, 200
+        self.assertNotIn("are ignored", store.start("a", env=MINIO_VARIABLES))
+        self.assert_furnished(store)
+        self.assertEqual((store.home / "minio-webhooks").read_text(), targets)
+        self.assertEqual(self.expect(s3.get("/photos", notification=""), 200).body, rules)
+
+        # The queued events arrive unchanged, and before a new one.
+        self.patiently(lambda: s3.put("/photos/new/a", b"upgraded"), 200)
+        events = receiver.wait(3)
+        self.assertEqual([event.name for event in events],
+                         ["ObjectCreated:Put", "ObjectRemoved:DeleteMarkerCreated", "ObjectCreated:Put"])
+        self.assertEqual((events[0].json, events[0].headers["authorization"]), (refused.json, "Bearer token"))
+        self.assertLess(events[1].sequencer, events[2].sequencer)
+
+        store.until("the access log grows", lambda: len(lines(log, "changes")) > len(logged))
+        self.assertEqual(lines(log, "changes")[:len(logged)], logged)
+
+        temporary = Endpoint(store.settings["s3"], session.account)
+        token = {"x-amz-security-token": session.token}
+        self.assertEqual(self.expect(temporary.get("/photos/new/a", token), 200).body, b"upgraded")
+        self.expect(temporary.get("/photos/held", token), 403)
+        for path, status in ("/admin/metrics", 200), ("/photos/held", 403):
+            self.expect(fetch("GET", store.url + path, None, basic(":".join(scraper))), status)
+
+
 class ThreeMachines(EarlierStore, FailoverTest):
+    EARLIER = "86706ca"
+
     @contextlib.contextmanager
     def writing(self, machine):
         """Writes through the machine meanwhile, and adds the acknowledged objects to `stored`."""
@@ -152,3 +209,38 @@ class ThreeMachines(EarlierStore, FailoverTest):
             self.assertFalse((machine / "a/index.old").exists())
         first.until("the store is intact", lambda: "all is well" in first.larder(
             "verify", "--deep", status=None))
+
+
+class ListedMachines(EarlierStore, FailoverTest):
+    EARLIER = "48906a19"
+
+    def test_a_cluster_that_was_created_with_a_list_of_machines(self):
+        first, second, third = machines = self.new_hosts(3)
+        self.use_earlier(*machines)
+        command = ["a", "--secret", "secret", "--machines", ",".join(machine.host for machine in machines)]
+        for machine in machines:
+            (machine / "secret").write_text("0123456789abcdef" * 4)
+            machine.env = MINIO_VARIABLES
+            machine.launch(*command, "--s3-url", S3_URL)
+        for machine in machines:
+            machine.await_banner()
+        self.await_cluster(*machines)
+        self.stored = self.fill(first, objects(3))
+        before = roster(first)
+        self.assertEqual((before["minio_root"], before["options"]["s3-url"]), (True, S3_URL))
+
+        # The second machine has lost its disk, so it must derive the same CA from the cluster secret as the
+        # earlier release did. The third machine stays on that release.
+        for machine in first, second:
+            machine.stop()
+            if machine is second:
+                wipe(machine / "a")
+            machine.program = LARDER
+            self.assertNotIn("was not created with", machine.start(*command))
+            self.await_cluster(*machines)
+            self.await_key(machine, ROOT, 200)
+            self.assert_serves(machine)
+            self.assertIn(S3_URL + "/photos/0?", machine.larder("share", "/photos/0"))
+            for name in "store", "log", "minio_root", "options", "replicas":
+                self.assertEqual(roster(machine)[name], before[name])
+        self.assert_serves(third)
