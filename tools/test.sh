@@ -252,7 +252,7 @@ compute()
 first_tier()
 {
     wanted quick-unit && step needed quick-unit-build make "$jobs" unit-build
-    start suite counted quick-cluster release cluster quick
+    CLUSTER_JOBS=${CLUSTER_JOBS:-$((8 * $(nproc)))} start suite counted quick-cluster release cluster quick
     start step counted model nice -n 10 make model
     wait
     start suite counted quick-faults release faults quick

@@ -18,7 +18,7 @@ import time
 import unittest
 
 # Most files wait most of the time: for timers, disks and each other.
-JOBS = 4 * len(os.sched_getaffinity(0))
+JOBS = 5 * len(os.sched_getaffinity(0))
 NICE = ["nice", "-n", "5"]  # Such a process gets a third of the CPU time of another one.
 
 _running, _lock, _ending = set(), threading.Lock(), False
@@ -130,11 +130,21 @@ def _sweep(folder):
     shutil.rmtree(folder, ignore_errors=True)
 
 
+def _suits_stores(folder):
+    """Tests run programs from their folder, and need extended attributes, which tmpfs has from Linux 6.6."""
+    try:
+        with tempfile.TemporaryFile(dir=folder) as probe:
+            os.setxattr(probe.fileno(), "user.probe", b"1")
+    except OSError:
+        return False
+    return not os.statvfs(folder).f_flag & os.ST_NOEXEC and shutil.disk_usage(folder).free > 4 << 30
+
+
 def _scratch():
     """In memory where there is much of it: fsync on a busy disk is most of what tests wait for, and
     not what they are about."""
-    for folder in (os.environ.get("TMPDIR"), "/dev/shm", "/tmp"):
-        if folder and os.path.isdir(folder) and shutil.disk_usage(folder).free > 4 << 30:
+    for folder in (os.environ.get("TMPDIR"), "/dev/shm", "/tmp", "/var/tmp"):
+        if folder and _suits_stores(folder):
             return folder
     return None
 

@@ -2,12 +2,15 @@
 import argparse
 import os
 import pathlib
+import re
 import time
 import unittest
 
 import timing
 
 FAILED = pathlib.Path(__file__).resolve().parents[2] / "build/failed"
+# The marks of timing.py, and the support modules that use short leases or the manual's commands.
+REAL_TIMEOUTS = re.compile(r"@real_timeouts|@no_stalls|\nfrom (several|sharded|versioned|machines) import")
 
 
 def files_in(folder):
@@ -27,8 +30,7 @@ def quick(folder):
 
 def with_real_timeouts(folder):
     """Returns the names of the files in which a delay can look like a failure."""
-    return {name for name, path in files_in(folder).items()
-            if any(mark in path.read_text() for mark in ("@real_timeouts", "@no_stalls"))}
+    return {name for name, path in files_in(folder).items() if REAL_TIMEOUTS.search(path.read_text())}
 
 
 def _expand(folder, name):

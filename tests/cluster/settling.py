@@ -33,7 +33,7 @@ class Hidden(Exception):
 def follows(args):
     """Returns whether the harness calls the barrier after `larder` has succeeded with these arguments. With
     --wait, it would hide a command that returns too early."""
-    changes_store = {"add-volume", "drain", "remove-volume", "retire", "remove-shard", "--repair"}
+    changes_store = {"add-volume", "drain", "remove-volume", "retire", "remove-shard", "confirm-clock"}
     return not changes_store.isdisjoint(args) and {"--wait", "--no-wait"}.isdisjoint(args)
 
 
@@ -125,6 +125,7 @@ class Barrier:
             require(not work and not status["work"], master, f"has work queued: {work}")
 
     def check(self, masters, addresses, all_running):
+        assert masters or not self.healthy, "no master is running, so the store cannot settle"
         visible, all_usable = [], True
         for master in masters:
             if self.healthy:

@@ -204,7 +204,8 @@ class Machine:
     # --- The barrier ---
 
     def _own_master(self):
-        """Returns the machine's master, or None if it has none that the test can reach."""
+        """Returns the machine's master, or None if it has none that the test can reach. The test's network
+        has no IPv6."""
         self.read_settings()
         if self.url.partition("//")[2].rpartition(":")[0] != self.host:
             return None

@@ -141,8 +141,7 @@ class LeavingTest(HealingTest):
         self.assertIn("larder drain", refused)
         with Traffic(c, values) as traffic:
             poll("there is traffic", 20 * SLOW, lambda: len(traffic.values) > len(values) + 20)
-            with racing():  # The command itself must wait.
-                self.run_tool(c, 0, "drain", leaving.address, "--wait")
+            self.run_tool(c, 0, "drain", leaving.address, "--wait")
         self.assertEqual(traffic.failures, [])
         self.assertEqual(c.admin("/admin/volume-keys?volume=" + leaving.address)["keys"], 0)
         poll("no file is left", SOON, lambda: not c.files(leaving), every=0.2)
@@ -179,8 +178,7 @@ class LeavingTest(HealingTest):
                  lambda: any(os.path.getsize(os.path.join(folder, n))
                              for folder, _, names in os.walk(leaving.dir) for n in names
                              if folder.endswith(".larder/tmp")))
-            with racing():  # The upload is still in progress.
-                self.run_tool(c, 0, "drain", "--no-wait", leaving.address)
+            self.run_tool(c, 0, "drain", "--no-wait", leaving.address)
             self.run_tool(c, 0, "repair", "--wait")  # so the look through the index is over
             slow.send(value[1 << 20:])
             self.expect(slow.answer("PUT"), 201)

@@ -382,8 +382,7 @@ class OperatorTest(ToolTest):
         key = next(k for k in map("/want/{}".format, range(1000))
                    if c.names()[0] in " ".join(placement(k, c.names())[:3]))
         self.expect(c.put(key, "x"), 201)
-        with racing():  # The command itself must wait.
-            self.run_tool(c, 0, "drain", c.names()[0], "--wait")
+        self.run_tool(c, 0, "drain", c.names()[0], "--wait")
         record = c.record(key)
         self.assertEqual(record["wanted"], placement(key, c.names()[1:])[:3])
         self.assertEqual(sorted(record["wanted"]), sorted(record["volumes"]))

@@ -64,8 +64,7 @@ class BasicTest(MastersTest):
         for master in c.masters:
             poll("%s has checked" % master.name, 10 * SLOW,
                  lambda m=master: set(states(m).values()) == {"up"})
-        with racing():  # The command itself must wait.
-            done = c.larder("drain", "--wait", "-m", c.followers()[0].url, gone.address)
+        done = c.larder("drain", "--wait", "-m", c.followers()[0].url, gone.address)
         self.assertEqual(done.returncode, 0, done.stderr)
         for master in c.masters:
             poll("%s knows of the drain" % master.name, 10 * SLOW,

@@ -1,6 +1,6 @@
 """Runs the fault suite: each file of tests in a process of its own, and counts: "faults: N passed, N
 failed". The table of what was tried is written to build/faults.md and printed. FAULTS_JOBS files run at
-a time (default: four a processor, since they wait for timers, disks and each other most of the time).
+a time (default: five a processor, since they wait for timers, disks and each other most of the time).
 test_speed and test_machine_speed run only with --speed-limits, or if they are named.
 
 Without HOURS this is the short form, with a fixed seed. With HOURS=2 (or 0.5) every test does its full

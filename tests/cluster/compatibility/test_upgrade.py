@@ -12,7 +12,7 @@ from histories import HistoryTest
 from masters import have_etcd
 from s3 import b64, endpoint_of, files_of, joined_etag, text, with_endpoint
 from shards import Groups, Shards, ShardsTest
-from timing import no_stalls
+from timing import racing, no_stalls
 
 VALUES = {**{"/k%02d" % n: b"value %d" % n for n in range(20)},
           "/ü /%41?": b"odd", "/" + "long" * 200: b"long", "/large": bytes(range(256)) * 8000}
@@ -90,7 +90,8 @@ class EveryRelease:
         """A new master follows the old one, and takes over."""
         store = self.old_store(Groups, masters=1, etcds=1)
         self.soon(lambda: store.put("/k01", "meanwhile"), 201)
-        new = store.add_master().start()
+        with racing():  # The next PUT overlaps the new master's first moments.
+            new = store.add_master().start()
         store.wait_master_ready()
         self.soon(lambda: store.put("/k01", VALUES["/k01"], Content_Type="text/odd"), 201)
         store.master.stop()

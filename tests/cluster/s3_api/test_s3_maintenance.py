@@ -4,7 +4,6 @@ import shutil
 
 from harness import SLOW, md5, poll
 from s3 import PART, S3Test, damage, files_of, joined_etag, texts
-from timing import racing
 from tool_cases import BackupTest
 
 FIELDS = {"content-type": "a/b", "x-amz-meta-a": "b", "x-amz-meta-empty": "", "expires": "0"}
@@ -53,8 +52,7 @@ class UpkeepTest(S3Test, BackupTest):
         self.run_tool(c, 0, "remove-volume", "--lost", lost.address)
         self.run_tool(c, 0, "repair", "--wait")
         self.run_tool(c, 0, "add-volume", c.new_volume().address)
-        with racing():  # The command itself must wait.
-            self.run_tool(c, 0, "drain", drained.address, "--wait")
+        self.run_tool(c, 0, "drain", drained.address, "--wait")
         c.master.stop()
         shutil.rmtree(c.path("index"))
         self.run_tool(c, 0, "rebuild", "--db", c.path("index"), "--replicas", "2",

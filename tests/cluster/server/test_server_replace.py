@@ -54,7 +54,8 @@ class ReplaceTest(ServerTest):
         for disk in "ba":
             wipe(store / disk)
             store.options = self.local_machine().options
-            self.assertIn("3 disks and 3 replicas", store.start(*"abc", "--replace", disk))
+            with racing():  # The objects must be readable while the disk is refilled.
+                self.assertIn("3 disks and 3 replicas", store.start(*"abc", "--replace", disk))
             self.assert_recovered(store, "abc")
             store.larder("repair", "--wait")
             store.stop()

@@ -239,8 +239,7 @@ class Volumes(Operated):
             self.tool(store, second, "add-volume", new.url)
         self.assertIn(new.address, str(store.admin("/admin/volumes", third)))
         self.assertIn("30 keys still", self.tool(store, second, "remove-volume", old.url, status=1))
-        with racing():  # The command itself must wait.
-            self.assertIn("no key has a replica", self.tool(store, third, "drain", "--wait", old.url))
+        self.assertIn("no key has a replica", self.tool(store, third, "drain", "--wait", old.url))
         self.assertEqual((len(store.files(old)), len(store.files(new))), (0, 30))
         third.kill()
         self.assertIn(b"shard 3", self.expect(

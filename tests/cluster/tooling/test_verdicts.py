@@ -1,7 +1,6 @@
 """The runners count skipped tests, CI refuses unexpected skips, and the first tier's lists are checked."""
 import os
 import pathlib
-import shutil
 import subprocess
 import sys
 import tempfile
@@ -58,13 +57,14 @@ class Verdicts(unittest.TestCase):
         self.assertIn("feature has no test in the first tier", uncovered)
 
     def test_requirements_are_checked_without_dpkg(self):
-        compiler = shutil.which(os.environ.get("CC", "cc").split()[-1])
-        (self.suite / "cc").symlink_to(compiler)
-        for name in "as ld make pkg-config getconf dirname find grep mktemp rm tr".split():
-            (self.suite / name).symlink_to(shutil.which(name))
-        command = ROOT + "/tools/deps.sh", "build"
-        paths = {name: os.environ[name] for name in ("PKG_CONFIG_PATH", "LDFLAGS") if name in os.environ}
-        self.assertEqual(run(*command, PATH=self.suite, **paths), (0, ""))
-        status, said = run(*command, PATH=self.suite, PKG_CONFIG_LIBDIR=self.suite)
+        programs = {path.name: path for folder in reversed(os.get_exec_path()) if "ccache" not in folder
+                    for path in pathlib.Path(folder).glob("*")}
+        (self.suite / "bin").mkdir()
+        for name in programs.keys() - {"dpkg-query"}:
+            (self.suite / "bin" / name).symlink_to(programs[name])
+        command, env = (ROOT + "/tools/deps.sh", "build"), dict(os.environ, PATH=self.suite / "bin")
+        status, said = run(*command, **env)
+        self.assertEqual(status, 0, said)
+        status, said = run(*command, **dict(env, PKG_CONFIG_PATH="", PKG_CONFIG_LIBDIR=self.suite))
         self.assertEqual(status, 1)
         self.assertRegex(said, "are missing: libevent_core .* jansson")

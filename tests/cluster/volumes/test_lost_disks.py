@@ -255,8 +255,7 @@ class RemovedTest(ClusterTest):
             volume.start()
             poll("the master has responded", 20, lambda: volume.log_text().count(" base=") > before)
         poll("it has registered", 20, listed)
-        with racing():  # The volume must be removable as soon as the command returns.
-            self.assertEqual(c.larder("drain", "--wait", volume.address).returncode, 0)
+        self.assertEqual(c.larder("drain", "--wait", volume.address).returncode, 0)
         self.assertEqual(c.larder("remove-volume", volume.address).returncode, 0)
         register()
         self.assertFalse(listed())

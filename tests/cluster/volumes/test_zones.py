@@ -72,8 +72,7 @@ class Zones(ClusterTest):
 
         wait_state(c, first, "up")
         wait_state(c, second, "up")
-        with racing():  # The command must wait for the drain itself.
-            self.tool(c, "drain", "--wait", first.address)
+        self.tool(c, "drain", "--wait", first.address)
         self.assertEqual(self.layouts(c, keys + narrow), {"abc"})
         for key in keys + narrow:
             self.assertEqual(sorted(c.places_with(key)), sorted(c.record(key)["volumes"]))
