@@ -6,7 +6,7 @@ from concurrent.futures import ThreadPoolExecutor
 from harness import SLOW, ClusterTest, fetch, poll
 from masters import MastersTest
 from slow_index import FOREVER_MS, SlowIndex
-from timing import real_timeouts
+from timing import races, real_timeouts
 
 
 def readiness(master):
@@ -51,6 +51,7 @@ class SoleMasterTest(ClusterTest):
 
 @real_timeouts
 class FullLeaderTest(MastersTest):
+    @races  # A leader with a full index disk cannot save the results of its health checks.
     def test_a_full_leader_gives_way_only_to_a_better_master(self):
         c = self.new_masters(masters=3, start=False)
         first, second, third = c.masters

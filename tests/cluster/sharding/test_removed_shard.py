@@ -63,8 +63,9 @@ class RemovedShard(S3Test, ShardsTest):
 
     @unittest.skipUnless(have_etcd(), "etcd is not installed")
     def test_its_followers(self):
-        store = self.public_store()
+        # etcd comes first, so that it stops last. Without it, a leader retries until its lease ends.
         etcd = self.new_store(Masters, masters=1, etcds=1, volumes=0, start=False).etcds[0]
+        store = self.public_store()
         group = [store.new_shard([*self.options, "--s3", str(free_port()), "--cluster", etcd.url]).start()
                  for _ in range(2)]
         store.wait_settled()
