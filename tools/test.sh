@@ -248,16 +248,16 @@ compute()
     return 0
 }
 
-# Runs the chosen steps of the first tier. Those that mostly wait run next to one that computes.
+# Runs the chosen steps of the first tier. The fault tests have short leases, so they wait for less load.
 first_tier()
 {
     wanted quick-unit && step needed quick-unit-build make "$jobs" unit-build
     CLUSTER_JOBS=${CLUSTER_JOBS:-$((8 * $(nproc)))} start suite counted quick-cluster release cluster quick
-    start step counted model nice -n 10 make model
+    start unit counted quick-unit nice -n 5 make unit
     wait
     start suite counted quick-faults release faults quick
     start suite counted quick-clients release clients quick
-    start unit counted quick-unit nice -n 5 make unit
+    start step counted model nice -n 5 make model
     wait
     only=${only/ model / }
 }

@@ -29,7 +29,9 @@ struct check {
     uint64_t owned_term;       /* The last term in which this master owned the volume, or 0. */
     uint64_t date_ms;          /* The Date of the last response, or 0 if the check failed. */
     struct plain_owner *plain; /* Sends the checks, and tracks the owner of a WebDAV volume. */
-    struct claims *claims;     /* The claims on the volume's disks. */
+    /* The last check has no result yet, or has begun a change. A check saves only one. */
+    bool needs_repeat;
+    struct claims *claims; /* The claims on the volume's disks. */
 };
 
 struct health_check {

@@ -30,12 +30,13 @@ enum {
 
 static void send_check(struct check *check);
 
-/* Returns true if the master is still saving or sending something because of a check. */
-static bool has_follow_up(const struct check *check)
+/* Reports the last check as completed once everything that follows from it is saved and sent. */
+static void report_completion(const struct check *check)
 {
     const struct health_check *health = check->health;
-    return check->saving || check->name_call || health->saver.busy ||
-           (claims_owns(check->claims) && member_list_is_pending(health->members, check->volume));
+    if (!check->needs_repeat && !check->name_call && !health->saver.busy &&
+        !(claims_owns(check->claims) && member_list_is_pending(health->members, check->volume)))
+        volumes_check_completed(check_master(check)->volumes, check->volume, check->started_ms);
 }
 
 /* Handles the response to a health check, or its failure. Checking a WebDAV volume can take several
@@ -55,13 +56,13 @@ static void check_finished(void *arg, struct http_call *call, enum status st)
         return;
     }
     check_apply_report(check, &report);
+    check->needs_repeat = check->saving;
     sharing_free(&sharing);
     free(report.owners);
     free(report.subvolumes);
     if (plain_owner_has_claim(check->plain))
         send_check(check);
-    else if (!has_follow_up(check))
-        volumes_check_completed(check_master(check)->volumes, check->volume, check->started_ms);
+    report_completion(check);
 }
 
 /* Sends a check to the volume's current address. If out of memory, a later tick tries again. */
@@ -73,6 +74,7 @@ static void send_check(struct check *check)
     (void)volumes_facts(worker->master->volumes, name, &facts);
     memcpy(check->address, facts.address, sizeof check->address);
     check->started_ms = loop_now_ms();
+    check->needs_repeat = true;
     check->call = plain_owner_request(check->plain, check->address, facts.id[0] ? facts.id : NULL,
                                       check_finished, check);
     if (check->call)
@@ -125,6 +127,8 @@ static void health_tick(void *arg)
     votes_update(health->votes);
     check_report_dates(health);
     member_list_update(health->members);
+    for (size_t i = 0; i < health->count; i++)
+        report_completion(health->checks[i]);
     bool all = health->periods++ % UP_PERIODS == 0;
     struct volumes *volumes = health->worker->master->volumes;
     for (size_t i = 0; i < health->count; i++) {
@@ -139,7 +143,7 @@ static void health_tick(void *arg)
             continue;
         if (removed) /* claims_end() does nothing if this store owns none of the disks. */
             claims_end(check->claims);
-        else if ((all || !up) && plain_owner_is_due(check->plain))
+        else if ((all || !up || check->needs_repeat) && plain_owner_is_due(check->plain))
             send_check(check);
     }
     loop_timer_set(health->timer, PERIOD_MS);

@@ -358,7 +358,7 @@ void volumes_will_be_claimed(struct volumes *volumes);
 
 /* Records that a health check of volume `i` has started. volumes_checked() ends it. */
 void volumes_check_started(struct volumes *volumes, size_t i);
-/* Records that the check which started at `started_ms` (loop_now_ms()) left nothing to save or to
+/* Records that the check which started at `started_ms` (loop_now_ms()) has nothing left to save or
  * send. Does nothing while the volume's disks are being claimed. */
 void volumes_check_completed(struct volumes *volumes, size_t i, uint64_t started_ms);
 

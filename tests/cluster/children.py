@@ -74,6 +74,7 @@ def become_root_of_namespace():
 def _end_with_parent():
     """Between fork and exec: SIGTERM comes when the parent's thread ends, however that happens."""
     ctypes.CDLL(None).prctl(1, signal.SIGTERM)
+    signal.signal(signal.SIGINT, signal.SIG_DFL)  # A script's background jobs ignore it, but tests send it.
 
 
 def _start(argv, env):

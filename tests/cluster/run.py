@@ -23,7 +23,8 @@ LONG = ("test_failover_snapshots", "test_failover_growth", "test_repaired_metada
         "test_16_etcd", "test_13_restored", "test_findings", "test_elections", "test_webdav_ownership",
         "test_08_tools", "test_shard_admin", "test_volume_procedures", "test_incomplete_work",
         "test_shard_moves", "test_server_upgrade", "test_server_machines", "test_shard_s3",
-        "test_stalled_disk", "test_retiring", "test_same_command", "test_outdated_index")
+        "test_stalled_disk", "test_retiring", "test_same_command", "test_outdated_index",
+        "test_shard_lists")
 LIMIT = int(os.environ.get("CLUSTER_LIMIT", "1800"))  # seconds for one file: a longer one hangs
 
 

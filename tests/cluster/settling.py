@@ -27,7 +27,7 @@ class Unsettled(Exception):
 
 
 class Hidden(Exception):
-    """The master refuses the harness's credentials, so the barrier can see only whether it is ready."""
+    """The master refuses the harness's credentials, or refers it to another shard."""
 
 
 def follows(args):
@@ -71,7 +71,8 @@ class Barrier:
 
     def page(self, master, path):
         response = self.get(master, path)
-        if response.status in (401, 403):
+        is_removed_shard = path == "/admin/volumes" and response.status in (307, 503)
+        if response.status in (401, 403) or (is_removed_shard and not self.healthy):
             raise Hidden
         require(response.status == 200, master, f"responds to {path} with {response!r}")
         return json.loads(response.body)
@@ -79,7 +80,7 @@ class Barrier:
     def check_volumes(self, master, addresses):
         """Returns whether the master can use all of its volumes."""
         elapsed_ms = (time.monotonic() - self.began) * 1000
-        volumes = self.page(master, "/admin/volumes" if self.healthy else "/admin/volumes?own")["volumes"]
+        volumes = self.page(master, "/admin/volumes")["volumes"]
         for volume in (volume for volume in volumes if volume.get("address") in addresses):
             age_ms = volume.get("check_age_ms", -1)  # Earlier releases do not report it.
             require(age_ms is not None and age_ms + 1 < elapsed_ms, master,

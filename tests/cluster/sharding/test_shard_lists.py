@@ -12,6 +12,7 @@ from access import Secret, basic, file_with
 from harness import SLOW, fetch, md5, poll, quote
 from masters import have_etcd
 from shards import Groups, ShardsTest
+from timing import races
 
 SMALL = dict(volumes=1, subvolumes=1)
 raw = urllib.parse.unquote_to_bytes
@@ -105,6 +106,7 @@ class Lists(Asking):
         store.remove(store.master)
         self.assertEqual(lists(store.master), before)
 
+    @races
     def test_while_shards_come_and_go(self):
         store = self.new_store(**SMALL)
         keys = self.fill(store, ["/k%04d" % n for n in range(2500)])
@@ -186,6 +188,7 @@ class Watches(Asking):
         for key, size in self.sizes.items():
             self.assertEqual([e["size"] for e in events if e.get("key") == key], list(range(1, size + 1)))
 
+    @races
     def test_while_shards_come_and_go(self):
         store = self.new_store()
         watch, events = Watch(self, store.master, "/k?watch"), []
