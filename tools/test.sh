@@ -180,6 +180,7 @@ finish()
     exit
 }
 
+unset MAKELEVEL # After `make check`, each log would otherwise end with a line about the directory.
 export WERROR=${WERROR-1}
 jobs=-j$(nproc)
 # The sanitizers map much memory at fixed places; without randomized addresses they always find them.

@@ -166,7 +166,8 @@ static bool is_forwarded(const struct http_transfer *transfer)
 
 /* Sets the number of running transfers, and adjusts CURLMOPT_MAXCONNECTS so that `max_idle` idle
  * connections are kept. When a transfer ends, libcurl compares that option with the number of all
- * connections, so the option must also allow for those that the other transfers are using. */
+ * connections, so the option must also allow for those that the other transfers are using. If
+ * several transfers end within one call of libcurl, it may keep their connections too. */
 static void set_running(struct http_transfers *all, unsigned running)
 {
     all->running = running;

@@ -444,6 +444,7 @@ static void one_of_many(void *arg UNUSED, struct http_call *call, enum status st
 {
     ck_assert_int_eq(st, ST_OK);
     ck_assert_int_eq(http_call_status(call), 200);
+    (void)sem_post(&next_of_five);
     if (--left == 0)
         loop_stop(loop);
 }

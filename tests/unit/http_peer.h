@@ -10,6 +10,7 @@
 #include <netinet/tcp.h>
 #include <poll.h>
 #include <pthread.h>
+#include <semaphore.h>
 #include <stdatomic.h>
 #include <stdbool.h>
 #include <stdint.h>
@@ -27,6 +28,7 @@ static int listener;
 static int port;
 static atomic_int connections, closed_connections;
 static pthread_barrier_t five;
+static sem_t next_of_five; /* The client posts it after each response to /five. */
 static char last_request[REQUEST_MAX]; /* written before its answer, read after it */
 static pthread_mutex_t last_lock = PTHREAD_MUTEX_INITIALIZER; /* of several connections' threads */
 
@@ -110,8 +112,10 @@ static inline bool answer(int fd, const char *text)
     if (!path)
         return false;
     path++;
-    if (strncmp(path, "/five ", 6) == 0) /* It responds once five such requests are waiting. */
+    if (strncmp(path, "/five ", 6) == 0) { /* Once five are waiting, they get responses in turn. */
         (void)pthread_barrier_wait(&five);
+        (void)sem_wait(&next_of_five);
+    }
     if (strncmp(path, "/hello ", 7) == 0 || strncmp(path, "/five ", 6) == 0)
         send_text(fd, "HTTP/1.1 200 OK\r\nContent-Length: 5\r\nX-Word: one\r\n\r\nhello");
     else if (strncmp(path, "/head ", 6) == 0)
@@ -215,6 +219,7 @@ static inline void start_peer(void)
 {
     pthread_t thread;
     ck_assert_int_eq(pthread_barrier_init(&five, NULL, 5), 0);
+    ck_assert_int_eq(sem_init(&next_of_five, 0, 1), 0);
     listener = listen_somewhere(&port);
     ck_assert_int_eq(pthread_create(&thread, NULL, accept_all, NULL), 0);
     (void)pthread_detach(thread);
