@@ -51,6 +51,7 @@ class LocalConfig(ClusterTest):
         self.tool(*options, "put", key, **env)
         self.assertIn("there", self.tool("stat", key, *options, **env))
 
+    @no_stalls  # After two seconds, the command tries the address on which the master listens.
     def test_master_conf(self):
         self.edit_master()
         self.assert_has_full_access()
