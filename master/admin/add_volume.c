@@ -13,7 +13,8 @@
  * - If no server responds, or the identity is new or absent, the address becomes the name of a new
  *   volume, unless a volume already has that name or address.
  *
- * A server with the old files of a volume that was given up or replaced is refused (stale.h).
+ * A server with the old files of a volume that was given up or replaced is refused (stale.h). So
+ * is one that does not respond, if it would get the name of such a volume.
  *
  * A volume that registers itself sends its identity in the Larder-Identity header. The request
  * fails with 503 or 409 unless the probe finds that identity.
@@ -364,8 +365,11 @@ static bool is_stale(const struct join *join, const struct volume_report *report
         return false;
     char name[VOLUME_NAME_MAX + 1];
     bool replaces = http_request_has(join->req, "replace");
-    if (!replaces && volumes_at(master->volumes, join->address, name))
+    bool is_member = volumes_at(master->volumes, join->address, name);
+    if (!replaces && is_member)
         return false; /* Nothing is added, and the health checks keep the server out. */
+    if (!join->responds)
+        return stale_may_appear(master, is_member ? name : join->address, why);
     return stale_was_given_up(master, report, why) ||
            stale_was_replaced(master, report, replaces, why);
 }

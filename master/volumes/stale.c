@@ -13,10 +13,9 @@
 #include "master/shards/map/shards.h"
 
 #define ADVICE                                                                                     \
-    "It is not used, and nothing on it is erased. Copy any objects that you need from its files. " \
-    "To reuse the disk, move the volume's directory away and start with an empty one, with "       \
-    "--replace; see "                                                                              \
-    "larder-recovery(7), 'A disk returns too late'"
+    "It is not used, and nothing on it is erased. It may have last replicas, which 'larder "       \
+    "verify --missing-files' lists. To reuse the disk, move the volume's directory away and "      \
+    "start with an empty one, with --replace; see larder-recovery(7), 'A disk returns too late'"
 
 /* Returns the owner of the volume's own directory if that is this store, and otherwise NULL. */
 static const struct owner *our_owner(struct master *master, const struct volume_report *report)
@@ -78,6 +77,11 @@ bool stale_was_given_up(struct master *master, const struct volume_report *repor
     return true;
 }
 
+static bool had_predecessor(const struct volume_facts *facts)
+{
+    return facts->replaced_ms || facts->local.disks[0].replacements;
+}
+
 bool stale_was_replaced(struct master *master, const struct volume_report *report, bool replaces,
                         char why[VOLUMES_WHY])
 {
@@ -86,9 +90,27 @@ bool stale_was_replaced(struct master *master, const struct volume_report *repor
     if (!owner || !volumes_facts(master->volumes, owner->location, &facts) || facts.removed)
         return false;
     bool has_successor = facts.id[0] && strcmp(facts.id, report->id) != 0;
-    if (!has_successor || (replaces && !stale_has_unknown_changes(master, report)))
+    /* Without a predecessor, this is the member's own disk, which has only lost its identity. */
+    bool is_harmless = !stale_has_unknown_changes(master, report) &&
+                       (!had_predecessor(&facts) || has_missed_nothing(master, owner));
+    if (!has_successor || (replaces && is_harmless))
         return false;
     explain(master, report, "replaced it", why);
+    return true;
+}
+
+bool stale_may_appear(struct master *master, const char *name, char why[VOLUMES_WHY])
+{
+    struct volume_facts facts;
+    if (!volumes_facts(master->volumes, name, &facts))
+        return false;
+    if (facts.removed ? facts.local.drained : !had_predecessor(&facts) || !facts.id[0])
+        return false;
+    (void)snprintf(why, VOLUMES_WHY,
+                   "%s does not respond, and may have the files of a disk that the store has %s, "
+                   "which could bring back deleted or replaced objects. Start the volume server, "
+                   "so that its disk can be checked, and run this command again",
+                   name, facts.removed ? "given up" : "replaced");
     return true;
 }
 
@@ -109,8 +131,12 @@ bool stale_member(struct master *master, const char *name, const struct volume_r
     if (!our_owner(master, report) || !trust_may_judge_volumes(master) ||
         !volumes_facts(master->volumes, name, &facts))
         return false;
-    if (facts.fresh) /* --volumes adds a server without asking what it is. */
-        return shards_keep_volumes(master->shards) && stale_was_given_up(master, report, why);
+    /* A server can be added, or accepted as a replacement, before it has said what it is. */
+    if ((facts.fresh || facts.replaced_ms) && shards_keep_volumes(master->shards) &&
+        stale_was_given_up(master, report, why))
+        return true;
+    if (facts.fresh)
+        return false;
     bool was_left = facts.local.left_behind || has_branched_earlier(master, report);
     if (!was_left || !index_epoch(master->index, &epoch) ||
         !stale_has_unknown_changes(master, report))

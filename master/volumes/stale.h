@@ -34,11 +34,16 @@ bool stale_has_unknown_changes(struct master *master, const struct volume_report
 bool stale_was_given_up(struct master *master, const struct volume_report *report,
                         char why[VOLUMES_WHY]) MUST_CHECK;
 /* Returns true if the server has the files of a volume whose place another one has taken. If the
- * operator wants to put it back (`replaces`), that is refused only if it has unknown changes. */
+ * operator wants to put it back (`replaces`), that is allowed if its files can undo nothing. */
 bool stale_was_replaced(struct master *master, const struct volume_report *report, bool replaces,
                         char why[VOLUMES_WHY]) MUST_CHECK;
 /* Returns true if the member `name` is stale. */
 bool stale_member(struct master *master, const char *name, const struct volume_report *report,
                   char why[VOLUMES_WHY]) MUST_CHECK;
+
+/* Returns true, and explains it in `why`, if the name had a disk that was given up or replaced. A
+ * server must then respond before it gets that name, because later health checks could not tell
+ * the old disk from the member's own. */
+bool stale_may_appear(struct master *master, const char *name, char why[VOLUMES_WHY]) MUST_CHECK;
 
 #endif

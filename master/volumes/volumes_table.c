@@ -657,7 +657,10 @@ static bool check_succeeded(struct volumes *volumes, struct volume *volume,
                                         : "the server at its address is not a larder-volume; "
                                           "see larder-recovery(7), 'A volume is foreign'");
     } else if (report->foreign) { /* The identity is right, but the volume must not be used. */
-        memcpy(facts->id, report->id, sizeof facts->id);
+        /* Checks of a known identity carry the epoch, which would make a stale disk look current.
+         */
+        if (!report->stale)
+            memcpy(facts->id, report->id, sizeof facts->id);
         volumes_set_state(volume, VOLUME_FOREIGN, report->why);
     } else {
         first = report->id[0] && !facts->id[0];
