@@ -97,6 +97,14 @@ static void zoning_json(const struct zoning *zoning, struct buf *out)
     json_put_uint(out, "weight_millionths", zoning_weight(zoning));
 }
 
+static bool has_unswept_disk(const struct volume *volume)
+{
+    for (size_t i = 0; i < VOLUME_DISKS; i++)
+        if (disks_is_unswept(volume, i))
+            return true;
+    return false;
+}
+
 static void volume_json(const struct volume *volume, unsigned subvolumes, struct buf *out)
 {
     json_open_object(out, NULL);
@@ -127,6 +135,8 @@ static void volume_json(const struct volume *volume, unsigned subvolumes, struct
         json_put_bool(out, "stale", true);
     if (volume->displaced)
         json_put_bool(out, "displaced", true);
+    if (has_unswept_disk(volume))
+        json_put_bool(out, "unswept", true);
     json_put_text(out, "why", volume->why);
     json_close_object(out);
 }

@@ -92,6 +92,15 @@ static bool is_among(const struct name *list, size_t count, const char *location
     return false;
 }
 
+const struct inventory_volume *inventory_find(const struct inventory *inventory,
+                                              const char *location)
+{
+    for (size_t i = 0; i < inventory->count; i++)
+        if (is_on(location, inventory->names[i]))
+            return &inventory->volumes[i];
+    return NULL;
+}
+
 bool inventory_excludes(const struct inventory *inventory, const char *location)
 {
     char resolved[INVENTORY_LOCATION];
@@ -260,6 +269,7 @@ static void copy_master_entry(struct inventory_volume *volume, const struct json
     volume->why = string_member(reported, "why");
     zoning_read(&volume->zoning, reported);
     volume->added_ms = json_int(json_member(reported, "added"), 0);
+    volume->unswept = json_bool(json_member(reported, "unswept"), false);
 }
 
 /* An entry without a name makes the whole list invalid, because skipping the entry would omit a
@@ -721,6 +731,18 @@ enum status inventory_confirm(const struct inventory *inventory, struct client *
                      "add-volume' with its new address. To skip it, add '--without %s'",
                      reported->name, reported->address, reported->name);
         st = ST_CONFLICT;
+    }
+    inventory_free(now);
+    return st;
+}
+
+enum status inventory_update_unswept(struct inventory *inventory, struct client *client)
+{
+    struct inventory *now;
+    enum status st = inventory_fetch(&now, client, NULL);
+    for (size_t i = 0; now && i < inventory->count; i++) {
+        const struct inventory_volume *reported = inventory_find(now, inventory->names[i]);
+        inventory->volumes[i].unswept |= reported && reported->unswept;
     }
     inventory_free(now);
     return st;

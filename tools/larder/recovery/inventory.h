@@ -5,7 +5,7 @@
  *
  * Create an inventory with inventory_new() or inventory_fetch(), and call inventory_probe() before
  * scanning it. Every volume must be reachable, unless the user has excluded it with --without.
- * After inventory_probe(), the inventory does not change, and any thread may read it.
+ * After inventory_probe(), any thread may read it.
  */
 #ifndef LARDER_TOOLS_INVENTORY_H
 #define LARDER_TOOLS_INVENTORY_H
@@ -48,6 +48,8 @@ struct inventory_volume {
     const char *expected_identity;
     int64_t added_ms; /* The Unix time at which the volume joined the store. */
     const char *why;  /* The reason why the master cannot use the volume, as text for the user. */
+    /* Whether a disk was replaced, and the records do not show yet which replicas it lacks. */
+    bool unswept;
 };
 
 /* Creates an inventory from the values of --volumes and --without. Each volume's address starts out
@@ -94,6 +96,10 @@ enum status inventory_probe(struct inventory *inventory) MUST_CHECK;
  * any. */
 enum status inventory_confirm(const struct inventory *inventory, struct client *client) MUST_CHECK;
 
+/* Asks the master again which volumes are `unswept`. No other thread may be using the inventory.
+ * Fails like inventory_fetch(). */
+enum status inventory_update_unswept(struct inventory *inventory, struct client *client) MUST_CHECK;
+
 /* Returns the names of all volumes. Excluded volumes are included, because placement depends on
  * them. */
 const char *const *inventory_volumes(const struct inventory *inventory, size_t *count);
@@ -121,6 +127,10 @@ const struct owner_list *inventory_shards(const struct inventory *inventory);
  * and is truncated if it does not fit. */
 void inventory_address(const struct inventory *inventory, const char *location,
                        char resolved[INVENTORY_LOCATION]);
+
+/* Returns the volume that has this location, or NULL if the inventory lacks it. */
+const struct inventory_volume *inventory_find(const struct inventory *inventory,
+                                              const char *location);
 
 /* Returns whether --without excludes this location or its volume. */
 bool inventory_excludes(const struct inventory *inventory, const char *location);

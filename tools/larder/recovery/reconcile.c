@@ -75,6 +75,7 @@ struct reconciler {
     struct buf batch; /* The unsent records, as comma-separated JSON objects. */
     uint64_t counts[RESOLVE_CHANGES];
     uint64_t corrupt, conflicts, quarantined, lost, may_be_old;
+    uint64_t stranded; /* The objects of which the survivors of a takeover have no replica. */
     bool is_takeover;
 };
 
@@ -369,6 +370,14 @@ static enum status add_record(void *arg, const struct history_entry *entry)
 
 /* --- One key --- */
 
+static void add_name(struct buf *out, const struct key *home)
+{
+    char id[VERSION_ID_TEXT];
+    history_name(out, home, id);
+    if (id[0])
+        buf_addf(out, ", version %s", id);
+}
+
 /* Counts a key whose last replicas are in quarantine. The first few are printed, because the
  * operator must decide what to do with them. */
 static void count_quarantined(struct reconciler *reconciler, const struct scan_group *group)
@@ -376,12 +385,22 @@ static void count_quarantined(struct reconciler *reconciler, const struct scan_g
     struct buf key = BUF_INIT;
     if (++reconciler->quarantined > KEYS_SHOWN)
         return;
-    char id[VERSION_ID_TEXT];
-    history_name(&key, &group->key, id);
-    if (id[0])
-        buf_addf(&key, ", version %s", id);
+    add_name(&key, &group->key);
     output_error("%s: its last replicas are corrupt; one is in quarantine on %s", buf_text(&key),
                  group->quarantined.items[group->quarantined.count - 1].location);
+    buf_free(&key);
+}
+
+/* Names a key that is in doubt after a takeover. Sidecars and settings need no replica, because the
+ * master writes them again from its index. */
+static void count_stranded(struct reconciler *reconciler, const struct key *home)
+{
+    struct buf key = BUF_INIT;
+    if (key_is_sidecar(home) || key_is_settings(home))
+        return;
+    reconciler->stranded++;
+    add_name(&key, home);
+    output_error("%s: in doubt; only the lost disks may have it", buf_text(&key));
     buf_free(&key);
 }
 
@@ -417,6 +436,9 @@ static enum status visit(void *arg, struct version_records records, struct scan_
     else if (!st && exists && !resolution.lost &&
              !(resolution.may_be_old && key_is_sidecar(&group->key)))
         reconciler->counts[resolution.change]++;
+    if (!st && reconciler->is_takeover && resolution.change == RESOLVE_KEPT &&
+        !resolution.quarantined)
+        count_stranded(reconciler, &group->key);
     reconciler->corrupt += resolution.corrupt;
     reconciler->conflicts += resolution.conflict;
     if (st)
@@ -453,7 +475,7 @@ static void report(const struct reconciler *reconciler, bool writes)
     progress_row(12, "moved", counts[RESOLVE_MOVED], "keys whose replicas have changed");
     progress_row(12, "unchanged", counts[RESOLVE_SAME] + counts[RESOLVE_WORK], "keys");
     progress_row(12, "in doubt", counts[RESOLVE_KEPT],
-                 "keys without a file, kept because a volume in --without may have one");
+                 "keys without a file, kept because a volume that was not scanned may have one");
     progress_row(12, "quarantined", reconciler->quarantined,
                  "keys whose last replicas are corrupt and in quarantine; records kept");
     progress_row(12, "lost", reconciler->lost,
@@ -465,6 +487,9 @@ static void report(const struct reconciler *reconciler, bool writes)
     if (reconciler->is_takeover)
         say("Changes that reached only the lost machines are undone. Check 'larder key list', and "
             "repeat\nrecent revocations of access keys, deletions, and changes to policies.\n");
+    if (reconciler->stranded)
+        say("The keys in doubt cannot be read, so keep the lost machines' disks. To recover the "
+            "objects\nfrom them, see larder-recovery(7), 'Recover objects from an old disk'.\n");
 }
 
 /* Creates the resolver for the current target. It uses the master's settings, so that it computes
@@ -481,6 +506,9 @@ static enum status make_resolver(struct reconciler *reconciler)
         .is_takeover = json_bool(json_member(status, "takeover"), false)};
     reconciler->is_takeover |= options.is_takeover;
     json_free(status);
+    /* The master may not have checked its disks yet when the inventory was fetched. */
+    if (!st && options.is_takeover)
+        st = inventory_update_unswept(reconciler->options.inventory, reconciler->client);
     reconciler->history.resolver = st ? NULL : resolver_new(&options);
     if (st)
         return st;
@@ -524,7 +552,8 @@ enum status reconcile_run(struct reconciler *reconciler, struct scan *scan, uint
     for (size_t i = 0; i < reconciler->count && !st; i++)
         st = repair(reconciler, &reconciler->targets[i], scan);
     progress_free(reconciler->progress);
-    *healthy = !reconciler->quarantined && !reconciler->lost && !reconciler->may_be_old;
+    *healthy = !reconciler->quarantined && !reconciler->lost && !reconciler->may_be_old &&
+               !reconciler->stranded;
     for (size_t i = 0; i < reconciler->count && !st && writes; i++)
         writes = wait_for_writes(reconciler->targets[i].client);
     if (!st)

@@ -29,8 +29,8 @@ struct reconcile_options {
     struct client *client;
     const char *masters; /* The masters' addresses, for client_new(). */
     struct topology *topology;
-    const struct inventory *inventory; /* An inventory that has been probed. */
-    bool all;                          /* Whether to reconcile shards that are up to date too. */
+    struct inventory *inventory; /* An inventory that has been probed. */
+    bool all;                    /* Whether to reconcile shards that are up to date too. */
 };
 
 /*
@@ -45,9 +45,9 @@ enum status reconcile_begin(struct reconciler **created,
                             const struct reconcile_options *options) MUST_CHECK;
 /* Reconciles the indexes with `scan`, lets the masters accept writes again, and prints a summary.
  * The scan must have been made after reconcile_begin(), and `files` is its number of files. Sets
- * `*healthy` to false if some key is in quarantine, is lost, or may be outdated. After a
- * failure or an interruption, unfinished indexes stay marked as restored, and the command can be
- * run again. */
+ * `*healthy` to false if some key is in quarantine, is lost, may be outdated, or is in doubt after
+ * a takeover. After a failure or an interruption, unfinished indexes stay marked as restored, and
+ * the command can be run again. */
 enum status reconcile_run(struct reconciler *reconciler, struct scan *scan, uint64_t files,
                           bool *healthy) MUST_CHECK;
 /* Releases the lease and frees the reconciler, which may be NULL. */

@@ -237,6 +237,39 @@ static bool contradicts(const struct scan_file *file, const struct scan_file *ch
     return is_intact(file) && !matches(file, chosen) && (file->md5[0] || !chosen->md5[0]);
 }
 
+/* --- What a missing file shows --- */
+
+static bool is_excluded(const struct resolver *resolver, const char *location)
+{
+    return inventory_excludes(resolver->options.inventory, location);
+}
+
+/* Returns whether the earlier index was sure of a replica at a location that was scanned. It was
+ * not if the disk was still being refilled, or was being emptied. */
+static bool expects_file(const struct resolver *resolver)
+{
+    const struct record *known = resolver->known;
+    for (size_t i = 0; i < known->location_count && !known->suspect; i++) {
+        const char *location = known->locations[i];
+        const struct inventory_volume *volume =
+            inventory_find(resolver->options.inventory, location);
+        bool was_bad = record_bad_bits(known) & record_location_bit(known, location);
+        if (!was_bad && !is_excluded(resolver, location) && volume && !volume->unswept &&
+            strcmp(volume->state, "draining") != 0)
+            return true;
+    }
+    return false;
+}
+
+/* Returns whether the key may have files that the scan could not see. After a takeover, the lost
+ * volumes need not be excluded, because they may have been given up or replaced already. */
+static bool may_be_elsewhere(const struct resolver *resolver)
+{
+    return inventory_has_exclusions(resolver->options.inventory) ||
+           (resolver->options.is_takeover && info_is_visible(resolver->known) &&
+            !expects_file(resolver));
+}
+
 /* --- Keys that have started again --- */
 
 /*
@@ -365,7 +398,7 @@ static bool may_be_later(const struct resolver *resolver, uint64_t generation)
     if (!resolver->options.index_ms ||
         (has_version && find_generation(&group->files, known->generation)))
         return false;
-    bool in_doubt = inventory_has_exclusions(inventory) ||
+    bool in_doubt = may_be_elsewhere(resolver) ||
                     (has_version && find_generation(&group->quarantined, known->generation));
     if (!was_garbage(known, generation))
         return !in_doubt || is_dated_later(resolver, generation);
@@ -562,11 +595,6 @@ static bool is_quarantined(const struct scan_group *group, const struct record *
 
 /* --- Locations excluded by --without --- */
 
-static bool is_excluded(const struct resolver *resolver, const char *location)
-{
-    return inventory_excludes(resolver->options.inventory, location);
-}
-
 /* If the key has a tombstone, adds garbage for each excluded location at which placement would put
  * the key. A replica may remain there, and it would bring the deleted object back at the next
  * rebuild. */
@@ -678,37 +706,28 @@ static enum resolve_change classify_change(const struct key *key, const struct r
 }
 
 /* Returns whether the survivor of a takeover has missed the deletion of a version that has no
- * files. That is so if its index counted on a replica at a location that was scanned. Sidecars and
- * settings protect other objects, and the master can write them again, so they are kept. */
-static bool missed_deletion(const struct resolver *resolver, const struct key *key,
-                            const struct record *known)
+ * files. Sidecars and settings protect other objects, and the master can write them again, so they
+ * are kept. */
+static bool missed_deletion(const struct resolver *resolver, const struct key *key)
 {
-    if (!resolver->options.is_takeover || key_is_sidecar(key) || key_is_settings(key))
-        return false;
-    for (size_t i = 0; i < known->location_count; i++) {
-        uint64_t bit = record_location_bit(known, known->locations[i]);
-        bool was_bad = (known->bad.missing | known->bad.corrupt) & bit;
-        if (!was_bad && !is_excluded(resolver, known->locations[i]))
-            return true;
-    }
-    return false;
+    return resolver->options.is_takeover && !key_is_sidecar(key) && !key_is_settings(key) &&
+           expects_file(resolver);
 }
 
 /*
  * Adds the earlier record's information about excluded locations, and classifies the change.
  *
  * If the earlier index has a version but none was found, the key is normally considered deleted.
- * The result is RESOLVE_KEPT instead if the version is in quarantine or may be at an excluded
- * location.
+ * The result is RESOLVE_KEPT instead if the version is in quarantine or may be on a volume that was
+ * not scanned.
  */
 static enum status merge_known(const struct resolver *resolver, const struct scan_group *group,
                                const struct record *known, struct resolution *resolution)
 {
     struct record *record = &resolution->record;
     bool is_gone = info_is_visible(known) && !info_is_visible(record);
-    bool in_doubt = inventory_has_exclusions(resolver->options.inventory) &&
-                    !is_deleted(group, known->generation) &&
-                    !missed_deletion(resolver, &group->key, known);
+    bool in_doubt = may_be_elsewhere(resolver) && !is_deleted(group, known->generation) &&
+                    !missed_deletion(resolver, &group->key);
     resolution->change = RESOLVE_KEPT;
     if (is_gone && (resolution->quarantined || in_doubt))
         return ST_OK;
@@ -744,8 +763,7 @@ static bool has_vanished(const struct resolver *resolver, const struct scan_grou
     struct version_parts parts;
     bool is_sidecar = version_key_split(group->key.bytes, group->key.len, &parts);
     return info_is_visible(resolver->known) && !info_is_visible(record) &&
-           !is_deleted(group, resolver->known->generation) &&
-           !inventory_has_exclusions(resolver->options.inventory) &&
+           !is_deleted(group, resolver->known->generation) && !may_be_elsewhere(resolver) &&
            (!is_sidecar || parts.id.generation);
 }
 

@@ -41,8 +41,8 @@
  * - A key that is in the earlier index but has no files was deleted, because a completed deletion
  *   leaves nothing behind. The key is kept, however, if its last replicas are in quarantine or a
  *   volume was excluded from the scan. Neither exception applies if a tombstone shows that the key
- *   was deleted. After a takeover, the excluded volumes are lost, so it is also enough that a
- *   replica has gone from a volume that was scanned.
+ *   was deleted. After a takeover, it does not matter whether volumes were excluded. The key is
+ *   then kept unless a replica of which the earlier index was sure has gone from a scanned volume.
  * - The earlier garbage list is discarded and recomputed from the files. A file that was being
  *   written at the time of the backup is on that list, but may be the only replica by now.
  * - A key that was completely removed starts again at generation 0, and then continues with the
@@ -93,7 +93,7 @@ enum resolve_change {
     RESOLVE_DELETED,
     RESOLVE_MOVED, /* The generation is the same, but the replicas have changed. */
     RESOLVE_WORK,  /* Only the janitor's pending work may differ. */
-    /* The result is uncertain, because volumes were excluded or the last replicas are in
+    /* The result is uncertain, because volumes were not scanned or the last replicas are in
      * quarantine. Keep the earlier record, and ignore the new one. */
     RESOLVE_KEPT,
     RESOLVE_CHANGES
