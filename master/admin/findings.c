@@ -9,6 +9,9 @@
  *
  * The response is 204 once the report is durable. The master then counts the keys again, and
  * `census.whole` in its status is false until that count has finished.
+ *
+ * With the query key=K&tombstone=LOCATION, `larder verify --repair` asks the master to remove a
+ * tombstone file (stray_tombstone.h). The response is 204 once it is gone, and 409 if it is needed.
  */
 #include "common/base/buf.h"
 #include "common/http/http_server.h"
@@ -18,6 +21,7 @@
 #include "master/index/index.h"
 #include "master/index/trust.h"
 #include "master/repair/flag.h"
+#include "master/repair/stray_tombstone.h"
 #include "master/shards/route.h"
 
 static void findings_store(struct worker *worker, struct http_request *req, const struct key *key)
@@ -37,6 +41,18 @@ static void findings_store(struct worker *worker, struct http_request *req, cons
     buf_free(&text);
 }
 
+static void findings_drop(struct worker *worker, struct http_request *req, const struct key *key)
+{
+    struct buf location = BUF_INIT;
+    enum status st = input_text(req, "tombstone", &location);
+    if (!st)
+        st = stray_tombstone_drop(worker, key, buf_text(&location), http_reply_outcome, req);
+    if (st)
+        http_reply_status(req, st,
+                          st == ST_BAD_REQUEST ? "tombstone= must name a disk of the store" : NULL);
+    buf_free(&location);
+}
+
 void findings_start(struct worker *worker, struct http_request *req)
 {
     struct buf text = BUF_INIT;
@@ -51,5 +67,6 @@ void findings_start(struct worker *worker, struct http_request *req)
         http_reply_status(req, ST_READ_ONLY,
                           "the index accepts no changes until 'larder verify --repair' has run");
     else
-        route_by_key(worker, req, &key, findings_store);
+        route_by_key(worker, req, &key,
+                     http_request_has(req, "tombstone") ? findings_drop : findings_store);
 }

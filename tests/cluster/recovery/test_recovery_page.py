@@ -16,6 +16,7 @@ RESTORE, REBUILD = "Restore the index from a backup", "Rebuild the index of a se
 REBUILD_SERVER = "Rebuild the index from the objects"  # clients/test_production.py runs this one.
 CLOCK = "The master does not trust its clock"  # test_wrong_clock.py runs this one.
 TOO_LATE = "A disk returns too late"  # test_given_up_disks.py runs this one.
+OLD_DISK = "Recover objects from an old disk"  # test_missing_files.py runs this one.
 ETCD = ["etcd has reached its quota", "etcd was lost or rolled back"]  # No test follows their text.
 
 
@@ -75,7 +76,8 @@ class RecoveryPageTest(ShardsTest):
                                  for key, data in self.objects.items()})
 
     def test_every_procedure_is_tested(self):
-        self.assertEqual(procedures.headings(PAGE), [RESTORE, REBUILD_SERVER, CHECK, TOO_LATE, CLOCK])
+        self.assertEqual(procedures.headings(PAGE),
+                         [RESTORE, REBUILD_SERVER, CHECK, TOO_LATE, OLD_DISK, CLOCK])
         separate = procedures.headings(SERVICES)
         self.assertEqual(separate[separate.index(REBUILD):], [REBUILD, SHARD, *ETCD])
 

@@ -14,7 +14,7 @@
  * mistaken for a problem.
  *
  * If --repair is given and the index was restored from a backup, reconcile_run() replaces steps 3
- * and 4.
+ * and 4. With --missing-files, step 4 prints only the paths that unreadable objects need.
  */
 #include <inttypes.h>
 #include <pthread.h>
@@ -54,7 +54,7 @@ struct verify {
     unsigned threads;
     unsigned settle_ms;
     bool deep, masters;
-    bool json;
+    bool json, missing_files;
     bool repair;
     bool adopt; /* Whether to reconcile the index even if it is not marked as restored. */
     /* Set when the output of findings starts, after which the totals must be printed. */
@@ -153,6 +153,32 @@ static void report_key(struct verify *verify, const struct key *key,
     buf_free(&text);
 }
 
+/* Prints the path that a replica of the version has on any disk. */
+static enum status report_path(struct verify *verify, const struct key *key,
+                               const struct findings *findings)
+{
+    struct buf path = BUF_INIT;
+    enum status st = name_path(&path, key, findings->generation, findings->naming);
+    (void)pthread_mutex_lock(&verify->lock);
+    if (!st)
+        say("%s\n", buf_text(&path) + 1);
+    verify->problems++;
+    (void)pthread_mutex_unlock(&verify->lock);
+    buf_free(&path);
+    return st;
+}
+
+/* Prints the total of --missing-files. It goes to standard error, apart from the paths. */
+static void finish_paths(const struct verify *verify, bool complete)
+{
+    struct buf text = BUF_INIT;
+    progress_counts(&text, "# key~ without an intact replica", &verify->problems);
+    output_error("%s%s%s", buf_text(&text), complete ? "" : " (the check is not complete)",
+                 verify->problems ? "; see larder-recovery(7), 'Recover objects from an old disk'"
+                                  : "");
+    buf_free(&text);
+}
+
 /* Ends the JSON document with the totals. `ok` gives scripts a single member to test. */
 static void finish_json(const struct verify *verify, bool complete)
 {
@@ -246,8 +272,9 @@ static void checker_end(void *state)
 static void *checker_begin(void *arg)
 {
     struct verify *verify = arg;
-    const struct examine_options options = {verify->master, verify->inventory, verify->scan,
-                                            verify->throttle, verify->deep};
+    const struct examine_options options = {verify->master, verify->inventory,
+                                            verify->scan,   verify->throttle,
+                                            verify->deep,   verify->missing_files};
     struct checker *checker = calloc(1, sizeof *checker);
     if (checker)
         *checker = (struct checker){.verify = verify, .examiner = examiner_new(&options)};
@@ -344,6 +371,31 @@ static bool repair_key(struct checker *checker, const struct key *key)
     return repaired;
 }
 
+static bool has_problem(const struct findings *findings, enum problem problem)
+{
+    for (size_t i = 0; i < findings->count; i++)
+        if (findings->list[i].problem == problem)
+            return true;
+    return false;
+}
+
+/* Removes the tombstones that another index has left, and updates the findings. Returns false if
+ * the key could not be checked again. */
+static bool drop_tombstones(struct checker *checker, const struct key *key)
+{
+    if (!examiner_drop_tombstones(checker->examiner, key, &checker->findings) ||
+        !has_problem(&checker->findings, PROBLEM_TOMBSTONE))
+        return true;
+    char version[VERSION_ID_TEXT];
+    struct buf name = BUF_INIT;
+    history_name(&name, key, version);
+    output_error("%s%s%s: kept, although a volume had a deletion that this index never received. "
+                 "Delete it again if you had deleted it",
+                 buf_text(&name), version[0] ? ", version " : "", version);
+    buf_free(&name);
+    return check_key(checker, key);
+}
+
 /* Checks a suspect for the second time, repairs it with --repair, and prints any problems that
  * remain. A failed repair counts as a problem, not as an incomplete check. Frees `item`. */
 static void check_again(void *state, void *item)
@@ -352,7 +404,10 @@ static void check_again(void *state, void *item)
     struct verify *verify = checker->verify;
     bool checked = check_key(checker, item);
     bool wrong = checked && checker->findings.count;
-    bool repaired = wrong && verify->repair && repair_key(checker, item);
+    if (checked && verify->repair)
+        checked = drop_tombstones(checker, item);
+    bool repaired = checked && wrong && verify->repair &&
+                    (!checker->findings.count || repair_key(checker, item));
     verify->repaired += repaired;
     if (wrong && !repaired)
         report_key(verify, item, &checker->findings);
@@ -362,7 +417,26 @@ static void check_again(void *state, void *item)
     free(item);
 }
 
+/* Replaces check_again() for --missing-files. */
+static void check_readable(void *state, void *item)
+{
+    struct checker *checker = state;
+    struct verify *verify = checker->verify;
+    if (check_key(checker, item) && checker->findings.unreadable)
+        (void)record_failure(verify, report_path(verify, item, &checker->findings));
+    progress_add(verify->progress, 1);
+    free(item);
+}
+
 /* --- The first check --- */
+
+static bool is_suspect(const struct verify *verify, const struct scan_group *group)
+{
+    const struct findings *findings = &verify->findings;
+    return findings->count || findings->differs_from_record ||
+           (verify->missing_files && findings->unreadable) ||
+           (verify->repair && group->tombstones.count);
+}
 
 /* Compares a key's record with its scanned files. With --deep, a key without differences is handed
  * to a worker, which reads its replicas. */
@@ -371,7 +445,7 @@ static enum status compare_key(void *arg, struct version_records records, struct
     struct verify *verify = arg;
     bool visible = history_find(&group->key, records);
     enum status st = examine_compare(verify->inventory, records, group, &verify->findings);
-    if (!st && (verify->findings.count || verify->findings.differs_from_record))
+    if (!st && is_suspect(verify, group))
         st = add_suspect(verify, &group->key);
     else if (!st && verify->deep && visible)
         st = workers_submit_copy(verify->workers, &group->key, sizeof group->key);
@@ -408,7 +482,8 @@ static enum status verify_compare(struct verify *verify)
  * progress during the first check can finish. */
 static enum status verify_suspects(struct verify *verify)
 {
-    const struct workers_callbacks work = {checker_begin, check_again, checker_end, verify};
+    const struct workers_callbacks work = {
+        checker_begin, verify->missing_files ? check_readable : check_again, checker_end, verify};
     struct scan_reader *reader = scan_reader_new(verify->scan);
     struct key key;
     enum status st = reader ? scan_next_suspect(reader, &key) : ST_NO_MEMORY;
@@ -521,6 +596,11 @@ static int verify_all(void *arg, char *const *none UNUSED, int count UNUSED)
         output_error("verify: --adopt requires --repair");
         return EXIT_TROUBLE;
     }
+    if (verify->missing_files && (verify->repair || verify->json || verify->masters)) {
+        output_error("verify: --missing-files only prints paths, so it cannot be used with "
+                     "--repair, --json or --masters");
+        return EXIT_TROUBLE;
+    }
     if (verify->masters)
         return verify_masters(verify);
     bool healthy = true;
@@ -545,7 +625,9 @@ static int verify_all(void *arg, char *const *none UNUSED, int count UNUSED)
         output_error("writes stay refused until 'larder verify --repair' finishes; run it again");
     bool complete = !st && !verify->unchecked;
     bool readable = verify->reconciler || !verify->found.unreadable;
-    if (verify->has_results)
+    if (verify->has_results && verify->missing_files)
+        finish_paths(verify, complete && readable);
+    else if (verify->has_results)
         (verify->json ? finish_json : finish_text)(verify, complete && readable);
     finish_reports(verify);
     healthy = healthy && !verify->problems && readable;
@@ -576,6 +658,8 @@ static const char summary[] =
     "  md5        a replica's MD5 differs from the index (only --deep computes it)\n"
     "  few        the object is under-replicated\n"
     "  tombstone  a volume records an existing object as deleted\n\n"
+    "With --missing-files, prints only one path for each object without an intact replica,\n"
+    "for 'rsync --files-from'; see larder-recovery(7), 'Recover objects from an old disk'.\n\n"
     "With --json, prints one JSON document with the following members:\n"
     "  findings   a list with the key, problem, volume, generation and detail of each problem,\n"
     "             and the version if the object has a version ID\n"
@@ -599,6 +683,8 @@ int verify_run(int argc, char **argv)
          "repair the problems, or reconcile a restored index"},
         {"adopt", 0, OPTION_FLAG, &verify.adopt, 0, 0, NULL, NULL,
          "with --repair, treat the index as restored"},
+        {"missing-files", 0, OPTION_FLAG, &verify.missing_files, 0, 0, NULL, NULL,
+         "print only the paths that unreadable objects need"},
         {"json", 'j', OPTION_FLAG, &verify.json, 0, 0, NULL, NULL, "print JSON"},
         {"rate", 0, OPTION_SIZE, &verify.rate, 0, 0, NULL, "BYTES",
          "with --deep, maximum bytes to read per second (default: no limit)"},

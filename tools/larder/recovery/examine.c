@@ -199,6 +199,8 @@ static void check_replicas(struct comparison *comparison)
     for (size_t i = 0; i < intact_count; i++)
         check_against(comparison, intact[i], reference);
     free(intact);
+    comparison->findings->unreadable = !intact_count;
+    comparison->findings->naming = record->naming;
     comparison->findings->generation = record->generation;
     if (record_fingerprint(record, comparison->findings->fingerprint))
         comparison->findings->fingerprint[0] = '\0'; /* The master will refuse the report. */
@@ -347,6 +349,13 @@ static enum status refresh_file(struct examiner *examiner, struct scan_file *fil
     return ST_OK;
 }
 
+static bool may_check(const struct examiner *examiner, const char *location)
+{
+    const struct inventory *inventory = examiner->options.inventory;
+    return !inventory_excludes(inventory, location) &&
+           (!examiner->options.members_only || inventory_find(inventory, location));
+}
+
 /* Fills `examiner->fresh` with the key's files that exist now. It checks the files that the earlier
  * scan found and the replicas that the record lists. A replica is read in full if `deep` is set or
  * the record marks it as corrupt. All other files get a HEAD request. */
@@ -362,8 +371,7 @@ static enum status refresh_files(struct examiner *examiner, const struct record 
         const struct scan_file copy = {.location = record->locations[i],
                                        .generation = record->generation,
                                        .naming = record->naming};
-        if (!inventory_excludes(examiner->options.inventory, copy.location) &&
-            !find_replica(fresh, record, copy.location))
+        if (may_check(examiner, copy.location) && !find_replica(fresh, record, copy.location))
             st = scan_list_add(&fresh->files, &copy);
     }
     for (size_t i = 0; i < fresh->files.count && !st; i++) {
@@ -565,4 +573,53 @@ bool examiner_repair(struct examiner *examiner, const struct key *key,
                       findings->list[i].problem != PROBLEM_TOMBSTONE;
     return repairable && !client_key_request(examiner->client, "REBALANCE", key, "") &&
            client_status(examiner->client) == 204;
+}
+
+/* --- Tombstones that the index does not know --- */
+
+static bool covers_object(const struct findings *findings, const struct scan_file *tombstone)
+{
+    for (size_t i = 0; i < findings->count; i++)
+        if (findings->list[i].problem == PROBLEM_TOMBSTONE &&
+            strcmp(findings->list[i].location, tombstone->location) == 0)
+            return true;
+    return false;
+}
+
+/* Returns whether the tombstone may cover a file of the current key. */
+static bool may_cover_file(const struct examiner *examiner, const struct scan_file *tombstone)
+{
+    const struct scan_list *lists[] = {&examiner->fresh.files, &examiner->scanned.quarantined};
+    for (size_t i = 0; i < sizeof lists / sizeof lists[0]; i++)
+        for (size_t j = 0; j < lists[i]->count; j++)
+            if (lists[i]->items[j].generation <= tombstone->generation)
+                return true;
+    return inventory_has_exclusions(examiner->options.inventory);
+}
+
+static bool drop_tombstone(struct examiner *examiner, const struct key *key, const char *location)
+{
+    struct buf path = BUF_INIT;
+    buf_adds(&path, "/admin/findings");
+    url_put_text(&path, "tombstone", location);
+    url_put_bytes(&path, "key", key->bytes, key->len);
+    enum status st =
+        buf_ok(&path) ? client_post(examiner->client, buf_text(&path), NULL) : ST_NO_MEMORY;
+    buf_free(&path);
+    return !st && client_status(examiner->client) == 204;
+}
+
+/* A tombstone that covers nothing must go too. A key that is written again starts at generation 0,
+ * so a rebuild would take the new object for deleted. */
+bool examiner_drop_tombstones(struct examiner *examiner, const struct key *key,
+                              const struct findings *findings)
+{
+    const struct scan_list *list = &examiner->scanned.tombstones;
+    bool dropped = false;
+    for (size_t i = 0; i < list->count && !findings->unreadable; i++) {
+        const struct scan_file *tombstone = &list->items[i];
+        if (covers_object(findings, tombstone) || !may_cover_file(examiner, tombstone))
+            dropped |= drop_tombstone(examiner, key, tombstone->location);
+    }
+    return dropped;
 }

@@ -59,7 +59,9 @@ struct findings {
     bool differs_from_record;
     /* The number of replicas without attributes, which a scrub can restore from the record. */
     unsigned without_attributes;
-    bool at_alternate; /* Whether the examined record is under the alternate key. */
+    bool at_alternate;  /* Whether the examined record is under the alternate key. */
+    bool unreadable;    /* Whether the record has a version of which no intact replica was found. */
+    enum naming naming; /* The naming scheme of that version's files. */
 };
 
 /* Replaces `findings` with the differences between the records and the files in `group`.
@@ -76,6 +78,8 @@ struct examine_options {
     const struct scan *scan;
     struct throttle *throttle; /* The limit on the rate at which replicas are read. */
     bool deep;                 /* Whether to read every replica in full. */
+    /* Whether a replica on a volume that has left the store counts as missing without a check. */
+    bool members_only;
 };
 
 /* Creates an examiner for use by one thread, or returns NULL on failure. Call scan_flush() first,
@@ -100,5 +104,11 @@ bool examiner_report(struct examiner *examiner, const struct key *key,
  * are extra files and tombstones. */
 bool examiner_repair(struct examiner *examiner, const struct key *key,
                      const struct findings *findings) MUST_CHECK;
+
+/* Asks the master to remove the key's scanned tombstones, except those that keep a deleted file
+ * from coming back. The master also keeps those of deletions that it knows. `findings` is the
+ * result of the last examiner_run(). Returns true if a tombstone was removed. */
+bool examiner_drop_tombstones(struct examiner *examiner, const struct key *key,
+                              const struct findings *findings) MUST_CHECK;
 
 #endif

@@ -1,0 +1,110 @@
+"""Neither the files of an old disk nor the tombstones of another index can mislead a rebuild."""
+import os
+import pathlib
+import shutil
+
+from harness import SLOW, file_path, poll
+from healing import HealingTest
+from http11 import fetch
+
+REFUSAL = "could bring back deleted or replaced objects"
+
+
+class OldDisksTest(HealingTest):
+    def setUp(self):
+        self.c = self.new_cluster(volumes=3, subvolumes=1, master_options=["--grace", "0s"])
+        self.old = self.c.volumes[0]
+        self.values = self.fill(self.c, 3)
+        self.c.catch_up()
+
+    def delete(self, key):
+        self.soon(lambda: self.c.delete(key), 204)
+        del self.values[key]
+        poll("the deletion has left no trace", 30 * SLOW, lambda: not self.c.record(key))
+
+    def assert_refused(self, *options):
+        done = self.run_tool(self.c, 1, "add-volume", *options, self.old.address)
+        self.assertIn(REFUSAL, done.stderr.decode())
+
+    def assert_rebuilds(self):
+        c = self.c
+        c.client.close()
+        c.master.stop()
+        shutil.rmtree(c.path("index"))
+        self.run_tool(c, 0, "rebuild", "--db", c.path("index"), "--subvolumes", "1",
+                      "--volumes", ",".join(c.names()))
+        c.start_master()
+        self.assertEqual(sorted(c.list()["keys"]), sorted(self.values))
+
+    def swap_directory(self, away, back=None):
+        self.old.stop()
+        os.rename(self.old.dir, self.c.path(away))
+        if back:
+            os.rename(self.c.path(back), self.old.dir)
+
+    def test_a_disk_that_was_given_up_is_not_added_unseen(self):
+        c = self.c
+        self.old.stop()
+        self.run_tool(c, 0, "remove-volume", "--lost", self.old.address)
+        self.delete("/heal/0")
+        self.assert_refused()
+        self.assert_refused("--replace")
+        self.assertNotIn(self.old.address, self.states(c))
+
+        # At another address, the health checks recognize it.
+        c.volumes[1].stop()
+        for other, options in (c.new_volume(start=False), []), (c.volumes[1], ["--replace"]):
+            self.run_tool(c, 0, "add-volume", *options, other.address)
+            other.argv += ["--dir", self.old.dir]
+            other.start()
+            self.wait_state(c, other, "foreign")
+            c.catch_up()
+            self.assertEqual(self.states(c)[other.address], "foreign")
+            other.stop()
+
+    def test_a_disk_that_was_replaced_is_put_back_only_if_it_has_missed_nothing(self):
+        c = self.c
+        for away, back in ("first", None), ("second", "first"):
+            self.swap_directory(away, back)
+            self.old.start()
+            self.run_tool(c, 0, "add-volume", "--replace", self.old.address)
+            self.wait_healed(c, self.values, 3)
+        self.delete("/heal/0")
+        self.swap_directory("first", "second")
+        self.assert_refused("--replace")
+        self.old.start()
+        self.wait_state(c, self.old, "foreign")
+        c.catch_up()
+        self.assert_refused("--replace")
+        self.assertEqual(len(c.files(self.old)), 3)
+
+    def tombstone(self, key):
+        return pathlib.Path(self.c.volumes[1].dir + "/.larder/tombstones" + file_path(key))
+
+    def test_the_tombstones_of_another_index_are_removed(self):
+        c = self.c
+        extra = pathlib.Path(self.old.dir + file_path("/heal/1"))
+        shutil.copy2(extra, c.path("saved"))
+        self.delete("/heal/1")
+        extra.parent.mkdir(parents=True, exist_ok=True)
+        shutil.copy2(c.path("saved"), extra)
+        for key in "/heal/0", "/heal/1", "/later":
+            path = self.tombstone(key)
+            path.parent.mkdir(parents=True, exist_ok=True)
+            path.write_text("0\n")
+        self.assertIn(b"tombstone /heal/0", self.run_tool(c, 1, "verify", "--settle", "1ms").stdout)
+        done = self.run_tool(c, 1, "verify", "--repair", "--settle", "1ms")
+        self.assertIn(b"/heal/0: kept", done.stderr)
+        self.assertIn(b"1 key repaired; 1 problem: 1 extra", done.stdout)
+        self.values["/later"] = b"later"
+        self.soon(lambda: c.put("/later", b"later"), 201)
+        self.assert_rebuilds()
+
+    def test_the_tombstones_of_an_unfinished_deletion_stay(self):
+        c = self.c
+        self.old.stop()
+        self.soon(lambda: c.delete("/heal/0"), 204)
+        url = c.url + "/admin/findings?key=/heal/0&tombstone="
+        self.patiently(lambda: fetch("POST", url + c.volumes[1].address), 409)
+        self.expect(fetch("POST", url + c.master.address), 400)
+        self.assertTrue(self.tombstone("/heal/0").exists())

@@ -1,0 +1,52 @@
+"""The manual's procedure recovers last replicas from a disk that was given up, and nothing else."""
+import os
+
+import procedures
+from harness import SLOW, file_path, poll
+from healing import HealingTest
+
+PAGE, HEADING = "tools/manual/larder-recovery.7.md", "Recover objects from an old disk"
+
+
+class MissingFilesTest(HealingTest):
+    def missing(self, c, status, *options):
+        done = self.run_tool(c, status, "verify", "--missing-files", "--settle", "1ms", *options)
+        return sorted(done.stdout.decode().splitlines())
+
+    def test_a_disk_that_was_given_up(self):
+        c = self.new_cluster(volumes=1, subvolumes=1, master_options=["--grace", "0s", "--overwrite"])
+        old = c.volumes[0]
+        values = self.fill(c, 4) | {"/heal/3": b"second", "/???": b"slash", "/" + "long" * 100: b"long",
+                                    "/large": os.urandom(2 << 20)}
+        for key in list(values)[3:]:
+            self.soon(lambda key=key: c.put(key, values[key]), 201, 204)
+        self.soon(lambda: c.request("UNLINK", "/heal/2"), 204)
+        c.settle()
+        self.assertEqual(self.missing(c, 0), [])
+        new = c.new_volume()
+        self.run_tool(c, 0, "add-volume", new.address)
+        old.stop()
+        self.wait_state(c, old, "down")
+        files = sorted(c.files(old))
+        self.assertEqual(self.missing(c, 2), [])
+        self.assertEqual(self.missing(c, 1, "--without", old.address), files)
+
+        self.run_tool(c, 0, "remove-volume", "--lost", old.address)
+        for key in "/heal/0", "/heal/1":
+            self.soon(lambda key=key: c.delete(key), 204)
+            poll("the deletion has left no trace", 30 * SLOW, lambda key=key: not c.record(key))
+            files.remove(file_path(key)[1:])
+        del values["/heal/0"], values["/heal/2"]
+        values["/heal/1"] = b"rewritten"
+        self.soon(lambda: c.put("/heal/1", b"rewritten"), 201)
+        self.expect(c.get("/large"), 503)
+        old.start()  # Its files do not count merely because its server responds.
+        self.assertEqual(self.missing(c, 1), files)
+        self.run_tool(c, 2, "verify", "--missing-files", "--repair")
+
+        procedures.run(c, PAGE, HEADING, {"OLD": old.dir, "DIR": new.dir})
+        self.assertEqual(sorted(c.list()["keys"]), sorted(values))
+        self.assertEqual(c.list(what="unlinked")["keys"], ["/heal/2"])
+        for key, value in values.items():
+            self.assertEqual(self.expect(c.get(key), 200).body, value)
+        self.verify(c)
