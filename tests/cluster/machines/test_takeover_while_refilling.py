@@ -16,10 +16,6 @@ class Refilling(FailoverTest):
         machine.run("a", "--sole-master", "--replicas", "1", "--setup-only", *options)
         machine.start("a")
 
-    def give_up_others(self, machine):
-        for volume in LOST:
-            machine.larder("remove-volume", "--lost", volume)
-
     def assert_in_doubt(self, machine, keys, *options):
         said = machine.larder("verify", "--repair", *options, status=1)
         self.assertIn("Recover objects from an old disk", said)
@@ -31,8 +27,7 @@ class Refilling(FailoverTest):
     def assert_recovers(self, machine, old):
         said = machine.larder("verify", "--missing-files", "--settle", "1ms", status=1)
         (machine / "missing").write_text("\n".join(line for line in said.splitlines() if " " not in line))
-        self.inside(machine, "rsync", "-aXu", "--files-from", machine / "missing", old / "a/volume",
-                    machine / "a/volume")
+        self.inside(machine, "rsync", "-aXu", "--files-from", machine / "missing", old, machine / "a/volume")
         machine.larder("scrub", "--wait")
         machine.larder("repair", "--wait")
         machine.larder("verify", "--missing-files", "--settle", "1ms")
@@ -63,8 +58,14 @@ class Refilling(FailoverTest):
         third.stop()
         self.take_over(third)
         self.assert_in_doubt(third, lacking, "--without", ",".join(LOST))
-        self.give_up_others(third)
-        self.assert_recovers(third, first)
+
+        # A returning volume is set aside only if it has seen a change that the survivor missed.
+        third.larder("remove-volume", "--lost", LOST[1])
+        first.start("a")
+        third.until("all volumes are up", lambda: all(v["state"] == "up" for v in third.volumes()))
+        for old in first.top.glob("a/volume.old-*"):
+            self.assert_recovers(third, old)
+        self.assert_serves(third)
 
     @real_timeouts
     def test_the_keys_are_not_flagged_yet_and_the_others_are_given_up_first(self):
@@ -74,6 +75,7 @@ class Refilling(FailoverTest):
         wipe(third / "a/volume")
         self.take_over(third, "--replace", "a")
         third.until("the empty volume is accepted", lambda: "up" in [v["state"] for v in third.volumes()])
-        self.give_up_others(third)
+        for volume in LOST:
+            third.larder("remove-volume", "--lost", volume)
         self.assert_in_doubt(third, self.stored)
-        self.assert_recovers(third, second)
+        self.assert_recovers(third, second / "a/volume")
