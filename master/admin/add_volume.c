@@ -14,7 +14,7 @@
  *   volume, unless a volume already has that name or address.
  *
  * A server with the old files of a volume that was given up or replaced is refused (stale.h). So
- * is one that does not respond, if it would get the name of such a volume.
+ * is a replacement that does not respond, if it would get the name of such a volume.
  *
  * A volume that registers itself sends its identity in the Larder-Identity header. The request
  * fails with 503 or 409 unless the probe finds that identity.
@@ -225,9 +225,11 @@ static enum status decide_new(void *arg, bool known, struct volume_facts *facts)
     if ((known && !facts->removed) || volumes_at(volumes, join->address, name) ||
         (join->id[0] && volumes_with_id(volumes, join->id, name)) || is_barred(join))
         return ST_CONFLICT;
+    /* See stale_awaits_check(). */
+    facts->local.left_behind = facts->removed && !facts->local.drained && !join->responds &&
+                               trust_may_judge_volumes(join->worker->master);
     facts->removed = facts->draining = false;
     facts->fresh = true;
-    facts->local.left_behind = false;
     facts->added_ms = loop_wall_ms();
     memcpy(facts->address, join->address, sizeof facts->address);
     memcpy(facts->id, join->id, sizeof facts->id);
@@ -369,7 +371,7 @@ static bool is_stale(const struct join *join, const struct volume_report *report
     if (!replaces && is_member)
         return false; /* Nothing is added, and the health checks keep the server out. */
     if (!join->responds)
-        return stale_may_appear(master, is_member ? name : join->address, why);
+        return replaces && stale_may_appear(master, is_member ? name : join->address, why);
     return stale_was_given_up(master, report, why) ||
            stale_was_replaced(master, report, replaces, why);
 }

@@ -17,6 +17,7 @@
 #include "master/index/trust.h"
 #include "master/shards/map/shards.h"
 #include "master/volumes/reach.h"
+#include "master/volumes/stale.h"
 #include "master/volumes/volumes.h"
 
 enum {
@@ -94,7 +95,7 @@ void member_list_update(struct member_list *list)
         struct volume_facts facts;
         const char *name = volumes_name(volumes, i);
         bool known = volumes_facts(volumes, name, &facts);
-        if (facts.removed && !facts.local.drained)
+        if ((facts.removed && !facts.local.drained) || stale_awaits_check(&facts))
             json_put_text(&given_up, NULL, name);
         if (!known || facts.removed)
             continue;

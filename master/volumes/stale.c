@@ -68,7 +68,8 @@ bool stale_was_given_up(struct master *master, const struct volume_report *repor
 {
     struct volume_facts facts;
     const struct owner *owner = our_owner(master, report);
-    if (!owner || !volumes_facts(master->volumes, owner->location, &facts) || !facts.removed)
+    if (!owner || !volumes_facts(master->volumes, owner->location, &facts) ||
+        !(facts.removed || stale_awaits_check(&facts)))
         return false;
     bool was_drained = facts.local.drained && strcmp(facts.id, report->id) == 0;
     if (was_drained || has_missed_nothing(master, owner))
@@ -104,13 +105,14 @@ bool stale_may_appear(struct master *master, const char *name, char why[VOLUMES_
     struct volume_facts facts;
     if (!volumes_facts(master->volumes, name, &facts))
         return false;
-    if (facts.removed ? facts.local.drained : !had_predecessor(&facts) || !facts.id[0])
+    bool was_given_up = (facts.removed && !facts.local.drained) || stale_awaits_check(&facts);
+    if (!was_given_up && (facts.removed || !had_predecessor(&facts)))
         return false;
     (void)snprintf(why, VOLUMES_WHY,
                    "%s does not respond, and may have the files of a disk that the store has %s, "
                    "which could bring back deleted or replaced objects. Start the volume server, "
                    "so that its disk can be checked, and run this command again",
-                   name, facts.removed ? "given up" : "replaced");
+                   name, was_given_up ? "given up" : "replaced");
     return true;
 }
 

@@ -23,6 +23,13 @@
 
 struct master;
 
+/* Returns true if the volume was given up, and was added again while its server was down. Its old
+ * files stay stale until a server has passed a health check under its name. */
+static inline bool stale_awaits_check(const struct volume_facts *facts)
+{
+    return !facts->removed && facts->fresh && facts->local.left_behind && !facts->id[0];
+}
+
 /* Returns true if a disk has recorded changes that this index lacks. The owner of the volume's own
  * directory must be this store. */
 bool stale_has_unknown_changes(struct master *master, const struct volume_report *report);
@@ -42,8 +49,8 @@ bool stale_member(struct master *master, const char *name, const struct volume_r
                   char why[VOLUMES_WHY]) MUST_CHECK;
 
 /* Returns true, and explains it in `why`, if the name had a disk that was given up or replaced. A
- * server must then respond before it gets that name, because later health checks could not tell
- * the old disk from the member's own. */
+ * replacement must then respond at once, because later health checks could not tell the
+ * old disk from the member's own. */
 bool stale_may_appear(struct master *master, const char *name, char why[VOLUMES_WHY]) MUST_CHECK;
 
 #endif

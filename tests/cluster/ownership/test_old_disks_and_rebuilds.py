@@ -42,24 +42,47 @@ class OldDisksTest(HealingTest):
         if back:
             os.rename(self.c.path(back), self.old.dir)
 
-    def test_a_disk_that_was_given_up_is_not_added_unseen(self):
-        c = self.c
+    def give_up(self):
         self.old.stop()
-        self.run_tool(c, 0, "remove-volume", "--lost", self.old.address)
+        self.run_tool(self.c, 0, "remove-volume", "--lost", self.old.address)
         self.delete("/heal/0")
-        self.assert_refused()
-        self.assert_refused("--replace")
-        self.assertNotIn(self.old.address, self.states(c))
 
-        # At another address, the health checks recognize it.
+    def start_foreign(self, volume):
+        volume.start()
+        self.wait_state(self.c, volume, "foreign")
+        self.c.catch_up()
+        self.assertEqual(self.states(self.c)[volume.address], "foreign")
+
+    def test_a_disk_that_was_given_up_is_added_while_it_is_down(self):
+        c = self.c
+        self.give_up()
+        self.assert_refused("--replace")
+        self.run_tool(c, 0, "add-volume", self.old.address)
+        self.assert_refused("--replace")
+        self.start_foreign(self.old)
+        self.assert_refused("--replace")
+        c.client.close()
+        c.master.stop()
+        done = self.run_tool(c, 1, "rebuild", "--db", c.path("rebuilt"), "--volumes", ",".join(c.names()))
+        self.assertIn(REFUSAL, done.stderr.decode())
+        c.start_master(ready=False)
+        self.wait_state(c, self.old, "foreign")
+
+        # An empty disk is welcome.
+        self.swap_directory("first")
+        self.old.start()
+        self.wait_healed(c, self.values, 3)
+        c.catch_up()
+        self.assert_rebuilds()
+
+    def test_a_disk_that_was_given_up_appears_at_another_address(self):
+        c = self.c
+        self.give_up()
         c.volumes[1].stop()
         for other, options in (c.new_volume(start=False), []), (c.volumes[1], ["--replace"]):
             self.run_tool(c, 0, "add-volume", *options, other.address)
             other.argv += ["--dir", self.old.dir]
-            other.start()
-            self.wait_state(c, other, "foreign")
-            c.catch_up()
-            self.assertEqual(self.states(c)[other.address], "foreign")
+            self.start_foreign(other)
             other.stop()
 
     def test_a_disk_that_was_replaced_is_put_back_only_if_it_has_missed_nothing(self):
@@ -72,9 +95,7 @@ class OldDisksTest(HealingTest):
         self.delete("/heal/0")
         self.swap_directory("first", "second")
         self.assert_refused("--replace")
-        self.old.start()
-        self.wait_state(c, self.old, "foreign")
-        c.catch_up()
+        self.start_foreign(self.old)
         self.assert_refused("--replace")
         self.assertEqual(len(c.files(self.old)), 3)
 
