@@ -2,7 +2,8 @@
  * This file removes a key's garbage from the volumes, and maintains its tombstone there. A "holder"
  * is a location that is known to have the tombstone, and a "maybe" is one that may have it.
  *
- * 1. erase() deletes the garbage that is due.
+ * 1. erase() deletes the garbage that is due. Files of the current version must first pass
+ *    check_surplus().
  * 2. If garbage remains and the key has a tombstone without holders, mark() writes the tombstone to
  *    some volumes.
  * 3. If no garbage remains, unmark() removes the tombstone from all holders and maybes.
@@ -26,6 +27,7 @@
 #include "master/config.h"
 #include "master/context.h"
 #include "master/copies/fanout.h"
+#include "master/copies/surplus.h"
 #include "master/index/index.h"
 #include "master/volumes/spread.h"
 #include "master/volumes/volumes.h"
@@ -34,15 +36,7 @@ enum {
     TIMEOUT_MS = 10000,
     /* The most replicas that a careful purge deletes at once. A key that is overwritten constantly
      * can have thousands. */
-    CAREFUL_MAX = 64
-};
-
-/* A file to delete. The location is copied, because the record changes while the responses are
- * processed. */
-struct target {
-    char location[VOLUME_NAME_MAX + 16];
-    uint64_t generation;
-    enum naming naming;
+    CAREFUL_MAX = SURPLUS_FILES_MAX
 };
 
 struct purge {
@@ -51,7 +45,9 @@ struct purge {
     const struct key *key; /* The caller's key, which the caller has locked. */
     struct record *rec; /* The caller's record. The purge changes it, and the caller commits it. */
     bool careful;       /* See purge_start(). */
-    struct target *targets; /* The targets of the requests in progress. */
+    /* The targets of the requests in progress. They are copies, because the record changes while
+     * the responses are processed. */
+    struct replica_file *targets;
     size_t count;
     struct index_change change; /* The commit that records new maybes. */
     void (*done)(void *arg);
@@ -74,11 +70,11 @@ static void purge_fail(struct purge *purge, enum status st)
 static enum status add_target(struct purge *purge, const char *location, uint64_t generation,
                               enum naming naming)
 {
-    struct target *more = realloc(purge->targets, (purge->count + 1) * sizeof *more);
+    struct replica_file *more = realloc(purge->targets, (purge->count + 1) * sizeof *more);
     if (!more)
         return ST_NO_MEMORY;
     purge->targets = more;
-    struct target *target = &more[purge->count++];
+    struct replica_file *target = &more[purge->count++];
     (void)snprintf(target->location, sizeof target->location, "%s", location);
     target->generation = generation;
     target->naming = naming;
@@ -101,7 +97,7 @@ static enum status send_deletes(struct purge *purge, const char *header,
     if (!items)
         return ST_NO_MEMORY;
     for (size_t i = 0; i < purge->count; i++) {
-        const struct target *target = &purge->targets[i];
+        const struct replica_file *target = &purge->targets[i];
         items[i] =
             (struct fanout_item){target->location, target->generation, target->naming, header};
     }
@@ -138,25 +134,55 @@ static void forget_removed(struct purge *purge)
             record_drop_holder(rec, rec->maybes[i]);
 }
 
-/* Deletes the garbage that is due. The fanout is started even without targets, because the
- * following steps must run in any case. */
-static enum status erase(struct purge *purge)
+/* Adds the garbage that is due to the targets: either the surplus files, or all others. */
+static enum status add_due(struct purge *purge, bool surplus)
 {
     struct volumes *volumes = purge->worker->master->volumes;
     const struct garbage_list *garbage = &purge->rec->garbage;
     uint64_t now = loop_wall_ms();
-    forget_removed(purge);
     size_t limit = purge->careful ? CAREFUL_MAX : garbage->count;
     enum status st = ST_OK;
     for (size_t i = 0; i < garbage->count && purge->count < limit && !st; i++) {
         const struct garbage_entry *copy = &garbage->list[i];
-        if (!garbage_is_due(copy, now) || !volume_erasable(volumes_state(volumes, copy->location)))
+        if (surplus_applies(purge->rec, copy->generation) != surplus ||
+            !garbage_is_due(copy, now) || !volume_erasable(volumes_state(volumes, copy->location)))
             continue;
         bool must_wait = purge->careful && !volumes_settled(volumes, copy->location);
         if (!must_wait)
             st = add_target(purge, copy->location, copy->generation, copy->naming);
     }
+    return st;
+}
+
+/* Deletes the targets and the garbage of other versions. The fanout is started even without
+ * targets, because the following steps must run in any case. */
+static enum status erase(struct purge *purge)
+{
+    enum status st = add_due(purge, false);
     return st ? st : send_deletes(purge, NULL, purge_erased);
+}
+
+static void surplus_checked(void *arg, uint64_t removable)
+{
+    struct purge *purge = arg;
+    size_t checked = purge->count;
+    purge->count = 0;
+    for (size_t i = 0; i < checked; i++)
+        if (removable >> i & 1)
+            purge->targets[purge->count++] = purge->targets[i];
+    enum status st = erase(purge);
+    if (st)
+        purge_fail(purge, st);
+}
+
+static enum status check_surplus(struct purge *purge)
+{
+    forget_removed(purge);
+    enum status st = purge->careful ? add_due(purge, true) : ST_OK;
+    if (st || !purge->count)
+        return st ? st : erase(purge);
+    return surplus_check(purge->worker, purge->request, purge->key, purge->rec, purge->targets,
+                         purge->count, surplus_checked, purge);
 }
 
 static enum spread_fit accepts_tombstone(const void *arg UNUSED, const struct ranked *location)
@@ -220,7 +246,7 @@ static void purge_erased(void *arg, const struct fanout_response *responses, siz
     struct purge *purge = arg;
     struct record *rec = purge->rec;
     for (size_t i = 0; i < count; i++) {
-        struct target *target = &purge->targets[i];
+        struct replica_file *target = &purge->targets[i];
         const struct garbage_entry file = {target->generation, target->naming, target->location, 0};
         if (is_gone(&responses[i]) &&
             (responses[i].http != 404 ||
@@ -300,7 +326,7 @@ enum status purge_start(struct worker *worker, const char *request, const struct
     purge->careful = careful;
     purge->done = done;
     purge->arg = arg;
-    enum status st = erase(purge);
+    enum status st = check_surplus(purge);
     if (st)
         purge_free(purge);
     return st;

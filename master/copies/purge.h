@@ -17,7 +17,8 @@ struct worker;
 /*
  * Deletes the replicas in `rec->garbage` that are due and on available volumes. A replica leaves
  * the list once it is known to be gone for good. `careful` is meant for background work: it skips
- * volumes that came up only recently, and deletes at most a few dozen replicas.
+ * volumes that came up only recently, and deletes at most a few dozen replicas. Only a careful
+ * purge deals with files of the current version, and may take them back (surplus.h).
  *
  * If garbage remains and the key has a tombstone, the tombstone is written to available volumes, so
  * that a rebuilt index has it too. If no garbage remains, the tombstone is removed from the

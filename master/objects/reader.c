@@ -51,15 +51,16 @@ struct reader {
     const struct http_body_sink *sink;
     void *arg;
     struct loop_timer *timer; /* calls advance() */
-    /* The members from here to `md5` describe the object that is being read. */
+    /* The members from here to `moved` describe the object that is being read. */
     struct http_call *call;
     const char *location;
-    uint64_t tried;     /* one bit for each replica that has been tried */
-    size_t absent;      /* the number of replicas that responded with 404 */
-    uint64_t received;  /* bytes received so far, out of spec.length */
-    struct md5 *md5;    /* the MD5 of the received bytes; used only with spec.next */
-    uint64_t remaining; /* bytes still to be received, over all objects */
-    struct buf pending; /* bytes that arrived while the sink was full */
+    uint64_t tried;       /* one bit for each replica that has been tried */
+    size_t absent;        /* the number of replicas that responded with 404 */
+    uint64_t received;    /* bytes received so far, out of spec.length */
+    struct md5 *md5;      /* the MD5 of the received bytes; used only with spec.next */
+    struct stored *moved; /* The object as it was looked up again, or NULL. */
+    uint64_t remaining;   /* bytes still to be received, over all objects */
+    struct buf pending;   /* bytes that arrived while the sink was full */
     size_t pending_sent;
     /* set if the MD5 could not be computed, which is not the replica's fault */
     enum status md5_error;
@@ -76,6 +77,13 @@ struct reader {
     void (*collected)(void *arg, enum status st);
 };
 
+static void free_object(struct stored *object)
+{
+    if (object)
+        stored_free(object);
+    free(object);
+}
+
 void reader_free(struct http_source *source)
 {
     struct reader *reader = (struct reader *)source;
@@ -88,6 +96,7 @@ void reader_free(struct http_source *source)
         http_call_cancel(reader->call);
     loop_timer_free(reader->timer);
     md5_free(reader->md5);
+    free_object(reader->moved);
     buf_free(&reader->pending);
     free(reader);
 }
@@ -212,6 +221,30 @@ static enum status give_up(const struct reader *reader)
     return ST_UNAVAILABLE;
 }
 
+/* Looks the object up again, because a repair or a drain may have moved it during a long read.
+ * Returns true if the same version now has other replicas, which can then be tried. */
+static bool follow_move(struct reader *reader)
+{
+    const struct stored *old = reader->spec.object;
+    struct stored *now = malloc(sizeof *now);
+    if (!now)
+        return false;
+    *now =
+        (struct stored){.key = old->key, .version = stored_version(old), .unlinked = old->unlinked};
+    bool is_same = !stored_read(reader->spec.worker->master, now) &&
+                   stored_is_current(old, &now->rec) && now->meta.size == old->meta.size &&
+                   now->meta.time_ms == old->meta.time_ms;
+    bool has_moved = false;
+    for (size_t i = 0; is_same && i < now->rec.location_count; i++)
+        has_moved |= !record_has_location(&old->rec, now->rec.locations[i]);
+    free_object(has_moved ? reader->moved : now);
+    if (has_moved) {
+        reader->spec.object = reader->moved = now;
+        reader->tried = reader->absent = 0;
+    }
+    return has_moved;
+}
+
 static enum status request_next_replica(struct reader *reader)
 {
     const struct reader_spec *read = &reader->spec;
@@ -232,6 +265,9 @@ static enum status request_next_replica(struct reader *reader)
                    read->offset + reader->received, read->offset + read->length - 1);
     reader->responded = reader->declined = false;
     reader->location = stored_next_location(read->worker, read->object, spec.small, &reader->tried);
+    if (!reader->location && follow_move(reader))
+        reader->location =
+            stored_next_location(read->worker, read->object, spec.small, &reader->tried);
     if (!reader->location)
         return give_up(reader);
     reader->call = stored_call(read->worker, read->object, reader->location, &spec);

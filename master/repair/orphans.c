@@ -33,6 +33,7 @@
 #include "master/index/clock.h"
 #include "master/index/index.h"
 #include "master/repair/locked_record.h"
+#include "master/repair/unlisted.h"
 #include "master/shards/map/shards.h"
 #include "master/volumes/volumes.h"
 
@@ -83,9 +84,9 @@ struct orphans {
     /* The next five members describe the current file. */
     struct locked_record file;
     struct locked_record version; /* The file's version key, which may have the record instead. */
-    uint64_t generation;
-    enum naming naming;
-    char location[VOLUME_NAME_MAX + 16];
+    struct replica_file found;
+    bool may_remove; /* The result of may_be_orphan(). */
+    struct unlisted unlisted;
     struct orphans_progress counts; /* Its `slice` is the one at which the scan started. */
     void (*ended)(void *arg);
     void *arg;
@@ -112,11 +113,11 @@ static bool find_key(const struct lister *lister, const char *file)
     size_t sub = disk_length(below);
     enum status st = ST_NO_MEMORY;
     if (buf_ok(&path))
-        st = name_parse(below + sub, path.len - sub, &orphans->file.key, &orphans->generation,
-                        &orphans->naming);
+        st = name_parse(below + sub, path.len - sub, &orphans->file.key, &orphans->found.generation,
+                        &orphans->found.naming);
     orphans->counts.skipped += st && st != ST_NOT_FOUND;
-    (void)snprintf(orphans->location, sizeof orphans->location, "%s%.*s", lister->branch.volume,
-                   (int)sub, below);
+    (void)snprintf(orphans->found.location, sizeof orphans->found.location, "%s%.*s",
+                   lister->branch.volume, (int)sub, below);
     buf_free(&path);
     return st == ST_OK;
 }
@@ -140,55 +141,18 @@ static bool may_be_orphan(const struct orphans *orphans, const struct json *entr
     const struct master *master = orphans->worker->master;
     uint64_t created = (uint64_t)json_int(json_member(entry, "created"), 0);
     return created && !json_bool(json_member(entry, "loose"), false) &&
-           volumes_kind(master->volumes, orphans->location) == VOLUME_LARDER &&
+           volumes_kind(master->volumes, orphans->found.location) == VOLUME_LARDER &&
            created >= index_owning_ms(master->index) &&
            created >= shards_since_ms(master->shards) &&
            created + master->config->orphan_after_ms <= clock_earliest_ms(master);
 }
 
-/* Returns true if the key is under-replicated or suspect, has a replica that is known to be bad, or
- * has no readable replica. A file that is not in the record may then be the last good replica, for
- * example on a lost volume that has returned under a different name. */
-static bool lacks_replicas(struct volumes *volumes, const struct record *rec)
-{
-    if (rec->under_replicated || rec->suspect || record_bad_bits(rec))
-        return true;
-    for (size_t i = 0; i < rec->location_count; i++)
-        if (volume_readable(volumes_state(volumes, rec->locations[i])))
-            return false;
-    return true;
-}
-
-/* Returns true if the current file has the version that the record describes. */
-static bool is_version_of(const struct orphans *orphans, const struct record *rec)
-{
-    return (rec->state == KEY_LIVE || rec->state == KEY_UNLINKED) &&
-           rec->generation == orphans->generation;
-}
-
-/*
- * Returns true if the record refers to the current file or may need it.
- *
- * The file's naming (name.h) is not compared with the record's. Generation 0 may have two files,
- * one with minikeyvalue's naming and one with larder's. Both are then kept, which is safer than
- * deleting the wrong one.
- */
-static bool must_keep(const struct orphans *orphans, const struct record *rec)
-{
-    if (is_version_of(orphans, rec) && (record_has_location(rec, orphans->location) ||
-                                        lacks_replicas(orphans->worker->master->volumes, rec)))
-        return true;
-    for (size_t i = 0; i < rec->garbage.count; i++)
-        if (rec->garbage.list[i].generation == orphans->generation &&
-            strcmp(rec->garbage.list[i].location, orphans->location) == 0)
-            return true;
-    return false;
-}
-
 /* Locks a key. Returns true only if its record could be read and does not need the current file. */
 static bool lock_if_unneeded(const struct orphans *orphans, struct locked_record *entry)
 {
-    return locked_record_open(entry) == ST_OK && !must_keep(orphans, &entry->rec);
+    return locked_record_open(entry) == ST_OK &&
+           !surplus_applies(&entry->rec, orphans->found.generation) &&
+           !unlisted_is_known(&entry->rec, &orphans->found);
 }
 
 /* Locks both keys that can refer to the current file, because a write or a repair in progress may
@@ -202,7 +166,7 @@ static bool lock_orphan(struct orphans *orphans)
         !index_may_have_history(orphans->worker->master->index, key))
         return true;
     return version_key(&orphans->version.key, key,
-                       version_id_of(orphans->generation, orphans->naming)) == ST_OK &&
+                       version_id_of(orphans->found.generation, orphans->found.naming)) == ST_OK &&
            lock_if_unneeded(orphans, &orphans->version);
 }
 
@@ -226,65 +190,38 @@ static void file_done(void *arg, const struct fanout_response *responses UNUSED,
 /* Returns true if a DELETE of the current file was started. */
 static bool start_delete(struct orphans *orphans)
 {
-    const struct fanout_item item = {.location = orphans->location,
-                                     .generation = orphans->generation,
-                                     .naming = orphans->naming};
+    const struct fanout_item item = {.location = orphans->found.location,
+                                     .generation = orphans->found.generation,
+                                     .naming = orphans->found.naming};
     if (fanout_start(orphans->worker, "audit", "DELETE", &orphans->file.key, &item, 1, FILE_MS,
                      file_done, orphans))
         return false;
     orphans->counts.orphans++;
-    log_event(LOG_WARN, "audit", "event=orphan place=%s generation=%" PRIu64, orphans->location,
-              orphans->generation);
+    log_event(LOG_WARN, "audit", "event=orphan place=%s generation=%" PRIu64,
+              orphans->found.location, orphans->found.generation);
     return true;
 }
 
-/* Returns the locked record of which the current file is a surplus replica, or NULL. */
-static const struct record *surplus_of(const struct orphans *orphans)
-{
-    if (is_version_of(orphans, &orphans->file.rec))
-        return &orphans->file.rec;
-    return is_version_of(orphans, &orphans->version.rec) ? &orphans->version.rec : NULL;
-}
-
-static void replicas_confirmed(void *arg, const struct fanout_response *responses, size_t count)
+static void unlisted_checked(void *arg, enum unlisted_result result)
 {
     struct orphans *orphans = arg;
-    const struct record *rec = surplus_of(orphans);
-    bool intact = rec && count > 0;
-    for (size_t i = 0; i < count; i++)
-        intact = intact && !responses[i].st && responses[i].http == 200 &&
-                 (!rec->md5[0] || !responses[i].md5[0] || strcmp(rec->md5, responses[i].md5) == 0);
-    if (!intact || orphans->stopped || !start_delete(orphans))
+    orphans->counts.skipped += result == UNLISTED_FAILED;
+    if (result != UNLISTED_REMOVABLE || !orphans->may_remove || orphans->stopped ||
+        !start_delete(orphans))
         file_done(orphans, NULL, 0);
 }
 
-/* Checks the replicas in the record before a surplus one is deleted. They may be gone without
- * anything having noticed yet. Returns true if the requests were started. */
-static bool confirm_replicas(struct orphans *orphans, const struct record *rec)
-{
-    struct fanout_item items[RECORD_REPLICAS_MAX];
-    size_t count = 0;
-    for (size_t i = 0; i < rec->location_count; i++)
-        if (volume_readable(volumes_state(orphans->worker->master->volumes, rec->locations[i])))
-            items[count++] = (struct fanout_item){.location = rec->locations[i],
-                                                  .generation = rec->generation,
-                                                  .naming = rec->naming};
-    return fanout_start(orphans->worker, "audit", "HEAD", &orphans->file.key, items, count, FILE_MS,
-                        replicas_confirmed, orphans) == ST_OK;
-}
-
-/* Deletes the current file unless its record needs it. Returns true if a request was started, in
- * which case file_done() unlocks the key later. */
-static bool remove_orphan(struct orphans *orphans)
+/* Deletes the current file unless a record needs it. Returns true if work was started, in which
+ * case file_done() unlocks the key later. A file of any age may be taken back. */
+static bool check_file(struct orphans *orphans, const struct json *entry)
 {
     /* A scan takes hours, so the volume may have been replaced or removed since it was listed. */
-    if (!volume_erasable(volumes_state(orphans->worker->master->volumes, orphans->location)))
+    if (!volume_erasable(volumes_state(orphans->worker->master->volumes, orphans->found.location)))
         return false;
-    if (lock_orphan(orphans)) {
-        const struct record *rec = surplus_of(orphans);
-        if (rec ? confirm_replicas(orphans, rec) : start_delete(orphans))
-            return true;
-    }
+    orphans->may_remove = may_be_orphan(orphans, entry);
+    if (unlisted_start(&orphans->unlisted) ||
+        (orphans->may_remove && lock_orphan(orphans) && start_delete(orphans)))
+        return true;
     unlock_file(orphans);
     return false;
 }
@@ -355,7 +292,7 @@ static bool visit_entry(struct lister *lister, const struct json *entry)
         !shards_is_here(orphans->worker->master->shards, &orphans->file.key))
         return false;
     orphans->counts.files++;
-    return may_be_orphan(orphans, entry) && remove_orphan(orphans);
+    return check_file(orphans, entry);
 }
 
 /* Goes through the listings that have arrived. Orphans are rare, so they are deleted one at a time,
@@ -387,7 +324,7 @@ static bool should_be_listable(const struct lister *lister)
 {
     struct volumes *volumes = lister->orphans->worker->master->volumes;
     const char *path = buf_text(&lister->path);
-    char location[sizeof lister->orphans->location];
+    char location[sizeof lister->orphans->found.location];
     (void)snprintf(location, sizeof location, "%s%.*s", lister->branch.volume,
                    (int)disk_length(path), path);
     return volumes_kind(volumes, location) == VOLUME_LARDER &&
@@ -579,6 +516,8 @@ struct orphans *orphans_start(struct worker *worker, uint64_t slice, void (*ende
     orphans->worker = orphans->file.worker = orphans->version.worker = worker;
     for (size_t i = 0; i < LISTERS_MAX; i++)
         orphans->listers[i].orphans = orphans;
+    orphans->unlisted = (struct unlisted){
+        .entry = &orphans->file, .file = &orphans->found, .done = unlisted_checked, .arg = orphans};
     orphans->lister_count = 1;
     orphans->counts.slice = slice;
     orphans->ended = ended;

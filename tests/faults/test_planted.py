@@ -18,6 +18,7 @@ WATCHERS = {
     "skip-md5": [("test_network.FlipTest", "test_flipped_bits")],
     "ack-before-commit": [("test_kill.KillTest", "test_slow_index")],
     "forget-tombstone": [("test_away.AwayTest", "test_rebuild_at_once")],
+    "skip-removal-rule": [("test_late_return.LateReturn", "test_the_last_replicas_return")],
     "take-twice": [("test_shards.ShardsTest", "test_kills")],
     "prefer-bare-replica": [("test_bad_days.BadDaysTest", "test_lost_attributes")],
     "resend-changes": [("test_bad_days.BadDaysTest", "test_lost_responses")],

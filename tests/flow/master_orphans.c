@@ -57,6 +57,7 @@ static void setup(void)
 {
     master_is_new();
     fake_config.orphan_after_ms = AFTER_MS;
+    fake_config.replicas = 1;
     index_holds("", "");
     volumes_are(1);
     memset(&fake_lock, 0, sizeof fake_lock);
@@ -156,6 +157,7 @@ START_TEST(a_file_in_no_record_is_removed)
     index_holds(records[_i][0], records[_i][1]);
     walk_to_file(NAME ".7", STORED_MS);
     if (_i == 1) {
+        loop_turns();
         ck_trace("lock ask:HEAD(v2:1@7) ");
         volumes_answer("200");
     }
@@ -212,19 +214,44 @@ START_TEST(a_copy_that_may_be_needed_stays)
     index_holds(VALUE, work[_i]);
     fake_volumes[1].state = other[_i];
     walk_to_file(NAME ".7", STORED_MS);
-    ck_trace("lock unlock ");
+    loop_turns();
+    while (questions.pending)
+        volumes_all_answer("200");
+    if (fake_index.pending)
+        index_commits();
+    ck_assert_ptr_null(strstr(trace, "DELETE"));
     walk_is_over(1, 0);
 }
 END_TEST
 
-/* Nothing has flagged the key yet. */
-START_TEST(a_surplus_copy_stays_if_the_others_are_bad)
+/* Nothing has flagged the key yet. The file is too young to be an orphan in the second half of the
+ * cases, and the key is locked at first. */
+START_TEST(a_surplus_copy_is_taken_back_if_the_others_are_bad)
 {
     static const char *const responses[] = {"404", "-", "500",
                                             "200=00000000000000000000000000000002"};
     index_holds(VALUE, "");
-    walk_to_file(NAME ".7", STORED_MS);
-    volumes_answer(responses[_i]);
+    fake_lock.taken = true;
+    walk_to_file(NAME ".7", _i < 4 ? STORED_MS : WALL_MS);
+    loop_turns();
+    fake_lock.taken = false;
+    time_passes(PAUSE_MS);
+    volumes_answer(responses[_i % 4]);
+    ck_trace("lock ask:HEAD(v2:1@7) ask:HEAD(v1:1@7) ");
+    volumes_answer("200=00000000000000000000000000000001");
+    index_commits();
+    ck_assert_str_eq(fake_index.value, VALUE ",v1:1");
+    ck_assert_ptr_nonnull(strstr(fake_index.work, "suspect"));
+    walk_is_over(1, 0);
+}
+END_TEST
+
+START_TEST(a_young_surplus_copy_stays)
+{
+    index_holds(VALUE, "");
+    walk_to_file(NAME ".7", WALL_MS);
+    loop_turns();
+    volumes_answer("200");
     ck_trace("lock ask:HEAD(v2:1@7) unlock ");
     walk_is_over(1, 0);
 }
@@ -529,7 +556,8 @@ int main(void)
                                    {a_shard_removes_nothing_while_keys_move, 3},
                                    {what_a_record_knows_stays, 6},
                                    {a_copy_that_may_be_needed_stays, 5},
-                                   {a_surplus_copy_stays_if_the_others_are_bad, 4},
+                                   {a_surplus_copy_is_taken_back_if_the_others_are_bad, 8},
+                                   {a_young_surplus_copy_stays, 1},
                                    {a_scan_resumes_at_a_slice, 1},
                                    {volumes_are_listed_together_and_checked_in_turn, 1},
                                    {too_young_or_older_than_the_index, 8},

@@ -1,0 +1,38 @@
+/*
+ * Deals with a file that the orphan scan has found, if it belongs to a live or unlinked version
+ * whose record does not list it. The removal rule (copies/surplus.h) decides whether the file is
+ * removed, kept or taken back.
+ */
+#ifndef LARDER_MASTER_UNLISTED_H
+#define LARDER_MASTER_UNLISTED_H
+
+#include "master/copies/surplus.h"
+#include "master/repair/locked_record.h"
+
+enum unlisted_result {
+    UNLISTED_KEPT,
+    /* The file is not needed. The caller may remove it before it unlocks the key. */
+    UNLISTED_REMOVABLE,
+    UNLISTED_FAILED /* The record could not be locked, read or written. */
+};
+
+/* The caller owns this struct, and sets all members but `retry`. `entry->key` is the object's key,
+ * and is not locked. */
+struct unlisted {
+    struct locked_record *entry;
+    const struct replica_file *file;
+    void (*done)(void *arg, enum unlisted_result result); /* It must close `entry`. */
+    void *arg;
+    struct loop_message retry;
+};
+
+/* Returns true if the record lists the file as a replica or as garbage. The naming (name.h) is not
+ * compared. Generation 0 may have two files, and keeping both is safer than deleting the wrong
+ * one. */
+bool unlisted_is_known(const struct record *rec, const struct replica_file *file) MUST_CHECK;
+
+/* Returns false, and calls nothing, unless the file is an unlisted one of a live or unlinked
+ * version. */
+bool unlisted_start(struct unlisted *job) MUST_CHECK;
+
+#endif

@@ -1,0 +1,33 @@
+"""A volume returns after its objects were repaired elsewhere, and after those replicas were lost too."""
+import means  # noqa: F401  first: it says where the harness is
+from harness import SLOW, poll
+from healing import wait_state
+from store import FaultTest
+
+
+class LateReturn(FaultTest):
+    def test_the_last_replicas_return(self):
+        store = self.new_store(volumes=3, replicas=2, master_options=["--down-after", "1s"])
+        client, (late, *others) = store.new_client("one"), store.volumes
+        self.addCleanup(client.close)
+        keys = [f"/f/{number}" for number in range(30)]
+        for key in keys:
+            client.put(key, 3000)
+
+        def listed():
+            return [key for key in keys if late in map(store.volume_of, store.record(key)["volumes"])]
+        held, files = listed(), store.files(late)
+        self.assertTrue(held)
+        late.kill()
+        poll("the objects are repaired elsewhere", 60 * SLOW, lambda: not listed(), every=0.2)
+        for volume in others:
+            volume.kill()
+            wait_state(store, volume, "down", "lost")
+        late.start()
+        poll("the master has decided about the files", 60 * SLOW,
+             lambda: listed() == held or store.files(late) != files, every=0.2)
+        self.assertEqual(store.files(late), files)
+        for key in held:
+            client.get(key, must=True)
+        store.start_again()
+        self.end(store, "a lost volume returns with the last replicas", 1)
