@@ -2,7 +2,8 @@
  * Decides whether surplus files may be removed. See surplus.h. The steps are:
  *
  * 1. surplus_check() sends a HEAD for each recorded replica, and replicas_checked() counts them.
- * 2. If there is none, files_checked() takes back the surplus files that hold the object.
+ * 2. If there are too few, files_checked() finds out which surplus files exist. If no replica is
+ *    left, it takes back those that hold the object.
  * 3. If the key is unlinked, mark_replicas() marks what remains. A surplus file may have the only
  *    mark, without which a rebuild would make the key visible.
  *
@@ -47,6 +48,15 @@ struct surplus {
 static uint64_t bit(size_t i)
 {
     return (uint64_t)1 << i;
+}
+
+bool surplus_is_garbage(const struct record *rec, const struct replica_file *file)
+{
+    for (size_t i = 0; i < rec->garbage.count; i++)
+        if (rec->garbage.list[i].generation == file->generation &&
+            strcmp(rec->garbage.list[i].location, file->location) == 0)
+            return true;
+    return false;
 }
 
 static void finish(struct surplus *job, uint64_t removable)
@@ -152,20 +162,33 @@ static void take_back(struct surplus *job, const struct replica_file *file)
               file->location);
 }
 
-/* Names of generation 0 are reused, so a file without an MD5 may hold an earlier object. It is
- * therefore taken back only if no recorded replica is expected to return. */
+/* Without an MD5, a file is taken back only if no recorded replica is expected to return. Names of
+ * generation 0 are reused, so such a file may hold an earlier object, unless the record lists it as
+ * garbage. A larder-volume notices that when it compares the file with the record's MD5. */
+static enum evidence evidence_needed(const struct surplus *job, const struct replica_file *file)
+{
+    bool is_checked_later =
+        job->rec->md5[0] && volumes_kind(job->volumes, file->location) == VOLUME_LARDER;
+    bool is_this_object = file->generation || surplus_is_garbage(job->rec, file);
+    return !job->unknown && (is_this_object || is_checked_later) ? PLAUSIBLE : PROVEN;
+}
+
 static void files_checked(void *arg, const struct fanout_response *responses, size_t count)
 {
     struct surplus *job = arg;
+    bool is_readable = job->confirmed;
     for (size_t i = 0; i < count; i++) {
+        const struct replica_file *file = &job->files[i];
         enum evidence found = evidence_of(job, &responses[i]);
         if (found == ABSENT)
             job->removable |= bit(i);
-        else if (found >= (job->unknown ? PROVEN : PLAUSIBLE) &&
-                 has_replica_name(job, &job->files[i]))
-            take_back(job, &job->files[i]);
+        else if (!is_readable && found >= evidence_needed(job, file) && has_replica_name(job, file))
+            take_back(job, file);
     }
-    mark_replicas(job);
+    if (is_readable && !job->removable)
+        finish(job, 0);
+    else
+        mark_replicas(job);
 }
 
 static void check_files(struct surplus *job)
@@ -229,12 +252,10 @@ static void replicas_checked(void *arg, const struct fanout_response *response, 
     choose_removable(job);
     if (planted("skip-removal-rule"))
         finish(job, UINT64_MAX);
-    else if (!job->confirmed)
-        check_files(job);
     else if (job->removable)
         mark_replicas(job);
     else
-        finish(job, 0);
+        check_files(job);
 }
 
 enum status surplus_check(struct worker *worker, const char *request, const struct key *key,

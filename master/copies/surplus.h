@@ -31,6 +31,9 @@ struct replica_file {
     enum naming naming;
 };
 
+/* Returns true if the record lists the file as garbage, under any naming. */
+bool surplus_is_garbage(const struct record *rec, const struct replica_file *file) MUST_CHECK;
+
 /* Bit N of `removable` is set if file N may be removed now, while the key is still locked. */
 typedef void surplus_done(void *arg, uint64_t removable);
 

@@ -1,18 +1,13 @@
 /* Locks the record of an unlisted file, applies the removal rule, and commits the result. */
 #include "master/repair/unlisted.h"
 
-#include <string.h>
-
 /* The janitor keeps retrying a key that has no replica left, so its lock is worth waiting for. */
 enum { TRIES = 200, PAUSE_MS = 50 };
 
 bool unlisted_is_known(const struct record *rec, const struct replica_file *file)
 {
-    for (size_t i = 0; i < rec->garbage.count; i++)
-        if (rec->garbage.list[i].generation == file->generation &&
-            strcmp(rec->garbage.list[i].location, file->location) == 0)
-            return true;
-    return surplus_applies(rec, file->generation) && record_has_location(rec, file->location);
+    return surplus_is_garbage(rec, file) ||
+           (surplus_applies(rec, file->generation) && record_has_location(rec, file->location));
 }
 
 static bool is_unlisted(const struct record *rec, const struct replica_file *file)

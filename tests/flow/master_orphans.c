@@ -246,6 +246,20 @@ START_TEST(a_surplus_copy_is_taken_back_if_the_others_are_bad)
 }
 END_TEST
 
+/* The file may hold an object that was deleted before the key was written again. */
+START_TEST(a_reused_name_is_not_taken_back_without_an_md5)
+{
+    index_holds("v2:1", "");
+    walk_to_file(NAME, STORED_MS);
+    loop_turns();
+    volumes_answer("404");
+    volumes_answer("200");
+    index_commits();
+    ck_assert_str_eq(fake_index.value, "v2:1");
+    walk_is_over(1, 0);
+}
+END_TEST
+
 START_TEST(a_young_surplus_copy_stays)
 {
     index_holds(VALUE, "");
@@ -557,6 +571,7 @@ int main(void)
                                    {what_a_record_knows_stays, 6},
                                    {a_copy_that_may_be_needed_stays, 5},
                                    {a_surplus_copy_is_taken_back_if_the_others_are_bad, 8},
+                                   {a_reused_name_is_not_taken_back_without_an_md5, 1},
                                    {a_young_surplus_copy_stays, 1},
                                    {a_scan_resumes_at_a_slice, 1},
                                    {volumes_are_listed_together_and_checked_in_turn, 1},

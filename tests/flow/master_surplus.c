@@ -60,11 +60,12 @@ static const struct {
     enum outcome outcome;
     bool suspect;
 } cases[] = {{SAME " " SAME, NULL, REMOVED, false}, {"200 200", NULL, REMOVED, false},
-             {SAME " -", NULL, KEPT, false},        {SAME " 503", NULL, KEPT, false},
-             {SAME " 404", NULL, KEPT, true},       {SAME " " OTHER, NULL, KEPT, true},
-             {"- -", SAME, TAKEN_BACK, true},       {"404 -", "200", KEPT, true},
-             {"404 404", "200", TAKEN_BACK, true},  {"404 404", OTHER, KEPT, true},
-             {"404 404", "-", KEPT, true},          {"- -", "404", REMOVED, false}};
+             {SAME " -", SAME, KEPT, false},        {SAME " 503", SAME, KEPT, false},
+             {SAME " 404", SAME, KEPT, true},       {SAME " " OTHER, SAME, KEPT, true},
+             {SAME " -", "404", REMOVED, false},    {"- -", SAME, TAKEN_BACK, true},
+             {"404 -", "200", KEPT, true},          {"404 404", "200", TAKEN_BACK, true},
+             {"404 404", OTHER, KEPT, true},        {"404 404", "-", KEPT, true},
+             {"- -", "404", REMOVED, false}};
 
 START_TEST(the_responses_decide)
 {
@@ -85,6 +86,7 @@ START_TEST(a_corrupt_or_unclaimed_replica_does_not_count)
     fake_volumes[0].state = _i ? VOLUME_READ_ONLY : VOLUME_UP;
     purge(LIVE, _i ? SURPLUS : SURPLUS "corrupt 1;", true);
     volumes_answer(SAME " " SAME);
+    volumes_answer(SAME);
     expect(KEPT);
 }
 END_TEST
@@ -111,6 +113,7 @@ START_TEST(a_replica_on_the_garbage_list_is_not_removed)
 {
     purge(LIVE ",v3:1", SURPLUS, true);
     volumes_all_answer("200");
+    volumes_answer("200");
     expect(TAKEN_BACK);
 }
 END_TEST
