@@ -1,11 +1,17 @@
-"""A process of `larder follow`."""
+"""A process of `larder follow`, and a test case with two stores for it."""
 import contextlib
 import ctypes
+import os
+import pathlib
 import signal
 import subprocess
 import time
 
-from harness import SLOW, patience, poll
+from harness import BIN, SLOW, patience, poll
+from s3 import S3Test, endpoint_of, with_endpoint
+from shards import ShardsTest
+
+SAME_TIME = {"x-amz-meta-mtime": "1700000000"}
 
 
 class Follower:
@@ -59,3 +65,44 @@ class Follower:
     def kill(self):
         self.process.kill()
         self.process.wait()
+
+
+class FollowCase(S3Test, ShardsTest):
+    def start_stores(self, *master_options):
+        self.source = self.new_store(**with_endpoint(*master_options, volumes=1))
+        self.target = self.new_cluster(**with_endpoint(volumes=1))
+        self.home = pathlib.Path(self.target.dir)
+        self.s3 = endpoint_of(self.source.master)
+        self.ok(self.s3.put("/photos"))
+
+    def follow(self, *args, masters=None, **variables):
+        env = {"HOME": str(self.home), "PATH": os.environ["PATH"], "LARDER_CONFIG_DIR": "",
+               "LARDER_MASTER": masters or self.source.url, **variables,
+               **{name: value for name, value in os.environ.items() if name.endswith("SAN_OPTIONS")}}
+        for name, store in ("STORE", self.source), ("COPY", self.target):
+            url = "http://" + endpoint_of(store.master).host
+            remote = {"TYPE": "s3", "PROVIDER": "Other", "ENDPOINT": url}
+            env.update({f"RCLONE_CONFIG_{name}_{option}": value for option, value in remote.items()})
+        stamp = self.home / "stamp"
+        stamp.unlink(missing_ok=True)
+        return Follower(self, [BIN + "/larder", "follow", "--stamp", stamp, *args], env, stamp)
+
+    def contents(self, store, prefix="/"):
+        """An object that is deleted meanwhile has the text of an error."""
+        return {key[len(prefix):]: store.get(key).body for key in store.list(prefix)["keys"]}
+
+    def put(self, name, value=None, fields=None):
+        self.ok(self.s3.put("/photos/" + name, value or os.urandom(8), fields))
+
+    def churn(self, round_number):
+        """Writes, overwrites and deletes objects that all have the same size and time."""
+        for number in range(round_number, round_number + 6):
+            self.put(f"churn/{number}", fields=SAME_TIME)
+        self.expect(self.s3.delete(f"/photos/churn/{round_number}"), 204)
+
+    def catch_up(self, follower):
+        follower.wait_for_change(lambda: self.put("churn/last"))
+
+    def expect_equal(self, follower):
+        self.catch_up(follower)
+        self.assertEqual(self.contents(self.target), self.contents(self.source), follower.log())

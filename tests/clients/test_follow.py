@@ -3,59 +3,19 @@ import os
 import pathlib
 import time
 
-from following import Follower
-from harness import BIN, free_port, quote
+from following import SAME_TIME, FollowCase
+from harness import free_port, quote
 from masters import have_etcd
-from s3 import S3Test, endpoint_of, text, with_endpoint
-from shards import Groups, ShardsTest
+from s3 import endpoint_of, text, with_endpoint
+from shards import Groups
 from store import ODD_NAMES
 from timing import racing, real_timeouts
 
-SAME_TIME = {"x-amz-meta-mtime": "1700000000"}
 # rclone spells each of these differently, and some like another of them.
 ENCODED_NAMES = ["line\nbreak", "line\u240abreak", "return\r", "a\uff0fb", "tab\there"]
 
 
-class FollowTest(S3Test, ShardsTest):
-    def start_stores(self, *master_options):
-        self.source = self.new_store(**with_endpoint(*master_options, volumes=1))
-        self.target = self.new_cluster(**with_endpoint(volumes=1))
-        self.home = pathlib.Path(self.target.dir)
-        self.s3 = endpoint_of(self.source.master)
-        self.ok(self.s3.put("/photos"))
-
-    def follow(self, *args, masters=None, **variables):
-        env = {"HOME": str(self.home), "PATH": os.environ["PATH"], "LARDER_CONFIG_DIR": "",
-               "LARDER_MASTER": masters or self.source.url, **variables,
-               **{name: value for name, value in os.environ.items() if name.endswith("SAN_OPTIONS")}}
-        for name, store in ("STORE", self.source), ("COPY", self.target):
-            url = "http://" + endpoint_of(store.master).host
-            remote = {"TYPE": "s3", "PROVIDER": "Other", "ENDPOINT": url}
-            env.update({f"RCLONE_CONFIG_{name}_{option}": value for option, value in remote.items()})
-        stamp = self.home / "stamp"
-        stamp.unlink(missing_ok=True)
-        return Follower(self, [BIN + "/larder", "follow", "--stamp", stamp, *args], env, stamp)
-
-    def contents(self, store, prefix="/"):
-        """An object that is deleted meanwhile has the text of an error."""
-        return {key[len(prefix):]: store.get(key).body for key in store.list(prefix)["keys"]}
-
-    def put(self, name, value=None, fields=None):
-        self.ok(self.s3.put("/photos/" + name, value or os.urandom(8), fields))
-
-    def churn(self, round_number):
-        """Writes, overwrites and deletes objects that all have the same size and time."""
-        for number in range(round_number, round_number + 6):
-            self.put(f"churn/{number}", fields=SAME_TIME)
-        self.expect(self.s3.delete(f"/photos/churn/{round_number}"), 204)
-
-    def catch_up(self, follower):
-        follower.wait_for_change(lambda: self.put("churn/last"))
-
-    def expect_equal(self, follower):
-        self.catch_up(follower)
-        self.assertEqual(self.contents(self.target), self.contents(self.source), follower.log())
-
+class FollowTest(FollowCase):
     def test_the_copy_catches_up_after_kills_and_a_rebuild(self):
         self.start_stores()
         self.churn(0)
@@ -125,16 +85,17 @@ class FollowTest(S3Test, ShardsTest):
         # Neither writing nor deleting these may affect a/b.
         impossible = ["/photos/" + name for name in ("a//b", "/a/b", "a/b/", "a/./b", "x/../a/b")]
         impossible += ["/outside", "/my files/a", "/" + "x" * 64 + "/a"]
-        for key in impossible:
+        for key in impossible[-3:]:
             self.expect(self.source.put(key, b"wrong"), 201)
         self.catch_up(follower)
-        for key in impossible[-3:]:
-            self.assertIn(f'key={quote(key)} why="rclone cannot copy', follower.log())
+        for key in impossible[:-3]:
+            self.expect(self.source.put(key, b"wrong"), 201)
+        follower.wait("the keys are logged", lambda: all(
+            f'key={quote(key)} why="rclone cannot copy' in follower.log() for key in impossible))
+        self.assertEqual(follower.comparisons(), 1, follower.log())
         for key in impossible:
             self.expect(self.source.delete(key), 204)
         self.expect_equal(follower)
-        self.assertIn("key=/photos/a//b", follower.log())
-        self.assertEqual(follower.comparisons(), 1, follower.log())
 
         for name in ENCODED_NAMES:
             self.put(name)

@@ -19,7 +19,7 @@ HEADERS = {"Content-Type": "application/x-ledger", "Cache-Control": "max-age=60"
 GZIPPED = "/files/page.js"
 OBJECTS = {"/photos/empty": b"", "/photos/2030/large": os.urandom(300000), "/files/deleted": b"confidential",
            "/files/overwritten": b"confidential", GZIPPED: gzip.compress(b"script"),
-           **{"/files/" + name: name.encode() for name in ODD_NAMES if len(name) < 100}}
+           **{"/files/" + name: name.encode() for name in [*ODD_NAMES, "\u00e9"] if len(name) < 100}}
 
 
 def headers_of(key):

@@ -10,6 +10,10 @@
  * An event only says which key to check, and the bytes always come from the current object. A
  * comparison is requested only once the watch is open, so no change falls between them. It follows
  * the events from before a gap, so an outdated deletion cannot undo its work. Nothing is stored.
+ *
+ * An object is deleted from the target only if the source returns 404 for it. In addition, the
+ * watch must have reported the deletion, or follow_surplus.h must find it believable, or an option
+ * must allow it.
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -27,10 +31,11 @@
 #include "common/base/log.h"
 #include "common/base/loop.h"
 #include "common/base/thread.h"
-#include "common/format/bucket_name.h"
 #include "common/format/key.h"
 #include "tools/larder/api/client.h"
 #include "tools/larder/api/watch_stream.h"
+#include "tools/larder/commands/follow_source.h"
+#include "tools/larder/commands/follow_surplus.h"
 #include "tools/larder/commands/rclone.h"
 #include "tools/larder/terminal/arguments.h"
 #include "tools/larder/terminal/commands.h"
@@ -61,15 +66,18 @@ enum { WRITTEN = 'w', DELETED = 'd' };
 struct news {
     struct buf events; /* Each is WRITTEN or DELETED, a name relative to the prefix, and a NUL. */
     size_t count;
-    bool has_gap;          /* Changes before or between the events are unknown. */
-    bool has_encoded_name; /* A key has changed that only a comparison can copy. */
-    bool has_ended;        /* The watch has ended for good. */
-    struct timespec time;  /* When the last event or heartbeat arrived, or zero. */
+    bool has_gap;            /* Changes before or between the events are unknown. */
+    bool has_encoded_name;   /* A key has changed that only a comparison can copy. */
+    bool has_impossible_key; /* An object was written that rclone cannot copy. */
+    bool has_freed_key;      /* Such an object may have been removed. */
+    bool has_ended;          /* The watch has ended for good. */
+    struct timespec time;    /* When the last event or heartbeat arrived, or zero. */
 };
 
 struct follower {
     char *master, *stamp; /* The options. */
     bool allow_empty;
+    unsigned allow_deletions;
     struct rclone_remotes remotes;
     struct buf prefix; /* The prefix of the source's keys, which ends with '/'. */
 
@@ -82,20 +90,14 @@ struct follower {
 
     /* Only the main thread uses these. The times in milliseconds are from loop_now_ms(). */
     bool needs_comparison;
+    bool has_impossible_key;   /* The source has an object that rclone cannot copy. */
+    const char *doubt;         /* Why deletions are being withheld, or NULL. */
+    struct news unapplied;     /* The deletions that have failed, and the writes since then. */
     uint64_t rest_until_ms;    /* A needed comparison waits until this time. */
     uint64_t daily_ms;         /* When the daily comparison is due, or 0 before the first one. */
     unsigned retry_ms;         /* The last pause after a failed comparison, or 0 after a success. */
     struct timespec unstamped; /* The time of the last news, or zero if the stamp has it. */
 };
-
-static void log_key(const struct follower *follower, const char *name, const char *message)
-{
-    struct buf key = BUF_INIT;
-    key_encode(&key, follower->prefix.data, follower->prefix.len);
-    key_encode(&key, name, strlen(name));
-    log_event(LOG_WARN, "follow", "event=skipped key=%s why=\"%s\"", buf_text(&key), message);
-    buf_free(&key);
-}
 
 /* --- The watch's thread --- */
 
@@ -132,19 +134,20 @@ static bool on_change(void *arg, const struct json *json)
         strncmp(key.bytes, follower->prefix.data, follower->prefix.len) != 0)
         return true;
     const char *name = key.bytes + follower->prefix.len;
-    /* If SOURCE names no bucket, a comparison finds only those that ListBuckets shows. */
-    size_t len = strspn(name, BUCKET_NAME_LISTED);
-    bool is_in_bucket = follower->prefix.len > 1 || (len <= KEY_BUCKET_MAX && name[len] == '/');
-    enum rclone_name kind = is_in_bucket ? rclone_classify(name) : RCLONE_NAME_IMPOSSIBLE;
-    bool is_folder = key.bytes[key.len - 1] == '/';
-    if (kind == RCLONE_NAME_ENCODED)
-        log_key(follower, name, "rclone spells this name differently; left to a comparison");
-    else if (kind == RCLONE_NAME_IMPOSSIBLE && !deleted && !is_folder)
-        log_key(follower, name, "rclone cannot copy this key; rename it with 'larder mv'");
+    uint64_t size = (uint64_t)json_int(json_member(json, "size"), 0);
+    enum source_key kind = source_classify(&follower->prefix, name, size);
+    bool is_impossible = kind == SOURCE_KEY_IMPOSSIBLE;
+    if (kind == SOURCE_KEY_ENCODED)
+        source_log_skipped(&follower->prefix, name,
+                           "rclone spells this name differently; left to a comparison");
+    else if (!deleted && (is_impossible || kind == SOURCE_KEY_OUTSIDE))
+        source_log_skipped(&follower->prefix, name, SOURCE_RENAME_ADVICE);
     pthread_mutex_lock(&follower->lock);
-    if (kind == RCLONE_NAME_PLAIN)
+    if (kind == SOURCE_KEY_PLAIN)
         add_event(&follower->news, deleted ? DELETED : WRITTEN, name);
-    follower->news.has_encoded_name |= kind == RCLONE_NAME_ENCODED;
+    follower->news.has_encoded_name |= kind == SOURCE_KEY_ENCODED;
+    follower->news.has_impossible_key |= is_impossible && !deleted;
+    follower->news.has_freed_key |= deleted && (is_impossible || kind == SOURCE_KEY_FOLDER);
     (void)clock_gettime(CLOCK_REALTIME, &follower->news.time);
     pthread_mutex_unlock(&follower->lock);
     return true;
@@ -207,9 +210,13 @@ static void apply_batch(struct follower *follower, const char *const *events, si
         log_event(LOG_INFO, "follow", "event=batch keys=%zu", count);
     else
         follower->needs_comparison = true;
-    for (size_t i = 0; i < count && !interrupt_seen(); i++)
+    for (size_t i = 0; i < count && !interrupt_seen(); i++) {
         if (*events[i] == DELETED ? !has_deleted : !has_copied)
-            log_key(follower, events[i] + 1, "its batch failed three times; left to a comparison");
+            source_log_skipped(&follower->prefix, events[i] + 1,
+                               "its batch failed three times; left to a comparison");
+        if (*events[i] == DELETED ? !has_deleted : follower->unapplied.count > 0)
+            add_event(&follower->unapplied, *events[i], events[i] + 1);
+    }
     buf_free(&written);
     buf_free(&deleted);
 }
@@ -220,8 +227,9 @@ static void apply_events(struct follower *follower, const struct news *news)
     size_t count = events ? find_last_events(news, events) : 0;
     follower->needs_comparison |= !events;
     interrupt_sleep(SETTLE_MS);
-    for (size_t at = 0; at < count && !interrupt_seen(); at += BATCH_KEYS)
-        apply_batch(follower, events + at, count - at < BATCH_KEYS ? count - at : BATCH_KEYS);
+    size_t max = follower->remotes.names_max ? follower->remotes.names_max : BATCH_KEYS;
+    for (size_t at = 0; at < count && !interrupt_seen(); at += max)
+        apply_batch(follower, events + at, count - at < max ? count - at : max);
     free((void *)events);
 }
 
@@ -229,30 +237,99 @@ static void apply_events(struct follower *follower, const struct news *news)
 
 enum comparison { COMPARED, COMPARISON_FAILED, COMPARISON_REFUSED };
 
-static bool has_waiting_events(struct follower *follower)
+/* The events that the target does not reflect yet, because they have failed or are still waiting.
+ */
+struct backlog {
+    struct follower *follower;
+    bool is_loaded;
+    struct news news;
+    const char **events; /* The last event of each key, sorted by name. */
+    size_t count;
+};
+
+static void add_all_events(struct news *to, const struct news *from)
 {
-    interrupt_sleep(SETTLE_MS);
-    pthread_mutex_lock(&follower->lock);
-    bool waiting = follower->news.count > 0;
-    pthread_mutex_unlock(&follower->lock);
-    return waiting;
+    buf_add(&to->events, buf_text(&from->events), from->events.len);
+    to->count += from->count;
 }
 
-static enum comparison make_equal(struct follower *follower)
+/* The pause lets the events of the latest deletions arrive. Without memory, none counts as seen. */
+static void load_backlog(struct backlog *backlog)
 {
-    enum rclone_contents source = rclone_contents(follower->remotes.source);
-    enum rclone_contents target = rclone_contents(follower->remotes.target);
-    if (source == RCLONE_UNREADABLE || target == RCLONE_UNREADABLE)
+    struct follower *follower = backlog->follower;
+    interrupt_sleep(SETTLE_MS);
+    add_all_events(&backlog->news, &follower->unapplied);
+    pthread_mutex_lock(&follower->lock);
+    add_all_events(&backlog->news, &follower->news);
+    pthread_mutex_unlock(&follower->lock);
+    if (backlog->news.count && buf_ok(&backlog->news.events))
+        backlog->events = (const char **)calloc(backlog->news.count, sizeof *backlog->events);
+    backlog->count = backlog->events ? find_last_events(&backlog->news, backlog->events) : 0;
+    backlog->is_loaded = true;
+}
+
+static int name_order(const void *name, const void *event)
+{
+    return strcmp(name, *(const char *const *)event + 1);
+}
+
+static bool saw_deletion(void *arg, const char *name)
+{
+    struct backlog *backlog = arg;
+    if (!backlog->is_loaded)
+        load_backlog(backlog);
+    if (!backlog->count)
+        return false;
+    const char *const *event = (const char *const *)bsearch(
+        name, (const void *)backlog->events, backlog->count, sizeof *event, name_order);
+    return event && **event == DELETED;
+}
+
+/* Deletes the surplus, except for what is in doubt, and returns whether none is left. */
+static bool delete_surplus(struct follower *follower, const struct surplus *surplus,
+                           const struct source_survey *survey)
+{
+    /* A doubt lasts until it is resolved, even if a growing copy makes the loss look small. */
+    if (surplus->unseen_count <= surplus->allowed)
+        follower->doubt = NULL;
+    else if (!follower->doubt)
+        follower->doubt = surplus_doubt(surplus, survey->oldest_ms);
+    if (follower->doubt)
+        log_event(
+            LOG_ERROR, "follow",
+            "event=deletions_withheld objects=%zu why=\"only TARGET has these objects, and %s. "
+            "Restore them as in larder-offsite(7). If they were deleted on purpose, run "
+            "this command once with --allow-deletions %zu\"",
+            surplus->unseen_count, follower->doubt, surplus->unseen_count);
+    if (!rclone_delete(&follower->remotes, &surplus->seen))
+        return false;
+    buf_free(&follower->unapplied.events);
+    follower->unapplied.count = 0;
+    return !follower->doubt && rclone_delete(&follower->remotes, &surplus->unseen);
+}
+
+/* The survey follows the listing, so that it notices a store that was replaced meanwhile. If
+ * it fails, nothing is copied either, because a restored index can serve outdated objects. */
+static enum comparison make_equal(struct follower *follower, struct surplus *surplus)
+{
+    struct source_survey survey;
+    if (!surplus_list_source(surplus, follower->remotes.source) ||
+        !source_survey(follower->master, &follower->prefix, &survey))
         return COMPARISON_FAILED;
-    if (source == RCLONE_HAS_OBJECTS)
-        return rclone_sync(&follower->remotes) ? COMPARED : COMPARISON_FAILED;
-    log_event(LOG_WARN, "follow", "event=empty why=\"SOURCE has no objects, or does not exist\"");
-    if (target == RCLONE_EMPTY)
-        return COMPARED;
-    if (follower->allow_empty)
-        return rclone_clear(&follower->remotes) ? COMPARED : COMPARISON_FAILED;
-    /* Clients may just have deleted the last objects, and then their events empty the target. */
-    return has_waiting_events(follower) ? COMPARISON_FAILED : COMPARISON_REFUSED;
+    follower->has_impossible_key = survey.impossible_keys > 0;
+    bool is_empty = !surplus->source_count;
+    if (is_empty)
+        log_event(LOG_WARN, "follow",
+                  "event=empty why=\"SOURCE has no objects, or does not exist\"");
+    if (is_empty && follower->allow_empty)
+        surplus->allowed = SIZE_MAX;
+    if (!surplus_list_target(surplus, follower->remotes.target))
+        return COMPARISON_FAILED;
+    if (is_empty && surplus->unseen_count > surplus->allowed)
+        return COMPARISON_REFUSED;
+    bool has_deleted = delete_surplus(follower, surplus, &survey);
+    bool has_copied = is_empty || rclone_copy_all(&follower->remotes);
+    return has_deleted && has_copied ? COMPARED : COMPARISON_FAILED;
 }
 
 /* Compares everything, and schedules the next comparison. New changes wait for a comparison, so a
@@ -261,7 +338,13 @@ static enum comparison compare(struct follower *follower)
 {
     uint64_t start_ms = loop_now_ms();
     log_event(LOG_INFO, "follow", "event=comparing");
-    enum comparison result = make_equal(follower);
+    struct backlog backlog = {.follower = follower};
+    struct surplus surplus = {
+        .saw_deletion = saw_deletion, .arg = &backlog, .allowed = follower->allow_deletions};
+    enum comparison result = make_equal(follower, &surplus);
+    surplus_free(&surplus);
+    buf_free(&backlog.news.events);
+    free((void *)backlog.events);
     uint64_t now_ms = loop_now_ms(), rest_ms = (now_ms - start_ms) * REST_FACTOR;
     rest_ms = rest_ms < REST_MAX_MS ? rest_ms : REST_MAX_MS;
     follower->needs_comparison = result != COMPARED;
@@ -314,7 +397,9 @@ static int keep_up(struct follower *follower)
         buf_free(&news.events);
         if (news.has_ended && !interrupt_seen())
             return EXIT_FAILED;
-        follower->needs_comparison |= news.has_gap || news.has_encoded_name;
+        follower->has_impossible_key |= news.has_impossible_key;
+        follower->needs_comparison |= news.has_gap || news.has_encoded_name ||
+                                      (news.has_freed_key && follower->has_impossible_key);
         if (news.has_gap && !follower->retry_ms)
             follower->rest_until_ms = 0;
         if (is_comparison_due(follower) && compare(follower) == COMPARISON_REFUSED) {
@@ -328,7 +413,7 @@ static int keep_up(struct follower *follower)
         if (news.time.tv_sec)
             follower->unstamped = news.time;
         if (follower->stamp && follower->unstamped.tv_sec && !follower->needs_comparison &&
-            !interrupt_seen())
+            !follower->has_impossible_key && !interrupt_seen())
             update_stamp(follower);
         interrupt_sleep(IDLE_MS);
     }
@@ -390,14 +475,14 @@ static int follow(void *arg, char *const *args, int count UNUSED)
     /* Without a final slash, rclone would copy only an object that has the name of the folder. */
     struct buf source = BUF_INIT;
     buf_addf(&source, "%s%s", args[0], strchr(":/", args[0][strlen(args[0]) - 1]) ? "" : "/");
-    follower->remotes = (struct rclone_remotes){buf_text(&source), target};
+    follower->remotes = (struct rclone_remotes){.source = buf_text(&source), .target = target};
     follower->stream = (struct watch_stream){.on_change = on_change,
                                              .on_heartbeat = on_heartbeat,
                                              .arg = follower,
                                              .renew_ms = RENEW_MS};
     interrupt_watch();
     int result = EXIT_FAILED;
-    if (buf_ok(&source) && rclone_check_version() &&
+    if (buf_ok(&source) && rclone_check_version(&follower->remotes) &&
         rclone_find_prefix(&follower->remotes, &follower->prefix))
         result = watch_and_keep_up(follower);
     else if (interrupt_seen())
@@ -405,6 +490,7 @@ static int follow(void *arg, char *const *args, int count UNUSED)
     client_free(follower->stream.client);
     watch_stream_free(&follower->stream);
     buf_free(&follower->news.events);
+    buf_free(&follower->unapplied.events);
     buf_free(&follower->prefix);
     buf_free(&source);
     return result;
@@ -420,6 +506,8 @@ int follow_run(int argc, char **argv)
          "keep this file's age equal to the lag of the copy"},
         {"allow-empty", 0, OPTION_FLAG, &follower.allow_empty, 0, 0, NULL, NULL,
          "if SOURCE has no objects, delete all objects in TARGET"},
+        {"allow-deletions", 0, OPTION_UNSIGNED, &follower.allow_deletions, 0, 0, NULL, "N",
+         "let a comparison delete up to N objects that may be lost"},
     };
     const struct option_program program = {
         "larder follow", "SOURCE TARGET",
@@ -427,7 +515,8 @@ int follow_run(int argc, char **argv)
         "everything else in TARGET. Both are paths of rclone 1.60 or later, and SOURCE is an S3\n"
         "remote for the master's store, as in store:, store:BUCKET or store:BUCKET/FOLDER.\n"
         "Changes are copied within seconds. Everything is compared at the start, once a day, and\n"
-        "if changes were missed. See larder-offsite(7).\n"
+        "if changes were missed. A comparison keeps objects that SOURCE seems to have lost.\n"
+        "See larder-offsite(7).\n"
         "Exit status: 0 stopped by a signal, 1 failure, 2 usage error or an empty SOURCE.",
         options, sizeof options / sizeof options[0]};
     return arguments_run(&program, argc, argv, 2, 2, follow, &follower);

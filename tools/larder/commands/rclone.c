@@ -2,16 +2,19 @@
 #include "tools/larder/commands/rclone.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <poll.h>
 #include <signal.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
-#include <sys/stat.h>
+#include <time.h>
 #include <unistd.h>
 
 #include "common/base/json.h"
 #include "common/base/loop.h"
+#include "common/base/quantity.h"
 #include "common/base/text.h"
 #include "tools/larder/server/child.h"
 #include "tools/larder/terminal/interrupt.h"
@@ -21,85 +24,174 @@ enum {
     MINOR_VERSION_MIN = 60,
     POLL_MS = 20,
     GRACE_MS = 3000, /* After SIGTERM, rclone has this long to abort its multipart uploads. */
-    OUTPUT_MAX = 64 * 1024,
+    TIMEOUT_MS = 5 * 60 * 1000, /* The default of rclone's --timeout. */
+    IDLE_BYTES_PER_SECOND = 64, /* Go's runtime reads and writes a little even in a deadlock. */
+    CHECKERS = 32,
     EXIT_NO_DIRECTORY = 3 /* rclone's exit status for a missing directory or bucket. */
 };
 
 #define WORDS(...) ((const char *const[]){__VA_ARGS__, NULL})
 
+/* --- Progress --- */
+
+/* rclone's own deadlines do not cover a deadlock, and its statistics stand still during a long
+ * listing. So its progress is measured by the bytes that it reads and writes, on sockets too. */
+struct progress {
+    uint64_t period_ms; /* 0 if there is no limit. */
+    uint64_t checked_ms, bytes;
+};
+
+static uint64_t idle_timeout_ms(void)
+{
+    const char *text = getenv("RCLONE_TIMEOUT");
+    unsigned long long ms;
+    return text && !quantity_parse(QUANTITY_DURATION, text, strlen(text), &ms) ? ms : TIMEOUT_MS;
+}
+
+/* Returns the number that follows `label` near the start of a file, or 0. */
+static uint64_t read_number(const char *path, const char *label)
+{
+    char text[256] = "";
+    int file = open(path, O_RDONLY | O_CLOEXEC);
+    if (file < 0)
+        return 0;
+    const char *at = read(file, text, sizeof text - 1) > 0 ? strstr(text, label) : NULL;
+    (void)close(file);
+    return at ? strtoull(at + strlen(label), NULL, 10) : 0;
+}
+
+/* Includes descendants, because "rclone" may be a script. Returns 0 if the kernel does not count.
+ */
+static uint64_t bytes_moved(pid_t pid)
+{
+    uint64_t bytes = 0;
+    while (pid) {
+        char path[64];
+        (void)snprintf(path, sizeof path, "/proc/%d/io", pid);
+        bytes += read_number(path, "rchar:") + read_number(path, "wchar:");
+        (void)snprintf(path, sizeof path, "/proc/%d/task/%d/children", pid, pid);
+        pid = (pid_t)read_number(path, "");
+    }
+    return bytes;
+}
+
+/* Prints an error and returns true if a whole period has passed without progress. */
+static bool has_stalled(struct progress *progress, pid_t pid)
+{
+    if (!progress->period_ms || loop_now_ms() - progress->checked_ms < progress->period_ms)
+        return false;
+    uint64_t before = progress->bytes, seconds = progress->period_ms / 1000;
+    progress->bytes = bytes_moved(pid);
+    progress->checked_ms = loop_now_ms();
+    if (!progress->bytes || progress->bytes - before > seconds * IDLE_BYTES_PER_SECOND)
+        return false;
+    output_error("ending rclone, because it has made no progress for %u seconds. If this repeats, "
+                 "check SOURCE and TARGET, or raise RCLONE_TIMEOUT",
+                 (unsigned)seconds);
+    return true;
+}
+
 /* --- Running rclone --- */
 
 struct run {
-    const struct buf *names; /* The only objects to work on, or NULL. */
-    struct buf *output;      /* Receives the beginning of standard output, unless it is NULL. */
-    bool stops_at_output;    /* End rclone as soon as it has printed something. */
+    const char *names; /* The lines that name the only objects to work on, or NULL. */
+    size_t names_len;
+    size_t checkers;    /* The number of parallel lookups, or 0 for the default. */
+    struct buf *output; /* Receives standard output, unless it is NULL. */
+    /* In a listing, this function consumes the lines of `output` as they arrive. */
+    void (*on_line)(void *arg, const char *line);
+    void *arg;
     bool found_no_directory; /* Set by run_rclone(). */
 };
 
-static void wait_for_exit(struct child *child, const struct run *run)
+/* Reads some output without blocking, and returns whether there was any. */
+static bool read_output(const struct run *run, int pipe_end)
 {
+    char data[16 * 1024];
+    ssize_t len = run->output ? read(pipe_end, data, sizeof data) : 0;
+    for (ssize_t i = 0; i < len; i++) {
+        if (data[i] != '\n' || !run->on_line) {
+            buf_addc(run->output, data[i]);
+        } else if (buf_ok(run->output)) {
+            run->on_line(run->arg, buf_text(run->output));
+            buf_clear(run->output);
+        }
+    }
+    return len > 0;
+}
+
+/* Returns false if rclone had to be ended. The signals go to its whole process group. */
+static bool wait_for_exit(struct child *child, const struct run *run, int pipe_end)
+{
+    struct progress progress = {.period_ms = idle_timeout_ms(), .checked_ms = loop_now_ms()};
     uint64_t kill_ms = 0;
     while (!child_poll(child)) {
-        struct stat file;
-        bool has_enough = run->stops_at_output && !fstat(child->results, &file) && file.st_size;
-        if (has_enough || (kill_ms && loop_now_ms() >= kill_ms)) {
-            child_signal(child, SIGKILL);
-        } else if (!kill_ms && interrupt_seen()) {
-            child_signal(child, SIGTERM);
+        if (kill_ms && loop_now_ms() >= kill_ms) {
+            (void)kill(-child->pid, SIGKILL);
+        } else if (!kill_ms && (interrupt_seen() || has_stalled(&progress, child->pid))) {
+            (void)kill(-child->pid, SIGTERM);
             kill_ms = loop_now_ms() + GRACE_MS;
         }
-        (void)poll(NULL, 0, POLL_MS);
+        if (!read_output(run, pipe_end))
+            (void)poll(NULL, 0, POLL_MS);
     }
+    while (read_output(run, pipe_end))
+        continue;
+    return !kill_ms;
 }
 
-static void read_output(int file, struct buf *output)
-{
-    char *text = buf_extend(output, OUTPUT_MAX);
-    ssize_t len = text ? pread(file, text, OUTPUT_MAX, 0) : 0;
-    buf_truncate(output, len > 0 ? (size_t)len : 0);
-}
-
-/* Returns whether rclone succeeded. It inherits a file in memory, which either holds the names or
- * receives the output. Its network operations have rclone's own deadlines. */
+/* Returns whether rclone succeeded. It inherits a file in memory, which holds the names. */
 static bool run_rclone(struct run *run, const char *const *words)
 {
-    int file = memfd_create("rclone", 0);
-    const struct buf *names = run->names;
-    struct child child = {.results = run->output ? file : 0};
-    if (run->stops_at_output)
-        child.noise =
-            "directory not found"; /* For the caller, that is a result and not an error. */
+    int file = memfd_create("rclone", 0), ends[2] = {-1, -1};
+    bool good = file >= 0 && !pipe2(ends, O_CLOEXEC) && !fcntl(ends[0], F_SETFL, O_NONBLOCK) &&
+                (!run->names || write(file, run->names, run->names_len) == (ssize_t)run->names_len);
+    if (!good)
+        output_error("cannot create a temporary file for rclone: %s", strerror(errno));
+    struct child child = {.results = run->output ? ends[1] : 0};
+    if (run->on_line) /* For a listing, that is a result and not an error. */
+        child.noise = "directory not found";
     child_set_path(&child, "rclone", "rclone");
     child_add(&child, "--quiet");
     child_add(&child, "--low-level-retries=3");
-    if (names) {
+    if (run->names) {
         child_add(&child, "--files-from-raw=/proc/self/fd/%d", file);
         child_add(&child, "--no-traverse");
         child_add(&child, "--retries=1");
     }
+    if (run->checkers)
+        child_add(&child, "--checkers=%zu", run->checkers);
     for (; *words; words++)
         child_add(&child, "%s", *words);
-    bool good =
-        file >= 0 && (!names || write(file, names->data, names->len) == (ssize_t)names->len);
-    if (!good)
-        output_error("cannot create a temporary file for rclone: %s", strerror(errno));
-    good = good && !interrupt_seen() && child_start(&child);
-    if (good) {
-        wait_for_exit(&child, run);
-        if (run->output)
-            read_output(file, run->output);
-        run->found_no_directory = child_exited_with(&child, EXIT_NO_DIRECTORY);
-        good = child_exited_with(&child, 0) && !interrupt_seen();
-    }
+    good = good && !interrupt_seen() && child_start(&child) && wait_for_exit(&child, run, ends[0]);
+    run->found_no_directory = good && child_exited_with(&child, EXIT_NO_DIRECTORY);
+    good = good && child_exited_with(&child, 0) && !interrupt_seen();
     if (file >= 0)
         (void)close(file);
+    if (ends[0] >= 0) {
+        (void)close(ends[0]);
+        (void)close(ends[1]);
+    }
     child_free(&child);
     return good;
 }
 
 /* --- Checks before the start --- */
 
-bool rclone_check_version(void)
+/* With --no-traverse, rclone before 1.63 deadlocks if lookups fail and there are more than two
+ * names per checker, and 1.70 can deadlock after 100 names. Without that flag, every batch would
+ * list whole folders, and a deletion would rest on a listing instead of a 404. */
+static size_t safe_name_count(uint64_t major, uint64_t minor)
+{
+    uint64_t checkers;
+    if (major > 1 || (minor >= 63 && minor != 70))
+        return 0;
+    if (!decimal_parse(getenv("RCLONE_CHECKERS"), &checkers) || !checkers || checkers > CHECKERS)
+        checkers = CHECKERS;
+    return 2 * (size_t)checkers;
+}
+
+bool rclone_check_version(struct rclone_remotes *remotes)
 {
     struct buf output = BUF_INIT;
     uint64_t major = 0, minor = 0;
@@ -107,6 +199,7 @@ bool rclone_check_version(void)
     const char *at = buf_text(&output) + strcspn(buf_text(&output), "0123456789");
     bool known = runs && decimal_next(&at, &major) && *at++ == '.' && decimal_next(&at, &minor);
     bool good = known && (major > 1 || (major == 1 && minor >= MINOR_VERSION_MIN));
+    remotes->names_max = safe_name_count(major, minor);
     if (known && !good)
         output_error("rclone %u.%u is too old; install rclone 1.%d or later", (unsigned)major,
                      (unsigned)minor, MINOR_VERSION_MIN);
@@ -186,16 +279,33 @@ static bool is_encoded_character(const char *at, size_t len)
     return false;
 }
 
+static bool has_valid_components(const char *name)
+{
+    for (;; name++) {
+        size_t len = strcspn(name, "/");
+        if (len <= 2 && strspn(name, ".") == len)
+            return false;
+        name += len;
+        if (!*name)
+            return true;
+    }
+}
+
+/* rclone takes a U+201B in a key for its own quote. Unless that quotes something, rclone then asks
+ * for a different key. */
+static bool has_stray_quote(const char *name)
+{
+    for (const char *at = name; (at = strstr(at, "\u201B")); at += 6)
+        if (strncmp(at + 3, "\u201B", 3) != 0 && strncmp(at + 3, "\uFF0F", 3) != 0)
+            return true;
+    return false;
+}
+
 enum rclone_name rclone_classify(const char *name)
 {
     const char *end = name + strlen(name);
-    if (!*name || *name == '/' || end[-1] == '/' || strstr(name, "//"))
+    if (!has_valid_components(name) || has_stray_quote(name))
         return RCLONE_NAME_IMPOSSIBLE;
-    for (const char *at = name; at < end; at += strcspn(at, "/") + 1) {
-        size_t len = strcspn(at, "/");
-        if (len <= 2 && strspn(at, ".") == len)
-            return RCLONE_NAME_IMPOSSIBLE;
-    }
     enum rclone_name kind = RCLONE_NAME_PLAIN;
     for (size_t len; name < end; name += len) {
         len = text_utf8(name, (size_t)(end - name));
@@ -209,53 +319,79 @@ enum rclone_name rclone_classify(const char *name)
 
 /* --- Operations --- */
 
+static bool run_on_names(const struct rclone_remotes *remotes, const struct buf *names,
+                         const char *const *words)
+{
+    size_t max = remotes->names_max ? remotes->names_max : SIZE_MAX;
+    for (const char *at = buf_text(names); *at;) {
+        struct run run = {.names = at, .checkers = remotes->names_max / 2};
+        for (size_t count = 0; *at && count < max; count++)
+            at += strcspn(at, "\n") + 1;
+        run.names_len = (size_t)(at - run.names);
+        if (!run_rclone(&run, words))
+            return false;
+    }
+    return true;
+}
+
 bool rclone_copy(const struct rclone_remotes *remotes, const struct buf *names)
 {
-    return !names->len ||
-           run_rclone(&(struct run){.names = names},
-                      WORDS("copy", "--metadata", "--no-unicode-normalization", "--ignore-times",
-                            "--", remotes->source, remotes->target));
+    return run_on_names(remotes, names,
+                        WORDS("copy", "--metadata", "--no-unicode-normalization", "--ignore-times",
+                              "--", remotes->source, remotes->target));
 }
 
 /* Unlike `delete`, `sync` spares an object that the source has, and removes emptied directories.
  * With a list and --no-traverse, it looks up each name and lists nothing. */
 bool rclone_delete(const struct rclone_remotes *remotes, const struct buf *names)
 {
-    return !names->len || run_rclone(&(struct run){.names = names},
-                                     WORDS("sync", "--metadata", "--no-unicode-normalization", "--",
-                                           remotes->source, remotes->target));
+    return run_on_names(remotes, names,
+                        WORDS("sync", "--metadata", "--no-unicode-normalization", "--",
+                              remotes->source, remotes->target));
 }
 
-enum rclone_contents rclone_contents(const char *remote)
+struct listing {
+    rclone_listed *each;
+    void *arg;
+    bool has_lines;
+};
+
+/* A line is "TIME;NAME", in local time. rclone's spelling of a name has no line breaks. */
+static void on_listed_line(void *arg, const char *line)
 {
-    struct buf output = BUF_INIT;
-    struct run run = {.output = &output, .stops_at_output = true};
-    bool listed = run_rclone(&run, WORDS("lsf", "--recursive", "--files-only", "--", remote));
-    enum rclone_contents contents = RCLONE_UNREADABLE;
-    if (output.len)
-        contents = RCLONE_HAS_OBJECTS;
-    else if (buf_ok(&output) && (listed || run.found_no_directory))
-        contents = RCLONE_EMPTY;
-    buf_free(&output);
-    return contents;
+    struct listing *listing = arg;
+    struct tm tm = {.tm_isdst = -1};
+    const char *separator = strchr(line, ';');
+    listing->has_lines = true;
+    if (!separator || !has_valid_components(separator + 1))
+        return;
+    time_t seconds = strptime(line, "%Y-%m-%d %H:%M:%S", &tm) ? mktime(&tm) : 0;
+    listing->each(listing->arg, separator + 1, seconds > 0 ? (uint64_t)seconds * 1000 : 0);
+}
+
+bool rclone_list(const char *remote, rclone_listed *each, void *arg)
+{
+    struct buf line = BUF_INIT;
+    struct listing listing = {.each = each, .arg = arg};
+    struct run run = {.output = &line, .on_line = on_listed_line, .arg = &listing};
+    bool listed = run_rclone(&run, WORDS("lsf", "--recursive", "--files-only", "--format=tp",
+                                         "--use-server-modtime", "--", remote));
+    bool good = buf_ok(&line) && (listed || (run.found_no_directory && !listing.has_lines));
+    buf_free(&line);
+    return good;
 }
 
 /* rclone compares either times or MD5s, and each misses some overwrites of the same size. A time
  * has only seconds, and a client can set it. An MD5 is unknown for a multipart upload, and in an
  * encrypted remote. So there are two passes, of which the second needs little more than listings.
  */
-bool rclone_sync(const struct rclone_remotes *remotes)
+bool rclone_copy_all(const struct rclone_remotes *remotes)
 {
     bool by_time =
-        run_rclone(&(struct run){0}, WORDS("sync", "--metadata", "--no-unicode-normalization", "--",
+        run_rclone(&(struct run){0}, WORDS("copy", "--metadata", "--no-unicode-normalization", "--",
                                            remotes->source, remotes->target));
     bool by_md5 =
         run_rclone(&(struct run){0}, WORDS("copy", "--metadata", "--no-unicode-normalization",
                                            "--checksum", "--", remotes->source, remotes->target));
     return by_time && by_md5;
-}
-
-bool rclone_clear(const struct rclone_remotes *remotes)
-{
-    return run_rclone(&(struct run){0}, WORDS("delete", "--", remotes->target));
 }

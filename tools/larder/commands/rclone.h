@@ -1,11 +1,13 @@
 /*
  * Runs rclone for `larder follow`. Each call waits for rclone, and copies its errors to standard
- * error. If a signal arrives, the call ends rclone and fails.
+ * error. If a signal arrives, or rclone makes no progress, the call ends rclone and fails.
  */
 #ifndef LARDER_TOOLS_RCLONE_H
 #define LARDER_TOOLS_RCLONE_H
 
 #include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
 
 #include "common/base/attr.h"
 #include "common/base/buf.h"
@@ -13,10 +15,12 @@
 /* Both are paths as rclone accepts them. They may contain secrets, so they are not logged. */
 struct rclone_remotes {
     const char *source, *target;
+    /* Unless it is 0, this rclone can deadlock if one run gets more names than this. */
+    size_t names_max;
 };
 
-/* Prints an error and returns false if rclone is missing or too old. */
-bool rclone_check_version(void) MUST_CHECK;
+/* Sets `names_max`. Prints an error and returns false if rclone is missing or too old. */
+bool rclone_check_version(struct rclone_remotes *remotes) MUST_CHECK;
 
 /* Appends the prefix of the keys that the source contains, such as "/" or "/photos/". Prints an
  * error and returns false if the remotes cannot be used. */
@@ -28,22 +32,24 @@ enum rclone_name {
     /* rclone spells the name differently, so in a list it could mean another object. Only a
      * comparison can copy it. */
     RCLONE_NAME_ENCODED,
-    RCLONE_NAME_IMPOSSIBLE /* The name is not UTF-8, or has a component "", "." or "..". */
+    /* The name is not UTF-8, or has a component "", "." or "..", or a stray U+201B. */
+    RCLONE_NAME_IMPOSSIBLE
 };
 enum rclone_name rclone_classify(const char *name) MUST_CHECK;
 
-/* These functions copy objects to the target, and delete there those that the source lacks. `names`
- * has a plain name on each line, and may be empty. An object that does not exist is skipped. */
+/* These functions copy objects to the target, and delete there those for which the source returns
+ * 404. Each line of `names` is a plain name, or one from rclone_list(). There may be none. An
+ * object that does not exist is skipped. */
 bool rclone_copy(const struct rclone_remotes *remotes, const struct buf *names) MUST_CHECK;
 bool rclone_delete(const struct rclone_remotes *remotes, const struct buf *names) MUST_CHECK;
 
-/* A bucket or directory that does not exist is empty. */
-enum rclone_contents { RCLONE_EMPTY, RCLONE_HAS_OBJECTS, RCLONE_UNREADABLE };
-enum rclone_contents rclone_contents(const char *remote) MUST_CHECK;
+/* Calls `each` for every object that rclone can address. `time_ms` is the Unix time of its upload,
+ * or its modification time if the remote has no other, or 0. A missing bucket or directory is
+ * empty. */
+typedef void rclone_listed(void *arg, const char *name, uint64_t time_ms);
+bool rclone_list(const char *remote, rclone_listed *each, void *arg) MUST_CHECK;
 
-/* Compares all objects, and makes the target equal to the source. */
-bool rclone_sync(const struct rclone_remotes *remotes) MUST_CHECK;
-/* Deletes all objects in the target. */
-bool rclone_clear(const struct rclone_remotes *remotes) MUST_CHECK;
+/* Copies every object that is missing or different in the target. It deletes nothing. */
+bool rclone_copy_all(const struct rclone_remotes *remotes) MUST_CHECK;
 
 #endif

@@ -1,0 +1,39 @@
+/* Asks the master about the source of `larder follow`, for the facts that rclone cannot see. */
+#ifndef LARDER_TOOLS_FOLLOW_SOURCE_H
+#define LARDER_TOOLS_FOLLOW_SOURCE_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include "common/base/attr.h"
+
+struct buf;
+
+/* In these functions, `prefix` is that of the source's keys, and `name` is the rest of a key. */
+
+enum source_key {
+    SOURCE_KEY_PLAIN,
+    SOURCE_KEY_ENCODED,    /* Only a comparison can copy or delete it. */
+    SOURCE_KEY_IMPOSSIBLE, /* The copy is incomplete while this object exists. */
+    SOURCE_KEY_FOLDER,     /* It ends with a slash and has no content, so it needs no copy. */
+    SOURCE_KEY_OUTSIDE     /* It is in no bucket, and therefore not a part of the source. */
+};
+enum source_key source_classify(const struct buf *prefix, const char *name,
+                                uint64_t size) MUST_CHECK;
+
+#define SOURCE_RENAME_ADVICE "rclone cannot copy this key; rename it with 'larder mv'"
+void source_log_skipped(const struct buf *prefix, const char *name, const char *why);
+
+struct source_survey {
+    /* The Unix time of the oldest bucket or object, or UINT64_MAX if there is none. */
+    uint64_t oldest_ms;
+    size_t impossible_keys;
+};
+
+/* Lists the source, and logs the first few keys that rclone cannot copy. Prints an error and
+ * returns false on failure, or if the master's index may lack keys, as it does after a restore. */
+bool source_survey(const char *masters, const struct buf *prefix,
+                   struct source_survey *survey) MUST_CHECK;
+
+#endif
