@@ -350,6 +350,7 @@ static enum comparison compare(struct follower *follower)
     follower->needs_comparison = result != COMPARED;
     if (result == COMPARED) {
         follower->retry_ms = 0;
+        follower->allow_deletions = 0; /* The option must not cover a later loss. */
         log_event(LOG_INFO, "follow", "event=compared");
     } else if (result == COMPARISON_FAILED && !interrupt_seen()) {
         unsigned doubled_ms = follower->retry_ms ? 2 * follower->retry_ms : RETRY_MS;
@@ -507,7 +508,7 @@ int follow_run(int argc, char **argv)
         {"allow-empty", 0, OPTION_FLAG, &follower.allow_empty, 0, 0, NULL, NULL,
          "if SOURCE has no objects, delete all objects in TARGET"},
         {"allow-deletions", 0, OPTION_UNSIGNED, &follower.allow_deletions, 0, 0, NULL, "N",
-         "let a comparison delete up to N objects that may be lost"},
+         "at the start, delete up to N objects that may be lost"},
     };
     const struct option_program program = {
         "larder follow", "SOURCE TARGET",
