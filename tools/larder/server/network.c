@@ -3,6 +3,7 @@
 
 #include <arpa/inet.h>
 #include <errno.h>
+#include <fnmatch.h>
 #include <ifaddrs.h>
 #include <net/if.h>
 #include <netdb.h>
@@ -214,6 +215,32 @@ static void find_default_interface(char name[IF_NAMESIZE])
         (void)fclose(routes);
 }
 
+/* Only their names tell the bridges of containers and virtual machines from a bridge to the LAN. */
+static bool is_guest_bridge(const char *name, const char *default_interface)
+{
+    static const char *const patterns[] = {"docker*", "br-????????????", "podman*", "cni*",
+                                           "virbr*",  "lx[cd]br*",       "incusbr*"};
+    for (size_t i = 0; i < sizeof patterns / sizeof *patterns; i++)
+        if (fnmatch(patterns[i], name, 0) == 0)
+            return strcmp(name, default_interface) != 0;
+    return false;
+}
+
+bool network_is_for_guests(const char *host)
+{
+    char preferred[IF_NAMESIZE], own[NETWORK_HOST_SIZE];
+    struct ifaddrs *list = NULL;
+    bool found = false;
+    if (getifaddrs(&list))
+        return false;
+    find_default_interface(preferred);
+    for (const struct ifaddrs *entry = list; entry && !found; entry = entry->ifa_next)
+        found = is_external(entry) && is_guest_bridge(entry->ifa_name, preferred) &&
+                format(entry->ifa_addr, own) && strcmp(own, host) == 0;
+    freeifaddrs(list);
+    return found;
+}
+
 void network_own_address(bool ipv6, char host[NETWORK_HOST_SIZE])
 {
     char preferred[IF_NAMESIZE];
@@ -224,12 +251,13 @@ void network_own_address(bool ipv6, char host[NETWORK_HOST_SIZE])
     if (getifaddrs(&list))
         list = NULL;
     for (const struct ifaddrs *entry = list; entry; entry = entry->ifa_next) {
-        if (!is_external(entry))
+        if (!is_external(entry) || (entry->ifa_addr->sa_family == AF_INET6 && !ipv6))
             continue;
-        int rank = entry->ifa_addr->sa_family == AF_INET6    ? ipv6
-                   : strcmp(entry->ifa_name, preferred) == 0 ? 4
-                   : entry->ifa_flags & IFF_RUNNING          ? 3
-                                                             : 2;
+        int rank = is_guest_bridge(entry->ifa_name, preferred) ? 1
+                   : entry->ifa_addr->sa_family == AF_INET6    ? 2
+                   : strcmp(entry->ifa_name, preferred) == 0   ? 5
+                   : entry->ifa_flags & IFF_RUNNING            ? 4
+                                                               : 3;
         if (rank > best_rank) {
             best = entry;
             best_rank = rank;

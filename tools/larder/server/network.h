@@ -41,6 +41,9 @@ bool network_has_address(const char *host) MUST_CHECK;
 /* Copies an address of this machine whose network contains the IP address `other`. Returns false if
  * there is none. */
 bool network_address_near(const char *other, char host[NETWORK_HOST_SIZE]) MUST_CHECK;
+/* Returns whether `host` is this machine's address on a bridge that only its own containers or
+ * virtual machines use, such as docker0. network_own_address() chooses such an address last. */
+bool network_is_for_guests(const char *host) MUST_CHECK;
 /* Copies the address at which other machines most probably reach this one. That is the address of
  * the interface with the default route, or of any other interface, or else 127.0.0.1. If `ipv6` is
  * set and there is no IPv4 address, an IPv6 address is chosen. */

@@ -6,7 +6,8 @@
  *   that only once a master has reached the machine's volumes there.
  * - Nobody checks the address of a sole master. If it has other machines, it therefore moves by
  *   itself only within the network of its old address.
- * - A store of one machine moves freely, but prefers the address at which it was created.
+ * - A store of one machine moves freely, but prefers the address at which it was created. It
+ *   stays on a bridge such as docker0 only while it has no other network.
  */
 #include "tools/larder/server/own_address.h"
 
@@ -69,6 +70,22 @@ static bool leads_alone(const struct machine *machine)
     return role_of(machine->members) == ROLE_SOLE || machine->options->sole_master;
 }
 
+static bool moves_freely(const struct membership *members)
+{
+    return !members->joined && !addresses_has_other_volumes(members) &&
+           !has_own_certificate(members);
+}
+
+/* Returns whether the machine had `host` only because its network was late. */
+static bool was_stopgap(const struct machine *machine, const char *host)
+{
+    char best[NETWORK_HOST_SIZE];
+    if (!moves_freely(machine->members) || !network_is_for_guests(host))
+        return false;
+    network_own_address(strchr(machine->listen, ':') != NULL, best);
+    return !network_is_for_guests(best);
+}
+
 /* Copies the host in this machine's entry of the roster or, if it has none, the last one used. */
 static void find_known(const struct membership *members, char host[NETWORK_HOST_SIZE])
 {
@@ -82,14 +99,14 @@ static void find_known(const struct membership *members, char host[NETWORK_HOST_
 
 /* Copies the address to which the machine returns whenever it can, and returns whether it has it. A
  * volume's name is the address at which it was added. */
-static bool find_preferred(const struct membership *members, char host[NETWORK_HOST_SIZE])
+static bool find_preferred(const struct machine *machine, char host[NETWORK_HOST_SIZE])
 {
-    if (!members->joined && !addresses_has_other_volumes(members) &&
-        !has_own_certificate(members) && addresses_split(members->disks[0].name, host) &&
-        network_is_numeric(host) && is_usable(host))
+    const struct membership *members = machine->members;
+    if (moves_freely(members) && addresses_split(members->disks[0].name, host) &&
+        network_is_numeric(host) && is_usable(host) && !was_stopgap(machine, host))
         return true;
     find_known(members, host);
-    return is_usable(host);
+    return is_usable(host) && !was_stopgap(machine, host);
 }
 
 /* Returns the address of a master on another machine, if there is one. */
@@ -106,9 +123,10 @@ static const char *find_peer(const struct machine *machine)
 static bool pick_for_sole_master(const struct machine *machine, char host[NETWORK_HOST_SIZE])
 {
     const struct membership *members = machine->members;
-    if (is_usable(members->host))
+    bool leaves = was_stopgap(machine, members->host);
+    if (!leaves && is_usable(members->host))
         return network_copy_host(host, members->host);
-    bool had_network = is_external(members->host) && network_is_numeric(members->host);
+    bool had_network = !leaves && is_external(members->host) && network_is_numeric(members->host);
     if (had_network && network_address_near(members->host, host))
         return true;
     network_own_address(strchr(machine->listen, ':') != NULL, host);
@@ -126,7 +144,7 @@ static bool pick(const struct machine *machine, char host[NETWORK_HOST_SIZE])
     if (!address_is_wildcard(machine->listen))
         return network_copy_host(host, machine->listen) &&
                (strcmp(host, members->host) != 0 || network_has_address(host));
-    if (find_preferred(members, host))
+    if (find_preferred(machine, host))
         return true;
     if (leads_alone(machine))
         return pick_for_sole_master(machine, host);
@@ -222,7 +240,7 @@ bool own_address_has_changed(const struct machine *machine)
     report_presence(members->host);
     if (!is_automatic(machine) || has_own_certificate(members))
         return false;
-    bool is_preferred = find_preferred(members, host);
+    bool is_preferred = find_preferred(machine, host);
     if (!(is_preferred || pick(machine, host)) || strcmp(host, members->host) == 0) {
         watch.outdated_ms = 0;
         return false;
