@@ -183,8 +183,6 @@ static enum follower_state refuse(const char *why, const char *advice)
 static enum follower_state check_index(const struct cluster *cluster, const struct json *store,
                                        uint64_t head)
 {
-    static const char move_away[] =
-        "move the directory away; an empty one will be filled from another master";
     struct index *index = cluster->master->index;
     const char *id = json_text(json_member(store, "id"));
     char ours[IDENTITY_SIZE + 1];
@@ -203,12 +201,13 @@ static enum follower_state check_index(const struct cluster *cluster, const stru
         return refuse(
             "the index belongs to another store, not the one in etcd",
             cluster->config->cluster_maintain
-                ? move_away
+                ? "check that every machine has its disks mounted. Only if this index is the wrong "
+                  "one, move the directory away; an empty one will be filled from another master"
                 : "correct --db or --cluster-prefix, or use an empty directory, which will be "
                   "filled from another master");
     if (!index_follows_log(index))
         return refuse("the index was used without --cluster after it last followed the log",
-                      move_away);
+                      "move the directory away; an empty one will be filled from another master");
     if (index_recorded(index) <= head)
         return FOLLOWER_ACTIVE;
     log_rollback(cluster, head);

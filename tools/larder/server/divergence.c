@@ -12,6 +12,7 @@
 #include "tools/larder/server/files.h"
 #include "tools/larder/server/master_client.h"
 #include "tools/larder/server/role.h"
+#include "tools/larder/server/roster_client.h"
 #include "tools/larder/terminal/output.h"
 
 enum { TIMEOUT_MS = 1500 };
@@ -47,6 +48,8 @@ static bool leader_lacks(struct machine *machine, const char *path)
         const char *address = role_other_master(machine->members, i);
         if (address)
             status = master_client_send(machine, address, "GET", path, NULL, TIMEOUT_MS);
+        if (status == 409 && roster_client_identify(machine, address) != PEER_STORE_SAME)
+            status = 0;
     }
     return status == 409;
 }

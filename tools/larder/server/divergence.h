@@ -11,7 +11,8 @@
 
 /* Asks the leader whether the store has all changes of this machine's index. If it does not, prints
  * that, and changes the record so that the machine fetches the index and joins etcd as a new
- * member. Does nothing if no leader responds. The master and etcd must not be running. */
+ * member. Does nothing if no leader of this store responds. The master and etcd must not be
+ * running. */
 void divergence_check(struct machine *machine);
 
 #endif

@@ -88,11 +88,25 @@ static bool find_others(const struct membership *members, const struct roster_ma
     return count == 2 && others[0] && others[1];
 }
 
+/* The etcd of another store with this cluster secret would respond too. Members are named after the
+ * IDs of their machines, which no two stores share. */
+static bool is_of_this_store(struct machine *machine, const struct roster_machine *host)
+{
+    struct json *response = call(machine, host, "cluster/member/list", "{}", READ_TIMEOUT_MS);
+    const struct json *list = json_member(response, "members");
+    bool found = false;
+    for (size_t i = 0; i < json_count(list) && !found; i++)
+        found = roster_find(machine->members->roster, string_member(json_item(list, i), "name"));
+    json_free(response);
+    return found;
+}
+
 bool etcd_seat_can_be_replaced(struct machine *machine)
 {
     const struct roster_machine *others[2];
     return find_others(machine->members, others) && is_healthy(machine, others[0]) &&
-           is_healthy(machine, others[1]);
+           is_healthy(machine, others[1]) && is_of_this_store(machine, others[0]) &&
+           is_of_this_store(machine, others[1]);
 }
 
 /* --- Acquiring a seat --- */

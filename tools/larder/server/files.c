@@ -21,6 +21,20 @@ bool files_exist(const struct disk *disk, const char *name)
     return faccessat(disk->fd, name, F_OK, 0) == 0 || errno != ENOENT;
 }
 
+bool files_are_covered(const struct disk *disk)
+{
+    struct stat opened, named;
+    return !fstat(disk->fd, &opened) && !stat(disk->path, &named) &&
+           (opened.st_dev != named.st_dev || opened.st_ino != named.st_ino);
+}
+
+bool files_exist_at_path(const struct disk *disk, const char *name)
+{
+    char path[DISK_PATH_SIZE + NAME_MAX + 1];
+    (void)snprintf(path, sizeof path, "%s/%s", disk->path, name);
+    return access(path, F_OK) == 0;
+}
+
 bool files_read(const struct disk *disk, const char *name, struct buf *out)
 {
     buf_clear(out);

@@ -14,6 +14,10 @@ enum file_access { FILE_PUBLIC, FILE_PRIVATE }; /* Only its owner can read a pri
 /* In these functions, `name` is relative to the directory of `disk`, which must be open. */
 
 bool files_exist(const struct disk *disk, const char *name) MUST_CHECK;
+/* Returns whether the disk's path now leads to another directory, as it does after a mount. */
+bool files_are_covered(const struct disk *disk) MUST_CHECK;
+/* Works like files_exist(), but follows the disk's path, so the directory need not be open. */
+bool files_exist_at_path(const struct disk *disk, const char *name) MUST_CHECK;
 /* Replaces the content of `out` with that of the file. Returns false if the file cannot be read,
  * but prints nothing. */
 bool files_read(const struct disk *disk, const char *name, struct buf *out) MUST_CHECK;

@@ -207,7 +207,8 @@ static bool add_record(struct inspection *inspection, const struct inspected *di
     struct membership *newest = inspection->newest;
     bool fits = !newest || strcmp(newest->machine, record->machine) == 0;
     if (!fits)
-        output_error("%s and %s belong to different %s. Start them separately",
+        output_error("%s and %s belong to different %s. Mount any disk that is missing, or start "
+                     "them separately",
                      inspection->newest_path, dir->path,
                      strcmp(newest->store, record->store) == 0 ? "machines of the store"
                                                                : "stores");

@@ -281,6 +281,12 @@ bool join_contact_master(struct machine *machine)
                      "current%s%s",
                      machine->master, master_client_why(machine), is_down ? ". " : "",
                      is_down ? advise_on_address(host) : "");
+    if (ok && roster_client_identify(machine, machine->master) == PEER_STORE_OTHER) {
+        output_error("cannot join the store at %s: it is a different store from the token's. Mount "
+                     "the disks of that machine, or copy its token again",
+                     machine->master);
+        ok = false;
+    }
     for (size_t i = 0; i < members->disk_count && ok; i++)
         ok = check_address(machine, &members->disks[i], volumes);
     choose_zone(members, volumes);

@@ -9,13 +9,14 @@
  *
  * 1. directories.c compares the directories with their membership records. If they are empty,
  *    founding.c may ask the machines in --machines for their store.
- * 2. addresses.c chooses the addresses, and checks the ports.
+ * 2. listed_name.c and addresses.c choose the addresses, and check the ports.
  * 3. join.c contacts the master, if this machine is new to the store.
  * 4. directories.c writes the records, and security.c the credentials and certificates.
  * 5. supervisor.c runs the parts, with the command lines from programs.c. Meanwhile, monitor.c
  *    keeps the record and the master's list of volumes in agreement, and roster_client.c follows
  *    the roster. planner.c decides on failover, and services.c carries that out.
  *    disk_watch.c has the machine start again when a missing disk appears.
+ *    rival.c holds it back while its peers run another store.
  *    rejoin.c brings the machine back if the store has continued without it.
  *    provisions.c creates the *provisions*: the root access key and the buckets that were given.
  *
@@ -110,9 +111,10 @@ struct machine {
     bool was_left_out; /* The store has changed without this machine, so another master may have
                           used its disks. */
 
-    bool has_met_older_log; /* A master that was asked for its roster is outranked. */
-    size_t asked;           /* How often another machine was asked for its roster. */
-    uint64_t asked_ms;      /* When that last happened, from loop_now_ms(). */
+    bool has_met_other_store; /* A master has sent the roster of another store (rival.h). */
+    bool has_met_older_log;   /* A master that was asked for its roster is outranked. */
+    size_t asked;             /* How often another machine was asked for its roster. */
+    uint64_t asked_ms;        /* When that last happened, from loop_now_ms(). */
 
     struct security_paths paths;
     struct buf copied[SECURITY_FILES]; /* What was last copied to the other directories. */

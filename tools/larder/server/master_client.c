@@ -53,8 +53,10 @@ bool master_client_open(struct machine *machine)
     const struct token *token = &machine->token;
     if (url_scheme_is_tls() != machine->members->tls) /* The announcer may be reading it. */
         url_scheme_set(machine->members->tls);
-    if ((token->secret.len && !secret_is_set() &&
-         !load_from_memory(&token->secret, secret_setup)) ||
+    /* An earlier start of this process may have loaded the secret of another store. */
+    bool needs_secret =
+        !secret_is_set() || (!machine->fetcher && !machine->members->settings[SETTING_SECRET][0]);
+    if ((token->secret.len && needs_secret && !load_from_memory(&token->secret, secret_setup)) ||
         (token->ca.len && !load_from_memory(&token->ca, load_ca)))
         return false;
     if (!machine->fetcher && !(machine->fetcher = http_fetcher_new()))

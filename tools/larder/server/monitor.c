@@ -11,6 +11,7 @@
 #include "tools/larder/server/files.h"
 #include "tools/larder/server/master_client.h"
 #include "tools/larder/server/role.h"
+#include "tools/larder/server/roster_client.h"
 #include "tools/larder/terminal/output.h"
 
 #define MEMBER_LIST_FILE "volume/.larder/members"
@@ -234,6 +235,7 @@ static struct observation observe(struct machine *machine, const struct json *en
     for (size_t i = 0; i < json_count(entries); i++) {
         const char *state = string_member(json_item(entries, i), "state");
         seen.usable += !strcmp(state, "up");
+        seen.has_foreign |= !strcmp(state, "foreign");
         seen.pending += !strcmp(state, "unknown") || !strcmp(state, "read-only");
     }
     seen.all_up = seen.usable == json_count(entries);
@@ -250,6 +252,9 @@ struct observation monitor_check(struct machine *machine)
 {
     struct json *response = master_client_get(machine, "/admin/volumes");
     const struct json *entries = json_member(response, "volumes");
+    if (entries && role_of(machine->members) == ROLE_VOLUMES && machine->members->roster &&
+        roster_client_identify(machine, machine->master) == PEER_STORE_OTHER)
+        entries = NULL;
     struct observation seen = {.responded = entries != NULL};
     if (entries && accept_replacements(machine) && remove_lost(machine, entries) &&
         json_count(entries))

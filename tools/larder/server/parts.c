@@ -2,6 +2,7 @@
 #include "tools/larder/server/parts.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <poll.h>
 #include <signal.h>
 #include <stdlib.h>
@@ -13,6 +14,8 @@
 #include "common/base/loop.h"
 #include "common/base/reload.h"
 #include "common/http/http_fetch.h"
+#include "tools/larder/server/files.h"
+#include "tools/larder/server/inspection.h"
 #include "tools/larder/terminal/output.h"
 
 enum {
@@ -46,8 +49,10 @@ struct parts *parts_new(void)
     (void)prctl(PR_SET_NAME, "larder-server");
     http_fetch_set_stop(is_stop_pending);
     struct parts *parts = calloc(1, sizeof *parts);
-    if (parts && (parts->signals = signalfd(-1, &signals, SFD_CLOEXEC | SFD_NONBLOCK)) >= 0)
+    if (parts && (parts->signals = signalfd(-1, &signals, SFD_CLOEXEC | SFD_NONBLOCK)) >= 0) {
+        parts->mounts = open("/proc/self/mounts", O_RDONLY | O_CLOEXEC);
         return parts;
+    }
     output_error("cannot watch for signals: %s", strerror(errno));
     free(parts);
     return NULL;
@@ -58,6 +63,8 @@ void parts_free(struct parts *parts)
     for (size_t i = 0; i < PARTS; i++)
         child_free(&parts->list[i].child);
     (void)close(parts->signals);
+    if (parts->mounts >= 0)
+        (void)close(parts->mounts);
     free(parts);
 }
 
@@ -151,10 +158,23 @@ static void handle_signals(struct parts *parts)
     }
 }
 
+/* The master and etcd create and delete their files by path, also when they stop normally. They
+ * would now do so among the files of the other disk. */
+static void kill_if_covered(struct parts *parts)
+{
+    const struct disk *home = parts->home;
+    parts->is_covered |= home && files_are_covered(home) && files_exist_at_path(home, RECORD_FILE);
+    for (size_t i = 0; i < PARTS && parts->is_covered; i++) {
+        parts->list[i].wanted = false;
+        child_signal(&parts->list[i].child, SIGKILL);
+    }
+}
+
 bool parts_wait(struct parts *parts, unsigned ms)
 {
-    struct pollfd sources[1 + PARTS] = {{.fd = parts->signals, .events = POLLIN}};
-    nfds_t count = 1;
+    struct pollfd sources[2 + PARTS] = {{.fd = parts->signals, .events = POLLIN},
+                                        {.fd = parts->mounts, .events = POLLPRI}};
+    nfds_t count = 2;
     for (size_t i = 0; i < PARTS; i++) {
         const struct part *part = &parts->list[i];
         if (part->child.pid)
@@ -163,6 +183,7 @@ bool parts_wait(struct parts *parts, unsigned ms)
             ms = DELAY_MIN_MS; /* It is waiting to be restarted. */
     }
     (void)poll(sources, count, (int)ms);
+    kill_if_covered(parts);
     handle_signals(parts);
     for (size_t i = 0; i < PARTS; i++) {
         struct part *part = &parts->list[i];
@@ -171,7 +192,7 @@ bool parts_wait(struct parts *parts, unsigned ms)
             handle_exit(parts, part);
         restart_if_due(part);
     }
-    return !parts->stops && !parts->failed;
+    return !parts->stops && !parts->failed && !parts->is_covered;
 }
 
 /* --- Stopping --- */

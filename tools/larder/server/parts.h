@@ -45,6 +45,11 @@ struct parts {
     /* Until this is set, a part that exits with an error is not restarted, but becomes `failed`. */
     bool have_started;
     const struct child *failed;
+    /* The directory with the index, or NULL. If a disk with a record is mounted over it, all parts
+     * are killed, and `is_covered` is set. */
+    const struct disk *home;
+    bool is_covered;
+    int mounts; /* The mount table, which wakes up poll() when it changes, or -1. */
 };
 
 /* Blocks the signals, and returns NULL after printing an error if that fails. */
@@ -60,7 +65,7 @@ bool parts_start(struct part *part) MUST_CHECK;
 /* Stops a part, so that it starts again with the command line that it has now. */
 void parts_restart(struct part *part);
 /* Waits up to `ms` milliseconds for output, a signal or an exit, and handles it. Returns false if a
- * stop was requested or a part has failed. */
+ * stop was requested, a part has failed, or the home directory is covered. */
 bool parts_wait(struct parts *parts, unsigned ms) MUST_CHECK;
 
 #endif

@@ -39,11 +39,13 @@ static bool kill_master(struct services *services)
 
 /* The volume cannot stay. The next master to start would take its owner for a newer index, and a
  * repair would then bring back what the store has deleted or replaced. */
-static void replace_volume(struct rejoin *rejoin, struct disk *disk)
+static void replace_volume(struct rejoin *rejoin, struct disk *disk, bool is_superseded)
 {
     struct services *services = rejoin->services;
     struct machine *machine = services->machine;
     size_t position = PART_VOLUMES + (size_t)(disk - machine->members->disks);
+    const char *cause =
+        is_superseded ? "was replaced while its disk was missing" : "was used apart from the store";
     char name[64];
     rejoin->is_replaced[position - PART_VOLUMES] = true;
     (void)snprintf(name, sizeof name, "volume.old-%" PRIu64, loop_wall_ms() / 1000);
@@ -53,17 +55,19 @@ static void replace_volume(struct rejoin *rejoin, struct disk *disk)
         (void)mkdirat(disk->fd, "volume", 0750);
         (void)fsync(disk->fd);
         directories_save(machine);
-        output_error("%s/volume was used apart from the store, so it was renamed to %s, and an "
-                     "empty volume is being filled from the others. Writes that were acknowledged "
-                     "apart from the store are not part of it, but their files are still in %s; "
-                     "see larder-recovery(7), 'A disk returns too late'. That directory may also "
-                     "have the last replica of an object, so keep it at least until 'larder repair "
-                     "--wait' has succeeded",
-                     disk->path, name, name);
+        output_error("%s/volume %s, so it was renamed to %s, and an empty volume is being filled "
+                     "from the others. %s %s; see larder-recovery(7), 'A disk returns too late'. "
+                     "That directory may also have the last replica of an object, so keep it at "
+                     "least until 'larder repair --wait' has succeeded",
+                     disk->path, cause, name,
+                     is_superseded ? "Its outdated files take up space until you delete"
+                                   : "Writes that were acknowledged apart from the store are not "
+                                     "part of it, but their files are still in",
+                     name);
     } else {
-        output_error("%s/volume was used apart from the store, but cannot be renamed: %s. Stop "
-                     "'larder server', move its contents elsewhere, and start with '--replace %s'",
-                     disk->path, strerror(errno), disk->path);
+        output_error("%s/volume %s, but cannot be renamed: %s. Stop 'larder server', move its "
+                     "contents elsewhere, and start with '--replace %s'",
+                     disk->path, cause, strerror(errno), disk->path);
     }
     (void)!services_start_volume(services, disk);
 }
@@ -164,17 +168,17 @@ void rejoin_listen(struct rejoin *rejoin)
 
 /* --- The volumes --- */
 
-/* Returns the /admin/volumes of the leader or sole master, because a follower does not judge
+/* Returns a page of the leader or sole master, because a follower does not judge
  * owners. Returns NULL for a restored index, which has yet to be reconciled with the volumes. */
-static struct json *fetch_volumes(struct machine *machine)
+static struct json *ask_leader(struct machine *machine, const char *path)
 {
-    struct json *status = master_client_get(machine, "/admin/status"), *volumes = NULL;
+    struct json *status = master_client_get(machine, "/admin/status"), *page = NULL;
     const struct json *cluster = json_member(status, "cluster");
     const char *leader = cluster ? string_member(cluster, "writer") : machine->master;
     if (*leader && !json_bool(json_member(status, "restored"), true))
-        volumes = master_client_get_from(machine, leader, "/admin/volumes");
+        page = master_client_get_from(machine, leader, path);
     json_free(status);
-    return volumes;
+    return page;
 }
 
 /* A volume that the store has given up, or expects at another address, is left as it is. */
@@ -206,7 +210,7 @@ void rejoin_check_volumes(struct rejoin *rejoin)
     rejoin->has_started = true;
     if (!rejoin->awaits_judgment)
         return;
-    struct json *response = fetch_volumes(machine);
+    struct json *response = ask_leader(machine, "/admin/volumes");
     const struct json *entries = json_member(response, "volumes");
     enum judgment worst = json_count(entries) ? VOLUME_ACCEPTED : VOLUME_UNJUDGED;
     for (size_t i = 0; i < members->disk_count; i++) {
@@ -220,10 +224,85 @@ void rejoin_check_volumes(struct rejoin *rejoin)
     for (size_t i = 0; i < members->disk_count && is_final; i++)
         if (!rejoin->is_replaced[i] &&
             judge(machine, &members->disks[i], entries) == VOLUME_REFUSED)
-            replace_volume(rejoin, &members->disks[i]);
+            replace_volume(rejoin, &members->disks[i], false);
     json_free(response);
     if (is_final && worst == VOLUME_ACCEPTED) {
         (void)unlinkat(directories_home(machine)->fd, REJOINING_FILE, 0);
         *rejoin = (struct rejoin){.services = rejoin->services, .has_started = true};
     }
+}
+
+/* --- Superseded volumes --- */
+
+static bool is_superseded(const struct machine *machine, const struct disk *disk,
+                          const struct json *entries)
+{
+    char address[VOLUME_NAME_MAX + 1];
+    struct buf id = BUF_INIT;
+    bool has_successor = false, is_member = false;
+    bool has_id =
+        directories_uses(disk) && !disk->replaces && files_read(disk, VOLUME_EVIDENCE, &id);
+    addresses_of_disk(machine, disk, address);
+    for (size_t i = 0; has_id && i < json_count(entries); i++) {
+        const struct json *entry = json_item(entries, i);
+        const char *expected = string_member(entry, "id");
+        is_member |= strncmp(expected, buf_text(&id), IDENTITY_SIZE) == 0;
+        has_successor |= *expected && strcmp(string_member(entry, "name"), disk->name) == 0 &&
+                         strcmp(string_member(entry, "state"), "foreign") == 0 &&
+                         address_same(string_member(entry, "address"), address);
+    }
+    buf_free(&id);
+    return has_successor && !is_member;
+}
+
+/* Returns the number of keys that have no available replica, or -1 if that is not known. */
+static int64_t count_unreadable(struct machine *machine)
+{
+    struct json *status = ask_leader(machine, "/admin/status");
+    const struct json *census = json_member(status, "census");
+    int64_t count = json_bool(json_member(census, "whole"), false)
+                        ? json_int(json_item(json_member(census, "copies"), 0), -1)
+                        : -1;
+    json_free(status);
+    return count;
+}
+
+/* A new volume gives up both this one and its successor, so the store must need neither. Without
+ * --machines, the successor was the operator's choice, and this is probably the wrong disk. */
+static void settle_superseded(struct rejoin *rejoin, struct disk *disk)
+{
+    struct machine *machine = rejoin->services->machine;
+    bool refills = machine->options->peers.count;
+    int64_t unreadable = refills ? count_unreadable(machine) : 0;
+    if (refills && !unreadable) {
+        replace_volume(rejoin, disk, true);
+    } else if (unreadable >= 0 && !rejoin->has_advised) {
+        rejoin->has_advised = true;
+        output_error(
+            "%s/volume is not used, because the store has replaced it.%s Put back the disk "
+            "or the bare mount point that replaced it, or see larder-recovery(7), 'A disk "
+            "returns too late'",
+            disk->path,
+            unreadable ? " It is left as it is, because some objects have no other "
+                         "available replica."
+                       : "");
+    }
+}
+
+void rejoin_check_superseded(struct rejoin *rejoin, bool has_foreign)
+{
+    struct machine *machine = rejoin->services->machine;
+    struct json *response = has_foreign ? ask_leader(machine, "/admin/volumes") : NULL;
+    uint64_t since_ms = rejoin->superseded_ms ? rejoin->superseded_ms : loop_now_ms();
+    rejoin->superseded_ms = 0;
+    for (size_t i = 0; response && i < machine->members->disk_count; i++) {
+        struct disk *disk = &machine->members->disks[i];
+        if (rejoin->is_replaced[i] ||
+            !is_superseded(machine, disk, json_member(response, "volumes")))
+            continue;
+        rejoin->superseded_ms = since_ms;
+        if (loop_now_ms() - since_ms >= JUDGMENT_MS)
+            settle_superseded(rejoin, disk);
+    }
+    json_free(response);
 }

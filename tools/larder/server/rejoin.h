@@ -7,6 +7,9 @@
  *    master is killed, and services.c then gives the machine its new role.
  * 3. The file DIR/rejoining exists until the store has judged the machine's volumes. A volume that
  *    an outranked master has claimed is set aside, and an empty one replaces it.
+ *
+ * A volume is *superseded* if the store has put another one at its address. With --machines, that
+ * happens when a machine starts without its disk, and the volume is then set aside too.
  */
 #ifndef LARDER_TOOLS_REJOIN_H
 #define LARDER_TOOLS_REJOIN_H
@@ -29,6 +32,8 @@ struct rejoin {
     enum judgment judgment;
     uint64_t judged_ms; /* Since when `judgment` has been the same, or 0. */
     bool is_replaced[DISKS_MAX];
+    uint64_t superseded_ms; /* Since when a volume has been superseded, or 0. */
+    bool has_advised;       /* The log says why that volume is left in place. */
 };
 
 /* Returns true if a roster has been announced since the last rejoin_listen(). It is cheap. */
@@ -39,5 +44,7 @@ void rejoin_listen(struct rejoin *rejoin);
 void rejoin_give_way(struct rejoin *rejoin);
 /* Does step 3, if it is pending. Call it at every check. */
 void rejoin_check_volumes(struct rejoin *rejoin);
+/* Deals with superseded volumes. Call it at every check, with that check's `has_foreign`. */
+void rejoin_check_superseded(struct rejoin *rejoin, bool has_foreign);
 
 #endif

@@ -56,8 +56,9 @@ static void note_absence(struct machine *machine, const struct roster *next)
 void roster_client_adopt(struct machine *machine, struct roster *roster)
 {
     struct membership *members = machine->members;
-    if (!roster || !roster_is_newer(roster, members->roster) ||
-        strcmp(roster->store, members->store) != 0) {
+    bool is_other = roster && strcmp(roster->store, members->store) != 0;
+    machine->has_met_other_store |= is_other;
+    if (!roster || is_other || !roster_is_newer(roster, members->roster)) {
         roster_free(roster);
         return;
     }
@@ -86,6 +87,18 @@ struct roster *roster_client_fetch(struct machine *machine, const char *address,
     const char *body = master_client_body(machine, &len);
     *responded = status == 200 || status == NOT_FOUND;
     return status == 200 ? roster_parse(body, len) : NULL;
+}
+
+enum peer_store roster_client_identify(struct machine *machine, const char *address)
+{
+    bool responded;
+    struct roster *roster = roster_client_fetch(machine, address, &responded);
+    if (!roster)
+        return PEER_STORE_UNKNOWN;
+    bool is_same = strcmp(roster->store, machine->members->store) == 0;
+    roster_free(roster);
+    machine->has_met_other_store |= !is_same;
+    return is_same ? PEER_STORE_SAME : PEER_STORE_OTHER;
 }
 
 /* Returns whether the machine has a roster of this store. */

@@ -28,6 +28,7 @@
 #include "tools/larder/server/own_address.h"
 #include "tools/larder/server/parts.h"
 #include "tools/larder/server/programs.h"
+#include "tools/larder/server/rival.h"
 #include "tools/larder/server/role.h"
 #include "tools/larder/server/roster_client.h"
 #include "tools/larder/server/security.h"
@@ -163,6 +164,18 @@ static bool await_announcement(struct supervisor *supervisor)
     }
 }
 
+static bool outlast_rival(struct supervisor *supervisor)
+{
+    struct machine *machine = supervisor->machine;
+    if (!rival_is_running(machine))
+        return true;
+    announcer_update(&supervisor->failover.announcer, machine->members, true);
+    if (!rival_await_end(machine, supervisor->parts))
+        return false;
+    (void)roster_client_ask_all(machine);
+    return true;
+}
+
 /* Another machine may have become the sole master meanwhile, so all are asked first. */
 static bool start_servers(struct supervisor *supervisor)
 {
@@ -173,6 +186,8 @@ static bool start_servers(struct supervisor *supervisor)
         announcer_update(&supervisor->failover.announcer, members, false);
     if (!machine->is_new || members->takes_over)
         (void)roster_client_ask_all(machine);
+    if (!outlast_rival(supervisor) || !parts_wait(supervisor->parts, 0))
+        return false;
     rejoin_give_way(&supervisor->failover.rejoin);
     role_choose_master(machine, false);
     if (!start_volumes(supervisor) || !await_announcement(supervisor))
@@ -213,6 +228,7 @@ static struct observation check_store(struct supervisor *supervisor)
     }
     supervisor->master_replicas = members->replicas;
     bool is_starting = failover_check(&supervisor->failover, &seen);
+    rejoin_check_superseded(&supervisor->failover.rejoin, seen.has_foreign);
     security_refresh(machine);
     if (!is_starting)
         return seen;
@@ -327,8 +343,8 @@ static bool have_disks_changed(struct supervisor *supervisor)
                                 is_failing(part_at(supervisor, PART_ETCD)));
 }
 
-/* Returns true if the machine must start again, with credentials, another address or other disks.
- */
+/* Returns true if the machine must start again, with credentials, another address or other disks,
+ * or to wait for a rival. */
 static bool keep_running(struct supervisor *supervisor)
 {
     uint64_t check_ms = 0, renewed_hour = UINT64_MAX;
@@ -344,7 +360,7 @@ static bool keep_running(struct supervisor *supervisor)
             parts_restart(part_at(supervisor, PART_CONSOLE)); /* It does not reload the CA. */
         renewed_hour = hour;
         if (loop_now_ms() >= check_ms || rejoin_has_news(&supervisor->failover.rejoin)) {
-            if (have_disks_changed(supervisor))
+            if (have_disks_changed(supervisor) || rival_is_running(supervisor->machine))
                 return true;
             struct observation seen = check_store(supervisor);
             spread_objects(supervisor, &seen);
@@ -353,8 +369,12 @@ static bool keep_running(struct supervisor *supervisor)
                                             : CHECK_MS);
         }
     }
+    if (supervisor->parts->is_covered)
+        return true;
     notify_manager("STOPPING=1");
-    access_keys_sync(supervisor->machine); /* A stopped store shows the access keys in its file. */
+    /* A stopped store shows the access keys in its file. */
+    if (!supervisor->machine->has_met_other_store)
+        access_keys_sync(supervisor->machine);
     return false;
 }
 
@@ -378,12 +398,20 @@ enum supervisor_end supervisor_run(struct machine *machine)
         return SUPERVISOR_FAILED;
     supervisor.services = (struct services){.machine = machine, .parts = supervisor.parts};
     supervisor.failover.services = supervisor.failover.rejoin.services = &supervisor.services;
+    supervisor.parts->home = directories_home(machine);
     bool started = start_servers(&supervisor) && await_store(&supervisor);
     bool again = started && keep_running(&supervisor);
     disk_watch_free(&supervisor.disk_watch);
     announcer_free(supervisor.failover.announcer);
     parts_stop(supervisor.parts);
-    security_refresh(machine); /* An access key may have changed since the last check. */
+    again = again || supervisor.parts->is_covered;
+    if (supervisor.parts->is_covered)
+        output_error("another disk has appeared at %s, so this machine has stopped using the "
+                     "directory that was there. That keeps its files; see larder-server(8), "
+                     "'Starting without the disks'",
+                     directories_home(machine)->path);
+    else
+        security_refresh(machine); /* An access key may have changed since the last check. */
     enum supervisor_end end = supervisor.parts->stops ? SUPERVISOR_STOPPED
                               : again                 ? SUPERVISOR_AGAIN
                                                       : explain_failure(supervisor.parts);

@@ -9,7 +9,7 @@ enum supervisor_end {
     SUPERVISOR_STOPPED, /* SIGINT or SIGTERM arrived. */
     SUPERVISOR_FAILED,  /* The store could not start, and the reason was printed. */
     SUPERVISOR_REFUSED, /* The same, because a program rejected its options or files. */
-    SUPERVISOR_AGAIN    /* The machine must start again, with credentials or another address. */
+    SUPERVISOR_AGAIN    /* The machine must start again, as with another address or other disks. */
 };
 
 /* All programs have exited when this function returns. */
