@@ -15,18 +15,24 @@
 #include "tools/larder/server/files.h"
 #include "tools/larder/server/founding.h"
 #include "tools/larder/server/join.h"
+#include "tools/larder/server/listed_name.h"
 #include "tools/larder/server/master_client.h"
 #include "tools/larder/server/monitor.h"
 #include "tools/larder/server/security.h"
 #include "tools/larder/server/shared_options.h"
 #include "tools/larder/server/sole_master.h"
 #include "tools/larder/server/state_file.h"
+#include "tools/larder/server/stray_words.h"
 #include "tools/larder/server/supervisor.h"
 #include "tools/larder/server/webhook_file.h"
 #include "tools/larder/terminal/commands.h"
 #include "tools/larder/terminal/output.h"
 
-enum { PORT_MAX = 65535, EXIT_AGAIN = -1 };
+enum {
+    PORT_MAX = 65535,
+    EXIT_AGAIN = -1,  /* The machine has run, and must start again. */
+    EXIT_MOUNTED = -2 /* A disk was mounted before the start had written anything. */
+};
 
 /* --- Settings that the directories remember --- */
 
@@ -112,6 +118,7 @@ static int run_machine(struct machine *machine)
         return EXIT_TROUBLE;
     if (machine->is_new && machine->options->peers.count && !machine->options->token) {
         static const int exits[] = {[FOUNDING_STOPPED] = EXIT_OK,
+                                    [FOUNDING_MOUNTED] = EXIT_MOUNTED,
                                     [FOUNDING_REFUSED] = EXIT_TROUBLE,
                                     [FOUNDING_FAILED] = EXIT_FAILED};
         enum founding_end end = founding_decide(machine);
@@ -121,13 +128,17 @@ static int run_machine(struct machine *machine)
     if (!join_load_token(machine) || !apply_store_options(machine) ||
         !security_check_files(machine->members) || !provisions_choose(machine))
         return EXIT_TROUBLE;
+    listed_name_follow(machine);
     if (!addresses_choose(machine))
         return EXIT_FAILED;
     if (!security_decide(machine))
         return EXIT_TROUBLE;
     if (!addresses_check_ports(machine) ||
-        (machine->is_new && machine->members->joined && !join_contact_master(machine)) ||
-        !directories_initialize(machine) || !security_prepare(machine) ||
+        (machine->is_new && machine->members->joined && !join_contact_master(machine)))
+        return EXIT_FAILED;
+    if (directories_have_changed(machine))
+        return EXIT_MOUNTED;
+    if (!directories_initialize(machine) || !security_prepare(machine) ||
         !provisions_prepare(machine) || !webhook_file_prepare(machine) ||
         !master_client_open(machine) ||
         (machine->options->sole_master && !sole_master_begin(machine)))
@@ -167,6 +178,8 @@ static int run_once(const struct server_options *options)
     int result = run_machine(&machine);
     if (result == EXIT_AGAIN && security_is_requested(&machine))
         say("\nThe store now has a credentials file, so it restarts to require access keys.\n");
+    if (result == EXIT_MOUNTED)
+        output_error("a disk has been mounted, so the directories are examined again");
     master_client_close(&machine);
     security_free(&machine);
     provisions_free(&machine);
@@ -179,6 +192,8 @@ static int run_once(const struct server_options *options)
 static int run(struct server_options *options)
 {
     int result = run_once(options);
+    while (result == EXIT_MOUNTED)
+        result = run_once(options);
     if (result == EXIT_AGAIN &&
         !add_directories(&options->dirs, options->replace.items, options->replace.count))
         return EXIT_FAILED;
@@ -186,7 +201,7 @@ static int run(struct server_options *options)
     again.replace = again.forget = (struct option_list){0};
     again.sole_master = false;
     again.token = NULL;
-    while (result == EXIT_AGAIN)
+    while (result == EXIT_AGAIN || result == EXIT_MOUNTED)
         result = run_once(&again);
     return result;
 }
@@ -251,20 +266,6 @@ static bool check_secret(const struct server_options *options)
     output_error("--machines needs '--secret FILE', with the same file on every machine. For a new "
                  "store, create it with 'openssl rand -hex 32'");
     return false;
-}
-
-/* The word in "--failover off" would become a new disk. */
-static bool check_failover(int argc, char **argv)
-{
-    for (int i = 2; i < argc; i++)
-        if (strcmp(argv[i - 1], "--failover") == 0 &&
-            text_choice("on|off|yes|no|true|false", argv[i], strlen(argv[i])) >= 0) {
-            output_error("--failover takes no value; use --failover or --no-failover. For a "
-                         "directory of that name, write ./%s",
-                         argv[i]);
-            return false;
-        }
-    return true;
 }
 
 static const char summary[] =
@@ -372,18 +373,20 @@ int server_run(int argc, char **argv)
     const struct option_program program = {"larder server", "[OPTION]... DIR...", summary, options,
                                            sizeof options / sizeof options[0]};
     int rest = argc;
-    enum options_result parsed =
-        check_failover(argc, argv) ? options_parse(&program, argc, argv, &rest) : OPTIONS_BAD;
-    bool ok = parsed == OPTIONS_OK &&
-              add_directories(&o.dirs, argv + rest, (size_t)(argc - rest)) &&
-              parse_number("s3", s3, "off", PORT_MAX, &o.s3_port) &&
-              parse_number("console", console, "off", PORT_MAX, &o.console_port) &&
-              parse_number("replicas", replicas, "auto", PLACEMENT_BEST_MAX, &o.replicas) &&
-              network_check_names(&names) && join_list(&program, "name", &names, &o.name) &&
-              join_list(&program, "trusted-proxy", &proxies, &o.trusted_proxies) &&
-              join_list(&program, "buckets", &buckets, &o.buckets) && variables_take(o.variables) &&
-              webhook_file_choose(&o) && peers_parse(&o.peers, &machines, o.port) &&
-              check_secret(&o) && (!o.sole_master || check_sole_master(argc, argv));
+    struct stray_word stray;
+    enum options_result parsed = stray_words_find(argc, argv, &stray)
+                                     ? options_parse(&program, argc, argv, &rest)
+                                     : OPTIONS_BAD;
+    bool ok =
+        parsed == OPTIONS_OK && add_directories(&o.dirs, argv + rest, (size_t)(argc - rest)) &&
+        stray_words_check(&stray, &o) && parse_number("s3", s3, "off", PORT_MAX, &o.s3_port) &&
+        parse_number("console", console, "off", PORT_MAX, &o.console_port) &&
+        parse_number("replicas", replicas, "auto", PLACEMENT_BEST_MAX, &o.replicas) &&
+        network_check_names(&names) && join_list(&program, "name", &names, &o.name) &&
+        join_list(&program, "trusted-proxy", &proxies, &o.trusted_proxies) &&
+        join_list(&program, "buckets", &buckets, &o.buckets) && variables_take(o.variables) &&
+        webhook_file_choose(&o) && peers_parse(&o.peers, &machines, o.port) && check_secret(&o) &&
+        (!o.sole_master || check_sole_master(argc, argv));
     if (ok && !o.dirs.count && !o.replace.count) {
         output_error("server: give at least one directory, as in 'larder server data'; see "
                      "'larder server --help'");

@@ -336,6 +336,16 @@ bool directories_load(struct machine *machine)
     return ok;
 }
 
+bool directories_have_changed(const struct machine *machine)
+{
+    for (size_t i = 0; machine->is_new && i < machine->members->disk_count; i++) {
+        const struct disk *disk = &machine->members->disks[i];
+        if (files_exist_at_path(disk, RECORD_FILE) || (disk->fd >= 0 && files_are_covered(disk)))
+            return true;
+    }
+    return false;
+}
+
 /* --- Saving --- */
 
 /* Creates a directory and its missing parents. */
@@ -351,6 +361,19 @@ static bool create_directory(const char *path)
         }
     }
     return true;
+}
+
+/* The directory did not exist when it was inspected, but a disk may have been mounted since. */
+static bool open_new_directory(struct disk *disk)
+{
+    if (!create_directory(disk->path) || (disk->fd = inspection_open(disk->path)) < 0)
+        return false;
+    if (faccessat(disk->fd, RECORD_FILE, F_OK, 0))
+        return true;
+    output_error("cannot use %s as a new disk, because the disk of a store has just appeared "
+                 "there. Run the command again",
+                 disk->path);
+    return false;
 }
 
 /* Advances the revision if the record has changed, and returns whether it has. Revisions follow the
@@ -413,7 +436,7 @@ bool directories_initialize(struct machine *machine)
         struct disk *disk = &members->disks[i];
         if (disk->fd < 0 && !disk->missing &&
             !inspection_is_listed(&machine->options->without, disk->path) &&
-            (!create_directory(disk->path) || (disk->fd = inspection_open(disk->path)) < 0))
+            !open_new_directory(disk))
             return false;
         if (disk->fd >= 0 && !disk->initialized && access(disk->path, W_OK)) {
             output_error("cannot write to %s: %s. Make this user its owner, with 'chown'",

@@ -18,6 +18,9 @@
 /* Sets `machine->members` to the newest record, or to a new one, with the changes that the command
  * line asks for. It writes nothing. */
 bool directories_load(struct machine *machine) MUST_CHECK;
+/* Returns true if the machine was found empty, but a disk has been mounted since. It must then load
+ * the directories again. Call it only before directories_initialize(). */
+bool directories_have_changed(const struct machine *machine) MUST_CHECK;
 /* Creates the directories that do not exist, and writes the record to all of them. */
 bool directories_initialize(struct machine *machine) MUST_CHECK;
 /* Writes the record if it has changed. A directory that cannot be written is reported and skipped,

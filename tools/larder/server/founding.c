@@ -17,8 +17,10 @@
 #include "common/http/http_fetch.h"
 #include "common/http/http_tls.h"
 #include "tools/larder/server/certificates.h"
+#include "tools/larder/server/directories.h"
 #include "tools/larder/server/empty_reply.h"
 #include "tools/larder/server/etcd_program.h"
+#include "tools/larder/server/listed_name.h"
 #include "tools/larder/server/master_client.h"
 #include "tools/larder/server/parts.h"
 #include "tools/larder/server/roster_client.h"
@@ -150,17 +152,6 @@ static bool check_options(struct machine *machine)
     else
         return true;
     return false;
-}
-
-/* The directories remember both settings. */
-static void choose_addresses(struct membership *members, const char *host)
-{
-    char *listen = members->settings[SETTING_LISTEN];
-    const char *all = strchr(host, ':') ? "::" : "0.0.0.0";
-    if (!*listen)
-        (void)snprintf(listen, DISK_PATH_SIZE, "%s",
-                       network_is_numeric_loopback(host) ? host : all);
-    (void)snprintf(members->settings[SETTING_ADVERTISE], DISK_PATH_SIZE, "%s", host);
 }
 
 /* A proof names its machine, so that one cannot respond for another whose name still leads to it.
@@ -300,6 +291,8 @@ static enum founding_end await_peers(struct search *search)
         }
         if (!parts_wait(parts, ASK_EVERY_MS))
             end = FOUNDING_STOPPED;
+        else if (directories_have_changed(machine))
+            end = FOUNDING_MOUNTED;
     }
     empty_reply_stop(reply);
     if (parts)
@@ -330,12 +323,9 @@ static enum founding_end search_store(struct search *search)
     struct membership *members = machine->members;
     if (!begin_token(machine) || !check_options(machine))
         return FOUNDING_REFUSED;
-    search->self =
-        peers_find_self(search->peers, machine->port, members->settings[SETTING_ADVERTISE],
-                        members->settings[SETTING_LISTEN]);
+    search->self = listed_name_require(machine);
     if (!search->self)
         return FOUNDING_FAILED;
-    choose_addresses(members, search->self->host);
     members->tls = uses_tls(machine);
     if (!make_proof(search->peers, search->self, search->proof) || !master_client_open(machine) ||
         !load_certificate(search))

@@ -21,6 +21,7 @@
 enum founding_end {
     FOUNDING_DECIDED, /* The machine joins if `machine->token` names a store. */
     FOUNDING_STOPPED, /* A signal has ended the wait. */
+    FOUNDING_MOUNTED, /* A disk has been mounted, so the machine may not be empty after all. */
     FOUNDING_REFUSED, /* The options are invalid. */
     FOUNDING_FAILED
 };

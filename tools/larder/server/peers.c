@@ -120,13 +120,5 @@ const struct peer *peers_find_self(const struct peers *peers, unsigned port, con
         self = find_one(peers, port, name, has_first_label);
     if (!self && !*advertise)
         self = find_one(peers, port, name, is_local);
-    if (!self && *advertise)
-        output_error("--machines does not list %s with port %u, which --advertise and --port give "
-                     "this machine. List all machines, including this one",
-                     advertise, port);
-    else if (!self)
-        output_error("cannot tell which of --machines is this machine, whose host name is %s and "
-                     "whose port is %u. List it too, or give its entry's host with --advertise",
-                     name, port);
     return self;
 }

@@ -26,8 +26,8 @@ struct peers {
 
 /* `port` is that of a name without one. On failure, it prints an error and returns false. */
 bool peers_parse(struct peers *peers, const struct option_list *typed, unsigned port) MUST_CHECK;
-/* Finds this machine, which has `port`. `advertise` and `listen` are those options, or "". On
- * failure, it prints an error and returns NULL. It may block while names are resolved. */
+/* Finds this machine, which has `port`. `advertise` and `listen` are those options, or "".
+ * Returns NULL if it is not listed. It may block while names are resolved. */
 const struct peer *peers_find_self(const struct peers *peers, unsigned port, const char *advertise,
                                    const char *listen) MUST_CHECK;
 

@@ -1,0 +1,189 @@
+"""Machines that start without their disks, or with other names, neither damage their store nor leave it."""
+from failover import FailoverTest, roster, seats, status
+from supervised import objects, snapshot, wipe
+from timing import real_timeouts
+
+DISK = "mnt/larder"
+ADDRESSES = "10.9.0.1,10.9.0.2,10.9.0.3"
+
+
+class IdentityTest(FailoverTest):
+    NAMESPACES = ["--net", "--uts", "--mount"]
+    command = [DISK, "--secret", "secret", "--machines", ADDRESSES]
+
+    def prepared_hosts(self, count):
+        machines = self.new_hosts(count)
+        for machine in machines:
+            (machine / "secret").write_text("0123456789abcdef" * 4)
+            (machine / "device").mkdir()
+            (machine / "mnt").mkdir()
+            self.mount(machine)
+        return machines
+
+    def copy_token(self, source, target):
+        (target / "token").write_bytes(source.seen(source.home / "security/token").read_bytes())
+
+    def mount(self, machine):
+        self.inside(machine, "mount", "--bind", machine / "device", machine / "mnt")
+
+    def unmount(self, *machines):
+        for machine in machines:
+            machine.stop()
+            self.inside(machine, "umount", machine / "mnt")
+
+    def start_all(self, machines):
+        for machine in machines:
+            machine.launch(*self.command)
+        for machine in machines:
+            machine.await_banner()
+        self.await_cluster(*machines)
+
+    def filled_cluster(self):
+        machines = self.prepared_hosts(3)
+        self.start_all(machines)
+        self.stored = self.fill(machines[0], objects(4))
+        return machines
+
+
+@real_timeouts
+class MissingMounts(IdentityTest):
+    def test_all_machines_create_a_second_store(self):
+        first, second, third = machines = self.filled_cluster()
+        self.unmount(*machines)
+        self.start_all(machines)
+        self.fill(first, objects(1, "/second/"))
+
+        # The first machine is stopped for the mount, and the others are not.
+        before = [snapshot(machine / "device/larder/index") for machine in (first, second)]
+        first.stop()
+        self.mount(first)
+        first.launch(*self.command)
+        first.await_output("runs a different store")
+        self.mount(second)
+        second.await_output("10.9.0.3:3000 runs a different store")
+        self.assertEqual([snapshot(machine / "device/larder/index") for machine in (first, second)], before)
+        self.mount(third)
+        for machine in machines:
+            machine.await_banner(1 if machine is first else 2)
+        self.await_cluster(*machines)
+        for machine in machines:
+            self.assert_serves(machine)
+            self.assertFalse((machine / "device/larder/index.old").exists())
+
+        # The second store is still below the mount points, and does not disturb the real one.
+        self.unmount(third)
+        third.launch(*self.command)
+        third.await_output("runs a different store")
+        self.assert_serves(first)
+
+    def test_one_machine_refills_its_mount_point(self):
+        first, _, third = machines = self.filled_cluster()
+        self.await_replicas(third, ["device/larder"], self.stored)
+        self.unmount(third)
+        self.assertIn("is refilled", third.start(*self.command))
+        self.await_cluster(*machines)
+        deleted, _ = self.stored.popitem()
+        self.soon(lambda: first.request("DELETE", deleted), 204)
+        self.assert_serves(first)
+
+        third.stop()
+        self.mount(third)
+        third.launch(*self.command)
+        third.await_output("was replaced while its disk was missing")
+        third.await_banner()
+        self.await_cluster(*machines)
+        self.await_replicas(third, ["device/larder"], self.stored)
+        self.assertFalse(third.holds("device/larder", [deleted]))
+        [old] = (third / "device/larder").glob("volume.old-*")
+        self.assertIn(f"content {deleted}".encode(), snapshot(old).values())
+        self.assertEqual(len(roster(first)["machines"]), 3)
+
+
+class OneMachine(IdentityTest):
+    def test_a_mount_appears_during_the_wait_for_peers(self):
+        [machine] = self.prepared_hosts(1)
+        machine.start(*self.command[:-1], machine.host)
+        stored, before = self.fill(machine, objects(2)), machine.record()
+        self.unmount(machine)
+        machine.launch(*self.command)
+        machine.await_output("has no store yet")
+        self.mount(machine)
+        machine.await_banner()
+        for name in "store", "machine", "self":
+            self.assertEqual(machine.record()[name], before[name])
+        machine.catch_up()
+        self.assert_readable(machine, stored)
+
+    def test_a_mount_covers_a_store_with_another_secret(self):
+        [machine] = self.prepared_hosts(1)
+        machine.start(DISK, "--listen", "0.0.0.0")
+        stored, account = self.fill(machine, objects(2)), machine.account()
+        self.unmount(machine)
+        machine.start(DISK, "--listen", "0.0.0.0")
+        self.mount(machine)
+        self.assertIn("larder is running, with 1 disk", machine.await_banner(2))
+        self.assertEqual(machine.account(), account)
+        machine.catch_up()
+        self.assert_readable(machine, stored)
+
+    def test_the_only_master_has_another_store(self):
+        first, second = self.prepared_hosts(2)
+        command = [*self.command[:-1], first.host]
+        first.start(*command)
+        self.join(second, first)
+        self.unmount(first)
+        first.launch(*command)
+        second.await_output("runs a different store")
+        second.stop()
+        self.assert_refused(second, ["b", "--token", "token"], "different store from the token's")
+
+    def test_a_replaced_disk_stays_while_objects_are_unreadable(self):
+        first, second = self.prepared_hosts(2)
+        first.start(*self.command[:-1], first.host, "--replicas", "1")
+        self.copy_token(first, second)
+        second.start(*self.command, "--token", "token")
+        self.unmount(second)
+        second.start(*self.command, "--token", "token", "--replace", DISK)
+        stored = self.fill(first, objects(30))
+        self.assertTrue(second.holds(DISK, stored))
+        self.mount(second)
+        second.await_output("some objects have no other available replica")
+        self.assertFalse(list((second / "device/larder").glob("volume.old-*")))
+        self.unmount(second)
+        second.start(*self.command)
+        self.assert_readable(first, stored)
+
+
+@real_timeouts
+class Names(IdentityTest):
+    def test_the_list_decides(self):
+        """The list has the machines' second addresses, which they would not choose."""
+        first, second, third = machines = self.filled_cluster()
+        for machine in machines:
+            self.inside(machine, "ip", "addr", "add", f"{machine.host}0/24", "dev", "eth0")
+            machine.stop()
+        self.command = [*self.command[:-1], "10.9.0.10,10.9.0.20,10.9.0.30"]
+
+        # The first two are needed for the quorum, so they keep their names.
+        for machine in first, second:
+            machine.launch(*self.command)
+            machine.await_output("one new name at a time")
+        for machine in first, second:
+            machine.until("its etcd runs", lambda machine=machine: sum(
+                member["healthy"] for member in status(machine).get("cluster", {}).get("etcd", [])) == 2)
+        third.host = "10.9.0.30"
+        third.launch(*self.command)
+        for machine in machines:
+            machine.await_banner()
+        self.await_cluster(*machines)
+
+        # With a token, an empty machine takes its own place, whether or not it has its listed name yet.
+        for machine in third, second:
+            machine.stop()
+            wipe(machine / "device/larder")
+            self.copy_token(first, machine)
+            self.assertIn("is refilled", machine.start(*self.command, "--token", "token"))
+            self.await_cluster(*machines)
+        self.assertEqual(seats(first), ["10.9.0.1", "10.9.0.2", "10.9.0.30"])
+        self.assertEqual(len(roster(first)["machines"]), 3)
+        self.assert_serves(third)

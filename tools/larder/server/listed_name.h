@@ -1,0 +1,18 @@
+/*
+ * Makes a machine advertise the name that it has in --machines. A machine that has lost its disks
+ * has only that name by which the store can recognize it.
+ */
+#ifndef LARDER_TOOLS_LISTED_NAME_H
+#define LARDER_TOOLS_LISTED_NAME_H
+
+#include "common/base/attr.h"
+#include "tools/larder/server/machine.h"
+
+/* Names a machine that has neither a record nor a token, and returns its entry. If it is not
+ * listed, prints an error and returns NULL. */
+const struct peer *listed_name_require(struct machine *machine) MUST_CHECK;
+/* Names any other machine, after join_load_token(). If the machine is not listed, or would not work
+ * with that name, it prints a warning and changes nothing. */
+void listed_name_follow(struct machine *machine);
+
+#endif

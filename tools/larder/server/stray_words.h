@@ -1,0 +1,22 @@
+/* Keeps words that were meant for an option from becoming new disks in the working directory. */
+#ifndef LARDER_TOOLS_STRAY_WORDS_H
+#define LARDER_TOOLS_STRAY_WORDS_H
+
+#include <stdbool.h>
+
+#include "common/base/attr.h"
+#include "tools/larder/server/machine.h"
+
+/* A word that follows a list, could be part of it, and is not an existing directory. */
+struct stray_word {
+    const char *word, *option; /* Both are NULL if there is none. */
+};
+
+/* Call this before options_parse(), which reorders the arguments. It fails if a word is certainly a
+ * mistake, and otherwise fills in `stray`. */
+bool stray_words_find(int argc, char **argv, struct stray_word *stray) MUST_CHECK;
+/* Fails if there is such a word, unless it is the only directory. */
+bool stray_words_check(const struct stray_word *stray,
+                       const struct server_options *options) MUST_CHECK;
+
+#endif
