@@ -7,10 +7,11 @@
  *
  * 1. member_named() parses the volume's name from the body. Additions continue in add_volume.c.
  * 2. member_start() looks up the volume. A removal without ?lost must first check that the volume
- *    is drained and empty. All other changes skip to step 5.
+ *    is drained and empty. With ?lost, a volume that is readable must have no key's last replica
+ *    (last_replicas.h). All other changes skip to step 5.
  * 3. member_flushed() runs when every write that chose the volume before the drain has committed
  *    its intent. It starts a scan of the index on the thread pool.
- * 4. member_counted() refuses the removal if any key or pending work still uses the volume.
+ * 4. member_counted() refuses the removal if that check fails.
  * 5. member_recorded() runs when the change is in the index and in the volume table.
  * 6. member_finish() sends the response.
  *
@@ -45,6 +46,7 @@
 #include "common/http/http_server.h"
 #include "common/http/http_text.h"
 #include "master/admin/admin.h"
+#include "master/admin/last_replicas.h"
 #include "master/config.h"
 #include "master/context.h"
 #include "master/health/health.h"
@@ -88,8 +90,9 @@ struct member {
     unsigned drain_changes; /* How often a drain had been started or stopped by then. */
     struct flush_loops flush;
     struct pool_job job;
-    uint64_t keys; /* Visible keys with a replica on the volume. */
-    uint64_t work; /* Keys with a pending write or removal on the volume. */
+    uint64_t keys;             /* Visible keys with a replica on the volume. */
+    uint64_t work;             /* Keys with a pending write or removal on the volume. */
+    struct last_replicas last; /* Counted only if it names volumes. */
     enum status st;
     struct registry_change change;
 };
@@ -171,8 +174,11 @@ static bool count_entry(void *arg, const char *key, size_t len, const char *valu
 {
     struct member *member = arg;
     struct record rec;
-    if (!memmem(value, value_len, member->name, strlen(member->name)))
-        return true;
+    if (*member->last.leaving)
+        member->st =
+            last_replicas_add(&member->last, member->worker->master, key, len, value, value_len);
+    if (member->st || !memmem(value, value_len, member->name, strlen(member->name)))
+        return !member->st;
     record_init(&rec);
     if (key[0] == '/') {
         member->st = record_decode(&rec, value, value_len, NULL, 0);
@@ -194,7 +200,7 @@ static void count_keys(void *arg)
     struct index_snapshot *snapshot = NULL;
     uint64_t sequence;
     struct buf after = BUF_INIT; /* The work entries are the last ones before the records. */
-    buf_adds(&after, member->with_work ? INDEX_WORK : INDEX_LAST);
+    buf_adds(&after, member->with_work || *member->last.leaving ? INDEX_WORK : INDEX_LAST);
     enum status st = buf_ok(&after)
                          ? index_snapshot_take(member->worker->master->index, &snapshot, &sequence)
                          : ST_NO_MEMORY;
@@ -209,7 +215,7 @@ static void count_keys(void *arg)
 static bool is_for_all_shards(const struct member *member)
 {
     return shards_active(member->worker->master->shards) &&
-           (member->action == ACTION_REMOVE || !http_request_has(member->req, "own"));
+           (member->action != ACTION_COUNT || !http_request_has(member->req, "own"));
 }
 
 /* Continues after the local count. If a shard joined in the meantime, it may have taken keys that
@@ -218,7 +224,7 @@ static void counted_locally(void *arg)
 {
     struct member *member = arg;
     if (is_for_all_shards(member)) {
-        member->keys = member->work = 0;
+        member->keys = member->work = member->last.readable = member->last.unreadable = 0;
         count_on_shards(member);
     } else {
         member_counted(member);
@@ -245,6 +251,10 @@ static void reply_count(struct member *member)
         json_put_uint(&text, "work", member->work);
         json_put_bool(&text, "draining", member->draining);
     }
+    if (*member->last.leaving) {
+        json_put_uint(&text, "last_readable", member->last.readable);
+        json_put_uint(&text, "last_unreadable", member->last.unreadable);
+    }
     json_close_object(&text);
     json_break(&text);
     http_text_reply(member->req, 200, HTTP_TEXT_JSON, &text);
@@ -253,12 +263,25 @@ static void reply_count(struct member *member)
     free(member);
 }
 
+static void give_up_unless_needed(struct member *member)
+{
+    if (member->last.readable)
+        member_finish(member, ST_CONFLICT,
+                      "the volume is running, and has the last available replica of %" PRIu64
+                      " keys. Drain it first, or start the volumes that have their other replicas",
+                      member->last.readable);
+    else
+        submit(member);
+}
+
 static void member_counted(struct member *member)
 {
     if (member->st)
         member_finish(member, member->st, NULL);
     else if (member->action == ACTION_COUNT)
         reply_count(member);
+    else if (member->action == ACTION_REMOVE_LOST)
+        give_up_unless_needed(member);
     else if (member->keys)
         member_finish(member, ST_CONFLICT,
                       "%" PRIu64 " keys still have a replica on the volume. Drain it first, or "
@@ -290,10 +313,12 @@ static void member_summed(void *arg, const struct shard_responses *all)
     }
     for (size_t i = 0; i < all->map->count; i++) {
         const struct json *count = all->list[i].json;
-        if (!count)
+        if (!count || (*member->last.leaving && !json_member(count, "last_readable")))
             member->st = ST_PEER;
         member->keys += (uint64_t)json_int(json_member(count, "keys"), 0);
         member->work += (uint64_t)json_int(json_member(count, "work"), 0);
+        member->last.readable += (uint64_t)json_int(json_member(count, "last_readable"), 0);
+        member->last.unreadable += (uint64_t)json_int(json_member(count, "last_unreadable"), 0);
         member->draining &= json_bool(json_member(count, "draining"), false);
     }
     if (!all->agree || (member->with_work && shard_map_is_moving(all->map)))
@@ -313,6 +338,8 @@ static void count_on_shards(struct member *member)
     if (member->with_work)
         url_put_flag(&path, "work");
     url_put_text(&path, "volume", member->name);
+    if (*member->last.leaving)
+        url_put_text(&path, "leaving", member->last.leaving);
     if (unaware)
         member_finish(member, ST_SHARD_UNAVAILABLE, "the drain has not reached all shards: %s",
                       shards_why(shards, unaware, why));
@@ -336,7 +363,7 @@ static void member_count(struct member *member)
     struct worker *worker = member->worker;
     struct master *master = worker->master;
     bool sharded = shards_active(master->shards);
-    member->with_work = member->action == ACTION_REMOVE || http_request_has(member->req, "work");
+    member->with_work = member->action != ACTION_COUNT || http_request_has(member->req, "work");
     if (is_for_all_shards(member))
         count_on_shards(member);
     else if (sharded && trust_needs_reconciling(master))
@@ -376,6 +403,27 @@ static void give_up_disk(struct member *member)
     }
 }
 
+/* A restored index is not asked, because `larder verify --repair` must be able to remove the
+ * volumes that have left the store since. */
+static bool gives_up_readable(const struct member *member)
+{
+    const struct master *master = member->worker->master;
+    return member->action == ACTION_REMOVE_LOST && !trust_needs_reconciling(master) &&
+           volumes_has_responded(master->volumes, member->name) &&
+           volume_readable(volumes_state(master->volumes, member->name));
+}
+
+/* Chooses the volumes whose last replicas are counted. Returns false if the query is invalid. */
+static bool choose_leaving(struct member *member)
+{
+    size_t len;
+    const char *query = http_request_query(member->req, &len);
+    if (gives_up_readable(member))
+        memcpy(member->last.leaving, member->name, sizeof member->name);
+    return member->action != ACTION_COUNT || !key_query_has(query, len, "leaving") ||
+           key_query(query, len, "leaving", member->last.leaving, LEAVING_SIZE) > 0;
+}
+
 /* Starts an action on the volume or disk `name`. A count also accepts a volume that is not in the
  * store, since records may still refer to a removed volume. */
 static void member_start(struct worker *worker, struct http_request *req, enum action action,
@@ -402,7 +450,9 @@ static void member_start(struct worker *worker, struct http_request *req, enum a
     (void)volumes_facts(volumes, member->name, &facts);
     member->draining = facts.draining;
     member->drain_changes = facts.drain_changes;
-    if (action == ACTION_REMOVE || action == ACTION_COUNT)
+    if (!choose_leaving(member))
+        member_finish(member, ST_BAD_REQUEST, "the list in ?leaving is empty, invalid or too long");
+    else if (action == ACTION_REMOVE || action == ACTION_COUNT || *member->last.leaving)
         member_count(member);
     else
         submit(member);
@@ -480,7 +530,8 @@ static const char *obstacle_to_repair(const struct member *member)
     if (member->disk && keeping <= master->config->replicas)
         return "every other volume already has a replica. Replace the disk, or add a volume; "
                "see larder-disks(7), 'Replace a disk'";
-    if (master->config->replicas == 1)
+    bool loses_nothing = *member->last.leaving && !member->last.unreadable;
+    if (master->config->replicas == 1 && !loses_nothing)
         return "the store keeps only one replica, so any object that was still there is lost";
     if (keeping < master->config->replicas)
         return "the store has fewer usable volumes than replicas. Add a volume, or lower the "

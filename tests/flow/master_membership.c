@@ -73,6 +73,11 @@ enum status index_snapshot_scan(struct index_snapshot *snapshot UNUSED, const st
     return scanned.fails;
 }
 
+bool index_may_be_suspect(const struct index *index UNUSED, const struct key *key UNUSED)
+{
+    return false;
+}
+
 void add_volume_start(struct worker *worker UNUSED, struct http_request *req, const char *address)
 {
     note("join:%s", address);

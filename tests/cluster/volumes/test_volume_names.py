@@ -59,7 +59,7 @@ class NamesTest(ClusterTest):
         refusal = self.tool(2, "rebalance", "--volumes", host)[1]
         self.assertIn("Use HOST:PORT", refusal)
         self.assertNotIn("drain", refusal)
-        self.assertIn("will be lost", on_terminal(c, "remove-volume", "--lost", host, answer="n")[1])
+        self.assertIn("would have 0 left", on_terminal(c, "remove-volume", "--lost", host, answer="n")[1])
         self.assertEqual(len(self.volumes()), 3)
         self.assertNotIn("draining", self.volumes())
 
@@ -98,6 +98,9 @@ class NamesTest(ClusterTest):
 
     def test_the_only_replica(self):
         c = self.start(volumes=2, replicas=1)
-        said, warned = self.tool(0, "remove-volume", "--lost", c.names()[0])
+        dead = c.volume_of(c.places_with("/k0")[0])
+        with racing():  # The master may still take the volume for a running one.
+            dead.kill()
+            said, warned = self.tool(0, "remove-volume", "--lost", dead.address)
         self.assertIn("cannot be re-replicated", said)
         self.assertIn("will be lost", warned)

@@ -10,6 +10,7 @@
 #include "common/format/address.h"
 #include "common/format/roster.h"
 #include "common/format/scheme.h"
+#include "common/format/url.h"
 #include "tools/larder/api/client.h"
 #include "tools/larder/api/report.h"
 #include "tools/larder/api/volume_choice.h"
@@ -49,6 +50,7 @@ bool departure_fetch_rest(struct departure *departure, struct client *client, en
     bool has_roster = json_count(json_member(json_member(status, "availability"), "machines")) > 0;
     departure->replicas = json_unsigned(status, "replicas");
     departure->has_shards = json_member(status, "shards") != NULL;
+    departure->is_restored = report_flag(status, "restored");
     json_free(status);
     if (!has_roster)
         return ok;
@@ -97,27 +99,61 @@ bool departure_lacks_volumes(const struct departure *departure, const struct vol
     return true;
 }
 
-bool departure_loses_objects(const struct departure *departure, const struct volume_choice *choice)
+/* Records have a volume's name, whereas the user may have given its address. */
+static void add_recorded_name(struct buf *out, const struct chosen_volume *volume)
 {
-    bool is_all = choice->count == json_count(departure->volumes) && !choice->items[0].is_disk;
-    if (!choice->items[0].entry || (departure->replicas != 1 && !is_all))
-        return false;
-    output_error("any object that is still there will be lost, because %s",
-                 is_all ? "the store has no other volume" : "the store keeps only one replica");
-    return true;
+    const char *disk = volume->is_disk ? strrchr(volume->name, '/') : NULL;
+    buf_addf(out, "%s%s%s", out->len ? "," : "",
+             volume->entry ? string_member(volume->entry, "name") : volume->name, disk ? disk : "");
+}
+
+struct last_keys departure_count_last(const struct volume_choice *choice, struct client *client)
+{
+    enum status st;
+    struct buf names = BUF_INIT, path = BUF_INIT;
+    for (size_t i = 0; i < choice->count; i++)
+        add_recorded_name(&names, &choice->items[i]);
+    buf_adds(&path, "/admin/volume-keys");
+    url_put_text(&path, "volume", choice->items[0].name);
+    url_put_text(&path, "leaving", buf_text(&names));
+    struct json *json = buf_ok(&names) && buf_ok(&path) ? fetch(client, path.data, &st) : NULL;
+    struct last_keys last = {.is_known = json_member(json, "last_readable") != NULL,
+                             .readable = json_unsigned(json, "last_readable"),
+                             .unreadable = json_unsigned(json, "last_unreadable")};
+    json_free(json);
+    buf_free(&names);
+    buf_free(&path);
+    return last;
+}
+
+bool departure_loses_objects(const struct last_keys *last)
+{
+    if (!last->is_known)
+        output_error("the master has not counted the objects that have no other replica, because "
+                     "it is too old or the store is in trouble. Any such object will be lost");
+    else if (last->unreadable)
+        output_error("%" PRIu64
+                     " object%s will be lost, because no other volume that is up is known to have "
+                     "a replica. Keep the disks, and start any other volumes that are down; see "
+                     "larder-recovery(7), 'A disk returns too late'",
+                     last->unreadable, last->unreadable == 1 ? "" : "s");
+    return !last->is_known || last->unreadable;
+}
+
+bool departure_is_running(const struct chosen_volume *volume)
+{
+    return volume->entry && !volume->is_disk && report_lists_disks(volume->entry) &&
+           strcmp(report_volume_state(volume->entry), "disk down") != 0;
 }
 
 bool departure_gives_up_running(const struct volume_choice *choice)
 {
     for (size_t i = 0; i < choice->count; i++) {
-        const struct chosen_volume *volume = &choice->items[i];
-        if (volume->is_disk ||
-            !(report_is(volume->entry, "up") || report_is(volume->entry, "full") ||
-              report_is(volume->entry, "draining")))
+        if (!departure_is_running(&choice->items[i]))
             continue;
-        output_error("%s is running, and --lost gives up its replicas without moving them. To keep "
-                     "them, use 'larder drain' or 'larder retire' instead",
-                     volume->name);
+        output_error("%s is running, and --lost saves only the objects that have no other replica. "
+                     "To move all its replicas, use 'larder drain' or 'larder retire' instead",
+                     choice->items[i].name);
         return true;
     }
     return false;

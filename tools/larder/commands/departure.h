@@ -8,6 +8,7 @@
 #include "common/base/attr.h"
 #include "common/base/status.h"
 
+struct chosen_volume;
 struct client;
 struct json;
 struct roster;
@@ -20,7 +21,14 @@ struct departure {
     const struct json *volumes; /* Its array. */
     struct roster *roster;      /* Only `larder server` keeps one. */
     uint64_t replicas;
-    bool has_shards;
+    bool has_shards, is_restored;
+};
+
+/* The keys that have no available replica apart from those on the chosen volumes. */
+struct last_keys {
+    bool is_known;       /* The master has counted them. */
+    uint64_t readable;   /* They can still be copied from there. */
+    uint64_t unreadable; /* They cannot. */
 };
 
 /* Fetches the list of volumes, which stays NULL if the master responds with an error. */
@@ -30,12 +38,17 @@ bool departure_fetch_rest(struct departure *departure, struct client *client,
                           enum status *st) MUST_CHECK;
 void departure_free(struct departure *departure);
 
+/* Makes the master scan its index. It prints nothing. */
+struct last_keys departure_count_last(const struct volume_choice *choice, struct client *client);
+/* Returns whether this is a whole volume from which the store can read. */
+bool departure_is_running(const struct chosen_volume *volume);
+
 /* --- These functions print a warning to standard error if they return true. --- */
 
 /* Returns whether too few volumes would remain for the replicas. */
 bool departure_lacks_volumes(const struct departure *departure, const struct volume_choice *choice);
-/* Returns whether giving up the volumes is certain to lose the objects on them. */
-bool departure_loses_objects(const struct departure *departure, const struct volume_choice *choice);
+/* Returns whether giving up the volumes loses objects that cannot be saved, or may do so. */
+bool departure_loses_objects(const struct last_keys *last);
 /* Returns whether any of the volumes still serves its replicas, which suggests a mistyped name. */
 bool departure_gives_up_running(const struct volume_choice *choice);
 /* Returns whether too few machines would remain for failover. */

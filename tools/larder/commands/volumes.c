@@ -6,6 +6,9 @@
  * `drain --wait` then polls until no record refers to the volume. The master has to scan its whole
  * index to count those records, so the command pauses between counts. The length of the repair
  * queue would be cheaper to get, but it includes only the keys that the master has found so far.
+ *
+ * `remove-volume --lost` drains running volumes too, but only until they have no key's last
+ * replica.
  */
 #include <inttypes.h>
 #include <stdio.h>
@@ -53,6 +56,7 @@ struct change {
     const char *argument;
     struct departure store;
     struct volume_choice choice;
+    struct last_keys last; /* The latest count for --lost. */
     /* The remaining members are used only while waiting for a drain. */
     uint64_t initial_keys;  /* The number of keys on the volumes at the start. */
     uint64_t fewest_keys;   /* The lowest count so far. */
@@ -207,19 +211,6 @@ static bool remove_lost(struct change *change)
     return true;
 }
 
-static int remove_volume(struct change *change)
-{
-    prepare_warnings(change);
-    bool harms_objects =
-        change->lost && (departure_loses_objects(&change->store, &change->choice) ||
-                         departure_lacks_volumes(&change->store, &change->choice));
-    bool ends_failover = departure_ends_failover(&change->store, &change->choice);
-    bool is_running = change->lost && departure_gives_up_running(&change->choice);
-    if ((harms_objects || ends_failover || is_running) && !is_confirmed(change))
-        return EXIT_FAILED;
-    return exit_status(change->lost ? remove_lost(change) : remove_empty(change));
-}
-
 /* --- Draining --- */
 
 static void add_count_path(struct buf *path, const char *volume)
@@ -253,10 +244,8 @@ static int64_t count_keys_on(struct change *change, const char *volume)
     return count;
 }
 
-/* Returns the sum over the chosen volumes, or -1. */
-static int64_t count_keys(struct change *change)
+static int64_t count_all_keys(struct change *change)
 {
-    uint64_t began = loop_now_ms();
     int64_t sum = 0;
     for (size_t i = 0; i < change->choice.count; i++) {
         int64_t count = count_keys_on(change, change->choice.items[i].name);
@@ -264,8 +253,25 @@ static int64_t count_keys(struct change *change)
             return count;
         sum += count;
     }
-    change->count_ms = loop_now_ms() - began;
     return sum;
+}
+
+static int64_t count_last_keys(struct change *change)
+{
+    change->last = departure_count_last(&change->choice, change->client);
+    if (change->last.is_known)
+        return (int64_t)change->last.readable;
+    output_error("the master could not count the last replicas; see 'larder status'");
+    return -1;
+}
+
+/* Returns the number of keys that must still be moved off the chosen volumes, or -1. */
+static int64_t count_keys(struct change *change)
+{
+    uint64_t began = loop_now_ms();
+    int64_t count = change->lost ? count_last_keys(change) : count_all_keys(change);
+    change->count_ms = loop_now_ms() - began;
+    return count;
 }
 
 /* Returns the number of keys whose old replicas still have to be deleted from the volume, or 0 if
@@ -398,6 +404,89 @@ static int drain_volume(struct change *drain)
         return EXIT_FAILED;
     print_next_step(drain);
     return EXIT_OK;
+}
+
+/* --- Saving the last replicas before a removal --- */
+
+/* Starts or cancels the drain of the running volumes, except one that the operator has started. */
+static bool post_to_running(struct change *change, const char *path)
+{
+    bool ok = true;
+    for (size_t i = 0; i < change->choice.count; i++) {
+        const struct chosen_volume *volume = &change->choice.items[i];
+        if (departure_is_running(volume) && !report_is(volume->entry, "draining"))
+            ok = post(change, path, volume->name) && ok;
+    }
+    return ok;
+}
+
+/* A volume that has just died counts as running for a few seconds, and is then given up like any
+ * dead one. One that has delivered replicas meanwhile may only be restarting. */
+static bool wait_until_saved(struct change *change)
+{
+    const struct last_keys before = change->last;
+    struct wait_state state;
+    const struct wait_job job = {.label = "saving",
+                                 .unit = "keys",
+                                 .left = keys_left,
+                                 .arg = change,
+                                 .what = "last replicas cannot be copied",
+                                 .stall_limit_ms = change->patience_ms};
+    change->initial_keys = before.readable;
+    change->fewest_keys = UINT64_MAX;
+    if (wait_for_job(change->client, &job, &state) != WAIT_DONE)
+        return false;
+    if (change->last.unreadable <= before.unreadable)
+        return true;
+    if (change->last.unreadable >= before.unreadable + before.readable)
+        return departure_loses_objects(&change->last) && is_confirmed(change) && !interrupt_seen();
+    output_error("a volume has stopped responding while the replicas were being copied");
+    return false;
+}
+
+static bool save_last_replicas(struct change *change)
+{
+    output_error("saving the last replica of %" PRIu64 " object%s first", change->last.readable,
+                 change->last.readable == 1 ? "" : "s");
+    interrupt_watch();
+    if (post_to_running(change, "/admin/drain") && wait_until_saved(change))
+        return true;
+    if (!post_to_running(change, "/admin/drain?stop"))
+        output_error("cancel the drain with 'larder drain --stop %s'", subject(change));
+    output_error(
+        "%s was not removed, because it still has last replicas. Run the command again when other "
+        "volumes can accept them. To lose those objects instead, stop its server first",
+        subject(change));
+    return false;
+}
+
+static int give_up(struct change *change)
+{
+    const struct departure *store = &change->store;
+    change->last = departure_count_last(&change->choice, change->client);
+    bool loses_objects = departure_loses_objects(&change->last);
+    bool lacks_volumes = departure_lacks_volumes(store, &change->choice);
+    bool ends_failover = departure_ends_failover(store, &change->choice);
+    bool is_running = departure_gives_up_running(&change->choice);
+    if (is_running && store->is_restored) {
+        output_error("nothing was changed, because a restored index does not know which replicas "
+                     "are the last ones. Run 'larder verify --repair' first");
+        return EXIT_FAILED;
+    }
+    if ((loses_objects || lacks_volumes || ends_failover || is_running) && !is_confirmed(change))
+        return EXIT_FAILED;
+    bool must_save = is_running && change->last.readable;
+    return exit_status((!must_save || save_last_replicas(change)) && remove_lost(change));
+}
+
+static int remove_volume(struct change *change)
+{
+    prepare_warnings(change);
+    if (change->lost)
+        return give_up(change);
+    if (departure_ends_failover(&change->store, &change->choice) && !is_confirmed(change))
+        return EXIT_FAILED;
+    return exit_status(remove_empty(change));
 }
 
 /* --- Retiring a machine --- */
@@ -608,7 +697,8 @@ int add_volume_run(int argc, char **argv)
 
 int remove_volume_run(int argc, char **argv)
 {
-    struct change change = {.run = remove_volume, .doing = "remove the volume"};
+    struct change change = {
+        .run = remove_volume, .doing = "remove the volume", .patience_ms = 60 * 1000};
     const struct option_spec options[] = {
         {"master", 'm', OPTION_TEXT, &change.master, 0, 0, NULL, "URL", "address of the master"},
         {"lost", 0, OPTION_FLAG, &change.lost, 0, 0, NULL, NULL,
@@ -623,9 +713,9 @@ int remove_volume_run(int argc, char **argv)
         "and after --lost only with an empty directory; see larder-recovery(7).\n\n"
         "'--lost VOLUME/svXX' gives up only one disk, which must be down. That disk is used again\n"
         "as soon as it, or a replacement, is mounted.\n\n" VOLUME_FORMS
-        "If the removal would end failover, or the replicas cannot be recreated, the command "
-        "warns\n"
-        "first, and on a terminal it asks.\n"
+        "If the volume is running, --lost first saves the objects that have no other replica, or\n"
+        "fails. If the removal would lose objects or end failover, or the replicas cannot be\n"
+        "recreated, the command warns first, and on a terminal it asks.\n"
         "Exit status: 0 the volume was removed, 1 it was not, 2 usage error.",
         options, sizeof options / sizeof options[0]};
     return arguments_run(&program, argc, argv, 1, 1, run, &change);

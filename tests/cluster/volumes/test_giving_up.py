@@ -1,0 +1,67 @@
+"""`remove-volume --lost` saves the last replicas of a running volume, and counts those of a dead one."""
+from harness import fetch
+from healing import wait_state
+from shards import ShardsTest
+from supervised import objects
+from terminals import on_terminal
+
+
+class GivingUp(ShardsTest):
+    def fill(self, c):
+        """Returns the volumes of each key."""
+        self.stored = objects(20)
+        for key, body in self.stored.items():
+            self.expect(c.put(key, body), 201)
+        return [set(map(c.volume_of, c.places_with(key))) for key in self.stored]
+
+    def give_up(self, c, name, status=0):
+        done = c.larder("remove-volume", "--lost", name)
+        self.assertEqual(done.returncode, status, done)
+        return (done.stdout + done.stderr).decode()
+
+    def kill(self, c, *volumes):
+        for volume in volumes:
+            volume.kill()
+        for volume in volumes:
+            wait_state(c, volume, "down")
+
+    def assert_intact(self, c):
+        for key, body in self.stored.items():
+            self.assertEqual(self.expect(c.get(key), 200).body, body)
+
+    def test_the_other_replica_is_down(self):
+        c = self.new_cluster(volumes=3, replicas=2)
+        holders = self.fill(c)
+        running, dead = holders[0]
+        self.kill(c, dead)
+        self.expect(fetch("POST", c.url + "/admin/remove-volume?lost", running.address.encode()), 409)
+        self.assertIn(f"last replica of {holders.count(holders[0])} object", self.give_up(c, running.address))
+        self.assertNotIn("will be lost", self.give_up(c, dead.address))
+        self.assert_intact(c)
+
+    def test_one_replica_in_two_shards(self):
+        c = self.new_store(shards=2, volumes=2, replicas=1)
+        holders = self.fill(c)
+        [running] = holders[0]
+        said = self.give_up(c, running.address)
+        self.assertIn(f"last replica of {holders.count(holders[0])} object", said)
+        self.assertNotIn("is lost", said)
+        self.assert_intact(c)
+
+    def test_no_volume_can_accept_them(self):
+        c = self.new_cluster(volumes=2, replicas=2)
+        self.fill(c)
+        self.assertRegex(self.give_up(c, "127.0.0.1", 1), "(?s)last replica of 20 objects.*was not removed")
+        self.assert_intact(c)
+        self.expect(c.put("/after", "the drain was canceled"), 201)
+
+    def test_dead_volumes(self):
+        c = self.new_cluster(volumes=4, replicas=2)
+        holders = self.fill(c)
+        first, second = holders[0]
+        self.kill(c, first, second)
+        warning = rf"(?s) {holders.count(holders[0])} objects? will be lost"
+        status, screen = on_terminal(c, "remove-volume", "--lost", first.address, answer="n")
+        self.assertEqual(status, 1)
+        self.assertRegex(screen, warning + r".*\[y/N\].*nothing was changed")
+        self.assertRegex(self.give_up(c, first.address), warning)
