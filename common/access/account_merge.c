@@ -33,8 +33,15 @@ struct merge {
     /* The mirror was written from a table that has been lost, and knows names that this one never
      * had. A table that has removed or revoked anything is not taken for such a new one. */
     bool is_of_lost_table;
+    bool has_revoked_root; /* The mirror's root key is ignored, so the stored one stays. */
     size_t accounts;
 };
+
+static bool is_root_key(const char *line)
+{
+    const char *last_word = line ? strrchr(line, ' ') : NULL;
+    return last_word && strcmp(last_word + 1, ACCOUNT_ROOT_MARK) == 0;
+}
 
 static void refuse(const struct merge *merge, const char *name)
 {
@@ -173,6 +180,8 @@ static void mirror_line(const struct merge *merge, const char *name, const char 
 /* A removal applies to the secret key that the editor saw, whatever else has changed since. */
 static void mirror_absence(const struct merge *merge, const struct account_entry *entry)
 {
+    if (merge->has_revoked_root && is_root_key(entry->line))
+        return;
     bool is_edit =
         merge->rules == RULES_EDITS && account_stamp_has(&merge->stamp, entry->line, ACCOUNT_NAME);
     if (is_edit ? has_seen_secret(merge, entry->line)
@@ -225,11 +234,16 @@ static bool has_space_for(const struct account_table *table, const char *name, c
     return !table->size_limit || (stored && strlen(line) <= strlen(stored));
 }
 
-static void merge_line(const struct merge *merge, const struct account *given,
+/* Every start of `larder server` writes its root key into the mirror, so a revoked one is no
+ * request. That program reports it. */
+static void merge_line(struct merge *merge, const struct account *given,
                        struct account_text *account, const char *line)
 {
     const char *name = account_name(given);
-    if (merge->rules == RULES_SEPARATE) {
+    bool is_root = merge->source == SOURCE_MIRROR && is_root_key(line);
+    if (is_root && revives_secret(merge, name, line)) {
+        merge->has_revoked_root = true;
+    } else if (merge->rules == RULES_SEPARATE) {
         account_table_import(merge->table, name, line);
     } else if (merge->rules != RULES_IMPORT) {
         mirror_line(merge, name, line);
@@ -237,16 +251,13 @@ static void merge_line(const struct merge *merge, const struct account *given,
         struct buf imported = BUF_INIT;
         account->permissions |= is_first_admin(merge, given) ? RIGHT_KEYS : 0;
         account_text_compose(&imported, name, account, account);
-        account_table_import(merge->table, name, buf_text(&imported));
+        if (is_root)
+            account_table_set(merge->table, name, buf_text(&imported));
+        else
+            account_table_import(merge->table, name, buf_text(&imported));
         merge->table->failed |= !buf_ok(&imported);
         buf_free(&imported);
     }
-}
-
-static bool is_root_key(const char *line)
-{
-    const char *last_word = line ? strrchr(line, ' ') : NULL;
-    return last_word && strcmp(last_word + 1, ACCOUNT_ROOT_MARK) == 0;
 }
 
 static void merge_account(void *arg, const struct account_line *given)

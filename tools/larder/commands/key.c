@@ -157,9 +157,33 @@ static bool is_acceptable(struct key_command *key, bool removing)
     return false;
 }
 
+/* The store can keep a root password revoked only if it has received that password. */
+static bool can_revoke(struct key_command *key)
+{
+    const struct account_text *account = &key->before.account;
+    if (strcmp(buf_text(&account->comment), ACCOUNT_ROOT_MARK) != 0)
+        return true;
+    struct account_stamp stamp = {0};
+    struct buf line = BUF_INIT;
+    account_text_compose(&line, key->name, account, account);
+    bool is_stored = account_stamp_parse(&stamp, buf_text(&key->edited.content)) &&
+                     account_stamp_has(&stamp, buf_text(&line), ACCOUNT_SECRET);
+    if (!is_stored)
+        buf_adds(
+            &key->why,
+            "the store has not received this root access key yet, so its next start would undo the "
+            "change. Start the store first, or change the password where 'larder server' gets it: "
+            "in --root-password-file, LARDER_ROOT_PASSWORD or MINIO_ROOT_PASSWORD");
+    account_stamp_free(&stamp);
+    buf_free(&line);
+    return is_stored;
+}
+
 /* Makes `line` the account's line, or removes the account if `line` is NULL. */
 static bool save(struct key_command *key, const char *line)
 {
+    if ((!line || key->wanted.secret.len) && !can_revoke(key))
+        return false;
     struct buf content = BUF_INIT;
     bool ok = (credentials_edit_line(&content, &key->edited.content, key->before.line, line) ||
                out_of_memory(key)) &&

@@ -3,23 +3,28 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 #include <strings.h>
 #include <unistd.h>
 
 #include "common/access/account_merge.h"
+#include "common/access/account_stamp.h"
 #include "common/access/account_text.h"
 #include "common/access/credentials.h"
 #include "common/access/credentials_edit.h"
 #include "common/base/file_advice.h"
 #include "common/base/text.h"
 #include "tools/larder/files/edited_file.h"
+#include "tools/larder/server/directories.h"
+#include "tools/larder/server/files.h"
 #include "tools/larder/server/machine.h"
 #include "tools/larder/server/mirror.h"
 #include "tools/larder/terminal/output.h"
 
 #define PASSWORD_FILE "--root-password-file"
+#define LAST_KEY_FILE "security/last-root-key"
 
 /* --- Choosing the key --- */
 
@@ -143,6 +148,7 @@ static bool read_key(const struct server_options *options, const struct variable
 {
     const char *file = options->root_password_file;
     const char *origin = file ? PASSWORD_FILE : origin_of(options->variables, set->password);
+    key->secret_origin = origin;
     return read_name(options, set, key) &&
            (file ? read_file(file, origin, "secret key", &key->secret)
                  : read_part(options->variables, set->password, set->directory, "secret key",
@@ -235,24 +241,31 @@ static bool replace_line(struct buf *content, unsigned number, const char *line,
     return ok;
 }
 
-static bool edit_accounts(const struct root_key *key, struct buf *content,
+static void add_line(struct buf *line, const struct root_key *key, const char *mark)
+{
+    buf_addf(line, "%s %s admin " CREDENTIALS_KEYS_MARK " %s", key->name, key->secret.data, mark);
+}
+
+/* Sets `has_changed` for this edit, and adds to the other members of `outcome`. */
+static bool edit_accounts(const struct root_key *key, const char *mark, struct buf *content,
                           struct root_key_outcome *outcome, struct buf *why)
 {
     struct survey survey;
+    bool has_removed = false;
     do {
         survey = (struct survey){.key = key};
         if (credentials_scan_eager(content, MIRROR_NAME, survey_account, &survey, why) ||
             (survey.former_line && !replace_line(content, survey.former_line, NULL, why)))
             return false;
-        outcome->has_removed |= survey.former_line != 0;
+        has_removed |= survey.former_line != 0;
     } while (survey.former_line);
-    outcome->has_changed = outcome->has_removed || !survey.is_current;
-    outcome->has_taken_over = survey.own_line && !survey.is_marked;
-    outcome->has_replaced_secret = survey.is_marked && !survey.has_secret;
-    outcome->has_added = !survey.own_line && survey.has_accounts && !outcome->has_removed;
+    outcome->has_changed = has_removed || !survey.is_current;
+    outcome->has_removed |= has_removed;
+    outcome->has_taken_over |= survey.own_line && !survey.is_marked;
+    outcome->has_replaced_secret |= survey.is_marked && !survey.has_secret;
+    outcome->has_added |= !survey.own_line && survey.has_accounts && !has_removed;
     struct buf line = BUF_INIT;
-    buf_addf(&line, "%s %s admin " CREDENTIALS_KEYS_MARK " " ACCOUNT_ROOT_MARK, key->name,
-             key->secret.data);
+    add_line(&line, key, mark);
     content->failed |= !buf_ok(&line);
     bool ok = buf_ok(content) &&
               (survey.is_current || replace_line(content, survey.own_line, line.data, why));
@@ -260,32 +273,55 @@ static bool edit_accounts(const struct root_key *key, struct buf *content,
     return ok;
 }
 
-/* The mirror and the store may give rise to the same message. */
-static bool is_news(bool has_happened, bool *was_reported)
+static void report(const struct root_key *key)
 {
-    bool is_first = has_happened && !*was_reported;
-    *was_reported |= has_happened;
-    return is_first;
-}
-
-static void report(struct root_key *key, const struct root_key_outcome *outcome)
-{
-    struct root_key_outcome *reported = &key->reported;
-    if (is_news(outcome->has_removed, &reported->has_removed))
+    if (key->outcome.has_removed)
         output_error("%s has changed, so the former root access key was removed", key->origin);
-    if (is_news(outcome->has_taken_over, &reported->has_taken_over))
+    if (key->outcome.has_taken_over)
         output_error("%s names an existing access key, which now has the given secret key and all "
                      "permissions",
                      key->origin);
-    if (is_news(outcome->has_replaced_secret, &reported->has_replaced_secret))
+    if (key->outcome.has_replaced_secret)
         output_error("warning: the root access key had another secret key, which this start "
                      "replaces for the whole store. If this machine was given an old password, "
                      "that is valid again; restart it with the current one");
-    if (is_news(outcome->has_added, &reported->has_added))
+    if (key->outcome.has_added)
         output_error("warning: %s names an access key that this machine did not know, and this "
                      "start gives it to the whole store. If it was removed on purpose, remove it "
                      "again, and start this machine without it",
                      key->origin);
+}
+
+static void report_revoked(const struct root_key *key)
+{
+    output_error("warning: %s is ignored, because the store has revoked that secret key. Put the "
+                 "current or a new one there. To make the old one valid again, use 'larder key "
+                 "add' with --import-secret",
+                 key->secret_origin);
+}
+
+/* --- The mirror --- */
+
+/* Returns whether the key was rotated or removed in the mirror, and the store has yet to learn of
+ * that. Writing the given key would undo it. */
+static bool has_waiting_revocation(const struct machine *machine, const struct buf *content)
+{
+    struct account_stamp stamp = {0};
+    struct account_table table = {0};
+    struct buf given = BUF_INIT, why = BUF_INIT;
+    add_line(&given, &machine->root_key, "");
+    /* --setup-only has no later chance to apply another secret key. */
+    enum account_part part = machine->options->setup_only ? ACCOUNT_SECRET : ACCOUNT_NAME;
+    bool was_stored = account_stamp_parse(&stamp, buf_text(content)) &&
+                      account_stamp_has(&stamp, buf_text(&given), part) &&
+                      !account_merge(&table, content, SOURCE_SEPARATE, &why);
+    const char *line = account_table_line(&table, machine->root_key.name);
+    bool is_waiting = was_stored && !(line && account_stamp_has(&stamp, line, ACCOUNT_SECRET));
+    account_stamp_free(&stamp);
+    account_table_free(&table);
+    buf_free(&given);
+    buf_free(&why);
+    return is_waiting;
 }
 
 bool root_key_write(struct machine *machine)
@@ -294,35 +330,91 @@ bool root_key_write(struct machine *machine)
     if (!key->name || machine->members->settings[SETTING_CREDENTIALS][0])
         return true;
     struct edited_file file;
-    struct root_key_outcome outcome = {0};
     struct buf why = BUF_INIT;
-    bool ok = edited_file_open(&file, machine->paths.credentials, true, &why) &&
-              edit_accounts(key, &file.content, &outcome, &why) &&
-              (!outcome.has_changed || edited_file_replace(&file, &file.content, &why));
-    if (ok)
-        report(key, &outcome);
-    else
+    bool ok = edited_file_open(&file, machine->paths.credentials, true, &why);
+    bool waits = ok && has_waiting_revocation(machine, &file.content);
+    if (ok && !waits)
+        ok = edit_accounts(key, ACCOUNT_ROOT_MARK, &file.content, &key->outcome, &why) &&
+             (!key->outcome.has_changed || edited_file_replace(&file, &file.content, &why));
+    if (!ok)
         output_error("cannot save the root access key: %s", buf_text(&why));
+    else if (machine->options->setup_only)
+        (waits ? report_revoked : report)(key);
     edited_file_close(&file);
     buf_free(&why);
     return ok;
 }
 
+/* --- The store --- */
+
+static void add_digest(struct buf *out, const struct root_key *key)
+{
+    struct buf line = BUF_INIT;
+    add_line(&line, key, "");
+    buf_addf(out, "%016" PRIx64 "\n", account_line_digest(buf_text(&line), ACCOUNT_SECRET));
+    out->failed |= !buf_ok(&line);
+    buf_free(&line);
+}
+
+/* Returns whether this machine is known to have had another root key at its last start. */
+static bool has_operator_changed_key(const struct machine *machine)
+{
+    struct buf last = BUF_INIT, now = BUF_INIT;
+    add_digest(&now, &machine->root_key);
+    bool has_changed = files_read(directories_home(machine), LAST_KEY_FILE, &last) &&
+                       buf_ok(&now) && !buf_equal(&last, &now);
+    buf_free(&last);
+    buf_free(&now);
+    return has_changed;
+}
+
+/* A missing file revives nothing, but an outdated one could. */
+static void remember_key(const struct machine *machine)
+{
+    const struct disk *home = directories_home(machine);
+    struct buf digest = BUF_INIT;
+    add_digest(&digest, &machine->root_key);
+    if (!buf_ok(&digest) || !files_write(home, LAST_KEY_FILE, &digest, FILE_PRIVATE))
+        (void)unlinkat(home->fd, LAST_KEY_FILE, 0);
+    buf_free(&digest);
+}
+
+/* Edits the store's `accounts`, and replaces them with what the store has afterwards. */
+static bool send_edit(struct machine *machine, const char *mark, struct buf *accounts,
+                      struct root_key_outcome *outcome, struct buf *why)
+{
+    return edit_accounts(&machine->root_key, mark, accounts, outcome, why) &&
+           (!outcome->has_changed || access_keys_merge(machine, accounts, why));
+}
+
 /* The store applies an edit only to the accounts that nobody has changed since they were fetched,
- * so the result is checked again. */
+ * so the result is checked again. If nothing at all has changed, the store has ignored a revoked
+ * key. It accepts that without the mark, like an edit by hand. */
 bool root_key_store(struct machine *machine, struct buf *why)
 {
     struct root_key *key = &machine->root_key;
+    if (key->is_settled)
+        return true;
     struct buf accounts = BUF_INIT;
-    struct root_key_outcome first = {0}, second = {0};
-    bool ok = access_keys_merge(machine, &accounts, why) &&
-              edit_accounts(key, &accounts, &first, why) &&
-              (!first.has_changed || (access_keys_merge(machine, &accounts, why) &&
-                                      edit_accounts(key, &accounts, &second, why)));
-    if (second.has_changed)
-        buf_adds(why, "the access keys were changed at the same time");
-    else if (ok)
-        report(key, &first);
+    struct root_key_outcome again = {0};
+    bool ok = access_keys_merge(machine, &accounts, why);
+    uint64_t revision = account_stamp_revision(buf_text(&accounts));
+    ok = ok && send_edit(machine, ACCOUNT_ROOT_MARK, &accounts, &key->outcome, why);
+    bool is_revoked =
+        ok && key->outcome.has_changed && revision == account_stamp_revision(buf_text(&accounts));
+    if (is_revoked && has_operator_changed_key(machine)) {
+        is_revoked = false;
+        ok = send_edit(machine, "", &accounts, &again, why) &&
+             send_edit(machine, ACCOUNT_ROOT_MARK, &accounts, &again, why);
+    }
+    ok = ok && edit_accounts(key, ACCOUNT_ROOT_MARK, &accounts, &again, why);
     buf_free(&accounts);
-    return ok && !second.has_changed;
+    key->is_settled = ok && (is_revoked || !again.has_changed);
+    if (key->is_settled) {
+        (is_revoked ? report_revoked : report)(key);
+        remember_key(machine);
+    } else if (ok) {
+        buf_adds(why, "the access keys were changed at the same time");
+    }
+    return key->is_settled;
 }

@@ -4,6 +4,9 @@
  * The account's line has a comment that marks it as the root key. If the name changes, the old key
  * is found by that mark and removed, so that a default such as minioadmin does not stay valid.
  *
+ * A secret key that the store has revoked stays revoked while a machine merely keeps starting with
+ * it. It applies again only if the operator changes the machine's root key back to it.
+ *
  * No message contains the name, because it often equals the secret key.
  */
 #ifndef LARDER_TOOLS_ROOT_KEY_H
@@ -22,11 +25,13 @@ struct root_key_outcome {
 };
 
 struct root_key {
-    const char *name;    /* NULL if this start was given no root key. */
-    const char *origin;  /* The option or variable that gave the name. */
+    const char *name;          /* NULL if this start was given no root key. */
+    const char *origin;        /* The option or variable that gave the name. */
+    const char *secret_origin; /* The one that gave the secret key. */
     char name_text[512]; /* The name from a variable. One that fills this is too long anyway. */
     struct buf secret;
-    struct root_key_outcome reported; /* What the user has been told of. */
+    struct root_key_outcome outcome; /* What the edits have done, until it is reported. */
+    bool is_settled;                 /* The store has accepted or refused the key. */
 };
 
 /* Chooses and checks the key, and notes in the record that the store needs credentials. It writes
@@ -35,8 +40,8 @@ bool root_key_choose(struct machine *machine) MUST_CHECK;
 /* Puts the key into the machine's mirror, so that it applies from the master's first request. The
  * operator's own credentials file is left alone. */
 bool root_key_write(struct machine *machine) MUST_CHECK;
-/* Makes sure that the running store has the key, which an outdated mirror cannot achieve. On
- * failure, it prints nothing, and appends the reason to `why`. */
+/* Makes sure that the running store has the key, which an outdated mirror cannot achieve, or warns
+ * that it was revoked. On failure, it prints nothing, and appends the reason to `why`. */
 bool root_key_store(struct machine *machine, struct buf *why) MUST_CHECK;
 
 #endif

@@ -1,0 +1,61 @@
+"""A revoked root password stays revoked when a machine starts with it again."""
+import json
+import re
+
+from access import basic
+from harness import fetch
+from supervised import ServerTest
+
+IGNORED = "LARDER_ROOT_PASSWORD is ignored, because the store has revoked"
+
+
+def variables(user):
+    name, password = user.split(":")
+    return [f"LARDER_ROOT_USER={name}", f"LARDER_ROOT_PASSWORD={password}"]
+
+
+def rotate(machine):
+    output = machine.larder("key", "add", "root", "--rotate", "--json")
+    return "root:" + json.loads(re.search(r"(?m)^\{.*", output)[0])["secret_key"]
+
+
+class RootRotation(ServerTest):
+    def assert_valid(self, machine, valid, *revoked):
+        for user in valid, *revoked:
+            self.expect(fetch("GET", machine.url + "/admin/account", None, basic(user)),
+                        200 if user == valid else 403)
+
+    def test_a_restart_undoes_no_rotation(self):
+        store = self.local_machine()
+        store.env, store.home = variables("root:leaked"), store / "a"
+        store.run("a", "--setup-only")
+        self.assertIn("LARDER_ROOT_PASSWORD", store.larder("key", "add", "root", "--rotate", status=1))
+        store.start("a")
+        second = rotate(store)
+        self.assertIn(IGNORED, store.restart("a"))
+        self.assert_valid(store, second, "root:leaked")
+
+        store.stop()
+        third = rotate(store)
+        self.assertIn(IGNORED, store.start("a"))
+        self.assert_valid(store, third, second, "root:leaked")
+
+        store.env = variables(third)
+        self.assertNotIn(IGNORED, store.restart("a"))
+        store.larder("key", "add", "other", "--permissions", "keys", "--import-secret", "-", data=b"password")
+        store.larder("key", "remove", "root")
+        self.assertIn(IGNORED, store.restart("a"))
+        self.assert_valid(store, "other:password", third)
+        self.assertNotIn("leaked", store.logs())
+
+    def test_a_forgotten_machine(self):
+        first, forgotten = self.local_machine(), self.local_machine()
+        first.env = forgotten.env = variables("root:leaked")
+        first.start("a")
+        forgotten.start("a", "--token", first / "a/security/token")
+        for current in "root:changed", "renamed:another":
+            first.env = variables(current)
+            first.restart("a")
+            forgotten.restart("a")
+            self.assert_valid(first, current, "root:leaked")
+            forgotten.await_output(IGNORED)
