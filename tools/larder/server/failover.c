@@ -21,8 +21,10 @@ static bool change_roster(struct failover *failover, bool is_accepted)
     struct machine *machine = failover->services->machine;
     const struct part *master = &failover->services->parts->list[PART_MASTER];
     const struct roster *roster = machine->members->roster;
+    /* The last machine of a cluster still has to end it. */
+    bool has_plans = roster->count > 1 || roster->mode != ROSTER_SINGLE;
     struct json *status =
-        is_accepted && roster->count > 1 ? master_client_get(machine, "/admin/status") : NULL;
+        is_accepted && has_plans ? master_client_get(machine, "/admin/status") : NULL;
     failover->is_leader = planner_is_leader(machine, status);
     failover->is_follower = !failover->is_leader && json_bool(json_member(status, "ready"), false);
     struct roster *next = roster_copy(roster);
