@@ -39,6 +39,10 @@
     "Add a volume with 'larder add-volume HOST:PORT' or with one more directory for 'larder "      \
     "server'"
 
+#define NO_INDEX_ADVICE                                                                            \
+    "Wait until this master has fetched the index. If no running master has it, start a machine "  \
+    "that does. If every index is lost, see 'The index is corrupt or lost' in larder-recovery(7)"
+
 #define CODE(name) ((struct health_label){.code = (name)})
 
 static void add_finding(struct health *health, struct health_label label, enum health_effect effect,
@@ -224,6 +228,12 @@ static void check_restored(struct master *master, struct health *health)
                          "are incomplete or refused");
 }
 
+/* Such a master's empty index is no sign of a wrong --db, or of missing volumes. */
+static bool awaits_index(const struct master *master)
+{
+    return master->cluster && cluster_awaits_index(master->cluster);
+}
+
 static const char *code_of_trust(enum trust_state state)
 {
     if (state == TRUST_UNCONFIRMED || state == TRUST_NO_VOLUME || state == TRUST_OTHER_STORE)
@@ -238,7 +248,9 @@ static void check_trust(const struct master *master, enum health_effect partial,
 {
     const char *advice;
     enum trust_state state = trust_voted(master);
-    const char *cause = trust_explain(state, &advice);
+    const char *cause = trust_explain(master, state, &advice);
+    if (awaits_index(master))
+        advice = NULL;
     if (cause && state != TRUST_CHECKING)
         health_add_labeled(health, CODE(code_of_trust(state)),
                            trust_may_read(master) ? partial : HEALTH_ALL, advice, "%s", cause);
@@ -260,7 +272,7 @@ bool health_has_roster(void)
 #define NO_QUORUM_ADVICE                                                                           \
     "Bring a second machine with etcd back, or check the network. If machines have new "           \
     "addresses, give them the old ones back. Only if two of the three are "                        \
-    "lost for good, continue with 'larder server --sole-master'; see larder-failover(7)"
+    "wiped or lost for good, continue with 'larder server --sole-master'; see larder-failover(7)"
 
 /* With a roster, etcd and its certificates are on the index disk, and disappear with it. */
 static void report_lost_etcd(struct master *master, enum health_effect effect,
@@ -323,9 +335,14 @@ static void check_cluster(struct master *master, struct health *health)
     const char *why_void = st ? cluster_why_no_index(cluster) : NULL;
     bool no_etcd = st && !cluster_reaches_etcd(cluster);
     enum health_effect unusable = master->config->stale_reads ? HEALTH_WRITES : HEALTH_ALL;
-    if (why_void)
-        health_add_labeled(health, CODE(cluster_awaits_index(cluster) ? PROBLEM_NO_INDEX : NULL),
-                           HEALTH_ALL, "Use another master", "%s", why_void);
+    if (why_void && awaits_index(master))
+        health_add_labeled(health, CODE(PROBLEM_NO_INDEX), HEALTH_ALL, NO_INDEX_ADVICE, "%s",
+                           why_void);
+    else if (why_void)
+        health_add(health, HEALTH_ALL,
+                   "Use another master if one is ready. Otherwise, keep this index, and see "
+                   "larder-recovery(7)",
+                   "%s", why_void);
     else if (no_etcd && cluster_is_starting(cluster))
         health_add(health, unusable, "Wait, or use another master",
                    "this master is starting, and has not read the log in etcd yet");
@@ -420,6 +437,7 @@ struct group {
 struct volume_summary {
     size_t members, readable;
     bool settling;          /* The result of volumes_settling(). */
+    bool awaits_index;      /* The result of awaits_index(). */
     size_t writable;        /* Volumes that accept every key. */
     size_t partly_writable; /* Volumes that accept only some keys. */
     struct group volumes[STATES];
@@ -603,6 +621,17 @@ static void append_group(phrase text, const struct group *group, const char *wha
                group->count == 1 ? " is" : "s are", state, group->names);
 }
 
+/* Returns advice that is better than that in `reasons`, or NULL. A machine of `larder server` is
+ * replaced rather than given up, which could end failover. */
+static const char *specific_advice(const struct volume_summary *summary, int state)
+{
+    if (state == VOLUME_DOWN && has_roster)
+        return "Start 'larder server' on each machine that is down, and mount its disks. If its "
+               "address has changed, see larder-server(8). If one is permanently lost, see "
+               "'Replace a machine' or 'Replace a disk' in larder-disks(7)";
+    return state == VOLUME_FOREIGN && *summary->foreign ? summary->foreign : NULL;
+}
+
 /* Appends a clause for each bad state, and returns the advice for the first one, or NULL.
  * Intentional states, such as draining, are listed only if `too_few` volumes are writable. */
 static const char *append_reasons(const struct volume_summary *summary, bool too_few, phrase text)
@@ -617,9 +646,9 @@ static const char *append_reasons(const struct volume_summary *summary, bool too
         append_group(text, disks, "disk", reasons[i].text);
         if (!advice && !volumes->count && disks->count)
             advice = reasons[i].disk_advice;
+        const char *specific = specific_advice(summary, reasons[i].state);
         if (!advice && (volumes->count || disks->count))
-            advice = reasons[i].state == VOLUME_FOREIGN && *summary->foreign ? summary->foreign
-                                                                             : reasons[i].advice;
+            advice = specific ? specific : reasons[i].advice;
     }
     return advice;
 }
@@ -641,7 +670,10 @@ static void report_availability(const struct volume_summary *summary, unsigned r
                    "the master is still checking the volumes and claiming their disks");
     else if (summary->members < min_replicas)
         health_add_labeled(health, CODE(summary->members ? NULL : PROBLEM_NO_VOLUMES),
-                           HEALTH_WRITES, summary->members ? more : first,
+                           HEALTH_WRITES,
+                           summary->awaits_index ? NULL
+                           : summary->members    ? more
+                                                 : first,
                            "a write needs %u volume%s, but the store has %zu", min_replicas,
                            min_replicas == 1 ? "" : "s", summary->members);
     else if (too_few)
@@ -722,7 +754,8 @@ static void check_volumes(struct master *master, struct health *health)
 {
     struct volumes *volumes = master->volumes;
     unsigned replicas = master->config->replicas;
-    struct volume_summary summary = {.settling = volumes_settling(volumes, replicas)};
+    struct volume_summary summary = {.settling = volumes_settling(volumes, replicas),
+                                     .awaits_index = awaits_index(master)};
     summarize_volumes(&summary, volumes);
     /* Until a quorum of the volumes has responded since startup (votes.c), the master writes to no
      * volume, not even a healthy one. The missing quorum is then the reason why no volume is

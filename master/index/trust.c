@@ -3,6 +3,7 @@
 
 #include <stdio.h>
 
+#include "common/access/account_merge.h"
 #include "master/config.h"
 #include "master/context.h"
 #include "master/index/index.h"
@@ -70,6 +71,19 @@ static const struct {
     [TRUST_MARKING] = {EVERYTHING & ~WRITE, NULL, NULL},
     [TRUST_OUTDATED] = {READ, RESTORED_CAUSE, RESTORED_ADVICE},
     [TRUST_RESTORED] = {READ | LIST | ASSUME, RESTORED_CAUSE, RESTORED_ADVICE},
+};
+
+/* `larder server` has no --db, and giving up one of its machines can end failover. */
+#define SERVER_INDEX_ADVICE                                                                        \
+    "Start all machines of the store, with all their disks mounted. If every index is lost, see "  \
+    "larder-recovery(7)"
+static const char *const server_advice[TRUST_STATES] = {
+    [TRUST_NO_QUORUM] = "Start the other machines, and mount their disks. If one is gone for good, "
+                        "see larder-disks(7)",
+    [TRUST_UNCONFIRMED] = SERVER_INDEX_ADVICE,
+    [TRUST_MIXED] = SERVER_INDEX_ADVICE,
+    [TRUST_NO_VOLUME] = SERVER_INDEX_ADVICE,
+    [TRUST_OTHER_STORE] = SERVER_INDEX_ADVICE,
 };
 
 enum trust_state trust_voted(const struct master *master)
@@ -146,9 +160,11 @@ bool trust_is_accepted(const struct master *master)
     return master->trust.accepted;
 }
 
-const char *trust_explain(enum trust_state state, const char **advice)
+/* An empty index has no roster, but only `larder server` gives --credentials-role. */
+const char *trust_explain(const struct master *master, enum trust_state state, const char **advice)
 {
-    *advice = states[state].advice;
+    bool is_supervised = master->config->credentials_role != SOURCE_SEPARATE;
+    *advice = is_supervised && server_advice[state] ? server_advice[state] : states[state].advice;
     return states[state].cause;
 }
 
@@ -158,9 +174,10 @@ const char *trust_why(const struct master *master, char text[TRUST_WHY])
     enum trust_state voted = trust_voted(master);
     enum trust_state mark = marked(master);
     enum trust_state state = states[mark].cause && states[voted].allows & READ ? mark : voted;
-    if (!states[state].cause)
+    const char *advice, *cause = trust_explain(master, state, &advice);
+    if (!cause)
         return NULL;
-    (void)snprintf(text, TRUST_WHY, "%s. %s", states[state].cause, states[state].advice);
+    (void)snprintf(text, TRUST_WHY, "%s. %s", cause, advice);
     return text;
 }
 

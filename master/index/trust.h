@@ -80,7 +80,7 @@ bool trust_is_accepted(const struct master *master) MUST_CHECK;
 /* Returns the state that the votes lead to. */
 enum trust_state trust_voted(const struct master *master);
 /* Returns the cause of a state for operators, and sets *advice. Returns NULL for TRUST_FULL. */
-const char *trust_explain(enum trust_state state, const char **advice);
+const char *trust_explain(const struct master *master, enum trust_state state, const char **advice);
 /* Explains in `text` why the index is not trusted, and what to do. Returns `text`, or NULL if the
  * index is trusted. */
 enum { TRUST_WHY = 512 };

@@ -283,9 +283,11 @@ void report_describe_encryption(struct buf *out, const struct json *volumes)
             (void)add_to_list(out, listed++, json_item(volumes, i));
 }
 
+/* A foreign volume without an explanation is a member whose disk was wiped or is not mounted. */
 void report_describe_removal(struct buf *out, const struct json *volume)
 {
-    if (report_is(volume, "foreign") && !report_flag(volume, "displaced"))
+    if (report_is(volume, "foreign") && !report_flag(volume, "displaced") &&
+        !report_flag(volume, "stale") && *string_member(volume, "why"))
         buf_addf(out, "If this volume was added by mistake, run 'larder remove-volume --lost %s'",
                  string_member(volume, "name"));
 }

@@ -191,6 +191,15 @@ static bool blames_disks(const struct outage *outage)
            outage_count(outage, CAUSE_DISK_DOWN) > 1;
 }
 
+static bool has_emptied_volume(const struct outage *outage)
+{
+    for (size_t i = 0; i < json_count(outage->volumes); i++)
+        if (report_is(json_item(outage->volumes, i), "foreign") &&
+            !*string_member(json_item(outage->volumes, i), "why"))
+            return true;
+    return false;
+}
+
 /* A machine that is cut off sees the same as one whose peers are down. */
 static void tell_no_quorum(struct story_item *item, const struct writer *writer)
 {
@@ -218,6 +227,9 @@ static void tell_no_quorum(struct story_item *item, const struct writer *writer)
         add_list(&item->advice, writer, CAUSE_MACHINE_DOWN, add_machine);
         buf_adds(&item->advice, ", or check the network. Only if two are lost for good, see "
                                 "'Continue after losing two machines' in larder-failover(7)");
+    } else if (has_emptied_volume(&writer->outage)) {
+        buf_adds(&item->advice, "Mount the disks of the foreign volumes, or see 'Refill two wiped "
+                                "machines' in larder-failover(7)");
     } else {
         buf_adds(&item->advice, "See the log of 'larder server' on each machine, and check that "
                                 "they can reach the two ports below the master's");

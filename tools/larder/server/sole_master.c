@@ -118,7 +118,8 @@ static void warn(enum index_kind kind)
         say("Its index may lack the latest writes, so the store is read-only for now. Once it "
             "runs:\n"
             "  1. Reconcile the index: larder verify --repair --without LOST-VOLUME,...\n"
-            "  2. Give up each lost disk: larder remove-volume --lost VOLUME\n"
+            "  2. Give up each disk that will not return: larder remove-volume --lost VOLUME\n"
+            "     Do not give up a machine that was only wiped; see larder-failover(7).\n"
             "  3. Repeat recent revocations of access keys, and recent deletions.\n"
             "Writes that reached only the lost disks are gone.\n");
     say("Never start the other machines where they cannot reach this one. Two of them would\n"
