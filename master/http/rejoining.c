@@ -1,0 +1,235 @@
+/* Waits until this machine has rejoined its cluster; see rejoining.h. */
+#include "master/http/rejoining.h"
+
+#include <stdatomic.h>
+#include <string.h>
+
+#include "common/base/log.h"
+#include "common/format/address.h"
+#include "common/format/scheme.h"
+#include "common/format/url.h"
+#include "common/http/http_client.h"
+#include "master/cluster/cluster.h"
+#include "master/cluster/peer_check.h"
+#include "master/context.h"
+#include "master/repair/replica_risk.h"
+#include "master/timed_job.h"
+#include "master/volumes/volumes_state.h"
+
+enum {
+    TICK_MS = 100,
+    ASK_EVERY_MS = 500,
+    ASK_TIMEOUT_MS = 2000,
+    /* An orchestrator is slow to notice that a machine no longer passes. So the leader gives
+     * machines that have started together with it this long to pass, before it stands in. */
+    STAND_IN_MS = 10000
+};
+
+struct rejoining {
+    struct timed_job timed;
+    bool (*can_serve)(struct master *master);
+    struct risk_search search;
+    /* The leader probes the other masters in turn, and stays with one that passes. */
+    struct http_call *call;
+    size_t peer;       /* A position in the list of running masters. */
+    uint64_t round_ms; /* When `peer` last returned to the start of the list. */
+    uint64_t asked_ms; /* When the last probe was sent. */
+    uint64_t alone_ms; /* Since when this master has led without seeing another one pass. */
+};
+
+static _Atomic enum replica_risk last_risk = RISK_UNKNOWN; /* RISK_NONE is final. */
+static atomic_bool stands_in;
+
+static const char *const risk_texts[] = {
+    [RISK_NONE] = NULL,
+    [RISK_UNKNOWN] = "rejoining: the replicas are being checked",
+    [RISK_REFILLING] =
+        "rejoining: this machine is being refilled; 'larder status' shows the progress",
+    [RISK_ONE_MACHINE] =
+        ("rejoining: some objects would be lost with one more machine. Start any machine that is "
+         "down, free space on full disks, and run 'larder repair --wait'")};
+
+/* --- The machine's parts --- */
+
+static bool is_on_this_machine(const struct cluster *cluster, const char *address)
+{
+    return address_same_host(cluster_address(cluster), address);
+}
+
+static bool awaits_own_etcd(struct cluster *cluster)
+{
+    struct cluster_etcd member;
+    bool has_member = false, works = false;
+    for (size_t i = 0; cluster_etcd_member(cluster, i, &member); i++) {
+        if (!is_on_this_machine(cluster, member.url + url_scheme_length(member.url)))
+            continue;
+        has_member = true;
+        works = works || member.healthy;
+    }
+    return has_member && !works;
+}
+
+/* One volume is enough, so that a dead disk does not keep the whole machine out. */
+static bool awaits_own_volume(const struct master *master)
+{
+    struct volumes *volumes = master->volumes;
+    bool has_volume = false, works = false;
+    (void)pthread_rwlock_rdlock(&volumes->lock);
+    for (size_t i = 0; i < volumes->count; i++) {
+        const struct volume *volume = volumes->list[i];
+        if (volume->facts.removed || !is_on_this_machine(master->cluster, volume->facts.address))
+            continue;
+        has_volume = true;
+        works = works || volume_readable(volumes_state_of(volume, NULL));
+    }
+    (void)pthread_rwlock_unlock(&volumes->lock);
+    return has_volume && !works;
+}
+
+static const char *missing_part(const struct master *master)
+{
+    if (!peer_check_all_arrived(master->cluster))
+        return "rejoining: not all other masters have reached this one yet";
+    if (awaits_own_etcd(master->cluster))
+        return "rejoining: this machine's etcd is not healthy yet";
+    if (awaits_own_volume(master))
+        return "rejoining: none of this machine's volumes is up yet";
+    return NULL;
+}
+
+/* --- The replicas --- */
+
+static void searched(enum replica_risk risk)
+{
+    if (risk != RISK_UNKNOWN && atomic_exchange(&last_risk, risk) != risk && risk != RISK_NONE)
+        log_event(LOG_INFO, "cluster", "event=rejoining advice=\"%s\"", risk_texts[risk]);
+}
+
+/* A volume counts as up until its first check, even if it is empty. A machine without volumes has
+ * no replicas to wait for. */
+static void check_replicas(struct rejoining *job)
+{
+    const struct master *master = job->timed.worker->master;
+    struct volumes *volumes = master->volumes;
+    bool has_volume = false, checked = true;
+    (void)pthread_rwlock_rdlock(&volumes->lock);
+    for (size_t i = 0; i < volumes->count; i++) {
+        const struct volume *volume = volumes->list[i];
+        has_volume |= is_on_this_machine(master->cluster, volume->facts.address);
+        checked &= volume->facts.removed || volume->checked;
+    }
+    (void)pthread_rwlock_unlock(&volumes->lock);
+    if (!has_volume && !job->search.walk.running)
+        last_risk = RISK_NONE;
+    else if (checked)
+        risk_search_tick(&job->search, cluster_address(master->cluster));
+}
+
+/* --- Standing in --- */
+
+static void stand_back(struct rejoining *job)
+{
+    job->alone_ms = loop_now_ms();
+    stands_in = false;
+}
+
+static void peer_responded(void *arg, struct http_call *call, enum status st)
+{
+    struct rejoining *job = arg;
+    job->call = NULL;
+    if (!st && http_call_status(call) == 200)
+        stand_back(job);
+    else
+        job->peer++;
+}
+
+static void ask_next_peer(struct rejoining *job)
+{
+    struct cluster *cluster = job->timed.worker->master->cluster;
+    struct cluster_master peer;
+    if (job->call || loop_now_ms() - job->asked_ms < ASK_EVERY_MS)
+        return;
+    if (!cluster_running_master(cluster, job->peer, &peer)) {
+        stands_in = job->round_ms >= job->alone_ms + STAND_IN_MS;
+        job->round_ms = loop_now_ms();
+        job->peer = 0;
+        return;
+    }
+    if (strcmp(peer.address, cluster_address(cluster)) == 0) {
+        job->peer++;
+        return;
+    }
+    struct buf url = BUF_INIT;
+    url_begin(&url, peer.address, "/admin/ready?serving");
+    const struct http_call_spec spec = {.method = "GET",
+                                        .url = buf_text(&url),
+                                        .done = peer_responded,
+                                        .arg = job,
+                                        .name_timeout_ms = ASK_TIMEOUT_MS,
+                                        .timeout_ms = ASK_TIMEOUT_MS};
+    job->asked_ms = loop_now_ms();
+    job->call = buf_ok(&url) ? http_call_start(job->timed.worker->client, &spec) : NULL;
+    buf_free(&url);
+}
+
+/* --- The job --- */
+
+static void tick(void *arg)
+{
+    struct rejoining *job = arg;
+    struct master *master = job->timed.worker->master;
+    if (!master->cluster || last_risk == RISK_NONE)
+        return;
+    bool serves = job->can_serve(master);
+    if (serves && !missing_part(master))
+        check_replicas(job);
+    if (serves && cluster_may_write(master->cluster))
+        ask_next_peer(job);
+    else
+        stand_back(job);
+    loop_timer_set(job->timed.timer, TICK_MS);
+}
+
+const char *rejoining_obstacle(const struct master *master)
+{
+    if (!master->cluster || last_risk == RISK_NONE || stands_in)
+        return NULL;
+    const char *part = missing_part(master);
+    return part ? part : risk_texts[last_risk];
+}
+
+struct rejoining *rejoining_new(struct worker *worker, bool (*can_serve)(struct master *master))
+{
+    struct rejoining *job = timed_job_new(sizeof *job, worker, tick, TICK_MS);
+    if (!job)
+        return NULL;
+    job->can_serve = can_serve;
+    job->search.done = searched;
+    stand_back(job);
+    if (risk_search_init(&job->search, worker))
+        return job;
+    rejoining_free(job);
+    return NULL;
+}
+
+void rejoining_stop(void *arg)
+{
+    struct rejoining *job = arg;
+    timed_job_stop(job);
+    key_walk_stop(&job->search.walk);
+}
+
+bool rejoining_idle(const void *arg)
+{
+    const struct rejoining *job = arg;
+    return !job->search.walk.running;
+}
+
+void rejoining_free(void *arg)
+{
+    struct rejoining *job = arg;
+    if (job->call)
+        http_call_cancel(job->call);
+    key_walk_free(&job->search.walk);
+    timed_job_free(job);
+}

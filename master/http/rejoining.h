@@ -1,0 +1,34 @@
+/*
+ * Decides when a machine that has started is a full member of its cluster again, so that the next
+ * one may be restarted or wiped. Its parts must work, and no object may be at risk
+ * (replica_risk.h). The decision is final, so a later failure does not keep the master from serving
+ * clients.
+ *
+ * If every machine were waiting, clients would reach none, and could not even free the space that
+ * repair needs. The leader therefore "stands in" while no other master passes the probe. The others
+ * still hold up the orchestrator.
+ *
+ * This is a background job on the first event loop. A process has only one.
+ */
+#ifndef LARDER_MASTER_REJOINING_H
+#define LARDER_MASTER_REJOINING_H
+
+#include <stdbool.h>
+
+#include "common/base/attr.h"
+
+struct master;
+struct rejoining;
+struct worker;
+
+/* The index is examined only while `can_serve` is true. Returns NULL if memory runs out. */
+struct rejoining *rejoining_new(struct worker *worker,
+                                bool (*can_serve)(struct master *master)) MUST_CHECK;
+void rejoining_stop(void *arg);
+bool rejoining_idle(const void *arg);
+void rejoining_free(void *arg);
+
+/* Returns why the machine must fail the probe, or NULL. May be called from any thread. */
+const char *rejoining_obstacle(const struct master *master);
+
+#endif

@@ -1,0 +1,43 @@
+/*
+ * Searches this master's index for a reason why no other machine should be wiped yet. A machine is
+ * the host in a volume's address.
+ *
+ * The census cannot decide that. It is never current under load, it leaves out unlinked keys, and
+ * it must read every key after a start. This search usually reads only the repair queue.
+ */
+#ifndef LARDER_MASTER_REPLICA_RISK_H
+#define LARDER_MASTER_REPLICA_RISK_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "common/base/attr.h"
+#include "master/repair/key_walk.h"
+
+/* An object that is already lost is not at risk, because waiting would not bring it back. */
+enum replica_risk {
+    RISK_NONE,
+    RISK_UNKNOWN,    /* The volumes changed during the search, or the index could not be read. */
+    RISK_REFILLING,  /* A replaced disk of this machine lacks a replica, and has space for it. */
+    RISK_ONE_MACHINE /* An object would be lost with one other machine. */
+};
+
+struct risk_search {
+    /* The caller sets this. It gets the first risk that a search has found. */
+    void (*done)(enum replica_risk risk);
+    /* The caller may stop the walk, and frees it with key_walk_free(). */
+    struct key_walk walk;
+    const char *own_address;
+    uint64_t reach;  /* volumes_reach_stamp() when the search began. */
+    bool reads_all;  /* The walk covers all keys, and not only the repair queue. */
+    uint64_t due_ms; /* The earliest time for the next search, from loop_now_ms(). */
+    _Atomic enum replica_risk found;
+};
+
+/* Returns false if out of memory. */
+bool risk_search_init(struct risk_search *search, struct worker *worker) MUST_CHECK;
+/* Starts a search if one is due, or ends one that need not continue. Call it regularly.
+ * `own_address` names this machine, and must outlive the search. */
+void risk_search_tick(struct risk_search *search, const char *own_address);
+
+#endif

@@ -1,0 +1,124 @@
+"""/admin/ready?serving passes only when the next machine may be wiped, and keeps a store in service."""
+import os
+import unittest
+
+from failover import status
+from harness import fetch, file_path
+from orchestrated import OrchestratedTest, passes, probe
+from supervised import objects
+from timing import real_timeouts
+
+FULL = ["--reserve=1000T"]
+
+
+def remove_replicas(key, *machines):
+    for machine in machines:
+        os.remove(f"{machine / 'a'}/volume{file_path(key)}")
+
+
+@real_timeouts
+class Probe(OrchestratedTest):
+    def store_everywhere(self, stored):
+        self.fill(self.pods[0], stored)
+        self.pods[0].settle()
+        return stored
+
+    def assert_held_up(self, machine):
+        def is_held_up():
+            code, text = probe(machine)
+            self.assertNotEqual(code, 200)
+            return "would be lost with one more machine" in text
+        machine.until(f"{machine.host} says why it is not ready", is_held_up)
+        self.expect(fetch("GET", machine.url + "/admin/health"), 200)
+
+    def test_wipes_in_turn(self):
+        first, _, third = self.install(self.new_pods(3))
+        self.stored = self.store_everywhere(objects(100))
+        self.store_everywhere({"/lost": b"lost", "/unlinked": b"unlinked"})
+        self.soon(lambda: first.request("UNLINK", "/unlinked"), 204)
+        remove_replicas("/lost", *self.pods)
+        old = {*self.stored, "/unlinked"}
+        third.stop()
+        self.stored |= self.fill(first, objects(13, "/meanwhile/"))
+        self.launch(third)
+        self.await_probe(*self.pods)
+        for machine in self.pods:
+            self.replace(machine)
+            self.await_probe(*self.pods)
+            self.assertEqual(len(machine.holds("a", old)), len(old))
+        self.assert_serves(first)
+
+    def test_full_disks(self):
+        first, second, third = self.install(self.new_pods(3))
+        stored = self.store_everywhere(objects(5))
+        second.more["volume"] = third.more["volume"] = FULL
+        self.replace(third)
+        self.await_probe(*self.pods)  # Two machines still have every object.
+        self.replace(second)
+        self.assert_held_up(second)
+        self.await_probe(first)
+        second.more["volume"] = []
+        self.restart(second)
+        self.await_probe(second)
+        self.assertEqual(second.holds("a", stored), set(stored))
+
+    def test_one_machine_stays_in_service(self):
+        """Each machine waits for an object that only another one has, and no disk has space for it."""
+        first, second, third = self.install(self.new_pods(3))
+        stored = self.store_everywhere({"/on-first": b"1", "/on-second": b"2"})
+        remove_replicas("/on-first", second, third)
+        remove_replicas("/on-second", first, third)
+        first.larder("verify", status=1)
+        for machine in self.pods:
+            machine.stop()
+            machine.more["volume"] = FULL
+        self.launch(*self.pods)
+        ready = first.until("a machine passes", lambda: next(filter(passes, self.pods), None))
+        for machine in self.pods:
+            machine.until("only the leader passes", lambda m=machine: "would be lost" in probe(m)[1]
+                          or status(m).get("cluster", {}).get("role") == "writer")
+        for key in stored:
+            self.soon(lambda key=key: ready.request("DELETE", key), 204)
+        self.await_probe(*self.pods)
+
+    def test_growing_and_rolling_back(self):
+        machines = self.new_pods(5)
+        first, = self.install(machines[:1])
+        stored = self.fill(first, objects(20))
+        first.stop()
+        _, second, third = self.pods = machines[:3]
+        self.launch(*self.pods)
+        self.await_probe(second, third, first)
+        self.assertEqual(second.holds("a", stored) | third.holds("a", stored), set(stored))
+
+        self.pods = machines
+        self.launch(*machines[3:])
+        for machine in machines:
+            machine.await_banner()
+        self.await_cluster(*machines)
+        self.store_everywhere(objects(60, "/later/"))
+        self.pods = machines[:3]
+        for machine in machines[3:]:
+            machine.stop()
+        self.restart(third)
+        self.assert_held_up(third)
+        self.pods = machines
+        self.launch(*machines[3:])
+        self.await_probe(*machines)
+
+    @unittest.skipUnless(os.environ.get("SOAK"), "runs in `make soak`")
+    def test_pods_on_one_node(self):
+        """The chart gives each pod its node as the zone, also when it upgrades a store that had none."""
+        first, _, third = self.install(self.new_pods(3))
+        self.stored = self.store_everywhere(objects(5))
+        for machine in self.pods:
+            machine.options = ["--zone=node-1.example"]
+            (self.replace if machine is third else self.restart)(machine)
+            machine.await_banner()
+            self.await_probe(*self.pods)
+        self.assertEqual(third.holds("a", self.stored), set(self.stored))
+        first.until("it claims no machine", lambda: status(first).get("survives", {}).get("zones") == 0)
+        first.settle()
+        self.assertNotRegex(first.larder("status"), "any (one|two) (machine|zone)")
+        first.stop()
+        self.assert_serves(third)

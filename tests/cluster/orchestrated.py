@@ -1,0 +1,61 @@
+"""Machines that are run as the Helm chart runs its pods: with one command, and judged only by the probe."""
+from failover import FailoverTest
+from harness import SLOW, fetch, poll
+from supervised import wipe
+
+
+def probe(machine):
+    """Returns the status and the text of the readiness probe."""
+    try:
+        response = fetch("GET", f"https://{machine.host}:3000/admin/ready?serving", timeout=10 * SLOW)
+    except OSError as error:
+        return None, str(error)
+    return response.status, response.body.decode()
+
+
+def passes(machine):
+    return probe(machine)[0] == 200
+
+
+class OrchestratedTest(FailoverTest):
+    """`pods` has the machines that --machines lists."""
+
+    DISKS = "a"
+
+    def new_pods(self, count):
+        machines = self.new_hosts(count)
+        for machine in machines:
+            (machine / "secret").write_text("0123456789abcdef" * 4)
+            machine.env = ["LARDER_ROOT_USER=root", "LARDER_ROOT_PASSWORD=a-long-password"]
+        return machines
+
+    def launch(self, *machines):
+        for machine in machines:
+            machine.launch("--machines", ",".join(pod.host for pod in self.pods), "--secret", "secret",
+                           "--relay", *self.DISKS)
+
+    def await_probe(self, *machines):
+        for machine in machines:
+            try:
+                poll(f"{machine.host} passes the probe", 90 * SLOW, lambda m=machine: passes(m), every=0.1)
+            except AssertionError as error:
+                error.add_note(str(probe(machine)))
+                raise
+
+    def install(self, machines):
+        self.pods = machines
+        self.launch(*machines)
+        for machine in machines:
+            machine.await_banner()
+        self.await_probe(*machines)
+        return machines
+
+    def restart(self, machine):
+        machine.stop()
+        self.launch(machine)
+
+    def replace(self, machine):
+        machine.stop()
+        for disk in self.DISKS:
+            wipe(machine / disk)
+        self.launch(machine)
