@@ -53,6 +53,7 @@ def install(store, _ledger):
     store.trust_generated_ca()
     assert [bucket["Name"] for bucket in store.s3().list_buckets()["Buckets"]] == [BUCKET, "other"]
     store.await_failover()
+    assert store.status()["survives"]["zones"] == 0
     assert len(store.pods()) == 3 and store.get("statefulset", "larder")["spec"]["minReadySeconds"] <= 10
     poll("one pod may be evicted", lambda: store.get("pdb", "larder")["status"]["disruptionsAllowed"] == 1)
     assert f"https://{store.host}:9000" in store.larder("key", "add", "app", "--bucket", BUCKET).stdout
@@ -107,15 +108,14 @@ def delete_the_leader(store, ledger):
 
 
 def delete_each_volume(store, ledger):
-    """In the end, no pod has its first volume, so every object has been refilled."""
+    """Only the disruption budget sets the pace. In the end, no pod has its first volume."""
+    old, volumes = store.pod_ids(), {pod: store.volume_of(pod) for pod in sorted(store.pods())}
     with ledger:
-        for pod in sorted(store.pods()):
-            store.await_failover()
-            store.larder("repair", "--wait")
-            old = store.volume_of(pod)
-            store.kubectl("delete", "pvc/data-" + pod, "pod/" + pod)
-            store.await_rollout()
-            assert store.volume_of(pod) != old
+        for pod in volumes:
+            store.kubectl("delete", "pvc/data-" + pod, "--wait=false")  # It lasts as long as its pod.
+            poll(f"{pod} is evicted", lambda pod=pod: store.evict(pod))
+        store.await_rollout(old)
+        assert all(store.volume_of(pod) != volume for pod, volume in volumes.items())
         store.await_failover()
     return ledger.expect_no_errors() + ", " + ledger.expect_nothing_lost()
 
@@ -195,6 +195,9 @@ def shrinking_needs_confirmation(store, _ledger):
     refused = run(*command, "--set", "pods=1", check=False)
     assert refused.returncode and "shrinkTo=1" in refused.stderr, refused.stderr
     run(*command, "--set", "pods=1,shrinkTo=1")
+    store.uninstall()
+    refused = run("helm", "-n", store.name, "install", "larder", CHART, "--set", "pods=1", check=False)
+    assert refused.returncode and "Keep pods=3" in refused.stderr, refused.stderr
 
 
 STORES = {"three": [install, native_api, rollout_restart, upgrade, metrics, delete_the_leader,

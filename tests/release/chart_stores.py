@@ -99,7 +99,21 @@ class Store:
         return json.loads(text)["status"] if text else {}
 
     def await_failover(self):
-        poll("any one pod may fail", lambda: self.status().get("availability", {}).get("ready"))
+        """The pods share the only node, so the status never promises that a machine may fail."""
+        def is_redundant():
+            status = self.status()
+            machines = status.get("availability", {}).get("machines", [])
+            return (len(machines) == 3 and status["survives"]["volumes"] == 2 and
+                    all(machine["serves"] and machine["etcd"] == "up" for machine in machines))
+        poll("any one pod may fail", is_redundant)
+
+    def evict(self, pod):
+        """Returns whether the disruption budget has allowed it."""
+        eviction = {"apiVersion": "policy/v1", "kind": "Eviction", "metadata": {"name": pod}}
+        done = self.kubectl("create", "--raw", f"/api/v1/namespaces/{self.name}/pods/{pod}/eviction",
+                            "-f", "-", data=json.dumps(eviction), check=False)
+        assert not done.returncode or "disruption budget" in done.stderr, done.stderr
+        return not done.returncode
 
     def leader(self):
         return next(pod for pod in self.pods() if self.status(pod)["cluster"]["role"] == "writer")

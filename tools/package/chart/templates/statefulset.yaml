@@ -2,8 +2,16 @@
 {{- fail "pods cannot be 2, because the store would stop if either pod failed. Choose 1, or 3 or more" }}
 {{- end }}
 {{- $live := lookup "apps/v1" "StatefulSet" .Release.Namespace (include "larder.name" .) }}
-{{- if and $live (lt (int .Values.pods) (int $live.spec.replicas)) (ne (int .Values.shrinkTo) (int .Values.pods)) }}
-{{- fail (printf "pods is %d, but the store has %d, and removing several at once can lose data. Keep pods=%d, or retire the last pods as in larder-kubernetes(7), and add shrinkTo=%d" (int .Values.pods) (int $live.spec.replicas) (int $live.spec.replicas) (int .Values.pods)) }}
+{{- $had := dig "spec" "replicas" 0 $live | int }}
+{{- /* The claims outlast `helm uninstall` and `helm rollback`. */}}
+{{- $prefix := print "data-" (include "larder.name" .) "-" }}
+{{- range (lookup "v1" "PersistentVolumeClaim" .Release.Namespace "").items }}
+{{- if and (regexMatch (print "^" (regexQuoteMeta $prefix) "[0-9]+$") .metadata.name) (not .metadata.deletionTimestamp) }}
+{{- $had = trimPrefix $prefix .metadata.name | atoi | add1 | max $had | int }}
+{{- end }}
+{{- end }}
+{{- if and (lt (int .Values.pods) $had) (ne (int .Values.shrinkTo) (int .Values.pods)) }}
+{{- fail (printf "pods is %d, but the store has %d pods or their volumes, and removing several at once can lose data. Keep pods=%d, or retire the last pods as in larder-kubernetes(7), and add shrinkTo=%d" (int .Values.pods) $had $had (int .Values.pods)) }}
 {{- end }}
 {{- $scheme := include "larder.scheme" . | upper -}}
 apiVersion: apps/v1
@@ -60,6 +68,7 @@ spec:
             - --machines={{ include "larder.machines" . }}
             - {{ print "--name=" (include "larder.names" .) | quote }}
             - {{ print "--s3-url=" (include "larder.s3Url" .) | quote }}
+            - --zone=$(NODE_NAME) # Pods that share a node fail together.
             - --relay
             - --secret=/run/secrets/store/cluster-secret
             - --root-password-file=/run/secrets/store/root-password
@@ -78,6 +87,9 @@ spec:
             {{- end }}
             - /var/lib/larder/store
           env:
+            - name: NODE_NAME
+              valueFrom:
+                fieldRef: {fieldPath: spec.nodeName}
             - name: LARDER_ROOT_USER
               valueFrom:
                 secretKeyRef: {name: {{ include "larder.secret" . | quote }}, key: root-user}
