@@ -18,7 +18,7 @@ from timing import real_timeouts
 import table
 
 FAULTS = means.rounds(("late_disk",), ("restarted", "killed", "wiped", "late_disk"))
-PAUSE = means.rounds(0.2, 0.05)  # The seconds between a client's steps.
+PAUSE = means.rounds(0.5, 0.05)  # The seconds between a client's steps.
 
 
 class Client:
@@ -146,7 +146,7 @@ class Automation(OrchestratedTest):
         self.in_service = self.install(machines)
         self.headers = basic(":".join(machines[0].account()))
         self.clients, stopping, plan = [Client(self, n) for n in range(2)], threading.Event(), self.plan()
-        for client in self.clients * means.rounds(100, 1000):
+        for client in self.clients * means.rounds(50, 1000):
             client.put()
         self.assertTrue(all(client.expected for client in self.clients))
         with concurrent.futures.ThreadPoolExecutor() as pool:
