@@ -17,7 +17,7 @@ from timing import real_timeouts
 
 import table
 
-FAULTS = means.rounds(("late_disk",), ("restarted", "killed", "wiped", "late_disk"))
+FAULTS = means.rounds(("late_disk",), ("restarted", "killed", "wiped", "late_disk", "without_mounts"))
 PAUSE = means.rounds(0.5, 0.05)  # The seconds between a client's steps.
 
 

@@ -235,7 +235,7 @@ static struct observation observe(struct machine *machine, const struct json *en
     for (size_t i = 0; i < json_count(entries); i++) {
         const char *state = string_member(json_item(entries, i), "state");
         seen.usable += !strcmp(state, "up");
-        seen.has_foreign |= !strcmp(state, "foreign");
+        seen.has_foreign |= !strcmp(state, "foreign") || !strcmp(state, "lost");
         seen.pending += !strcmp(state, "unknown") || !strcmp(state, "read-only");
     }
     seen.all_up = seen.usable == json_count(entries);

@@ -245,10 +245,10 @@ static bool is_superseded(const struct machine *machine, const struct disk *disk
     addresses_of_disk(machine, disk, address);
     for (size_t i = 0; has_id && i < json_count(entries); i++) {
         const struct json *entry = json_item(entries, i);
-        const char *expected = string_member(entry, "id");
+        const char *expected = string_member(entry, "id"), *state = string_member(entry, "state");
         is_member |= strncmp(expected, buf_text(&id), IDENTITY_SIZE) == 0;
         has_successor |= *expected && strcmp(string_member(entry, "name"), disk->name) == 0 &&
-                         strcmp(string_member(entry, "state"), "foreign") == 0 &&
+                         (strcmp(state, "foreign") == 0 || strcmp(state, "lost") == 0) &&
                          address_same(string_member(entry, "address"), address);
     }
     buf_free(&id);
