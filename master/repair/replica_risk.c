@@ -24,6 +24,7 @@ enum { PAUSE_FACTOR = 9 }; /* The pause after a search, as a multiple of its rea
 /* What a key's record says about its replicas on readable disks. */
 struct holdings {
     bool has_source; /* At least one has not been found missing or corrupt. */
+    bool may_return; /* Another replica is on a disk that is down, but not lost yet. */
     bool is_here;    /* This machine has an intact one. */
     bool is_spread;  /* Two machines have an intact one. */
     uint64_t space;  /* The usable bytes of a disk of this machine that lacks its replica, or 0. */
@@ -47,10 +48,12 @@ static struct holdings find_holdings(const struct risk_search *search, const str
     (void)pthread_rwlock_rdlock(&volumes->lock);
     for (size_t i = 0; i < rec->location_count; i++) {
         const struct volume *volume = volumes_by_location(volumes, rec->locations[i], &disk);
-        if (!volume || !volume_readable(volumes_state_of(volume, disk)))
-            continue;
-        bool is_own = address_same_host(search->own_address, volume->facts.address);
         bool is_bad = record_bad_bits(rec) >> i & 1;
+        if (!volume || !volume_readable(volumes_state_of(volume, disk))) {
+            found.may_return |= volume && !is_bad && volumes_keeps_replicas(volume, disk);
+            continue;
+        }
+        bool is_own = address_same_host(search->own_address, volume->facts.address);
         found.has_source |= !is_bad;
         if (intact >> i & 1) {
             found.is_here |= is_own;
@@ -87,6 +90,8 @@ static enum replica_risk risk_of(const struct risk_search *search, const struct 
     if (counts.intact >= master->config->replicas && !rec->under_replicated)
         return RISK_NONE;
     struct holdings found = find_holdings(search, rec, counts.candidates);
+    if (!found.has_source && found.may_return)
+        return RISK_ONE_MACHINE;
     if (!found.has_source || place_copies_is_hopeless(search->walk.worker, rec))
         return RISK_NONE;
     if (found.space && size_of(master->index, key, rec) < found.space)
