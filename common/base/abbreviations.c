@@ -24,6 +24,7 @@ static const struct {
     {"larder cp", "s/ecret"},
     {"larder drain", "c/onfig|p/atience|s/top"},
     {"larder du", "s/ecret"},
+    {"larder follow", "a/llow-empty"},
     {"larder get", "c/onfig|n/o-raw|r/aw|s/ecret"},
     {"larder key", "s/tore"},
     {"larder ls", "c/onfig"},
@@ -43,7 +44,7 @@ static const struct {
     {"larder sync", "s/ecret"},
     {"larder undo", "no/-raw|r/aw"},
     {"larder unlink", "c/onfig|no/-raw|r/aw|s/ecret"},
-    {"larder verify", "c/onfig|se/ttle|t/hreads"},
+    {"larder verify", "c/onfig|no-m/asters|se/ttle|t/hreads"},
     {"larder watch", "n/o-json|s/ince"},
     {"larder-master",
      "a/dvertise|cluster-/prefix|co/nfig|cr/edentials|do/wn-after|f/allback|li/sten|"
