@@ -76,12 +76,23 @@ class OldDisksTest(HealingTest):
         self.assert_rebuilds()
 
     def test_a_disk_that_was_given_up_appears_at_another_address(self):
-        c = self.c
         self.give_up()
+        self.assert_foreign_elsewhere(self.old.dir)
+
+    def test_a_disk_that_was_replaced_appears_at_another_address(self):
+        self.swap_directory("first")
+        self.old.start()
+        self.run_tool(self.c, 0, "add-volume", "--replace", self.old.address)
+        self.wait_healed(self.c, self.values, 3)
+        self.delete("/heal/0")
+        self.assert_foreign_elsewhere(self.c.path("first"))
+
+    def assert_foreign_elsewhere(self, directory):
+        c = self.c
         c.volumes[1].stop()
         for other, options in (c.new_volume(start=False), []), (c.volumes[1], ["--replace"]):
             self.run_tool(c, 0, "add-volume", *options, other.address)
-            other.argv += ["--dir", self.old.dir]
+            other.argv += ["--dir", directory]
             self.start_foreign(other)
             other.stop()
 
@@ -116,7 +127,8 @@ class OldDisksTest(HealingTest):
         self.assertIn(b"tombstone /heal/0", self.run_tool(c, 1, "verify", "--settle", "1ms").stdout)
         done = self.run_tool(c, 1, "verify", "--repair", "--settle", "1ms")
         self.assertIn(b"/heal/0: kept", done.stderr)
-        self.assertIn(b"1 key repaired; 1 problem: 1 extra", done.stdout)
+        self.assertIn(b"tombstone /heal/0", done.stdout)
+        self.assertIn(b"bytes; 2 problems: 1 extra, 1 tombstone", done.stdout)
         self.values["/later"] = b"later"
         self.soon(lambda: c.put("/later", b"later"), 201)
         self.assert_rebuilds()

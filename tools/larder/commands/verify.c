@@ -390,7 +390,7 @@ static bool drop_tombstones(struct checker *checker, const struct key *key)
     struct buf name = BUF_INIT;
     history_name(&name, key, version);
     output_error("%s%s%s: kept, although a volume had a deletion that this index never received. "
-                 "Delete it again if you had deleted it",
+                 "That tombstone is now removed, so delete the object again if you had deleted it",
                  buf_text(&name), version[0] ? ", version " : "", version);
     buf_free(&name);
     return check_key(checker, key);
@@ -404,12 +404,17 @@ static void check_again(void *state, void *item)
     struct verify *verify = checker->verify;
     bool checked = check_key(checker, item);
     bool wrong = checked && checker->findings.count;
+    /* The tombstone may be the last trace of an acknowledged deletion. Only the operator can tell,
+     * so it counts as a problem even if it is removed. */
+    bool disputed = wrong && has_problem(&checker->findings, PROBLEM_TOMBSTONE);
+    if (disputed)
+        report_key(verify, item, &checker->findings);
     if (checked && verify->repair)
         checked = drop_tombstones(checker, item);
     bool repaired = checked && wrong && verify->repair &&
                     (!checker->findings.count || repair_key(checker, item));
-    verify->repaired += repaired;
-    if (wrong && !repaired)
+    verify->repaired += repaired && !disputed;
+    if (wrong && !repaired && !disputed)
         report_key(verify, item, &checker->findings);
     if (checked)
         update_record(checker, item);
