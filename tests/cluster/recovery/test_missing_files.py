@@ -1,5 +1,6 @@
 """The manual's procedure recovers last replicas from a disk that was given up, and nothing else."""
 import os
+import shutil
 
 import procedures
 from harness import SLOW, file_path, poll
@@ -44,9 +45,26 @@ class MissingFilesTest(HealingTest):
         self.assertEqual(self.missing(c, 1), files)
         self.run_tool(c, 2, "verify", "--missing-files", "--repair")
 
-        procedures.run(c, PAGE, HEADING, {"OLD": old.dir, "DIR": new.dir})
+        procedures.run(c, PAGE, HEADING, {"OLD": old.dir, "DIR": new.dir, "ASIDE": c.path("aside")})
         self.assertEqual(sorted(c.list()["keys"]), sorted(values))
         self.assertEqual(c.list(what="unlinked")["keys"], ["/heal/2"])
         for key, value in values.items():
             self.assertEqual(self.expect(c.get(key), 200).body, value)
         self.verify(c)
+
+    def test_a_deleted_predecessor_does_not_stay(self):
+        c = self.new_cluster(volumes=1, subvolumes=1, master_options=["--grace", "0s"])
+        lost, path = c.volumes[0], file_path("/key")
+        self.soon(lambda: c.put("/key", b"before"), 201)
+        os.makedirs(os.path.dirname(c.path("old") + path))
+        shutil.copy2(lost.dir + path, c.path("old") + path)
+        self.soon(lambda: c.delete("/key"), 204)
+        poll("the deletion has left no trace", 30 * SLOW, lambda: not c.record("/key"))
+        self.soon(lambda: c.put("/key", b"second"), 201)
+        new = c.new_volume()
+        self.run_tool(c, 0, "add-volume", new.address)
+        lost.stop()
+        self.run_tool(c, 0, "remove-volume", "--lost", lost.address)
+        procedures.run(c, PAGE, HEADING, {"OLD": c.path("old"), "DIR": new.dir, "ASIDE": c.path("aside")})
+        self.assertFalse(c.files(new))
+        self.assertTrue(os.path.exists(c.path("aside") + path))
