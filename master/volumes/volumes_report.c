@@ -135,8 +135,7 @@ static void volume_json(const struct volume *volume, unsigned subvolumes, struct
         json_put_bool(out, "stale", true);
     if (volume->displaced)
         json_put_bool(out, "displaced", true);
-    if (has_unswept_disk(volume))
-        json_put_bool(out, "unswept", true);
+    json_put_bool(out, "unswept", has_unswept_disk(volume));
     json_put_text(out, "why", volume->why);
     json_close_object(out);
 }

@@ -270,6 +270,7 @@ static void copy_master_entry(struct inventory_volume *volume, const struct json
     zoning_read(&volume->zoning, reported);
     volume->added_ms = json_int(json_member(reported, "added"), 0);
     volume->unswept = json_bool(json_member(reported, "unswept"), false);
+    volume->has_unswept = json_member(reported, "unswept") != NULL;
 }
 
 /* An entry without a name makes the whole list invalid, because skipping the entry would omit a
@@ -736,13 +737,15 @@ enum status inventory_confirm(const struct inventory *inventory, struct client *
     return st;
 }
 
-enum status inventory_update_unswept(struct inventory *inventory, struct client *client)
+enum status inventory_update_unswept(struct inventory *inventory, struct client *client,
+                                     bool sweeping)
 {
     struct inventory *now;
     enum status st = inventory_fetch(&now, client, NULL);
     for (size_t i = 0; now && i < inventory->count; i++) {
         const struct inventory_volume *reported = inventory_find(now, inventory->names[i]);
-        inventory->volumes[i].unswept |= reported && reported->unswept;
+        inventory->volumes[i].unswept |=
+            reported && (reported->has_unswept ? reported->unswept : sweeping);
     }
     inventory_free(now);
     return st;

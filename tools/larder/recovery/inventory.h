@@ -50,6 +50,7 @@ struct inventory_volume {
     const char *why;  /* The reason why the master cannot use the volume, as text for the user. */
     /* Whether a disk was replaced, and the records do not show yet which replicas it lacks. */
     bool unswept;
+    bool has_unswept; /* Whether the master reports that. Earlier releases do not. */
 };
 
 /* Creates an inventory from the values of --volumes and --without. Each volume's address starts out
@@ -96,9 +97,10 @@ enum status inventory_probe(struct inventory *inventory) MUST_CHECK;
  * any. */
 enum status inventory_confirm(const struct inventory *inventory, struct client *client) MUST_CHECK;
 
-/* Asks the master again which volumes are `unswept`. No other thread may be using the inventory.
- * Fails like inventory_fetch(). */
-enum status inventory_update_unswept(struct inventory *inventory, struct client *client) MUST_CHECK;
+/* Asks the master again which volumes are `unswept`. If it does not say, all of them are while it
+ * is `sweeping`. No other thread may be using the inventory. Fails like inventory_fetch(). */
+enum status inventory_update_unswept(struct inventory *inventory, struct client *client,
+                                     bool sweeping) MUST_CHECK;
 
 /* Returns the names of all volumes. Excluded volumes are included, because placement depends on
  * them. */

@@ -505,10 +505,11 @@ static enum status make_resolver(struct reconciler *reconciler)
         .index_ms = (uint64_t)json_int(json_member(status, "restored_made"), 0),
         .is_takeover = json_bool(json_member(status, "takeover"), false)};
     reconciler->is_takeover |= options.is_takeover;
+    bool sweeping = json_bool(json_member(json_member(status, "sweep"), "running"), true);
     json_free(status);
     /* The master may not have checked its disks yet when the inventory was fetched. */
     if (!st && options.is_takeover)
-        st = inventory_update_unswept(reconciler->options.inventory, reconciler->client);
+        st = inventory_update_unswept(reconciler->options.inventory, reconciler->client, sweeping);
     reconciler->history.resolver = st ? NULL : resolver_new(&options);
     if (st)
         return st;
