@@ -28,7 +28,7 @@ static int listener;
 static int port;
 static atomic_int connections, closed_connections;
 static pthread_barrier_t five;
-static sem_t next_of_five; /* The client posts it after each response to /five. */
+static sem_t next_of_five;             /* The client posts it after each response to /five. */
 static char last_request[REQUEST_MAX]; /* written before its answer, read after it */
 static pthread_mutex_t last_lock = PTHREAD_MUTEX_INITIALIZER; /* of several connections' threads */
 
