@@ -17,7 +17,8 @@
 #include "tools/larder/terminal/interrupt.h"
 #include "tools/larder/terminal/output.h"
 
-enum { PAUSE_MS = 500 }; /* The pause between polls of the roster. */
+enum { PAUSE_MS = 500 }; /* The pause between polls of the roster or the volumes. */
+enum { CHECK_WAIT_MS = 30 * 1000 };
 
 /* --- Fetching --- */
 
@@ -105,6 +106,35 @@ static void add_recorded_name(struct buf *out, const struct chosen_volume *volum
     const char *disk = volume->is_disk ? strrchr(volume->name, '/') : NULL;
     buf_addf(out, "%s%s%s", out->len ? "," : "",
              volume->entry ? string_member(volume->entry, "name") : volume->name, disk ? disk : "");
+}
+
+/* A volume is slow after one failed check, and down after two. */
+static bool awaits_check(const struct volume_choice *choice, const struct json *entry,
+                         uint64_t elapsed_ms)
+{
+    bool is_chosen = false;
+    for (size_t i = 0; i < choice->count; i++)
+        is_chosen |=
+            !strcmp(string_member(choice->items[i].entry, "name"), string_member(entry, "name"));
+    return is_chosen && report_lists_disks(entry) &&
+           (report_is(entry, "slow") ||
+            json_int(json_member(entry, "check_age_ms"), INT64_MAX) >= (int64_t)elapsed_ms);
+}
+
+void departure_await_checks(const struct volume_choice *choice, struct client *client)
+{
+    uint64_t began_ms = loop_now_ms(), elapsed_ms = 0;
+    for (bool waits = true; waits && elapsed_ms < CHECK_WAIT_MS;) {
+        enum status st;
+        interrupt_sleep(PAUSE_MS);
+        elapsed_ms = loop_now_ms() - began_ms;
+        struct json *page = fetch(client, "/admin/volumes", &st);
+        const struct json *entries = json_member(page, "volumes");
+        waits = false;
+        for (size_t i = 0; i < json_count(entries); i++)
+            waits |= awaits_check(choice, json_item(entries, i), elapsed_ms);
+        json_free(page);
+    }
 }
 
 struct last_keys departure_count_last(const struct volume_choice *choice, struct client *client)

@@ -38,6 +38,9 @@ bool departure_fetch_rest(struct departure *departure, struct client *client,
                           enum status *st) MUST_CHECK;
 void departure_free(struct departure *departure);
 
+/* A volume that has just died counts as running until the master has checked it again. This waits
+ * for those checks, but for at most half a minute. */
+void departure_await_checks(const struct volume_choice *choice, struct client *client);
 /* Makes the master scan its index. It prints nothing. */
 struct last_keys departure_count_last(const struct volume_choice *choice, struct client *client);
 /* Returns whether this is a whole volume from which the store can read. */

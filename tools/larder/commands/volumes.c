@@ -420,8 +420,7 @@ static bool post_to_running(struct change *change, const char *path)
     return ok;
 }
 
-/* A volume that has just died counts as running for a few seconds, and is then given up like any
- * dead one. One that has delivered replicas meanwhile may only be restarting. */
+/* A volume that stops responding meanwhile may only be restarting, so it is not given up. */
 static bool wait_until_saved(struct change *change)
 {
     const struct last_keys before = change->last;
@@ -438,8 +437,6 @@ static bool wait_until_saved(struct change *change)
         return false;
     if (change->last.unreadable <= before.unreadable)
         return true;
-    if (change->last.unreadable >= before.unreadable + before.readable)
-        return departure_loses_objects(&change->last) && is_confirmed(change) && !interrupt_seen();
     output_error("a volume has stopped responding while the replicas were being copied");
     return false;
 }
@@ -464,6 +461,10 @@ static int give_up(struct change *change)
 {
     const struct departure *store = &change->store;
     change->last = departure_count_last(&change->choice, change->client);
+    if (change->last.readable) {
+        departure_await_checks(&change->choice, change->client);
+        change->last = departure_count_last(&change->choice, change->client);
+    }
     bool loses_objects = departure_loses_objects(&change->last);
     bool lacks_volumes = departure_lacks_volumes(store, &change->choice);
     bool ends_failover = departure_ends_failover(store, &change->choice);
