@@ -40,7 +40,8 @@ class InstallTest(CloneTest):
         self.assertIn(doc / "tools/manual/larder-production.7.md", links)
         self.assertIn(doc / "tools/manual/README.md", links)
         self.assertEqual([link for link in links if not link.is_file()], [])
-        self.assertIn("all tests (`tests/README.md` in the source tree)", (doc / "README.md").read_text())
+        self.assertIn("tests every feature (`tests/README.md` in the source tree)",
+                      (doc / "README.md").read_text())
         self.shell("make uninstall DESTDIR=~/root")
         self.assertFalse(doc.exists())
 
