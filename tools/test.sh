@@ -265,7 +265,8 @@ first_tier()
 
 # shellcheck disable=SC2086 # a list of steps
 if wanted ${full_steps/ model/}; then packages='test'; else packages=quick; fi
-echo "Installing any missing packages, building and testing. The logs are in $logs."
+echo "Installing any missing packages, building and testing. Steps overlap, and some take minutes."
+echo "The logs in $logs show their progress."
 step needed deps tools/deps.sh "$packages"
 step needed build make "$jobs" programs
 [[ "$only" != *" quick-"* ]] || first_tier
