@@ -38,7 +38,6 @@ class KeepingTest(ClusterTest):
         c = self.new_cluster(volumes=2, replicas=1, master_options=FAST)
         self.expect(c.put("/a/b", b"value"), 201)
         lost = c.volume_of(c.places_with("/a/b")[0])
-        files = c.files(lost)
         lost.stop()
         poll("it is removed", 20 * SLOW,
              lambda: c.larder("remove-volume", "--lost", lost.address).returncode == 0)
@@ -51,7 +50,9 @@ class KeepingTest(ClusterTest):
             self.expect(fetch("POST", c.url + "/admin/scrub"), 204)
             poll("an audit is over", 60 * SLOW,
                  lambda r=rounds: c.admin("/admin/status")["audit"]["rounds"] > r)
-        self.assertEqual(c.files(back), files)
+        c.settle()  # The audit has taken the file back, and a repair moves it to where it belongs.
+        self.assertEqual(self.expect(c.get("/a/b"), 200).body, b"value")
+        self.assertEqual(len(c.record("/a/b")["volumes"]), 1)
 
     def test_older_index_takes_no_disk(self):
         """Not even one that the newer index has not had yet."""
