@@ -34,6 +34,8 @@ BIN = os.path.abspath(os.environ.get("LARDER_BIN") or os.path.join(ROOT, "bin"))
 SANITIZED = "/san-" in BIN
 SMALL = bool(os.environ.get("CLUSTER_SMALL")) or SANITIZED
 SLOW = 5 if SANITIZED else 1  # how much longer things may take
+# Root needs no user namespace, in which it could not enter another user's private home directory.
+UNSHARE = ["unshare", "--map-root-user"] if os.getuid() else ["unshare"]
 COMPLAINTS = re.compile(r"ERROR: \w+Sanitizer|WARNING: ThreadSanitizer|runtime error:|Assertion `")
 
 # The command must not find a store that is installed on this machine.

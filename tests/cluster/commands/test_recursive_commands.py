@@ -11,7 +11,7 @@ import unittest
 from pathlib import Path
 
 from access import Secret, file_with
-from harness import BIN, SLOW, ClusterTest, fetch, free_port
+from harness import BIN, SLOW, UNSHARE, ClusterTest, fetch, free_port
 from masters import MastersTest, have_etcd
 
 FILES = {"a.JPG": b"picture", "empty": b"", "d/e/f.html": b"<p>", "d/large": os.urandom(3 << 20),
@@ -180,7 +180,7 @@ class FoldersTest(Tool, ClusterTest):
 
     def test_get_gives_up_on_a_full_disk(self):
         p, top = self.stored({str(i): bytes(100000) for i in range(15)}), self.folder()
-        small = ["unshare", "-rm", "sh", "-c", 'mount -t tmpfs -o size=4k none "$0" && "$@"', top]
+        small = [*UNSHARE, "-m", "sh", "-c", 'mount -t tmpfs -o size=4k none "$0" && "$@"', top]
         if subprocess.call([*small, "true"], stderr=subprocess.DEVNULL):
             self.skipTest("cannot mount a small disk")
         done = subprocess.run(small + self.command("get", "-r", "--jobs", "1", p, top),

@@ -5,20 +5,20 @@ import socket
 import subprocess
 import unittest
 
-from harness import SLOW, fetch, poll, start_together
+from harness import SLOW, UNSHARE, fetch, poll, start_together
 from masters import Masters, have_etcd
 from shards import Shards, ShardsTest
 
 HOST = socket.gethostname()
 SHARED_DISK = "any two volumes, but not the loss of a drive: several volumes are on one file system"
 # This prefix runs a volume server with a file system of its own, mounted on the next argument.
-OWN_DISK = ["unshare", "-rm", "sh", "-c", 'mkdir -p "$0" && mount -t tmpfs none "$0" && exec "$@"']
+OWN_DISK = [*UNSHARE, "-m", "sh", "-c", 'mkdir -p "$0" && mount -t tmpfs none "$0" && exec "$@"']
 
 
 class SurvivesTest(ShardsTest):
     def store(self, zones, own_disks=(), **options):
         """Starts a store with one volume per zone name. `own_disks` holds positions in `zones`."""
-        if own_disks and subprocess.run(["unshare", "-rm", "mount", "-t", "tmpfs", "none", "/mnt"],
+        if own_disks and subprocess.run([*UNSHARE, "-m", "mount", "-t", "tmpfs", "none", "/mnt"],
                                         capture_output=True).returncode:
             self.skipTest("this user cannot mount a file system")
         store = self.new_store(volumes=len(zones), subvolumes=1, start=False, **options)

@@ -7,7 +7,7 @@ import unittest
 from access import Secret, basic, file_with
 from certificates import Authority
 from console import Console
-from harness import BIN, SANITIZED, SLOW, ClusterTest, Raw, fetch, free_port, poll, raw
+from harness import BIN, SANITIZED, SLOW, UNSHARE, ClusterTest, Raw, fetch, free_port, poll, raw
 from masters import MastersTest, have_etcd
 
 MIB = 1 << 20
@@ -150,7 +150,7 @@ class StoreTest(ClusterTest):
         console.shows("needs attention")
 
     def test_replicas_on_separate_disks_are_called_safe(self):
-        own_disk = ["unshare", "-rm", "sh", "-c", 'mkdir -p "$0" && mount -t tmpfs none "$0" && exec "$@"']
+        own_disk = [*UNSHARE, "-m", "sh", "-c", 'mkdir -p "$0" && mount -t tmpfs none "$0" && exec "$@"']
         c = self.new_cluster(volumes=2, subvolumes=1, start=False)
         if subprocess.run([*own_disk, c.volumes[0].dir, "true"], capture_output=True).returncode:
             self.skipTest("this user cannot mount a file system")

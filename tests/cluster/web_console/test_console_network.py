@@ -9,12 +9,12 @@ import time
 from access import file_with
 from certificates import Authority
 from console import Console
-from harness import BIN, SANITIZED, SLOW, ClusterTest, Raw, poll, raw
+from harness import BIN, SANITIZED, SLOW, UNSHARE, ClusterTest, Raw, poll, raw
 
 MIB = 1 << 20
 GET = b"GET /console.css HTTP/1.1\r\nHost: localhost\r\n"
 # This prefix runs a command in a new network namespace that has the address 192.0.2.1.
-ISOLATED = ["unshare", "-rn", "sh", "-ec",
+ISOLATED = [*UNSHARE, "-n", "sh", "-ec",
             'ip link set lo up; ip address add 192.0.2.1/32 dev lo; exec "$@"', "sh"]
 
 
@@ -68,7 +68,8 @@ class NetworkTest(ClusterTest):
         self.addCleanup(console.kill)
         self.assertEqual(manager.recv(100), b"READY=1")
         self.assertEqual(console.stdout.readline().decode(), f"https://{socket.gethostname()}:3080/\n")
-        curl = ["nsenter", "-t", str(console.pid), "-U", "-n", "--preserve-credentials",
+        user = ["-U", "--preserve-credentials"] if os.getuid() else []
+        curl = ["nsenter", "-t", str(console.pid), "-n", *user,
                 "curl", "-sS", "-m", "30", "--noproxy", "*", "--cacert", authority.cert]
         for scheme, words in (("https", b"Sign in"), ("http", b"requires TLS")):
             self.assertIn(words, subprocess.check_output([*curl, scheme + "://192.0.2.1:3080/"]))
