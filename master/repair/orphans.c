@@ -219,8 +219,10 @@ static bool check_file(struct orphans *orphans, const struct json *entry)
     if (!volume_erasable(volumes_state(orphans->worker->master->volumes, orphans->found.location)))
         return false;
     orphans->may_remove = may_be_orphan(orphans, entry);
-    if (unlisted_start(&orphans->unlisted) ||
-        (orphans->may_remove && lock_orphan(orphans) && start_delete(orphans)))
+    enum unlisted_case found = unlisted_start(&orphans->unlisted);
+    if (found != UNLISTED_NO_VERSION)
+        return found == UNLISTED_STARTED;
+    if (orphans->may_remove && lock_orphan(orphans) && start_delete(orphans))
         return true;
     unlock_file(orphans);
     return false;

@@ -47,21 +47,30 @@ static void try_lock(void *arg)
         job->done(job->arg, UNLISTED_FAILED);
 }
 
+/* Classifies the file by a record that was read with the result `st`, and frees the record. */
+static enum unlisted_case classify(const struct unlisted *job, enum status st, struct record *rec)
+{
+    enum unlisted_case found = UNLISTED_NO_VERSION;
+    if (!st && surplus_applies(rec, job->file->generation))
+        found = unlisted_is_known(rec, job->file) ? UNLISTED_IS_KNOWN : UNLISTED_STARTED;
+    record_free(rec);
+    return found;
+}
+
 /* Nearly every file is listed, so these reads take no lock, and the first leaves out the work. */
-bool unlisted_start(struct unlisted *job)
+enum unlisted_case unlisted_start(struct unlisted *job)
 {
     struct worker *worker = job->entry->worker;
+    struct index *index = worker->master->index;
     struct key key = job->entry->key;
     struct record rec = {0};
-    bool applies = !locked_record_locate(worker->master->index, &key, job->file->generation,
-                                         job->file->naming) &&
-                   !index_get(worker->master->index, &key, &rec) && is_unlisted(&rec, job->file);
-    record_free(&rec);
-    applies = applies && !index_get_all(worker->master->index, &key, &rec) &&
-              is_unlisted(&rec, job->file);
-    record_free(&rec);
+    if (locked_record_locate(index, &key, job->file->generation, job->file->naming))
+        return UNLISTED_NO_VERSION;
+    enum unlisted_case found = classify(job, index_get(index, &key, &rec), &rec);
+    if (found == UNLISTED_STARTED)
+        found = classify(job, index_get_all(index, &key, &rec), &rec);
     job->retry = (struct loop_message){.fn = try_lock, .arg = job};
-    if (applies)
+    if (found == UNLISTED_STARTED)
         loop_post(worker->loop, &job->retry);
-    return applies;
+    return found;
 }

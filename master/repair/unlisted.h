@@ -31,8 +31,12 @@ struct unlisted {
  * one. */
 bool unlisted_is_known(const struct record *rec, const struct replica_file *file) MUST_CHECK;
 
-/* Returns false, and calls nothing, unless the file is an unlisted one of a live or unlinked
- * version. */
-bool unlisted_start(struct unlisted *job) MUST_CHECK;
+enum unlisted_case {
+    UNLISTED_STARTED,   /* Only in this case is `done` called. */
+    UNLISTED_IS_KNOWN,  /* The record lists the file. */
+    UNLISTED_NO_VERSION /* No live or unlinked version was found, so the file may be an orphan. */
+};
+
+enum unlisted_case unlisted_start(struct unlisted *job) MUST_CHECK;
 
 #endif
