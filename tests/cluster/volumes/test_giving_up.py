@@ -1,4 +1,7 @@
 """`remove-volume --lost` saves the last replicas of a running volume, and counts those of a dead one."""
+import os
+
+from corruption import flip_in_file
 from harness import fetch
 from healing import wait_state
 from shards import ShardsTest
@@ -38,6 +41,32 @@ class GivingUp(ShardsTest):
         self.assertIn(f"last replica of {holders.count(holders[0])} object", self.give_up(c, running.address))
         self.assertNotIn("will be lost", self.give_up(c, dead.address))
         self.assert_intact(c)
+
+    def give_up_after_damage(self, volumes, damage):
+        """The index does not know that the other replicas of the first volume's objects are bad."""
+        c = self.new_cluster(volumes=volumes, replicas=2, subvolumes=1)
+        self.fill(c)
+        running, *others = c.volumes
+        for volume in others:
+            for name in set(c.files(volume)) & set(c.files(running)):
+                damage(os.path.join(volume.dir, name))
+        self.give_up(c, running.address)
+        running.kill()
+        self.assert_intact(c)
+
+    def test_the_other_replica_has_vanished(self):
+        self.give_up_after_damage(2, os.unlink)
+
+    def test_the_other_replica_is_corrupt(self):
+        self.give_up_after_damage(3, lambda path: flip_in_file(path, 0))
+
+    def test_an_object_without_any_replica_is_no_obstacle(self):
+        c = self.new_cluster(volumes=3, replicas=2)
+        self.expect(c.put("/gone", "x"), 201)
+        holders = [volume for volume in c.volumes if c.files(volume)]
+        for volume in holders:
+            os.unlink(os.path.join(volume.dir, *c.files(volume)))
+        self.give_up(c, holders[0].address)
 
     def test_one_replica_in_two_shards(self):
         c = self.new_store(shards=2, volumes=2, replicas=1)

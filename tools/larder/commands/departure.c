@@ -17,8 +17,12 @@
 #include "tools/larder/terminal/interrupt.h"
 #include "tools/larder/terminal/output.h"
 
-enum { PAUSE_MS = 500 }; /* The pause between polls of the roster or the volumes. */
-enum { CHECK_WAIT_MS = 30 * 1000 };
+enum {
+    PAUSE_MS = 500,       /* The pause between polls of the roster. */
+    CHECK_PAUSE_MS = 200, /* The pause between polls of the volumes. */
+    CHECK_MS = 1000,      /* A master checks each volume twice in this time. */
+    CHECK_WAIT_MS = 30 * 1000
+};
 
 /* --- Fetching --- */
 
@@ -39,6 +43,7 @@ static struct roster *fetch_roster(struct client *client, enum status *st)
 enum status departure_fetch_volumes(struct departure *departure, struct client *client)
 {
     enum status st;
+    json_free(departure->response);
     departure->response = fetch(client, "/admin/volumes", &st);
     departure->volumes = json_member(departure->response, "volumes");
     return st;
@@ -108,32 +113,31 @@ static void add_recorded_name(struct buf *out, const struct chosen_volume *volum
              volume->entry ? string_member(volume->entry, "name") : volume->name, disk ? disk : "");
 }
 
-/* A volume is slow after one failed check, and down after two. */
-static bool awaits_check(const struct volume_choice *choice, const struct json *entry,
-                         uint64_t elapsed_ms)
+/* A volume is slow after one failed check, and down after two. An older master does not report the
+ * age of its checks. */
+static bool awaits_check(const struct json *entries, uint64_t elapsed_ms)
 {
-    bool is_chosen = false;
-    for (size_t i = 0; i < choice->count; i++)
-        is_chosen |=
-            !strcmp(string_member(choice->items[i].entry, "name"), string_member(entry, "name"));
-    return is_chosen && report_lists_disks(entry) &&
-           (report_is(entry, "slow") ||
-            json_int(json_member(entry, "check_age_ms"), INT64_MAX) >= (int64_t)elapsed_ms);
+    for (size_t i = 0; i < json_count(entries); i++) {
+        const struct json *entry = json_item(entries, i), *age = json_member(entry, "check_age_ms");
+        bool is_old = age ? json_int(age, INT64_MAX) >= (int64_t)elapsed_ms : elapsed_ms < CHECK_MS;
+        if (report_lists_disks(entry) && (is_old || report_is(entry, "slow")))
+            return true;
+    }
+    return false;
 }
 
-void departure_await_checks(const struct volume_choice *choice, struct client *client)
+void departure_await_checks(struct client *client)
 {
-    uint64_t began_ms = loop_now_ms(), elapsed_ms = 0;
-    for (bool waits = true; waits && elapsed_ms < CHECK_WAIT_MS;) {
+    uint64_t began_ms = loop_now_ms();
+    for (bool waits = true; waits;) {
         enum status st;
-        interrupt_sleep(PAUSE_MS);
-        elapsed_ms = loop_now_ms() - began_ms;
+        uint64_t elapsed_ms = loop_now_ms() - began_ms;
         struct json *page = fetch(client, "/admin/volumes", &st);
-        const struct json *entries = json_member(page, "volumes");
-        waits = false;
-        for (size_t i = 0; i < json_count(entries); i++)
-            waits |= awaits_check(choice, json_item(entries, i), elapsed_ms);
+        waits = elapsed_ms < CHECK_WAIT_MS && !interrupt_seen() &&
+                awaits_check(json_member(page, "volumes"), elapsed_ms);
         json_free(page);
+        if (waits)
+            interrupt_sleep(CHECK_PAUSE_MS);
     }
 }
 
@@ -160,7 +164,8 @@ bool departure_loses_objects(const struct last_keys *last)
 {
     if (!last->is_known)
         output_error("the master has not counted the objects that have no other replica, because "
-                     "it is too old or the store is in trouble. Any such object will be lost");
+                     "it is too old or the store is in trouble. Any such object on a volume that "
+                     "is down will be lost");
     else if (last->unreadable)
         output_error("%" PRIu64
                      " object%s will be lost, because no other volume that is up is known to have "
@@ -181,8 +186,8 @@ bool departure_gives_up_running(const struct volume_choice *choice)
     for (size_t i = 0; i < choice->count; i++) {
         if (!departure_is_running(&choice->items[i]))
             continue;
-        output_error("%s is running, and --lost saves only the objects that have no other replica. "
-                     "To move all its replicas, use 'larder drain' or 'larder retire' instead",
+        output_error("%s is running, so its objects are checked and copied first. The usual "
+                     "commands for that are 'larder drain' and 'larder retire'",
                      choice->items[i].name);
         return true;
     }

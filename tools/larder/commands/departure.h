@@ -31,7 +31,8 @@ struct last_keys {
     uint64_t unreadable; /* They cannot. */
 };
 
-/* Fetches the list of volumes, which stays NULL if the master responds with an error. */
+/* Fetches the list of volumes, which is NULL if the master responds with an error. Any earlier list
+ * is freed. */
 enum status departure_fetch_volumes(struct departure *departure, struct client *client) MUST_CHECK;
 /* Fetches the other members. Returns false if a request failed, which is then the client's last. */
 bool departure_fetch_rest(struct departure *departure, struct client *client,
@@ -39,8 +40,8 @@ bool departure_fetch_rest(struct departure *departure, struct client *client,
 void departure_free(struct departure *departure);
 
 /* A volume that has just died counts as running until the master has checked it again. This waits
- * for those checks, but for at most half a minute. */
-void departure_await_checks(const struct volume_choice *choice, struct client *client);
+ * for a new check of every volume, but for at most half a minute. */
+void departure_await_checks(struct client *client);
 /* Makes the master scan its index. It prints nothing. */
 struct last_keys departure_count_last(const struct volume_choice *choice, struct client *client);
 /* Returns whether this is a whole volume from which the store can read. */

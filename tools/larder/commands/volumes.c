@@ -7,8 +7,8 @@
  * index to count those records, so the command pauses between counts. The length of the repair
  * queue would be cheaper to get, but it includes only the keys that the master has found so far.
  *
- * `remove-volume --lost` drains running volumes too, but only until they have no key's last
- * replica.
+ * `remove-volume --lost` drains running volumes too, but only until the other replicas are
+ * confirmed (evacuation.h) and no last replica is left.
  */
 #include <inttypes.h>
 #include <stdio.h>
@@ -28,6 +28,7 @@
 #include "tools/larder/api/volume_choice.h"
 #include "tools/larder/api/wait.h"
 #include "tools/larder/commands/departure.h"
+#include "tools/larder/commands/evacuation.h"
 #include "tools/larder/terminal/arguments.h"
 #include "tools/larder/terminal/commands.h"
 #include "tools/larder/terminal/interrupt.h"
@@ -265,11 +266,12 @@ static int64_t count_last_keys(struct change *change)
     return -1;
 }
 
-/* Returns the number of keys that must still be moved off the chosen volumes, or -1. */
+/* Returns the number of keys that must still be moved off the chosen volumes, or -1. If the master
+ * cannot count the last replicas for --lost, any replica may be one. */
 static int64_t count_keys(struct change *change)
 {
     uint64_t began = loop_now_ms();
-    int64_t count = change->lost ? count_last_keys(change) : count_all_keys(change);
+    int64_t count = change->last.is_known ? count_last_keys(change) : count_all_keys(change);
     change->count_ms = loop_now_ms() - began;
     return count;
 }
@@ -433,6 +435,7 @@ static bool wait_until_saved(struct change *change)
                                  .stall_limit_ms = change->patience_ms};
     change->initial_keys = before.readable;
     change->fewest_keys = UINT64_MAX;
+    departure_await_checks(change->client);
     if (wait_for_job(change->client, &job, &state) != WAIT_DONE)
         return false;
     if (change->last.unreadable <= before.unreadable)
@@ -443,17 +446,19 @@ static bool wait_until_saved(struct change *change)
 
 static bool save_last_replicas(struct change *change)
 {
-    output_error("saving the last replica of %" PRIu64 " object%s first", change->last.readable,
-                 change->last.readable == 1 ? "" : "s");
+    if (change->last.readable)
+        output_error("saving the last replica of %" PRIu64 " object%s first", change->last.readable,
+                     change->last.readable == 1 ? "" : "s");
     interrupt_watch();
-    if (post_to_running(change, "/admin/drain") && wait_until_saved(change))
+    if (post_to_running(change, "/admin/drain") &&
+        evacuation_run(&change->choice, change->client, change->master) && wait_until_saved(change))
         return true;
     if (!post_to_running(change, "/admin/drain?stop"))
         output_error("cancel the drain with 'larder drain --stop %s'", subject(change));
-    output_error(
-        "%s was not removed, because it still has last replicas. Run the command again when other "
-        "volumes can accept them. To lose those objects instead, stop its server first",
-        subject(change));
+    output_error("%s was not removed, because it may still have last replicas. Run the command "
+                 "again when other "
+                 "volumes can accept them. To lose those objects instead, stop its server first",
+                 subject(change));
     return false;
 }
 
@@ -461,10 +466,6 @@ static int give_up(struct change *change)
 {
     const struct departure *store = &change->store;
     change->last = departure_count_last(&change->choice, change->client);
-    if (change->last.readable) {
-        departure_await_checks(&change->choice, change->client);
-        change->last = departure_count_last(&change->choice, change->client);
-    }
     bool loses_objects = departure_loses_objects(&change->last);
     bool lacks_volumes = departure_lacks_volumes(store, &change->choice);
     bool ends_failover = departure_ends_failover(store, &change->choice);
@@ -476,8 +477,7 @@ static int give_up(struct change *change)
     }
     if ((loses_objects || lacks_volumes || ends_failover || is_running) && !is_confirmed(change))
         return EXIT_FAILED;
-    bool must_save = is_running && change->last.readable;
-    return exit_status((!must_save || save_last_replicas(change)) && remove_lost(change));
+    return exit_status((!is_running || save_last_replicas(change)) && remove_lost(change));
 }
 
 static int remove_volume(struct change *change)
@@ -636,6 +636,11 @@ static int choose_and_run(struct change *change)
                       (change->run != add_volume && !change->stops);
     if (needs_list && !fetch_volumes(change))
         return EXIT_FAILED;
+    if (change->lost && change->store.volumes) {
+        departure_await_checks(change->client);
+        if (!fetch_volumes(change))
+            return EXIT_FAILED;
+    }
     /* A machine that is being retired may have no volumes left to choose. */
     if (change->run != retire && !choose(change))
         return EXIT_TROUBLE;
@@ -714,7 +719,7 @@ int remove_volume_run(int argc, char **argv)
         "and after --lost only with an empty directory; see larder-recovery(7).\n\n"
         "'--lost VOLUME/svXX' gives up only one disk, which must be down. That disk is used again\n"
         "as soon as it, or a replacement, is mounted.\n\n" VOLUME_FORMS
-        "If the volume is running, --lost first saves the objects that have no other replica, or\n"
+        "If the volume is running, --lost first confirms or creates other replicas, or\n"
         "fails. If the removal would lose objects or end failover, or the replicas cannot be\n"
         "recreated, the command warns first, and on a terminal it asks.\n"
         "Exit status: 0 the volume was removed, 1 it was not, 2 usage error.",
