@@ -137,7 +137,8 @@ class OneMachine(IdentityTest):
         second.stop()
         self.assert_refused(second, ["b", "--token", "token"], "different store from the token's")
 
-    def test_a_replaced_disk_stays_while_objects_are_unreadable(self):
+    def cover_last_replicas(self, unlinks):
+        """A replaced disk is mounted over its successor, and then unmounted again."""
         first, second = self.prepared_hosts(2)
         first.start(*self.command[:-1], first.host, "--replicas", "1")
         self.copy_token(first, second)
@@ -146,12 +147,22 @@ class OneMachine(IdentityTest):
         second.start(*self.command, "--token", "token", "--replace", DISK)
         stored = self.fill(first, objects(30))
         self.assertTrue(second.holds(DISK, stored))
+        for key in stored if unlinks else ():
+            self.expect(first.request("UNLINK", key), 204)
         self.mount(second)
-        second.await_output("some objects have no other available replica")
+        second.await_output("A disk returns too late")
+        self.assertIn("some objects have no other available replica", second.output())
         self.assertFalse(list((second / "device/larder").glob("volume.old-*")))
         self.unmount(second)
         second.start(*self.command)
-        self.assert_readable(first, stored)
+        return first, stored
+
+    def test_a_replaced_disk_stays_while_objects_are_unreadable(self):
+        self.assert_readable(*self.cover_last_replicas(unlinks=False))
+
+    def test_a_replaced_disk_stays_for_unlinked_objects(self):
+        first, _ = self.cover_last_replicas(unlinks=True)
+        first.larder("verify")
 
 
 @real_timeouts

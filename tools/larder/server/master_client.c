@@ -18,7 +18,7 @@
 #include "tools/larder/terminal/output.h"
 
 /* A POST may wait for the master to claim a volume's disks, which takes up to three seconds. */
-enum { GET_TIMEOUT_MS = 2000, POST_TIMEOUT_MS = 10000, WHY_SIZE = SECRET_WHY + HTTP_TLS_WHY_SIZE };
+enum { POST_TIMEOUT_MS = 10000, WHY_SIZE = SECRET_WHY + HTTP_TLS_WHY_SIZE };
 
 static bool load_ca(const char *path, char *why)
 {
@@ -109,10 +109,11 @@ const char *master_client_body(const struct machine *machine, size_t *len)
     return http_fetch_body(machine->fetcher, len);
 }
 
-struct json *master_client_get_from(struct machine *machine, const char *address, const char *path)
+struct json *master_client_get_from(struct machine *machine, const char *address, const char *path,
+                                    unsigned timeout_ms)
 {
     size_t len;
-    if (master_client_send(machine, address, "GET", path, NULL, GET_TIMEOUT_MS) != 200)
+    if (master_client_send(machine, address, "GET", path, NULL, timeout_ms) != 200)
         return NULL;
     const char *body = master_client_body(machine, &len);
     return json_parse(body, len, NULL);
@@ -120,7 +121,7 @@ struct json *master_client_get_from(struct machine *machine, const char *address
 
 struct json *master_client_get(struct machine *machine, const char *path)
 {
-    return master_client_get_from(machine, machine->master, path);
+    return master_client_get_from(machine, machine->master, path, MASTER_GET_MS);
 }
 
 bool master_client_post(struct machine *machine, const char *path, const char *text)

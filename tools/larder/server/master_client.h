@@ -12,6 +12,8 @@
 
 struct json;
 
+enum { MASTER_GET_MS = 2000 }; /* The usual timeout of a GET. */
+
 /* Prepares the client with the cluster secret and the CA certificates in the machine's token. Call
  * it again if the certificates change. On failure, it prints an error and returns false. */
 bool master_client_open(struct machine *machine) MUST_CHECK;
@@ -28,8 +30,8 @@ int master_client_send(struct machine *machine, const char *address, const char 
 const char *master_client_body(const struct machine *machine, size_t *len);
 
 /* Returns the JSON response to a GET, or NULL. The caller calls json_free(). */
-struct json *master_client_get_from(struct machine *machine, const char *address,
-                                    const char *path) MUST_CHECK;
+struct json *master_client_get_from(struct machine *machine, const char *address, const char *path,
+                                    unsigned timeout_ms) MUST_CHECK;
 
 /* The next two functions send their request to `machine->master`. */
 

@@ -12,6 +12,7 @@
 #include "common/base/json.h"
 #include "common/base/loop.h"
 #include "common/format/address.h"
+#include "common/format/url.h"
 #include "tools/larder/server/addresses.h"
 #include "tools/larder/server/directories.h"
 #include "tools/larder/server/files.h"
@@ -27,6 +28,8 @@
 /* A new leader reports the states that it saw as a follower until it has checked the volumes, so a
  * judgment counts only after this time. */
 enum { JUDGMENT_MS = 3000 };
+/* A scan of the index holds up the supervisor, so a pause of many times its duration follows. */
+enum { SCAN_TIMEOUT_MS = 30 * 1000, SCAN_PAUSE_FACTOR = 50 };
 
 /* --- Giving way --- */
 
@@ -170,13 +173,13 @@ void rejoin_listen(struct rejoin *rejoin)
 
 /* Returns a page of the leader or sole master, because a follower does not judge
  * owners. Returns NULL for a restored index, which has yet to be reconciled with the volumes. */
-static struct json *ask_leader(struct machine *machine, const char *path)
+static struct json *ask_leader(struct machine *machine, const char *path, unsigned timeout_ms)
 {
     struct json *status = master_client_get(machine, "/admin/status"), *page = NULL;
     const struct json *cluster = json_member(status, "cluster");
     const char *leader = cluster ? string_member(cluster, "writer") : machine->master;
     if (*leader && !json_bool(json_member(status, "restored"), true))
-        page = master_client_get_from(machine, leader, path);
+        page = master_client_get_from(machine, leader, path, timeout_ms);
     json_free(status);
     return page;
 }
@@ -210,7 +213,7 @@ void rejoin_check_volumes(struct rejoin *rejoin)
     rejoin->has_started = true;
     if (!rejoin->awaits_judgment)
         return;
-    struct json *response = ask_leader(machine, "/admin/volumes");
+    struct json *response = ask_leader(machine, "/admin/volumes", MASTER_GET_MS);
     const struct json *entries = json_member(response, "volumes");
     enum judgment worst = json_count(entries) ? VOLUME_ACCEPTED : VOLUME_UNJUDGED;
     for (size_t i = 0; i < members->disk_count; i++) {
@@ -255,15 +258,45 @@ static bool is_superseded(const struct machine *machine, const struct disk *disk
     return has_successor && !is_member;
 }
 
-/* Returns the number of keys that have no available replica, or -1 if that is not known. */
+/* Returns the number of visible keys that have no available replica, or -1 if that is not known. */
 static int64_t count_unreadable(struct machine *machine)
 {
-    struct json *status = ask_leader(machine, "/admin/status");
+    struct json *status = ask_leader(machine, "/admin/status", MASTER_GET_MS);
     const struct json *census = json_member(status, "census");
     int64_t count = json_bool(json_member(census, "whole"), false)
                         ? json_int(json_item(json_member(census, "copies"), 0), -1)
                         : -1;
     json_free(status);
+    return count;
+}
+
+/* Returns the number of keys that need the disk's successor, or -1 if that is not known. Unlike the
+ * census, this is current, and includes versions, parts, settings and unlinked keys. */
+static int64_t count_dependent(struct rejoin *rejoin, const struct disk *disk)
+{
+    struct machine *machine = rejoin->services->machine;
+    struct buf path = BUF_INIT;
+    struct json *counts = NULL;
+    uint64_t began_ms = loop_now_ms();
+    if (began_ms < rejoin->scan_due_ms[disk - machine->members->disks])
+        return -1;
+    buf_adds(&path, "/admin/volume-keys");
+    url_put_text(&path, "volume", disk->name);
+    url_put_text(&path, "leaving", disk->name);
+    if (buf_ok(&path))
+        counts = ask_leader(machine, path.data, SCAN_TIMEOUT_MS);
+    int64_t count = json_int(json_member(counts, "last_unreadable"), -1) +
+                    json_int(json_member(counts, "last_readable"), 0);
+    rejoin->scan_due_ms[disk - machine->members->disks] =
+        began_ms + (loop_now_ms() - began_ms) * SCAN_PAUSE_FACTOR;
+    if (count < 0 && !rejoin->has_failed_scan)
+        output_error("%s/volume was replaced, but is left as it is until the master has counted "
+                     "the objects that have no other replica. If that lasts, see "
+                     "larder-recovery(7), 'A disk returns too late'",
+                     disk->path);
+    rejoin->has_failed_scan |= count < 0;
+    json_free(counts);
+    buf_free(&path);
     return count;
 }
 
@@ -274,6 +307,8 @@ static void settle_superseded(struct rejoin *rejoin, struct disk *disk)
     struct machine *machine = rejoin->services->machine;
     bool refills = machine->options->peers.count;
     int64_t unreadable = refills ? count_unreadable(machine) : 0;
+    if (refills && !unreadable)
+        unreadable = count_dependent(rejoin, disk);
     if (refills && !unreadable) {
         replace_volume(rejoin, disk, true);
     } else if (unreadable >= 0 && !rejoin->has_advised) {
@@ -292,7 +327,8 @@ static void settle_superseded(struct rejoin *rejoin, struct disk *disk)
 void rejoin_check_superseded(struct rejoin *rejoin, bool has_foreign)
 {
     struct machine *machine = rejoin->services->machine;
-    struct json *response = has_foreign ? ask_leader(machine, "/admin/volumes") : NULL;
+    struct json *response =
+        has_foreign ? ask_leader(machine, "/admin/volumes", MASTER_GET_MS) : NULL;
     uint64_t since_ms = rejoin->superseded_ms ? rejoin->superseded_ms : loop_now_ms();
     rejoin->superseded_ms = 0;
     for (size_t i = 0; response && i < machine->members->disk_count; i++) {

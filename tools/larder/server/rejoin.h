@@ -34,6 +34,8 @@ struct rejoin {
     bool is_replaced[DISKS_MAX];
     uint64_t superseded_ms; /* Since when a volume has been superseded, or 0. */
     bool has_advised;       /* The log says why that volume is left in place. */
+    bool has_failed_scan;
+    uint64_t scan_due_ms[DISKS_MAX]; /* When the keys that need it may be counted again. */
 };
 
 /* Returns true if a roster has been announced since the last rejoin_listen(). It is cheap. */
