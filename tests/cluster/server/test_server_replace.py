@@ -83,6 +83,13 @@ class ReplaceTest(ServerTest):
         self.assertIn("1 disk and 1 replica", store.start("c", "--forget", "b", "--replicas", "1"))
         self.assert_recovered(store, "c")
 
+    def test_forgetting_a_disk_counts_the_lost_objects(self):
+        store = self.local_machine()
+        store.start(*"ab", "--replicas", "1")
+        lost = store.holds("b", self.fill(store, objects(30)))
+        with racing():  # The lost objects are never repaired.
+            self.assertIn(f" {len(lost)} objects will be lost", store.restart("a", "--forget", "b"))
+
     def store_with_outdated_member_lists(self):
         """Returns a running store that has forgotten the disk c, whose other volumes still list it. That
         state usually lasts for a fraction of a second."""

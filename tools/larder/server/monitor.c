@@ -50,14 +50,14 @@ void monitor_choose_replicas(struct machine *machine)
 /* --- Telling the master about lost disks --- */
 
 /* A request that fails is repeated at every check, so only a new reason is printed. */
-static bool post(struct machine *machine, const char *path, const char *volume, const char *action)
+static bool post_replacement(struct machine *machine, const char *volume)
 {
     static char reported[512];
-    if (master_client_post(machine, path, volume))
+    if (master_client_post(machine, "/admin/add-volume?replace", volume))
         return true;
     const char *why = master_client_why(machine);
     if (strncmp(why, reported, sizeof reported - 1) != 0)
-        output_error("could not %s the volume %s: %s; trying again", action, volume, why);
+        output_error("could not replace the volume %s: %s; trying again", volume, why);
     (void)snprintf(reported, sizeof reported, "%s", why);
     return false;
 }
@@ -97,27 +97,26 @@ static bool accept_replacements(struct machine *machine)
         none = false;
         addresses_of_disk(machine, disk, address);
         if (network_accepts(machine->members->host, addresses_port(machine, disk)) &&
-            post(machine, "/admin/add-volume?replace", address, "replace"))
+            post_replacement(machine, address))
             disk->replaces = false;
     }
     return none;
 }
 
-/* Removes the lost volumes whose place no replacement has taken. Returns true if there were
- * none. */
-static bool remove_lost(struct machine *machine, const struct json *entries)
+/* Copies the name of a lost volume whose place no replacement has taken, if the master has one. */
+static bool find_lost(const struct machine *machine, const struct json *entries,
+                      char name[VOLUME_NAME_MAX + 1])
 {
-    bool none = true;
     for (size_t i = 0; i < machine->members->volumes.count; i++) {
         const struct member_volume *volume = &machine->members->volumes.items[i];
         const struct json *entry =
             volume->lost && !volume->removed ? find_entry(entries, "name", volume->name) : NULL;
-        if (!entry || disk_at(machine, string_member(entry, "address")))
-            continue;
-        none = false;
-        (void)post(machine, "/admin/remove-volume?lost", volume->name, "remove");
+        if (entry && !disk_at(machine, string_member(entry, "address"))) {
+            (void)snprintf(name, VOLUME_NAME_MAX + 1, "%s", volume->name);
+            return true;
+        }
     }
-    return none;
+    return false;
 }
 
 /* --- Learning from the master --- */
@@ -247,7 +246,7 @@ static struct observation observe(struct machine *machine, const struct json *en
     return seen;
 }
 
-/* A request that changes the master's list makes `entries` outdated, so the check ends there. */
+/* The record learns from the master's list only when that has all replacements and removals. */
 struct observation monitor_check(struct machine *machine)
 {
     struct json *response = master_client_get(machine, "/admin/volumes");
@@ -256,7 +255,7 @@ struct observation monitor_check(struct machine *machine)
         roster_client_identify(machine, machine->master) == PEER_STORE_OTHER)
         entries = NULL;
     struct observation seen = {.responded = entries != NULL};
-    if (entries && accept_replacements(machine) && remove_lost(machine, entries) &&
+    if (entries && accept_replacements(machine) && !find_lost(machine, entries, seen.lost) &&
         json_count(entries))
         seen = observe(machine, entries);
     json_free(response);

@@ -1,6 +1,6 @@
 /*
  * Keeps the membership record and the master's list of volumes in agreement. The master learns of
- * disks that were replaced or forgotten, and the record learns of the volumes on other machines.
+ * disks that were replaced, and the record learns of the volumes on other machines.
  */
 #ifndef LARDER_TOOLS_MONITOR_H
 #define LARDER_TOOLS_MONITOR_H
@@ -20,6 +20,7 @@ struct observation {
     bool has_foreign; /* A volume of the store is foreign. */
     size_t usable;    /* The number of volumes that are up. */
     size_t pending;   /* The number of volumes that the master may still be checking or claiming. */
+    char lost[VOLUME_NAME_MAX + 1]; /* A forgotten volume that the caller must remove, or "". */
 };
 
 /* Checks once, and saves the record if it has changed. On the machine of a sole master, the check

@@ -234,6 +234,15 @@ void programs_rebuild(const struct machine *machine, struct child *child)
     buf_free(&lost);
 }
 
+void programs_remove_lost(const struct machine *machine, const char *volume, struct child *child)
+{
+    set_command(machine, child, "remove-volume");
+    child_add(child, "--master=%s%s", url_scheme(), machine->master);
+    child_add(child, "--lost");
+    child_add(child, "--yes");
+    child_add(child, "%s", volume);
+}
+
 void programs_rebalance(const struct machine *machine, struct child *child)
 {
     set_command(machine, child, "rebalance");

@@ -13,6 +13,7 @@ void programs_list_volume_masters(const struct machine *machine, struct buf *out
 void programs_volume(const struct machine *machine, const struct disk *disk, struct child *child);
 void programs_console(const struct machine *machine, struct child *child);
 void programs_rebuild(const struct machine *machine, struct child *child);
+void programs_remove_lost(const struct machine *machine, const char *volume, struct child *child);
 void programs_rebalance(const struct machine *machine, struct child *child);
 
 /* Returns how many of the directories in use are on the same file system as `disk`, including

@@ -5,7 +5,7 @@
  *    the only index was lost, rebuild_index() runs `larder rebuild` before the master starts.
  * 2. await_store() waits for the store to be usable, and prints the banner.
  * 3. keep_running() checks the store once per second. It follows the roster (failover.h), and
- *    runs `larder rebalance` after disks were added.
+ *    runs `larder rebalance` after disks were added, and `larder remove-volume` for forgotten ones.
  */
 #include "tools/larder/server/supervisor.h"
 
@@ -62,6 +62,8 @@ struct supervisor {
     enum { IDLE, REBALANCING, OUTDATED } job; /* OUTDATED: the store grew during the rebalance. */
     uint64_t rebalance_due_ms;
     unsigned retry_ms; /* The delay after the last failed rebalance, or 0. */
+    uint64_t removal_due_ms;
+    unsigned removal_pause_ms; /* It grows with each run of `larder remove-volume`. */
 };
 
 static struct part *part_at(const struct supervisor *supervisor, size_t position)
@@ -206,6 +208,21 @@ static bool start_servers(struct supervisor *supervisor)
 
 /* --- Following the store --- */
 
+/* The command counts the objects that are lost, and saves those of a volume that is running. */
+static void remove_lost(struct supervisor *supervisor, const char *volume)
+{
+    struct child *job = &part_at(supervisor, PART_JOB)->child;
+    if (job->pid)
+        supervisor->removal_due_ms = loop_now_ms() + supervisor->removal_pause_ms;
+    if (job->pid || supervisor->job != IDLE || loop_now_ms() < supervisor->removal_due_ms)
+        return;
+    if (supervisor->removal_pause_ms < RETRY_MIN_MS)
+        supervisor->removal_pause_ms += CHECK_MS;
+    supervisor->removal_due_ms = loop_now_ms() + supervisor->removal_pause_ms;
+    programs_remove_lost(supervisor->machine, volume, job);
+    (void)!child_start(job);
+}
+
 static struct observation check_store(struct supervisor *supervisor)
 {
     struct machine *machine = supervisor->machine;
@@ -216,6 +233,8 @@ static struct observation check_store(struct supervisor *supervisor)
         access_keys_sync(machine);
         provisions_apply(machine);
     }
+    if (seen.lost[0])
+        remove_lost(supervisor, seen.lost);
     if (seen.has_grown) {
         supervisor->rebalance_due_ms = loop_now_ms() + SETTLE_MS;
         supervisor->retry_ms = 0;
@@ -309,7 +328,7 @@ static void spread_objects(struct supervisor *supervisor, const struct observati
         return;
     if (!supervisor->requested_repair)
         supervisor->requested_repair = master_client_post(machine, "/admin/repair", NULL);
-    if (supervisor->job != IDLE || !machine->options->rebalance || !seen->all_up ||
+    if (supervisor->job != IDLE || job->pid || !machine->options->rebalance || !seen->all_up ||
         loop_now_ms() < supervisor->rebalance_due_ms)
         return;
     programs_rebalance(machine, job);
