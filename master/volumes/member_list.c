@@ -95,7 +95,7 @@ void member_list_update(struct member_list *list)
         struct volume_facts facts;
         const char *name = volumes_name(volumes, i);
         bool known = volumes_facts(volumes, name, &facts);
-        if ((facts.removed && !facts.local.drained) || stale_awaits_check(&facts))
+        if (stale_left_with_files(&facts))
             json_put_text(&given_up, NULL, name);
         if (!known || facts.removed)
             continue;

@@ -105,7 +105,7 @@ bool stale_may_appear(struct master *master, const char *name, char why[VOLUMES_
     struct volume_facts facts;
     if (!volumes_facts(master->volumes, name, &facts))
         return false;
-    bool was_given_up = (facts.removed && !facts.local.drained) || stale_awaits_check(&facts);
+    bool was_given_up = stale_left_with_files(&facts);
     if (!was_given_up && (facts.removed || !had_predecessor(&facts)))
         return false;
     (void)snprintf(why, VOLUMES_WHY,

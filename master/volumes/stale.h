@@ -30,6 +30,12 @@ static inline bool stale_awaits_check(const struct volume_facts *facts)
     return !facts->removed && facts->fresh && facts->local.left_behind && !facts->id[0];
 }
 
+/* Returns true if the volume has left the store with its files, and has no successor yet. */
+static inline bool stale_left_with_files(const struct volume_facts *facts)
+{
+    return (facts->removed && !facts->local.drained) || stale_awaits_check(facts);
+}
+
 /* Returns true if a disk has recorded changes that this index lacks. The owner of the volume's own
  * directory must be this store. */
 bool stale_has_unknown_changes(struct master *master, const struct volume_report *report);

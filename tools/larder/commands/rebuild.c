@@ -221,9 +221,8 @@ static void add_note(struct rebuild *rebuild, const struct key *key, const char 
         return;
     rebuild->note_count++;
     buf_adds(&rebuild->notes, "  ");
-    char id[VERSION_ID_TEXT];
-    history_name(&rebuild->notes, key, id);
-    buf_addf(&rebuild->notes, "%s%s: %s\n", id[0] ? ", version " : "", id, note);
+    history_full_name(&rebuild->notes, key);
+    buf_addf(&rebuild->notes, ": %s\n", note);
 }
 
 /* Writes the copy of a bucket's settings. If they cannot be read now, the master keeps trying. */

@@ -386,12 +386,11 @@ static bool drop_tombstones(struct checker *checker, const struct key *key)
     if (!examiner_drop_tombstones(checker->examiner, key, &checker->findings) ||
         !has_problem(&checker->findings, PROBLEM_TOMBSTONE))
         return true;
-    char version[VERSION_ID_TEXT];
     struct buf name = BUF_INIT;
-    history_name(&name, key, version);
-    output_error("%s%s%s: kept, although a volume had a deletion that this index never received. "
+    history_full_name(&name, key);
+    output_error("%s: kept, although a volume had a deletion that this index never received. "
                  "That tombstone is now removed, so delete the object again if you had deleted it",
-                 buf_text(&name), version[0] ? ", version " : "", version);
+                 buf_text(&name));
     buf_free(&name);
     return check_key(checker, key);
 }

@@ -52,6 +52,14 @@ void history_name(struct buf *out, const struct key *home, char id[VERSION_ID_TE
     (void)version_id_text(parts.id, id);
 }
 
+void history_full_name(struct buf *out, const struct key *home)
+{
+    char id[VERSION_ID_TEXT];
+    history_name(out, home, id);
+    if (id[0])
+        buf_addf(out, ", version %s", id);
+}
+
 /* Keys move in order, so it is enough to test the object's first and last possible keys. */
 bool history_is_held(const struct shard_map *map, const struct key *home)
 {

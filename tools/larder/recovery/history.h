@@ -39,6 +39,8 @@ const struct record *history_find(const struct key *home, struct version_records
 /* Appends the percent-encoded key by which users know a version, and writes its ID, or "" for the
  * null version. A sidecar has no ID, and is shown under its own key. */
 void history_name(struct buf *out, const struct key *home, char id[VERSION_ID_TEXT]);
+/* Appends both for a message, as "KEY" or "KEY, version ID". */
+void history_full_name(struct buf *out, const struct key *home);
 
 /* Returns whether the shard has any records of the object to which `home` belongs. While keys are
  * moving, it may have only some of them. `map` is NULL if the store has no shards. */

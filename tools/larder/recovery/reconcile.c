@@ -370,14 +370,6 @@ static enum status add_record(void *arg, const struct history_entry *entry)
 
 /* --- One key --- */
 
-static void add_name(struct buf *out, const struct key *home)
-{
-    char id[VERSION_ID_TEXT];
-    history_name(out, home, id);
-    if (id[0])
-        buf_addf(out, ", version %s", id);
-}
-
 /* Counts a key whose last replicas are in quarantine. The first few are printed, because the
  * operator must decide what to do with them. */
 static void count_quarantined(struct reconciler *reconciler, const struct scan_group *group)
@@ -385,7 +377,7 @@ static void count_quarantined(struct reconciler *reconciler, const struct scan_g
     struct buf key = BUF_INIT;
     if (++reconciler->quarantined > KEYS_SHOWN)
         return;
-    add_name(&key, &group->key);
+    history_full_name(&key, &group->key);
     output_error("%s: its last replicas are corrupt; one is in quarantine on %s", buf_text(&key),
                  group->quarantined.items[group->quarantined.count - 1].location);
     buf_free(&key);
@@ -399,7 +391,7 @@ static void count_stranded(struct reconciler *reconciler, const struct key *home
     if (key_is_sidecar(home) || key_is_settings(home))
         return;
     reconciler->stranded++;
-    add_name(&key, home);
+    history_full_name(&key, home);
     output_error("%s: in doubt; only the lost disks may have it", buf_text(&key));
     buf_free(&key);
 }
