@@ -149,9 +149,9 @@ static void change_state(struct reconcile *reconcile, bool restored)
         index_change_reconciling(&reconcile->change);
     else
         index_change_restored(&reconcile->change, false);
-    /* A lost volume may return with writes that its owner line does not show yet, because that is
-     * saved only every few seconds. The audit must not remove those as orphans. */
-    if (!restored && index_is_takeover(reconcile->worker->master->index))
+    /* A disk that was not scanned may have the last replicas of keys that this index has dropped
+     * or never had. The audit must not remove those as orphans. */
+    if (!restored)
         index_change_owning(&reconcile->change);
     index_commit(reconcile->worker->master->index, &reconcile->change);
 }

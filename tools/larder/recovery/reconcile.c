@@ -76,6 +76,7 @@ struct reconciler {
     uint64_t counts[RESOLVE_CHANGES];
     uint64_t corrupt, conflicts, quarantined, lost, may_be_old;
     uint64_t stranded; /* The objects of which the survivors of a takeover have no replica. */
+    bool has_dropped;  /* Whether name_dropped() has printed a key. */
     bool is_takeover;
 };
 
@@ -396,6 +397,21 @@ static void count_stranded(struct reconciler *reconciler, const struct key *home
     buf_free(&key);
 }
 
+/* Names an object that has no files. A loss looks just like a completed deletion, and this line is
+ * the last trace of the key, so the number of lines has no limit. */
+static void name_dropped(struct reconciler *reconciler, const struct key *home)
+{
+    struct buf name = BUF_INIT;
+    struct key object;
+    if (version_key_object(&object, home).kind == VERSION_SIDECAR ||
+        key_is_internal(object.bytes, object.len))
+        return;
+    reconciler->has_dropped = true;
+    history_full_name(&name, home);
+    output_error("%s: dropped; its files are gone, so it was deleted or lost", buf_text(&name));
+    buf_free(&name);
+}
+
 static void count_uncertain(void *arg, const struct key *uncertain)
 {
     struct reconciler *reconciler = arg;
@@ -431,6 +447,8 @@ static enum status visit(void *arg, struct version_records records, struct scan_
     if (!st && reconciler->is_takeover && resolution.change == RESOLVE_KEPT &&
         !resolution.quarantined)
         count_stranded(reconciler, &group->key);
+    if (!st && resolution.presumed_deleted)
+        name_dropped(reconciler, &group->key);
     reconciler->corrupt += resolution.corrupt;
     reconciler->conflicts += resolution.conflict;
     if (st)
@@ -479,6 +497,9 @@ static void report(const struct reconciler *reconciler, bool writes)
     if (reconciler->is_takeover)
         say("Changes that reached only the lost machines are undone. Check 'larder key list', and "
             "repeat\nrecent revocations of access keys, deletions, and changes to policies.\n");
+    if (reconciler->has_dropped)
+        say("If you had not deleted a key that was dropped, see larder-recovery(7), 'Recover "
+            "objects\nfrom an old disk'.\n");
     if (reconciler->stranded)
         say("The keys in doubt cannot be read, so keep the lost machines' disks. To recover the "
             "objects\nfrom them, see larder-recovery(7), 'Recover objects from an old disk'.\n");

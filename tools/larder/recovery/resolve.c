@@ -731,6 +731,7 @@ static enum status merge_known(const struct resolver *resolver, const struct sca
     resolution->change = RESOLVE_KEPT;
     if (is_gone && (resolution->quarantined || in_doubt))
         return ST_OK;
+    resolution->presumed_deleted = is_gone && !is_deleted(group, known->generation);
     enum status st = keep_excluded(resolver, &group->key, known, record);
     /* A KEY_ABSENT record is not stored, so a record that still has work for the janitor must be
      * KEY_PENDING instead. */

@@ -117,6 +117,8 @@ struct resolution {
     /* Whether the key is a sidecar or a bucket's settings, and the record describes a version of
      * which no replica is left. */
     bool lost;
+    /* Whether the earlier index's version is dropped although no tombstone covers it. */
+    bool presumed_deleted;
 };
 
 /* Creates a resolver for use by one thread. Returns NULL if memory runs out. */

@@ -1,0 +1,54 @@
+"""An object that the index has forgotten keeps its files, and can be brought back."""
+import shutil
+import subprocess
+
+from harness import file_path
+from healing import HealingTest
+from tool_cases import BackupTest
+
+EAGER_AUDIT = ["--grace", "0s", "--orphan-after", "1ms"]
+
+
+class ForgottenObjects(HealingTest, BackupTest):
+    def test_a_restore_names_every_lost_object(self):
+        c = self.new_cluster(volumes=1, subvolumes=1, master_options=EAGER_AUDIT)
+        values, [old] = self.fill(c, 25), c.volumes
+        new = c.new_volume()
+        self.run_tool(c, 0, "add-volume", new.address)
+        old.stop()
+        self.run_tool(c, 0, "remove-volume", "--lost", old.address)
+        self.soon(lambda: c.put("/kept", "x"), 201)
+        backup, _ = self.backup(c)
+        self.lose_index(c)
+        self.start_restored(c, backup)
+        said = self.run_tool(c, 0, "verify", "--repair").stderr.decode()
+        for key in values:
+            self.assertIn(key + ": dropped", said)
+        self.assertNotIn("/kept", said)
+
+        subprocess.run(["rsync", "-aXu", "--files-from", "-", old.dir, new.dir],
+                       input=file_path("/heal/0").encode(), check=True)
+        self.run_tool(c, 0, "scrub", "--wait")
+        self.repair(c, "--adopt")
+        self.assertEqual(self.expect(c.get("/heal/0"), 200).body, values["/heal/0"])
+        self.assertEqual(c.list()["keys"], ["/heal/0", "/kept"])
+
+    def test_the_audit_spares_a_volume_that_was_skipped(self):
+        c = self.new_cluster(volumes=2, replicas=1, subvolumes=1, master_options=EAGER_AUDIT)
+        skipped = c.volumes[0]
+        c.master.stop()
+        shutil.copytree(c.path("index"), c.path("older"))
+        c.start_master()
+        values = self.fill(c, 30)
+        files = c.files(skipped)
+        c.catch_up()
+        self.lose_index(c)
+        shutil.move(c.path("older"), c.path("index"))
+        c.start_master(ready=False)
+        self.repair(c, "--adopt", "--without", skipped.address)
+        self.wait_state(c, skipped, "up")
+        self.run_tool(c, 0, "scrub", "--wait")
+        self.assertEqual(c.files(skipped), files)
+        self.repair(c, "--adopt")
+        for key, value in values.items():
+            self.assertEqual(self.expect(c.get(key), 200).body, value)
