@@ -121,6 +121,8 @@ class Shrinking(FailoverTest):
         third.restart("a")
         self.assertEqual((roster(third)["failover"], roster(third)["mode"]), (False, "single"))
 
+        (third / "a/index.old").mkdir(exist_ok=True)
+        (third / "a/index.old/earlier").touch()
         second.stop()
         self.assert_refused(second, ["--failover", "off", "a"], "takes no value", status=2)
         second.run("a", "--failover", "--setup-only")
@@ -128,6 +130,7 @@ class Shrinking(FailoverTest):
         self.await_cluster(*machines)
         self.assert_serves(third)
         self.assertTrue((third / "a/index.old").exists())
+        self.assertTrue(list(third.top.glob("a/index.old-*/earlier")))
 
 
 class WithoutEtcd(FailoverTest):

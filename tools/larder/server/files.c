@@ -4,6 +4,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <ftw.h>
+#include <inttypes.h>
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -12,6 +13,7 @@
 #include <unistd.h>
 
 #include "common/base/buf.h"
+#include "common/base/loop.h"
 #include "common/base/text.h"
 #include "tools/larder/terminal/output.h"
 
@@ -104,20 +106,26 @@ bool files_remove_directory(const struct disk *disk, const char *name)
     return false;
 }
 
+static bool rename_entry(const struct disk *disk, const char *from, const char *to)
+{
+    if (!renameat(disk->fd, from, disk->fd, to) && !fsync(disk->fd))
+        return true;
+    output_error("cannot rename %s/%s to %s: %s", disk->path, from, to, strerror(errno));
+    return false;
+}
+
 bool files_set_aside(const struct disk *disk, const char *name)
 {
-    char old[NAME_MAX + 1];
+    char old[NAME_MAX + 1], older[NAME_MAX + 1];
+    (void)snprintf(older, sizeof older, "%s.old-%" PRIu64, name, loop_wall_ms());
     (void)snprintf(old, sizeof old, "%s.old", name);
     if (!files_exist(disk, name))
         return true;
-    if (!files_remove_directory(disk, old))
+    if ((files_exist(disk, old) && !rename_entry(disk, old, older)) ||
+        !rename_entry(disk, name, old))
         return false;
-    bool ok = !renameat(disk->fd, name, disk->fd, old) && !fsync(disk->fd);
-    if (ok)
-        say("%s/%s is out of date, and was renamed to %s.\n", disk->path, name, old);
-    else
-        output_error("cannot rename %s/%s to %s: %s", disk->path, name, old, strerror(errno));
-    return ok;
+    say("%s/%s is out of date, and was renamed to %s.\n", disk->path, name, old);
+    return true;
 }
 
 /* --- Paths --- */

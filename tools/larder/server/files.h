@@ -29,7 +29,7 @@ bool files_write(const struct disk *disk, const char *name, const struct buf *co
 /* Deletes a directory, if it exists, with everything in it. On failure, it prints an error and
  * returns false. */
 bool files_remove_directory(const struct disk *disk, const char *name) MUST_CHECK;
-/* Works like that, but keeps the directory as NAME.old, in place of an earlier one. */
+/* Works like that, but keeps the directory as NAME.old. An earlier one becomes NAME.old-TIME. */
 bool files_set_aside(const struct disk *disk, const char *name) MUST_CHECK;
 
 /* Converts a path that the user typed to an absolute one. If `resolve` is set, symbolic links are
