@@ -37,6 +37,10 @@ class WipedMachines(FailoverTest):
             machine.launch(*COMMAND)
         advice = self.piped_status(survivor, "2 volumes are foreign")
         survivor.stop()
+        wiped[0].stop()
+        self.assertIn("take over on a machine that has kept its data",
+                      wiped[0].run(*COMMAND, "--setup-only", "--sole-master", status=1))
+        wiped[0].launch(*COMMAND)
         survivor.run(*COMMAND, "--setup-only", "--sole-master", *options)
         with racing():  # The store cannot settle before it is reconciled.
             survivor.start(*COMMAND)

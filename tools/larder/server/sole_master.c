@@ -137,6 +137,19 @@ static bool finds_other_master(struct machine *machine)
     return has_index;
 }
 
+/* Only the member list makes a rebuild insist on all volumes. Without it, the new index could be
+ * empty, and would still outrank those of the other machines. */
+static bool check_member_list(const struct membership *members)
+{
+    for (size_t i = 0; i < members->disk_count; i++)
+        if (directories_uses(&members->disks[i]) &&
+            files_exist(&members->disks[i], "volume/.larder/members"))
+            return true;
+    output_error("--sole-master: this machine has no index, and the store has not used its disks "
+                 "yet. Mount its original disks, or take over on a machine that has kept its data");
+    return false;
+}
+
 bool sole_master_begin(struct machine *machine)
 {
     struct membership *members = machine->members;
@@ -156,6 +169,9 @@ bool sole_master_begin(struct machine *machine)
     }
     directories_keep_index_here(machine);
     enum index_kind kind = prepare_index(machine);
+    if (kind == INDEX_UNUSABLE && roster_is_clustered(members->roster) &&
+        !check_member_list(members))
+        return false;
     if (kind == INDEX_FAILED ||
         (kind == INDEX_UNUSABLE && !files_set_aside(directories_home(machine), "index")) ||
         !roster_client_make_sole(machine, true))
