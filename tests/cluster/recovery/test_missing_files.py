@@ -43,6 +43,8 @@ class MissingFilesTest(HealingTest):
         self.expect(c.get("/large"), 503)
         old.start()  # Its files do not count merely because its server responds.
         self.assertEqual(self.missing(c, 1), files)
+        said = self.run_tool(c, 1, "verify", "--settle", "1ms").stdout.decode()
+        self.assertRegex(said, "missing +/large on " + old.address)
         self.run_tool(c, 2, "verify", "--missing-files", "--repair")
 
         procedures.run(c, PAGE, HEADING, {"OLD": old.dir, "DIR": new.dir, "ASIDE": c.path("aside")})

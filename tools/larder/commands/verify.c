@@ -567,6 +567,8 @@ static enum status verify_begin(struct verify *verify)
         st = inventory_probe(verify->inventory);
     if (!st && restored)
         st = inventory_confirm(verify->inventory, verify->client);
+    else if (!st)
+        st = members_find_given_up(verify->inventory);
     if (st)
         return st;
     const struct location *locations = inventory_locations(verify->inventory, &count);

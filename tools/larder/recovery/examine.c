@@ -353,6 +353,7 @@ static bool may_check(const struct examiner *examiner, const char *location)
 {
     const struct inventory *inventory = examiner->options.inventory;
     return !inventory_excludes(inventory, location) &&
+           !inventory_is_given_up(inventory, location) &&
            (!examiner->options.members_only || inventory_find(inventory, location));
 }
 

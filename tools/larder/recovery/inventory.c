@@ -48,6 +48,8 @@ struct inventory {
     size_t excluded_count;
     struct name *unlisted; /* The store's volumes that are missing from `volumes`. */
     size_t unlisted_count, unlisted_capacity;
+    struct name *given_up;
+    size_t given_up_count, given_up_capacity;
     struct location *locations;
     size_t location_count, location_capacity;
     char store[IDENTITY_SIZE + 1]; /* The store's ID, or "" if no volume has reported one. */
@@ -193,6 +195,7 @@ void inventory_free(struct inventory *inventory)
     if (!inventory)
         return;
     free(inventory->unlisted);
+    free(inventory->given_up);
     free(inventory->excluded);
     free(inventory->volumes);
     free((void *)inventory->names);
@@ -243,6 +246,22 @@ enum status inventory_add_known(struct inventory *inventory, const char *name, c
     inventory->unlisted = unlisted;
     memcpy(unlisted[inventory->unlisted_count++].text, name, strlen(name) + 1);
     return ST_OK;
+}
+
+enum status inventory_add_given_up(struct inventory *inventory, const char *location)
+{
+    struct name *list = grow_list(inventory->given_up, inventory->given_up_count,
+                                  &inventory->given_up_capacity, sizeof *list);
+    if (!list)
+        return ST_NO_MEMORY;
+    inventory->given_up = list;
+    (void)snprintf(list[inventory->given_up_count++].text, sizeof list->text, "%s", location);
+    return ST_OK;
+}
+
+bool inventory_is_given_up(const struct inventory *inventory, const char *location)
+{
+    return is_among(inventory->given_up, inventory->given_up_count, location);
 }
 
 void inventory_set_zoning(struct inventory *inventory, const char *name, const char *address,

@@ -77,6 +77,11 @@ enum status inventory_add_known(struct inventory *inventory, const char *name,
 void inventory_set_zoning(struct inventory *inventory, const char *name, const char *address,
                           const struct json *object);
 
+/* Records that the store has given up a volume or a disk. */
+enum status inventory_add_given_up(struct inventory *inventory, const char *location) MUST_CHECK;
+/* Returns whether that was recorded for this location or its volume. */
+bool inventory_is_given_up(const struct inventory *inventory, const char *location);
+
 /* Prepares for the rebuild of one shard. inventory_probe() then ignores the masters of other
  * shards, which may keep running. */
 void inventory_for_shard(struct inventory *inventory, unsigned shard);

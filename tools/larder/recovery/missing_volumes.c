@@ -223,6 +223,20 @@ enum status members_require(struct inventory *inventory, struct buf *given_up)
     return st;
 }
 
+enum status members_find_given_up(struct inventory *inventory)
+{
+    struct lists lists;
+    enum status st = lists_read(&lists, inventory, NULL);
+    const struct json *names = json_member(lists.newest, "given_up");
+    for (size_t i = 0; i < json_count(names) && !st; i++) {
+        const char *name = json_text(json_item(names, i));
+        if (name && !inventory_find(inventory, name))
+            st = inventory_add_given_up(inventory, name);
+    }
+    lists_free(&lists);
+    return st;
+}
+
 static enum status add_volume(struct client *client, const char *address)
 {
     output_error("the store also has the volume %s, which this index lacks; adding it", address);

@@ -27,4 +27,8 @@ enum status members_update(struct client *client, const struct option_list *with
  * Appends the names of the volumes that stay given up to `given_up`, each followed by a NUL. */
 enum status members_require(struct inventory *inventory, struct buf *given_up) MUST_CHECK;
 
+/* Tells an inventory from a master which other volumes the store has given up. Records may also
+ * name volumes that have just joined, or that the master has never been told of. */
+enum status members_find_given_up(struct inventory *inventory) MUST_CHECK;
+
 #endif
