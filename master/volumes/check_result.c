@@ -64,6 +64,7 @@ static bool judge_owners(struct check *check, const char *name, struct volume_re
             loop_timer_set(health->timer, 0);
         return false;
     }
+    stale_keep_out_disks(master, name, report);
     claims_hold(check->claims, votes_hold(health->votes));
     bool ours = !removed && claims_check(check->claims, name, report, !trust_is_accepted(master));
     report->stale = report->foreign && claims_found_newer(check->claims);

@@ -327,10 +327,15 @@ void volumes_swept(struct volumes *volumes, uint64_t loss_count)
 
 void disks_describe_shared(struct buf *out, const struct volume_facts *facts)
 {
-    char name[DISK_NAME];
-    size_t count = 0;
     if (facts->replaced_ms)
         json_put_uint(out, "replaced", facts->replaced_ms);
+    disks_describe_given_up(out, facts);
+}
+
+void disks_describe_given_up(struct buf *out, const struct volume_facts *facts)
+{
+    char name[DISK_NAME];
+    size_t count = 0;
     for (size_t i = 1; i < VOLUME_DISKS; i++) {
         if (!facts->given_up[i])
             continue;

@@ -58,7 +58,7 @@ void disks_describe_memory(struct volumes *volumes, const char *name, struct buf
 void disks_read_memory(struct volumes *volumes, const char *name, const char *text);
 
 /* Updates `facts` from the last health check and the last sweep, and returns true if they changed.
- * If `decides` is set, a disk that was given up but works again returns to service. In a store with
+ * If `decides` is set, the successor of a disk that was given up enters service. In a store with
  * shards, only the first shard sets `decides`. */
 bool disks_update(struct volumes *volumes, const char *name, bool decides,
                   struct volume_facts *facts);
@@ -86,6 +86,8 @@ bool disks_is_given_up(const struct volume *volume, const char *disk);
 
 /* Appends the facts that all shards share. */
 void disks_describe_shared(struct buf *out, const struct volume_facts *facts);
+/* Appends only the disks that were given up, if there are any. */
+void disks_describe_given_up(struct buf *out, const struct volume_facts *facts);
 /* Appends the facts that each index keeps for itself. */
 void disks_describe_local(struct buf *out, const struct volume_facts *facts);
 void disks_read(struct volume_facts *facts, const struct json *json);

@@ -16,6 +16,7 @@
 #include "master/index/index.h"
 #include "master/index/trust.h"
 #include "master/shards/map/shards.h"
+#include "master/volumes/disks.h"
 #include "master/volumes/reach.h"
 #include "master/volumes/stale.h"
 #include "master/volumes/volumes.h"
@@ -103,6 +104,7 @@ void member_list_update(struct member_list *list)
         json_put_text(&now, "name", name);
         json_put_text(&now, "address", facts.address);
         zoning_describe(&now, &facts.zoning);
+        disks_describe_given_up(&now, &facts);
         json_close_object(&now);
     }
     if (!buf_ok(&now) || !buf_ok(&given_up) ||

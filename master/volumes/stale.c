@@ -11,6 +11,7 @@
 #include "master/index/index.h"
 #include "master/index/trust.h"
 #include "master/shards/map/shards.h"
+#include "master/volumes/disks.h"
 
 #define ADVICE                                                                                     \
     "It is not used, and nothing on it is erased. It may have last replicas, which 'larder "       \
@@ -145,4 +146,33 @@ bool stale_member(struct master *master, const char *name, const struct volume_r
         return false;
     explain(master, report, "went on without it", why);
     return true;
+}
+
+/* A restored index does not know whether the disk has been replaced since. */
+void stale_keep_out_disks(struct master *master, const char *name, struct volume_report *report)
+{
+    struct volume_facts facts;
+    if (!our_owner(master, report) || !trust_may_judge_volumes(master) ||
+        !volumes_facts(master->volumes, name, &facts))
+        return;
+    for (size_t i = 0; i < report->subvolume_count; i++) {
+        struct subvolume_report *disk = &report->subvolumes[i];
+        size_t number = disks_number(disk->name);
+        if (number >= VOLUME_DISKS || !facts.given_up[number] || !volume_readable(disk->state))
+            continue;
+        char location[VOLUME_NAME_MAX + DISK_NAME];
+        (void)snprintf(location, sizeof location, "%s/%s", name, disk->name);
+        /* A new disk must get no owner until the index has accepted it, or it would look old. */
+        disk->state = VOLUME_READ_ONLY;
+        if (!report->owners[i].owner.store[0] || !volumes_is_removed(master->volumes, location))
+            continue;
+        disk->state = VOLUME_DOWN;
+        report->owners[i] = (struct disk_owner){0};
+        (void)snprintf(
+            report->why, sizeof report->why,
+            "its disk %s was given up, and is not used, because its files could bring "
+            "back deleted or replaced objects. First follow larder-recovery(7), 'Recover objects "
+            "from an old disk', and then larder-services(7), 'Swap the disk of a subvolume'",
+            disk->name);
+    }
 }

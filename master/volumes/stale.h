@@ -59,4 +59,8 @@ bool stale_member(struct master *master, const char *name, const struct volume_r
  * old disk from the member's own. */
 bool stale_may_appear(struct master *master, const char *name, char why[VOLUMES_WHY]) MUST_CHECK;
 
+/* Changes the report of the member `name`, so that a single disk which was given up stays down if
+ * it returns with its old files. */
+void stale_keep_out_disks(struct master *master, const char *name, struct volume_report *report);
+
 #endif

@@ -77,6 +77,12 @@ class ProceduresTest(ClusterTest):
         c.start_master()
         self.assertRegex(c.larder("status").stdout.decode(), r"/sv01 +given-up")
         os.rename(c.path("failed"), volume.dir + "/sv01")
+        poll("the old disk is refused", 20, lambda: b"sv01 was given up" in c.larder("status").stdout, every=0.1)
+        volume.stop()
+        os.rename(volume.dir + "/sv01", c.path("failed"))
+        os.mkdir(volume.dir + "/sv01")
+        os.remove(volume.dir + "/.larder/subvolumes/sv01")
+        volume.start()
         poll("the disk is used again", 20, lambda: b"/sv01" not in c.larder("status").stdout, every=0.1)
 
     def test_move_a_subvolume_to_another_disk(self):

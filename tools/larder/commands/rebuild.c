@@ -383,8 +383,7 @@ static enum status write_volumes(struct rebuild *rebuild)
     for (size_t i = 0; i < volumes && !st; i++) {
         const struct inventory_volume *volume = inventory_volume(rebuild->inventory, i);
         if (!is_given_up(rebuild, volume->name))
-            st = newindex_add_volume(rebuild->index, volume->name, volume->address,
-                                     volume->identity, &volume->zoning);
+            st = newindex_add_volume(rebuild->index, rebuild->inventory, i);
     }
     const struct buf *names = &rebuild->given_up;
     for (size_t at = 0; at < names->len && !st; at += strlen(names->data + at) + 1)

@@ -24,6 +24,7 @@
 #include <string.h>
 
 #include "common/base/buf.h"
+#include "common/base/json_writer.h"
 #include "common/base/options.h"
 #include "common/base/table.h"
 #include "common/format/address.h"
@@ -264,6 +265,22 @@ bool inventory_is_given_up(const struct inventory *inventory, const char *locati
     return is_among(inventory->given_up, inventory->given_up_count, location);
 }
 
+void inventory_describe_given_up(const struct inventory *inventory, const char *volume,
+                                 struct buf *out)
+{
+    size_t count = 0, len = strlen(volume);
+    for (size_t i = 0; i < inventory->given_up_count; i++) {
+        const char *location = inventory->given_up[i].text;
+        if (!is_on(location, volume) || !location[len])
+            continue;
+        if (count++ == 0)
+            json_open_array(out, "given_up");
+        json_put_text(out, NULL, location + len + 1);
+    }
+    if (count)
+        json_close_array(out);
+}
+
 void inventory_set_zoning(struct inventory *inventory, const char *name, const char *address,
                           const struct json *object)
 {
@@ -380,20 +397,40 @@ struct probe {
     enum status st; /* The error that a callback has found, or ST_OK. */
 };
 
-/* Fails the probe if a disk is missing and not excluded. An unmounted disk looks like an empty
- * directory, so a scan would not notice it. */
+/* Returns whether the master reports that this disk of the probed volume was given up. */
+static bool master_has_given_up(const struct probe *probe, const char *disk)
+{
+    const struct inventory *inventory = probe->inventory;
+    const struct json *entry = json_item(json_member(inventory->reported, "volumes"),
+                                         (size_t)(probe->volume - inventory->volumes));
+    return json_bool(json_member(json_member(json_member(entry, "subvolumes"), disk), "given_up"),
+                     false);
+}
+
+/* Fails the probe if a disk is missing or was given up, and is not excluded. An unmounted disk
+ * looks like an empty directory, so a scan would not notice it. A replacement has no owner yet. */
 static void check_disk(void *arg, const char *name, const struct json *disk)
 {
     struct probe *probe = arg;
     char location[INVENTORY_LOCATION];
     (void)snprintf(location, sizeof location, "%s%s%.40s", probe->volume->name, *name ? "/" : "",
                    name);
-    if (strcmp(string_member(disk, "state"), "missing") != 0 ||
-        inventory_excludes(probe->inventory, location))
+    struct owner owner;
+    bool is_missing = strcmp(string_member(disk, "state"), "missing") == 0;
+    bool is_given_up =
+        (inventory_is_given_up(probe->inventory, location) || master_has_given_up(probe, name)) &&
+        (is_missing || owner_parse(&owner, string_member(disk, "owner")));
+    if ((!is_missing && !is_given_up) || inventory_excludes(probe->inventory, location))
         return;
-    output_error("the disk %s is missing (not mounted?). Mount it, or add '--without %s' to ignore "
-                 "its files",
-                 location, location);
+    if (is_given_up)
+        output_error(
+            "the store has given up the disk %s, so its files are outdated. Add '--without %s'",
+            location, location);
+    else
+        output_error(
+            "the disk %s is missing (not mounted?). Mount it, or add '--without %s' to ignore "
+            "its files",
+            location, location);
     probe->st = ST_UNAVAILABLE;
 }
 

@@ -20,6 +20,7 @@
 #include "common/format/placement.h"
 #include "common/format/zoning.h"
 
+struct buf;
 struct client;
 struct inventory;
 struct json;
@@ -81,6 +82,10 @@ void inventory_set_zoning(struct inventory *inventory, const char *name, const c
 enum status inventory_add_given_up(struct inventory *inventory, const char *location) MUST_CHECK;
 /* Returns whether that was recorded for this location or its volume. */
 bool inventory_is_given_up(const struct inventory *inventory, const char *location);
+
+/* Adds the volume's disks that were given up, if any, to its open JSON object for an index. */
+void inventory_describe_given_up(const struct inventory *inventory, const char *volume,
+                                 struct buf *out);
 
 /* Prepares for the rebuild of one shard. inventory_probe() then ignores the masters of other
  * shards, which may keep running. */

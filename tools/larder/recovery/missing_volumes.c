@@ -10,6 +10,7 @@
 #include <string.h>
 
 #include "common/base/buf.h"
+#include "common/format/owner.h"
 #include "common/format/scheme.h"
 #include "common/format/url.h"
 #include "common/http/http_client.h"
@@ -200,6 +201,17 @@ static enum status collect_given_up(const struct lists *lists, struct inventory 
     return st || buf_ok(given_up) ? st : ST_NO_MEMORY;
 }
 
+/* Returns the name of the member's `i`th disk that was given up, and writes its location. Returns
+ * NULL after the last one. */
+static const char *given_up_disk(const struct json *member, size_t i,
+                                 char location[INVENTORY_LOCATION])
+{
+    const char *disk = json_text(json_item(json_member(member, "given_up"), i));
+    if (disk)
+        (void)snprintf(location, INVENTORY_LOCATION, "%s/%s", string_member(member, "name"), disk);
+    return disk;
+}
+
 enum status members_require(struct inventory *inventory, struct buf *given_up)
 {
     struct lists lists;
@@ -218,6 +230,9 @@ enum status members_require(struct inventory *inventory, struct buf *given_up)
             inventory_set_zoning(inventory, volume->name, volume->address, member);
         else if (!has_no_files(lists.fetcher, address, "", NULL, 0))
             st = inventory_add_known(inventory, name, address);
+        char location[INVENTORY_LOCATION];
+        for (size_t j = 0; !st && given_up_disk(member, j, location); j++)
+            st = inventory_add_given_up(inventory, location);
     }
     lists_free(&lists);
     return st;
@@ -302,6 +317,37 @@ static enum status remember_given_up(struct client *client, const struct lists *
     return st;
 }
 
+/* Tells the master of the member's disks that were given up. A restored index accepts any disk that
+ * is mounted, so an old one must not be. If the volume is down, inventory_probe() reports that. */
+static enum status remember_disks(struct client *client, const struct lists *lists,
+                                  const struct json *member)
+{
+    char location[INVENTORY_LOCATION], why[VOLUME_WHY];
+    const struct inventory_volume *volume = find_member(lists, member);
+    struct json *health = NULL;
+    if (!volume || !json_member(member, "given_up") ||
+        volume_health(lists->fetcher, volume->address, 0, &health, why))
+        return ST_OK;
+    enum status st = ST_OK;
+    const char *name;
+    for (size_t i = 0; !st && (name = given_up_disk(member, i, location)); i++) {
+        const struct json *disk = json_member(json_member(health, "subvolumes"), name);
+        struct owner owner;
+        if (strcmp(string_member(disk, "state"), "missing") == 0) {
+            st = client_post(client, "/admin/remove-volume?lost", location);
+            st = response_expect(client, st, 200, "record a disk that was given up");
+        } else if (owner_parse(&owner, string_member(disk, "owner"))) {
+            output_error(
+                "the store has given up the disk %s, so its files could bring back deleted "
+                "or replaced objects. Unmount it, and add '--without %s'",
+                location, location);
+            st = ST_CONFLICT;
+        }
+    }
+    json_free(health);
+    return st;
+}
+
 /* Gives a volume the zone and weight that it has in the newest list, if they have changed since the
  * index was saved. The master responds with 409 if the volume's own options take precedence. */
 static enum status restore_zoning(struct client *client, const struct lists *lists,
@@ -343,7 +389,8 @@ static enum status update_once(struct client *client, const struct option_list *
             ++*added;
         }
     for (size_t i = 0; i < json_count(members) && !st && !*added; i++)
-        st = restore_zoning(client, &lists, json_item(members, i));
+        if (!(st = restore_zoning(client, &lists, json_item(members, i))))
+            st = remember_disks(client, &lists, json_item(members, i));
     if (!st && !*added)
         st = remove_unlisted(client, &lists);
     if (!st && !*added)

@@ -514,16 +514,19 @@ enum status newindex_add_clock(struct newindex *index, uint64_t time_ms)
 
 /* The JSON must match what master/volumes/volumes_facts.c reads. `added` is the time of this
  * rebuild. */
-enum status newindex_add_volume(struct newindex *index, const char *name, const char *address,
-                                const char *identity, const struct zoning *zoning)
+enum status newindex_add_volume(struct newindex *index, const struct inventory *inventory,
+                                size_t position)
 {
+    const struct inventory_volume *volume = inventory_volume(inventory, position);
+    const char *name = volume->name, *address = volume->address;
     struct buf value = BUF_INIT;
     json_begin(&value);
-    json_put_text(&value, "id", identity);
+    json_put_text(&value, "id", volume->identity);
     json_put_uint(&value, "added", index->now_ms);
     if (strcmp(address, name) != 0)
         json_put_text(&value, "address", address);
-    zoning_describe(&value, zoning);
+    zoning_describe(&value, &volume->zoning);
+    inventory_describe_given_up(inventory, name, &value);
     json_close_object(&value);
     enum status st = put(index, INDEX_VOLUME, name, strlen(name), &value);
     buf_free(&value);

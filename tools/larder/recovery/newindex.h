@@ -18,7 +18,6 @@ struct json;
 struct key;
 struct meta;
 struct newindex;
-struct zoning;
 struct record;
 struct shard_map;
 struct epoch;
@@ -53,9 +52,9 @@ enum status newindex_add_settings(struct newindex *index, const char *bucket, ui
                                   const char *json) MUST_CHECK;
 /* Records the last time that the store has seen. A master distrusts a clock that is far from it. */
 enum status newindex_add_clock(struct newindex *index, uint64_t time_ms) MUST_CHECK;
-/* Adds a volume with its name, address and zoning. `identity` is "" if the volume has none. */
-enum status newindex_add_volume(struct newindex *index, const char *name, const char *address,
-                                const char *identity, const struct zoning *zoning) MUST_CHECK;
+/* Adds the volume that has this position in the inventory. */
+enum status newindex_add_volume(struct newindex *index, const struct inventory *inventory,
+                                size_t position) MUST_CHECK;
 /* Adds a volume that the store has given up, so that the master refuses its old files. */
 enum status newindex_add_given_up(struct newindex *index, const char *name) MUST_CHECK;
 /* Records the store's ID ("" if unknown), and the epochs in which that store wrote to the volumes.

@@ -1,0 +1,93 @@
+"""A single disk that was given up brings no deleted key back, and keeps its files."""
+import os
+
+from harness import SLOW, poll
+from healing import HealingTest
+from tool_cases import BackupTest
+
+
+class GivenUpSubvolume(HealingTest, BackupTest):
+    def setUp(self):
+        super().setUp()
+        c = self.c = self.new_cluster(volumes=3, replicas=2, subvolumes=2, master_options=["--grace", "0s"])
+        self.volume = c.volumes[0]
+        self.disk, self.directory = self.volume.address + "/sv01", self.volume.dir + "/sv01"
+        self.values = self.fill(c, 40)
+        self.earlier, _ = self.backup(c)
+        self.files = self.disk_files()
+        self.deleted = next(key for key in self.values if self.disk in c.record(key)["volumes"])
+        self.unmount()
+        self.run_tool(c, 0, "remove-volume", "--lost", self.disk)
+        self.soon(lambda: c.delete(self.deleted), 204)
+        del self.values[self.deleted]
+        c.settle()
+
+    def disk_files(self):
+        return [path for path in self.c.files(self.volume) if path.startswith("sv01/")]
+
+    def entry(self):
+        return next(v for v in self.c.admin("/admin/volumes")["volumes"] if v["name"] == self.volume.address)
+
+    def await_disk(self, state):
+        poll("the disk is " + state, 20 * SLOW, lambda: self.entry()["subvolumes"]["sv01"]["state"] == state)
+
+    def unmount(self):
+        os.rename(self.directory, self.c.path("old"))
+        self.await_disk("down")
+
+    def mount(self):
+        self.volume.stop()
+        os.rename(self.c.path("old"), self.directory)
+        self.volume.start()
+
+    def assert_refuses(self, status, *args):
+        self.assertIn("has given up the disk", self.run_tool(self.c, status, *args).stderr.decode())
+
+    def assert_stays_out(self):
+        poll("the disk is refused", 20 * SLOW, lambda: "sv01 was given up" in self.entry()["why"])
+        self.assert_refuses(2, "verify")
+        self.assertEqual(self.disk_files(), self.files)
+        self.assertNotEqual(self.c.get(self.deleted).status, 200)
+        for key, value in self.values.items():
+            self.assertEqual(self.expect(self.c.get(key), 200).body, value)
+
+    def test_a_rebuild(self):
+        c = self.c
+        self.mount()
+        self.lose_index(c)
+        rebuild = ["rebuild", "--db", c.path("index"), "--replicas", "2", "--subvolumes", "2",
+                   "--volumes", ",".join(c.names())]
+        self.assert_refuses(1, *rebuild)
+        self.run_tool(c, 0, *rebuild, "--without", self.disk)
+        c.start_master()
+        self.assert_stays_out()
+        self.expect(c.get(self.deleted), 404)
+
+    def test_a_backup_from_before_the_loss(self):
+        c = self.c
+        self.mount()
+        self.lose_index(c)
+        self.start_restored(c, self.earlier)
+        self.assert_refuses(2, "verify", "--repair")
+        self.unmount()
+        self.repair(c, "--without", self.disk)
+        self.mount()
+        self.assert_stays_out()
+
+    def test_a_backup_from_before_the_replacement(self):
+        c = self.c
+        backup, _ = self.backup(c, "later")
+        self.volume.stop()
+        os.remove(self.volume.dir + "/.larder/subvolumes/sv01")
+        os.mkdir(self.directory)
+        self.volume.start()
+        self.await_disk("up")
+        self.run_tool(c, 0, "rebalance")
+        c.settle()
+        self.assertTrue(self.disk_files())
+        self.lose_index(c)
+        self.start_restored(c, backup)
+        self.repair(c)
+        c.catch_up()
+        self.await_disk("up")
+        self.verify(c)
