@@ -8,6 +8,7 @@
  * - ?begin checks that no other master is using the volumes, and marks the index as restored. If
  *   this master is a shard, it then starts to find out which keys belong to it.
  * - A request with a JSON body stores corrected records. If one is invalid, none is stored.
+ * - The body {"volume":NAME,"given_up":["svXX",...]} sets which disks of a volume are given up.
  * - ?end clears the mark. If this master is a shard, it first drops the entries of other shards'
  *   keys, in batches, and responds with 202 if the request must be repeated.
  * - ?renew and ?leave extend and release the lease that is described below.
@@ -36,8 +37,11 @@
 #include "master/index/index.h"
 #include "master/index/trust.h"
 #include "master/repair/janitor.h"
+#include "master/shards/map/shards.h"
 #include "master/shards/restored.h"
 #include "master/shards/shard_requests.h"
+#include "master/volumes/disks.h"
+#include "master/volumes/registry.h"
 #include "master/volumes/volumes.h"
 
 enum {
@@ -65,6 +69,8 @@ struct reconcile {
     uint64_t until_ms;        /* The deadline for those checks. */
     bool again;               /* ?end is not finished, and the client must repeat it. */
     struct index_change change;
+    bool given_up[VOLUME_DISKS]; /* The value that `volume_change` stores. */
+    struct registry_change volume_change;
 };
 
 static void reconcile_begin(void *arg);
@@ -233,6 +239,36 @@ static void reconcile_end(void *arg, enum status st)
         change_state(reconcile, false);
 }
 
+/* --- Disks that were given up --- */
+
+static enum status decide_given_up(void *arg, bool known UNUSED, struct volume_facts *facts)
+{
+    const struct reconcile *reconcile = arg;
+    memcpy(facts->given_up, reconcile->given_up, sizeof facts->given_up);
+    return ST_OK;
+}
+
+/* Only the first shard stores this, and the others copy its list of volumes. */
+static void set_given_up(struct reconcile *reconcile, const char *volume, const struct json *json)
+{
+    struct master *master = reconcile->worker->master;
+    struct registry_change *change = &reconcile->volume_change;
+    struct volume_facts facts = {0};
+    disks_read(&facts, json);
+    memcpy(reconcile->given_up, facts.given_up, sizeof facts.given_up);
+    *change = (struct registry_change){.decide = decide_given_up,
+                                       .done = reconcile_committed,
+                                       .arg = reconcile,
+                                       .loop = reconcile->worker->loop};
+    if ((!shards_active(master->shards) || shards_keep_volumes(master->shards)) &&
+        volumes_find(master->volumes, volume, change->name) &&
+        volumes_facts(master->volumes, change->name, &facts) &&
+        memcmp(facts.given_up, reconcile->given_up, sizeof facts.given_up) != 0)
+        registry_submit(master->registry, change);
+    else
+        reconcile_finish(reconcile, ST_OK, NULL);
+}
+
 /* --- Storing records --- */
 
 /* Stores the percent-encoded metadata if the index has none for the version, or if "reread" says
@@ -316,6 +352,12 @@ static void reconcile_read(struct worker *worker, struct http_request *req, enum
     if (!reconcile)
         return;
     struct json *json = st ? NULL : json_parse(buf_text(text), text->len, NULL);
+    const char *volume = json_text(json_member(json, "volume"));
+    if (volume) {
+        set_given_up(reconcile, volume, json);
+        json_free(json);
+        return;
+    }
     const struct json *records = json_member(json, "records");
     if (!st && !records)
         st = ST_BAD_REQUEST;
@@ -395,6 +437,7 @@ static void reconcile_finish(struct reconcile *reconcile, enum status st, const 
         http_reply(reconcile->req, reconcile->again ? 202 : 204, NULL, 0);
     loop_timer_free(reconcile->timer);
     free(reconcile->epochs);
+    registry_change_free(&reconcile->volume_change);
     index_change_free(&reconcile->change);
     free(reconcile);
 }

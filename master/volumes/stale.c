@@ -148,6 +148,14 @@ bool stale_member(struct master *master, const char *name, const struct volume_r
     return true;
 }
 
+/* A member's disk counts as removed from when it is given up until a check finds its successor. */
+static bool is_given_up_disk(struct master *master, const struct owner *owner)
+{
+    char volume[VOLUME_NAME_MAX + 1];
+    return owner->store[0] && volumes_is_removed(master->volumes, owner->location) &&
+           disks_find(master->volumes, owner->location, volume);
+}
+
 /* A restored index does not know whether the disk has been replaced since. */
 void stale_keep_out_disks(struct master *master, const char *name, struct volume_report *report)
 {
@@ -158,13 +166,12 @@ void stale_keep_out_disks(struct master *master, const char *name, struct volume
     for (size_t i = 0; i < report->subvolume_count; i++) {
         struct subvolume_report *disk = &report->subvolumes[i];
         size_t number = disks_number(disk->name);
-        if (number >= VOLUME_DISKS || !facts.given_up[number] || !volume_readable(disk->state))
+        if (!number || number >= VOLUME_DISKS || !volume_readable(disk->state))
             continue;
-        char location[VOLUME_NAME_MAX + DISK_NAME];
-        (void)snprintf(location, sizeof location, "%s/%s", name, disk->name);
         /* A new disk must get no owner until the index has accepted it, or it would look old. */
-        disk->state = VOLUME_READ_ONLY;
-        if (!report->owners[i].owner.store[0] || !volumes_is_removed(master->volumes, location))
+        if (facts.given_up[number])
+            disk->state = VOLUME_READ_ONLY;
+        if (!is_given_up_disk(master, &report->owners[i].owner))
             continue;
         disk->state = VOLUME_DOWN;
         report->owners[i] = (struct disk_owner){0};

@@ -77,7 +77,7 @@ class ProceduresTest(ClusterTest):
         c.start_master()
         self.assertRegex(c.larder("status").stdout.decode(), r"/sv01 +given-up")
         os.rename(c.path("failed"), volume.dir + "/sv01")
-        poll("the old disk is refused", 20, lambda: b"sv01 was given up" in c.larder("status").stdout, every=0.1)
+        poll("the old disk is refused", 20, lambda: b"sv01 was given up" in c.larder("status").stdout)
         volume.stop()
         os.rename(volume.dir + "/sv01", c.path("failed"))
         os.mkdir(volume.dir + "/sv01")

@@ -417,9 +417,11 @@ static void check_disk(void *arg, const char *name, const struct json *disk)
                    name);
     struct owner owner;
     bool is_missing = strcmp(string_member(disk, "state"), "missing") == 0;
-    bool is_given_up =
-        (inventory_is_given_up(probe->inventory, location) || master_has_given_up(probe, name)) &&
-        (is_missing || owner_parse(&owner, string_member(disk, "owner")));
+    bool is_given_up = master_has_given_up(probe, name);
+    if (is_missing)
+        is_given_up |= inventory_is_given_up(probe->inventory, location);
+    else if (owner_parse(&owner, string_member(disk, "owner")))
+        is_given_up |= inventory_is_given_up(probe->inventory, owner.location);
     if ((!is_missing && !is_given_up) || inventory_excludes(probe->inventory, location))
         return;
     if (is_given_up)

@@ -10,6 +10,7 @@
 #include <string.h>
 
 #include "common/base/buf.h"
+#include "common/base/json_writer.h"
 #include "common/format/owner.h"
 #include "common/format/scheme.h"
 #include "common/format/url.h"
@@ -317,10 +318,8 @@ static enum status remember_given_up(struct client *client, const struct lists *
     return st;
 }
 
-/* Tells the master of the member's disks that were given up. A restored index accepts any disk that
- * is mounted, so an old one must not be. If the volume is down, inventory_probe() reports that. */
-static enum status remember_disks(struct client *client, const struct lists *lists,
-                                  const struct json *member)
+/* Fails if a disk that was given up is mounted, because a restored index would accept it. */
+static enum status refuse_old_disks(const struct lists *lists, const struct json *member)
 {
     char location[INVENTORY_LOCATION], why[VOLUME_WHY];
     const struct inventory_volume *volume = find_member(lists, member);
@@ -333,10 +332,8 @@ static enum status remember_disks(struct client *client, const struct lists *lis
     for (size_t i = 0; !st && (name = given_up_disk(member, i, location)); i++) {
         const struct json *disk = json_member(json_member(health, "subvolumes"), name);
         struct owner owner;
-        if (strcmp(string_member(disk, "state"), "missing") == 0) {
-            st = client_post(client, "/admin/remove-volume?lost", location);
-            st = response_expect(client, st, 200, "record a disk that was given up");
-        } else if (owner_parse(&owner, string_member(disk, "owner"))) {
+        if (strcmp(string_member(disk, "state"), "missing") != 0 &&
+            owner_parse(&owner, string_member(disk, "owner"))) {
             output_error(
                 "the store has given up the disk %s, so its files could bring back deleted "
                 "or replaced objects. Unmount it, and add '--without %s'",
@@ -390,7 +387,7 @@ static enum status update_once(struct client *client, const struct option_list *
         }
     for (size_t i = 0; i < json_count(members) && !st && !*added; i++)
         if (!(st = restore_zoning(client, &lists, json_item(members, i))))
-            st = remember_disks(client, &lists, json_item(members, i));
+            st = refuse_old_disks(&lists, json_item(members, i));
     if (!st && !*added)
         st = remove_unlisted(client, &lists);
     if (!st && !*added)
@@ -421,4 +418,35 @@ enum status members_update(struct client *client, const struct option_list *with
         return st;
     output_error("the master does not list the volumes that were added; see 'larder status'");
     return ST_CONFLICT;
+}
+
+static enum status send_disks(struct client *client, const struct json *member)
+{
+    char location[INVENTORY_LOCATION];
+    const char *disk;
+    struct buf body = BUF_INIT;
+    json_begin(&body);
+    json_put_text(&body, "volume", string_member(member, "name"));
+    json_open_array(&body, "given_up");
+    for (size_t i = 0; (disk = given_up_disk(member, i, location)); i++)
+        json_put_text(&body, NULL, disk);
+    json_close_array(&body);
+    json_close_object(&body);
+    enum status st =
+        buf_ok(&body) ? client_post(client, "/admin/reconcile", buf_text(&body)) : ST_NO_MEMORY;
+    buf_free(&body);
+    if (!st && client_status(client) == 400) /* An older master refuses no disks. */
+        return ST_OK;
+    return response_expect(client, st, 204, "record which disks were given up");
+}
+
+enum status members_update_disks(struct client *client, const struct inventory *inventory)
+{
+    struct lists lists;
+    enum status st = lists_read(&lists, inventory, NULL);
+    const struct json *members = json_member(lists.newest, "volumes");
+    for (size_t i = 0; i < json_count(members) && !st; i++)
+        st = send_disks(client, json_item(members, i));
+    lists_free(&lists);
+    return st;
 }

@@ -18,6 +18,11 @@ struct option_list;
  * error on failure. */
 enum status members_update(struct client *client, const struct option_list *without) MUST_CHECK;
 
+/* Tells such a master which single disks are given up by now. `client` must hold the lease of a
+ * reconciliation. Prints an error on failure. */
+enum status members_update_disks(struct client *client,
+                                 const struct inventory *inventory) MUST_CHECK;
+
 /* Looks for volumes that are on the member list but not in the inventory. If there is one, a later
  * inventory_probe() fails, unless the user has excluded that volume with --without. A volume that
  * responds and holds no objects, such as a drained one, is not required. The volumes in the

@@ -33,6 +33,7 @@
 #include "tools/larder/recovery/inventory.h"
 #include "tools/larder/recovery/merge.h"
 #include "tools/larder/recovery/metadata.h"
+#include "tools/larder/recovery/missing_volumes.h"
 #include "tools/larder/recovery/resolve.h"
 #include "tools/larder/recovery/scan.h"
 #include "tools/larder/recovery/topology.h"
@@ -540,6 +541,8 @@ static enum status repair(struct reconciler *reconciler, const struct target *ta
     reconciler->history.map =
         target->shard ? topology_report(reconciler->options.topology, target->shard)->map : NULL;
     enum status st = make_resolver(reconciler);
+    if (!st)
+        st = members_update_disks(reconciler->client, reconciler->options.inventory);
     if (!st)
         st = merge_run(reconciler->client, true, scan, visit, reconciler);
     st = history_finish(&reconciler->history, st);

@@ -169,8 +169,7 @@ bool sole_master_begin(struct machine *machine)
     }
     directories_keep_index_here(machine);
     enum index_kind kind = prepare_index(machine);
-    if (kind == INDEX_UNUSABLE && roster_is_clustered(members->roster) &&
-        !check_member_list(members))
+    if (kind == INDEX_UNUSABLE && members->roster && !check_member_list(members))
         return false;
     if (kind == INDEX_FAILED ||
         (kind == INDEX_UNUSABLE && !files_set_aside(directories_home(machine), "index")) ||
