@@ -172,8 +172,8 @@ START_TEST(an_ambiguous_name_changes_nothing)
     answer("POST", "http://m:1/admin/remove-volume?lost", 200, "removed\n");
     (void)fake_answer(
         "http://m:1/admin/volumes", 200,
-        "{\"volumes\":[{\"name\":\"a:1\",\"state\":\"down\",\"host\":\"twin\",\"dir\":\"/d/"
-        "volume\"},"
+        "{\"volumes\":[{\"name\":\"a:1\",\"state\":\"down\",\"host\":\"twin\","
+        "\"dir\":\"/d/volume\"},"
         "{\"name\":\"a:2\",\"state\":\"down\",\"host\":\"twin\",\"dir\":\"/e/volume\"},"
         "{\"name\":\"[::1]:1\",\"state\":\"down\",\"host\":\"twin\",\"dir\":\"/d/volume\"}]}");
     ck_assert_int_eq(fake_run(remove_volume_run, "-m m:1 -y --lost twin"), EXIT_TROUBLE);

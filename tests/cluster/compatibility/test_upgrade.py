@@ -350,6 +350,16 @@ class NotifyingUpgradeTest(EveryRelease, ShardsTest):
 
     EARLIER = "48906a19"  # It added notifications, temporary access keys and the list of given-up volumes.
 
+    def test_its_running_volume_is_saved_before_it_is_given_up(self):
+        store = self.new_store(volumes=2, replicas=1, start=False)
+        self.start(store, self.earlier)
+        store.settle()
+        self.expect(store.put("/key", b"value"), 201)
+        running = store.volume_of(store.places_with("/key")[0])
+        self.tool(store, "remove-volume", "--lost", running.address)
+        running.kill()
+        self.assertEqual(self.expect(store.get("/key"), 200).body, b"value")
+
     def test_given_up_volume(self):
         store = self.new_store(volumes=3, replicas=2, subvolumes=2, start=False)
         self.start(store, self.earlier)

@@ -150,8 +150,8 @@ class OneMachine(IdentityTest):
         for key in stored if unlinks else ():
             self.expect(first.request("UNLINK", key), 204)
         self.mount(second)
-        second.await_output("A disk returns too late")
-        self.assertIn("some objects have no other available replica", second.output())
+        advice = "some objects have no other available replica"
+        second.until("it has decided", lambda: advice in second.output() or "volume.old-" in second.output())
         self.assertFalse(list((second / "device/larder").glob("volume.old-*")))
         self.unmount(second)
         second.start(*self.command)

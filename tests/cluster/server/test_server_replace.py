@@ -87,8 +87,11 @@ class ReplaceTest(ServerTest):
         store = self.local_machine()
         store.start(*"ab", "--replicas", "1")
         lost = store.holds("b", self.fill(store, objects(30)))
+        store.stop()
         with racing():  # The lost objects are never repaired.
-            self.assertIn(f" {len(lost)} objects will be lost", store.restart("a", "--forget", "b"))
+            store.start("a", "--forget", "b")
+        store.until("the volume is removed", lambda: len(store.volumes()) == 1)
+        store.await_output(f" {len(lost)} objects will be lost")
 
     def store_with_outdated_member_lists(self):
         """Returns a running store that has forgotten the disk c, whose other volumes still list it. That

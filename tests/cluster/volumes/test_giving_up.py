@@ -42,7 +42,7 @@ class GivingUp(ShardsTest):
         self.assertNotIn("will be lost", self.give_up(c, dead.address))
         self.assert_intact(c)
 
-    def give_up_after_damage(self, volumes, damage):
+    def give_up_after_damage(self, volumes, damage, is_refused=False):
         """The index does not know that the other replicas of the first volume's objects are bad."""
         c = self.new_cluster(volumes=volumes, replicas=2, subvolumes=1)
         self.fill(c)
@@ -50,6 +50,9 @@ class GivingUp(ShardsTest):
         for volume in others:
             for name in set(c.files(volume)) & set(c.files(running)):
                 damage(os.path.join(volume.dir, name))
+        if is_refused:
+            self.assertIn("larder verify --deep --repair", self.give_up(c, running.address, 1))
+            c.larder("verify", "--deep", "--repair")
         self.give_up(c, running.address)
         running.kill()
         self.assert_intact(c)
@@ -59,6 +62,9 @@ class GivingUp(ShardsTest):
 
     def test_the_other_replica_is_corrupt(self):
         self.give_up_after_damage(3, lambda path: flip_in_file(path, 0))
+
+    def test_the_other_replica_is_corrupt_and_no_volume_is_spare(self):
+        self.give_up_after_damage(2, lambda path: flip_in_file(path, 0), is_refused=True)
 
     def test_an_object_without_any_replica_is_no_obstacle(self):
         c = self.new_cluster(volumes=3, replicas=2)

@@ -113,14 +113,26 @@ static void add_recorded_name(struct buf *out, const struct chosen_volume *volum
              volume->entry ? string_member(volume->entry, "name") : volume->name, disk ? disk : "");
 }
 
-/* A volume is slow after one failed check, and down after two. An older master does not report the
- * age of its checks. */
+static void note_stalled(void *has_stalled, const char *name UNUSED, const struct json *disk)
+{
+    *(bool *)has_stalled |= report_flag(disk, "stalled");
+}
+
+/* A volume is slow after one failed check, and down after two. A stalled disk makes it slow too. */
+static bool has_failed_once(const struct json *entry)
+{
+    bool has_stalled = false;
+    json_each(json_member(entry, "subvolumes"), note_stalled, &has_stalled);
+    return report_is(entry, "slow") && !has_stalled;
+}
+
+/* An older master does not report the age of its checks. */
 static bool awaits_check(const struct json *entries, uint64_t elapsed_ms)
 {
     for (size_t i = 0; i < json_count(entries); i++) {
         const struct json *entry = json_item(entries, i), *age = json_member(entry, "check_age_ms");
         bool is_old = age ? json_int(age, INT64_MAX) >= (int64_t)elapsed_ms : elapsed_ms < CHECK_MS;
-        if (report_lists_disks(entry) && (is_old || report_is(entry, "slow")))
+        if (report_lists_disks(entry) && (is_old || has_failed_once(entry)))
             return true;
     }
     return false;

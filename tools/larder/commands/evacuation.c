@@ -1,102 +1,188 @@
-/* Sends a REBALANCE request for each object on the volumes that leave; see evacuation.h. */
+/*
+ * Sends a REBALANCE request for each object on the volumes that leave; see evacuation.h. The master
+ * takes a draining volume out of a record only after it has confirmed all other replicas. If it
+ * cannot, because too few volumes remain, one of those replicas is read instead.
+ */
 #include "tools/larder/commands/evacuation.h"
 
 #include <stdatomic.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/buf.h"
 #include "common/base/json.h"
 #include "common/base/loop.h"
-#include "common/http/http_client.h"
+#include "common/http/http_fetch.h"
 #include "tools/larder/api/client.h"
 #include "tools/larder/api/info.h"
+#include "tools/larder/api/report.h"
+#include "tools/larder/api/volume.h"
 #include "tools/larder/api/volume_choice.h"
 #include "tools/larder/commands/departure.h"
 #include "tools/larder/terminal/interrupt.h"
 #include "tools/larder/terminal/output.h"
 #include "tools/larder/terminal/workers.h"
 
-enum { JOBS = 8 };
+enum { JOBS = 8, READS = 2, LOCKED_TRIES = 4 };
 enum { COPY_MS = 6 * 3600 * 1000 }; /* Copying a large object can take hours. */
 
 struct evacuation {
     const struct volume_choice *choice;
+    const struct json *volumes;
     const char *masters;
     struct progress *progress;
-    atomic_bool has_failed;
+    atomic_bool has_failed;      /* A request to the master has failed, which stops the work. */
+    atomic_bool has_unconfirmed; /* An object has no confirmed replica elsewhere. */
 };
 
 /* The state of one worker thread. */
 struct checker {
     struct evacuation *evacuation;
     struct client *client;
+    struct http_fetcher *fetcher;
 };
+
+/* --- Locations --- */
+
+/* Returns "" or "/svXX" if the location is on this volume and can be read, and otherwise NULL. */
+static const char *readable_disk(const struct json *volume, const char *location)
+{
+    const char *name = string_member(volume, "name");
+    size_t len = strlen(name);
+    if (strncmp(location, name, len) != 0 || (location[len] && location[len] != '/'))
+        return NULL;
+    const char *rest = location + len;
+    const struct json *disk =
+        json_member(json_member(volume, "subvolumes"), *rest ? rest + 1 : ".");
+    return report_lists_disks(volume) && report_lists_disks(disk) ? rest : NULL;
+}
 
 static bool is_leaving(const struct volume_choice *choice, const char *location)
 {
-    for (size_t i = 0; i < choice->count; i++) {
-        const char *name = string_member(choice->items[i].entry, "name");
-        size_t len = strlen(name);
-        if (!strncmp(location, name, len) && (!location[len] || location[len] == '/') &&
+    for (size_t i = 0; i < choice->count; i++)
+        if (readable_disk(choice->items[i].entry, location) &&
             departure_is_running(&choice->items[i]))
             return true;
-    }
     return false;
 }
 
-/* If the index knows of no available replica, it has no claim that could be false. */
-static bool needs_check(const struct volume_choice *choice, const struct info *info)
+static bool can_be_saved(const struct volume_choice *choice, const struct record *rec)
 {
-    const struct record *rec = &info->record;
-    if (!info_is_visible(rec) || (info->under_replicated && !info->available))
-        return false;
-    for (size_t i = 0; i < rec->location_count; i++)
+    for (size_t i = 0; info_is_visible(rec) && i < rec->location_count; i++)
         if (is_leaving(choice, rec->locations[i]) && !(record_bad_bits(rec) >> i & 1))
             return true;
     return false;
 }
 
-static bool still_needs_check(struct checker *checker, const struct key *key)
-{
-    enum status st;
-    struct info info;
-    info_init(&info);
-    bool needs = !info_fetch_quietly(checker->client, key, &info, &st) ||
-                 needs_check(checker->evacuation->choice, &info);
-    info_free(&info);
-    return needs;
-}
+/* --- One object --- */
 
 static bool must_stop(struct evacuation *evacuation)
 {
     return evacuation->has_failed || interrupt_seen();
 }
 
-/* The drain works on the same keys. It locks a key while it copies the object, and it records if
- * there is nothing left to copy. */
-static void check_key(void *state, void *key)
+/* Reads the record into `info`, which is left empty after a failure. Returns true if the volumes
+ * that leave have nothing to save any more. */
+static bool is_settled(struct checker *checker, const struct key *key, struct info *info)
+{
+    enum status st;
+    info_free(info);
+    info_init(info);
+    if (info_fetch_quietly(checker->client, key, info, &st))
+        return !can_be_saved(checker->evacuation->choice, &info->record);
+    return !st && client_status(checker->client) == 404;
+}
+
+/* Returns true if a replica has yet to be read. The drain works on the same keys. It locks a key
+ * while it copies the object, and it records if there is nothing left to copy. */
+static bool request_move(struct checker *checker, const struct key *key, struct info *info)
 {
     const struct http_call_spec spec = {
         .method = "REBALANCE", .repeatable = true, .timeout_ms = COPY_MS};
-    struct checker *checker = state;
-    struct evacuation *evacuation = checker->evacuation;
     uint64_t until_ms = loop_now_ms() + COPY_MS;
-    for (unsigned tries = 0; !must_stop(evacuation);) {
+    for (unsigned tries = 0; !must_stop(checker->evacuation);) {
         enum status st = client_key_send(checker->client, &spec, key, "");
         int http = st ? 0 : client_status(checker->client);
         if (http == 204 || http == 404)
-            break;
-        if (http == 409 && loop_now_ms() < until_ms)
-            tries = 0;
+            return !is_settled(checker, key, info);
+        if (http == 409 && tries > LOCKED_TRIES && loop_now_ms() < until_ms)
+            tries = LOCKED_TRIES;
         if (!client_should_retry(checker->client, st, &tries)) {
-            if (!atomic_exchange(&evacuation->has_failed, true))
+            if (!atomic_exchange(&checker->evacuation->has_failed, true))
                 client_explain(checker->client, st, "confirm the replicas of", key);
-        } else if (!still_needs_check(checker, key)) {
+        } else if (is_settled(checker, key, info)) {
             break;
         }
     }
-    progress_add(evacuation->progress, 1);
+    return false;
+}
+
+static bool is_intact(struct checker *checker, const struct info *info, const char *location,
+                      char why[VOLUME_WHY])
+{
+    const struct record *rec = &info->record;
+    for (size_t i = 0; i < json_count(checker->evacuation->volumes); i++) {
+        const struct json *volume = json_item(checker->evacuation->volumes, i);
+        const char *disk = readable_disk(volume, location);
+        char address[VOLUME_NAME_MAX + 16];
+        struct volume_copy copy;
+        if (!disk)
+            continue;
+        (void)snprintf(address, sizeof address, "%s%s", report_address(volume), disk);
+        if (volume_read(checker->fetcher, address, &info->key, rec->generation, rec->naming, &copy,
+                        NULL, NULL, why))
+            return false;
+        (void)snprintf(why, VOLUME_WHY,
+                       "the one on %s is missing or corrupt. Run 'larder verify --deep --repair'",
+                       address);
+        return copy.exists && (!rec->md5[0] || strcmp(rec->md5, copy.md5) == 0);
+    }
+    return false;
+}
+
+static bool has_other_replica(struct checker *checker, const struct info *info,
+                              char why[VOLUME_WHY])
+{
+    const struct record *rec = &info->record;
+    for (size_t i = 0; i < rec->location_count; i++)
+        if (!is_leaving(checker->evacuation->choice, rec->locations[i]) &&
+            !(record_bad_bits(rec) >> i & 1) && is_intact(checker, info, rec->locations[i], why))
+            return true;
+    return false;
+}
+
+/* A read that fails is repeated, because a client may just have replaced the object. */
+static void check_key(void *state, void *item)
+{
+    struct checker *checker = state;
+    struct key *key = item;
+    char why[VOLUME_WHY] = "no volume that is up has one, or has accepted one";
+    struct info info;
+    bool is_unconfirmed = true;
+    info_init(&info);
+    for (int i = 0; i < READS && is_unconfirmed; i++)
+        is_unconfirmed =
+            request_move(checker, key, &info) && !has_other_replica(checker, &info, why);
+    if (is_unconfirmed && !atomic_exchange(&checker->evacuation->has_unconfirmed, true)) {
+        struct buf name = BUF_INIT;
+        key_encode(&name, key->bytes, key->len);
+        output_error("could not confirm another replica of %s: %s", buf_text(&name), why);
+        buf_free(&name);
+    }
+    progress_add(checker->evacuation->progress, 1);
+    info_free(&info);
     free(key);
+}
+
+/* --- All objects --- */
+
+static void checker_end(void *state)
+{
+    struct checker *checker = state;
+    client_free(checker->client);
+    http_fetcher_free(checker->fetcher);
+    free(checker);
 }
 
 static void *checker_begin(void *arg)
@@ -105,24 +191,20 @@ static void *checker_begin(void *arg)
     struct checker *checker = malloc(sizeof *checker);
     if (!checker)
         return NULL;
-    *checker = (struct checker){evacuation, client_new(evacuation->masters)};
-    if (checker->client)
+    *checker = (struct checker){evacuation, client_new(evacuation->masters), http_fetcher_new()};
+    if (checker->client && checker->fetcher)
         return checker;
-    free(checker);
+    checker_end(checker);
     return NULL;
 }
 
-static void checker_end(void *state)
+bool evacuation_run(const struct departure *departure, const struct volume_choice *choice,
+                    struct client *client, const char *masters)
 {
-    struct checker *checker = state;
-    client_free(checker->client);
-    free(checker);
-}
-
-bool evacuation_run(const struct volume_choice *choice, struct client *client, const char *masters)
-{
-    struct evacuation evacuation = {
-        .choice = choice, .masters = masters, .progress = progress_new("confirming", "keys", 0)};
+    struct evacuation evacuation = {.choice = choice,
+                                    .volumes = departure->volumes,
+                                    .masters = masters,
+                                    .progress = progress_new("confirming", "keys", 0)};
     const struct workers_callbacks work = {checker_begin, check_key, checker_end, &evacuation};
     struct workers *workers = evacuation.progress ? workers_new(JOBS, &work) : NULL;
     struct keylist *list = keylist_new(client, "/", 1);
@@ -130,7 +212,7 @@ bool evacuation_run(const struct volume_choice *choice, struct client *client, c
     info_init(&info);
     enum status st = workers && list ? ST_OK : ST_NO_MEMORY;
     while (!st && !must_stop(&evacuation) && !(st = keylist_next(list, &info)))
-        if (needs_check(choice, &info))
+        if (can_be_saved(choice, &info.record))
             st = workers_submit_copy(workers, &info.key, sizeof info.key);
     info_free(&info);
     keylist_free(list);
@@ -138,5 +220,5 @@ bool evacuation_run(const struct volume_choice *choice, struct client *client, c
     progress_free(evacuation.progress);
     if (st == ST_NO_MEMORY)
         output_error("%s", status_text(st));
-    return st == ST_NOT_FOUND && !must_stop(&evacuation);
+    return st == ST_NOT_FOUND && !must_stop(&evacuation) && !evacuation.has_unconfirmed;
 }

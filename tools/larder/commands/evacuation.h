@@ -11,13 +11,13 @@
 #include "common/base/attr.h"
 
 struct client;
+struct departure;
 struct volume_choice;
 
-/* Makes the master check each such object's replicas, and create those that it can. The volumes
- * must be draining. Unlike the drain, this also ends if too few volumes remain, so count the last
- * replicas afterwards. `masters` is for client_new(). Returns false after an error, which it
- * prints, or after a signal. */
-bool evacuation_run(const struct volume_choice *choice, struct client *client,
-                    const char *masters) MUST_CHECK;
+/* Copies the objects elsewhere if it can, and returns true if each has an intact replica there. The
+ * volumes must be draining. Unlike the drain, this can also succeed if too few volumes remain.
+ * `masters` is for client_new(). It prints the first error. */
+bool evacuation_run(const struct departure *departure, const struct volume_choice *choice,
+                    struct client *client, const char *masters) MUST_CHECK;
 
 #endif

@@ -266,12 +266,11 @@ static int64_t count_last_keys(struct change *change)
     return -1;
 }
 
-/* Returns the number of keys that must still be moved off the chosen volumes, or -1. If the master
- * cannot count the last replicas for --lost, any replica may be one. */
+/* Returns the number of keys that must still be moved off the chosen volumes, or -1. */
 static int64_t count_keys(struct change *change)
 {
     uint64_t began = loop_now_ms();
-    int64_t count = change->last.is_known ? count_last_keys(change) : count_all_keys(change);
+    int64_t count = change->lost ? count_last_keys(change) : count_all_keys(change);
     change->count_ms = loop_now_ms() - began;
     return count;
 }
@@ -435,7 +434,6 @@ static bool wait_until_saved(struct change *change)
                                  .stall_limit_ms = change->patience_ms};
     change->initial_keys = before.readable;
     change->fewest_keys = UINT64_MAX;
-    departure_await_checks(change->client);
     if (wait_for_job(change->client, &job, &state) != WAIT_DONE)
         return false;
     if (change->last.unreadable <= before.unreadable)
@@ -451,14 +449,15 @@ static bool save_last_replicas(struct change *change)
                      change->last.readable == 1 ? "" : "s");
     interrupt_watch();
     if (post_to_running(change, "/admin/drain") &&
-        evacuation_run(&change->choice, change->client, change->master) && wait_until_saved(change))
+        evacuation_run(&change->store, &change->choice, change->client, change->master) &&
+        (!change->last.is_known || wait_until_saved(change)))
         return true;
     if (!post_to_running(change, "/admin/drain?stop"))
         output_error("cancel the drain with 'larder drain --stop %s'", subject(change));
-    output_error("%s was not removed, because it may still have last replicas. Run the command "
-                 "again when other "
-                 "volumes can accept them. To lose those objects instead, stop its server first",
-                 subject(change));
+    output_error(
+        "%s was not removed, because it may still have last replicas. Try again when other volumes "
+        "can accept them. To lose those objects instead, stop that volume's server first",
+        subject(change));
     return false;
 }
 
@@ -717,8 +716,8 @@ int remove_volume_run(int argc, char **argv)
         "Afterwards,\n"
         "remove it from the master's --volumes. It can rejoin only through 'larder add-volume',\n"
         "and after --lost only with an empty directory; see larder-recovery(7).\n\n"
-        "'--lost VOLUME/svXX' gives up only one disk, which must be down. That disk is used again\n"
-        "as soon as it, or a replacement, is mounted.\n\n" VOLUME_FORMS
+        "'--lost VOLUME/svXX' gives up only one disk, which must be down. An empty replacement\n"
+        "is used as soon as it is mounted.\n\n" VOLUME_FORMS
         "If the volume is running, --lost first confirms or creates other replicas, or\n"
         "fails. If the removal would lose objects or end failover, or the replicas cannot be\n"
         "recreated, the command warns first, and on a terminal it asks.\n"

@@ -6,6 +6,7 @@
 
 #include "common/base/json.h"
 #include "common/format/address.h"
+#include "tools/larder/api/report.h"
 #include "tools/larder/server/addresses.h"
 #include "tools/larder/server/directories.h"
 #include "tools/larder/server/files.h"
@@ -103,7 +104,8 @@ static bool accept_replacements(struct machine *machine)
     return none;
 }
 
-/* Copies the name of a lost volume whose place no replacement has taken, if the master has one. */
+/* Copies the name of a lost volume whose place no replacement has taken, if the master has one.
+ * Those that are down come first, because the others may take long or be refused. */
 static bool find_lost(const struct machine *machine, const struct json *entries,
                       char name[VOLUME_NAME_MAX + 1])
 {
@@ -113,10 +115,11 @@ static bool find_lost(const struct machine *machine, const struct json *entries,
             volume->lost && !volume->removed ? find_entry(entries, "name", volume->name) : NULL;
         if (entry && !disk_at(machine, string_member(entry, "address"))) {
             (void)snprintf(name, VOLUME_NAME_MAX + 1, "%s", volume->name);
-            return true;
+            if (!report_lists_disks(entry))
+                break;
         }
     }
-    return false;
+    return *name;
 }
 
 /* --- Learning from the master --- */

@@ -29,7 +29,7 @@
  * judgment counts only after this time. */
 enum { JUDGMENT_MS = 3000 };
 /* A scan of the index holds up the supervisor, so a pause of many times its duration follows. */
-enum { SCAN_TIMEOUT_MS = 30 * 1000, SCAN_PAUSE_FACTOR = 50 };
+enum { SCAN_TIMEOUT_MS = 10 * 1000, SCAN_PAUSE_FACTOR = 10 };
 
 /* --- Giving way --- */
 

@@ -46,6 +46,7 @@ enum {
     READY_MS = 15000,
     /* A rebalance waits this long after a volume was added, because more may follow. */
     SETTLE_MS = 2000,
+    REMOVAL_RETRY_MS = 10 * 1000,
     RETRY_MIN_MS = 60 * 1000,
     RETRY_MAX_MS = 6 * 60 * 60 * 1000,
     HOUR_MS = 60 * 60 * 1000
@@ -61,9 +62,9 @@ struct supervisor {
     bool requested_repair;    /* The master that is running has been asked to repair. */
     enum { IDLE, REBALANCING, OUTDATED } job; /* OUTDATED: the store grew during the rebalance. */
     uint64_t rebalance_due_ms;
-    unsigned retry_ms; /* The delay after the last failed rebalance, or 0. */
-    uint64_t removal_due_ms;
-    unsigned removal_pause_ms; /* It grows with each run of `larder remove-volume`. */
+    unsigned retry_ms;                  /* The delay after the last failed rebalance, or 0. */
+    char removing[VOLUME_NAME_MAX + 1]; /* The volume of the last `larder remove-volume`. */
+    uint64_t removal_due_ms;            /* When that may be repeated. */
 };
 
 static struct part *part_at(const struct supervisor *supervisor, size_t position)
@@ -212,13 +213,11 @@ static bool start_servers(struct supervisor *supervisor)
 static void remove_lost(struct supervisor *supervisor, const char *volume)
 {
     struct child *job = &part_at(supervisor, PART_JOB)->child;
-    if (job->pid)
-        supervisor->removal_due_ms = loop_now_ms() + supervisor->removal_pause_ms;
-    if (job->pid || supervisor->job != IDLE || loop_now_ms() < supervisor->removal_due_ms)
+    if (job->pid || supervisor->job != IDLE ||
+        (loop_now_ms() < supervisor->removal_due_ms && strcmp(volume, supervisor->removing) == 0))
         return;
-    if (supervisor->removal_pause_ms < RETRY_MIN_MS)
-        supervisor->removal_pause_ms += CHECK_MS;
-    supervisor->removal_due_ms = loop_now_ms() + supervisor->removal_pause_ms;
+    (void)snprintf(supervisor->removing, sizeof supervisor->removing, "%s", volume);
+    supervisor->removal_due_ms = loop_now_ms() + REMOVAL_RETRY_MS;
     programs_remove_lost(supervisor->machine, volume, job);
     (void)!child_start(job);
 }
