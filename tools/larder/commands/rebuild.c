@@ -452,8 +452,8 @@ static void rebuild_report(const struct rebuild *rebuild)
         say("  %s\n", rebuild->found.stray[i]);
     if (inventory_has_exclusions(rebuild->inventory))
         say("The index does not include the files of lost or excluded volumes. If such a volume\n"
-            "turns up with its old files, keep them, and see larder-recovery(7), 'Recover objects\n"
-            "from an old disk'.\n");
+            "turns up with its old files, keep them; see\n"
+            "larder-recovery(7), 'Recover objects from an old disk'.\n");
 }
 
 /* Returns whether the new index is known to lack nothing that the volumes once had. */

@@ -499,8 +499,8 @@ static void report(const struct reconciler *reconciler, bool writes)
         say("Changes that reached only the lost machines are undone. Check 'larder key list', and "
             "repeat\nrecent revocations of access keys, deletions, and changes to policies.\n");
     if (reconciler->has_dropped)
-        say("If you had not deleted a key that was dropped, see larder-recovery(7), 'Recover "
-            "objects\nfrom an old disk'.\n");
+        say("If you had not deleted a key that was dropped, see larder-recovery(7),\n"
+            "'Recover objects from an old disk'.\n");
     if (reconciler->stranded)
         say("The keys in doubt cannot be read, so keep the lost machines' disks. To recover the "
             "objects\nfrom them, see larder-recovery(7), 'Recover objects from an old disk'.\n");
