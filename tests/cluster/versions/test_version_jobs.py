@@ -102,6 +102,16 @@ class RepairTest(JobTest, LateTest):
             self.wait_replicas(c)
         self.assert_histories()
 
+    def test_a_running_volume_is_given_up(self):
+        """No volume is spare, so the command has to read every kind of file."""
+        c = self.store(*FAST, volumes=2, replicas=2)
+        key, *_ = self.fill()
+        self.tag(key)
+        self.expect(c.put("/unlinked", "x"), 201)
+        self.expect(fetch("UNLINK", c.url + "/unlinked"), 204)
+        self.tool(c, "remove-volume", "--lost", c.volumes[0].address)
+        self.assert_tagged(key)
+
     def test_a_lost_disk_and_a_drain(self):
         c = self.store(*FAST, volumes=4, replicas=2)
         keys = self.fill()

@@ -54,7 +54,7 @@ static const char *readable_disk(const struct json *volume, const char *location
         return NULL;
     const char *rest = location + len;
     const struct json *disk =
-        json_member(json_member(volume, "subvolumes"), *rest ? rest + 1 : ".");
+        json_member(json_member(volume, "subvolumes"), rest + strspn(rest, "/"));
     return report_lists_disks(volume) && report_lists_disks(disk) ? rest : NULL;
 }
 
