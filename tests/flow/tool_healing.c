@@ -199,6 +199,11 @@ START_TEST(a_volume_with_keys_is_not_removed)
     answer("POST", "http://m:1/admin/remove-volume?lost", 200, "removed\n");
     ck_assert_int_eq(fake_run(remove_volume_run, "-m m:1 a:1"), EXIT_FAILED);
     ck_assert_uint_eq(posts("http://m:1/admin/remove-volume?lost"), 0);
+    /* The volume is running, so --lost must be able to check its keys. */
+    ck_assert_int_eq(fake_run(remove_volume_run, "-m m:1 --lost a:1"), EXIT_FAILED);
+    ck_assert_uint_eq(posts("http://m:1/admin/remove-volume?lost"), 0);
+    (void)fake_answer("http://m:1/admin/keys?limit=1000&start=/", 200,
+                      "{\"next\":\"\",\"records\":[]}");
     ck_assert_int_eq(fake_run(remove_volume_run, "-m m:1 --lost a:1"), EXIT_OK);
 }
 END_TEST
