@@ -3,6 +3,8 @@
 #include "master/repair/janitor.h"
 #include "master/shards/restored.h"
 #include "master/shards/shard_requests.h"
+#include "master/volumes/disks.h"
+#include "master/volumes/registry.h"
 #include "master/volumes/volumes.h"
 #include "tests/flow/fake_http.h"
 #include "tests/flow/fake_index.h"
@@ -11,14 +13,9 @@
 
 enum { MINUTE = 60000 };
 
-bool index_is_takeover(const struct index *index UNUSED)
-{
-    return false;
-}
-
 void index_change_owning(struct index_change *change UNUSED)
 {
-    ck_abort_msg("only a takeover protects the older files");
+    ck_assert_msg(!fake_index.restored, "only the end of a repair protects the older files");
 }
 
 void index_change_restored(struct index_change *change UNUSED, bool restored)
@@ -44,6 +41,32 @@ void volumes_each_owner(struct volumes *volumes UNUSED,
 }
 
 void volumes_will_be_claimed(struct volumes *volumes UNUSED)
+{
+}
+
+/* No disk is given up. */
+void disks_read(struct volume_facts *facts UNUSED, const struct json *json UNUSED)
+{
+}
+
+bool volumes_find(struct volumes *volumes UNUSED, const char *text UNUSED,
+                  char name[VOLUME_NAME_MAX + 1] UNUSED)
+{
+    return false;
+}
+
+bool volumes_facts(struct volumes *volumes UNUSED, const char *name UNUSED,
+                   struct volume_facts *facts UNUSED)
+{
+    return false;
+}
+
+void registry_submit(struct registry *registry UNUSED, struct registry_change *change UNUSED)
+{
+    ck_abort_msg("no volume changes");
+}
+
+void registry_change_free(struct registry_change *change UNUSED)
 {
 }
 
