@@ -114,6 +114,7 @@ static enum status parse_result(struct etcd_response *response, const struct jso
         st = parse_range(response, json_member(json_item(responses, i), "response_range"));
     if (st)
         return st;
+    response->cluster_id = strtoull(string_member(header, "cluster_id"), NULL, 10);
     response->succeeded = json_bool(json_member(json, "succeeded"), false);
     bool valid = header && parse_number(header, "revision", &response->revision) &&
                  parse_number(json, "ID", &response->lease) &&

@@ -33,6 +33,7 @@ enum etcd_code {
 
 struct etcd_response {
     int64_t revision;    /* etcd's revision at the time of the response */
+    uint64_t cluster_id; /* the ID of the etcd cluster that responded; 0 after an error */
     bool succeeded;      /* true if all comparisons of a transaction held */
     struct etcd_kv *kvs; /* the pairs of the range, or of all ranges in a transaction */
     size_t count;

@@ -272,6 +272,11 @@ void etcd_select(struct etcd *etcd, size_t i)
     etcd->current = i;
 }
 
+size_t etcd_selected(const struct etcd *etcd)
+{
+    return etcd->current;
+}
+
 struct json *etcd_call(struct etcd *etcd, const char *path, const char *request, unsigned ms)
 {
     buf_clear(&etcd->request);
@@ -287,6 +292,25 @@ bool etcd_succeeds(struct etcd *etcd, const char *path, const char *request, uns
     bool succeeded = response != NULL;
     json_free(response);
     return succeeded;
+}
+
+static _Atomic uint64_t pinned_cluster; /* 0 if any cluster is accepted */
+
+void etcd_pin_cluster(const struct etcd *etcd)
+{
+    pinned_cluster = etcd->response.cluster_id;
+}
+
+static enum status check_cluster(struct etcd_response *response, const char *endpoint)
+{
+    if (!pinned_cluster || !response->cluster_id || response->cluster_id == pinned_cluster)
+        return ST_OK;
+    etcd_response_free(response);
+    (void)snprintf(response->message, sizeof response->message,
+                   "etcd at %.100s belongs to another cluster: mount that machine's disks, or "
+                   "restart this master if etcd was replaced",
+                   endpoint);
+    return ST_UNAVAILABLE;
 }
 
 /* Sends the request once to the current endpoint. Returns ST_CLOSED if it was interrupted. */
@@ -311,7 +335,7 @@ static enum status try_endpoint(struct etcd *etcd, const char *path, uint64_t ti
     }
     st = etcd_response_parse(response, buf_text(&etcd->body), etcd->body.len);
     if (!st)
-        return response->code ? error_status(response) : ST_OK;
+        return response->code ? error_status(response) : check_cluster(response, endpoint);
     int http = http_fetch_status(etcd->fetcher);
     explain(response, endpoint, ST_OK, http);
     return http == 404 ? ST_UNAVAILABLE

@@ -43,6 +43,12 @@ bool etcd_problem(char text[ETCD_PROBLEM_MAX]);
  * the log. Call it before any request. */
 void etcd_note_managed(void);
 
+/* From now on, all clients in this process skip an endpoint that is not in the etcd cluster from
+ * which this client got its last response. */
+void etcd_pin_cluster(const struct etcd *etcd);
+/* Returns the position of the endpoint that sent the last successful response. */
+size_t etcd_selected(const struct etcd *etcd);
+
 /* Records whether etcd has lost the log that this master was following. While it has,
  * etcd_problem() returns ETCD_EMPTIED. */
 #define ETCD_EMPTIED "etcd no longer has the log of this store, so it was emptied or replaced"

@@ -237,12 +237,17 @@ static enum status check_history(struct cluster *cluster, struct etcd *etcd,
 }
 
 /* ST_CONFLICT means that another master may have created the log first. The next attempt then finds
- * PREFIX/store, and compares the index with it. */
+ * PREFIX/store, and compares the index with it.
+ *
+ * Under `larder server`, a second store with the same secret may run its etcd at the other
+ * machines' addresses. Only the first endpoint, which is on this machine, can therefore show that a
+ * log is gone, and a master stays with the etcd cluster in which it has found its log. */
 enum status follower_attach(struct cluster *cluster, struct etcd *etcd, enum follower_state *state)
 {
     struct index *index = cluster->master->index;
     const struct oplog_keys *keys = &cluster->keys;
     const struct etcd_range range = {.key = keys->store};
+    bool is_managed = cluster->config->cluster_maintain;
     enum status st = ST_CONFLICT;
     for (unsigned i = 0; i < TRIES && st == ST_CONFLICT; i++) {
         uint64_t head = index_sequence(index);
@@ -253,6 +258,9 @@ enum status follower_attach(struct cluster *cluster, struct etcd *etcd, enum fol
                 log_event(LOG_INFO, "cluster",
                           "event=waiting-for-log advice=\"start the master that has the index%s\"",
                           cluster->config->cluster_maintain ? "" : ", without --cluster-join");
+            st = ST_UNAVAILABLE;
+        } else if (!st && !kv && is_managed && index_follows_log(index) && etcd_selected(etcd)) {
+            etcd_select(etcd, 0);
             st = ST_UNAVAILABLE;
         } else if (!st && !kv) {
             *state = FOLLOWER_ACTIVE;
@@ -268,6 +276,8 @@ enum status follower_attach(struct cluster *cluster, struct etcd *etcd, enum fol
         }
         cluster->head = head;
     }
+    if (!st && is_managed && *state != FOLLOWER_REFUSED)
+        etcd_pin_cluster(etcd);
     return st == ST_CONFLICT ? ST_UNAVAILABLE : st;
 }
 
