@@ -24,8 +24,9 @@ READ_KEYS = {"1K": 100, "4K": 10000, "1M": 16, "64M": 1}
 # A volume server may verify a copy's MD5 on the first read, and a GET can go to any of the three
 # copies. The warm-up reads each object this many times so that it almost certainly reaches them all.
 WARM_UP_READS = 20
-TITLES = {"put": "PUT", "delete": "DELETE", "s3-get": "S3 GET", "redirect": "GET → 302",
-          "signed-head": "signed S3 HEAD", "signed-get": "signed S3 GET"}
+WRITES = ("put", "overwrite", "delete")
+TITLES = {"put": "PUT", "overwrite": "overwrite", "delete": "DELETE", "s3-get": "S3 GET",
+          "redirect": "GET → 302", "signed-head": "signed S3 HEAD", "signed-get": "signed S3 GET"}
 # The clients of the signed- rows are divided among these accounts.
 ACCOUNTS = [{"LARDER_ACCESS_KEY": f"user{n}", "LARDER_SECRET_KEY": f"the-secret-of-user-{n}"}
             for n in range(4)]
@@ -54,6 +55,7 @@ WORKLOADS = [
     Workload("put-1K-c01", "put", "1K", 1, 500, {"d0d497b": 1.3}),
     Workload("put-1K-c16", "put", "1K", 16, 1200, {"d0d497b": 0.9}),
     Workload("put-1K-c64", "put", "1K", 64, 1200, {"d0d497b": 0.9}),
+    Workload("overwrite-c16", "overwrite", "1K", 16, 1200, {"d0d497b": None}),
     Workload("delete-c01", "delete", "1K", 1, 500, {"d0d497b": None}),
     Workload("delete-c16", "delete", "1K", 16, 1200, {"d0d497b": 1.1}),
     Workload("delete-c64", "delete", "1K", 64, 1200, {"d0d497b": 1.1}),
@@ -142,17 +144,19 @@ class MeasuredStore:
 
     def prefix(self, run):
         """Reads use the same objects in every run, and writes use different ones."""
-        return f"/bench/{run if self.workload.op in ('put', 'delete') else 'read'}/"
+        return f"/bench/{run if self.workload.op in WRITES else 'read'}/"
 
     def fill(self):
         """Starts the store and writes the objects that all runs will read or delete."""
         op, size = self.workload.op, self.workload.size
         if op == "s3-get":
             enable_s3(self.store)
+        if op == "overwrite":  # Without a grace period, the run includes the removal of the old files.
+            self.store.master.argv += ["--overwrite", "--grace", "0s"]
         self.store.start()
         if op == "s3-get":
             ask("PUT", self.store.s3 + "/bench")
-        counts = [] if op == "put" else self.counts if op == "delete" else [READ_KEYS[size]]
+        counts = [] if op == "put" else self.counts if op in WRITES else [READ_KEYS[size]]
         for run, count in enumerate(counts):
             load(self.store.url, "put", min(32, count), count=count, size=size, prefix=self.prefix(run))
         self.filled = sum(counts)
@@ -174,11 +178,14 @@ class MeasuredStore:
         self.runs += 1
         url, env = (self.store.s3, SIGNED) if op == "s3-get" else (self.store.url, None)
         reads = op in ("s3-get", "redirect")
+        op = "put" if op == "overwrite" else op
 
         self.wait_until_idle()
         began = self.cpu_seconds()
         result = load(url, "get" if reads else op, self.workload.clients, env=env, count=count,
                       keys=READ_KEYS[size] if reads else count, size=size, prefix=prefix)
+        if self.workload.op == "overwrite":
+            self.wait_for_background_work()
         used = self.wait_until_idle() - began
 
         # The load generator accepts both an object and a redirect as the response to a GET.

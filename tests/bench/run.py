@@ -21,6 +21,7 @@ import rows_base
 import rows_cluster_cost
 import rows_cpu
 import rows_downloads
+import rows_drain
 import rows_index
 import rows_masters
 import rows_quota
@@ -93,6 +94,7 @@ def main(wanted):
         if bench.base:
             rows_base.all_rows(bench)
             rows_cpu.all_rows(bench)
+            rows_drain.all_rows(bench)
             rows_reads.all_rows(bench)
             rows_small_puts.all_rows(bench)
             rows_background.rebuild_row(bench)
