@@ -5,40 +5,55 @@
 #include <string.h>
 
 #include "common/base/log.h"
+#include "common/base/pool.h"
 #include "common/format/address.h"
 #include "common/format/scheme.h"
 #include "common/format/url.h"
 #include "common/http/http_client.h"
 #include "master/cluster/cluster.h"
 #include "master/cluster/peer_check.h"
+#include "master/config.h"
 #include "master/context.h"
+#include "master/health/health.h"
+#include "master/index/index.h"
 #include "master/repair/replica_risk.h"
 #include "master/timed_job.h"
 #include "master/volumes/volumes_state.h"
 
 enum {
     TICK_MS = 100,
+    PASSING_TICK_MS = 1000,
     ASK_EVERY_MS = 500,
     ASK_TIMEOUT_MS = 2000,
     /* An orchestrator is slow to notice that a machine no longer passes. So the leader gives
      * machines that have started together with it this long to pass, before it stands in. */
-    STAND_IN_MS = 10000
+    STAND_IN_MS = 10000,
+    /* The previous leader may have stood in, and Kubernetes takes up to 18 seconds to notice that
+     * it has stopped. A master must have led for longer than that before it stands in. */
+    LEAD_MS = 20000,
+    /* A master that could not serve for this long must rejoin, because the leader may stand in. */
+    ABSENCE_MS = STAND_IN_MS - PASSING_TICK_MS
 };
 
 struct rejoining {
     struct timed_job timed;
     bool (*can_serve)(struct master *master);
+    uint64_t served_ms; /* When that was last true. */
     struct risk_search search;
+    struct pool_job roster_job;
+    bool reads_roster;
+    enum status roster_status; /* It belongs to the thread pool while `reads_roster` is set. */
     /* The leader probes the other masters in turn, and stays with one that passes. */
     struct http_call *call;
     size_t peer;       /* A position in the list of running masters. */
     uint64_t round_ms; /* When `peer` last returned to the start of the list. */
     uint64_t asked_ms; /* When the last probe was sent. */
     uint64_t alone_ms; /* Since when this master has led without seeing another one pass. */
+    uint64_t led_ms;   /* Since when this master has led. */
 };
 
-static _Atomic enum replica_risk last_risk = RISK_UNKNOWN; /* RISK_NONE is final. */
-static atomic_bool stands_in;
+static _Atomic enum replica_risk last_risk = RISK_UNKNOWN;
+static atomic_bool has_passed, stands_in;
 
 static const char *const risk_texts[] = {
     [RISK_NONE] = NULL,
@@ -46,8 +61,8 @@ static const char *const risk_texts[] = {
     [RISK_REFILLING] =
         "rejoining: this machine is being refilled; 'larder status' shows the progress",
     [RISK_ONE_MACHINE] =
-        ("rejoining: some objects would be lost with one more machine. Start any machine that is "
-         "down, free space on full disks, and run 'larder repair --wait'")};
+        ("rejoining: some objects would be lost with one more machine. Bring back any machine or "
+         "disk that is down, free space on full disks, and run 'larder repair --wait'")};
 
 /* --- The machine's parts --- */
 
@@ -69,25 +84,29 @@ static bool awaits_own_etcd(struct cluster *cluster)
     return has_member && !works;
 }
 
-/* One volume is enough, so that a dead disk does not keep the whole machine out. */
+/* One volume is enough, so that a dead disk does not keep the whole machine out. Every machine of
+ * `larder server` has a volume, even if the store does not know it yet. */
 static bool awaits_own_volume(const struct master *master)
 {
     struct volumes *volumes = master->volumes;
-    bool has_volume = false, works = false;
+    bool is_known = false, has_volume = false, works = false;
     (void)pthread_rwlock_rdlock(&volumes->lock);
     for (size_t i = 0; i < volumes->count; i++) {
         const struct volume *volume = volumes->list[i];
-        if (volume->facts.removed || !is_on_this_machine(master->cluster, volume->facts.address))
+        if (!is_on_this_machine(master->cluster, volume->facts.address))
             continue;
-        has_volume = true;
+        is_known = true;
+        has_volume |= !volume->facts.removed;
         works = works || volume_readable(volumes_state_of(volume, NULL));
     }
     (void)pthread_rwlock_unlock(&volumes->lock);
-    return has_volume && !works;
+    return is_known ? has_volume && !works : health_has_roster();
 }
 
 static const char *missing_part(const struct master *master)
 {
+    if (has_passed)
+        return NULL;
     if (!peer_check_all_arrived(master->cluster))
         return "rejoining: not all other masters have reached this one yet";
     if (awaits_own_etcd(master->cluster))
@@ -97,16 +116,58 @@ static const char *missing_part(const struct master *master)
     return NULL;
 }
 
+static void read_roster(void *arg)
+{
+    struct rejoining *job = arg;
+    struct buf text = BUF_INIT;
+    job->roster_status = index_get_roster(job->timed.worker->master->index, &text);
+    if (!job->roster_status)
+        health_note_roster();
+    buf_free(&text);
+}
+
+static void roster_read(void *arg)
+{
+    struct rejoining *job = arg;
+    job->reads_roster = false;
+}
+
+/* Returns true once the index has shown that this master does not belong to `larder server`. */
+static bool lacks_roster(struct rejoining *job)
+{
+    struct worker *worker = job->timed.worker;
+    if (job->reads_roster)
+        return false;
+    if (job->roster_status == ST_NOT_FOUND)
+        return true;
+    job->roster_job = (struct pool_job){
+        .run = read_roster, .done = roster_read, .arg = job, .loop = worker->loop};
+    job->reads_roster = pool_submit(worker->master->pool, &job->roster_job);
+    return false;
+}
+
 /* --- The replicas --- */
 
-static void searched(enum replica_risk risk)
+static enum risk_scope current_scope(void)
 {
-    if (risk != RISK_UNKNOWN && atomic_exchange(&last_risk, risk) != risk && risk != RISK_NONE)
-        log_event(LOG_INFO, "cluster", "event=rejoining advice=\"%s\"", risk_texts[risk]);
+    return last_risk == RISK_NONE ? RISKS_OWN : RISKS_ALL;
+}
+
+static void searched(enum risk_scope scope, enum replica_risk risk)
+{
+    if (scope != current_scope() || risk == RISK_UNKNOWN || risk == last_risk)
+        return;
+    if (risk == RISK_NONE)
+        has_passed = true;
+    else
+        log_event(has_passed ? LOG_WARN : LOG_INFO, "cluster", "event=rejoining advice=\"%s\"",
+                  risk_texts[risk]);
+    last_risk = risk;
 }
 
 /* A volume counts as up until its first check, even if it is empty. A machine without volumes has
- * no replicas to wait for. */
+ * no replicas to wait for. With one replica, no wipe is ever safe, so failing again would not help.
+ */
 static void check_replicas(struct rejoining *job)
 {
     const struct master *master = job->timed.worker->master;
@@ -119,10 +180,10 @@ static void check_replicas(struct rejoining *job)
         checked &= volume->facts.removed || volume->checked;
     }
     (void)pthread_rwlock_unlock(&volumes->lock);
-    if (!has_volume && !job->search.walk.running)
-        last_risk = RISK_NONE;
-    else if (checked)
-        risk_search_tick(&job->search, cluster_address(master->cluster));
+    if (has_volume ? has_passed && master->config->replicas == 1 : lacks_roster(job))
+        searched(RISKS_ALL, RISK_NONE);
+    else if (checked && (has_volume || has_passed))
+        risk_search_tick(&job->search, cluster_address(master->cluster), current_scope());
 }
 
 /* --- Standing in --- */
@@ -150,7 +211,8 @@ static void ask_next_peer(struct rejoining *job)
     if (job->call || loop_now_ms() - job->asked_ms < ASK_EVERY_MS)
         return;
     if (!cluster_running_master(cluster, job->peer, &peer)) {
-        stands_in = job->round_ms >= job->alone_ms + STAND_IN_MS;
+        stands_in =
+            job->round_ms >= job->alone_ms + STAND_IN_MS && job->round_ms >= job->led_ms + LEAD_MS;
         job->round_ms = loop_now_ms();
         job->peer = 0;
         return;
@@ -178,21 +240,28 @@ static void tick(void *arg)
 {
     struct rejoining *job = arg;
     struct master *master = job->timed.worker->master;
-    if (!master->cluster || last_risk == RISK_NONE)
+    if (!master->cluster)
         return;
-    bool serves = job->can_serve(master);
+    bool serves = job->can_serve(master), leads = cluster_may_write(master->cluster);
+    if (last_risk == RISK_NONE && loop_now_ms() - job->served_ms >= ABSENCE_MS)
+        last_risk = RISK_UNKNOWN;
+    if (serves)
+        job->served_ms = loop_now_ms();
+    if (!leads)
+        job->led_ms = loop_now_ms();
     if (serves && !missing_part(master))
         check_replicas(job);
-    if (serves && cluster_may_write(master->cluster))
+    if (serves && leads && last_risk != RISK_NONE)
         ask_next_peer(job);
     else
         stand_back(job);
-    loop_timer_set(job->timed.timer, TICK_MS);
+    loop_timer_set(job->timed.timer, serves && last_risk == RISK_NONE ? PASSING_TICK_MS : TICK_MS);
 }
 
 const char *rejoining_obstacle(const struct master *master)
 {
-    if (!master->cluster || last_risk == RISK_NONE || stands_in)
+    if (!master->cluster || last_risk == RISK_NONE ||
+        (stands_in && cluster_may_write(master->cluster)))
         return NULL;
     const char *part = missing_part(master);
     return part ? part : risk_texts[last_risk];
@@ -205,6 +274,7 @@ struct rejoining *rejoining_new(struct worker *worker, bool (*can_serve)(struct 
         return NULL;
     job->can_serve = can_serve;
     job->search.done = searched;
+    job->led_ms = loop_now_ms();
     stand_back(job);
     if (risk_search_init(&job->search, worker))
         return job;
@@ -222,7 +292,7 @@ void rejoining_stop(void *arg)
 bool rejoining_idle(const void *arg)
 {
     const struct rejoining *job = arg;
-    return !job->search.walk.running;
+    return !job->search.walk.running && !job->reads_roster;
 }
 
 void rejoining_free(void *arg)

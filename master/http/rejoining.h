@@ -1,12 +1,15 @@
 /*
  * Decides when a machine that has started is a full member of its cluster again, so that the next
  * one may be restarted or wiped. Its parts must work, and no object may be at risk
- * (replica_risk.h). The decision is final, so a later failure does not keep the master from serving
- * clients.
+ * (replica_risk.h). From then on, the machine looks only for RISKS_OWN. If it finds one, it must
+ * rejoin again, although its parts need not all work.
  *
  * If every machine were waiting, clients would reach none, and could not even free the space that
- * repair needs. The leader therefore "stands in" while no other master passes the probe. The others
- * still hold up the orchestrator.
+ * repair needs. The leader therefore "stands in" while no other master passes the probe.
+ *
+ * An orchestrator takes the leader for ready until some time after it has stood back. That is safe,
+ * because each of the others looks for RISKS_ALL before it passes. So if an object is on only one
+ * machine, a third machine holds up the orchestrator, unless it stands in next; see LEAD_MS.
  *
  * This is a background job on the first event loop. A process has only one.
  */

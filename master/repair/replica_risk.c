@@ -13,11 +13,14 @@
 #include "master/copies/place_copies.h"
 #include "master/index/index.h"
 #include "master/repair/replica_counts.h"
+#include "master/volumes/disks.h"
 #include "master/volumes/volumes_state.h"
 
 /* A store that grows may raise its number of replicas. After this long, a sweep has queued keys. */
 enum { NEW_VOLUME_MS = 10 * 60 * 1000 };
-enum { PAUSE_FACTOR = 9 }; /* The pause after a search, as a multiple of its reading time. */
+/* The pause after a search, as a multiple of its reading time. The search for RISKS_OWN is repeated
+ * for as long as the master runs. */
+enum { PAUSE_FACTOR = 9, OWN_PAUSE_FACTOR = 99 };
 
 /* --- One key, on the thread pool --- */
 
@@ -78,6 +81,30 @@ static uint64_t size_of(struct index *index, const struct key *key, const struct
     return size;
 }
 
+/* For a key that is at risk. If its record lists two other machines, one of them has lost its
+ * replica, and is either down or reports the key itself. */
+static bool is_own_to_report(const struct risk_search *search, const struct record *rec)
+{
+    const struct master *master = search->walk.worker->master;
+    const char *previous = NULL, *disk;
+    bool lists_own = false, lists_two = false;
+    size_t listed = 0;
+    (void)pthread_rwlock_rdlock(&master->volumes->lock);
+    for (size_t i = 0; i < rec->location_count; i++) {
+        const struct volume *volume =
+            volumes_by_location(master->volumes, rec->locations[i], &disk);
+        if (!volume || volume->facts.removed)
+            continue;
+        listed++;
+        lists_own |= address_same_host(search->own_address, volume->facts.address);
+        lists_two |= previous && !address_same_host(previous, volume->facts.address);
+        previous = volume->facts.address;
+    }
+    (void)pthread_rwlock_unlock(&master->volumes->lock);
+    return lists_own ||
+           (!lists_two && (listed < master->config->replicas || rec->under_replicated));
+}
+
 static enum replica_risk risk_of(const struct risk_search *search, const struct key *key,
                                  const struct record *rec)
 {
@@ -89,12 +116,14 @@ static enum replica_risk risk_of(const struct risk_search *search, const struct 
     /* Repair adds nothing to such a key, even if --replicas or the zones keep it on one machine. */
     if (counts.intact >= master->config->replicas && !rec->under_replicated)
         return RISK_NONE;
+    if (search->scope == RISKS_OWN && !is_own_to_report(search, rec))
+        return RISK_NONE;
     struct holdings found = find_holdings(search, rec, counts.candidates);
     if (!found.has_source && found.may_return)
         return RISK_ONE_MACHINE;
     if (!found.has_source || place_copies_is_hopeless(search->walk.worker, rec))
         return RISK_NONE;
-    if (found.space && size_of(master->index, key, rec) < found.space)
+    if (search->scope == RISKS_ALL && found.space && size_of(master->index, key, rec) < found.space)
         return RISK_REFILLING;
     return found.is_here || found.is_spread ? RISK_NONE : RISK_ONE_MACHINE;
 }
@@ -126,54 +155,117 @@ static unsigned examine_key(void *arg, const struct index_cursor *entry)
     return KEY_WALK_SKIP;
 }
 
-/* --- The search, on the event loop --- */
+/* --- The volumes, on the event loop --- */
 
-static bool is_outdated(const struct risk_search *search)
+/* Returns 0 if all of the volume's disks are readable, and otherwise a hash of those that are not.
+ */
+static uint64_t unreadable_disks(const struct volume *volume)
 {
-    return search->reach != volumes_reach_stamp(search->walk.worker->master->volumes);
+    uint64_t hash = !volume_readable(volume->state);
+    for (size_t i = 0; i < volume->subvolume_count; i++)
+        if (!volume_readable(volume->subvolumes[i].state))
+            hash = hash * 31 + i + 2;
+    return hash;
 }
 
-static void search_ended(void *arg, enum status st)
+static bool awaits_sweep(const struct volume *volume)
 {
-    struct risk_search *search = arg;
-    if (!search->found && (st || search->walk.stopped || is_outdated(search)))
-        search->found = RISK_UNKNOWN;
-    search->due_ms = loop_now_ms() + PAUSE_FACTOR * search->walk.reading_ms;
-    search->done(search->found);
+    for (size_t i = 0; i < VOLUME_DISKS; i++)
+        if (disks_is_unswept(volume, i))
+            return true;
+    return false;
 }
 
-/* Returns true if a key may lack a replica although it is not in the repair queue. */
-static bool queue_may_be_incomplete(struct volumes *volumes)
+/* A volume is impaired if it may lack replicas whose keys are not in the repair queue. */
+struct survey {
+    uint64_t own_reach;
+    bool own_is_impaired;
+    size_t impaired, old, recent; /* Numbers of volumes. */
+};
+
+static struct survey survey_volumes(const struct risk_search *search)
 {
-    bool may = volumes_await_sweep(volumes);
+    struct volumes *volumes = search->walk.worker->master->volumes;
+    struct survey survey = {0};
     (void)pthread_rwlock_rdlock(&volumes->lock);
     for (size_t i = 0; i < volumes->count; i++) {
         const struct volume *volume = volumes->list[i];
         if (volume->facts.removed)
             continue;
-        may |= !volume_readable(volume->state) ||
-               volume->facts.added_ms + NEW_VOLUME_MS > loop_wall_ms();
-        for (size_t n = 0; n < volume->subvolume_count; n++)
-            may |= !volume_readable(volume->subvolumes[n].state);
+        uint64_t unreadable = unreadable_disks(volume);
+        bool is_impaired = unreadable || awaits_sweep(volume);
+        bool is_recent = volume->facts.added_ms + NEW_VOLUME_MS > loop_wall_ms();
+        survey.impaired += is_impaired;
+        survey.recent += is_recent;
+        survey.old += !is_recent;
+        if (address_same_host(search->own_address, volume->facts.address)) {
+            survey.own_is_impaired |= is_impaired;
+            survey.own_reach = (survey.own_reach * 31 + unreadable) * 31 + disks_stamp(volume);
+        }
     }
     (void)pthread_rwlock_unlock(&volumes->lock);
-    return may;
+    return survey;
 }
 
-void risk_search_tick(struct risk_search *search, const char *own_address)
+/* Returns true if a key may be at risk although it is not in the repair queue. */
+static bool needs_all_keys(const struct risk_search *search, const struct survey *survey)
 {
-    struct volumes *volumes = search->walk.worker->master->volumes;
+    unsigned replicas = search->walk.worker->master->config->replicas;
+    if (survey->own_is_impaired || search->found_in_all)
+        return true;
+    return search->scope == RISKS_ALL && ((survey->impaired && survey->impaired + 1 >= replicas) ||
+                                          (survey->recent && survey->old < replicas));
+}
+
+/* --- The search, on the event loop --- */
+
+/* A change on another machine does not restart a long walk, because that machine reports it. */
+static bool is_outdated(const struct risk_search *search)
+{
+    struct survey survey = survey_volumes(search);
+    return search->own_reach != survey.own_reach ||
+           (search->scope == RISKS_ALL && search->reads_all != needs_all_keys(search, &survey));
+}
+
+static void search_ended(void *arg, enum status st)
+{
+    struct risk_search *search = arg;
+    bool is_own = search->scope == RISKS_OWN;
+    if (!search->found && (st || search->walk.stopped || is_outdated(search)))
+        search->found = RISK_UNKNOWN;
+    if (search->reads_all && search->found != RISK_UNKNOWN)
+        search->found_in_all = search->found == RISK_ONE_MACHINE;
+    uint64_t *due_ms = is_own && search->reads_all ? &search->all_due_ms : &search->due_ms;
+    *due_ms = loop_now_ms() + (is_own ? OWN_PAUSE_FACTOR : PAUSE_FACTOR) * search->walk.reading_ms;
+    search->done(search->scope, search->found);
+}
+
+void risk_search_tick(struct risk_search *search, const char *own_address, enum risk_scope scope)
+{
     if (search->walk.running) {
-        if (search->found || is_outdated(search))
+        if (search->found || scope != search->scope || is_outdated(search))
             key_walk_stop(&search->walk);
         return;
     }
-    if (loop_now_ms() < search->due_ms && !is_outdated(search))
-        return;
+    uint64_t reach = volumes_reach_stamp(search->walk.worker->master->volumes);
+    if (reach != search->reach || scope != search->scope)
+        search->due_ms = search->all_due_ms = 0;
     search->own_address = own_address;
+    search->scope = scope;
+    search->reach = reach;
+    struct survey survey = survey_volumes(search);
+    bool is_due = loop_now_ms() >= search->due_ms;
+    search->reads_all = needs_all_keys(search, &survey);
+    if (scope == RISKS_OWN) {
+        /* After a change, the queue comes first, because it has the keys with the fewest replicas.
+         */
+        search->reads_all &= search->due_ms && loop_now_ms() >= search->all_due_ms;
+        is_due |= search->reads_all;
+    }
+    if (!is_due)
+        return;
     search->found = RISK_NONE;
-    search->reach = volumes_reach_stamp(volumes);
-    search->reads_all = queue_may_be_incomplete(volumes);
+    search->own_reach = survey.own_reach;
     search->walk.prefix = search->reads_all ? "/" : INDEX_WORK "/";
     key_walk_start(&search->walk);
 }

@@ -4,6 +4,9 @@
  *
  * The census cannot decide that. It is never current under load, it leaves out unlinked keys, and
  * it must read every key after a start. This search usually reads only the repair queue.
+ *
+ * The machine that has an object's last replica never reports that object, because Kubernetes lets
+ * the only unready pod be evicted. The machines that have lost their replicas report it.
  */
 #ifndef LARDER_MASTER_REPLICA_RISK_H
 #define LARDER_MASTER_REPLICA_RISK_H
@@ -17,20 +20,31 @@
 /* An object that is already lost is not at risk, because waiting would not bring it back. */
 enum replica_risk {
     RISK_NONE,
-    RISK_UNKNOWN,    /* The volumes changed during the search, or the index could not be read. */
+    RISK_UNKNOWN,    /* The search was abandoned, or the index could not be read. */
     RISK_REFILLING,  /* A replaced disk of this machine lacks a replica, and has space for it. */
     RISK_ONE_MACHINE /* An object would be lost with one other machine. */
 };
 
+enum risk_scope {
+    RISKS_ALL,
+    /* Only RISK_ONE_MACHINE, and only if it is not another machine's to report. So one machine's
+     * restart or failure does not take the others out of service. */
+    RISKS_OWN
+};
+
 struct risk_search {
     /* The caller sets this. It gets the first risk that a search has found. */
-    void (*done)(enum replica_risk risk);
+    void (*done)(enum risk_scope scope, enum replica_risk risk);
     /* The caller may stop the walk, and frees it with key_walk_free(). */
     struct key_walk walk;
     const char *own_address;
-    uint64_t reach;  /* volumes_reach_stamp() when the search began. */
-    bool reads_all;  /* The walk covers all keys, and not only the repair queue. */
-    uint64_t due_ms; /* The earliest time for the next search, from loop_now_ms(). */
+    enum risk_scope scope;
+    uint64_t reach;      /* volumes_reach_stamp() when the search began. */
+    uint64_t own_reach;  /* A similar number for this machine's disks alone. */
+    bool reads_all;      /* The walk covers all keys, and not only the repair queue. */
+    bool found_in_all;   /* The last such walk that had a result found RISK_ONE_MACHINE. */
+    uint64_t due_ms;     /* The earliest time for the next search, from loop_now_ms(). */
+    uint64_t all_due_ms; /* Likewise, for the next search of all keys for RISKS_OWN. */
     _Atomic enum replica_risk found;
 };
 
@@ -38,6 +52,6 @@ struct risk_search {
 bool risk_search_init(struct risk_search *search, struct worker *worker) MUST_CHECK;
 /* Starts a search if one is due, or ends one that need not continue. Call it regularly.
  * `own_address` names this machine, and must outlive the search. */
-void risk_search_tick(struct risk_search *search, const char *own_address);
+void risk_search_tick(struct risk_search *search, const char *own_address, enum risk_scope scope);
 
 #endif

@@ -35,12 +35,12 @@ class OrchestratedTest(FailoverTest):
                            "--relay", *self.DISKS)
 
     def await_probe(self, *machines):
-        for machine in machines:
-            try:
-                poll(f"{machine.host} passes the probe", 90 * SLOW, lambda m=machine: passes(m), every=0.1)
-            except AssertionError as error:
-                error.add_note(str(probe(machine)))
-                raise
+        """Waits until the machines pass at the same time."""
+        try:
+            poll("the machines pass the probe", 90 * SLOW, lambda: all(map(passes, machines)), every=0.1)
+        except AssertionError as error:
+            error.add_note(str({machine.host: probe(machine) for machine in machines}))
+            raise
 
     def install(self, machines):
         self.pods = machines

@@ -1,9 +1,13 @@
 """/admin/ready?serving passes only when the next machine may be wiped, and keeps a store in service."""
+import contextlib
 import os
+import signal
+import time
 import unittest
 
 from failover import status
 from harness import fetch, file_path
+from namespaces import ip
 from orchestrated import OrchestratedTest, passes, probe
 from supervised import objects
 from timing import real_timeouts
@@ -14,6 +18,24 @@ FULL = ["--reserve=1000T"]
 def remove_replicas(key, *machines):
     for machine in machines:
         os.remove(f"{machine / 'a'}/volume{file_path(key)}")
+
+
+@contextlib.contextmanager
+def hanging_disk(machine):
+    """Every master has noticed the fault when the block begins."""
+    pid = machine.parts()["a"]
+    os.kill(pid, signal.SIGSTOP)
+    try:
+        for peer in machine.peers:
+            peer.until("the volume is down", lambda peer=peer: any(
+                volume["state"] == "down" for volume in peer.volumes()))
+        yield
+    finally:
+        os.kill(pid, signal.SIGCONT)
+
+
+def reports_risk(machine):
+    return "would be lost with one more machine" in probe(machine)[1]
 
 
 @real_timeouts
@@ -56,11 +78,39 @@ class Probe(OrchestratedTest):
         self.await_probe(*self.pods)  # Two machines still have every object.
         self.replace(second)
         self.assert_held_up(second)
+        third.until("the other empty machine fails again", lambda: reports_risk(third))
         self.await_probe(first)
+        with hanging_disk(first):  # The only source may return, so its objects do not count as lost.
+            first.await_output("would be lost with one more machine")
+            first.until("only the leader may pass", lambda: sum(map(reports_risk, self.pods)) >= 2)
         second.more["volume"] = []
         self.restart(second)
-        self.await_probe(second)
+        self.await_probe(*self.pods)
         self.assertEqual(second.holds("a", stored), set(stored))
+
+    def test_disk_fails_after_the_pass(self):
+        """With two replicas, any failure leaves objects on one machine. Only the failed one reports that."""
+        machines = self.new_pods(3)
+        for machine in machines:
+            machine.options = ["--replicas=2"]
+        first, second, third = self.install(machines)
+        self.store_everywhere(objects(30))
+        with hanging_disk(second):
+            second.until("the probe fails again", lambda: reports_risk(second))
+            self.await_probe(first, third)
+        self.await_probe(*self.pods)
+        self.replace(second)
+        self.await_probe(*self.pods)
+
+    def test_volume_is_not_registered(self):
+        *others, fourth = machines = self.new_pods(4)
+        self.install(others)
+        ip(["rule add sport 3001 blackhole"], fourth.prefix)
+        self.pods = machines
+        self.launch(fourth)
+        fourth.until("it waits for its volume", lambda: "volumes is up yet" in probe(fourth)[1])
+        ip(["rule del sport 3001 blackhole"], fourth.prefix)
+        self.await_probe(fourth)
 
     def test_one_machine_stays_in_service(self):
         """Each machine waits for an object that only another one has, and no disk has space for it."""
@@ -72,8 +122,11 @@ class Probe(OrchestratedTest):
         for machine in self.pods:
             machine.stop()
             machine.more["volume"] = FULL
+        began = time.monotonic()
         self.launch(*self.pods)
         ready = first.until("a machine passes", lambda: next(filter(passes, self.pods), None))
+        # For this long, Kubernetes might take an earlier leader for ready too.
+        self.assertGreater(time.monotonic() - began, 18)
         for machine in self.pods:
             machine.until("only the leader passes", lambda m=machine: "would be lost" in probe(m)[1]
                           or status(m).get("cluster", {}).get("role") == "writer")
