@@ -40,6 +40,7 @@ def templates():
     for kind in ("ingress", "servicemonitor", "poddisruptionbudget"):
         assert kind in accepted, accepted
     assert "kind: Secret" not in render("existingSecret=a,tls.existingSecret=b").stdout
+    assert "helm.sh/hook" not in render("pods=3").stdout
     expect_refusal("pods=2", "pods cannot be 2")
     expect_refusal("replicas=5", "replicas")
     expect_refusal("ingress.enabled=true", "ingress.host")
@@ -190,19 +191,42 @@ def grow_to_three(store, ledger):
     return ledger.expect_nothing_lost()
 
 
+def rollback_keeps_all_pods(store, ledger):
+    smaller = store.revision()
+    store.helm("upgrade", "pods=5")
+    store.await_failover(5)
+    current, old = store.revision(), store.pod_ids()
+    with ledger:
+        refused = store.roll_back(smaller, check=False)
+        assert refused.returncode and "rollback-must-keep-all-pods" in refused.stderr, refused.stderr
+        assert "The store has 5 pods" in store.kubectl("logs", "larder-rollback-must-keep-all-pods").stdout
+        store.roll_back(current)
+        poll("each set of three pods has an object", lambda: ledger.rounds >= 150)
+    assert old <= store.pod_ids()
+    ledger.expect_no_errors()
+
+    store.roll_back(smaller, "--no-hooks")  # A revision of an earlier chart has no hook.
+    poll("the rollout stops", lambda: "would be lost" in store.probe("larder-2"))
+    assert not store.evict("larder-0") and not store.evict("larder-1")
+    store.helm("upgrade")
+    return ledger.expect_nothing_lost()
+
+
 def shrinking_needs_confirmation(store, _ledger):
     command = ["helm", "-n", store.name, "upgrade", "larder", CHART, "--reuse-values", "--dry-run=server"]
     refused = run(*command, "--set", "pods=1", check=False)
     assert refused.returncode and "shrinkTo=1" in refused.stderr, refused.stderr
     run(*command, "--set", "pods=1,shrinkTo=1")
+    pods = len(store.pods())
     store.uninstall()
     refused = run("helm", "-n", store.name, "install", "larder", CHART, "--set", "pods=1", check=False)
-    assert refused.returncode and "Keep pods=3" in refused.stderr, refused.stderr
+    assert refused.returncode and f"Keep pods={pods}" in refused.stderr, refused.stderr
 
 
 STORES = {"three": [install, native_api, rollout_restart, upgrade, metrics, delete_the_leader,
                     delete_each_volume, delete_all_pods, full_store],
-          "one": [one_pod_with_an_existing_secret, reinstall, grow_to_three, shrinking_needs_confirmation]}
+          "one": [one_pod_with_an_existing_secret, reinstall, grow_to_three, rollback_keeps_all_pods,
+                  shrinking_needs_confirmation]}
 
 
 def passes(check, *args):

@@ -98,14 +98,28 @@ class Store:
         text = self.larder("status", "--json", pod=pod, check=False).stdout
         return json.loads(text)["status"] if text else {}
 
-    def await_failover(self):
-        """The pods share the only node, so the status never promises that a machine may fail."""
+    def await_failover(self, pods=3):
+        """The pods share the only node, so `availability.ready` is false. This requires all of its other
+        conditions: the zone must be the only obstacle that the notes name."""
         def is_redundant():
             status = self.status()
-            machines = status.get("availability", {}).get("machines", [])
-            return (len(machines) == 3 and status["survives"]["volumes"] == 2 and
-                    all(machine["serves"] and machine["etcd"] == "up" for machine in machines))
+            availability = status.get("availability", {})
+            machines = availability.get("machines", [])
+            return (len(machines) == pods and status["ready"] and status["survives"]["volumes"] == 2 and
+                    all(machine["serves"] and not machine["critical"] for machine in machines) and
+                    [member["healthy"] for member in status["cluster"]["etcd"]] == [True] * 3 and
+                    sum(machine["etcd"] == "up" for machine in machines) == 3 and
+                    not any(master.get("sick") or master["unreachable"]
+                            for master in status["cluster"]["members"]) and
+                    len(availability["notes"]) == 1 + availability["disclaimers"] and
+                    "replicas on the same machine" in availability["notes"][0])
         poll("any one pod may fail", is_redundant)
+
+    def revision(self):
+        return json.loads(run("helm", "-n", self.name, "status", "larder", "-o", "json").stdout)["version"]
+
+    def roll_back(self, revision, *options, check=True):
+        return run("helm", "-n", self.name, "rollback", "larder", str(revision), *options, check=check)
 
     def evict(self, pod):
         """Returns whether the disruption budget has allowed it."""
@@ -151,6 +165,17 @@ class Store:
             connection.request(method, path, body, headers)
             response = connection.getresponse()
             return response.status, response.read()
+        finally:
+            connection.close()
+
+    def probe(self, pod):
+        """Returns the text of the readiness probe, in a store without TLS."""
+        connection = http.client.HTTPConnection(f"{pod}.larder-pods.{self.name}.svc.cluster.local", 3000, 2)
+        try:
+            connection.request("GET", "/admin/ready?serving")
+            return connection.getresponse().read().decode()
+        except OSError as error:
+            return str(error)
         finally:
             connection.close()
 

@@ -60,7 +60,30 @@ helm.sh/chart: {{ print .Chart.Name "-" .Chart.Version | replace "+" "_" }}
 {{ concat $own .Values.names (list .Values.ingress.host) | compact | uniq | join "," }}
 {{- end }}
 
-{{/* The metadata of a generated Secret. Like the volumes, it outlasts `helm uninstall`. */}}
+{{- define "larder.image" -}}
+{{ printf "%s:%v" .Values.image.repository (.Values.image.tag | default .Chart.AppVersion | default "latest") }}
+{{- end }}
+
+{{/* What the store's pods have in common with the pod that checks a rollback. */}}
+{{- define "larder.podSettings" -}}
+automountServiceAccountToken: false
+enableServiceLinks: false
+securityContext: {{- toYaml .Values.podSecurityContext | nindent 2 }}
+{{- with .Values.image.pullSecrets }}
+imagePullSecrets: {{- toYaml . | nindent 2 }}
+{{- end }}
+{{- with .Values.priorityClassName }}
+priorityClassName: {{ quote . }}
+{{- end }}
+{{- with .Values.nodeSelector }}
+nodeSelector: {{- toYaml . | nindent 2 }}
+{{- end }}
+{{- with .Values.tolerations }}
+tolerations: {{- toYaml . | nindent 2 }}
+{{- end }}
+{{- end }}
+
+{{/* The metadata of an object that, like the volumes, outlasts `helm uninstall`. */}}
 {{- define "larder.kept" -}}
 namespace: {{ .Release.Namespace | quote }}
 labels: {{- include "larder.labels" . | nindent 2 }}

@@ -35,22 +35,8 @@ spec:
       annotations: {{- toYaml . | nindent 8 }}
       {{- end }}
     spec:
-      automountServiceAccountToken: false
-      enableServiceLinks: false
+      {{- include "larder.podSettings" . | nindent 6 }}
       terminationGracePeriodSeconds: 45
-      securityContext: {{- toYaml .Values.podSecurityContext | nindent 8 }}
-      {{- with .Values.image.pullSecrets }}
-      imagePullSecrets: {{- toYaml . | nindent 8 }}
-      {{- end }}
-      {{- with .Values.priorityClassName }}
-      priorityClassName: {{ quote . }}
-      {{- end }}
-      {{- with .Values.nodeSelector }}
-      nodeSelector: {{- toYaml . | nindent 8 }}
-      {{- end }}
-      {{- with .Values.tolerations }}
-      tolerations: {{- toYaml . | nindent 8 }}
-      {{- end }}
       affinity:
         podAntiAffinity:
           {{- $term := dict "topologyKey" "kubernetes.io/hostname" "labelSelector" (dict "matchLabels" (include "larder.selector" . | fromYaml)) }}
@@ -61,7 +47,7 @@ spec:
           {{- end }}
       containers:
         - name: larder
-          image: {{ printf "%s:%v" .Values.image.repository (.Values.image.tag | default .Chart.AppVersion | default "latest") | quote }}
+          image: {{ include "larder.image" . | quote }}
           imagePullPolicy: {{ .Values.image.pullPolicy }}
           command: [larder, server]
           args:
@@ -110,6 +96,7 @@ spec:
             timeoutSeconds: 5
             failureThreshold: 12
           # The threshold outlasts an election, during which every pod fails this probe and holds its requests.
+          # It must take less time than LEAD_MS in master/http/rejoining.c.
           readinessProbe:
             httpGet: {path: "/admin/ready?serving", port: api, scheme: {{ $scheme }}}
             periodSeconds: 2
