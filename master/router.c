@@ -34,6 +34,7 @@
 #include "master/admin/totals_page.h"
 #include "master/api/account.h"
 #include "master/api/api.h"
+#include "master/api/lineage_route.h"
 #include "master/api/permit.h"
 #include "master/api/settings_rpc.h"
 #include "master/context.h"
@@ -76,6 +77,8 @@ static void list_keys(struct worker *worker, struct http_request *req)
     bool detailed = http_request_has(req, "sizes") || http_request_has(req, "versions");
     if (http_request_has(req, "totals"))
         totals_page_list(worker, req);
+    else if (http_request_has(req, "lineage"))
+        lineage_route_start(worker, req);
     else
         (detailed ? list_sizes_start : list_start)(worker, req);
 }

@@ -108,6 +108,8 @@
 /* Present if the index may not match the volumes, for example after a restore. It is removed once
  * they are reconciled. */
 #define INDEX_RESTORED "!mrestored"
+/* When INDEX_RESTORED was last removed, in Unix milliseconds. */
+#define INDEX_RECONCILED "!mreconciled"
 
 /* Follows the ID in the value of INDEX_ID once versioning has been used. Releases without
  * versioning would destroy versions, and refuse an index whose ID has the wrong length. They

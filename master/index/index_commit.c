@@ -132,6 +132,8 @@ void index_change_event(struct index_change *change, enum changes_event event,
 void index_change_restored(struct index_change *change, bool restored)
 {
     add_text(change, INDEX_RESTORED, "", restored ? INDEX_OUTDATED : NULL);
+    if (!restored)
+        add_number(change, INDEX_RECONCILED, "", loop_wall_ms());
 }
 
 void index_change_reconciling(struct index_change *change)

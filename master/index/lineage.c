@@ -1,8 +1,9 @@
-/* Reads and writes INDEX_ENTRY. See lineage.h. */
+/* Reads and writes the entries that identify the index's history. See lineage.h. */
 #include "master/index/lineage.h"
 
 #include <inttypes.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "common/base/block_digest.h"
@@ -38,4 +39,23 @@ bool lineage_last_entry(struct index *index, struct entry_mark *mark)
                  decimal_parse(space + 1, &mark->hash);
     buf_free(&value);
     return found;
+}
+
+/* The sequence number is read first, so that it is never beyond the end of the epoch. */
+enum status lineage_read(struct index *index, struct lineage *lineage)
+{
+    struct buf epoch = BUF_INIT, reconciled = BUF_INIT;
+    (void)pthread_mutex_lock(&index->lock);
+    lineage->sequence = index->options.log ? index->sequence : index->durable;
+    (void)pthread_mutex_unlock(&index->lock);
+    index_store(index, lineage->store);
+    index_id(index, lineage->index);
+    enum status st = index_get_text(index, INDEX_EPOCH, &epoch);
+    if (!st || st == ST_NOT_FOUND)
+        st = index_get_text(index, INDEX_RECONCILED, &reconciled);
+    (void)snprintf(lineage->epoch, sizeof lineage->epoch, "%s", buf_text(&epoch));
+    lineage->reconciled_ms = strtoull(buf_text(&reconciled), NULL, 10);
+    buf_free(&epoch);
+    buf_free(&reconciled);
+    return st == ST_NOT_FOUND ? ST_OK : st;
 }

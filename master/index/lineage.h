@@ -9,6 +9,7 @@
 #include <stdint.h>
 
 #include "common/base/attr.h"
+#include "common/base/durable.h"
 
 struct entry;
 struct index;
@@ -23,5 +24,18 @@ struct entry_mark lineage_mark(const struct entry *entry);
 void lineage_put_entry(struct index *index, const struct entry *entry);
 /* Reads the mark of the entry that was applied last. Returns false if the index has none. */
 bool lineage_last_entry(struct index *index, struct entry_mark *mark) MUST_CHECK;
+
+/* A point in an index's history. A later point descends from it if it has the same `index` and
+ * `reconciled_ms`, and if that index reached `sequence` in `epoch`. */
+struct lineage {
+    char store[IDENTITY_SIZE + 1];
+    char index[IDENTITY_SIZE + 1]; /* A restore or a rebuild changes this. */
+    uint64_t reconciled_ms;        /* A takeover or the repair of an outdated copy changes this. */
+    char epoch[IDENTITY_SIZE + 1]; /* It is "" before a cluster's first epoch. */
+    uint64_t sequence;             /* The last durable change. */
+};
+
+/* Reads the current point from disk. */
+enum status lineage_read(struct index *index, struct lineage *lineage) MUST_CHECK;
 
 #endif

@@ -17,6 +17,7 @@ SAME_TIME = {"x-amz-meta-mtime": "1700000000"}
 class Follower:
     def __init__(self, test, argv, env, stamp):
         self.test, self.stamp, self.log_file = test, stamp, stamp.with_suffix(".log")
+        self.env = env
         with open(self.log_file, "wb") as log:
             self.process = subprocess.Popen(argv, env=env, stdin=subprocess.DEVNULL, stdout=log, stderr=log,
                                             preexec_fn=lambda: ctypes.CDLL(None).prctl(1, signal.SIGKILL))
@@ -24,6 +25,9 @@ class Follower:
 
     def log(self):
         return self.log_file.read_text(errors="replace")
+
+    def run_rclone(self, *args):
+        subprocess.run(["rclone", "--quiet", *args], env=self.env, check=True, timeout=90 * SLOW * patience())
 
     def comparisons(self):
         return self.log().count("event=comparing")

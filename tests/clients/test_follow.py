@@ -40,11 +40,14 @@ class FollowTest(FollowCase):
         self.expect_equal(follower)
 
         self.churn(6)
+        self.catch_up(follower)
         self.source.lose_index(self.source.master)
         rebuilt = self.source.larder("rebuild", "--db", self.source.path("index"), "--replicas", "1",
                                      "--subvolumes", "2", "--volumes", *self.source.names(), master=False)
         self.assertEqual(rebuilt.returncode, 0, rebuilt.stderr)
+        moment = time.time()
         self.source.start_master()
+        follower.wait_for_stamp(moment)  # The rebuild has lost nothing.
         self.churn(7)
         self.expect_equal(follower)
 

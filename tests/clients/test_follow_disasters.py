@@ -4,7 +4,7 @@ import shutil
 import time
 
 from following import FollowCase
-from harness import poll, quote
+from harness import quote, request
 from s3 import endpoint_of
 
 
@@ -38,46 +38,124 @@ class DisasterTest(FollowCase):
         self.put(name)
         follower.wait("the new object is copied", lambda: self.copied(name))
 
+    def wipe(self):
+        self.source.lose_index(self.source.master)
+        self.source.master = self.source.new_master(volumes=[self.source.new_volume().address])
+        self.source.start_master()
+        self.s3 = endpoint_of(self.source.master)
+
     def test_a_wiped_source(self):
-        follower = self.start_copy(2)
-        moment = time.time() + 1
-        poll("the next second begins", 10, lambda: time.time() > moment)
+        self.start_stores()
+        for number in range(3):
+            self.put(f"old/{number}")
+        follower = self.follow("--allow-deletions", "9", "store:", "copy:")  # This covers no later loss.
+        follower.wait_for_stamp(1)
+        before = self.contents(self.target, "/photos/old/")
         with follower.paused():
-            self.source.lose_index(self.source.master)
-            self.source.master = self.source.new_master(volumes=[self.source.new_volume().address])
-            self.source.start_master()
-            self.s3 = endpoint_of(self.source.master)
-            self.expect(self.source.put("/photos/first", b"x"), 201)
-        follower.wait("the new object is copied", lambda: self.copied("first"))
-        follower.wait("the comparison ends", lambda: self.copied("old/") < 2 or "withheld" in follower.log())
-        self.assertEqual(self.copied("old/"), 2)
+            self.wipe()
+            moment = time.time()
+            for number in range(30):  # The new store passes the watch's position.
+                self.expect(self.source.put(f"/photos/new/{number}", b"x"), 201)
+            self.put("old/0")
+        self.expect_no_stamp(follower, "--allow-deletions 2", moment)
+        self.assertEqual(self.copied("new/"), 30)
         follower.kill()
 
-        # Neither a restart nor a majority of new objects ends the doubt.
-        for number in range(30):
-            self.put(f"new/{number}")
         follower = self.follow("store:", "copy:")
         self.expect_no_stamp(follower, "--allow-deletions 2")
-        self.expect(self.s3.delete("/photos/first"), 204)
+        self.delete([0])
+        self.put("old/1")
         self.expect_copying(follower, "later")
-        self.assertEqual([self.copied(name) for name in ("old/", "new/", "first")], [2, 30, 0])
-        for number in range(2):
-            self.put(f"old/{number}")
+        self.assertEqual(self.contents(self.target, "/photos/old/"), before)
+        follower.run_rclone("copy", "--metadata", "--ignore-times", "copy:photos/old", "store:photos/old")
+        follower.wait_for_stamp(1)
+        self.delete([0])
         self.expect_equal(follower)
         follower.stop()
 
-    def test_many_unseen_deletions_need_permission(self):
-        self.start_copy(120).stop()
-        for count in 13, 110:
-            self.delete(range(count))
-            follower = self.follow(*["--allow-deletions", "109"] * (count > 100), "store:", "copy:")
-            self.expect_no_stamp(follower, f"--allow-deletions {count}")
-            follower.stop()
-            self.assertEqual(self.copied(), 120)
-        follower = self.follow("--allow-deletions", "110", "store:", "copy:")
-        follower.wait_for_stamp(1)
-        self.assertEqual(self.copied(), 10)
+    def test_a_new_store_with_the_same_keys(self):
+        self.start_copy(1).stop()
+        before = self.contents(self.target)
+        self.wipe()
+        follower = self.follow("--allow-empty", "store:", "copy:")
+        self.assertEqual(follower.exit_status(), 2, follower.log())
+        self.expect(self.source.put("/photos/old/0", b"replaced"), 201)
+        follower = self.follow("store:", "copy:")
+        self.expect_no_stamp(follower, "overwrites_withheld")
         follower.stop()
+        self.assertEqual(self.contents(self.target), before)
+        follower = self.follow("--allow-deletions", "1", "store:", "copy:")
+        follower.wait_for_stamp(1)
+        self.assertEqual(self.contents(self.target), {"photos/old/0": b"replaced"})
+        follower.stop()
+
+    def test_unseen_deletions_need_a_history_or_permission(self):
+        self.start_copy(120).stop()
+        self.delete(range(110))
+        self.source.master.kill()
+        self.source.start_master()
+        follower = self.follow("store:", "copy:")
+        follower.wait_for_stamp(1)
+        follower.stop()
+        shutil.rmtree(self.home / ".local/state/larder")
+        self.delete([110, 111])
+        for options in [], ["--allow-deletions", "1"]:
+            follower = self.follow(*options, "store:", "copy:")
+            self.expect_no_stamp(follower, "--allow-deletions 2")
+            follower.stop()
+            self.assertEqual(self.copied(), 10)
+        follower = self.follow("--allow-deletions", "2", "store:", "copy:")
+        follower.wait_for_stamp(1)
+        self.assertEqual(self.copied(), 8)
+        follower.stop()
+
+    def expect_one_withheld(self, **options):
+        before = self.contents(self.target)
+        follower = self.follow("store:", "copy:", **options)
+        self.expect_no_stamp(follower, "deletions_withheld objects=1 ")
+        follower.stop()
+        self.assertEqual(self.contents(self.target), before)
+
+    def test_a_source_that_returns_from_a_snapshot(self):
+        follower = self.start_copy(2)
+        servers = self.source.master, self.source.volumes[0]
+        directories = self.source.path("index"), self.source.volumes[0].dir
+        for server in servers:
+            server.stop()
+        for directory in directories:
+            shutil.copytree(directory, directory + ".snapshot")
+        self.source.volumes[0].start()
+        self.source.start_master()
+        self.put("old/0")
+        self.catch_up(follower)
+        follower.stop()
+        for server, directory in zip(servers, directories, strict=True):
+            server.stop()
+            shutil.rmtree(directory)
+            os.rename(directory + ".snapshot", directory)
+        self.source.volumes[0].start()
+        self.source.start_master()
+        self.expect_one_withheld()
+
+    def test_a_reconciled_shard(self):
+        """A takeover also keeps the index's ID and epochs, and ends with a reconciliation."""
+        self.start_stores()
+        shard = self.source.join(options=[])
+        for number in range(2):
+            self.put(f"old/{number}")
+        follower = self.follow("store:", "copy:")
+        follower.wait_for_stamp(1)
+        follower.stop()
+        self.delete([0])
+        self.expect(request("POST", shard.url + "/admin/reconcile?begin"), 204)
+        self.tool("verify", "--repair")
+        self.expect_one_withheld()
+
+    def test_the_history_of_another_store_proves_nothing(self):
+        other = self.new_cluster(volumes=1).url
+        self.start_copy(2, masters=other).stop()
+        self.delete([0])
+        self.expect_one_withheld(masters=other)
 
     def test_a_restored_index(self):
         follower = self.start_copy(3)
@@ -93,6 +171,7 @@ class DisasterTest(FollowCase):
         self.expect_no_stamp(follower, "larder verify --repair")
         self.assertEqual(self.copied(), 4)
         self.tool("verify", "--repair")
+        follower.wait_for_stamp(1)
         self.expect_equal(follower)
         follower.stop()
 
@@ -105,6 +184,20 @@ class DisasterTest(FollowCase):
         follower.wait("the batches fail", lambda: follower.log().count("failed three times") == 6)
         self.target.start_master()
         self.expect_equal(follower)  # The deletions were seen, so they need no permission.
+        follower.stop()
+
+    def test_an_outage_during_many_uploads(self):
+        follower = self.start_copy(1)
+        for side, store in enumerate([self.target, self.source]):
+            start = len(follower.log())
+            with follower.paused():
+                for number in range(40):
+                    self.put(f"new/{side}/{number}")
+                store.master.stop()
+            follower.wait("a batch fails", lambda start=start: "failed three times" in follower.log()[start:])
+            store.start_master()
+            self.expect_equal(follower)
+        self.assertNotIn("no progress", follower.log())
         follower.stop()
 
     def test_an_rclone_that_hangs_is_ended(self):

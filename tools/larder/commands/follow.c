@@ -9,11 +9,11 @@
  *
  * An event only says which key to check, and the bytes always come from the current object. A
  * comparison is requested only once the watch is open, so no change falls between them. It follows
- * the events from before a gap, so an outdated deletion cannot undo its work. Nothing is stored.
+ * the events from before a gap, so an outdated deletion cannot undo its work.
  *
- * An object is deleted from the target only if the source returns 404 for it. In addition, the
- * watch must have reported the deletion, or follow_surplus.h must find it believable, or an option
- * must allow it.
+ * Objects in the target are deleted or overwritten only while the source's history is unbroken
+ * (follow_history.h), and a deletion also needs a 404 from the source. Otherwise objects are only
+ * added, until a comparison finds that nothing would be lost, or an option allows the loss.
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -34,8 +34,9 @@
 #include "common/format/key.h"
 #include "tools/larder/api/client.h"
 #include "tools/larder/api/watch_stream.h"
+#include "tools/larder/commands/follow_extras.h"
+#include "tools/larder/commands/follow_history.h"
 #include "tools/larder/commands/follow_source.h"
-#include "tools/larder/commands/follow_surplus.h"
 #include "tools/larder/commands/rclone.h"
 #include "tools/larder/terminal/arguments.h"
 #include "tools/larder/terminal/commands.h"
@@ -81,18 +82,19 @@ struct follower {
     struct rclone_remotes remotes;
     struct buf prefix; /* The prefix of the source's keys, which ends with '/'. */
 
-    /* Only the watch's thread uses these. */
+    /* Only the watch's thread uses this. */
     struct watch_stream stream;
-    bool is_open;
 
-    pthread_mutex_t lock; /* Protects `news`. */
+    pthread_mutex_t lock; /* Protects the next two members. */
     struct news news;
+    bool is_continuous; /* If this is false, the next event or heartbeat follows a gap. */
 
     /* Only the main thread uses these. The times in milliseconds are from loop_now_ms(). */
     bool needs_comparison;
-    bool has_impossible_key;   /* The source has an object that rclone cannot copy. */
-    const char *doubt;         /* Why deletions are being withheld, or NULL. */
-    struct news unapplied;     /* The deletions that have failed, and the writes since then. */
+    bool has_impossible_key; /* The source has an object that rclone cannot copy. */
+    bool is_starting;        /* The options may still allow a loss. */
+    struct history history;
+    struct news unapplied;     /* The deletions that were not made, and the writes since then. */
     uint64_t rest_until_ms;    /* A needed comparison waits until this time. */
     uint64_t daily_ms;         /* When the daily comparison is due, or 0 before the first one. */
     unsigned retry_ms;         /* The last pause after a failed comparison, or 0 after a success. */
@@ -101,14 +103,27 @@ struct follower {
 
 /* --- The watch's thread --- */
 
+static void expect_gap(struct follower *follower)
+{
+    pthread_mutex_lock(&follower->lock);
+    follower->is_continuous = false;
+    pthread_mutex_unlock(&follower->lock);
+}
+
+/* The caller holds the lock. */
+static void note_arrival(struct follower *follower)
+{
+    follower->news.has_gap |= !follower->is_continuous;
+    follower->is_continuous = true;
+    (void)clock_gettime(CLOCK_REALTIME, &follower->news.time);
+}
+
 static void on_heartbeat(void *arg)
 {
     struct follower *follower = arg;
     pthread_mutex_lock(&follower->lock);
-    follower->news.has_gap |= !follower->is_open;
-    (void)clock_gettime(CLOCK_REALTIME, &follower->news.time);
+    note_arrival(follower);
     pthread_mutex_unlock(&follower->lock);
-    follower->is_open = true;
 }
 
 static void add_event(struct news *news, char kind, const char *name)
@@ -148,7 +163,7 @@ static bool on_change(void *arg, const struct json *json)
     follower->news.has_encoded_name |= kind == SOURCE_KEY_ENCODED;
     follower->news.has_impossible_key |= is_impossible && !deleted;
     follower->news.has_freed_key |= deleted && (is_impossible || kind == SOURCE_KEY_FOLDER);
-    (void)clock_gettime(CLOCK_REALTIME, &follower->news.time);
+    note_arrival(follower);
     pthread_mutex_unlock(&follower->lock);
     return true;
 }
@@ -159,13 +174,36 @@ static void *watch(void *arg)
     while (watch_stream_run(&follower->stream) == WATCH_MISSED) {
         log_event(LOG_WARN, "follow", "event=missed why=\"the master no longer has some changes\"");
         follower->stream.last_id[0] = 0;
-        follower->is_open = false;
+        expect_gap(follower);
         interrupt_sleep(IDLE_MS);
     }
     pthread_mutex_lock(&follower->lock);
     follower->news.has_ended = true;
     pthread_mutex_unlock(&follower->lock);
     return NULL;
+}
+
+/* --- The source's history --- */
+
+/* Checks the history before a decision that depends on it. Another store can accept the watch's
+ * position as one of its own, so a change counts as a gap, both now and when the watch resumes. */
+static bool update_history(struct follower *follower)
+{
+    bool is_checked = history_check(&follower->history, false);
+    if (follower->history.has_changed) {
+        follower->history.has_changed = follower->is_starting = false;
+        follower->needs_comparison = true;
+        expect_gap(follower);
+    }
+    return is_checked;
+}
+
+/* Returns whether the decisions since update_history() still hold. Every change to the target
+ * passes through here. A long copy is not ended just because the master does not respond. */
+static bool may_change(void *arg, bool is_running)
+{
+    struct history *history = arg;
+    return (history_check(history, is_running) || is_running) && !history->has_changed;
 }
 
 /* --- Batches --- */
@@ -198,20 +236,26 @@ static void apply_batch(struct follower *follower, const char *const *events, si
     struct buf written = BUF_INIT, deleted = BUF_INIT;
     for (size_t i = 0; i < count; i++)
         buf_addf(*events[i] == DELETED ? &deleted : &written, "%s\n", events[i] + 1);
-    bool has_deleted = false, has_copied = false;
-    for (unsigned tries = 0; tries < BATCH_TRIES && !(has_deleted && has_copied); tries++) {
+    bool has_deleted = !deleted.len && buf_ok(&deleted), has_copied = false, only_adds = false;
+    for (unsigned tries = 0; tries < BATCH_TRIES && !((has_deleted || only_adds) && has_copied);
+         tries++) {
         interrupt_sleep(tries ? (unsigned)RETRY_MS << (tries - 1) : 0);
-        if (!has_deleted)
+        if (!update_history(follower))
+            continue;
+        only_adds = follower->history.verdict != HISTORY_UNBROKEN;
+        if (!has_deleted && !only_adds)
             has_deleted = buf_ok(&deleted) && rclone_delete(&follower->remotes, &deleted);
         if (!has_copied)
-            has_copied = buf_ok(&written) && rclone_copy(&follower->remotes, &written);
+            has_copied =
+                buf_ok(&written) && rclone_copy(&follower->remotes, &written,
+                                                only_adds ? RCLONE_KEEP : RCLONE_OVERWRITE);
     }
-    if (has_deleted && has_copied)
+    if (has_deleted && has_copied && !only_adds)
         log_event(LOG_INFO, "follow", "event=batch keys=%zu", count);
     else
         follower->needs_comparison = true;
     for (size_t i = 0; i < count && !interrupt_seen(); i++) {
-        if (*events[i] == DELETED ? !has_deleted : !has_copied)
+        if (*events[i] == DELETED ? !has_deleted && !only_adds : !has_copied)
             source_log_skipped(&follower->prefix, events[i] + 1,
                                "its batch failed three times; left to a comparison");
         if (*events[i] == DELETED ? !has_deleted : follower->unapplied.count > 0)
@@ -276,6 +320,8 @@ static int name_order(const void *name, const void *event)
 static bool saw_deletion(void *arg, const char *name)
 {
     struct backlog *backlog = arg;
+    if (backlog->follower->history.verdict == HISTORY_BROKEN)
+        return false; /* The deleted object may only have had the same name as the copy's. */
     if (!backlog->is_loaded)
         load_backlog(backlog);
     if (!backlog->count)
@@ -285,50 +331,103 @@ static bool saw_deletion(void *arg, const char *name)
     return event && **event == DELETED;
 }
 
-/* Deletes the surplus, except for what is in doubt, and returns whether none is left. */
-static bool delete_surplus(struct follower *follower, const struct surplus *surplus,
-                           const struct source_survey *survey)
+/* Returns how many objects may be deleted although the watch has not reported their deletion. */
+static size_t count_allowed(const struct follower *follower, bool is_empty)
 {
-    /* A doubt lasts until it is resolved, even if a growing copy makes the loss look small. */
-    if (surplus->unseen_count <= surplus->allowed)
-        follower->doubt = NULL;
-    else if (!follower->doubt)
-        follower->doubt = surplus_doubt(surplus, survey->oldest_ms);
-    if (follower->doubt)
+    enum history_verdict verdict = follower->history.verdict;
+    if (verdict == HISTORY_UNBROKEN && (!is_empty || follower->allow_empty))
+        return SIZE_MAX;
+    if (!follower->is_starting)
+        return 0;
+    if (verdict == HISTORY_UNKNOWN && is_empty && follower->allow_empty)
+        return SIZE_MAX;
+    return follower->allow_deletions;
+}
+
+static enum comparison refuse_empty(const struct follower *follower, size_t count)
+{
+    output_error("stopped, because SOURCE has no objects but TARGET has some. Check the names in "
+                 "SOURCE. If the store was lost, restore it as in larder-offsite(7). To delete the "
+                 "objects in TARGET, use --allow-deletions %zu%s",
+                 count,
+                 follower->history.verdict == HISTORY_BROKEN
+                     ? ". --allow-empty does not apply to a replaced or restored store"
+                     : " or --allow-empty");
+    return COMPARISON_REFUSED;
+}
+
+/* Copies the objects that the target lacks, and returns whether that has made it equal. */
+static bool add_missing(struct follower *follower, const struct extras *extras)
+{
+    size_t count = extras->unseen_count;
+    const char *doubt = follower->history.verdict == HISTORY_BROKEN
+                            ? "SOURCE was replaced or restored"
+                            : "the history of SOURCE is unknown";
+    if (count)
         log_event(
             LOG_ERROR, "follow",
             "event=deletions_withheld objects=%zu why=\"only TARGET has these objects, and %s. "
-            "Restore them as in larder-offsite(7). If they were deleted on purpose, run "
-            "this command once with --allow-deletions %zu\"",
-            surplus->unseen_count, follower->doubt, surplus->unseen_count);
-    if (!rclone_delete(&follower->remotes, &surplus->seen))
+            "Restore them as in larder-offsite(7). To delete them, and to overwrite those that "
+            "differ, run this command once with --allow-deletions %zu\"",
+            count, doubt, count);
+    bool is_same = !extras->source_count || rclone_copy_all(&follower->remotes, RCLONE_KEEP);
+    if (!is_same && !count && !interrupt_seen())
+        log_event(
+            LOG_ERROR, "follow",
+            "event=overwrites_withheld why=\"%s. If rclone calls objects immutable, they differ "
+            "in TARGET. Restore them as in larder-offsite(7). To overwrite them, run this "
+            "command once with --allow-deletions 1\"",
+            doubt);
+    return is_same && !count;
+}
+
+/* Ends any doubt, unless the history has changed again during the comparison. */
+static bool accept_source(struct follower *follower)
+{
+    if (!may_change(&follower->history, false))
+        return false;
+    history_accept(&follower->history);
+    return true;
+}
+
+static bool delete_extras(struct follower *follower, const struct extras *extras)
+{
+    if (!rclone_delete(&follower->remotes, &extras->seen))
         return false;
     buf_free(&follower->unapplied.events);
     follower->unapplied.count = 0;
-    return !follower->doubt && rclone_delete(&follower->remotes, &surplus->unseen);
+    return rclone_delete(&follower->remotes, &extras->unseen);
 }
 
-/* The survey follows the listing, so that it notices a store that was replaced meanwhile. If
- * it fails, nothing is copied either, because a restored index can serve outdated objects. */
-static enum comparison make_equal(struct follower *follower, struct surplus *surplus)
+/* If the survey fails, nothing is copied either, because the index may serve outdated objects. */
+static enum comparison make_equal(struct follower *follower, struct extras *extras)
 {
     struct source_survey survey;
-    if (!surplus_list_source(surplus, follower->remotes.source) ||
-        !source_survey(follower->master, &follower->prefix, &survey))
+    if (!update_history(follower) || !extras_list_source(extras, follower->remotes.source) ||
+        !source_survey(follower->master, &follower->prefix, extras, &survey))
         return COMPARISON_FAILED;
     follower->has_impossible_key = survey.impossible_keys > 0;
-    bool is_empty = !surplus->source_count;
+    if (survey.disagrees || !history_is_reported(&follower->history))
+        history_doubt(&follower->history);
+    bool is_empty = !extras->source_count;
     if (is_empty)
         log_event(LOG_WARN, "follow",
                   "event=empty why=\"SOURCE has no objects, or does not exist\"");
-    if (is_empty && follower->allow_empty)
-        surplus->allowed = SIZE_MAX;
-    if (!surplus_list_target(surplus, follower->remotes.target))
+    extras->allowed = count_allowed(follower, is_empty);
+    if (!extras_list_target(extras, follower->remotes.target))
         return COMPARISON_FAILED;
-    if (is_empty && surplus->unseen_count > surplus->allowed)
-        return COMPARISON_REFUSED;
-    bool has_deleted = delete_surplus(follower, surplus, &survey);
-    bool has_copied = is_empty || rclone_copy_all(&follower->remotes);
+    follower->is_starting = false;
+    bool has_too_many = extras->unseen_count > extras->allowed;
+    if (is_empty && has_too_many)
+        return refuse_empty(follower, extras->unseen_count);
+    /* A source of unknown history is believed if it has every key of the target. */
+    if (has_too_many || (follower->history.verdict == HISTORY_BROKEN && !extras->allowed))
+        return add_missing(follower, extras) && accept_source(follower) ? COMPARED
+                                                                        : COMPARISON_FAILED;
+    if (!accept_source(follower))
+        return COMPARISON_FAILED;
+    bool has_deleted = delete_extras(follower, extras);
+    bool has_copied = is_empty || rclone_copy_all(&follower->remotes, RCLONE_OVERWRITE);
     return has_deleted && has_copied ? COMPARED : COMPARISON_FAILED;
 }
 
@@ -339,10 +438,9 @@ static enum comparison compare(struct follower *follower)
     uint64_t start_ms = loop_now_ms();
     log_event(LOG_INFO, "follow", "event=comparing");
     struct backlog backlog = {.follower = follower};
-    struct surplus surplus = {
-        .saw_deletion = saw_deletion, .arg = &backlog, .allowed = follower->allow_deletions};
-    enum comparison result = make_equal(follower, &surplus);
-    surplus_free(&surplus);
+    struct extras extras = {.saw_deletion = saw_deletion, .arg = &backlog};
+    enum comparison result = make_equal(follower, &extras);
+    extras_free(&extras);
     buf_free(&backlog.news.events);
     free((void *)backlog.events);
     uint64_t now_ms = loop_now_ms(), rest_ms = (now_ms - start_ms) * REST_FACTOR;
@@ -350,7 +448,6 @@ static enum comparison compare(struct follower *follower)
     follower->needs_comparison = result != COMPARED;
     if (result == COMPARED) {
         follower->retry_ms = 0;
-        follower->allow_deletions = 0; /* The option must not cover a later loss. */
         log_event(LOG_INFO, "follow", "event=compared");
     } else if (result == COMPARISON_FAILED && !interrupt_seen()) {
         unsigned doubled_ms = follower->retry_ms ? 2 * follower->retry_ms : RETRY_MS;
@@ -393,6 +490,8 @@ static int keep_up(struct follower *follower)
         struct news news = follower->news;
         follower->news = (struct news){0};
         pthread_mutex_unlock(&follower->lock);
+        if (news.has_gap && !history_is_reported(&follower->history))
+            history_doubt(&follower->history);
         if (news.count)
             apply_events(follower, &news);
         buf_free(&news.events);
@@ -403,16 +502,14 @@ static int keep_up(struct follower *follower)
                                       (news.has_freed_key && follower->has_impossible_key);
         if (news.has_gap && !follower->retry_ms)
             follower->rest_until_ms = 0;
-        if (is_comparison_due(follower) && compare(follower) == COMPARISON_REFUSED) {
-            output_error("stopped, because SOURCE has no objects but TARGET has some. Check the "
-                         "names in SOURCE. "
-                         "If the store was lost, restore it as in larder-offsite(7). To delete the "
-                         "objects in "
-                         "TARGET, use --allow-empty");
+        bool compares = is_comparison_due(follower);
+        if (compares && compare(follower) == COMPARISON_REFUSED)
             return EXIT_TROUBLE;
-        }
         if (news.time.tv_sec)
             follower->unstamped = news.time;
+        /* This also remembers a point in the history that includes all that was just copied. */
+        if ((news.time.tv_sec || compares) && !update_history(follower))
+            follower->unstamped = (struct timespec){0};
         if (follower->stamp && follower->unstamped.tv_sec && !follower->needs_comparison &&
             !follower->has_impossible_key && !interrupt_seen())
             update_stamp(follower);
@@ -476,7 +573,10 @@ static int follow(void *arg, char *const *args, int count UNUSED)
     /* Without a final slash, rclone would copy only an object that has the name of the folder. */
     struct buf source = BUF_INIT;
     buf_addf(&source, "%s%s", args[0], strchr(":/", args[0][strlen(args[0]) - 1]) ? "" : "/");
-    follower->remotes = (struct rclone_remotes){.source = buf_text(&source), .target = target};
+    follower->remotes = (struct rclone_remotes){.source = buf_text(&source),
+                                                .target = target,
+                                                .may_change = may_change,
+                                                .arg = &follower->history};
     follower->stream = (struct watch_stream){.on_change = on_change,
                                              .on_heartbeat = on_heartbeat,
                                              .arg = follower,
@@ -484,10 +584,12 @@ static int follow(void *arg, char *const *args, int count UNUSED)
     interrupt_watch();
     int result = EXIT_FAILED;
     if (buf_ok(&source) && rclone_check_version(&follower->remotes) &&
-        rclone_find_prefix(&follower->remotes, &follower->prefix))
+        rclone_find_prefix(&follower->remotes, &follower->prefix) &&
+        history_open(&follower->history, follower->master, &follower->prefix, target))
         result = watch_and_keep_up(follower);
     else if (interrupt_seen())
         result = EXIT_OK;
+    history_close(&follower->history);
     client_free(follower->stream.client);
     watch_stream_free(&follower->stream);
     buf_free(&follower->news.events);
@@ -499,7 +601,7 @@ static int follow(void *arg, char *const *args, int count UNUSED)
 
 int follow_run(int argc, char **argv)
 {
-    struct follower follower = {.lock = PTHREAD_MUTEX_INITIALIZER};
+    struct follower follower = {.lock = PTHREAD_MUTEX_INITIALIZER, .is_starting = true};
     const struct option_spec options[] = {
         {"master", 'm', OPTION_TEXT, &follower.master, 0, 0, NULL, "URL",
          "address of SOURCE's master (required)"},
@@ -508,7 +610,7 @@ int follow_run(int argc, char **argv)
         {"allow-empty", 0, OPTION_FLAG, &follower.allow_empty, 0, 0, NULL, NULL,
          "if SOURCE has no objects, delete all objects in TARGET"},
         {"allow-deletions", 0, OPTION_UNSIGNED, &follower.allow_deletions, 0, 0, NULL, "N",
-         "at the start, delete up to N objects that may be lost"},
+         "at the start, accept a SOURCE that lacks up to N objects"},
     };
     const struct option_program program = {
         "larder follow", "SOURCE TARGET",
@@ -516,7 +618,7 @@ int follow_run(int argc, char **argv)
         "everything else in TARGET. Both are paths of rclone 1.60 or later, and SOURCE is an S3\n"
         "remote for the master's store, as in store:, store:BUCKET or store:BUCKET/FOLDER.\n"
         "Changes are copied within seconds. Everything is compared at the start, once a day, and\n"
-        "if changes were missed. A comparison keeps objects that SOURCE seems to have lost.\n"
+        "if changes were missed. If SOURCE was replaced or restored, objects are only added.\n"
         "See larder-offsite(7).\n"
         "Exit status: 0 stopped by a signal, 1 failure, 2 usage error or an empty SOURCE.",
         options, sizeof options / sizeof options[0]};

@@ -8,12 +8,10 @@
 #include "common/base/log.h"
 #include "common/base/table.h"
 #include "common/format/bucket_name.h"
-#include "common/format/iso_time.h"
 #include "common/format/key.h"
-#include "common/format/xml.h"
-#include "tools/larder/api/bucket_route.h"
 #include "tools/larder/api/client.h"
 #include "tools/larder/api/object_list.h"
+#include "tools/larder/commands/follow_extras.h"
 #include "tools/larder/commands/rclone.h"
 
 enum { LOGGED_KEYS_MAX = 100 };
@@ -56,54 +54,33 @@ static bool knows_all_keys(struct client *client, const struct buf *prefix)
     return false;
 }
 
-static void note_time(struct source_survey *survey, uint64_t ms)
-{
-    if (ms && ms < survey->oldest_ms)
-        survey->oldest_ms = ms;
-}
-
-/* A master that refuses to list its buckets only looks younger, which is the safe side. */
-static bool survey_buckets(struct client *client, struct source_survey *survey)
-{
-    struct xml *root = NULL;
-    enum status st = bucket_route_get(client, "", NULL, &root);
-    const struct xml *bucket = xml_child(xml_child(root, "Buckets"), "Bucket");
-    for (; bucket; bucket = xml_next(bucket)) {
-        const char *created = xml_text(bucket, "CreationDate");
-        uint64_t ms;
-        if (created && iso_time_parse(created, &ms))
-            note_time(survey, ms);
-    }
-    xml_free(root);
-    if (!st && client_status(client) != 503)
-        return true;
-    client_explain(client, st, "list the buckets", NULL);
-    return false;
-}
-
 static bool survey_objects(struct client *client, const struct buf *prefix,
-                           struct source_survey *survey)
+                           const struct extras *listed, struct source_survey *survey)
 {
     struct object_list list = {.client = client, .prefix = prefix, .retry = true};
     struct listed_object object;
+    size_t count = 0, common = 0;
     enum status st;
     while (!(st = object_list_next(&list, &object))) {
         const char *name = object.key.bytes + prefix->len;
-        note_time(survey, object.time_ms);
-        if (source_classify(prefix, name, object.size) == SOURCE_KEY_IMPOSSIBLE &&
-            survey->impossible_keys++ < LOGGED_KEYS_MAX)
+        enum source_key kind = source_classify(prefix, name, object.size);
+        count += kind == SOURCE_KEY_PLAIN || kind == SOURCE_KEY_ENCODED;
+        common += kind == SOURCE_KEY_ENCODED || extras_source_has(listed, name);
+        if (kind == SOURCE_KEY_IMPOSSIBLE && survey->impossible_keys++ < LOGGED_KEYS_MAX)
             source_log_skipped(prefix, name, SOURCE_RENAME_ADVICE);
     }
+    survey->disagrees = 2 * common < count || 2 * common < listed->source_count;
     object_list_free(&list);
     return st == ST_NOT_FOUND;
 }
 
-bool source_survey(const char *masters, const struct buf *prefix, struct source_survey *survey)
+bool source_survey(const char *masters, const struct buf *prefix, const struct extras *listed,
+                   struct source_survey *survey)
 {
-    *survey = (struct source_survey){.oldest_ms = UINT64_MAX};
+    *survey = (struct source_survey){0};
     struct client *client = client_new(masters);
-    bool good = client && knows_all_keys(client, prefix) && survey_buckets(client, survey) &&
-                survey_objects(client, prefix, survey);
+    bool good =
+        client && knows_all_keys(client, prefix) && survey_objects(client, prefix, listed, survey);
     client_free(client);
     return good;
 }

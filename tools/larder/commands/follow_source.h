@@ -9,6 +9,7 @@
 #include "common/base/attr.h"
 
 struct buf;
+struct extras;
 
 /* In these functions, `prefix` is that of the source's keys, and `name` is the rest of a key. */
 
@@ -26,14 +27,14 @@ enum source_key source_classify(const struct buf *prefix, const char *name,
 void source_log_skipped(const struct buf *prefix, const char *name, const char *why);
 
 struct source_survey {
-    /* The Unix time of the oldest bucket or object, or UINT64_MAX if there is none. */
-    uint64_t oldest_ms;
+    /* The master and rclone list mostly different keys, so they may not mean the same store. */
+    bool disagrees;
     size_t impossible_keys;
 };
 
 /* Lists the source, and logs the first few keys that rclone cannot copy. Prints an error and
  * returns false on failure, or if the master's index may lack keys, as it does after a restore. */
-bool source_survey(const char *masters, const struct buf *prefix,
+bool source_survey(const char *masters, const struct buf *prefix, const struct extras *listed,
                    struct source_survey *survey) MUST_CHECK;
 
 #endif

@@ -9,7 +9,6 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
-#include <time.h>
 #include <unistd.h>
 
 #include "common/base/json.h"
@@ -23,6 +22,7 @@
 enum {
     MINOR_VERSION_MIN = 60,
     POLL_MS = 20,
+    ASK_MS = 1000,
     GRACE_MS = 3000, /* After SIGTERM, rclone has this long to abort its multipart uploads. */
     TIMEOUT_MS = 5 * 60 * 1000, /* The default of rclone's --timeout. */
     IDLE_BYTES_PER_SECOND = 64, /* Go's runtime reads and writes a little even in a deadlock. */
@@ -94,6 +94,7 @@ static bool has_stalled(struct progress *progress, pid_t pid)
 /* --- Running rclone --- */
 
 struct run {
+    const struct rclone_remotes *changes; /* Set if the run changes the target. */
     const char *names; /* The lines that name the only objects to work on, or NULL. */
     size_t names_len;
     size_t checkers;    /* The number of parallel lookups, or 0 for the default. */
@@ -101,6 +102,7 @@ struct run {
     /* In a listing, this function consumes the lines of `output` as they arrive. */
     void (*on_line)(void *arg, const char *line);
     void *arg;
+    bool is_immutable;       /* An object that differs is an error, and is not overwritten. */
     bool found_no_directory; /* Set by run_rclone(). */
 };
 
@@ -120,15 +122,25 @@ static bool read_output(const struct run *run, int pipe_end)
     return len > 0;
 }
 
+static bool may_continue(const struct run *run, uint64_t *asked_ms)
+{
+    if (!run->changes || loop_now_ms() - *asked_ms < ASK_MS)
+        return true;
+    bool may = run->changes->may_change(run->changes->arg, true);
+    *asked_ms = loop_now_ms();
+    return may;
+}
+
 /* Returns false if rclone had to be ended. The signals go to its whole process group. */
 static bool wait_for_exit(struct child *child, const struct run *run, int pipe_end)
 {
     struct progress progress = {.period_ms = idle_timeout_ms(), .checked_ms = loop_now_ms()};
-    uint64_t kill_ms = 0;
+    uint64_t kill_ms = 0, asked_ms = loop_now_ms();
     while (!child_poll(child)) {
         if (kill_ms && loop_now_ms() >= kill_ms) {
             (void)kill(-child->pid, SIGKILL);
-        } else if (!kill_ms && (interrupt_seen() || has_stalled(&progress, child->pid))) {
+        } else if (!kill_ms && (interrupt_seen() || has_stalled(&progress, child->pid) ||
+                                !may_continue(run, &asked_ms))) {
             (void)kill(-child->pid, SIGTERM);
             kill_ms = loop_now_ms() + GRACE_MS;
         }
@@ -143,6 +155,8 @@ static bool wait_for_exit(struct child *child, const struct run *run, int pipe_e
 /* Returns whether rclone succeeded. It inherits a file in memory, which holds the names. */
 static bool run_rclone(struct run *run, const char *const *words)
 {
+    if (run->changes && !run->changes->may_change(run->changes->arg, false))
+        return false;
     int file = memfd_create("rclone", 0), ends[2] = {-1, -1};
     bool good = file >= 0 && !pipe2(ends, O_CLOEXEC) && !fcntl(ends[0], F_SETFL, O_NONBLOCK) &&
                 (!run->names || write(file, run->names, run->names_len) == (ssize_t)run->names_len);
@@ -159,6 +173,8 @@ static bool run_rclone(struct run *run, const char *const *words)
         child_add(&child, "--no-traverse");
         child_add(&child, "--retries=1");
     }
+    if (run->is_immutable)
+        child_add(&child, "--immutable");
     if (run->checkers)
         child_add(&child, "--checkers=%zu", run->checkers);
     for (; *words; words++)
@@ -324,7 +340,7 @@ static bool run_on_names(const struct rclone_remotes *remotes, const struct buf 
 {
     size_t max = remotes->names_max ? remotes->names_max : SIZE_MAX;
     for (const char *at = buf_text(names); *at;) {
-        struct run run = {.names = at, .checkers = remotes->names_max / 2};
+        struct run run = {.changes = remotes, .names = at, .checkers = remotes->names_max / 2};
         for (size_t count = 0; *at && count < max; count++)
             at += strcspn(at, "\n") + 1;
         run.names_len = (size_t)(at - run.names);
@@ -334,10 +350,12 @@ static bool run_on_names(const struct rclone_remotes *remotes, const struct buf 
     return true;
 }
 
-bool rclone_copy(const struct rclone_remotes *remotes, const struct buf *names)
+bool rclone_copy(const struct rclone_remotes *remotes, const struct buf *names,
+                 enum rclone_existing existing)
 {
     return run_on_names(remotes, names,
-                        WORDS("copy", "--metadata", "--no-unicode-normalization", "--ignore-times",
+                        WORDS("copy", "--metadata", "--no-unicode-normalization",
+                              existing == RCLONE_KEEP ? "--ignore-existing" : "--ignore-times",
                               "--", remotes->source, remotes->target));
 }
 
@@ -356,17 +374,13 @@ struct listing {
     bool has_lines;
 };
 
-/* A line is "TIME;NAME", in local time. rclone's spelling of a name has no line breaks. */
+/* rclone's spelling of a name has no line breaks. */
 static void on_listed_line(void *arg, const char *line)
 {
     struct listing *listing = arg;
-    struct tm tm = {.tm_isdst = -1};
-    const char *separator = strchr(line, ';');
     listing->has_lines = true;
-    if (!separator || !has_valid_components(separator + 1))
-        return;
-    time_t seconds = strptime(line, "%Y-%m-%d %H:%M:%S", &tm) ? mktime(&tm) : 0;
-    listing->each(listing->arg, separator + 1, seconds > 0 ? (uint64_t)seconds * 1000 : 0);
+    if (has_valid_components(line))
+        listing->each(listing->arg, line);
 }
 
 bool rclone_list(const char *remote, rclone_listed *each, void *arg)
@@ -374,8 +388,7 @@ bool rclone_list(const char *remote, rclone_listed *each, void *arg)
     struct buf line = BUF_INIT;
     struct listing listing = {.each = each, .arg = arg};
     struct run run = {.output = &line, .on_line = on_listed_line, .arg = &listing};
-    bool listed = run_rclone(&run, WORDS("lsf", "--recursive", "--files-only", "--format=tp",
-                                         "--use-server-modtime", "--", remote));
+    bool listed = run_rclone(&run, WORDS("lsf", "--recursive", "--files-only", "--", remote));
     bool good = buf_ok(&line) && (listed || (run.found_no_directory && !listing.has_lines));
     buf_free(&line);
     return good;
@@ -385,13 +398,12 @@ bool rclone_list(const char *remote, rclone_listed *each, void *arg)
  * has only seconds, and a client can set it. An MD5 is unknown for a multipart upload, and in an
  * encrypted remote. So there are two passes, of which the second needs little more than listings.
  */
-bool rclone_copy_all(const struct rclone_remotes *remotes)
+bool rclone_copy_all(const struct rclone_remotes *remotes, enum rclone_existing existing)
 {
-    bool by_time =
-        run_rclone(&(struct run){0}, WORDS("copy", "--metadata", "--no-unicode-normalization", "--",
-                                           remotes->source, remotes->target));
-    bool by_md5 =
-        run_rclone(&(struct run){0}, WORDS("copy", "--metadata", "--no-unicode-normalization",
-                                           "--checksum", "--", remotes->source, remotes->target));
+    struct run run = {.changes = remotes, .is_immutable = existing == RCLONE_KEEP};
+    bool by_time = run_rclone(&run, WORDS("copy", "--metadata", "--no-unicode-normalization", "--",
+                                          remotes->source, remotes->target));
+    bool by_md5 = run_rclone(&run, WORDS("copy", "--metadata", "--no-unicode-normalization",
+                                         "--checksum", "--", remotes->source, remotes->target));
     return by_time && by_md5;
 }

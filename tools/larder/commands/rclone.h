@@ -7,7 +7,6 @@
 
 #include <stdbool.h>
 #include <stddef.h>
-#include <stdint.h>
 
 #include "common/base/attr.h"
 #include "common/base/buf.h"
@@ -17,6 +16,10 @@ struct rclone_remotes {
     const char *source, *target;
     /* Unless it is 0, this rclone can deadlock if one run gets more names than this. */
     size_t names_max;
+    /* Is asked before rclone changes the target, and every second while it does. If it returns
+     * false, the operation fails. */
+    bool (*may_change)(void *arg, bool is_running);
+    void *arg;
 };
 
 /* Sets `names_max`. Prints an error and returns false if rclone is missing or too old. */
@@ -37,19 +40,23 @@ enum rclone_name {
 };
 enum rclone_name rclone_classify(const char *name) MUST_CHECK;
 
+/* What a copy does with an object that the target already has. */
+enum rclone_existing { RCLONE_OVERWRITE, RCLONE_KEEP };
+
 /* These functions copy objects to the target, and delete there those for which the source returns
  * 404. Each line of `names` is a plain name, or one from rclone_list(). There may be none. An
  * object that does not exist is skipped. */
-bool rclone_copy(const struct rclone_remotes *remotes, const struct buf *names) MUST_CHECK;
+bool rclone_copy(const struct rclone_remotes *remotes, const struct buf *names,
+                 enum rclone_existing existing) MUST_CHECK;
 bool rclone_delete(const struct rclone_remotes *remotes, const struct buf *names) MUST_CHECK;
 
-/* Calls `each` for every object that rclone can address. `time_ms` is the Unix time of its upload,
- * or its modification time if the remote has no other, or 0. A missing bucket or directory is
- * empty. */
-typedef void rclone_listed(void *arg, const char *name, uint64_t time_ms);
+/* Calls `each` for every object that rclone can address. A missing bucket or directory is empty. */
+typedef void rclone_listed(void *arg, const char *name);
 bool rclone_list(const char *remote, rclone_listed *each, void *arg) MUST_CHECK;
 
-/* Copies every object that is missing or different in the target. It deletes nothing. */
-bool rclone_copy_all(const struct rclone_remotes *remotes) MUST_CHECK;
+/* Copies every object that is missing or different in the target. It deletes nothing. With
+ * RCLONE_KEEP, it copies the missing ones, and fails if any is different. */
+bool rclone_copy_all(const struct rclone_remotes *remotes,
+                     enum rclone_existing existing) MUST_CHECK;
 
 #endif

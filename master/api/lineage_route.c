@@ -1,0 +1,136 @@
+/* Reports the lineage of this index, or collects that of every shard; see lineage_route.h. */
+#include "master/api/lineage_route.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/base/buf.h"
+#include "common/base/json.h"
+#include "common/base/json_writer.h"
+#include "common/base/pool.h"
+#include "common/format/key.h"
+#include "common/http/http_server.h"
+#include "common/http/http_text.h"
+#include "master/context.h"
+#include "master/index/index.h"
+#include "master/index/lineage.h"
+#include "master/index/trust.h"
+#include "master/shards/broadcast.h"
+
+enum { BROADCAST_MS = 4000 };
+
+/* `items` has the elements of the array, and is freed. */
+static void respond(struct http_request *req, struct buf *items)
+{
+    struct buf text = BUF_INIT;
+    buf_addf(&text, "{\"lineage\":[%s]}\n", buf_text(items));
+    text.failed |= !buf_ok(items);
+    http_text_reply(req, 200, HTTP_TEXT_JSON, &text);
+    buf_free(&text);
+    buf_free(items);
+}
+
+static void shards_responded(void *req, const struct shard_responses *responses)
+{
+    if (!responses) {
+        http_reply_status(req, ST_NO_MEMORY, NULL);
+        return;
+    }
+    if (!responses->agree) {
+        http_reply_status(req, ST_SHARD_UNAVAILABLE,
+                          *responses->why ? responses->why : "the shards are changing; try again");
+        return;
+    }
+    struct buf items = BUF_INIT;
+    for (size_t i = 0; i < responses->map->count; i++) {
+        const struct json *item = json_item(json_member(responses->list[i].json, "lineage"), 0);
+        if (!item) {
+            buf_clear(&items);
+            break;
+        }
+        buf_adds(&items, i ? "," : "");
+        json_add_value(&items, item);
+    }
+    respond(req, &items);
+}
+
+struct reading {
+    struct master *master;
+    struct http_request *req;
+    struct pool_job job;
+    char epoch[IDENTITY_SIZE + 1];
+    struct lineage lineage;
+    uint64_t reached;
+    bool had_epoch;
+    enum status st;
+};
+
+static void read_index(void *arg)
+{
+    struct reading *reading = arg;
+    reading->st = lineage_read(reading->master->index, &reading->lineage);
+    if (reading->st || !*reading->epoch)
+        return;
+    enum status st = index_epoch_last(reading->master->index, reading->epoch, &reading->reached);
+    reading->had_epoch = !st;
+    reading->st = st == ST_NOT_FOUND ? ST_OK : st;
+}
+
+static void index_was_read(void *arg)
+{
+    struct reading *reading = arg;
+    if (reading->st) {
+        http_reply_status(reading->req, reading->st, NULL);
+    } else {
+        struct buf item = BUF_INIT;
+        unsigned shard = shards_self(reading->master->shards);
+        json_begin(&item);
+        json_put_uint(&item, "shard", shard ? shard : 1);
+        json_put_text(&item, "store", reading->lineage.store);
+        json_put_text(&item, "index", reading->lineage.index);
+        json_put_uint(&item, "reconciled", reading->lineage.reconciled_ms);
+        json_put_text(&item, "epoch", reading->lineage.epoch);
+        json_put_uint(&item, "sequence", reading->lineage.sequence);
+        if (reading->had_epoch)
+            json_put_uint(&item, "reached", reading->reached);
+        json_close_object(&item);
+        respond(reading->req, &item);
+    }
+    free(reading);
+}
+
+static void start_reading(struct worker *worker, struct http_request *req, const char *epoch)
+{
+    struct reading *reading = malloc(sizeof *reading);
+    if (reading) {
+        *reading = (struct reading){
+            .master = worker->master,
+            .req = req,
+            .job = {
+                .run = read_index, .done = index_was_read, .arg = reading, .loop = worker->loop}};
+        memcpy(reading->epoch, epoch, sizeof reading->epoch);
+    }
+    if (!reading || !pool_submit(worker->master->pool, &reading->job)) {
+        http_reply_status(req, reading ? ST_BUSY : ST_NO_MEMORY, NULL);
+        free(reading);
+    }
+}
+
+void lineage_route_start(struct worker *worker, struct http_request *req)
+{
+    char epoch[IDENTITY_SIZE + 1] = "", why[TRUST_WHY], path[128];
+    size_t len;
+    const char *query = http_request_query(req, &len);
+    if (key_query(query, len, "epoch", epoch, sizeof epoch) < -1 ||
+        epoch[strspn(epoch, "0123456789abcdef")]) {
+        http_reply_status(req, ST_BAD_REQUEST, "epoch= must be the ID of an epoch");
+    } else if (shards_should_broadcast(worker, req)) {
+        (void)snprintf(path, sizeof path, "/?list&limit=1&own&lineage&epoch=%s", epoch);
+        shards_broadcast(worker, "GET", path, BROADCAST_MS, shards_responded, req);
+    } else if (!trust_may_read(worker->master) || trust_needs_reconciling(worker->master)) {
+        http_reply_status(req, ST_LAGGING, trust_why(worker->master, why));
+    } else {
+        start_reading(worker, req, epoch);
+    }
+}

@@ -1,0 +1,39 @@
+/*
+ * Finds the extras of `larder follow`: the objects that the target has and the source lacks. An
+ * extra is "seen" if the watch has reported its deletion.
+ */
+#ifndef LARDER_TOOLS_FOLLOW_EXTRAS_H
+#define LARDER_TOOLS_FOLLOW_EXTRAS_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include "common/base/attr.h"
+#include "common/base/buf.h"
+
+/* The caller sets the first three members, and zeroes the rest. */
+struct extras {
+    bool (*saw_deletion)(void *arg, const char *name);
+    void *arg;
+    size_t allowed; /* At most this many unseen extras may be deleted. */
+
+    size_t source_count, unseen_count;
+    /* Names for rclone_delete(). `unseen` is complete only if it is allowed. */
+    struct buf seen, unseen;
+
+    /* The sorted hashes of the source's names. A collision only postpones a deletion. */
+    struct buf hashes;
+    uint64_t seed;
+};
+
+/* Call these in this order. They print an error and return false on failure. */
+bool extras_list_source(struct extras *extras, const char *source) MUST_CHECK;
+bool extras_list_target(struct extras *extras, const char *target) MUST_CHECK;
+
+/* Returns whether extras_list_source() has found this name. */
+bool extras_source_has(const struct extras *extras, const char *name) MUST_CHECK;
+
+void extras_free(struct extras *extras);
+
+#endif
