@@ -30,15 +30,14 @@ enum {
     STAND_IN_MS = 10000,
     /* The previous leader may have stood in, and Kubernetes takes up to 18 seconds to notice that
      * it has stopped. A master must have led for longer than that before it stands in. */
-    LEAD_MS = 20000,
-    /* A master that could not serve for this long must rejoin, because the leader may stand in. */
-    ABSENCE_MS = STAND_IN_MS - PASSING_TICK_MS
+    LEAD_MS = 20000
 };
 
 struct rejoining {
     struct timed_job timed;
     bool (*can_serve)(struct master *master);
-    uint64_t served_ms; /* When that was last true. */
+    uint64_t served_ms;               /* When that was last true. */
+    char leader[CLUSTER_ADDRESS_MAX]; /* The leader at that time, or "" for this master. */
     struct risk_search search;
     struct pool_job roster_job;
     bool reads_roster;
@@ -47,13 +46,13 @@ struct rejoining {
     struct http_call *call;
     size_t peer;       /* A position in the list of running masters. */
     uint64_t round_ms; /* When `peer` last returned to the start of the list. */
-    uint64_t asked_ms; /* When the last probe was sent. */
+    uint64_t asked_ms; /* When the last round ended, or a master last passed. */
     uint64_t alone_ms; /* Since when this master has led without seeing another one pass. */
     uint64_t led_ms;   /* Since when this master has led. */
 };
 
 static _Atomic enum replica_risk last_risk = RISK_UNKNOWN;
-static atomic_bool has_passed, stands_in;
+static atomic_bool has_passed, is_absent, stands_in;
 
 static const char *const risk_texts[] = {
     [RISK_NONE] = NULL,
@@ -166,8 +165,7 @@ static void searched(enum risk_scope scope, enum replica_risk risk)
 }
 
 /* A volume counts as up until its first check, even if it is empty. A machine without volumes has
- * no replicas to wait for. With one replica, no wipe is ever safe, so failing again would not help.
- */
+ * no replicas to wait for. */
 static void check_replicas(struct rejoining *job)
 {
     const struct master *master = job->timed.worker->master;
@@ -180,7 +178,9 @@ static void check_replicas(struct rejoining *job)
         checked &= volume->facts.removed || volume->checked;
     }
     (void)pthread_rwlock_unlock(&volumes->lock);
-    if (has_volume ? has_passed && master->config->replicas == 1 : lacks_roster(job))
+    /* With one replica, no wipe is ever safe, so failing again would not help. */
+    bool is_final = has_passed && master->config->replicas == 1;
+    if (is_final || (!has_volume && lacks_roster(job)))
         searched(RISKS_ALL, RISK_NONE);
     else if (checked && (has_volume || has_passed))
         risk_search_tick(&job->search, cluster_address(master->cluster), current_scope());
@@ -198,10 +198,12 @@ static void peer_responded(void *arg, struct http_call *call, enum status st)
 {
     struct rejoining *job = arg;
     job->call = NULL;
-    if (!st && http_call_status(call) == 200)
+    if (!st && http_call_status(call) == 200) {
+        job->asked_ms = loop_now_ms();
         stand_back(job);
-    else
+    } else {
         job->peer++;
+    }
 }
 
 static void ask_next_peer(struct rejoining *job)
@@ -213,7 +215,7 @@ static void ask_next_peer(struct rejoining *job)
     if (!cluster_running_master(cluster, job->peer, &peer)) {
         stands_in =
             job->round_ms >= job->alone_ms + STAND_IN_MS && job->round_ms >= job->led_ms + LEAD_MS;
-        job->round_ms = loop_now_ms();
+        job->round_ms = job->asked_ms = loop_now_ms();
         job->peer = 0;
         return;
     }
@@ -229,9 +231,25 @@ static void ask_next_peer(struct rejoining *job)
                                         .arg = job,
                                         .name_timeout_ms = ASK_TIMEOUT_MS,
                                         .timeout_ms = ASK_TIMEOUT_MS};
-    job->asked_ms = loop_now_ms();
     job->call = buf_ok(&url) ? http_call_start(job->timed.worker->client, &spec) : NULL;
     buf_free(&url);
+}
+
+/* A master must rejoin if the leader may have begun to stand in while it could not serve. An
+ * election is too short for that. */
+static void track_absence(struct rejoining *job, bool serves)
+{
+    uint64_t absence_ms = loop_now_ms() - job->served_ms;
+    char leader[CLUSTER_ADDRESS_MAX] = "";
+    if (serves) {
+        bool is_same = cluster_leader(job->timed.worker->master->cluster, leader) &&
+                       strcmp(leader, job->leader) == 0;
+        if (last_risk == RISK_NONE && absence_ms >= (is_same ? STAND_IN_MS : LEAD_MS))
+            last_risk = RISK_UNKNOWN;
+        memcpy(job->leader, leader, sizeof leader);
+        job->served_ms = loop_now_ms();
+    }
+    is_absent = !serves && absence_ms >= STAND_IN_MS;
 }
 
 /* --- The job --- */
@@ -243,10 +261,7 @@ static void tick(void *arg)
     if (!master->cluster)
         return;
     bool serves = job->can_serve(master), leads = cluster_may_write(master->cluster);
-    if (last_risk == RISK_NONE && loop_now_ms() - job->served_ms >= ABSENCE_MS)
-        last_risk = RISK_UNKNOWN;
-    if (serves)
-        job->served_ms = loop_now_ms();
+    track_absence(job, serves);
     if (!leads)
         job->led_ms = loop_now_ms();
     if (serves && !missing_part(master))
@@ -260,11 +275,10 @@ static void tick(void *arg)
 
 const char *rejoining_obstacle(const struct master *master)
 {
-    if (!master->cluster || last_risk == RISK_NONE ||
-        (stands_in && cluster_may_write(master->cluster)))
+    if (!master->cluster || (stands_in && cluster_may_write(master->cluster)))
         return NULL;
     const char *part = missing_part(master);
-    return part ? part : risk_texts[last_risk];
+    return part ? part : risk_texts[is_absent ? RISK_UNKNOWN : last_risk];
 }
 
 struct rejoining *rejoining_new(struct worker *worker, bool (*can_serve)(struct master *master))

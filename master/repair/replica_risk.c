@@ -114,7 +114,9 @@ static enum replica_risk risk_of(const struct risk_search *search, const struct 
     struct replica_counts counts = count_replicas(
         master->volumes, (const char *const *)rec->locations, rec->location_count, rec);
     /* Repair adds nothing to such a key, even if --replicas or the zones keep it on one machine. */
-    if (counts.intact >= master->config->replicas && !rec->under_replicated)
+    if (counts.intact >= master->config->replicas && !rec->under_replicated &&
+        !volumes_can_spread(master->volumes, key, (const char *const *)rec->locations,
+                            rec->location_count, master->config->replicas))
         return RISK_NONE;
     if (search->scope == RISKS_OWN && !is_own_to_report(search, rec))
         return RISK_NONE;
@@ -179,8 +181,8 @@ static bool awaits_sweep(const struct volume *volume)
 /* A volume is impaired if it may lack replicas whose keys are not in the repair queue. */
 struct survey {
     uint64_t own_reach;
-    bool own_is_impaired;
-    size_t impaired, old, recent; /* Numbers of volumes. */
+    bool own_is_impaired, own_is_new;
+    size_t impaired; /* The number of impaired volumes. */
 };
 
 static struct survey survey_volumes(const struct risk_search *search)
@@ -194,12 +196,10 @@ static struct survey survey_volumes(const struct risk_search *search)
             continue;
         uint64_t unreadable = unreadable_disks(volume);
         bool is_impaired = unreadable || awaits_sweep(volume);
-        bool is_recent = volume->facts.added_ms + NEW_VOLUME_MS > loop_wall_ms();
         survey.impaired += is_impaired;
-        survey.recent += is_recent;
-        survey.old += !is_recent;
         if (address_same_host(search->own_address, volume->facts.address)) {
             survey.own_is_impaired |= is_impaired;
+            survey.own_is_new |= volume->facts.added_ms + NEW_VOLUME_MS > loop_wall_ms();
             survey.own_reach = (survey.own_reach * 31 + unreadable) * 31 + disks_stamp(volume);
         }
     }
@@ -213,8 +213,8 @@ static bool needs_all_keys(const struct risk_search *search, const struct survey
     unsigned replicas = search->walk.worker->master->config->replicas;
     if (survey->own_is_impaired || search->found_in_all)
         return true;
-    return search->scope == RISKS_ALL && ((survey->impaired && survey->impaired + 1 >= replicas) ||
-                                          (survey->recent && survey->old < replicas));
+    return search->scope == RISKS_ALL &&
+           (survey->own_is_new || (survey->impaired && survey->impaired + 1 >= replicas));
 }
 
 /* --- The search, on the event loop --- */
@@ -259,7 +259,8 @@ void risk_search_tick(struct risk_search *search, const char *own_address, enum 
     if (scope == RISKS_OWN) {
         /* After a change, the queue comes first, because it has the keys with the fewest replicas.
          */
-        search->reads_all &= search->due_ms && loop_now_ms() >= search->all_due_ms;
+        bool has_read_queue = search->due_ms != 0;
+        search->reads_all &= has_read_queue && loop_now_ms() >= search->all_due_ms;
         is_due |= search->reads_all;
     }
     if (!is_due)

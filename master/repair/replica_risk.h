@@ -5,8 +5,9 @@
  * The census cannot decide that. It is never current under load, it leaves out unlinked keys, and
  * it must read every key after a start. This search usually reads only the repair queue.
  *
- * The machine that has an object's last replica never reports that object, because Kubernetes lets
- * the only unready pod be evicted. The machines that have lost their replicas report it.
+ * The machine that has an object's last readable replica never reports that object, because
+ * Kubernetes lets the only unready pod be evicted. The machines that have lost their replicas
+ * report it.
  */
 #ifndef LARDER_MASTER_REPLICA_RISK_H
 #define LARDER_MASTER_REPLICA_RISK_H
@@ -28,7 +29,8 @@ enum replica_risk {
 enum risk_scope {
     RISKS_ALL,
     /* Only RISK_ONE_MACHINE, and only if it is not another machine's to report. So one machine's
-     * restart or failure does not take the others out of service. */
+     * restart or failure does not take the others out of service, unless its volumes are given up.
+     */
     RISKS_OWN
 };
 

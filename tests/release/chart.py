@@ -192,6 +192,8 @@ def grow_to_three(store, ledger):
 
 
 def rollback_keeps_all_pods(store, ledger):
+    if len(store.pods()) < 3:
+        grow_to_three(store, ledger)
     smaller = store.revision()
     store.helm("upgrade", "pods=5")
     store.await_failover(5)
@@ -201,7 +203,7 @@ def rollback_keeps_all_pods(store, ledger):
         assert refused.returncode and "rollback-must-keep-all-pods" in refused.stderr, refused.stderr
         assert "The store has 5 pods" in store.kubectl("logs", "larder-rollback-must-keep-all-pods").stdout
         store.roll_back(current)
-        poll("each set of three pods has an object", lambda: ledger.rounds >= 150)
+        poll("the objects are spread over all pods", lambda: ledger.rounds >= 150)
     assert old <= store.pod_ids()
     ledger.expect_no_errors()
 

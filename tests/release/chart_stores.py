@@ -119,7 +119,8 @@ class Store:
         return json.loads(run("helm", "-n", self.name, "status", "larder", "-o", "json").stdout)["version"]
 
     def roll_back(self, revision, *options, check=True):
-        return run("helm", "-n", self.name, "rollback", "larder", str(revision), *options, check=check)
+        return run("helm", "-n", self.name, "rollback", "larder", str(revision), "--timeout=60s", *options,
+                   check=check)
 
     def evict(self, pod):
         """Returns whether the disruption budget has allowed it."""

@@ -6,7 +6,7 @@ import time
 import unittest
 
 from failover import status
-from harness import fetch, file_path
+from harness import SLOW, fetch, file_path, poll
 from namespaces import ip
 from orchestrated import OrchestratedTest, passes, probe
 from supervised import objects
@@ -21,17 +21,24 @@ def remove_replicas(key, *machines):
 
 
 @contextlib.contextmanager
-def hanging_disk(machine):
-    """Every master has noticed the fault when the block begins."""
-    pid = machine.parts()["a"]
+def frozen(machine, part):
+    pid = machine.parts()[part]
     os.kill(pid, signal.SIGSTOP)
     try:
+        yield
+    finally:
+        with contextlib.suppress(ProcessLookupError):
+            os.kill(pid, signal.SIGCONT)
+
+
+@contextlib.contextmanager
+def hanging_disk(machine):
+    """Every master has noticed the fault when the block begins."""
+    with frozen(machine, "a"):
         for peer in machine.peers:
             peer.until("the volume is down", lambda peer=peer: any(
                 volume["state"] == "down" for volume in peer.volumes()))
         yield
-    finally:
-        os.kill(pid, signal.SIGCONT)
 
 
 def reports_risk(machine):
@@ -98,8 +105,9 @@ class Probe(OrchestratedTest):
         with hanging_disk(second):
             second.until("the probe fails again", lambda: reports_risk(second))
             self.await_probe(first, third)
-        self.await_probe(*self.pods)
-        self.replace(second)
+            with frozen(third, "master"):
+                time.sleep(20)  # A leader might stand in by now, so this master must rejoin.
+            third.until("it reports the objects of other machines too", lambda: reports_risk(third))
         self.await_probe(*self.pods)
 
     def test_volume_is_not_registered(self):
@@ -124,7 +132,7 @@ class Probe(OrchestratedTest):
             machine.more["volume"] = FULL
         began = time.monotonic()
         self.launch(*self.pods)
-        ready = first.until("a machine passes", lambda: next(filter(passes, self.pods), None))
+        ready = poll("a machine passes", 90 * SLOW, lambda: next(filter(passes, self.pods), None), every=0.2)
         # For this long, Kubernetes might take an earlier leader for ready too.
         self.assertGreater(time.monotonic() - began, 18)
         for machine in self.pods:

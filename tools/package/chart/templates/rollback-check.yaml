@@ -39,8 +39,9 @@ spec:
         - -c
         - |
           [ "${PODS:-0}" -le {{ .Values.pods }} ] && exit
-          echo "The store has $PODS pods, and rolling back to {{ .Values.pods }} can lose data. Use 'helm upgrade' with pods=$PODS."
-          echo "If the release is now pending, first roll back to the revision that 'helm history' shows as deployed."
+          echo "The store has $PODS pods, and rolling back to {{ .Values.pods }} can lose data."
+          echo "If the release is now pending, roll back to the revision that 'helm history' shows as deployed."
+          echo "To restore other settings, use 'helm upgrade' with pods=$PODS."
           exit 1
       env:
         - name: PODS
