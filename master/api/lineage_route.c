@@ -10,6 +10,7 @@
 #include "common/base/json_writer.h"
 #include "common/base/pool.h"
 #include "common/format/key.h"
+#include "common/format/owner.h"
 #include "common/http/http_server.h"
 #include "common/http/http_text.h"
 #include "master/context.h"
@@ -62,13 +63,14 @@ struct reading {
     char epoch[IDENTITY_SIZE + 1];
     struct lineage lineage;
     uint64_t reached;
-    bool had_epoch;
+    bool had_epoch, is_restored;
     enum status st;
 };
 
 static void read_index(void *arg)
 {
     struct reading *reading = arg;
+    reading->is_restored = trust_needs_reconciling(reading->master);
     reading->st = lineage_read(reading->master->index, &reading->lineage);
     if (reading->st || !*reading->epoch)
         return;
@@ -92,6 +94,7 @@ static void index_was_read(void *arg)
         json_put_uint(&item, "reconciled", reading->lineage.reconciled_ms);
         json_put_text(&item, "epoch", reading->lineage.epoch);
         json_put_uint(&item, "sequence", reading->lineage.sequence);
+        json_put_bool(&item, "restored", reading->is_restored);
         if (reading->had_epoch)
             json_put_uint(&item, "reached", reading->reached);
         json_close_object(&item);
@@ -117,6 +120,14 @@ static void start_reading(struct worker *worker, struct http_request *req, const
     }
 }
 
+/* A new leader may apply changes that the recorded end of the previous epoch will not include. */
+static bool is_between_epochs(struct master *master)
+{
+    struct epoch epoch;
+    return master_may_write(master) && !index_epoch(master->index, &epoch) &&
+           !trust_needs_reconciling(master);
+}
+
 void lineage_route_start(struct worker *worker, struct http_request *req)
 {
     char epoch[IDENTITY_SIZE + 1] = "", why[TRUST_WHY], path[128];
@@ -128,8 +139,10 @@ void lineage_route_start(struct worker *worker, struct http_request *req)
     } else if (shards_should_broadcast(worker, req)) {
         (void)snprintf(path, sizeof path, "/?list&limit=1&own&lineage&epoch=%s", epoch);
         shards_broadcast(worker, "GET", path, BROADCAST_MS, shards_responded, req);
-    } else if (!trust_may_read(worker->master) || trust_needs_reconciling(worker->master)) {
+    } else if (!trust_may_read(worker->master)) {
         http_reply_status(req, ST_LAGGING, trust_why(worker->master, why));
+    } else if (is_between_epochs(worker->master)) {
+        http_reply_status(req, ST_UNAVAILABLE, "the leader has just changed; try again");
     } else {
         start_reading(worker, req, epoch);
     }

@@ -4,10 +4,10 @@
  * shard, with the members of struct lineage (master/index/lineage.h):
  *
  *     {"lineage":[{"shard":N,"store":ID,"index":ID,"reconciled":MS,"epoch":ID,"sequence":N,
- *                  "reached":N},...]}
+ *                  "restored":BOOLEAN,"reached":N},...]}
  *
  * "reached" is the last sequence number of the earlier epoch ID, and is absent if the index never
- * had it. An index that awaits reconciliation responds with 503. Older releases respond with a
+ * had it. "restored" is true while the index awaits reconciliation. Older releases respond with a
  * listing, and the array is empty while any shard does.
  */
 #ifndef LARDER_MASTER_LINEAGE_ROUTE_H

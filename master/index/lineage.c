@@ -41,7 +41,7 @@ bool lineage_last_entry(struct index *index, struct entry_mark *mark)
     return found;
 }
 
-/* The sequence number is read first, so that it is never beyond the end of the epoch. */
+/* The sequence number is read first, so that it is not from a later epoch. */
 enum status lineage_read(struct index *index, struct lineage *lineage)
 {
     struct buf epoch = BUF_INIT, reconciled = BUF_INIT;

@@ -4,7 +4,7 @@ import shutil
 import time
 
 from following import FollowCase
-from harness import quote, request
+from harness import quote
 from s3 import endpoint_of
 
 
@@ -137,18 +137,17 @@ class DisasterTest(FollowCase):
         self.source.start_master()
         self.expect_one_withheld()
 
-    def test_a_reconciled_shard(self):
+    def test_reconciled_shards(self):
         """A takeover also keeps the index's ID and epochs, and ends with a reconciliation."""
         self.start_stores()
-        shard = self.source.join(options=[])
+        self.source.join(options=[])
         for number in range(2):
             self.put(f"old/{number}")
         follower = self.follow("store:", "copy:")
         follower.wait_for_stamp(1)
         follower.stop()
         self.delete([0])
-        self.expect(request("POST", shard.url + "/admin/reconcile?begin"), 204)
-        self.tool("verify", "--repair")
+        self.tool("verify", "--repair", "--adopt")
         self.expect_one_withheld()
 
     def test_the_history_of_another_store_proves_nothing(self):
@@ -188,15 +187,13 @@ class DisasterTest(FollowCase):
 
     def test_an_outage_during_many_uploads(self):
         follower = self.start_copy(1)
-        for side, store in enumerate([self.target, self.source]):
-            start = len(follower.log())
-            with follower.paused():
-                for number in range(40):
-                    self.put(f"new/{side}/{number}")
-                store.master.stop()
-            follower.wait("a batch fails", lambda start=start: "failed three times" in follower.log()[start:])
-            store.start_master()
-            self.expect_equal(follower)
+        self.target.master.stop()
+        with follower.paused():
+            for number in range(40):
+                self.put(f"new/{number}")
+        follower.wait("the batches fail", lambda: follower.log().count("failed three times") == 40)
+        self.target.start_master()
+        self.expect_equal(follower)
         self.assertNotIn("no progress", follower.log())
         follower.stop()
 

@@ -94,6 +94,7 @@ struct follower {
     bool has_impossible_key; /* The source has an object that rclone cannot copy. */
     bool is_starting;        /* The options may still allow a loss. */
     struct history history;
+    bool listings_disagree;    /* As found by the last survey. */
     struct news unapplied;     /* The deletions that were not made, and the writes since then. */
     uint64_t rest_until_ms;    /* A needed comparison waits until this time. */
     uint64_t daily_ms;         /* When the daily comparison is due, or 0 before the first one. */
@@ -185,6 +186,13 @@ static void *watch(void *arg)
 
 /* --- The source's history --- */
 
+/* The master's history proves nothing if rclone reads another store. */
+static enum history_verdict current_verdict(const struct follower *follower)
+{
+    enum history_verdict verdict = follower->history.verdict;
+    return verdict == HISTORY_UNBROKEN && follower->listings_disagree ? HISTORY_UNKNOWN : verdict;
+}
+
 /* Checks the history before a decision that depends on it. Another store can accept the watch's
  * position as one of its own, so a change counts as a gap, both now and when the watch resumes. */
 static bool update_history(struct follower *follower)
@@ -242,7 +250,7 @@ static void apply_batch(struct follower *follower, const char *const *events, si
         interrupt_sleep(tries ? (unsigned)RETRY_MS << (tries - 1) : 0);
         if (!update_history(follower))
             continue;
-        only_adds = follower->history.verdict != HISTORY_UNBROKEN;
+        only_adds = current_verdict(follower) != HISTORY_UNBROKEN;
         if (!has_deleted && !only_adds)
             has_deleted = buf_ok(&deleted) && rclone_delete(&follower->remotes, &deleted);
         if (!has_copied)
@@ -334,7 +342,7 @@ static bool saw_deletion(void *arg, const char *name)
 /* Returns how many objects may be deleted although the watch has not reported their deletion. */
 static size_t count_allowed(const struct follower *follower, bool is_empty)
 {
-    enum history_verdict verdict = follower->history.verdict;
+    enum history_verdict verdict = current_verdict(follower);
     if (verdict == HISTORY_UNBROKEN && (!is_empty || follower->allow_empty))
         return SIZE_MAX;
     if (!follower->is_starting)
@@ -350,7 +358,7 @@ static enum comparison refuse_empty(const struct follower *follower, size_t coun
                  "SOURCE. If the store was lost, restore it as in larder-offsite(7). To delete the "
                  "objects in TARGET, use --allow-deletions %zu%s",
                  count,
-                 follower->history.verdict == HISTORY_BROKEN
+                 current_verdict(follower) == HISTORY_BROKEN
                      ? ". --allow-empty does not apply to a replaced or restored store"
                      : " or --allow-empty");
     return COMPARISON_REFUSED;
@@ -360,24 +368,23 @@ static enum comparison refuse_empty(const struct follower *follower, size_t coun
 static bool add_missing(struct follower *follower, const struct extras *extras)
 {
     size_t count = extras->unseen_count;
-    const char *doubt = follower->history.verdict == HISTORY_BROKEN
+    const char *doubt = current_verdict(follower) == HISTORY_BROKEN
                             ? "SOURCE was replaced or restored"
                             : "the history of SOURCE is unknown";
     if (count)
         log_event(
             LOG_ERROR, "follow",
             "event=deletions_withheld objects=%zu why=\"only TARGET has these objects, and %s. "
-            "Restore them as in larder-offsite(7). To delete them, and to overwrite those that "
-            "differ, run this command once with --allow-deletions %zu\"",
+            "See larder-offsite(7), 'Withheld deletions'. To delete them, and to overwrite all "
+            "that differ, run this command once with --allow-deletions %zu or more\"",
             count, doubt, count);
     bool is_same = !extras->source_count || rclone_copy_all(&follower->remotes, RCLONE_KEEP);
     if (!is_same && !count && !interrupt_seen())
-        log_event(
-            LOG_ERROR, "follow",
-            "event=overwrites_withheld why=\"%s. If rclone calls objects immutable, they differ "
-            "in TARGET. Restore them as in larder-offsite(7). To overwrite them, run this "
-            "command once with --allow-deletions 1\"",
-            doubt);
+        log_event(LOG_ERROR, "follow",
+                  "event=overwrites_withheld why=\"%s. The objects that rclone calls immutable "
+                  "differ in TARGET. Save those that you need. To overwrite them all, run this "
+                  "command once with --allow-deletions 1\"",
+                  doubt);
     return is_same && !count;
 }
 
@@ -387,16 +394,8 @@ static bool accept_source(struct follower *follower)
     if (!may_change(&follower->history, false))
         return false;
     history_accept(&follower->history);
+    follower->listings_disagree = false;
     return true;
-}
-
-static bool delete_extras(struct follower *follower, const struct extras *extras)
-{
-    if (!rclone_delete(&follower->remotes, &extras->seen))
-        return false;
-    buf_free(&follower->unapplied.events);
-    follower->unapplied.count = 0;
-    return rclone_delete(&follower->remotes, &extras->unseen);
 }
 
 /* If the survey fails, nothing is copied either, because the index may serve outdated objects. */
@@ -407,7 +406,8 @@ static enum comparison make_equal(struct follower *follower, struct extras *extr
         !source_survey(follower->master, &follower->prefix, extras, &survey))
         return COMPARISON_FAILED;
     follower->has_impossible_key = survey.impossible_keys > 0;
-    if (survey.disagrees || !history_is_reported(&follower->history))
+    follower->listings_disagree = survey.disagrees;
+    if (!history_is_reported(&follower->history))
         history_doubt(&follower->history);
     bool is_empty = !extras->source_count;
     if (is_empty)
@@ -421,12 +421,13 @@ static enum comparison make_equal(struct follower *follower, struct extras *extr
     if (is_empty && has_too_many)
         return refuse_empty(follower, extras->unseen_count);
     /* A source of unknown history is believed if it has every key of the target. */
-    if (has_too_many || (follower->history.verdict == HISTORY_BROKEN && !extras->allowed))
+    if (has_too_many || (current_verdict(follower) == HISTORY_BROKEN && !extras->allowed))
         return add_missing(follower, extras) && accept_source(follower) ? COMPARED
                                                                         : COMPARISON_FAILED;
     if (!accept_source(follower))
         return COMPARISON_FAILED;
-    bool has_deleted = delete_extras(follower, extras);
+    bool has_deleted = rclone_delete(&follower->remotes, &extras->seen) &&
+                       rclone_delete(&follower->remotes, &extras->unseen);
     bool has_copied = is_empty || rclone_copy_all(&follower->remotes, RCLONE_OVERWRITE);
     return has_deleted && has_copied ? COMPARED : COMPARISON_FAILED;
 }
@@ -448,6 +449,8 @@ static enum comparison compare(struct follower *follower)
     follower->needs_comparison = result != COMPARED;
     if (result == COMPARED) {
         follower->retry_ms = 0;
+        buf_free(&follower->unapplied.events);
+        follower->unapplied.count = 0;
         log_event(LOG_INFO, "follow", "event=compared");
     } else if (result == COMPARISON_FAILED && !interrupt_seen()) {
         unsigned doubled_ms = follower->retry_ms ? 2 * follower->retry_ms : RETRY_MS;
@@ -610,7 +613,7 @@ int follow_run(int argc, char **argv)
         {"allow-empty", 0, OPTION_FLAG, &follower.allow_empty, 0, 0, NULL, NULL,
          "if SOURCE has no objects, delete all objects in TARGET"},
         {"allow-deletions", 0, OPTION_UNSIGNED, &follower.allow_deletions, 0, 0, NULL, "N",
-         "at the start, accept a SOURCE that lacks up to N objects"},
+         "once, delete up to N objects in doubt, and overwrite any"},
     };
     const struct option_program program = {
         "larder follow", "SOURCE TARGET",

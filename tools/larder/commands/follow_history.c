@@ -15,12 +15,14 @@
 #include "common/base/md5.h"
 #include "common/format/key.h"
 #include "common/format/url.h"
+#include "common/http/http_client.h"
 #include "tools/larder/api/client.h"
 #include "tools/larder/terminal/output.h"
 
 /* A shard may have been restored after it joined, or before it left. So a change of shards is
  * believed only between checks that are this close. A heartbeat causes one every 15 seconds. */
 enum { ATTENDED_MS = 60 * 1000 };
+enum { REQUEST_MS = 15 * 1000 };
 
 static const char *const verdicts[] = {"unbroken", "unknown", "broken"};
 
@@ -70,6 +72,10 @@ static void load(struct history *history)
         return;
     if (durable_read(directory, history->name.data, &history->saved) != ST_NOT_FOUND) {
         history->last = json_parse(buf_text(&history->saved), history->saved.len, NULL);
+        if (!history->last)
+            log_event(LOG_WARN, "follow",
+                      "event=history_broken why=\"%s%s is empty or unreadable\"",
+                      history->directory.data, history->name.data);
         const char *verdict = string_member(history->last, "history");
         if (!strcmp(verdict, verdicts[HISTORY_UNBROKEN]))
             history->verdict = HISTORY_UNBROKEN;
@@ -156,7 +162,8 @@ static struct json *fetch(const struct history *history, const char *epoch, bool
     if (epoch)
         url_put_text(&path, "epoch", epoch);
     struct client *client = history->client;
-    enum status st = buf_ok(&path) ? client_request(client, "GET", path.data) : ST_NO_MEMORY;
+    const struct http_call_spec spec = {.method = "GET", .timeout_ms = REQUEST_MS};
+    enum status st = buf_ok(&path) ? client_send(client, &spec, path.data) : ST_NO_MEMORY;
     buf_free(&path);
     struct json *response = !st && client_status(client) == 200 ? client_json(client) : NULL;
     if (!response && !is_quiet)
@@ -202,6 +209,14 @@ static bool judge_shard(const struct history *history, const struct json *before
     return true;
 }
 
+static bool is_restored(const struct json *response)
+{
+    for (size_t i = 0; i < json_count(shards_of(response)); i++)
+        if (json_bool(json_member(json_item(shards_of(response), i), "restored"), false))
+            return true;
+    return false;
+}
+
 /* Judges the step from the last lineage to that in `response`. */
 static bool judge(const struct history *history, const struct json *response, bool is_quiet,
                   enum history_verdict *verdict)
@@ -217,7 +232,7 @@ static bool judge(const struct history *history, const struct json *response, bo
         common += now != NULL;
     }
     bool was_attended = history->checked_ms && loop_now_ms() - history->checked_ms < ATTENDED_MS;
-    if (is_broken)
+    if (is_broken || is_restored(response))
         *verdict = HISTORY_BROKEN;
     else if ((common == old_count && common == new_count) || (common && was_attended))
         *verdict = HISTORY_UNBROKEN;
@@ -234,7 +249,7 @@ bool history_check(struct history *history, bool is_quiet)
         json_free(response);
         return false;
     }
-    if (step == HISTORY_BROKEN)
+    if (step == HISTORY_BROKEN && history->verdict != HISTORY_BROKEN)
         log_event(
             LOG_WARN, "follow",
             "event=history_broken why=\"SOURCE was replaced, restored, rebuilt or taken over\"");
@@ -245,7 +260,10 @@ bool history_check(struct history *history, bool is_quiet)
     json_free(history->last);
     history->last = response;
     save(history);
-    return true;
+    if (is_restored(response) && !is_quiet)
+        output_error("cannot copy SOURCE, because its index was restored or is outdated. Run "
+                     "'larder verify --repair' on that store");
+    return !is_restored(response);
 }
 
 void history_doubt(struct history *history)

@@ -41,8 +41,8 @@ bool history_open(struct history *history, const char *masters, const struct buf
                   const char *target) MUST_CHECK;
 void history_close(struct history *history);
 
-/* Updates the verdict. Returns false if the master cannot be asked now, and prints why unless
- * `is_quiet`. */
+/* Updates the verdict. Returns false if the master cannot be asked, or its index awaits
+ * reconciliation, and prints why unless `is_quiet`. */
 bool history_check(struct history *history, bool is_quiet) MUST_CHECK;
 /* Returns false if the master is too old to report its lineage. */
 bool history_is_reported(const struct history *history) MUST_CHECK;
