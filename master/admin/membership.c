@@ -379,8 +379,8 @@ static void member_count(struct member *member)
 
 /* --- Handling the request --- */
 
-/* Handles a request that names a single disk. Only a disk that is down can be given up, because the
- * master would start using a working disk again at once. */
+/* Handles a request that names a single disk. Only a disk that is down can be given up, because a
+ * working disk may have last replicas. */
 static void give_up_disk(struct member *member)
 {
     char disk[DISK_NAME], location[VOLUME_NAME_MAX + DISK_NAME + 1];
