@@ -4,7 +4,7 @@ import shutil
 import time
 
 from following import FollowCase
-from harness import quote
+from harness import build_release, from_release, quote
 from s3 import endpoint_of
 
 
@@ -156,6 +156,19 @@ class DisasterTest(FollowCase):
         self.delete([0])
         self.expect_one_withheld(masters=other)
 
+    def test_an_older_master(self):
+        follower = self.start_copy(3)
+        self.source.master.stop()
+        self.source.master.argv = from_release(build_release("48906a19"), self.source.master.argv)
+        self.source.start_master()
+        self.catch_up(follower)
+        self.delete([0])
+        self.put("old/1")
+        self.expect_equal(follower)
+        follower.stop()
+        self.delete([1])
+        self.expect_one_withheld()
+
     def test_a_restored_index(self):
         follower = self.start_copy(3)
         self.tool("backup", self.source.path("backup"))
@@ -186,14 +199,29 @@ class DisasterTest(FollowCase):
         follower.stop()
 
     def test_an_outage_during_many_uploads(self):
-        follower = self.start_copy(1)
-        self.target.master.stop()
-        with follower.paused():
-            for number in range(40):
-                self.put(f"new/{number}")
-        follower.wait("the batches fail", lambda: follower.log().count("failed three times") == 40)
-        self.target.start_master()
-        self.expect_equal(follower)
+        """A script holds rclone back until one side has stopped, and shortens its retries."""
+        self.start_stores()
+        script, held = self.home / "rclone", self.home / "held"
+        script.write_text('#!/bin/bash\n[[ "$*" = *--files-from* && -e ~/hold ]] && mv ~/hold ~/held\n'
+                          'while [ -e ~/held ]; do sleep 0.1; done\n'
+                          f'exec {shutil.which("rclone")} "${{@/level-retries=3/level-retries=1}}"\n')
+        script.chmod(0o755)
+        self.put("first")
+        follower = self.follow("store:", "copy:", PATH=f"{self.home}:{os.environ['PATH']}",
+                               RCLONE_CHECKERS="4")
+        follower.wait_for_stamp(1)
+        for side, store in enumerate([self.source, self.target]):
+            with follower.paused():
+                for number in range(40):
+                    self.put(f"new/{side}/{number}")
+                (self.home / "hold").touch()
+            follower.wait("rclone starts", held.exists)
+            store.master.stop()
+            start = len(follower.log())
+            held.unlink()
+            follower.wait("rclone fails", lambda start=start: "[rclone]" in follower.log()[start:])
+            store.start_master()
+            self.expect_equal(follower)
         self.assertNotIn("no progress", follower.log())
         follower.stop()
 
