@@ -1,4 +1,5 @@
 """Trouble at the source of `larder follow` never erases the copy, and never leaves its stamp fresh."""
+import json
 import os
 import shutil
 import time
@@ -136,6 +137,38 @@ class DisasterTest(FollowCase):
         self.source.volumes[0].start()
         self.source.start_master()
         self.expect_one_withheld()
+
+    def test_a_snapshot_may_include_the_remembered_history(self):
+        """A reboot alone casts no doubt. With a restart of the master, it looks like a rollback of both."""
+        def reboot():
+            (state,) = (self.home / ".local/state/larder").iterdir()
+            state.write_text(json.dumps({**json.loads(state.read_text()), "boot": "earlier"}))
+
+        self.start_copy(3).stop()
+        self.delete([0])
+        reboot()
+        follower = self.follow("store:", "copy:")
+        follower.wait_for_stamp(1)
+        follower.stop()
+        self.delete([1])
+        reboot()
+        self.source.master.kill()
+        self.source.start_master()
+        self.expect_one_withheld()
+
+    def test_another_spelling_of_the_target_has_the_same_history(self):
+        self.start_stores()
+        self.put("a", b"original")
+        follower = self.follow("store:", f"{self.home}/copy")
+        follower.wait_for_stamp(1)
+        follower.stop()
+        self.wipe()
+        self.expect(self.source.put("/photos/a", b"new"), 201)
+        (self.home / "link").symlink_to("copy")
+        follower = self.follow("store:", f"./{os.path.relpath(self.home)}//link/")
+        self.expect_no_stamp(follower, "overwrites_withheld")
+        follower.stop()
+        self.assertEqual((self.home / "copy/photos/a").read_bytes(), b"original")
 
     def test_reconciled_shards(self):
         """A takeover also keeps the index's ID and epochs, and ends with a reconciliation."""

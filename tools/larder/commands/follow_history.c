@@ -63,6 +63,24 @@ static int open_directory(char *path)
     return open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 }
 
+/* Appends a spelling of TARGET that does not depend on slashes, symbolic links or the working
+ * directory. A local directory need not exist yet. */
+static void add_canonical_target(struct buf *out, const char *target)
+{
+    bool is_local = target[strcspn(target, ":/")] != ':';
+    for (const char *at = target; *at; at += strspn(at, "/")) {
+        size_t len = strcspn(at, "/");
+        buf_addf(out, "%.*s/", (int)len, at);
+        at += len;
+        char *real = is_local ? realpath(buf_text(out), NULL) : NULL;
+        if (real) {
+            buf_clear(out);
+            buf_addf(out, "%s%s", real, real[1] ? "/" : "");
+        }
+        free(real);
+    }
+}
+
 /* A file that cannot be understood may have recorded a break. */
 static void load(struct history *history)
 {
@@ -76,6 +94,8 @@ static void load(struct history *history)
             log_event(LOG_WARN, "follow",
                       "event=history_broken why=\"%s%s is empty or unreadable\"",
                       history->directory.data, history->name.data);
+        history->has_rebooted =
+            strcmp(string_member(history->last, "boot"), buf_text(&history->boot)) != 0;
         const char *verdict = string_member(history->last, "history");
         if (!strcmp(verdict, verdicts[HISTORY_UNBROKEN]))
             history->verdict = HISTORY_UNBROKEN;
@@ -103,7 +123,8 @@ static bool write_file(const struct history *history, const struct buf *text)
 static void save(struct history *history)
 {
     struct buf text = BUF_INIT;
-    buf_addf(&text, "{\"history\":\"%s\"", verdicts[history->verdict]);
+    buf_addf(&text, "{\"history\":\"%s\",\"boot\":\"%s\"", verdicts[history->verdict],
+             buf_text(&history->boot));
     if (history_is_reported(history)) {
         buf_adds(&text, ",\"lineage\":");
         json_add_value(&text, shards_of(history->last));
@@ -127,7 +148,14 @@ bool history_open(struct history *history, const char *masters, const struct buf
 {
     unsigned char digest[MD5_SIZE] = {0};
     char hex[MD5_HEX + 1];
-    enum status st = md5_pair(prefix->data, prefix->len + 1, target, strlen(target), digest);
+    struct buf name = BUF_INIT;
+    add_canonical_target(&name, target);
+    enum status st = buf_ok(&name)
+                         ? md5_pair(prefix->data, prefix->len + 1, name.data, name.len, digest)
+                         : ST_NO_MEMORY;
+    buf_free(&name);
+    if (!durable_read(AT_FDCWD, "/proc/sys/kernel/random/boot_id", &history->boot))
+        buf_truncate(&history->boot, strcspn(buf_text(&history->boot), "\n"));
     md5_hex(digest, hex);
     buf_addf(&history->name, "follow-%s", hex);
     find_directory(&history->directory);
@@ -150,6 +178,7 @@ void history_close(struct history *history)
     buf_free(&history->request);
     buf_free(&history->directory);
     buf_free(&history->name);
+    buf_free(&history->boot);
     buf_free(&history->saved);
 }
 
@@ -217,7 +246,8 @@ static bool is_restored(const struct json *response)
     return false;
 }
 
-/* Judges the step from the last lineage to that in `response`. */
+/* Judges the step from the last lineage to that in `response`. If this machine and the master have
+ * both restarted, they may have returned from one snapshot, and the file with them. */
 static bool judge(const struct history *history, const struct json *response, bool is_quiet,
                   enum history_verdict *verdict)
 {
@@ -225,16 +255,19 @@ static bool judge(const struct history *history, const struct json *response, bo
     size_t old_count = json_count(old), new_count = json_count(new), common = 0;
     bool is_broken =
         old_count && new_count && !same_text(json_item(old, 0), json_item(new, 0), "store");
+    bool may_share_snapshot = false;
     for (size_t i = 0; i < old_count && !is_broken; i++) {
         const struct json *before = json_item(old, i), *now = find_same_shard(response, before);
         if (now && !judge_shard(history, before, now, is_quiet, &is_broken))
             return false;
         common += now != NULL;
+        may_share_snapshot |= history->has_rebooted && !same_text(before, now, "epoch");
     }
     bool was_attended = history->checked_ms && loop_now_ms() - history->checked_ms < ATTENDED_MS;
     if (is_broken || is_restored(response))
         *verdict = HISTORY_BROKEN;
-    else if ((common == old_count && common == new_count) || (common && was_attended))
+    else if (!may_share_snapshot &&
+             ((common == old_count && common == new_count) || (common && was_attended)))
         *verdict = HISTORY_UNBROKEN;
     else
         *verdict = HISTORY_UNKNOWN;
@@ -257,6 +290,7 @@ bool history_check(struct history *history, bool is_quiet)
         history->verdict = step;
     history->has_changed |= step != HISTORY_UNBROKEN && history->checked_ms;
     history->checked_ms = loop_now_ms();
+    history->has_rebooted = false;
     json_free(history->last);
     history->last = response;
     save(history);

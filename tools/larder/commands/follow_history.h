@@ -32,6 +32,8 @@ struct history {
     struct json *last;   /* The last response, or the content of the file, or NULL. */
     uint64_t checked_ms; /* When a check last succeeded, or 0. */
     struct buf directory, name, saved;
+    struct buf boot;   /* The kernel's boot ID. */
+    bool has_rebooted; /* `last` is from before this boot. */
     bool cannot_save;
 };
 
