@@ -815,7 +815,9 @@ static void report_replicas(const struct census_count *count, const char *what, 
                 ? "Their replicas are missing or corrupt. Run 'larder verify', then 'larder repair "
                   "--wait'. If that does not help, the objects were lost with a disk or corrupted: "
                   "put the old disk back, or delete the objects that 'larder verify' lists"
-                : "Bring back the volumes or disks that are down: they hold the only replicas",
+            : down ? "Bring back the volumes or disks that are down: they hold the only replicas"
+                   : "Bring back the volumes or disks that had them. If those were given up or "
+                     "replaced, see larder-recovery(7), 'Recover objects from an old disk'",
             "%" PRIu64 " of %" PRIu64 " %s have no available replica", none, count->keys, what);
     if (below > none)
         health_add_labeled(

@@ -182,7 +182,7 @@ bool departure_loses_objects(const struct last_keys *last)
         output_error("%" PRIu64
                      " object%s will be lost, because no other volume that is up is known to have "
                      "a replica. Keep the disks, and start any other volumes that are down; see "
-                     "larder-recovery(7), 'A disk returns too late'",
+                     "larder-recovery(7), 'Recover objects from an old disk'",
                      last->unreadable, last->unreadable == 1 ? "" : "s");
     return !last->is_known || last->unreadable;
 }
