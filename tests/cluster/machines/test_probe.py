@@ -111,14 +111,18 @@ class Probe(OrchestratedTest):
         self.await_probe(*self.pods)
 
     def test_volume_is_not_registered(self):
-        *others, fourth = machines = self.new_pods(4)
-        self.install(others)
-        ip(["rule add sport 3001 blackhole"], fourth.prefix)
-        self.pods = machines
-        self.launch(fourth)
-        fourth.until("it waits for its volume", lambda: "volumes is up yet" in probe(fourth)[1])
-        ip(["rule del sport 3001 blackhole"], fourth.prefix)
-        self.await_probe(fourth)
+        """The store knows no volume at the machine's new address until it has reached one there."""
+        *others, third = self.install(self.new_pods(3))
+        third.stop()
+        self.move(third, "10.9.0.77")
+        rule = f"to {third.host} dport 3001 prohibit"
+        for machine in others:
+            ip(["rule add " + rule], machine.prefix)
+        self.launch(third)
+        third.until("it waits for its volume", lambda: "volumes is up yet" in probe(third)[1])
+        for machine in others:
+            ip(["rule del " + rule], machine.prefix)
+        self.await_probe(third)
 
     def test_one_machine_stays_in_service(self):
         """Each machine waits for an object that only another one has, and no disk has space for it."""
