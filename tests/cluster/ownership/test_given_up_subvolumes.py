@@ -13,6 +13,7 @@ class GivenUpSubvolume(HealingTest, BackupTest):
         self.volume = c.volumes[0]
         self.disk, self.directory = self.volume.address + "/sv01", self.volume.dir + "/sv01"
         self.values = self.fill(c, 40)
+        c.catch_up()  # The first writes have created the disks, and the master must have seen them.
         self.earlier, _ = self.backup(c)
         self.files = self.disk_files()
         self.deleted = next(key for key in self.values if self.disk in c.record(key)["volumes"])
