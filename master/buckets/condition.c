@@ -96,20 +96,43 @@ const char *strings_next(const struct buf *list, const char *previous)
     return at < list->len ? list->data + at : NULL;
 }
 
+static bool is_escape(const char *at)
+{
+    return at[0] == '$' && at[1] == '{' && at[2] && strchr("$*?", at[2]) && at[3] == '}';
+}
+
+/* Returns the byte that the start of `*text` stands for, and advances past it. */
+static char next_literal(const char **text)
+{
+    const char *at = *text;
+    bool escaped = is_escape(at);
+    *text += escaped ? strlen("${$}") : 1;
+    return at[escaped ? 2 : 0];
+}
+
+bool has_policy_variable(const char *text)
+{
+    for (; (text = strstr(text, "${")); text++)
+        if (!is_escape(text))
+            return true;
+    return false;
+}
+
 /* The literal text after a '*' is found with memmem(), or compared with the end of `text`. If it
- * has a '?' or case is ignored, the last '*' takes one more byte after each mismatch, which needs
- * quadratic time at worst. */
+ * has a '?' or '$', or case is ignored, the last '*' takes one more byte after each mismatch, which
+ * needs quadratic time at worst. */
 bool wildcard_matches(const char *pattern, const char *text, size_t len, bool ignore_case)
 {
     const char *after_star = NULL;
     size_t at = 0, resume = 0;
     while (at < len) {
-        unsigned char wanted = (unsigned char)*pattern, found = (unsigned char)text[at];
-        if (wanted == '*') {
+        const char *next = pattern;
+        unsigned char wanted = (unsigned char)next_literal(&next), found = (unsigned char)text[at];
+        if (*pattern == '*') {
             after_star = ++pattern;
             resume = at;
-            size_t literal = strcspn(pattern, "*?");
-            if (ignore_case || pattern[literal] == '?')
+            size_t literal = strcspn(pattern, "*?$");
+            if (ignore_case || pattern[literal] == '?' || pattern[literal] == '$')
                 continue;
             if (!pattern[literal])
                 return literal <= len - at && !memcmp(text + len - literal, pattern, literal);
@@ -118,13 +141,13 @@ bool wildcard_matches(const char *pattern, const char *text, size_t len, bool ig
                 return false;
             at = (size_t)(match - text) + literal;
             pattern += literal;
-        } else if (wanted == '?') {
+        } else if (*pattern == '?') {
             pattern++;
             do
                 at++;
             while (at < len && (text[at] & 0xc0) == 0x80); /* The rest of a UTF-8 character. */
         } else if (wanted && (ignore_case ? tolower(wanted) == tolower(found) : wanted == found)) {
-            pattern++;
+            pattern = next;
             at++;
         } else if (after_star) {
             pattern = after_star;
@@ -211,10 +234,15 @@ static bool add_value(struct condition *condition, const struct json *value)
     }
     if (!text)
         return false;
-    buf_add(&condition->values, text, strlen(text) + 1);
+    if (condition->comparison->test == LIKE)
+        buf_adds(&condition->values, text);
+    else
+        for (const char *at = text; *at;)
+            buf_addc(&condition->values, next_literal(&at));
+    buf_addc(&condition->values, 0);
     switch (condition->comparison->type) {
     case TEXT:
-        return !strstr(text, "${");
+        return !has_policy_variable(text);
     case NUMBER:
         return is_number(text);
     case ADDRESS:

@@ -62,7 +62,11 @@ bool condition_reads_encryption(const struct condition *condition);
  * public. */
 bool condition_limits_network(const struct condition *condition);
 
-/* Matches a pattern in which '*' stands for any text and '?' for one character. */
+/* Returns whether the text has a "${" that does not begin one of the escapes ${$}, ${*} and ${?}.
+ */
+bool has_policy_variable(const char *text);
+/* Matches a pattern in which '*' stands for any text, '?' for one character, and an escape for the
+ * character in its braces. */
 bool wildcard_matches(const char *pattern, const char *text, size_t len, bool ignore_case);
 /* Iterates over a list of strings that are each followed by a NUL. `previous` is NULL for the first
  * one, and the result is NULL after the last. */

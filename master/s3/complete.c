@@ -49,6 +49,7 @@
 #include "master/s3/names.h"
 #include "master/s3/operations.h"
 #include "master/s3/part_sizes.h"
+#include "master/s3/refusal.h"
 #include "master/s3/s3.h"
 #include "master/shards/map/shards.h"
 
@@ -237,6 +238,19 @@ static void refuse(struct complete *complete, enum s3_error error, const char *w
         s3_refuse(complete->s3, error, why);
 }
 
+/* Works like refuse(), and tells the client which part is at fault. */
+static void refuse_part(struct complete *complete, const struct part *part, enum s3_error error,
+                        const char *why)
+{
+    struct s3_detail details[5] = {{"PartNumber", NULL, part->number}, {"ETag", part->md5, 0}};
+    if (error == S3_EntityTooSmall) {
+        details[2] = (struct s3_detail){"ProposedSize", NULL, part->size};
+        details[3] = (struct s3_detail){"MinSizeAllowed", NULL, PART_MIN};
+    }
+    if (!was_completed(complete))
+        s3_refuse_with(complete->s3, error, why, details);
+}
+
 static void refuse_unreadable(struct complete *complete, size_t i)
 {
     char why[256];
@@ -246,7 +260,7 @@ static void refuse_unreadable(struct complete *complete, size_t i)
                           "again, and then complete the upload"
                         : "Part %u cannot be read: " STORED_UNAVAILABLE ". Or upload it again",
                    part_at(complete, i)->number);
-    refuse(complete, lost ? S3_InvalidPart : S3_ServiceUnavailable, why);
+    refuse_part(complete, part_at(complete, i), lost ? S3_InvalidPart : S3_ServiceUnavailable, why);
 }
 
 static void stored(void *arg, enum status st, const char *why, const char *md5 UNUSED)
@@ -457,7 +471,7 @@ static void check_parts(void *arg, enum status st)
         struct part *part = part_at(complete, complete->checked);
         if (part->expected.algorithm && part->expected.algorithm == part->actual.algorithm) {
             if (!checksum_matches(&part->expected, &part->actual)) {
-                refuse(complete, S3_InvalidPart, WRONG_PART_CHECKSUM);
+                refuse_part(complete, part, S3_InvalidPart, WRONG_PART_CHECKSUM);
                 return;
             }
             part->verified = true;
@@ -502,20 +516,24 @@ static void part_found(void *arg, size_t i, const struct stored *found)
 static void parts_fetched(void *arg, enum status st)
 {
     struct complete *complete = arg;
-    enum s3_error error = S3_OK;
+    const struct part *missing = NULL, *small = NULL;
     uint64_t size = 0;
     if (!st)
         st = buf_ok(&complete->records) ? complete->st : ST_NO_MEMORY;
-    for (size_t i = 0; i < part_count(complete) && error != S3_InvalidPart; i++) {
+    for (size_t i = 0; i < part_count(complete) && !missing; i++) {
         const struct part *part = part_at(complete, i);
         size += part->size;
         if (!part->exists)
-            error = S3_InvalidPart;
-        else if (part->size < PART_MIN && i + 1 < part_count(complete))
-            error = S3_EntityTooSmall;
+            missing = part;
+        else if (!small && part->size < PART_MIN && i + 1 < part_count(complete))
+            small = part;
     }
-    if (st || error)
-        refuse(complete, st ? s3_error_of(st) : error, NULL);
+    if (st)
+        refuse(complete, s3_error_of(st), NULL);
+    else if (missing)
+        refuse_part(complete, missing, S3_InvalidPart, NULL);
+    else if (small)
+        refuse_part(complete, small, S3_EntityTooSmall, NULL);
     else if (complete->has_size && complete->size != size)
         refuse(complete, S3_InvalidRequest, WRONG_SIZE);
     else

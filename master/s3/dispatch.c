@@ -22,6 +22,7 @@
 #include "master/s3/encryption.h"
 #include "master/s3/host.h"
 #include "master/s3/lifecycle.h"
+#include "master/s3/minio.h"
 #include "master/s3/operations.h"
 #include "master/s3/properties.h"
 #include "master/s3/s3.h"
@@ -69,7 +70,7 @@ static const struct s3_operation operations[] = {
     {ON_OBJECT, HTTP_GET, "attributes", NO_BUCKET, ACTION_GetObjectAttributes, s3_get_attributes,
      VERSION, "x-amz-object-attributes x-amz-max-parts x-amz-part-number-marker "},
     {ON_OBJECT, HTTP_GET, NULL, NO_BUCKET, ACTION_GetObject, s3_get_object,
-     VERSION "partNumber response-* download dl raw inline relay redirect ", ""},
+     VERSION "partNumber download dl raw inline relay redirect ", ""},
     {ON_OBJECT, HTTP_PUT, "uploadId", AT_PART | COPIES, ACTION_PutObject, s3_upload_part,
      "partNumber ", CHECKSUMS COPYING "x-amz-copy-source-range "},
     {ON_OBJECT, HTTP_PUT, "uploadId", AT_PART, ACTION_PutObject, s3_upload_part, "partNumber ",
@@ -213,6 +214,9 @@ static bool accepts_parameter(const struct s3 *s3, const char *selector,
          !memcmp(selector, parameter->name, parameter->name_len)) ||
         allow_parameter(op->parameters, parameter) || query_headers_covers(parameter))
         return true;
+    /* Only GetObject uses these, but some clients add them to every URL that they presign. */
+    if (op->target == ON_OBJECT && allow_list_has("response-* ", parameter))
+        return true;
     return (op->start == s3_get_object || op->start == s3_head_bucket) &&
            (!could_select_operation(parameter) || is_from_link(s3));
 }
@@ -301,6 +305,9 @@ bool s3_dispatch(struct s3 *s3)
          at++)
         if (!accepts_header(s3, at))
             return refuse_name(s3, "header", at->name, strlen(at->name));
+    const char *extension = s3_minio_extension(s3);
+    if (extension)
+        return refuse(s3, S3_NotImplemented, extension);
     const char *ambiguous = s3_reads(s3) ? NULL : allow_find_ambiguous(head);
     if (ambiguous) {
         char why[320];

@@ -22,6 +22,7 @@
 #include "master/s3/operations.h"
 #include "master/s3/part_sizes.h"
 #include "master/s3/properties.h"
+#include "master/s3/refusal.h"
 #include "master/s3/s3.h"
 #include "master/s3/versions.h"
 
@@ -131,6 +132,8 @@ static void relay_done(void *arg, enum status st, const struct stored *object)
     struct s3 *s3 = arg;
     if (!st)
         s3_free(s3);
+    else if (st == ST_RANGE)
+        s3_refuse_range(s3, s3_header(s3, "Range"), object->meta.size, s3_status_text(st));
     else if (st == ST_BAD_REQUEST)
         s3_refuse(s3, S3_InvalidPart, "partNumber is greater than the object's number of parts");
     else if (st == ST_NOT_IMPLEMENTED)

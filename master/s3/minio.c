@@ -1,9 +1,12 @@
-/* Tells the users of `mc admin`, `mc quota` and `mc replicate` what to use instead. */
+/* Tells the users of MinIO's admin API and of its extensions to S3 what to use instead. */
 #include "master/s3/minio.h"
 
 #include <string.h>
 
+#include "common/http/allow_list.h"
 #include "common/http/http_head.h"
+#include "master/s3/dispatch.h"
+#include "master/s3/operations.h"
 #include "master/s3/s3.h"
 
 #define ADMIN_PATH   "/minio/admin/"
@@ -39,6 +42,41 @@ bool s3_is_minio_admin(const struct s3 *s3)
         return false;
     const char *agent = s3_header(s3, "User-Agent");
     return agent && strstr(agent, "madmin-go");
+}
+
+static bool has_header(const struct s3 *s3, const char *list)
+{
+    for (size_t i = 0; i < s3->head->header_count; i++)
+        if (*s3->head->headers[i].value && allow_list_has_header(list, &s3->head->headers[i]))
+            return true;
+    return false;
+}
+
+static bool points_into_zip(const struct s3 *s3)
+{
+    struct buf path = BUF_INIT;
+    buf_add(&path, s3->key.bytes + s3->bucket_len, s3->key.len - s3->bucket_len);
+    bool inside = s3_parameter(s3, "prefix", &path) && strstr(buf_text(&path), ".zip/");
+    buf_free(&path);
+    return inside;
+}
+
+const char *s3_minio_extension(const struct s3 *s3)
+{
+    const struct s3_operation *op = s3->operation;
+    bool uploads =
+        op->start == s3_create_upload || (op->start == s3_put_object && !(op->needs & COPIES));
+    if (uploads && has_header(s3, "x-amz-meta-snowball-auto-extract? "))
+        return "Nothing was stored, because larder does not unpack archives. Upload the files "
+               "separately, or leave out x-amz-meta-snowball-auto-extract to store the archive";
+    /* DeleteBucket accepts this header, because it succeeds only if nothing is left. */
+    if (op->start == s3_delete_object && has_header(s3, "x-minio-force-delete? "))
+        return "Nothing was deleted, because larder does not implement x-minio-force-delete. "
+               "Delete each object or version, as 'mc rm --recursive --versions' does";
+    if (s3_reads(s3) && has_header(s3, "x-minio-extract? ") && points_into_zip(s3))
+        return "larder does not read the files in a ZIP archive (x-minio-extract). Download the "
+               "archive and unpack it";
+    return NULL;
 }
 
 const char *s3_minio_advice(const struct s3 *s3)

@@ -13,5 +13,8 @@ struct s3;
 bool s3_is_minio_admin(const struct s3 *s3) MUST_CHECK;
 /* Returns what to use instead of a request that is not implemented, or NULL if nothing is known. */
 const char *s3_minio_advice(const struct s3 *s3);
+/* Returns why the request must be refused if a header asks s3->operation for one of MinIO's
+ * extensions. Returns NULL if the ordinary operation does what the client wants. */
+const char *s3_minio_extension(const struct s3 *s3);
 
 #endif

@@ -36,6 +36,7 @@
 #include "master/s3/names.h"
 #include "master/s3/operations.h"
 #include "master/s3/properties.h"
+#include "master/s3/refusal.h"
 #include "master/s3/s3.h"
 #include "master/s3/versions.h"
 
@@ -461,6 +462,9 @@ static void original_found(void *arg, enum status st)
     } else if (st || !conditions_hold(s3, object)) {
         s3->failed_source = object;
         s3_fail_lookup(s3, object, st ? st : ST_CONDITION);
+    } else if (error == S3_InvalidRange) {
+        s3_refuse_range(s3, range, object->meta.size,
+                        "x-amz-copy-source-range must be within the object");
     } else if (error) {
         s3_refuse(s3, error, "x-amz-copy-source-range must be bytes=FIRST-LAST, within the object");
     } else if (!directive_is(s3, "REPLACE") && !directive_is(s3, "COPY")) {

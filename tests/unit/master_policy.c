@@ -57,6 +57,31 @@ START_TEST(wildcards_match_like_fnmatch)
 }
 END_TEST
 
+START_TEST(escapes_match_like_backslashes_in_fnmatch)
+{
+    static const char *const pieces[][2] = {{"a", "a"},      {"*", "*"},      {"?", "?"},
+                                            {"$", "$"},      {"}", "}"},      {"${$}", "$"},
+                                            {"${*}", "\\*"}, {"${?}", "\\?"}, {"${$}{", "${"}};
+    unsigned seed = 25;
+    for (int round = 0; round < 100000; round++) {
+        char pattern[32] = "", glob[32] = "", text[8] = "";
+        char *pattern_end = pattern, *glob_end = glob;
+        for (int i = rand_r(&seed) % 6; i-- > 0;) {
+            size_t piece = (size_t)rand_r(&seed) % (sizeof pieces / sizeof *pieces);
+            pattern_end = stpcpy(pattern_end, pieces[piece][0]);
+            glob_end = stpcpy(glob_end, pieces[piece][1]);
+        }
+        for (int i = rand_r(&seed) % 6; i-- > 0;)
+            text[i] = "a*?${}"[rand_r(&seed) % 6];
+        if (has_policy_variable(pattern) ||
+            wildcard_matches(pattern, text, strlen(text), false) != !fnmatch(glob, text, 0))
+            ck_abort_msg("%s against %s", pattern, text);
+    }
+    ck_assert(has_policy_variable("${") && has_policy_variable("${$") &&
+              has_policy_variable("${$}${a}"));
+}
+END_TEST
+
 /* Each element of a statement names the request or not, and is negated or not, at random. */
 START_TEST(a_deny_wins_and_every_element_must_match)
 {
@@ -213,6 +238,7 @@ END_TEST
 int main(void)
 {
     const TTest *const tests[] = {wildcards_match_like_fnmatch,
+                                  escapes_match_like_backslashes_in_fnmatch,
                                   a_deny_wins_and_every_element_must_match,
                                   conditions,
                                   an_unknown_address_denies_and_never_allows,

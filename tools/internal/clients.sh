@@ -1,27 +1,35 @@
 #!/bin/sh
 # Installs the S3 clients that tests/clients takes from PyPI, in their current versions, into
-# ${XDG_CACHE_HOME:-~/.cache}/larder-tests/clients. Clients that are there already are kept; remove
+# ${XDG_CACHE_HOME:-~/.cache}/larder-tests. Clients that are there already are kept; remove
 # the directory to get newer ones. If PyPI cannot be reached, this script prints a warning and succeeds,
 # so that only the test step `clients` fails.
 #
 # MinIO's mc comes from conda-forge, if micromamba is installed. Without it, the tests of mc are skipped.
 set -u
-PACKAGES="awscli boto3 minio pyarrow"
 
 cache=${XDG_CACHE_HOME:-$HOME/.cache}/larder-tests
-venv=$cache/clients
-wanted="$PACKAGES for $(python3 --version)"
-mkdir -p "$cache" && exec 9>"$venv.lock" && flock 9 || exit 1
+mkdir -p "$cache" && exec 9>"$cache/clients.lock" && flock 9 || exit 1
 if [ ! -x "$cache/mc/bin/mc" ] && command -v micromamba >/dev/null; then
     echo "clients.sh: installing mc"
     timeout 300 micromamba create --quiet --yes --prefix "$cache/mc" --override-channels --channel conda-forge \
         minio-client || echo "clients.sh: mc could not be installed, so its tests will be skipped"
 fi
-[ "$(cat "$venv/installed" 2>/dev/null)" != "$wanted" ] || exit 0
 
-echo "clients.sh: installing $wanted"
-if python3 -m venv --clear "$venv" && timeout 900 "$venv/bin/pip" --quiet install --prefer-binary $PACKAGES; then
-    echo "$wanted" >"$venv/installed"
-else
-    echo "clients.sh: $PACKAGES cannot be had from PyPI, so tests/clients will fail"
-fi
+# Usage: install_into DIRECTORY PACKAGE...
+install_into()
+{
+    venv=$1
+    shift
+    wanted="$* for $(python3 --version)"
+    [ "$(cat "$venv/installed" 2>/dev/null)" != "$wanted" ] || return 0
+    echo "clients.sh: installing $wanted"
+    if python3 -m venv --clear "$venv" && timeout 900 "$venv/bin/pip" --quiet install --prefer-binary "$@"; then
+        echo "$wanted" >"$venv/installed"
+    else
+        echo "clients.sh: $* cannot be had from PyPI, so tests/clients will fail"
+    fi
+}
+
+install_into "$cache/clients" awscli boto3 minio pyarrow
+# awscrt is kept apart, because boto3 and aws would use it instead of their own signing code.
+install_into "$cache/crt" awscrt
