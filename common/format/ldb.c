@@ -185,12 +185,12 @@ static void set_options(struct ldb *db, const struct ldb_options *options)
 }
 
 /*
- * After taking the flock(), this function checks whether an fcntl() lock would now be refused.
- * There are two possible causes:
+ * After taking the flock(), this function tries the fcntl() lock. A refusal has two possible
+ * causes:
  *
  * - Another process has the database open with LevelDB.
  * - The file system (NFS) has turned our flock() into an fcntl() lock, which would keep LevelDB
- *   from taking its own.
+ *   from taking its own. On NFS 4, F_GETLK does not report that conflict.
  *
  * In both cases the function releases the flock() and returns ST_OK, because the fcntl() lock that
  * is taken next is sufficient. In the first case that lock is refused. In the second case it also
@@ -198,10 +198,10 @@ static void set_options(struct ldb *db, const struct ldb_options *options)
  */
 enum status ldb_lock(int fd)
 {
-    struct flock other = {.l_type = F_WRLCK, .l_whence = SEEK_SET};
+    struct flock whole = {.l_type = F_WRLCK, .l_whence = SEEK_SET};
     if (flock(fd, LOCK_EX | LOCK_NB) != 0)
         return errno == EWOULDBLOCK ? ST_LOCKED : status_of_errno(errno);
-    if (fcntl(fd, F_GETLK, &other) == 0 && other.l_type != F_UNLCK)
+    if (fcntl(fd, F_SETLK, &whole) != 0)
         (void)flock(fd, LOCK_UN);
     return ST_OK;
 }

@@ -7,7 +7,7 @@
  * system that cannot exchange names atomically. A failure removes the new index, unless it has
  * already been verified: by then it may have taken hours to build.
  *
- * There are three pitfalls:
+ * There are four pitfalls:
  *
  * - LevelDB modifies an index when it opens it, and may be unable to open a corrupt one. The old
  *   index is therefore never opened. Its entries are read from a temporary copy, called the shadow.
@@ -15,6 +15,8 @@
  *   the first and minikeyvalue's uses the second.
  * - Closing any descriptor of a file releases all of this process's fcntl locks on that file. LOCK
  *   must therefore be opened only once.
+ * - NFS keeps a deleted file under another name while it is open. LOCK must therefore be closed
+ *   before its directory can be removed.
  * - Another process can change the directory before the lock is taken, so the directory is
  *   inspected again afterwards.
  */
@@ -179,6 +181,13 @@ static enum status lock(struct newindex *index)
     return st;
 }
 
+static void unlock(struct newindex *index)
+{
+    if (index->lock >= 0)
+        (void)close(index->lock);
+    index->lock = -1;
+}
+
 /* Creates DIR if necessary, and locks it. DIR is inspected before locking, so that no lock file is
  * created in an unrelated directory, and again with the lock held. */
 static enum status acquire(struct newindex *index)
@@ -198,7 +207,7 @@ static enum status acquire(struct newindex *index)
 /* Removes what this run created in a directory that held no index. LOCK is removed last, while it
  * is still locked. If another process has already opened LOCK, its call to lock_is_current()
  * detects the removal. */
-static void clean_up(const struct newindex *index)
+static void clean_up(struct newindex *index)
 {
     static const char *const names[] = {"LOG", "LOG.old", "LOCK"};
     int dir = index->fresh && index->lock >= 0 && lock_is_current(index)
@@ -208,6 +217,7 @@ static void clean_up(const struct newindex *index)
         (void)unlinkat(dir, names[i], 0);
     if (dir >= 0)
         (void)close(dir);
+    unlock(index);
     if (index->made)
         (void)rmdir(index->dir); /* This fails if another process has added files. */
 }
@@ -415,8 +425,7 @@ void newindex_free(struct newindex *index)
     checkpoint_load_free(index->load);
     if (index->lock_path && !index->in_place)
         clean_up(index);
-    if (index->lock >= 0)
-        (void)close(index->lock);
+    unlock(index);
     free(index->lock_path);
     free(index->dir);
     free(index);
@@ -612,11 +621,13 @@ static enum status swap(struct newindex *index, char **old)
         return ST_NO_MEMORY;
     index->in_place = swap_exchange(index->dir, new, *old);
     enum status st = index->in_place ? swap_sync_parent(index->dir) : ST_IO;
-    if (!index->in_place)
+    if (index->in_place)
+        unlock(index);
+    else
         output_error("the new index is complete, but could not be moved to %s: %s. Move it there "
                      "from %s before you start a master, which would delete it",
                      index->dir, strerror(errno), new);
-    else if (index->fresh || index->restores)
+    if (index->in_place && (index->fresh || index->restores))
         (void)!ldb_destroy(*old);
     if (!index->in_place || index->fresh || index->restores) {
         free(*old);

@@ -4,11 +4,13 @@
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <linux/magic.h>
 #include <pwd.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/file.h>
 #include <sys/stat.h>
+#include <sys/vfs.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -124,12 +126,31 @@ static bool add_paths(struct inspection *inspection, const struct server_options
 
 /* --- Examining a directory --- */
 
+/* On NFS, other machines do not see the lock on a directory, but they do see that of its volume. */
+static bool is_used_over_nfs(int dir_fd)
+{
+    struct statfs info;
+    if (fstatfs(dir_fd, &info) || info.f_type != NFS_SUPER_MAGIC)
+        return false;
+    int fd = openat(dir_fd, "volume/.larder/lock", O_RDWR | O_CLOEXEC);
+    if (fd < 0)
+        return false;
+    bool is_used = flock(fd, LOCK_EX | LOCK_NB) && errno == EWOULDBLOCK;
+    (void)close(fd);
+    return is_used;
+}
+
 int inspection_open(const char *path)
 {
     int fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    if (fd >= 0 && flock(fd, LOCK_EX | LOCK_NB) == 0)
+    bool has_lock = fd >= 0 && flock(fd, LOCK_EX | LOCK_NB) == 0;
+    if (has_lock && !is_used_over_nfs(fd))
         return fd;
-    if (fd >= 0 && errno == EWOULDBLOCK)
+    if (has_lock)
+        output_error("another server is using %s over NFS. Stop it first. If its machine has "
+                     "crashed, wait for the NFS server to release its locks",
+                     path);
+    else if (fd >= 0 && errno == EWOULDBLOCK)
         output_error("another 'larder server' is using %s. Stop it first", path);
     else if (errno == EIO)
         output_error("cannot open %s: %s. If the disk has failed, add '--without %s'", path,

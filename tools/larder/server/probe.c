@@ -12,6 +12,8 @@
 #include "tools/larder/server/directories.h"
 #include "tools/larder/server/inspection.h"
 
+#define PROBE_FILE ".probe"
+
 enum {
     TIMEOUT_MS = 20000, /* A hard disk may have to spin up first. */
     DESCRIPTORS = 1024  /* The supervisor's descriptors are all below this number. */
@@ -36,10 +38,15 @@ static int try_reading(int dir_fd, const char *name)
 static int try_writing(int dir_fd)
 {
     int fd = openat(dir_fd, ".", O_WRONLY | O_TMPFILE | O_CLOEXEC, 0600);
+    if (fd < 0 && errno == EOPNOTSUPP) { /* NFS has no O_TMPFILE. */
+        fd = openat(dir_fd, PROBE_FILE, O_WRONLY | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600);
+        if (fd >= 0)
+            (void)unlinkat(dir_fd, PROBE_FILE, 0);
+    }
     return fd < 0 || write(fd, "", 1) < 0 || fdatasync(fd) ? errno : 0;
 }
 
-/* A disk that is full, or has no volume yet, or does not support O_TMPFILE still works. */
+/* A disk that is full, or has no volume yet, still works. */
 static int try_disk(const char *path)
 {
     int dir_fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
