@@ -118,6 +118,8 @@ static void format_line(struct buf *line, const struct access_entry *entry)
     add_text(line, ",\"version\":", entry->version);
     buf_adds(line, ",\"status\":");
     buf_add_number(line, (uint64_t)entry->status);
+    if (entry->was_absent)
+        buf_adds(line, ",\"absent\":true");
     buf_adds(line, ",\"bytes\":");
     buf_add_number(line, entry->bytes);
     add_text(line, ",\"request_id\":", entry->request_id);

@@ -32,6 +32,7 @@ struct access_entry {
     size_t key_len;
     const char *version;
     int status;
+    bool was_absent; /* A deletion has succeeded, but found nothing to delete. */
     uint64_t bytes;
     const char *request_id;
 };

@@ -42,7 +42,7 @@ static void add_headers(void *arg, const struct stored *object, char *lines, int
 {
     struct http_request *req = ((struct relayed_get *)arg)->req;
     if (object->version.kind || object->rec.naming == NAMING_VERSION)
-        edit_request_add_version(req, (struct version_result){stored_version(object), false});
+        edit_request_add_version(req, (struct version_result){.id = stored_version(object)});
     if (status == 200 && object->rec.md5[0])
         http_reply_header(req, "Content-MD5", object->rec.md5);
     for (const char *name, *text; stored_headers_next(&lines, &name, &text);)
@@ -55,7 +55,8 @@ static void finished(void *arg, enum status st, const struct stored *object)
 {
     struct relayed_get *get = arg;
     if (st == ST_NOT_FOUND && object->is_marker)
-        edit_request_add_version(get->req, (struct version_result){stored_version(object), true});
+        edit_request_add_version(
+            get->req, (struct version_result){.id = stored_version(object), .is_marker = true});
     if (st == ST_NOT_FOUND && !object->version.kind && get->worker->master->config->fallback_url[0])
         route_by_key(get->worker, get->req, &get->key, get_start);
     else if (st)

@@ -105,10 +105,13 @@ static void read_fresh(struct rpc *rpc)
 static void edited(void *arg, enum status st, const char *why, const char *md5 UNUSED)
 {
     const struct rpc *rpc = arg;
-    char text[sizeof SHARD_RPC_MARKER + VERSION_ID_TEXT];
+    char text[sizeof SHARD_RPC_ABSENT + sizeof SHARD_RPC_MARKER + VERSION_ID_TEXT];
     if (!st && rpc->result.id.kind) {
+        char *end = text;
+        if (rpc->result.was_absent && http_request_header(rpc->req, SHARD_RPC_REPORT_ABSENT))
+            end = stpcpy(end, SHARD_RPC_ABSENT);
         (void)version_id_text(rpc->result.id,
-                              stpcpy(text, rpc->result.is_marker ? SHARD_RPC_MARKER : ""));
+                              stpcpy(end, rpc->result.is_marker ? SHARD_RPC_MARKER : ""));
         why = text;
     }
     rpc_end(arg, st, why, NULL);

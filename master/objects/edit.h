@@ -47,6 +47,7 @@ struct rebalance_result {
 struct version_result {
     struct version_id id; /* VERSION_NONE if the bucket has no versioning and no ID was given */
     bool is_marker;
+    bool was_absent; /* A deletion has neither hidden nor destroyed anything. */
 };
 
 /* What a background job saw when it decided on an edit. The edit fails with ST_CONDITION, or with

@@ -103,13 +103,26 @@ static enum notification_event event_of(const struct put *put)
     return put->op.is_from_form ? NOTIFY_POST : NOTIFY_PUT;
 }
 
+/* Returns whether the key has an object that the new version hides or destroys. A null version also
+ * destroys a noncurrent null version. */
+static bool displaces_object(const struct put *put)
+{
+    const struct edit_version *old;
+    for (size_t i = 0; naming_is_null(put->naming) && (old = history_record(&put->edit, i)); i++)
+        if (old->rec.location_count && naming_is_null(old->rec.naming) &&
+            !naming_is_marker(old->rec.naming))
+            return true;
+    return put->edit.rec.location_count > 0;
+}
+
 void put_publish(struct put *put)
 {
     bool was_live = put->edit.rec.state == KEY_LIVE;
+    bool was_absent = put->stores != OBJECT && !displaces_object(put);
     enum status st = update_record(put);
     if (put_is_versioned(put))
         put->edit.result = (struct version_result){version_id_of(put->generation, put->naming),
-                                                   put->stores != OBJECT};
+                                                   put->stores != OBJECT, was_absent};
     put->edit.notification = event_of(put);
     if (put->edit.op.time_ms)
         *put->edit.op.time_ms = put->time_ms;

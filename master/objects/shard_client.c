@@ -176,7 +176,11 @@ static void shard_edit_end(void *arg, enum status st, const char *why)
 static void remote_edit_done(void *arg, enum status st, const char *text)
 {
     const struct shard_edit *edit = arg;
+    bool was_absent = !st && !strncmp(text, SHARD_RPC_ABSENT, strlen(SHARD_RPC_ABSENT));
+    if (was_absent)
+        text += strlen(SHARD_RPC_ABSENT);
     struct version_result result = {
+        .was_absent = was_absent,
         .is_marker = !st && !strncmp(text, SHARD_RPC_MARKER, strlen(SHARD_RPC_MARKER))};
     if (!st && edit->op.result &&
         version_id_parse(&result.id, text + (result.is_marker ? strlen(SHARD_RPC_MARKER) : 0)))
@@ -191,6 +195,8 @@ static enum status send_edit(struct shard_edit *edit)
     char id[VERSION_ID_TEXT];
     if (op->version.kind)
         buf_addf(&lines, SHARD_RPC_VERSION ": %s\n", version_id_text(op->version, id));
+    if (!op->put)
+        buf_adds(&lines, SHARD_RPC_REPORT_ABSENT ": 1\n");
     if (op->bypass_governance)
         buf_adds(&lines, SHARD_RPC_BYPASS ": 1\n");
     if (op->match)

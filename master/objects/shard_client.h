@@ -17,8 +17,11 @@
 /* If a DELETE has created or destroyed a version, the response body is its ID. This text precedes
  * the ID of a delete marker. */
 #define SHARD_RPC_MARKER "marker "
-#define SHARD_RPC_RESULT "Larder-Result" /* the response header that names the status */
-#define SHARD_RPC_PATH   "/admin/stored" /* The key is appended to this path. */
+/* If a DELETE has this header, and its marker hides nothing, SHARD_RPC_ABSENT begins the body. */
+#define SHARD_RPC_REPORT_ABSENT "Larder-Report-Absent"
+#define SHARD_RPC_ABSENT        "absent "
+#define SHARD_RPC_RESULT        "Larder-Result" /* the response header that names the status */
+#define SHARD_RPC_PATH          "/admin/stored" /* The key is appended to this path. */
 
 enum { SHARD_RPC_HOPS = 8 }; /* the most masters that a request may visit while its key moves */
 

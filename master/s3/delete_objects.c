@@ -32,12 +32,16 @@ void s3_deleted(void *s3, enum status st, const char *why, const char *md5 UNUSE
         s3_respond(s3, 204);
 }
 
-static void object_deleted(void *s3, enum status st, const char *why, const char *md5 UNUSED)
+static void object_deleted(void *arg, enum status st, const char *why, const char *md5 UNUSED)
 {
-    if (!st || (st == ST_NOT_FOUND && !s3_header(s3, "If-Match")))
-        s3_respond_to_change(s3, 204);
-    else
+    struct s3 *s3 = arg;
+    if (st && (st != ST_NOT_FOUND || s3_header(s3, "If-Match"))) {
         s3_fail_writing(s3, st, st == ST_NOT_FOUND ? NULL : why);
+        return;
+    }
+    if (st == ST_NOT_FOUND || s3->changed.was_absent)
+        s3_log_as_absent(s3);
+    s3_respond_to_change(s3, 204);
 }
 
 static void delete_object(void *arg, enum status st UNUSED, const char *why UNUSED,
@@ -119,7 +123,8 @@ static bool add_object(struct deleting *deleting)
         add_error(s3, key->data, buf_text(&deleting->version), deleting->error, why);
         if (deleting->error == S3_NoSuchVersion)
             id = (struct version_id){VERSION_NONE, 0};
-        s3_log_deletion(s3, key->data, id, id, s3_errors[deleting->error].http);
+        s3_log_deletion(s3, key->data, id, &(struct version_result){0},
+                        s3_errors[deleting->error].http);
     } else {
         removal_add_version(&deleting->removal, key->data, buf_text(&deleting->match), id,
                             s3_bypasses_governance(s3, key->data, key->len));
@@ -169,7 +174,7 @@ static void each_deleted(void *arg, const char *key, enum status st, const char 
     const struct version_result *result = &deleting->removal.result;
     char id[VERSION_ID_TEXT];
     (void)version_id_text(deleting->removal.version, id);
-    s3_log_deletion(s3, key, deleting->removal.version, result->id,
+    s3_log_deletion(s3, key, deleting->removal.version, result,
                     st ? s3_errors[s3_error_of(st)].http : 204);
     if (st) {
         add_error(s3, key, id, s3_error_of(st), why ? why : s3_status_text(st));

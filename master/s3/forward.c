@@ -24,6 +24,7 @@
 #include "master/objects/shard_client.h"
 #include "master/s3/endpoint.h"
 #include "master/s3/lifecycle.h"
+#include "master/s3/logging.h"
 #include "master/s3/operations.h"
 #include "master/s3/s3.h"
 #include "master/shards/map/shards.h"
@@ -88,6 +89,8 @@ static void responded(struct forward *forward, struct http_call *call)
         buf_addf(&s3->xml, "<RequestId>%s</RequestId></Error>", http_request_id(s3->req));
     if (!forward->response.len)
         http_call_each_header(call, copy_header, s3->req);
+    if (http_call_header(call, S3_LOG_ABSENT))
+        s3_log_as_absent(s3);
     s3_respond(s3, http_call_status(call));
 }
 

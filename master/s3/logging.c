@@ -79,6 +79,13 @@ static const char *name_s3_operation(const struct s3 *s3, char text[REQUEST_LOG_
     return text;
 }
 
+void s3_log_as_absent(struct s3 *s3)
+{
+    s3->changed.was_absent = true;
+    if (s3->unwrapped)
+        http_reply_header(s3->req, S3_LOG_ABSENT, "1");
+}
+
 void s3_log_request(const struct s3 *s3)
 {
     struct access_entry entry = request_log_begin(s3->req);
@@ -90,6 +97,7 @@ void s3_log_request(const struct s3 *s3)
     entry.key = s3->key.bytes;
     entry.key_len = s3->bucket_len ? s3->key.len : 0;
     entry.version = request_log_version(s3->req, "x-amz-version-id", version);
+    entry.was_absent = s3->changed.was_absent;
     /* DeleteObjects responds with 200 even if it has refused every key. */
     if (!request_log_is_read(s3->head) && s3->operation &&
         s3->operation->start != s3_delete_objects)
@@ -99,7 +107,7 @@ void s3_log_request(const struct s3 *s3)
 }
 
 void s3_log_deletion(const struct s3 *s3, const char *key, struct version_id named,
-                     struct version_id changed, int status)
+                     const struct version_result *result, int status)
 {
     char version[VERSION_ID_TEXT];
     if (access_log_level() == ACCESS_LOG_OFF)
@@ -107,8 +115,10 @@ void s3_log_deletion(const struct s3 *s3, const char *key, struct version_id nam
     struct access_entry entry = {.operation = named.kind ? "DeleteObjectVersion" : "DeleteObject",
                                  .key = key,
                                  .key_len = strnlen(key, KEY_CAPACITY),
-                                 .version = version_id_text(named.kind ? named : changed, version),
-                                 .status = status};
+                                 .version =
+                                     version_id_text(named.kind ? named : result->id, version),
+                                 .status = status,
+                                 .was_absent = result->was_absent};
     describe_s3_sender(&entry, s3);
     entry.stream = request_log_stream(s3->worker->master, &entry, true);
     access_log_add(&entry);

@@ -5,12 +5,19 @@
 #include "common/format/version.h"
 
 struct s3;
+struct version_result;
 
+/* The response header with which s3_log_as_absent() informs a master that has forwarded a request.
+ */
+#define S3_LOG_ABSENT "Larder-Absent"
+
+/* Notes that DeleteObject has found nothing to delete. Call it before responding. */
+void s3_log_as_absent(struct s3 *s3);
 /* Logs a request whose response is complete. */
 void s3_log_request(const struct s3 *s3);
 /* Logs one key of a DeleteObjects request. `named` is the version that the request names, and
- * `changed` the one that the deletion has created or destroyed. */
+ * `result` is what the deletion did. */
 void s3_log_deletion(const struct s3 *s3, const char *key, struct version_id named,
-                     struct version_id changed, int status);
+                     const struct version_result *result, int status);
 
 #endif

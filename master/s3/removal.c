@@ -53,10 +53,12 @@ static void report(void *arg, const struct batch_item *item, enum status st, con
 {
     const struct run *run = arg;
     struct removal *removal = run->removal;
-    if (st == ST_NOT_FOUND && !item->op.match)
-        st = ST_OK;
     removal->version = item->op.version;
     removal->result = item->result;
+    if (st == ST_NOT_FOUND && !item->op.match) {
+        removal->result.was_absent = true;
+        st = ST_OK;
+    }
     if (removal->each)
         removal->each(removal->arg, run->name, st, why);
 }

@@ -37,6 +37,9 @@ class WhoDeleted(FailoverTest):
         self.fill(leader, {"/photos/cat.jpg": b"cat"})
         self.soon(lambda: follower.s3().delete("/photos/cat.jpg"), 204)
         self.soon(lambda: follower.request("DELETE", "/photos/0"), 204)
+        self.soon(lambda: follower.s3().delete("/photos/cat.jpg"), 204)  # The recipe must skip this one.
+        for machine in leader, follower:
+            await_line(machine.home / "access-log", "changes", object="cat.jpg", absent=True)
         for machine, name in ((leader, "cat.jpg"), (leader, "0"), (follower, "cat.jpg")):
             line = await_line(machine.home / "access-log", "changes", operation="DeleteObject", object=name)
         client = line["client"].rpartition(":")[0]

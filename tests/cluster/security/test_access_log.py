@@ -1,7 +1,10 @@
 """The access log names the sender of every change, keeps secrets out, and never delays a request."""
 import os
 import pathlib
+import re
 import shutil
+import signal
+import socket
 import subprocess
 import tempfile
 
@@ -17,6 +20,7 @@ from s3_stores import READER, ROOT, Guarded, basic, credentials
 from shards import ShardsTest
 from timing import no_stalls
 
+PAGE = pathlib.Path(__file__).parents[3] / "tools/manual/larder-access-log.7.md"
 DROPPED = "larder_access_log_changes_dropped_total"
 
 
@@ -117,6 +121,65 @@ class AccessLog(LifecycleTest, ShardsTest):
         await_line(first_log, "changes", operation="DeleteObject", status=204, **sender)
         self.assertEqual({line["operation"] for line in lines(log, "changes") + lines(first_log, "changes")
                           if line["access_key"] != "root"}, {"PUT /admin/shards"})  # This is the join.
+
+    def test_deletions_that_find_nothing(self):
+        log, options = self.logging()
+        store = self.new_store(**with_endpoint(*options, volumes=1))
+        self.enter(store.master)
+        other = store.join(["--s3", str(free_port())])
+        local, remote = (store.key_of(master, self.b + "/k") for master in (store.master, other))
+
+        def single(key, version=None):
+            return self.expect(self.s3.delete(key, **({"versionId": version} if version else {})), 204)
+
+        def batch(key, version=None):
+            named = f"<VersionId>{version}</VersionId>" if version else ""
+            body = f"<Delete><Object><Key>{key.rpartition('/')[2]}</Key>{named}</Object></Delete>"
+            return self.ok(self.s3.post(self.b, body.encode(), delete=""))
+
+        expected = []
+
+        def twice(delete, *target):
+            for absent in None, True:
+                response = delete(*target)
+                self.assertIsNone(response.headers.get("larder-absent"))
+                expected.append((response.headers["x-amz-request-id"], absent))
+
+        for state in None, "Enabled", "Suspended":
+            if state:
+                self.versioning(state)
+            for key in local, remote:
+                for delete in single, batch:
+                    version = self.ok(self.s3.put(key, b"1")).headers.get("x-amz-version-id")
+                    twice(delete, key)
+                    self.expect(fetch("DELETE", store.master.url + key), 404)
+                    if state == "Enabled":
+                        twice(delete, key, version)
+
+        # A null marker destroys a null version that another marker already hides.
+        self.ok(self.s3.put(local, b"1"))
+        for state in "Enabled", "Suspended":
+            self.versioning(state)
+            twice(single, local)
+        self.assertEqual([(request, await_line(log, "changes", request_id=request, status=204).get("absent"))
+                          for request, _ in expected], expected)
+
+    def test_the_manual_ships_the_log_to_syslog(self):
+        log, options = self.logging()
+        self.store(*options, volumes=1)
+        await_line(log, "changes", operation="CreateBucket")
+        with socket.create_server(("127.0.0.1", 0)) as server:
+            server.settimeout(60 * SLOW)
+            recipe = re.findall(r"```sh\n(.*?)```", PAGE.read_text(), re.S)[1]
+            recipe = recipe.replace("514", str(server.getsockname()[1])).replace("HOST", "127.0.0.1")
+            shell = subprocess.Popen(["sh", "-c", recipe.replace("DIR/access-log", str(log))],
+                                     start_new_session=True)
+            self.addCleanup(shell.wait)
+            self.addCleanup(os.killpg, shell.pid, signal.SIGKILL)
+            with server.accept()[0] as connection, connection.makefile() as received:
+                connection.settimeout(60 * SLOW)
+                self.ok(self.s3.put(self.b + "/" + "x" * 900, b""))
+                self.assertRegex(next(line for line in received if "PutObject" in line), r"x{900}.*}$")
 
     def test_a_flood_and_a_failing_disk(self):
         log, options = self.logging()
