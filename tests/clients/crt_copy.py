@@ -11,6 +11,7 @@ from awscrt import auth, http, s3
 def main(method, host, path, file):
     region = os.environ["AWS_DEFAULT_REGION"]
     client = s3.S3Client(region=region, tls_mode=s3.S3RequestTlsMode.DISABLED, part_size=5 << 20,
+                         throughput_target_gbps=1.0,  # Otherwise, it may look up the type of machine.
                          credential_provider=auth.AwsCredentialsProvider.new_environment())
     request = http.HttpRequest(method, path, http.HttpHeaders([("Host", host)]))
     if method == "PUT":
