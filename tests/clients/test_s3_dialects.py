@@ -75,8 +75,9 @@ class Dialects(ClientTest):
 
     def test_uploads_that_minio_would_turn_into_several_objects(self):
         client = minio.Minio(self.cluster.s3_address, access_key=KEY, secret_key=SECRET, secure=False)
+        files = [SnowballObject("a", data=io.BytesIO(b"a"), length=1)]
         with self.assertRaisesRegex(minio.S3Error, "NotImplemented.*does not unpack"):
-            client.upload_snowball_objects(self.bucket, [SnowballObject("a", data=io.BytesIO(b"a"), length=1)])
+            client.upload_snowball_objects(self.bucket, files)
         found = self.details(self.s3.create_multipart_upload, Metadata={"snowball-auto-extract": "true"})
         self.assertEqual(found, {"Code": "NotImplemented"})
         for extra in ({"x-minio-fanout-list": '{"key":"a"}'}, {"x-amz-meta-snowball-auto-extract": "true"}):
