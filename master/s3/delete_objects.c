@@ -10,6 +10,7 @@
 #include "master/s3/allows.h"
 #include "master/s3/document.h"
 #include "master/s3/logging.h"
+#include "master/s3/minio.h"
 #include "master/s3/operations.h"
 #include "master/s3/removal.h"
 #include "master/s3/s3.h"
@@ -35,6 +36,10 @@ void s3_deleted(void *s3, enum status st, const char *why, const char *md5 UNUSE
 static void object_deleted(void *arg, enum status st, const char *why, const char *md5 UNUSED)
 {
     struct s3 *s3 = arg;
+    if (st == ST_NOT_FOUND && s3_minio_purges(s3)) {
+        s3_refuse(s3, S3_NotImplemented, S3_NO_PURGE);
+        return;
+    }
     if (st && (st != ST_NOT_FOUND || s3_header(s3, "If-Match"))) {
         s3_fail_writing(s3, st, st == ST_NOT_FOUND ? NULL : why);
         return;

@@ -8,6 +8,7 @@
 #include "master/s3/dispatch.h"
 #include "master/s3/operations.h"
 #include "master/s3/s3.h"
+#include "master/s3/versions.h"
 
 #define ADMIN_PATH   "/minio/admin/"
 #define NO_ADMIN_API "larder does not have MinIO's admin API. "
@@ -61,6 +62,11 @@ static bool points_into_zip(const struct s3 *s3)
     return inside;
 }
 
+bool s3_minio_purges(const struct s3 *s3)
+{
+    return has_header(s3, "x-minio-force-delete? ");
+}
+
 const char *s3_minio_extension(const struct s3 *s3)
 {
     const struct s3_operation *op = s3->operation;
@@ -70,9 +76,8 @@ const char *s3_minio_extension(const struct s3 *s3)
         return "Nothing was stored, because larder does not unpack archives. Upload the files "
                "separately, or leave out x-amz-meta-snowball-auto-extract to store the archive";
     /* DeleteBucket accepts this header, because it succeeds only if nothing is left. */
-    if (op->start == s3_delete_object && has_header(s3, "x-minio-force-delete? "))
-        return "Nothing was deleted, because larder does not implement x-minio-force-delete. "
-               "Delete each object or version, as 'mc rm --recursive --versions' does";
+    if (op->start == s3_delete_object && s3_minio_purges(s3) && s3_is_versioned(s3, &s3->key))
+        return S3_NO_PURGE;
     if (s3_reads(s3) && has_header(s3, "x-minio-extract? ") && points_into_zip(s3))
         return "larder does not read the files in a ZIP archive (x-minio-extract). Download the "
                "archive and unpack it";

@@ -17,4 +17,11 @@ const char *s3_minio_advice(const struct s3 *s3);
  * extensions. Returns NULL if the ordinary operation does what the client wants. */
 const char *s3_minio_extension(const struct s3 *s3);
 
+/* Returns whether a DeleteObject asks to remove a whole folder, or all versions of an object. An
+ * ordinary deletion does that only if it finds an object in a bucket without versioning. */
+bool s3_minio_purges(const struct s3 *s3) MUST_CHECK;
+#define S3_NO_PURGE                                                                                \
+    "Nothing was deleted, because larder does not purge folders or versions. Delete each object "  \
+    "or version, as 'mc rm --recursive --versions' does"
+
 #endif

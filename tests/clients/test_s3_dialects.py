@@ -98,7 +98,11 @@ class Dialects(ClientTest):
         self.program(*mc, "version", "enable", "--excluded-prefixes", "dir/", bucket, fails=True)
         self.program(*mc, "ilm", "rule", "add", "--expire-days", "1", "--expire-all-object-versions", bucket,
                      fails=True)
-        self.program(*mc, "rm", "--force", bucket + "/key")
+        self.program(*mc, "rm", "--force", "--purge", bucket + "/key")
+        self.expect(self.raw.get(self.path), 404)
+        self.program(*mc, "version", "enable", bucket)
+        self.program(*mc, "rm", "--force", "--purge", bucket + "/other", fails=True)
+        self.program(*mc, "rm", "--force", bucket + "/other")
         self.program(*mc, "rm", "--force", "--recursive", "--versions", bucket + "/dir")
         self.program(*mc, "rb", "--force", bucket)
 
