@@ -16,6 +16,10 @@
 #include "common/format/stored_headers.h"
 
 #define TYPE_HEADER "Content-Type"
+#define GENERATION  "generation="
+#define NO_ADDRESS  "0.0.0.0" /* Typed parsers refuse an empty address. */
+
+enum { HEX_DIGITS = 16 }; /* of a uint64_t */
 
 /* --- The stored form --- */
 
@@ -33,6 +37,8 @@ void notification_entry_encode(struct buf *out, const struct notification_entry 
     buf_addc(out, ' ');
     key_encode(out, entry->key, strlen(entry->key));
     buf_addc(out, '\n');
+    if (entry->generation)
+        buf_addf(out, GENERATION "%" PRIu64 "\n", entry->generation);
     for (const char *line = entry->headers, *end; (end = strchr(line, '\n')); line = end + 1)
         if (is_reported(line))
             buf_add(out, line, (size_t)(end + 1 - line));
@@ -53,12 +59,17 @@ bool notification_entry_decode(struct notification_entry *entry, char *text)
     for (size_t i = 0; i < FIELDS; i++)
         if (!(fields[i] = strsep(&line, " ")))
             return false;
+    uint64_t generation = 0;
+    if (text && !strncmp(text, GENERATION, strlen(GENERATION)) &&
+        !decimal_parse(strsep(&text, "\n") + strlen(GENERATION), &generation))
+        return false;
     *entry = (struct notification_entry){.event = fields[EVENT],
                                          .etag = fields[ETAG],
                                          .version = fields[VERSION],
                                          .rule = fields[RULE],
                                          .key = fields[KEY],
-                                         .headers = text};
+                                         .headers = text,
+                                         .generation = generation};
     return text && !line && !strcmp(fields[FORMAT], "N1") &&
            decimal_parse(fields[TIME], &entry->time_ms) &&
            decimal_parse(fields[SIZE], &entry->size) && decode_in_place(fields[RULE]) &&
@@ -111,9 +122,8 @@ static void put_metadata(struct buf *out, const char *headers)
 }
 
 static void put_object(struct buf *out, const struct notification_entry *entry, const char *name,
-                       uint64_t sequencer)
+                       const char *sequencer)
 {
-    char digits[17];
     json_open_object(out, "object");
     put_form_encoded(out, "key", name);
     if (*entry->etag) {
@@ -123,8 +133,39 @@ static void put_object(struct buf *out, const struct notification_entry *entry, 
     }
     if (*entry->version)
         json_put_text(out, "versionId", entry->version);
-    (void)snprintf(digits, sizeof digits, "%016" PRIX64, sequencer);
-    json_put_text(out, "sequencer", digits);
+    json_put_text(out, "sequencer", sequencer);
+    json_close_object(out);
+}
+
+static void put_identity(struct buf *out, const char *member)
+{
+    json_open_object(out, member);
+    json_put_text(out, "principalId", "");
+    json_close_object(out);
+}
+
+/* An entry has nothing about its request, but typed parsers require these members. Receivers may
+ * detect repeats by the request ID, so each event has its own. */
+static void put_request(struct buf *out, uint64_t time_ms, const char *sequencer)
+{
+    char id[3 * HEX_DIGITS + 1];
+    (void)snprintf(id, sizeof id, "%" PRIX64 "%s", time_ms, sequencer);
+    put_identity(out, "userIdentity");
+    json_open_object(out, "requestParameters");
+    json_put_text(out, "principalId", "");
+    json_put_text(out, "region", "");
+    json_put_text(out, "sourceIPAddress", NO_ADDRESS);
+    json_close_object(out);
+    json_open_object(out, "responseElements");
+    json_put_text(out, "x-amz-request-id", id);
+    json_put_text(out, "x-amz-id-2", "");
+    json_put_text(out, "x-minio-deployment-id", "");
+    json_put_text(out, "x-minio-origin-endpoint", "");
+    json_close_object(out);
+    json_open_object(out, "source");
+    json_put_text(out, "host", NO_ADDRESS);
+    json_put_text(out, "port", "");
+    json_put_text(out, "userAgent", "");
     json_close_object(out);
 }
 
@@ -135,6 +176,7 @@ static void put_bucket(struct buf *out, const char *name, size_t len)
     buf_add(&arn, name, len);
     json_open_object(out, "bucket");
     json_put_bytes(out, "name", name, len);
+    put_identity(out, "ownerIdentity");
     json_put_text(out, "arn", buf_text(&arn));
     json_close_object(out);
     out->failed |= !buf_ok(&arn);
@@ -142,11 +184,15 @@ static void put_bucket(struct buf *out, const char *name, size_t len)
 }
 
 void notification_entry_json(struct buf *out, const struct notification_entry *entry,
-                             uint64_t sequencer)
+                             uint64_t number)
 {
     const char *bucket = entry->key + 1;
     size_t bucket_len = strcspn(bucket, "/");
-    char time[ISO_TIME_TEXT];
+    char time[ISO_TIME_TEXT], sequencer[2 * HEX_DIGITS + 1];
+    /* Receivers compare it as text, so its length is fixed. It suffices for 2,000 moves, and for
+     * four trillion changes on each shard. */
+    (void)snprintf(sequencer, sizeof sequencer, "%03" PRIX64 "%013" PRIX64, entry->generation,
+                   number);
     json_begin(out);
     json_put_text(out, "EventName", entry->event);
     json_put_text(out, "Key", bucket);
@@ -157,6 +203,7 @@ void notification_entry_json(struct buf *out, const struct notification_entry *e
     json_put_text(out, "awsRegion", "");
     json_put_text(out, "eventTime", iso_time_text(entry->time_ms, time));
     json_put_text(out, "eventName", entry->event);
+    put_request(out, entry->time_ms, sequencer);
     json_open_object(out, "s3");
     json_put_text(out, "s3SchemaVersion", "1.0");
     json_put_text(out, "configurationId", entry->rule);

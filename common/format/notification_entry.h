@@ -3,10 +3,12 @@
  * receives. The stored form is:
  *
  *     N1 EVENT MS SIZE ETAG VERSION RULE KEY
+ *     generation=GENERATION
  *     HEADERS
  *
  * Single spaces separate the fields, which may be empty. RULE and KEY are percent-encoded. HEADERS
- * are the object's Content-Type and user metadata, as in stored_headers.h.
+ * are the object's Content-Type and user metadata, as in stored_headers.h. The second line is left
+ * out if GENERATION is 0. A release that does not know it skips it, because it is not a header.
  */
 #ifndef LARDER_COMMON_NOTIFICATION_ENTRY_H
 #define LARDER_COMMON_NOTIFICATION_ENTRY_H
@@ -26,14 +28,16 @@ struct notification_entry {
     const char *version, *rule;
     const char *key; /* "/BUCKET/NAME" */
     const char *headers;
+    /* It increases whenever the key moves to another shard, whose events have other numbers. */
+    uint64_t generation;
 };
 
 /* Appends the stored form. It leaves out the headers that the JSON does not have. */
 void notification_entry_encode(struct buf *out, const struct notification_entry *entry);
 /* Decodes the stored form in place, so `entry` points into `text`. */
 bool notification_entry_decode(struct notification_entry *entry, char *text) MUST_CHECK;
-/* Appends the body of the POST. */
+/* Appends the body of the POST. `number` is the entry's number in its queue. */
 void notification_entry_json(struct buf *out, const struct notification_entry *entry,
-                             uint64_t sequencer);
+                             uint64_t number);
 
 #endif

@@ -1,11 +1,14 @@
 /* Parses a bucket's notification rules, and matches changes against them. */
 #include "master/buckets/notification.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
 
+#include "common/base/buf.h"
 #include "common/format/xml.h"
+#include "master/buckets/condition.h"
 
 enum { RULES_MAX = 100, ID_MAX = 255 };
 
@@ -174,6 +177,41 @@ static void free_rules(void *parsed)
 
 const struct setting_kind notification_kind = {.parse = parse, .free = free_rules};
 
+/* --- Repeated rules --- */
+
+static bool is_same(const struct notification_rule *a, const struct notification_rule *b)
+{
+    return a->events == b->events && !strcmp(a->target, b->target) && !strcmp(a->id, b->id) &&
+           !strcmp(a->prefix, b->prefix) && !strcmp(a->suffix, b->suffix);
+}
+
+void notification_drop_repeats(struct buf *out, const char *text)
+{
+    struct notification_rule kept[RULES_MAX + 1];
+    struct setting_error ignored = {0};
+    struct xml *root;
+    size_t count = 0;
+    out->failed |= xml_parse(&root, text, strlen(text)) == ST_NO_MEMORY;
+    if (!root || !xml_has_shape(root, "QueueConfiguration/+")) {
+        buf_adds(out, text);
+        xml_free(root);
+        return;
+    }
+    buf_addf(out, "<%s>", root->name);
+    for (const struct xml *element = root->first; element; element = element->next) {
+        bool repeats = false;
+        if (count <= RULES_MAX && read_rule(&kept[count], element, &ignored)) {
+            for (size_t i = 0; i < count && !repeats; i++)
+                repeats = is_same(&kept[i], &kept[count]);
+            count += !repeats;
+        }
+        if (!repeats)
+            xml_add_element(out, element);
+    }
+    buf_addf(out, "</%s>", root->name);
+    xml_free(root);
+}
+
 /* --- Matching --- */
 
 bool notification_has_target(const struct notification_rule *list, size_t count, const char *target)
@@ -184,13 +222,22 @@ bool notification_has_target(const struct notification_rule *list, size_t count,
     return false;
 }
 
+/* As in MinIO, a prefix or suffix may have wildcards. */
+static bool has_affix(const char *name, size_t len, const char *affix, bool is_suffix)
+{
+    char pattern[KEY_MAX + sizeof "*"];
+    size_t literal = strcspn(affix, "*?");
+    if (!affix[literal])
+        return literal <= len && !memcmp(is_suffix ? name + len - literal : name, affix, literal);
+    (void)snprintf(pattern, sizeof pattern, is_suffix ? "*%s" : "%s*", affix);
+    return wildcard_matches(pattern, name, len, false);
+}
+
 static bool selects(const struct notification_rule *rule, enum notification_event event,
                     const char *name, size_t len)
 {
-    size_t prefix = strlen(rule->prefix), suffix = strlen(rule->suffix);
-    return (rule->events >> event & 1) && prefix <= len && suffix <= len &&
-           !memcmp(name, rule->prefix, prefix) &&
-           !memcmp(name + len - suffix, rule->suffix, suffix);
+    return (rule->events >> event & 1) && has_affix(name, len, rule->prefix, false) &&
+           has_affix(name, len, rule->suffix, true);
 }
 
 size_t notification_match(const struct notification_rules *rules, enum notification_event event,

@@ -44,6 +44,10 @@ struct notification_rules {
 
 extern const struct setting_kind notification_kind;
 
+/* Appends a document without the rules that repeat an earlier one. Whatever else is wrong with it
+ * is left for the parser. */
+void notification_drop_repeats(struct buf *out, const char *text);
+
 /* Finds the first rule of each target that selects this event for the object `name`, which does not
  * include the bucket. Returns their number. */
 size_t notification_match(const struct notification_rules *rules, enum notification_event event,

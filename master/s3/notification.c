@@ -57,20 +57,32 @@ static bool check_rules(struct s3 *s3, const char *text)
     return valid;
 }
 
+static bool is_stored(const struct s3 *s3, const char *text)
+{
+    const struct settings_change change = {.text[SETTING_NOTIFICATION] = text};
+    return settings_change_is_void(&change, s3_settings(s3));
+}
+
 /* Tools send an empty document to a bucket without rules, so a request that changes nothing needs
- * only the write permission. */
+ * only the write permission. `mc event add --ignore-existing` appends its rule even if it exists.
+ */
 static void document_read(struct s3 *s3, const char *text)
 {
-    const struct settings_change change = {.text[SETTING_NOTIFICATION] =
-                                               has_no_rules(text) ? "" : text};
-    if (s3_allows_fully(s3)) {
-        if (!*change.text[SETTING_NOTIFICATION] || check_rules(s3, text))
+    struct buf rules = BUF_INIT;
+    if (!has_no_rules(text))
+        notification_drop_repeats(&rules, text);
+    const struct settings_change change = {.text[SETTING_NOTIFICATION] = buf_text(&rules)};
+    if (!buf_ok(&rules)) {
+        s3_fail(s3, ST_NO_MEMORY, NULL);
+    } else if (s3_allows_fully(s3)) {
+        if (!rules.len || check_rules(s3, rules.data))
             s3_change_settings(s3, &change, 200);
-    } else if (settings_change_is_void(&change, s3_settings(s3))) {
+    } else if (is_stored(s3, buf_text(&rules)) || is_stored(s3, text)) {
         s3_respond(s3, 200);
     } else {
         s3_fail(s3, ST_DENIED, NULL);
     }
+    buf_free(&rules);
 }
 
 void s3_put_notification(struct s3 *s3)

@@ -6,8 +6,24 @@
 #include "common/base/buf.h"
 #include "common/format/meta.h"
 #include "common/format/notification_entry.h"
+#include "master/context.h"
 #include "master/index/clock.h"
 #include "master/index/index_notifications.h"
+#include "master/shards/map/shards.h"
+
+/* Returns the version of the shard list. Both ends of a move have the same version, so a key that
+ * has arrived already counts under the next. The key is locked, and cannot move meanwhile. */
+static uint64_t generation_of(struct shards *shards, const struct key *key)
+{
+    if (!shards_active(shards))
+        return 0;
+    const struct shard_map *map = shards_hold(shards);
+    bool has_arrived =
+        shard_map_is_moving(map) && shard_map_route(map, key->bytes, key->len).from != map->self;
+    uint64_t generation = map->number + has_arrived;
+    shards_release(shards);
+    return generation;
+}
 
 enum status webhooks_enqueue(const struct master *master, struct index_change *change,
                              const struct object_event *what)
@@ -28,7 +44,8 @@ enum status webhooks_enqueue(const struct master *master, struct index_change *c
                                        .etag = "",
                                        .version = version_id_text(what->version, version),
                                        .key = key->bytes,
-                                       .headers = ""};
+                                       .headers = "",
+                                       .generation = generation_of(master->shards, key)};
     if (notification_is_creation(what->event)) {
         meta_etag(what->meta, what->md5, etag);
         etag[strlen(etag) - 1] = '\0'; /* The JSON has it without quotes. */

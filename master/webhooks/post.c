@@ -6,8 +6,9 @@
 
 #include "common/base/buf.h"
 #include "common/format/webhook_targets.h"
+#include "master/webhooks/pace.h"
 
-enum { CONNECT_MS = 5000, TIMEOUT_MS = 10000 };
+enum { CONNECT_MS = 5000 };
 
 /* The timeout ends a response that never does. Only its status matters. */
 static bool discard(void *arg UNUSED, const char *data UNUSED, size_t len UNUSED)
@@ -39,7 +40,7 @@ struct http_call *post_start(struct http_client *client, const struct webhook_ta
                                         .done = done,
                                         .arg = arg,
                                         .connect_timeout_ms = CONNECT_MS,
-                                        .timeout_ms = TIMEOUT_MS};
+                                        .timeout_ms = PACE_TIMEOUT_MS};
     return http_call_start(client, &spec);
 }
 
@@ -73,11 +74,17 @@ bool post_succeeded(const struct http_call *call, enum status st, char error[POS
         (void)snprintf(error, POST_ERROR, "it responded with HTTP %d%s", status,
                        status < 400 ? ", and larder follows no redirect" : "");
     else if (st == ST_PEER_TIMEOUT)
-        (void)snprintf(error, POST_ERROR, "it did not respond in %d seconds", TIMEOUT_MS / 1000);
+        (void)snprintf(error, POST_ERROR, "it did not respond in %d seconds",
+                       PACE_TIMEOUT_MS / 1000);
     else if (st == ST_PEER)
         (void)snprintf(error, POST_ERROR, "it closed the connection without an HTTP response");
     else
         (void)snprintf(error, POST_ERROR, "%s",
                        st == ST_UNAVAILABLE ? why_unavailable(call) : status_text(st));
     return false;
+}
+
+bool post_found_busy(const struct http_call *call)
+{
+    return http_call_status(call) == 429 || http_call_status(call) == 503;
 }

@@ -20,5 +20,7 @@ struct http_call *post_start(struct http_client *client, const struct webhook_ta
  * nothing of the URL or of the response's text. */
 bool post_succeeded(const struct http_call *call, enum status st,
                     char error[POST_ERROR]) MUST_CHECK;
+/* Returns true if the target has responded that it is overloaded. */
+bool post_found_busy(const struct http_call *call) MUST_CHECK;
 
 #endif

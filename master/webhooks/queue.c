@@ -67,7 +67,7 @@ struct queue {
     struct window window;
     /* The numbers of the events that were delivered or dropped, but are still in the index. The
      * commit in progress removes the first `removing` of them. */
-    uint64_t finished[WINDOW_EVENTS];
+    uint64_t finished[WINDOW_EVENTS_MAX];
     size_t finished_count, removing;
     struct index_change change;
     uint64_t index_retry_ms; /* After an error, the index is left alone until this time. */
@@ -91,7 +91,7 @@ static void forget(struct queue *queue, struct window_event *event)
 static void mark_finished(struct queue *queue, const struct window_event *event)
 {
     assert(queue->is_active);
-    assert(queue->finished_count < WINDOW_EVENTS);
+    assert(queue->finished_count < WINDOW_EVENTS_MAX);
     queue->finished[queue->finished_count++] = event->number;
 }
 
@@ -138,7 +138,8 @@ static void apply_limits(struct queue *queue)
             continue;
         else if (waiting > master->config->webhook_backlog)
             drop(queue, event, DROP_BACKLOG);
-        else if (now > event->time_ms && now - event->time_ms > master->config->webhook_max_age_ms)
+        else if (now > event->what.time_ms &&
+                 now - event->what.time_ms > master->config->webhook_max_age_ms)
             drop(queue, event, DROP_AGE);
         else
             break;
@@ -166,10 +167,10 @@ static void posted(void *arg, struct http_call *call, enum status st)
     if (post_succeeded(call, st, queue->error)) {
         mark_finished(queue, event);
         queue->accepted_ms = loop_now_ms();
-        window_accepted(&queue->window, event);
+        window_accepted(&queue->window, event, queue->accepted_ms);
     } else {
         log_failure(queue);
-        if (!window_failed(&queue->window, event, loop_now_ms()))
+        if (!window_failed(&queue->window, event, post_found_busy(call), loop_now_ms()))
             drop(queue, event, DROP_REFUSED);
     }
     advance(queue, BATCH);
@@ -178,13 +179,15 @@ static void posted(void *arg, struct http_call *call, enum status st)
 static void send_due(struct queue *queue)
 {
     uint64_t now = loop_now_ms();
-    struct window_event *event = NULL;
-    while (*queue->target.url && (event = window_take(&queue->window, event, now))) {
-        event->call = post_start(queue->client, &queue->target, &event->body, posted, event);
+    struct window_event *event;
+    while (*queue->target.url && (event = window_take(&queue->window, now))) {
+        notification_entry_json(&event->body, &event->what, event->number);
+        if (buf_ok(&event->body))
+            event->call = post_start(queue->client, &queue->target, &event->body, posted, event);
         if (event->call)
             continue;
         (void)snprintf(queue->error, sizeof queue->error, "%s", status_text(ST_NO_MEMORY));
-        (void)!window_failed(&queue->window, event, now);
+        (void)!window_failed(&queue->window, event, false, now);
     }
 }
 
@@ -213,7 +216,7 @@ static void take_loaded(struct queue *queue)
         window_add(&queue->window, event);
         if (!queue->is_active)
             forget(queue, event);
-        else if (!event->body.len)
+        else if (!event->what.key)
             drop(queue, event, DROP_CORRUPT);
     }
 }
@@ -235,8 +238,9 @@ static void begin_scan(struct queue *queue, size_t batch)
 {
     struct master *master = queue->worker->master;
     struct scan *scan = &queue->scan;
-    assert(queue->window.count + queue->finished_count <= WINDOW_EVENTS);
-    size_t room = WINDOW_EVENTS - queue->window.count - queue->finished_count;
+    assert(queue->window.count + queue->finished_count <= WINDOW_EVENTS_MAX);
+    size_t room = window_room(&queue->window);
+    room -= room < queue->finished_count ? room : queue->finished_count;
     bool loads = queue->position.unloaded && room >= batch;
     bool counts = batch == 1 && queue->position.stamp != index_notifications_stamp(master->index);
     if (scan->running || !(loads || counts))
@@ -274,7 +278,8 @@ static void begin_removal(struct queue *queue, size_t batch)
     if (queue->removing || queue->finished_count < batch)
         return;
     index_change_begin(&queue->change, queue->worker->loop, removed, queue);
-    for (; queue->removing < queue->finished_count; queue->removing++)
+    for (; queue->removing < queue->finished_count && queue->removing < WINDOW_EVENTS;
+         queue->removing++)
         index_change_remove_notification(&queue->change, queue->name,
                                          queue->finished[queue->removing]);
     queue->change.lazy = queue->change.uses_reserve = true;
@@ -393,8 +398,8 @@ void queue_report(const struct queue *queue, struct webhook_report *report)
     if (!queue->is_active)
         return;
     report->backlog = queue->position.unloaded + queue->window.count;
-    if (oldest && now > oldest->time_ms)
-        report->oldest_age_ms = now - oldest->time_ms;
+    if (oldest && now > oldest->what.time_ms)
+        report->oldest_age_ms = now - oldest->what.time_ms;
     if (queue->window.failing || loop_now_ms() < queue->index_retry_ms)
         memcpy(report->error, queue->error, sizeof report->error);
 }

@@ -50,23 +50,20 @@ static enum status count(struct index *index, const char *target, struct scan_po
 }
 
 /* Returns NULL if memory runs out. */
-static struct window_event *decode_event(char *text, uint64_t number)
+static struct window_event *decode_event(const char *text, uint64_t number)
 {
-    struct window_event *event = calloc(1, sizeof *event);
-    struct notification_entry entry;
+    size_t size = strlen(text) + 1;
+    struct window_event *event = calloc(1, sizeof *event + size);
     if (!event)
         return NULL;
     event->number = number;
-    if (notification_entry_decode(&entry, text)) {
-        event->time_ms = entry.time_ms;
-        event->key_hash = hash_bytes(0, entry.key, strlen(entry.key));
-        notification_entry_json(&event->body, &entry, number);
-    }
-    if (buf_ok(&event->body))
-        return event;
-    buf_free(&event->body);
-    free(event);
-    return NULL;
+    event->bytes = sizeof *event + size;
+    memcpy(event->stored, text, size);
+    if (notification_entry_decode(&event->what, event->stored))
+        event->key_hash = hash_bytes(0, event->what.key, strlen(event->what.key));
+    else
+        event->what = (struct notification_entry){0};
+    return event;
 }
 
 static enum status load(struct index *index, const char *target, struct scan_position *position,

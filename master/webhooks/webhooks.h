@@ -7,6 +7,7 @@
  *   sender.c   the background job, which keeps one struct queue for each target
  *   queue.c    delivers one target's events, and removes them from the index
  *   window.c   decides which event is sent next
+ *   pace.c     decides how many are sent at once
  *   scan.c     reads events from the index
  *   post.c     sends one event
  *

@@ -4,31 +4,72 @@
 #include <assert.h>
 #include <stdlib.h>
 
+/* A window that has grown rests after each failed retry, so that its retries are no flood. */
+enum { REST_MS = 100 };
+
 static void assert_counts(const struct window *window)
 {
-    assert(window->count <= WINDOW_EVENTS);
+    assert(window->count <= WINDOW_EVENTS_MAX);
     assert((window->count == 0) == TAILQ_EMPTY(&window->events));
-    assert(window->sending <= window->count && window->sending <= WINDOW_SENDING);
+    assert(window->sending <= window->count && window->sending <= PACE_MAX);
     assert(window->failing <= window->count);
+    assert(window->retrying <= window->failing && window->retrying <= window->sending);
 }
 
 void window_init(struct window *window)
 {
     *window = (struct window){0};
     TAILQ_INIT(&window->events);
+    for (size_t i = 0; i <= WINDOW_PAUSES; i++)
+        TAILQ_INIT(&window->waiting[i]);
+    pace_init(&window->pace);
+}
+
+size_t window_room(const struct window *window)
+{
+    bool grows =
+        window->failing && TAILQ_EMPTY(&window->waiting[0]) && window->bytes < WINDOW_BYTES_MAX;
+    size_t size = grows ? WINDOW_EVENTS_MAX : WINDOW_EVENTS;
+    size_t room = size > window->count ? size - window->count : 0;
+    return room < WINDOW_EVENTS ? room : WINDOW_EVENTS;
+}
+
+static void begin_waiting(struct window *window, struct window_event *event)
+{
+    TAILQ_INSERT_TAIL(&window->waiting[event->failures], event, waiting);
+}
+
+static void end_waiting(struct window *window, struct window_event *event)
+{
+    TAILQ_REMOVE(&window->waiting[event->failures], event, waiting);
+}
+
+static void end_sending(struct window *window, struct window_event *event)
+{
+    window->sending--;
+    window->retrying -= event->failures != 0;
+    event->is_sending = false;
+    buf_free(&event->body);
 }
 
 void window_add(struct window *window, struct window_event *event)
 {
-    struct window_event *earlier = TAILQ_LAST(&window->events, window_events);
+    size_t slot = event->key_hash % WINDOW_KEY_SLOTS;
+    struct window_event *earlier = LIST_FIRST(&window->slots[slot]);
     while (earlier && earlier->key_hash != event->key_hash)
-        earlier = TAILQ_PREV(earlier, window_events, entry);
+        earlier = LIST_NEXT(earlier, slot);
     assert(!earlier || !earlier->later);
     event->earlier = earlier;
-    if (earlier)
+    if (earlier) {
         earlier->later = event;
+        LIST_REMOVE(earlier, slot);
+    } else {
+        begin_waiting(window, event);
+    }
+    LIST_INSERT_HEAD(&window->slots[slot], event, slot);
     TAILQ_INSERT_TAIL(&window->events, event, entry);
     window->count++;
+    window->bytes += event->bytes;
     assert_counts(window);
 }
 
@@ -41,46 +82,74 @@ void window_remove(struct window *window, struct window_event *event)
     assert(!event->later || event->later->earlier == event);
     if (event->earlier)
         event->earlier->later = event->later;
+    else if (event->is_sending)
+        end_sending(window, event);
+    else
+        end_waiting(window, event);
     if (event->later) {
         event->later->earlier = event->earlier;
         event->later->refused_ms = event->refused_ms;
+        if (!event->earlier)
+            begin_waiting(window, event->later);
+    } else {
+        if (event->earlier)
+            LIST_INSERT_AFTER(event, event->earlier, slot);
+        LIST_REMOVE(event, slot);
     }
     window->count--;
-    window->sending -= event->is_sending;
-    window->failing -= event->retry_ms != 0;
+    window->bytes -= event->bytes;
+    window->failing -= event->failures != 0;
     TAILQ_REMOVE(&window->events, event, entry);
     assert_counts(window);
-    buf_free(&event->body);
     free(event);
 }
 
-static bool is_due(const struct window *window, const struct window_event *event, uint64_t now)
+static unsigned pause_ms(const struct window_event *event)
 {
-    if (event->is_sending || event->earlier)
-        return false;
-    return !event->retry_ms ||
-           (now - event->failed_ms >= event->retry_ms && window->sending < WINDOW_RETRYING);
+    return event->failures == WINDOW_PAUSES ? WINDOW_LAST_RETRY_MS
+                                            : (WINDOW_FIRST_RETRY_MS << event->failures) / 2;
 }
 
-struct window_event *window_take(struct window *window, struct window_event *after, uint64_t now)
+/* Retries leave a quarter of the POSTs to new events, even if they all hang. The event that has
+ * failed least often goes first, because it is the likeliest to succeed. */
+static struct window_event *due_retry(const struct window *window, uint64_t now)
 {
-    if (window->sending == WINDOW_SENDING)
+    if (now < window->rest_ms ||
+        (window->retrying && window->retrying >= window->pace.limit * 3 / 4))
         return NULL;
-    struct window_event *event = after ? TAILQ_NEXT(after, entry) : TAILQ_FIRST(&window->events);
-    while (event && !is_due(window, event, now))
-        event = TAILQ_NEXT(event, entry);
-    if (event) {
-        event->is_sending = true;
-        window->sending++;
-        assert_counts(window);
+    for (size_t failures = 1; failures <= WINDOW_PAUSES; failures++) {
+        struct window_event *event = TAILQ_FIRST(&window->waiting[failures]);
+        if (event && now - event->failed_ms >= pause_ms(event))
+            return event;
     }
+    return NULL;
+}
+
+/* Retries and new events alternate, so that neither kind starves. */
+struct window_event *window_take(struct window *window, uint64_t now)
+{
+    struct window_event *event = TAILQ_FIRST(&window->waiting[0]), *retry = due_retry(window, now);
+    if (!event || (retry && !window->took_retry))
+        event = retry;
+    if (!event || window->sending >= window->pace.limit)
+        return NULL;
+    end_waiting(window, event);
+    window->took_retry = event == retry;
+    window->retrying += window->took_retry;
+    window->sending++;
+    event->is_sending = true;
+    event->post = (struct pace_post){.began_ms = now, .sending = window->sending};
+    assert_counts(window);
     return event;
 }
 
-void window_accepted(struct window *window, struct window_event *event)
+void window_accepted(struct window *window, struct window_event *event, uint64_t now)
 {
     assert(event->is_sending && !event->earlier);
+    pace_accepted(&window->pace, event->post, now);
     window->accepted++;
+    if (event->failures)
+        window->rest_ms = 0;
     event->refused_ms = 0;
     window_remove(window, event);
 }
@@ -88,20 +157,21 @@ void window_accepted(struct window *window, struct window_event *event)
 /* A pause counts as a refusal only if the target has accepted another event meanwhile, so an outage
  * of any length adds at most two pauses: the one in which it begins, and the one in which it
  * ends. */
-bool window_failed(struct window *window, struct window_event *event, uint64_t now)
+bool window_failed(struct window *window, struct window_event *event, bool is_busy, uint64_t now)
 {
     assert(event->is_sending && !event->earlier);
-    bool is_refused = event->retry_ms && window->accepted != event->accepted_then;
+    bool is_refused = event->failures && window->accepted != event->accepted_then;
     if (is_refused)
-        event->refused_ms += event->retry_ms;
-    window->sending--;
-    window->failing += !event->retry_ms;
-    event->is_sending = false;
+        event->refused_ms += pause_ms(event);
+    if (event->failures && window->failing > WINDOW_EVENTS)
+        window->rest_ms = now + REST_MS;
+    pace_failed(&window->pace, event->post, is_busy, now);
+    end_sending(window, event);
+    window->failing += !event->failures;
+    event->failures += event->failures < WINDOW_PAUSES;
     event->failed_ms = now;
     event->accepted_then = window->accepted;
-    event->retry_ms = event->retry_ms ? 2 * event->retry_ms : WINDOW_FIRST_RETRY_MS;
-    if (event->retry_ms > WINDOW_LAST_RETRY_MS)
-        event->retry_ms = WINDOW_LAST_RETRY_MS;
+    begin_waiting(window, event);
     assert_counts(window);
     return !is_refused || event->refused_ms < WINDOW_REFUSED_MS;
 }
@@ -110,6 +180,9 @@ void window_retry_now(struct window *window)
 {
     struct window_event *event;
     TAILQ_FOREACH(event, &window->events, entry)
-    event->retry_ms = 0;
-    window->failing = 0;
+    event->failures = 0;
+    for (size_t failures = WINDOW_PAUSES; failures > 0; failures--)
+        TAILQ_CONCAT(&window->waiting[0], &window->waiting[failures], waiting);
+    window->failing = window->retrying = 0;
+    pace_init(&window->pace);
 }

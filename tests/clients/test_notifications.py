@@ -9,6 +9,7 @@ from receivers import Receiver, targets_file
 from store import KEY, REGION, SECRET, ClientTest
 
 import minio  # on the path by way of `store`
+from aws_lambda_powertools.utilities.parser.models import S3RecordModel
 from botocore.exceptions import ClientError
 from minio.notificationconfig import NotificationConfig, QueueConfig, SuffixFilterRule
 
@@ -77,6 +78,21 @@ class Clients(ClientTest):
                                                          fails=True))
         self.program(*mc, "event", "rm", "--force", bucket)
         self.assertIsNone(self.stored())
+
+    def test_mc_adds_an_existing_rule_once(self):
+        add = [*self.mc(), "event", "add", "store/" + self.bucket, ARN, "--event", "put", "--ignore-existing"]
+        for filters in (["--suffix", "*.jpg"], []) * 2:
+            self.program(*add, *filters)
+        self.assertEqual(len(self.stored()), 2)
+
+    def test_a_typed_parser(self):
+        class Record(S3RecordModel):
+            eventSource: str  # The model accepts only "aws:s3", and so refuses MinIO's events too.
+        self.s3.put_bucket_notification_configuration(**self.at, NotificationConfiguration=RULES)
+        self.s3.put_object(**self.at, Key="cat.jpg", Body=b"meow")
+        self.s3.delete_object(**self.at, Key="cat.jpg")
+        objects = [Record(**event.record).s3.object for event in self.receiver.wait(2, "/%s/" % self.bucket)]
+        self.assertEqual([(each.key, each.size) for each in objects], [("cat.jpg", 4), ("cat.jpg", None)])
 
     def test_minio(self):
         client = minio.Minio(self.cluster.s3_address, KEY, SECRET, secure=False, region=REGION)

@@ -90,9 +90,11 @@ START_TEST(any_name_reaches_the_json_as_text)
                                            "",
                                            rule.data,
                                            key.data,
-                                           "Larder-Tags: hidden\nx-amz-meta-a-b: \"c\"\n"};
+                                           "Larder-Tags: hidden\nx-amz-meta-a-b: \"c\"\n",
+                                           round};
         notification_entry_encode(&stored, &entry);
         ck_assert(notification_entry_decode(&entry, stored.data));
+        ck_assert_uint_eq(entry.generation, round);
         notification_entry_json(&body, &entry, round);
         ck_assert_ptr_null(strstr(body.data, "hidden"));
         struct json *json = json_parse(body.data, body.len, NULL);

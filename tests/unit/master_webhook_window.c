@@ -35,10 +35,10 @@ static void add(uint64_t key)
 static unsigned send_due(bool is_down)
 {
     unsigned dropped = 0;
-    for (struct window_event *event; (event = window_take(&window, NULL, now));) {
+    for (struct window_event *event; (event = window_take(&window, now));) {
         if (!is_down && event->key_hash != REFUSED_KEY) {
-            window_accepted(&window, event);
-        } else if (!window_failed(&window, event, now)) {
+            window_accepted(&window, event, now);
+        } else if (!window_failed(&window, event, false, now)) {
             window_remove(&window, event);
             dropped++;
         }
@@ -51,14 +51,14 @@ START_TEST(retries_back_off_from_a_second_to_a_minute)
     static const unsigned seconds[] = {1, 2, 4, 8, 16, 32, 60, 60};
     add(1);
     for (size_t i = 0; i < sizeof seconds / sizeof *seconds; i++) {
-        struct window_event *event = window_take(&window, NULL, now);
+        struct window_event *event = window_take(&window, now);
         ck_assert_ptr_nonnull(event);
-        ck_assert(window_failed(&window, event, now));
+        ck_assert(window_failed(&window, event, false, now));
         now += 1000ULL * seconds[i];
-        ck_assert_ptr_null(window_take(&window, NULL, now - 1));
+        ck_assert_ptr_null(window_take(&window, now - 1));
     }
     window_retry_now(&window);
-    ck_assert_ptr_nonnull(window_take(&window, NULL, now - 1));
+    ck_assert_ptr_nonnull(window_take(&window, now - 1));
 }
 END_TEST
 
@@ -94,10 +94,10 @@ START_TEST(retries_that_hang_leave_room_for_new_events)
         add(key);
     ck_assert_uint_eq(send_due(true), 0);
     now += MINUTE;
-    while (window_take(&window, NULL, now))
+    while (window_take(&window, now))
         continue;
     add(101);
-    const struct window_event *event = window_take(&window, NULL, now);
+    const struct window_event *event = window_take(&window, now);
     ck_assert(event && event->number == added);
 }
 END_TEST
@@ -128,10 +128,10 @@ START_TEST(each_key_is_sent_in_order_and_one_event_at_a_time)
         struct window_event *event = sending[key];
         sending[key] = NULL;
         if (event && rand_r(&seed) % 50 == 0) {
-            ck_assert(window_failed(&window, event, now));
+            ck_assert(window_failed(&window, event, false, now));
         } else if (event) {
             last[key] = event->number;
-            window_accepted(&window, event);
+            window_accepted(&window, event, now);
         }
         if (step < 100000 && window.count < 200)
             add((uint64_t)rand_r(&seed) % KEYS);
@@ -142,16 +142,94 @@ START_TEST(each_key_is_sent_in_order_and_one_event_at_a_time)
             window_remove(&window, event);
             dropped++;
         }
-        for (event = NULL; (event = window_take(&window, event, now));) {
+        while ((event = window_take(&window, now))) {
             ck_assert_ptr_null(sending[event->key_hash]);
             ck_assert_uint_gt(event->number, last[event->key_hash]);
             sending[event->key_hash] = event;
         }
         most = window.sending > most ? window.sending : most;
     }
-    ck_assert_uint_eq(most, WINDOW_SENDING);
+    ck_assert_uint_eq(most, PACE_MAX);
     ck_assert_uint_gt(dropped, 0);
     ck_assert_uint_eq(window.accepted + dropped, added);
+}
+END_TEST
+
+START_TEST(refused_events_delay_others_only_in_the_largest_window)
+{
+    for (size_t room; (room = window_room(&window));) {
+        while (room--)
+            add(added % 2 ? added : REFUSED_KEY);
+        ck_assert_uint_eq(window_room(&window), 0);
+        send_due(true);
+    }
+    ck_assert_uint_eq(window.count, WINDOW_EVENTS_MAX);
+    now += MINUTE;
+    ck_assert(window_failed(&window, window_take(&window, now), false, now));
+    ck_assert_ptr_null(window_take(&window, now));
+    now += 1000;
+    send_due(false);
+    ck_assert_uint_eq(window.accepted, WINDOW_EVENTS_MAX / 2);
+}
+END_TEST
+
+/* Sends a backlog to a receiver that works through its POSTs in order, including those that have
+ * timed out. */
+static void expect_drain(size_t workers, uint64_t each_ms, uint64_t seconds, size_t repeats)
+{
+    enum { EVENTS = 150 };
+    struct window_event *sending[EVENTS] = {0};
+    uint64_t free_ms[PACE_MAX] = {0}, done_ms[EVENTS] = {0}, until = now + 1000 * seconds;
+    size_t posts = 0;
+    for (uint64_t key = 0; key < EVENTS; key++)
+        add(key);
+    for (; window.count && now <= until; now += 100) {
+        for (size_t key = 0; key < EVENTS; key++) {
+            if (sending[key] && now - sending[key]->post.began_ms >= PACE_TIMEOUT_MS)
+                ck_assert(window_failed(&window, sending[key], false, now));
+            else if (sending[key] && now >= done_ms[key])
+                window_accepted(&window, sending[key], now);
+            else
+                continue;
+            sending[key] = NULL;
+        }
+        for (struct window_event *event; (event = window_take(&window, now));) {
+            uint64_t *worker = &free_ms[posts++ % workers];
+            done_ms[event->key_hash] = *worker = (*worker > now ? *worker : now) + each_ms;
+            sending[event->key_hash] = event;
+        }
+    }
+    ck_assert_msg(!window.count && posts <= EVENTS + repeats,
+                  "%zu workers, %d ms: %zu are left after %zu POSTs", workers, (int)each_ms,
+                  window.count, posts);
+}
+
+START_TEST(a_slow_receiver_is_kept_busy_with_few_repeats)
+{
+    expect_drain(1, 1000, 150, 0);
+    expect_drain(PACE_MAX, 100, 2, 0);
+    expect_drain(1, 1000, 175, 20); /* It has suddenly become slow. */
+    begin();
+    expect_drain(1, 3000, 480, 8);
+    begin();
+    expect_drain(1, 6000, 1020, 20);
+    begin();
+    expect_drain(4, 3000, 120, 0);
+    begin();
+    expect_drain(PACE_MAX, 8000, 130, 0);
+}
+END_TEST
+
+START_TEST(only_overload_lowers_the_pace)
+{
+    struct pace *pace = &window.pace;
+    pace_failed(pace, (struct pace_post){0, 1}, false, 10);
+    pace_accepted(pace, (struct pace_post){20, 2}, 30);
+    pace_failed(pace, (struct pace_post){10, 1}, false, 10 + PACE_TIMEOUT_MS);
+    ck_assert_uint_eq(pace->limit, PACE_FIRST + 1);
+    for (int i = 0; i < 5; i++)
+        pace_failed(pace, (struct pace_post){MINUTE, 1}, true, MINUTE);
+    ck_assert_uint_eq(pace->limit, 1);
 }
 END_TEST
 
@@ -164,7 +242,10 @@ int main(void)
                                a_refused_key_is_dropped_after_an_hour_and_delays_no_other,
                                retries_that_hang_leave_room_for_new_events,
                                an_outage_drops_nothing_even_between_two_successes,
-                               each_key_is_sent_in_order_and_one_event_at_a_time, NULL});
+                               each_key_is_sent_in_order_and_one_event_at_a_time,
+                               refused_events_delay_others_only_in_the_largest_window,
+                               a_slow_receiver_is_kept_busy_with_few_repeats,
+                               only_overload_lowers_the_pace, NULL});
     tcase_add_checked_fixture(tcase, begin, end);
     return suite_run(suite);
 }

@@ -149,12 +149,22 @@ class Events(NotificationTest):
         self.assertTrue(began - 1 < happened < time.time() + 1)
         self.assertEqual(put.record["s3"], {
             "s3SchemaVersion": "1.0", "configurationId": 'a "rule" <1>',
-            "bucket": {"name": bucket, "arn": "arn:aws:s3:::" + bucket},
+            "bucket": {"name": bucket, "arn": "arn:aws:s3:::" + bucket, "ownerIdentity": {"principalId": ""}},
             "object": {"key": "a+b%2Fc%2Bd", "size": 5, "eTag": md5(b"value"), "contentType": "image/png",
                        "userMetadata": {"content-type": "image/png", "X-Amz-Meta-My-Note": note},
                        "sequencer": "%016X" % put.sequencer}})
         self.assertEqual(('"%s"' % joined.object["eTag"], joined.object["size"]), (joined_etag([b"part"]), 4))
         self.assertEqual(set(deleted.object), {"key", "sequencer"})
+        ids = set()
+        for record in (put.record, joined.record, deleted.record):
+            ids.add(record["responseElements"].pop("x-amz-request-id"))
+            self.assertEqual(record, record | {
+                "userIdentity": {"principalId": ""},
+                "requestParameters": {"principalId": "", "region": "", "sourceIPAddress": "0.0.0.0"},
+                "responseElements": {"x-amz-id-2": "", "x-minio-deployment-id": "",
+                                     "x-minio-origin-endpoint": ""},
+                "source": {"host": "0.0.0.0", "port": "", "userAgent": ""}})
+        self.assertEqual(len(ids), 3)
 
         self.new_bucket(c)
         names = ['","Key":"other', "back\\slash\\", "two\nlines\r\t\x01", "%2F%20 +", "grüße/日本語/🥫\u2028",

@@ -36,6 +36,15 @@ class Rules(NotificationTest):
         self.assertEqual(selected(other, "other"), [("in/c &ü", "odd")] * 2)
         self.assertEqual(self.receiver.keys(self.b + "-2"), set())
 
+    def test_wildcards(self):
+        c = self.notifying_store()
+        self.notify(rule("app", suffix="*.jpg"), rule("app", prefix="users/*/in/"),
+                    rule("app", prefix="v?/", suffix=".t*t"))
+        selected = ["a.jpg", "a/b.jpg", "users/ann/in/a", "users/a/b/in/", "users/*/in/a", "vü/a.text"]
+        for name in (*selected, "a.jpg.txt", "users/in/a", "old/users/ann/in/a", "v12/a.txt", "v1/a.tar"):
+            self.put(name)
+        self.assertEqual([event.key[len(self.b) + 1:] for event in self.all_events(c.master)], selected)
+
     def test_refusals_and_permissions(self):
         receiver = Receiver(self)
         credentials = file_with("%s %s admin\n%s %s read,write\n%s %s read\n" % (*ROOT, *ANN, *READER))
@@ -49,8 +58,10 @@ class Rules(NotificationTest):
         # The refusal does not tell whether a target exists.
         for body in (document(kept), document(rule("unknown"))):
             self.refused(writer.put(self.b, body, notification=""), 403, "AccessDenied")
-        self.notify(*[kept] * 100)
-        self.notify(kept)
+        many = [rule("app", name=str(number)) for number in range(100)]
+        self.notify(*many, many[0])
+        self.assertEqual(len(self.stored()), 100)
+        self.notify(*[kept] * 101)
         self.ok(writer.put(self.b, document(kept), notification=""))
         for body in (b"", document(), document(rule("other"))):
             self.refused(writer.put(self.b, body, notification=""), 403, "AccessDenied")
@@ -62,7 +73,7 @@ class Rules(NotificationTest):
                 (rule("app", "s3:ObjectAccessed:*"), 501, "NotImplemented", "--event put,delete"),
                 (rule("app", infix="a"), 400, "InvalidArgument", "'prefix'"),
                 (rule("app", name="x" * 256), 400, "InvalidArgument", "255"),
-                (kept * 101, 400, "MalformedXML", "100"),
+                ("".join(many) + kept, 400, "MalformedXML", "100"),
                 ("<QueueConfiguration/>", 400, "MalformedXML", "<Queue>"),
                 ("<unclosed>", 400, "MalformedXML", ""),
                 *(("<%sConfiguration/>" % kind, 501, "NotImplemented", "only to webhooks")

@@ -13,12 +13,13 @@ UNSYNCED = ["--sync", "none"]
 class Targets(NotificationTest, ShardsTest):
     def test_bad_receivers_delay_nothing_else(self):
         good, endless, redirecting = Receiver(self), Receiver(self, ENDLESS), Receiver(self, 307)
-        hanging = Receiver(self, lambda event: 200 if event.key in {e.key for e in hanging.posts} else HANG)
+        hanging = Receiver(self, lambda event: HANG if event.key.startswith(self.b + "/3") and
+                           event.key not in {e.key for e in hanging.posts} else 200)
         choosy = Receiver(self, lambda event: 400 if event.key.endswith("/bad") else 204)
         targets = {"good": good, "endless": endless, "redirecting": redirecting, "hanging": hanging,
                    "choosy": choosy, "closed": "http://127.0.0.1:%d/" % free_port()}
         c = self.store("--webhooks", targets_file(**targets), volumes=1)
-        self.notify(*(rule(name, prefix={"endless": "00", "hanging": "0"}.get(name, "")) for name in targets))
+        self.notify(*(rule(name, prefix="00" if name == "endless" else "") for name in targets))
         names = ["bad", "bad", *("%02d" % number for number in range(40))]
         for name in names:
             self.put(name)
@@ -42,7 +43,7 @@ class Targets(NotificationTest, ShardsTest):
             self.assertIn("\nlarder_webhook_%s\n" % line, metrics)
 
         # The timeout ends both kinds of POST. The endless response has a status, which counts.
-        wait_queue(c.master, "hanging", backlog=0, delivered=10, dropped=0)
+        wait_queue(c.master, "hanging", backlog=0, delivered=len(names), dropped=0)
         self.assertRegex(c.master.log_text(), "target=hanging .*did not respond in 10 seconds")
         wait_queue(c.master, "endless", backlog=0, delivered=1)
         if not SANITIZED:
@@ -50,8 +51,20 @@ class Targets(NotificationTest, ShardsTest):
         self.expect(fetch("GET", c.url + "/admin/ready"), 200)
 
         # The master must stop cleanly with a POST in progress.
-        self.put("0-last")
+        self.put("3-last")
         poll("the POST hangs", 20 * SLOW, lambda: hanging.posts[-1].key.endswith("-last"))
+
+    def test_many_refused_events_delay_no_other(self):
+        c = self.notifying_store(*UNSYNCED, volume_options=UNSYNCED,
+                                 status=lambda event: 400 if "/bad" in event.key else 200)
+        done = c.larder("bench", "--op", "put", "--size", "1", "--keys", "1100", "--prefix", self.b + "/bad")
+        self.assertEqual(done.returncode, 0, done)
+        self.put("good")
+        wait_queue(c.master, "app", backlog=1100, delivered=1, dropped=0)
+        willing = Receiver(self)
+        write_targets(self.targets, app=willing)
+        wait_queue(c.master, "app", backlog=0, dropped=0)
+        self.assertEqual(len(willing.keys()), 1100)
 
     def assert_dropped(self, master, count, cause):
         wait_queue(master, "app", dropped=count)

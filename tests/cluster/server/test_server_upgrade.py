@@ -135,11 +135,14 @@ class NotifyingMachine(EarlierStore, ServerTest):
         self.assertEqual((store.home / "minio-webhooks").read_text(), targets)
         self.assertEqual(self.expect(s3.get("/photos", notification=""), 200).body, rules)
 
-        # The queued events arrive unchanged, and before a new one.
+        # The queued events arrive with all that they had, and before a new one.
         self.patiently(lambda: s3.put("/photos/new/a", b"upgraded"), 200)
         events = receiver.wait(3)
         self.assertEqual([event.name for event in events],
                          ["ObjectCreated:Put", "ObjectRemoved:DeleteMarkerCreated", "ObjectCreated:Put"])
+        for added in ("userIdentity", "requestParameters", "responseElements", "source"):
+            del events[0].record[added]
+        del events[0].record["s3"]["bucket"]["ownerIdentity"]
         self.assertEqual((events[0].json, events[0].headers["authorization"]), (refused.json, "Bearer token"))
         self.assertLess(events[1].sequencer, events[2].sequencer)
 

@@ -1,0 +1,33 @@
+/*
+ * Decides how many POSTs a target gets at once. A receiver with few workers queues the others, and
+ * still works on those that have timed out, so too many POSTs would make all of them time out.
+ *
+ * The caller supplies the monotonic time.
+ */
+#ifndef LARDER_MASTER_WEBHOOKS_PACE_H
+#define LARDER_MASTER_WEBHOOKS_PACE_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+enum { PACE_FIRST = 4, PACE_MAX = 16, PACE_TIMEOUT_MS = 10000 };
+
+struct pace {
+    size_t limit;            /* from 1 to PACE_MAX */
+    uint64_t fastest_ms;     /* the shortest successful POST since the last overload */
+    uint64_t quick_began_ms; /* the start of the last POST that succeeded almost at once */
+    uint64_t probe_ms;       /* Until this time, the limit grows only as far as is safe. */
+};
+
+struct pace_post {
+    uint64_t began_ms;
+    size_t sending; /* the POSTs that were then in progress, including this one */
+};
+
+void pace_init(struct pace *pace);
+void pace_accepted(struct pace *pace, struct pace_post post, uint64_t now);
+/* `is_busy` means that the target has responded that it is overloaded. */
+void pace_failed(struct pace *pace, struct pace_post post, bool is_busy, uint64_t now);
+
+#endif
