@@ -16,7 +16,7 @@
 #include "common/format/stored_headers.h"
 
 #define TYPE_HEADER "Content-Type"
-#define GENERATION  "generation="
+#define SEQUENCER   "sequencer="
 #define NO_ADDRESS  "0.0.0.0" /* Typed parsers refuse an empty address. */
 
 enum { HEX_DIGITS = 16 }; /* of a uint64_t */
@@ -37,8 +37,8 @@ void notification_entry_encode(struct buf *out, const struct notification_entry 
     buf_addc(out, ' ');
     key_encode(out, entry->key, strlen(entry->key));
     buf_addc(out, '\n');
-    if (entry->generation)
-        buf_addf(out, GENERATION "%" PRIu64 "\n", entry->generation);
+    if (entry->least_sequencer)
+        buf_addf(out, SEQUENCER "%" PRIu64 "\n", entry->least_sequencer);
     for (const char *line = entry->headers, *end; (end = strchr(line, '\n')); line = end + 1)
         if (is_reported(line))
             buf_add(out, line, (size_t)(end + 1 - line));
@@ -59,9 +59,9 @@ bool notification_entry_decode(struct notification_entry *entry, char *text)
     for (size_t i = 0; i < FIELDS; i++)
         if (!(fields[i] = strsep(&line, " ")))
             return false;
-    uint64_t generation = 0;
-    if (text && !strncmp(text, GENERATION, strlen(GENERATION)) &&
-        !decimal_parse(strsep(&text, "\n") + strlen(GENERATION), &generation))
+    uint64_t least_sequencer = 0;
+    if (text && !strncmp(text, SEQUENCER, strlen(SEQUENCER)) &&
+        !decimal_parse(strsep(&text, "\n") + strlen(SEQUENCER), &least_sequencer))
         return false;
     *entry = (struct notification_entry){.event = fields[EVENT],
                                          .etag = fields[ETAG],
@@ -69,7 +69,7 @@ bool notification_entry_decode(struct notification_entry *entry, char *text)
                                          .rule = fields[RULE],
                                          .key = fields[KEY],
                                          .headers = text,
-                                         .generation = generation};
+                                         .least_sequencer = least_sequencer};
     return text && !line && !strcmp(fields[FORMAT], "N1") &&
            decimal_parse(fields[TIME], &entry->time_ms) &&
            decimal_parse(fields[SIZE], &entry->size) && decode_in_place(fields[RULE]) &&
@@ -148,7 +148,7 @@ static void put_identity(struct buf *out, const char *member)
  * detect repeats by the request ID, so each event has its own. */
 static void put_request(struct buf *out, uint64_t time_ms, const char *sequencer)
 {
-    char id[3 * HEX_DIGITS + 1];
+    char id[2 * HEX_DIGITS + 1];
     (void)snprintf(id, sizeof id, "%" PRIX64 "%s", time_ms, sequencer);
     put_identity(out, "userIdentity");
     json_open_object(out, "requestParameters");
@@ -188,11 +188,9 @@ void notification_entry_json(struct buf *out, const struct notification_entry *e
 {
     const char *bucket = entry->key + 1;
     size_t bucket_len = strcspn(bucket, "/");
-    char time[ISO_TIME_TEXT], sequencer[2 * HEX_DIGITS + 1];
-    /* Receivers compare it as text, so its length is fixed. It suffices for 2,000 moves, and for
-     * four trillion changes on each shard. */
-    (void)snprintf(sequencer, sizeof sequencer, "%03" PRIX64 "%013" PRIX64, entry->generation,
-                   number);
+    char time[ISO_TIME_TEXT], sequencer[HEX_DIGITS + 1];
+    (void)snprintf(sequencer, sizeof sequencer, "%016" PRIX64,
+                   number > entry->least_sequencer ? number : entry->least_sequencer);
     json_begin(out);
     json_put_text(out, "EventName", entry->event);
     json_put_text(out, "Key", bucket);

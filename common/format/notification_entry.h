@@ -3,12 +3,12 @@
  * receives. The stored form is:
  *
  *     N1 EVENT MS SIZE ETAG VERSION RULE KEY
- *     generation=GENERATION
+ *     sequencer=LEAST
  *     HEADERS
  *
  * Single spaces separate the fields, which may be empty. RULE and KEY are percent-encoded. HEADERS
  * are the object's Content-Type and user metadata, as in stored_headers.h. The second line is left
- * out if GENERATION is 0. A release that does not know it skips it, because it is not a header.
+ * out if LEAST is 0. A release that does not know it skips it, because it is not a header.
  */
 #ifndef LARDER_COMMON_NOTIFICATION_ENTRY_H
 #define LARDER_COMMON_NOTIFICATION_ENTRY_H
@@ -28,8 +28,8 @@ struct notification_entry {
     const char *version, *rule;
     const char *key; /* "/BUCKET/NAME" */
     const char *headers;
-    /* It increases whenever the key moves to another shard, whose events have other numbers. */
-    uint64_t generation;
+    uint64_t
+        least_sequencer; /* The sequencer is this or the entry's number, whichever is higher. */
 };
 
 /* Appends the stored form. It leaves out the headers that the JSON does not have. */

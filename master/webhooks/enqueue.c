@@ -1,6 +1,7 @@
 /* See enqueue.h. */
 #include "master/webhooks/enqueue.h"
 
+#include <stdatomic.h>
 #include <string.h>
 
 #include "common/base/buf.h"
@@ -11,18 +12,25 @@
 #include "master/index/index_notifications.h"
 #include "master/shards/map/shards.h"
 
-/* Returns the version of the shard list. Both ends of a move have the same version, so a key that
- * has arrived already counts under the next. The key is locked, and cannot move meanwhile. */
-static uint64_t generation_of(struct shards *shards, const struct key *key)
+/*
+ * Each shard numbers its events by itself, so a store with shards orders them by time instead. A
+ * restored or rebuilt index continues its sequence from the time in microseconds, and the result
+ * has the scale of those numbers. The key is locked, so its events get here in order.
+ *
+ * A clock that has jumped far ahead is ignored, or the sequencers would fall after its correction.
+ */
+static uint64_t least_sequencer(const struct master *master)
 {
-    if (!shards_active(shards))
+    static _Atomic uint64_t last;
+    if (!shards_active(master->shards))
         return 0;
-    const struct shard_map *map = shards_hold(shards);
-    bool has_arrived =
-        shard_map_is_moving(map) && shard_map_route(map, key->bytes, key->len).from != map->self;
-    uint64_t generation = map->number + has_arrived;
-    shards_release(shards);
-    return generation;
+    uint64_t ms = clock_state(master) == CLOCK_AHEAD ? clock_read(master).trusted_ms
+                                                     : clock_latest_ms(master);
+    uint64_t now = ms * 1000 * INDEX_NOTIFICATIONS_PER_CHANGE, previous = last, next;
+    do
+        next = now > previous ? now : previous + 1;
+    while (!atomic_compare_exchange_weak(&last, &previous, next));
+    return next;
 }
 
 enum status webhooks_enqueue(const struct master *master, struct index_change *change,
@@ -45,7 +53,7 @@ enum status webhooks_enqueue(const struct master *master, struct index_change *c
                                        .version = version_id_text(what->version, version),
                                        .key = key->bytes,
                                        .headers = "",
-                                       .generation = generation_of(master->shards, key)};
+                                       .least_sequencer = least_sequencer(master)};
     if (notification_is_creation(what->event)) {
         meta_etag(what->meta, what->md5, etag);
         etag[strlen(etag) - 1] = '\0'; /* The JSON has it without quotes. */

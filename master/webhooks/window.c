@@ -107,7 +107,7 @@ void window_remove(struct window *window, struct window_event *event)
 static unsigned pause_ms(const struct window_event *event)
 {
     return event->failures == WINDOW_PAUSES ? WINDOW_LAST_RETRY_MS
-                                            : (WINDOW_FIRST_RETRY_MS << event->failures) / 2;
+                                            : WINDOW_FIRST_RETRY_MS * (1U << event->failures) / 2;
 }
 
 /* Retries leave a quarter of the POSTs to new events, even if they all hang. The event that has

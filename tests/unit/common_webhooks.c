@@ -94,7 +94,7 @@ START_TEST(any_name_reaches_the_json_as_text)
                                            round};
         notification_entry_encode(&stored, &entry);
         ck_assert(notification_entry_decode(&entry, stored.data));
-        ck_assert_uint_eq(entry.generation, round);
+        ck_assert_uint_eq(entry.least_sequencer, round);
         notification_entry_json(&body, &entry, round);
         ck_assert_ptr_null(strstr(body.data, "hidden"));
         struct json *json = json_parse(body.data, body.len, NULL);

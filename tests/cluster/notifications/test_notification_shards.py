@@ -4,11 +4,12 @@ from concurrent.futures import ThreadPoolExecutor
 from harness import build_release, from_release
 from receivers import Receiver, targets_file
 from shards import ShardsTest
+from tool_cases import BackupTest
 
 KEYS = ["/photos/%d" % number for number in range(12)]
 
 
-class Sequencers(ShardsTest):
+class Sequencers(ShardsTest, BackupTest):
     def setUp(self):
         super().setUp()
         self.receiver, self.rounds = Receiver(self), 0
@@ -43,6 +44,18 @@ class Sequencers(ShardsTest):
         self.write()
         shard = self.write_during(self.c.join)
         self.write_during(self.c.remove, shard)
+        self.check()
+
+    def test_a_shard_joins_a_restored_index(self):
+        """Such an index has far higher sequence numbers than a new one."""
+        self.write()
+        path, _ = self.backup(self.c)
+        self.lose_index(self.c)
+        self.start_restored(self.c, path)
+        self.repair(self.c)
+        self.c.wait_master_ready()
+        self.write()
+        self.write_during(self.c.join)
         self.check()
 
     def test_events_that_were_queued_before_an_upgrade(self):
