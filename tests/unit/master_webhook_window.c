@@ -75,11 +75,10 @@ START_TEST(a_refused_key_is_dropped_after_an_hour_and_delays_no_other)
     }
     ck_assert_uint_ge(now, WINDOW_REFUSED_MS);
     ck_assert_uint_eq(dropped, 1);
-    /* The key's later events need only one refusal each. The second has just had its own, and an
-     * outage counts for none. */
+    /* The key's later events need only one refusal each, but an outage counts for none. */
     for (int i = 0; i < 10; i++, now += MINUTE)
         dropped += send_due(true);
-    ck_assert_uint_eq(dropped, 2);
+    ck_assert_uint_eq(dropped, 1);
     for (int i = 0; i < 10; i++, now += MINUTE) {
         add(1);
         dropped += send_due(false);

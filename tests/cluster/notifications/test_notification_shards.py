@@ -1,4 +1,5 @@
 """A key's sequencer rises across an upgrade, and when the key moves between shards."""
+import threading
 from concurrent.futures import ThreadPoolExecutor
 
 from harness import build_release, from_release
@@ -25,13 +26,19 @@ class Sequencers(ShardsTest, BackupTest):
             self.soon(lambda key=key: self.c.put(key, "v" * self.rounds), 201)
 
     def write_during(self, move, *args):
-        with ThreadPoolExecutor(1) as thread:
-            moving = thread.submit(move, *args)
+        moved = threading.Event()
+
+        def keep_writing():
             for _ in range(100):
-                if not moving.done():
+                if not moved.is_set():
                     self.write()
+        with ThreadPoolExecutor(1) as thread:
+            writing = thread.submit(keep_writing)
+            result = move(*args)
+            moved.set()
+        writing.result()
         self.write()
-        return moving.result()
+        return result
 
     def check(self):
         events = sorted(self.receiver.wait(self.rounds * len(KEYS)), key=lambda e: e.object["sequencer"])
@@ -63,6 +70,7 @@ class Sequencers(ShardsTest, BackupTest):
         shard = self.c.join()
         for argv in (from_release(build_release("48906a19"), shard.argv), shard.argv):
             shard.stop()
+            self.c.client.close()
             shard.argv = argv
             shard.start()
             self.c.wait_connected()
