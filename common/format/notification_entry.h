@@ -28,8 +28,8 @@ struct notification_entry {
     const char *version, *rule;
     const char *key; /* "/BUCKET/NAME" */
     const char *headers;
-    uint64_t
-        least_sequencer; /* The sequencer is this or the entry's number, whichever is higher. */
+    /* The sequencer is this or the entry's number, whichever is higher. */
+    uint64_t least_sequencer;
 };
 
 /* Appends the stored form. It leaves out the headers that the JSON does not have. */

@@ -12,9 +12,9 @@ void pace_init(struct pace *pace)
     *pace = (struct pace){.limit = PACE_FIRST, .fastest_ms = PACE_TIMEOUT_MS};
 }
 
-/* One more POST is safe if even a single worker would finish all of them in SLOW_MS. That is never
- * so for a receiver with many slow workers, which gets one more if the last did not have to wait.
- */
+/* One more POST is safe if a single worker would finish all in SLOW_MS, assuming that this POST
+ * waited for those before it. A receiver with many slow workers never meets that condition, so the
+ * limit also grows if a POST that reached it found a free worker. */
 void pace_accepted(struct pace *pace, struct pace_post post, uint64_t now)
 {
     uint64_t took_ms = now - post.began_ms;
@@ -29,11 +29,13 @@ void pace_accepted(struct pace *pace, struct pace_post post, uint64_t now)
 }
 
 /* If a later POST was quick, the failure is due to the event, and not to the load. */
-void pace_failed(struct pace *pace, struct pace_post post, bool is_busy, uint64_t now)
+bool pace_failed(struct pace *pace, struct pace_post post, bool is_busy, uint64_t now)
 {
     if ((!is_busy && now - post.began_ms < SLOW_MS) || pace->quick_began_ms > post.began_ms)
-        return;
+        return false;
     pace->limit = (pace->limit + 1) / 2;
     pace->fastest_ms = PACE_TIMEOUT_MS;
-    pace->probe_ms = now + PROBE_PAUSE_MS;
+    if (!is_busy)
+        pace->probe_ms = now + PROBE_PAUSE_MS;
+    return true;
 }

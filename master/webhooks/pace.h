@@ -27,7 +27,8 @@ struct pace_post {
 
 void pace_init(struct pace *pace);
 void pace_accepted(struct pace *pace, struct pace_post post, uint64_t now);
-/* `is_busy` means that the target has responded that it is overloaded. */
-void pace_failed(struct pace *pace, struct pace_post post, bool is_busy, uint64_t now);
+/* `is_busy` means that the target has responded that it is overloaded. Returns true if the failure
+ * counts as overload. */
+bool pace_failed(struct pace *pace, struct pace_post post, bool is_busy, uint64_t now);
 
 #endif

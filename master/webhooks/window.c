@@ -165,7 +165,8 @@ bool window_failed(struct window *window, struct window_event *event, bool is_bu
         event->refused_ms += pause_ms(event);
     if (event->failures && window->failing > WINDOW_EVENTS)
         window->rest_ms = now + REST_MS;
-    pace_failed(&window->pace, event->post, is_busy, now);
+    if (!event->lowered_pace)
+        event->lowered_pace = pace_failed(&window->pace, event->post, is_busy, now);
     end_sending(window, event);
     window->failing += !event->failures;
     event->failures += event->failures < WINDOW_PAUSES;

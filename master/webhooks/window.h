@@ -4,7 +4,7 @@
  * supplies the monotonic time.
  *
  * An event waits for the earlier events of its key, and for no others. The window grows beyond
- * WINDOW_EVENTS to get past events that fail, so those delay the rest only at its largest size.
+ * WINDOW_EVENTS to get past refused events, so those delay the rest only at its largest size.
  */
 #ifndef LARDER_MASTER_WEBHOOKS_WINDOW_H
 #define LARDER_MASTER_WEBHOOKS_WINDOW_H
@@ -40,13 +40,14 @@ struct window_event {
     struct http_call *call;
     /* These members are private to window.c, except that the caller may read the first. */
     bool is_sending;
+    bool lowered_pace;                    /* One bad event must not do so with every retry. */
     unsigned failures;                    /* It stops counting at WINDOW_PAUSES. */
     TAILQ_ENTRY(window_event) waiting;    /* unless it is being sent, or has an `earlier` */
     LIST_ENTRY(window_event) slot;        /* unless it has a `later` */
     struct window_event *earlier, *later; /* its neighbours among the events of its key */
     struct pace_post post;
-    uint64_t failed_ms,
-        accepted_then; /* the time and the window's `accepted` at its last failure */
+    /* The time and the window's `accepted` at its last failure. */
+    uint64_t failed_ms, accepted_then;
     uint64_t refused_ms;
     char stored[];
 };

@@ -226,6 +226,12 @@ START_TEST(only_overload_lowers_the_pace)
     pace_accepted(pace, (struct pace_post){20, 2}, 30);
     pace_failed(pace, (struct pace_post){10, 1}, false, 10 + PACE_TIMEOUT_MS);
     ck_assert_uint_eq(pace->limit, PACE_FIRST + 1);
+    add(1);
+    for (int i = 0; i < 5; i++) {
+        now += MINUTE;
+        ck_assert(window_failed(&window, window_take(&window, now), true, now));
+        ck_assert_uint_eq(pace->limit, 3);
+    }
     for (int i = 0; i < 5; i++)
         pace_failed(pace, (struct pace_post){MINUTE, 1}, true, MINUTE);
     ck_assert_uint_eq(pace->limit, 1);
