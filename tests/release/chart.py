@@ -33,12 +33,18 @@ def templates():
                   "ingress.className=nginx,serviceMonitor.enabled=true,serviceMonitor.labels.release=main,"
                   "antiAffinity=required,names={10.0.0.1,store.example},storage.class=fast,nodeSelector.a=b,"
                   "tolerations[0].operator=Exists,image.pullSecrets[0].name=registry,image.tag=1,"
+                  "extraEnv[0].name=TZ,extraEnv[0].value=UTC,consoleService.type=NodePort,"
+                  "extraVolumes[0].name=more,extraVolumes[0].configMap.name=options,"
+                  "extraVolumeMounts[0].name=more,extraVolumeMounts[0].mountPath=/run/options,"
                   "service.type=NodePort,service.annotations.a=b,priorityClassName=high,extraArgs={--replicas,2}")
     for values in ("pods=3", "pods=1,tls.enabled=false", "existingSecret=a,tls.existingSecret=b", everything):
         run("helm", "lint", "--strict", CHART, "--set", values)
         accepted = run("kubectl", "create", "--dry-run=server", "-f", "-", data=render(values).stdout).stdout
-    for kind in ("ingress", "servicemonitor", "poddisruptionbudget"):
+    for kind in ("ingress", "servicemonitor", "poddisruptionbudget", "service/shop-larder-console"):
         assert kind in accepted, accepted
+    rendered = render(everything).stdout
+    for extra in ("name: TZ", "name: options", "mountPath: /run/options"):
+        assert extra in rendered, rendered
     assert "kind: Secret" not in render("existingSecret=a,tls.existingSecret=b").stdout
     assert "helm.sh/hook" not in render("pods=3").stdout
     expect_refusal("pods=2", "pods cannot be 2")

@@ -40,6 +40,11 @@ service:
   type: ClusterIP
   annotations: {}
 
+# The console's Service. Each pod has its own sign-ins, so a client's address stays with one pod.
+consoleService:
+  type: ClusterIP
+  annotations: {}
+
 # Publishes the S3 endpoint. With tls.enabled, the controller must use HTTPS to reach the pods.
 ingress:
   enabled: false
@@ -77,3 +82,7 @@ clusterDomain: cluster.local
 
 # Further options for `larder server`, such as ["--replicas", "2"].
 extraArgs: []
+# Further variables, volumes and mounts, written as in a pod. They can supply a file that extraArgs names.
+extraEnv: [] # For example: [{name: TZ, value: UTC}]
+extraVolumes: [] # For example: [{name: options, configMap: {name: larder-options}}]
+extraVolumeMounts: [] # For example: [{name: options, mountPath: /run/options}]

@@ -79,6 +79,9 @@ spec:
             - name: LARDER_ROOT_USER
               valueFrom:
                 secretKeyRef: {name: {{ include "larder.secret" . | quote }}, key: root-user}
+            {{- with .Values.extraEnv }}
+            {{- toYaml . | nindent 12 }}
+            {{- end }}
           ports:
             - {name: s3, containerPort: 9000}
             - {name: api, containerPort: 3000}
@@ -121,6 +124,9 @@ spec:
             {{- if .Values.serviceMonitor.enabled }}
             - {name: metrics, mountPath: /run/secrets/metrics, readOnly: true}
             {{- end }}
+            {{- with .Values.extraVolumeMounts }}
+            {{- toYaml . | nindent 12 }}
+            {{- end }}
       volumes:
         - {name: tmp, emptyDir: {}}
         - name: store
@@ -132,6 +138,9 @@ spec:
         {{- if .Values.serviceMonitor.enabled }}
         - name: metrics
           secret: {secretName: {{ include "larder.name" . }}-metrics, defaultMode: 0440}
+        {{- end }}
+        {{- with .Values.extraVolumes }}
+        {{- toYaml . | nindent 8 }}
         {{- end }}
   volumeClaimTemplates:
     - metadata:

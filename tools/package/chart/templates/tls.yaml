@@ -3,6 +3,8 @@
 {{- $data := (lookup "v1" "Secret" .Release.Namespace (include "larder.tlsSecret" .)).data }}
 {{- if not $data }}
 {{- $names := list "localhost" (print "*." (include "larder.podDomain" .)) }}
+{{- $console := print (include "larder.name" .) "-console." .Release.Namespace ".svc" }}
+{{- $names = concat $names (list $console (print $console "." .Values.clusterDomain)) }}
 {{- $addresses := list "127.0.0.1" "::1" }}
 {{- range splitList "," (include "larder.names" .) }}
 {{- if regexMatch "^[0-9.]+$|:" . }}
