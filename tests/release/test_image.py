@@ -67,6 +67,9 @@ class ImageTest(ContainerTest):
         suffix = r"\+\d+\.\d+" if os.path.exists(os.path.join(ROOT, ".git")) else ""
         self.assertRegex(label, f"^{re.escape(VERSION)}{suffix}$")
 
+    def test_the_pages_that_messages_cite_can_be_read(self):
+        self.assertIn("Replace a disk", self.shell("docker run --rm --network none larder man larder-disks"))
+
     def test_the_procedure_in_the_manual(self):
         (build, choose_secret, run), *steps = procedures.steps(PAGE, "Containers")
         # build-image.sh has run this command, with another tag and base image.
