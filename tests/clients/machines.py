@@ -14,6 +14,9 @@ from harness import ROOT
 
 PAGES = ["tools/manual/larder-%s.7.md" % name for name in ("disks", "failover", "recovery", "services")]
 SECURITY = "tools/manual/larder-security.7.md"
+PRODUCTION = "tools/manual/larder-production.7.md"
+HOSTS = ["store1", "store2", "store3"]
+SECRET_KEY = "awk '/Secret key:/ {print $3}'"
 SERVER = {"SERVICE": "larder-server", "INDEX": "/mnt/disk1/larder/index"}
 STORE_FILES = "larder put -r $TOP/clone/tools/package files/"
 COMPARE_FILES = "rm -rf f; larder get -r files/ f; diff -r f $TOP/clone/tools/package"
@@ -23,23 +26,45 @@ def on(host, commands):
     return "ssh %s %s\n" % (host, shlex.quote(commands))
 
 
-def runbook(host, heading, **fill):
-    """Returns a script with the procedure below a heading. By default, it is for `larder server`."""
+def runbook(host, heading, steps=None, **fill):
+    """Returns a script with the procedure below a heading, or with the steps that have these numbers.
+
+    By default, it is for `larder server`.
+    """
     page, = [page for page in PAGES if heading in procedures.headings(page)]
-    text = "\n".join(line for step in procedures.steps(page, heading) for line in step)
+    text = "\n".join(line for number, step in enumerate(procedures.steps(page, heading), 1)
+                     if not steps or number in steps for line in step)
     for word, value in {**SERVER, **fill}.items():
         text = text.replace(word, value)
     return on(host, text)
 
 
+def section(page, heading):
+    """Returns the text from the heading that starts with these words to the next one."""
+    text = pathlib.Path(ROOT, page).read_text()
+    return re.search(r"^##+ %s.*?(?=^##)" % re.escape(heading), text, re.M | re.S)[0]
+
+
 def access_runbooks(directory):
-    """Returns a script with the procedures for access keys. The last step waits for the change to apply."""
-    steps = [step for heading in ("Give an application its own access key", "Make a bucket public",
-                                  "Rotate a secret key", "Rotate an access key")
-             for step in procedures.steps(SECURITY, heading)]
-    wait = 'while curl -fs -o /dev/null --cacert ca.pem -u "shop:$old" https://store1:9000/invoices; do'
-    steps.insert(-1, [wait, "sleep 0.1; done"])
-    return on("store1", "\n".join(["cd " + directory, *(line for step in steps for line in step)]))
+    """Returns a script with the procedures for access keys. It prints 200, hello, 200, 403 and 200."""
+    add, publish, remove = ("\n".join(line for step in procedures.steps(SECURITY, heading) for line in step)
+                            for heading in ("Give an application its own access key", "Make a bucket public",
+                                            "Rotate an access key"))
+    rotate = re.search(r"`(larder key .*?)`", section(SECURITY, "Rotate an access key"))[1]
+    return on("store1", f"""
+        cd {directory}
+        await() {{
+            until curl -s -o /dev/null -w '%{{http_code}}\\n' --cacert ca.pem -u "$2" \\
+                https://store1:9000/invoices | grep $1; do sleep 0.1; done
+        }}
+        {add}
+        {publish}
+        old=$({rotate} | {SECRET_KEY})
+        await 200 "shop:$old"
+        new=$(larder key add shop2 --bucket invoices | {SECRET_KEY})
+        {remove}
+        await 403 "shop:$old"; await 200 "shop2:$new"
+        """)
 
 
 class MachinesTest(CloneTest):
@@ -54,7 +79,7 @@ class MachinesTest(CloneTest):
                         BASH_ENV=str(self.home / "machines.sh"))
         (self.home / "machines.sh").write_text(pathlib.Path(__file__).with_name("machines.sh").read_text())
 
-    def new_disk(self, _placeholder):
+    def new_disk(self):
         image = self.home / ("disk%d" % len(list(self.home.glob("disk*"))))
         with open(image, "wb") as f:
             f.truncate(512 << 20)  # etcd reserves 128 MiB for its log.
@@ -62,29 +87,32 @@ class MachinesTest(CloneTest):
         self.addCleanup(subprocess.run, ["losetup", "--detach", device], check=True)
         return device
 
-    def follow(self, page, steps=range(1, 8), machines=(1, 2, 3)):
-        """Returns a script that follows steps of a page. Step 1 starts with empty machines."""
-        script = "".join("boot %d\n" % number for number in machines if 1 in steps)
-        sections = re.split(r"^### Step \d+", pathlib.Path(ROOT, page).read_text(), flags=re.M)
-        self.assertEqual(len(sections), 8)
-        hosts = ["store%d" % number for number in machines] + ["lb"]
-        return script + "".join(self.blocks(sections[step].partition("\n## ")[0], hosts) for step in steps)
+    def mount_disk(self, host, mount):
+        return runbook(host, "Format and mount a disk", MOUNT=mount, DEVICE=self.new_disk())
 
-    def blocks(self, section, hosts):
+    def boot(self, hosts, mounts=("/mnt/disk1", "/mnt/disk2")):
+        """Returns a script that starts empty machines, and mounts new disks on them."""
+        return "".join(f"boot {host[-1]}\n" + "".join(self.mount_disk(host, mount) for mount in mounts)
+                       for host in hosts)
+
+    def replace_disk(self, host, mount):
+        return (runbook(host, "Replace a disk", [1], MOUNT=mount) + self.mount_disk(host, mount)
+                + runbook(host, "Replace a disk", [2, 3, 4, 5], MOUNT=mount))
+
+    def blocks(self, markdown, hosts):
         """Returns a script that runs each block of a section on those of `hosts` that it names."""
         script = ""
-        for kind, block in re.findall(r"^```(\w+)\n(.*?)^```", section, re.M | re.S):
+        for kind, block in re.findall(r"^```(\w+)\n(.*?)^```", markdown, re.M | re.S):
             title = block.partition("\n")[0]
             self.assertRegex(title, r"^# (On|/\S+ on) (store\d|lb)")
             for host in [host for host in hosts if host in re.findall(r"\w+", title)]:
-                text = re.sub(r"DEVICE\d", self.new_disk, block.replace("HOST", host))
+                text = block.replace("HOST", host)
                 if kind != "sh":
                     text = "printf %%s %s >%s" % (shlex.quote(text), title.split()[1])
                 script += on(host, text)
         return script
 
-    def swap_machine(self, page, number, units):
-        """Returns a script that puts a new machine with empty disks in the place of an old one."""
-        host = "store%d" % number
-        return (on(host, "systemctl stop %s; cp -a /etc/larder $TOP/saved%d" % (units, number))
-                + "ip link delete port$(cat $TOP/%s.pid)\n" % host + self.follow(page, (1, 2), [number]))
+    def unplug(self, host, units="larder-server"):
+        """Returns a script that takes a machine away, and keeps its /etc/larder as $TOP/saved-HOST."""
+        return (on(host, f"systemctl stop {units}; cp -a /etc/larder $TOP/saved-{host}")
+                + f"ip link delete port$(cat $TOP/{host}.pid)\n")

@@ -14,7 +14,8 @@ boot()
     printf '%s\n' root:x:0:0::/root:/bin/sh nobody:x:65534:65534::/:/bin/false >"$root/etc/passwd"
     printf '%s\n' root:x:0: nogroup:x:65534: >"$root/etc/group"
     printf '%s required pam_permit.so\n' auth account session >"$root/etc/pam.d/other"
-    printf '192.0.2.%d store%d\n' 1 1 2 2 3 3 >"$root/etc/hosts"
+    printf '192.0.2.%d store%d\n' 1 1 2 2 3 3 5 5 >"$root/etc/hosts"
+    sed -i "s/.* $name$/127.0.1.1 $name/" "$root/etc/hosts" # As Debian's installer does with DHCP.
     echo 192.0.2.4 lb s3.example >>"$root/etc/hosts"
     unshare --net --mount --uts sleep infinity &
     pid=$!
@@ -95,6 +96,7 @@ systemctl()
         case "$1 $unit" in
         'start larder-'* | 'enable larder-'*) start_unit "$unit" ;;
         'stop larder-'* | 'disable larder-'*)
+            [ -e "/run/$unit.pid" ] || continue
             kill "$(cat "/run/$unit.pid")"
             while [ -e "/proc/$(cat "/run/$unit.pid")/exe" ]; do sleep 0.05; done
             ;;

@@ -20,8 +20,7 @@ class HAProxyTest(ServerTest):
         store.start("a", "--tls")
         self.port = free_port()
         self.url = f"https://{store.host}:{self.port}"
-        page = pathlib.Path(ROOT, "tools/manual/larder-production.7.md").read_text()
-        text = page.partition("```haproxy\n")[2].partition("```")[0]
+        text = pathlib.Path(ROOT, "tools/package/proxies/haproxy.cfg").read_text()
         for old, new in {"user haproxy": "maxconn 100", "bind :443": f"bind {store.host}:{self.port}",
                          "/etc/haproxy/": f"{store.home}/security/",
                          "store1:9000": store.settings["s3"].partition("//")[2],

@@ -1,12 +1,11 @@
 """Follows larder-production(7) and its runbooks on three simulated machines."""
-import pathlib
 import re
 
-from harness import ROOT
-from machines import COMPARE_FILES, STORE_FILES, MachinesTest, access_runbooks, on, runbook
+from machines import (COMPARE_FILES, HOSTS, PRODUCTION, SECRET_KEY, STORE_FILES, MachinesTest,
+                      access_runbooks, on, runbook, section)
 
-PRODUCTION = "tools/manual/larder-production.7.md"
-ADD_READER = "larder key add reader --permissions read | awk '/Secret key:/ {print $3}' >$TOP/password"
+ADD_READER = f"larder key add reader --permissions read | {SECRET_KEY} >$TOP/password"
+TOKEN = "Join with a token"
 READ_THROUGH_PROXY = ('curl -fsS --retry 30 --retry-delay 1 --retry-all-errors --cacert /etc/haproxy/ca.pem '
                       '-u "reader:$(cat $TOP/password)" https://s3.example/photos/hello.txt | '
                       "sed 's/$/ through the proxy/'")
@@ -35,23 +34,56 @@ def remove_machine(host):
 class ProductionTest(MachinesTest):
     SCRIPT_SECONDS = 480
 
-    def test_three_commands_per_machine(self):
-        synopsis = pathlib.Path(ROOT, PRODUCTION).read_text().split("```")[1].strip()
-        first, others = ([line[9:] for line in part.replace("DIR", "/var/lib/larder/store").splitlines()]
-                         for part in synopsis.split("\n\n"))
-        self.assertEqual((len(first), len(others)), (3, 3))
+    def follow(self, steps, hosts):
+        return "".join(self.blocks(section(PRODUCTION, f"Step {step}"), hosts) for step in steps)
+
+    def install(self, host):
+        return self.boot([host]) + self.follow([2], [host])
+
+    def install_unlisted(self, host):
+        listen = "; echo 'listen = 0.0.0.0' >>server.conf" if host == "store1" else ""
+        return self.install(host) + on(host, "cd /etc/larder; sed -i '/^dir/!d' server.conf" + listen)
+
+    def test_one_machine_grows_with_tokens(self):
         said = self.apart(
-            "boot 1; boot 2; boot 3\n" + on("store1", "\n".join(first))
-            + on("store2", "\n".join(others)) + on("store3", "\n".join(others))
+            "".join(map(self.install_unlisted, HOSTS)) + on("store1", "systemctl start larder-server")
+            + "".join(runbook(host, TOKEN, [1, 3], OTHER="store1") for host in HOSTS[1:])
             + on("store3", "stat -c '%U %a' /etc/larder/token")
-            + await_failover("store3") + on("store3", "echo hello | larder put k"))
+            + await_failover("store3") + on("store3", STORE_FILES)
+            + self.unplug("store1") + self.install_unlisted("store1")
+            + runbook("store1", TOKEN, OTHER="store3") + runbook("store1", "Replace a machine", [3])
+            + await_failover("store1") + on("store1", COMPARE_FILES))
         self.assertIn("root 600\nready\n", said)
         self.assertIn("\nsurvives: any two machines\n", said)
 
-    def test_larder_server(self):
-        proxy = pathlib.Path(ROOT, PRODUCTION).read_text().partition("### A reverse proxy")[2]
+    def test_add_a_machine_and_replace_its_only_disk(self):
         said = self.apart(
-            "boot 4 lb\n" + self.follow(PRODUCTION) + self.blocks(proxy, ["store1"])
+            "".join(self.install(host) + on(host, "sed -i 's|,/mnt/disk2.*||' /etc/larder/server.conf")
+                    for host in HOSTS)
+            + self.follow([3], HOSTS) + on("store1", STORE_FILES)
+            + self.boot(["store5"]) + self.follow([2], ["store1"]).replace("ssh store1", "ssh store5")
+            + "".join(on(host, "sed -i 's|,/mnt/disk2.*||; /^machines/s/$/,store5/' /etc/larder/server.conf")
+                      for host in [*HOSTS, "store5"])
+            + runbook("store5", "Replace a machine", OTHER="store1")
+            + runbook("store5", "Replace a disk", [1], MOUNT="/mnt/disk1")
+            + self.mount_disk("store5", "/mnt/disk1")
+            + runbook("store5", "Replace a disk", [2], MOUNT="/mnt/disk1")
+            + on("store5", "rm /var/lib/larder/has-store")
+            + runbook("store5", "Replace a machine", OTHER="store1")
+            + await_failover("store5") + on("store5", COMPARE_FILES))
+        self.assertRegex(said.rpartition("\nready\n")[2], r"store5:3001\S* +up")
+
+    def test_change_the_cluster_secret(self):
+        said = self.apart(
+            self.boot(HOSTS) + self.follow([2, 3], HOSTS) + on("store1", ADD_READER)
+            + "".join(on(host, "systemctl stop larder-server") for host in HOSTS)
+            + self.follow([3], HOSTS) + await_failover("store2") + on("store2", "larder key list"))
+        self.assertRegex(said, r"\nreader +read")
+
+    def test_larder_server(self):
+        said = self.apart(
+            "boot 4 lb\n" + self.boot(HOSTS) + self.follow(range(2, 8), [*HOSTS, "lb"])
+            + self.blocks(section(PRODUCTION, "A reverse proxy"), HOSTS)
             + await_failover("store1")
             + on("store1", STORE_FILES)  # These are newer than the backup.
             + on("store3", ADD_READER)
@@ -61,23 +93,21 @@ class ProductionTest(MachinesTest):
             + runbook("store1", "Restore the index from a backup") + on("store1", COMPARE_FILES)
             + runbook("store1", "Rebuild the index from the objects")
             + switch_failover("store1", "--failover") + await_failover("store1")
-            + runbook("store2", "Replace a disk", MOUNT="/mnt/disk2", DEVICE=self.new_disk(None))
-            + runbook("store1", "Replace a disk", MOUNT="/mnt/disk1", DEVICE=self.new_disk(None))
-            + await_failover("store1") + self.swap_machine(PRODUCTION, 3, "larder-server")
+            + self.replace_disk("store1", "/mnt/disk1")  # test_readme replaces a disk without an index.
+            + await_failover("store1") + self.unplug("store3") + self.install("store3")
             + runbook("store3", "Replace a machine", OTHER="store1")
-            + await_failover("store3") + self.swap_machine(PRODUCTION, 1, "larder-server")
+            + await_failover("store3") + self.unplug("store1") + self.install("store1")
             + on("lb", READ_THROUGH_PROXY)
-            + on("store1", "echo 'listen = 0.0.0.0' >>/etc/larder/server.conf")
             + runbook("store1", "Replace a machine", OTHER="store3")
             + await_failover("store1") + on("store1", "larder key list")
             + access_runbooks("/mnt/disk1/larder/security")
             + remove_machine("store3")
             + await_status("store1", "Failover needs a third machine") + on("store1", COMPARE_FILES))
         self.assertIn("hello\nhello\nready\n", said)
-        self.assertCountEqual(re.findall(r"192\.0\.2\.(\d):300[12]\S* +there", said), "123")
+        self.assertCountEqual(re.findall(r"store(\d):300[12]\S* +there", said), "123")
         self.assertIn("SUCCESS", said)
         self.assertIn("\n403\n", said)
         self.assertRegex(said, r"\napp +read,write +/photos/\n")
-        self.assertNotIn("192.0.2.3", said.rpartition("\nready\n")[2])
+        self.assertNotIn("store3", said.rpartition("\nready\n")[2])
         self.assertRegex(said, r"(?s)\n200\n.*hello\n.*403\n200\n")
         self.assertIn("\nhello through the proxy\n", said)

@@ -2,14 +2,16 @@
 import os
 import pathlib
 import re
+import shlex
 import shutil
 import subprocess
 import tempfile
 import unittest
 
+import procedures
 from clone import CloneTest
 from harness import ROOT
-from machines import MachinesTest, on
+from machines import HOSTS, PRODUCTION, SECRET_KEY, MachinesTest, on, section
 from store import VENV
 
 # `start COMMAND...` stands for a second terminal, in which a store runs until `stop`.
@@ -31,11 +33,15 @@ MACHINES = """
 mkdir "$TOP/venv"; mount --bind "$VENV" "$TOP/venv"
 aws() { PYTHONPATH=$(echo "$TOP"/venv/lib/python*/site-packages) python3 -m awscli "$@"; }
 export -f aws
-boot 1; boot 2; boot 3
 """
-SIGN_IN = """
-browse() {{ curl -fsS --cacert /mnt/disk1/larder/security/ca.pem -b cookies -c cookies "$@"; }}
-browse -d access-key={user} -d secret-key="$(cat password)" {console}/sign-in
+USE_THE_KEY = """
+export AWS_ACCESS_KEY_ID={user} AWS_SECRET_ACCESS_KEY=$(cat $TOP/password) AWS_CA_BUNDLE={ca}
+larder bucket photos --create --public on
+echo hello | aws --endpoint-url https://store2:9000 s3 cp - s3://photos/cat.jpg
+larder cp photos/cat.jpg photos/dog.jpg
+curl -fsS --cacert {ca} -u "{user}:$AWS_SECRET_ACCESS_KEY" -X DELETE https://store3:9000/photos/cat.jpg
+browse() {{ curl -fsS --cacert {ca} -b cookies -c cookies "$@"; }}
+browse -d access-key={user} --data-urlencode secret-key="$AWS_SECRET_ACCESS_KEY" {console}/sign-in
 browse {console}/buckets
 """
 
@@ -50,7 +56,7 @@ class ReadmeTest(CloneTest):
         super().setUp()
         self.readme = (self.clone / "README.md").read_text()
         self.first_screen, *sections = self.readme.split("\n## ")
-        self.scripts = {section.split("\n")[0]: blocks(section) for section in sections if blocks(section)}
+        self.scripts = {text.split("\n")[0]: blocks(text) for text in sections if blocks(text)}
         self.env.update(PREFIX=str(self.home / "prefix"), AWS_EC2_METADATA_DISABLED="true",
                         PATH="%s/prefix/bin:%s/bin:%s" % (self.home, VENV, self.env["PATH"]))
 
@@ -67,13 +73,27 @@ class ReadmeTest(CloneTest):
         self.assertLessEqual(len(self.readme.split()), 1000)
 
     def test_sections_for_one_machine(self):
-        use, _three_machines, separate = self.scripts.values()
+        use, _three_machines, _container, separate = self.scripts.values()
         said = self.apart(TERMINAL + "make install; start tools/start.sh\n"
                           + use + "stop\n"
                           + separate + "larder verify; larder status")
         self.assertEqual((self.clone / "copy.md").read_text(), self.readme)
         self.assertRegex(said, r" LICENSE\n.* readme\n")
         self.assertRegex(said, r"(?s)ready\nhello\n.*all is well.*localhost:3004 +up")
+        self.assertRegex(said, r"\b[1-9]\d* +moved")
+
+    def test_container(self):
+        said = self.apart(". " + shlex.quote(os.path.join(ROOT, "tests/clients/container.sh")) + "\n"
+                          + self.scripts["Containers"] + f"""
+            secret=$(docker exec larder larder key add app | {SECRET_KEY})
+            docker cp larder:/var/lib/larder/store/security/ca.pem .
+            curl -fs --retry 5 --retry-all-errors --cacert ca.pem -u "app:$secret" https://localhost:9000/
+            docker stop larder""")
+        self.assertIn("ListAllMyBuckets", said)
+
+    def test_three_machines_begin_the_recipe_of_the_manual(self):
+        recipe = blocks(section(PRODUCTION, "Step 2") + section(PRODUCTION, "Step 3"))
+        self.assertEqual(self.scripts["Three machines"][:len(recipe)], recipe)
 
     def test_start_keeps_its_store_in_the_clone(self):
         said = self.apart(TERMINAL + """
@@ -120,16 +140,22 @@ class ReadmeTest(CloneTest):
 
 
 class ThreeMachinesTest(MachinesTest):
-    def test_from_the_secret_to_a_public_object_and_the_console(self):
-        section = (self.clone / "README.md").read_text().split("\n## Three machines\n")[1].split("\n## ")[0]
+    def test_from_the_package_to_a_new_disk_and_the_access_log(self):
+        text = section("README.md", "Three machines")
         self.env.update(AWS_EC2_METADATA_DISABLED="true", VENV=VENV)
-        in_background = re.sub(r"^larder server (?:.*\\\n)*.*", r"\g<0> &>$TOP/clone/$(hostname).log &",
-                               section, flags=re.M)
-        console, user = re.search(r"sign in at (\S+) as `(\w+)`", section).groups()
-        said = self.apart(MACHINES + self.blocks(in_background, ["store1", "store2", "store3"])
-                          + on("store1", SIGN_IN.format(console=console, user=user)))
-        self.assertRegex(said, r"^availability: .*any one machine")
-        self.assertRegex(said, r"(?s)\nhello\n.*>site<")
+        ca, console, user = re.search(r"trust `(\S+)`, and sign in at (\S+) as `(\w+)`", text).groups()
+        lines, _ = procedures.steps("tools/manual/larder-access-log.7.md", "Who deleted this object?")
+        search = "\n".join(lines).replace("DIR", "/mnt/disk1/larder") + " || true"  # It may find nothing.
+        said = self.apart(
+            MACHINES + self.boot(HOSTS)
+            + self.blocks(re.sub(r"larder key add.*", rf"\g<0> | {SECRET_KEY} >$TOP/password", text), HOSTS)
+            + on("store1", USE_THE_KEY.format(ca=ca, console=console, user=user))
+            + self.replace_disk("store2", "/mnt/disk2")
+            + on("store1", f"curl -fsS --cacert {ca} https://store3:9000/photos/dog.jpg")
+            + "".join(on(host, search) for host in HOSTS))
+        self.assertRegex(said, r"\navailability: .*any one machine")
+        self.assertRegex(said, r"(?s)>photos<.*\nready\n.*\nhello\n")
+        self.assertRegex(said, rf'"access_key":"{user}".*"operation":"DeleteObject".*"status":204')
 
 
 class LinkCheckerTest(unittest.TestCase):

@@ -65,7 +65,7 @@ for page in README.md tools/manual/*.md $here/NEWS.md; do
 done
 place "$doc/tools/manual/console.png" 644 cat tools/manual/console.png
 place "$doc/copyright" 644 cat LICENSE
-for example in "$here"/{server,master,volume}.conf tools/monitoring/*; do
+for example in "$here"/{server,master,volume}.conf "$here"/proxies/* tools/monitoring/*; do
     [ -d "$example" ] || place "$doc/examples/${example##*/}" 644 cat "$example"
 done
 # This file tells the larder command where the configuration is.

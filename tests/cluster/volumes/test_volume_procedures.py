@@ -15,7 +15,6 @@ DISABLE = "systemctl disable --now larder-volume"
 ADD, REMOVE, GIVE_UP = "Add a volume", "Remove a volume", "Give up a lost volume or disk"
 SWAP, MOVE_DISK = "Swap the disk of a subvolume", "Move a subvolume to another disk"
 MOVE, REFILL = "Move or rename a volume", "Refill an empty volume"
-REPLACE_MASTER = "Replace the master's machine"  # clients/test_services.py runs this one.
 
 
 class ProceduresTest(ClusterTest):
@@ -37,7 +36,7 @@ class ProceduresTest(ClusterTest):
     def test_no_procedure_is_left_out(self):
         headings = procedures.headings(PAGE)
         self.assertEqual(headings[:headings.index("Several masters")],
-                         [ADD, REMOVE, GIVE_UP, SWAP, MOVE_DISK, MOVE, REFILL, REPLACE_MASTER])
+                         [ADD, REMOVE, GIVE_UP, SWAP, MOVE_DISK, MOVE, REFILL])
 
     def test_add_a_volume(self):
         c, _ = self.store(2)
@@ -60,10 +59,8 @@ class ProceduresTest(ClusterTest):
         os.rename(volume.dir + "/sv01", c.path("failed"))  # The volume may be writing its stamp there.
         self.assertTrue(replicas.short(c, self.objects))
         os.mkdir(volume.dir + "/sv01")
-        # The commands that format and mount a device run only in clients/test_services.py.
-        skipped = {line: lambda: None for step in procedures.steps(PAGE, SWAP)
-                   for line in step if not line.startswith(("larder ", "rm DIR/"))}
-        self.follow(SWAP, {**skipped, STOP: volume.stop, START: volume.start})
+        # Only clients/test_services.py formats and mounts a device.
+        self.follow(SWAP, {1: volume.stop, 2: lambda: None, START: volume.start})
 
     def test_give_up_a_failed_disk(self):
         c, volume = self.store()
