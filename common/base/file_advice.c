@@ -51,6 +51,17 @@ static void add_denial(struct buf *cause, const char *verb, const char *path,
              user_name(info->st_uid, owner), (unsigned)info->st_mode & 0777);
 }
 
+/* ProtectHome= covers these directories with one that has no permissions, so chmod cannot help. */
+static bool explain_hidden(const char *path, const struct stat *info, struct buf *cause)
+{
+    bool is_home = !strcmp(path, "/root") || !strcmp(path, "/home") || !strcmp(path, "/run/user");
+    if (!is_home || (info->st_mode & 0777))
+        return false;
+    buf_addf(cause, "%s: systemd hides %s from this service (ProtectHome=)", strerror(EACCES),
+             path);
+    return true;
+}
+
 const char *file_advice_unreadable(const char *path, int err)
 {
     static _Thread_local char text[768];
@@ -60,9 +71,14 @@ const char *file_advice_unreadable(const char *path, int err)
     if (err == EACCES) {
         (void)snprintf(visible, sizeof visible, "%s", path);
         find_visible(visible, &info);
-        add_denial(&out, strcmp(visible, path) == 0 ? "read" : "enter", visible, &info);
-        buf_adds(&out, ". Give this user access with chown, chgrp or chmod, or run the command as "
-                       "a user who has access");
+        if (explain_hidden(visible, &info, &out)) {
+            buf_adds(&out, ". Move the file to /etc/larder, and let the group larder read it");
+        } else {
+            add_denial(&out, strcmp(visible, path) == 0 ? "read" : "enter", visible, &info);
+            buf_adds(&out,
+                     ". Give this user access with chown, chgrp or chmod, or run the command as "
+                     "a user who has access");
+        }
     } else {
         bool wrong_path = err == ENOENT || err == ENOTDIR || err == EISDIR;
         buf_addf(&out, "%s%s", strerror(err), wrong_path ? ". Check the path" : "");
@@ -78,6 +94,13 @@ struct diagnosis {
     const char *dir;
     struct buf *cause, *remedy;
 };
+
+/* A container's host does not know the names of the container's users. */
+static void add_user_id(const struct diagnosis *d)
+{
+    buf_addf(d->remedy, "; for a container, give the host's directory to user %u",
+             (unsigned)geteuid());
+}
 
 static bool explain_read_only(const struct diagnosis *d, const char *path)
 {
@@ -101,9 +124,13 @@ static bool explain_absent(const struct diagnosis *d, int err)
     if (err == ENOTDIR) {
         buf_addf(d->cause, "%s is not a directory", visible);
         buf_adds(d->remedy, "correct the path");
+    } else if (err == EACCES && explain_hidden(visible, &info, d->cause)) {
+        buf_adds(d->remedy,
+                 "choose another directory, or see larder-install(7), 'Manage the service'");
     } else if (err == EACCES) {
         add_denial(d->cause, "enter", visible, &info);
         buf_adds(d->remedy, "give this user access to it with chmod, or choose another directory");
+        add_user_id(d);
     } else if (err != ENOENT) {
         buf_addf(d->cause, "%s cannot be examined: %s", d->dir, strerror(err));
         buf_adds(d->remedy, err == ELOOP || err == ENAMETOOLONG
@@ -125,6 +152,7 @@ static bool explain_absent(const struct diagnosis *d, int err)
         add_denial(d->cause, "create a directory in", parent, &info);
         buf_addf(d->remedy, "create it as root with 'install -d -o %s %s'",
                  user_name(geteuid(), user), d->dir);
+        add_user_id(d);
     }
     return true;
 }
@@ -143,11 +171,13 @@ static bool explain_access(const struct diagnosis *d, const char *path, unsigned
         if (errno != EACCES)
             return errno == EROFS && explain_read_only(d, path);
         add_denial(d->cause, eaccess(path, R_OK) == 0 ? "write to" : "read", path, &info);
-        if (info.st_uid == geteuid())
+        if (info.st_uid == geteuid()) {
             buf_addf(d->remedy, "run 'chmod -R u+rwX %s'", d->dir);
-        else
+        } else {
             buf_addf(d->remedy, "run 'chown -R %s %s' as root, or run the program as the owner",
                      user_name(geteuid(), user), d->dir);
+            add_user_id(d);
+        }
         return true;
     }
     DIR *dir = depth ? opendir(path) : NULL;

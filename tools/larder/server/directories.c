@@ -356,7 +356,7 @@ static bool create_directory(const char *path)
         len += 1 + strcspn(path + len + 1, "/");
         (void)snprintf(part, sizeof part, "%.*s", (int)len, path);
         if (access(part, F_OK) && (mkdir(part, 0755) || swap_sync_parent(part))) {
-            output_file_error("cannot create the directory", part, strerror(errno));
+            files_report_directory("cannot create the directory", part, errno);
             return false;
         }
     }
@@ -439,8 +439,7 @@ bool directories_initialize(struct machine *machine)
             !open_new_directory(disk))
             return false;
         if (disk->fd >= 0 && !disk->initialized && access(disk->path, W_OK)) {
-            output_error("cannot write to %s: %s. Make this user its owner, with 'chown'",
-                         disk->path, strerror(errno));
+            files_report_directory("cannot write to", disk->path, errno);
             return false;
         }
     }

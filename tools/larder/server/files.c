@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 #include "common/base/buf.h"
+#include "common/base/file_advice.h"
 #include "common/base/loop.h"
 #include "common/base/text.h"
 #include "tools/larder/terminal/output.h"
@@ -183,4 +184,14 @@ bool files_absolute(const char *typed, bool resolve, char path[DISK_PATH_SIZE])
     if (why)
         output_file_error("cannot use", typed, why);
     return !why;
+}
+
+void files_report_directory(const char *what, const char *path, int err)
+{
+    struct buf cause = BUF_INIT, remedy = BUF_INIT;
+    if (err == EACCES && file_advice_directory(path, NULL, ST_IO, &cause, &remedy))
+        buf_addf(&cause, ". To correct that, %s", buf_text(&remedy));
+    output_file_error(what, path, cause.len ? buf_text(&cause) : strerror(err));
+    buf_free(&cause);
+    buf_free(&remedy);
 }

@@ -39,4 +39,7 @@ bool files_absolute(const char *typed, bool resolve, char path[DISK_PATH_SIZE]) 
 const char *files_make_absolute(const char *typed, bool resolve,
                                 char path[DISK_PATH_SIZE]) MUST_CHECK;
 
+/* Prints that `what` has failed for a directory with errno `err`, and how to get access to it. */
+void files_report_directory(const char *what, const char *path, int err);
+
 #endif
