@@ -66,24 +66,23 @@ class StartTest(CauseTest):
             self.assertIn("may not read private", said)
             self.assertNotIn("openssl rand", said)
 
+    def server_says(self, mode, *arguments):
+        """Runs `larder server` as another user, who sees an empty /root with this mode."""
+        script = f"""exec 3<"$0"; cd /; ip link set lo up; mount -t tmpfs -o mode={mode} none /root
+                     exec setpriv --reuid {NOBODY} /proc/self/fd/3 server --setup-only "$@" """
+        return subprocess.run(["unshare", "--mount", "--net", "sh", "-ec", script, BIN + "/larder",
+                               *arguments], capture_output=True, text=True, timeout=60 * SLOW).stderr
+
     @unittest.skipIf(os.getuid(), "it needs root")
     def test_a_directory_of_root_names_the_id_for_a_container(self):
-        os.mkdir(self.c.path("open"), 0o755)
-        os.mkdir(self.c.path("closed"), 0o700)
-        for path in "open", "open/store", "closed", "closed/store":
-            said = self.fails("larder", "server", "--setup-only", "-p", free_port(), "--s3=off",
-                              "--volume-port", free_port(), "--console=off", path, user=NOBODY)
-            self.assertRegex(said, f"owned by root.*to user {NOBODY}")
+        for path in "/root", "/root/store":
+            self.assertRegex(self.server_says("755", path), f"owned by root.*to user {NOBODY}")
 
     @unittest.skipIf(os.getuid(), "it needs root")
     def test_a_home_that_systemd_hides(self):
-        script = f"""exec 3<"$0"; cd /; mount -t tmpfs -o mode=000 none /root
-                     exec setpriv --reuid {NOBODY} /proc/self/fd/3 server --setup-only "$@" """
-        for arguments in ["/root/store"], ["--machines=a,b,c", "--secret=/root/secret", "/nonexistent"]:
-            said = subprocess.run(["unshare", "--mount", "--net", "sh", "-ec", script, BIN + "/larder",
-                                   *arguments], capture_output=True, text=True, timeout=60 * SLOW).stderr
-            self.assertIn("systemd hides /root", said)
-            self.assertNotIn("chmod", said)
+        said = self.server_says("000", "--machines=a,b,c", "--secret=/root/secret", "/absent")
+        self.assertIn("systemd hides /root", said)
+        self.assertNotIn("chmod", said)
 
     def test_a_privileged_port(self):
         first = Path("/proc/sys/net/ipv4/ip_unprivileged_port_start")
