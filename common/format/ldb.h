@@ -60,7 +60,7 @@ void ldb_close(struct ldb *db);
 
 /* Locks `fd`, a database's open LOCK file, against minikeyvalue. LevelDB locks that file with
  * fcntl(), but minikeyvalue's goleveldb uses flock(), and the two kinds do not exclude each other.
- * This function takes the flock(), and the caller or LevelDB takes the fcntl() lock. Closing `fd`
+ * This function tries both, and the caller or LevelDB must then get the fcntl() lock. Closing `fd`
  * releases both. Returns ST_LOCKED if another process holds the flock(). */
 enum status ldb_lock(int fd) MUST_CHECK;
 

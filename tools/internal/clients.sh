@@ -26,10 +26,10 @@ install_into()
     if python3 -m venv --clear "$venv" && timeout 900 "$venv/bin/pip" --quiet install --prefer-binary "$@"; then
         echo "$wanted" >"$venv/installed"
     else
-        echo "clients.sh: $* cannot be had from PyPI, so tests/clients will fail"
+        echo "clients.sh: $* could not be installed from PyPI, so tests/clients will fail"
     fi
 }
 
-install_into "$cache/clients" awscli boto3 minio pyarrow
+install_into "$cache/clients" awscli boto3 minio pyarrow aws-lambda-powertools pydantic
 # awscrt is kept apart, because boto3 and aws would use it instead of their own signing code.
 install_into "$cache/crt" awscrt

@@ -416,7 +416,7 @@ enum status newindex_restore(struct newindex **made, const char *dir)
     return begin(made, dir, true);
 }
 
-/* The lock is released last, so that no master can start on DIR during the cleanup. After the swap,
+/* The lock is held until the files are gone, so that no master can start on DIR. After the swap,
  * DIR/LOCK belongs to the new index and is left alone. */
 void newindex_free(struct newindex *index)
 {
