@@ -4,16 +4,19 @@
 # the directory to get newer ones. If PyPI cannot be reached, this script prints a warning and succeeds,
 # so that only the test step `clients` fails.
 #
-# MinIO's mc comes from conda-forge, if micromamba is installed. Without it, the tests of mc are skipped.
+# MinIO and its mc come from conda-forge, if micromamba is installed. Without it, their tests are skipped.
 set -u
 
 cache=${XDG_CACHE_HOME:-$HOME/.cache}/larder-tests
 mkdir -p "$cache" && exec 9>"$cache/clients.lock" && flock 9 || exit 1
-if [ ! -x "$cache/mc/bin/mc" ] && command -v micromamba >/dev/null; then
-    echo "clients.sh: installing mc"
-    timeout 300 micromamba create --quiet --yes --prefix "$cache/mc" --override-channels --channel conda-forge \
-        minio-client || echo "clients.sh: mc could not be installed, so its tests will be skipped"
-fi
+for pair in mc:minio-client minio:minio-server; do
+    name=${pair%:*}
+    if [ ! -x "$cache/$name/bin/$name" ] && command -v micromamba >/dev/null; then
+        echo "clients.sh: installing $name"
+        timeout 300 micromamba create --quiet --yes --prefix "$cache/$name" --override-channels \
+            --channel conda-forge "${pair#*:}" || echo "clients.sh: $name could not be installed, so its tests will be skipped"
+    fi
+done
 
 # Usage: install_into DIRECTORY PACKAGE...
 install_into()
