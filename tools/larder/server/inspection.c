@@ -156,7 +156,7 @@ int inspection_open(const char *path)
         output_error("cannot open %s: %s. If the disk has failed, add '--without %s'", path,
                      strerror(errno), path);
     else
-        output_file_error("cannot open the directory", path, strerror(errno));
+        files_report_directory("cannot open the directory", path, errno);
     if (fd >= 0)
         (void)close(fd);
     return -1;
