@@ -18,7 +18,7 @@ static bool discard(void *arg UNUSED, const char *data UNUSED, size_t len UNUSED
 
 /* As in MinIO, a token with a space already begins with its scheme, such as "Basic". */
 struct http_call *post_start(struct http_client *client, const struct webhook_target *target,
-                             const struct buf *body,
+                             const struct buf *body, bool closes,
                              void (*done)(void *arg, struct http_call *call, enum status st),
                              void *arg)
 {
@@ -26,6 +26,7 @@ struct http_call *post_start(struct http_client *client, const struct webhook_ta
     (void)snprintf(authorization, sizeof authorization, "Authorization: %s%s",
                    strchr(target->token, ' ') ? "" : "Bearer ", target->token);
     const char *const headers[] = {"Content-Type: application/json", "User-Agent: larder",
+                                   closes ? "Connection: close" : "Connection: keep-alive",
                                    *target->token ? authorization : NULL, NULL};
     const struct http_call_spec spec = {.method = "POST",
                                         .url = target->url,

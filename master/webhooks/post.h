@@ -11,9 +11,10 @@ struct webhook_target;
 
 enum { POST_ERROR = 96 };
 
-/* Starts the POST, as http_call_start() does. `body` must stay unchanged until it ends. */
+/* Starts the POST, as http_call_start() does. `body` must stay unchanged until it ends. If
+ * `closes` is set, the target is asked to close the connection afterwards. */
 struct http_call *post_start(struct http_client *client, const struct webhook_target *target,
-                             const struct buf *body,
+                             const struct buf *body, bool closes,
                              void (*done)(void *arg, struct http_call *call, enum status st),
                              void *arg) MUST_CHECK;
 /* Returns true if the target has accepted the event. Otherwise it writes the cause, which has

@@ -54,6 +54,10 @@ struct scan {
     enum status st;
 };
 
+/* A receiver with one thread may serve no other connection while one is kept alive. So after a
+ * timeout, each POST closes its connection for this long. */
+enum { CLOSING_MS = 60 * 60 * 1000 };
+
 struct queue {
     struct worker *worker;
     struct http_client *client;
@@ -72,6 +76,7 @@ struct queue {
     struct index_change change;
     uint64_t index_retry_ms; /* After an error, the index is left alone until this time. */
     uint64_t accepted_ms, drop_log_ms, failure_log_ms;
+    uint64_t closes_until_ms;
     uint64_t dropped, unlogged[DROPS];
     char error[POST_ERROR];
 };
@@ -170,6 +175,8 @@ static void posted(void *arg, struct http_call *call, enum status st)
         window_accepted(&queue->window, event, queue->accepted_ms);
     } else {
         log_failure(queue);
+        if (st == ST_PEER_TIMEOUT)
+            queue->closes_until_ms = loop_now_ms() + CLOSING_MS;
         if (!window_failed(&queue->window, event, post_found_busy(call), loop_now_ms()))
             drop(queue, event, DROP_REFUSED);
     }
@@ -183,7 +190,8 @@ static void send_due(struct queue *queue)
     while (*queue->target.url && (event = window_take(&queue->window, now))) {
         notification_entry_json(&event->body, &event->what, event->number);
         if (buf_ok(&event->body))
-            event->call = post_start(queue->client, &queue->target, &event->body, posted, event);
+            event->call = post_start(queue->client, &queue->target, &event->body,
+                                     now < queue->closes_until_ms, posted, event);
         if (event->call)
             continue;
         (void)snprintf(queue->error, sizeof queue->error, "%s", status_text(ST_NO_MEMORY));

@@ -37,7 +37,8 @@ class _Handler(http.server.BaseHTTPRequestHandler):
 
     def handle(self):
         try:
-            super().handle()
+            with self.server.receiver.connections:
+                super().handle()
         except OSError:
             pass  # The master has gone, or has refused the certificate.
 
@@ -59,7 +60,7 @@ class _Handler(http.server.BaseHTTPRequestHandler):
                 self.wfile.write(bytes(1 << 16))
         else:
             self.wfile.write(b"HTTP/1.1 %d Status\r\nLocation: /moved\r\nContent-Length: 0\r\n\r\n" % status)
-        self.close_connection = status in (HANG, ENDLESS)
+        self.close_connection |= status in (HANG, ENDLESS)
 
 
 class _Server(http.server.ThreadingHTTPServer):
@@ -70,11 +71,12 @@ class Receiver:
     """Listens until the test ends. `status` is its response, or a function from an Event to that.
 
     `posts` has every request in the order of arrival, and `accepted` has those that got a 2xx.
-    `certificate` is a result of certificates.Authority.issue().
+    `certificate` is a result of certificates.Authority.issue(). It serves `connections` at a time.
     """
 
-    def __init__(self, test, status=200, certificate=None, port=None):
+    def __init__(self, test, status=200, certificate=None, port=None, connections=1000):
         self.status, self.posts, self.accepted, self.closed = status, [], [], threading.Event()
+        self.connections = threading.Semaphore(connections)
         self.port = port or free_port()
         self.url = "%s://127.0.0.1:%d/hook" % ("https" if certificate else "http", self.port)
         self._server = _Server(("127.0.0.1", self.port), _Handler)

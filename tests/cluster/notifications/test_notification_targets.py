@@ -1,5 +1,6 @@
 """Receivers that misbehave, the limits on a queue, and changes to the file of targets."""
 import re
+import threading
 
 from harness import SANITIZED, SLOW, fetch, free_port, poll
 from notifying import NotificationTest
@@ -53,6 +54,18 @@ class Targets(NotificationTest, ShardsTest):
         # The master must stop cleanly with a POST in progress.
         self.put("3-last")
         poll("the POST hangs", 20 * SLOW, lambda: hanging.posts[-1].key.endswith("-last"))
+
+    def test_a_receiver_that_serves_one_connection_at_a_time(self):
+        is_queued = threading.Event()
+        receiver = Receiver(self, lambda event: is_queued.wait(600) and 200, connections=1)
+        self.store("--webhooks", targets_file(single=receiver), volumes=1)
+        self.notify(rule("single"))
+        for number in range(10):
+            self.put(str(number))
+        is_queued.set()
+        receiver.wait(10)
+        self.put("later")
+        self.assertEqual(receiver.wait(1, self.b + "/later")[0].headers.get("connection"), "close")
 
     def test_many_refused_events_delay_no_other(self):
         c = self.notifying_store(*UNSYNCED, volume_options=UNSYNCED,
