@@ -9,6 +9,7 @@
 #include <sys/vfs.h>
 #include <unistd.h>
 
+// NOLINTBEGIN(readability-inconsistent-declaration-parameter-name)
 /* A file gets a byte-range lock. The lock on a directory never reaches the NFS server. */
 int flock(int fd, int operation)
 {
@@ -35,3 +36,4 @@ int fstatfs(int fd, struct statfs *info)
     info->f_type = NFS_SUPER_MAGIC;
     return result;
 }
+// NOLINTEND(readability-inconsistent-declaration-parameter-name)

@@ -201,7 +201,7 @@ START_TEST(what_a_record_knows_stays)
     ck_assert_int_eq(read_index(&rec, true), ST_OK); /* else it proves nothing */
     record_free(&rec);
     walk_to_file(NAME ".7", STORED_MS);
-    ck_trace("lock unlock ");
+    ck_trace(*records[_i][0] ? "" : "lock unlock "); /* A version that lists it needs no lock. */
     walk_is_over(1, 0);
 }
 END_TEST
@@ -480,7 +480,7 @@ START_TEST(subvolumes_are_locations_of_their_own)
     listing_is("/sv01/54/a9/?meta",
                "[{\"name\":\"" NAME ".7\",\"type\":\"file\",\"created\":1699950000},"
                "{\"name\":\"" NAME ".6\",\"type\":\"file\",\"created\":1699950000}]");
-    ck_trace("lock unlock lock ask:DELETE(v1:1/sv01@6) ");
+    ck_trace("lock ask:DELETE(v1:1/sv01@6) ");
     volumes_answer("204");
     ck_trace("unlock ");
     walk_is_over(2, 1);
