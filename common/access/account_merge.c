@@ -7,6 +7,7 @@
 
 #include <string.h>
 
+#include "common/access/account_links.h"
 #include "common/access/account_stamp.h"
 #include "common/access/account_text.h"
 #include "common/access/credentials.h"
@@ -260,6 +261,22 @@ static void merge_line(struct merge *merge, const struct account *given,
     }
 }
 
+/* An earlier release may have changed the parts of a line that its details replace. The stored line
+ * would then never equal the normalized one of a mirror. */
+static void normalize_stored(struct account_table *table, const char *name, const char *given)
+{
+    const char *stored = account_table_line(table, name);
+    struct account_text account = {0};
+    struct buf line = BUF_INIT;
+    if (stored && strstr(stored, DETAILS_MARK) && strcmp(stored, given) != 0 &&
+        !account_request_find(table, name, &account))
+        account_text_compose(&line, name, &account, &account);
+    if (line.len && buf_ok(&line))
+        account_table_import(table, name, line.data);
+    account_text_free(&account);
+    buf_free(&line);
+}
+
 static void merge_account(void *arg, const struct account_line *given)
 {
     struct merge *merge = arg;
@@ -271,6 +288,7 @@ static void merge_account(void *arg, const struct account_line *given)
     merge->accounts++;
     account_text_read(&account, given);
     account_text_compose(&line, name, &account, &account);
+    normalize_stored(table, name, buf_text(&line));
     if (buf_ok(&line) && has_space_for(table, name, line.data))
         merge_line(merge, given->account, &account, line.data);
     struct account_entry *entry = account_table_find(table, name);
@@ -302,6 +320,8 @@ static enum status merge_accounts(struct merge *merge, const struct buf *content
         else if (!entry->in_file && entry->line && merge->stamp.revision)
             mirror_absence(merge, entry);
     }
+    if (merge->source != SOURCE_SEPARATE)
+        account_links_remove_children(table, NULL);
     if (replaces_table(merge)) {
         table->revision = table->horizon = merge->stamp.revision;
         table->changed = table->follows_mirror = true;

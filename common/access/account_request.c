@@ -4,14 +4,17 @@
 #include <string.h>
 #include <strings.h>
 
+#include "common/access/account_links.h"
 #include "common/access/credentials.h"
 #include "common/base/durable.h"
 #include "common/base/json.h"
 #include "common/base/json_writer.h"
 #include "common/base/text.h"
 
-#define ACTIONS "add|update|remove"
-#define MEMBERS "action|access_key|secret_key|permissions|prefixes|expires|rotate|force"
+#define ACTIONS "add|update|remove|check"
+#define MEMBERS                                                                                    \
+    "action|access_key|secret_key|permissions|prefixes|expires|rotate|force|"                      \
+    "policy|policies|parent|status|name|description|dialect|document"
 
 /* A mistyped member, such as "prefix", must not give access to all keys. */
 static void check_member(void *arg, const char *name, const struct json *value UNUSED)
@@ -31,6 +34,13 @@ static const char *generate_secret(struct account_request *request)
     return NULL;
 }
 
+static const char *parse_policy(struct account_request *request, const struct json *json)
+{
+    buf_addf(&request->name, POLICY_ENTRY "%s", string_member(json, "policy"));
+    return json_member(json, "access_key") ? "send either 'policy' or 'access_key'"
+                                           : account_text_parse_json(&request->wanted, json);
+}
+
 static const char *parse_object(struct account_request *request, const struct json *json)
 {
     const char *word = string_member(json, "action"), *name = string_member(json, "access_key");
@@ -38,12 +48,15 @@ static const char *parse_object(struct account_request *request, const struct js
     bool all_known = true, anonymous = strcasecmp(name, ANONYMOUS) == 0;
     bool rotates = json_bool(json_member(json, "rotate"), false);
     json_each(json, check_member, &all_known);
-    if (action < 0 || !*name)
+    bool is_policy = action == ACCOUNT_CHECK || json_member(json, "policy");
+    if (action < 0 || (!*name && !is_policy))
         return "send a JSON object with an 'action' (add, update or remove) and an 'access_key'";
     if (!all_known)
         return "the request has an unknown member; see larder-api(7)";
     request->action = (enum account_action)action;
     request->force = json_bool(json_member(json, "force"), false);
+    if (is_policy)
+        return parse_policy(request, json);
     buf_adds(&request->name, anonymous ? ANONYMOUS : name);
     const char *why = account_text_parse_json(&request->wanted, json);
     if (why || (action == ACCOUNT_ADD && (why = account_text_check_name(name))))
@@ -67,10 +80,11 @@ const char *account_request_parse(struct account_request *request, const struct 
 
 void account_request_format(const struct account_request *request, struct buf *out)
 {
-    static const char *const actions[] = {"add", "update", "remove"};
+    static const char *const actions[] = {"add", "update", "remove", "check"};
+    const char *name = buf_text(&request->name), *policy = policy_entry_name(name);
     json_begin(out);
     json_put_text(out, "action", actions[request->action]);
-    json_put_text(out, "access_key", buf_text(&request->name));
+    json_put_text(out, policy ? "policy" : "access_key", policy ? policy : name);
     if (request->wanted.secret.len)
         json_put_text(out, "secret_key", request->wanted.secret.data);
     account_text_add_json(out, &request->wanted);
@@ -102,6 +116,23 @@ bool account_request_read_line(struct account_text *account, const char *line, s
     return ok;
 }
 
+enum status account_request_find(const struct account_table *table, const char *name,
+                                 struct account_text *found)
+{
+    const char *line = account_table_line(table, name), *policy = policy_entry_name(name);
+    struct buf why = BUF_INIT;
+    if (line) {
+        found->failed = !account_request_read_line(found, line, &why);
+        buf_free(&why);
+    } else if (policy && builtin_policy(policy)) {
+        account_text_set(found, DETAIL_DOCUMENT, builtin_policy(policy));
+        account_text_set(found, DETAIL_DIALECT, DIALECT_MINIO);
+    } else {
+        return ST_NOT_FOUND;
+    }
+    return account_text_ok(found) ? ST_OK : ST_NO_MEMORY;
+}
+
 struct census {
     size_t accounts, admins, key_managers;
 };
@@ -109,7 +140,7 @@ struct census {
 static void count_account(void *arg, const struct account_line *line)
 {
     struct census *census = arg;
-    census->accounts++;
+    census->accounts += !policy_entry_name(account_name(line->account));
     census->admins += account_may(line->account, RIGHT_ADMIN, "/", 1);
     census->key_managers += account_may(line->account, RIGHT_KEYS, "/", 1);
 }
@@ -124,7 +155,23 @@ static bool count(struct census *census, const struct account_table *table, stru
     return ok;
 }
 
-/* With `force`, adding the same account again succeeds, so that a client can repeat its request. */
+/* Reads what a change starts from. The line of a policy has a secret key that nobody is told. */
+static bool read_old(const struct account_request *request, const char *present,
+                     struct account_text *old, struct buf *why)
+{
+    char random[IDENTITY_SIZE + 1];
+    bool is_policy = policy_entry_name(request->name.data);
+    if (present && (is_policy || request->action == ACCOUNT_UPDATE))
+        return account_request_read_line(old, present, why);
+    if (is_policy && durable_new_identity(random))
+        return false;
+    buf_adds(&old->secret, is_policy ? random : "");
+    return true;
+}
+
+/* With `force`, adding the same account again succeeds, so that a client can repeat its request. A
+ * new account does not adopt the service accounts that an earlier one of its name has left behind.
+ */
 static enum status edit(const struct account_request *request, struct account_table *table,
                         struct buf *why)
 {
@@ -132,7 +179,7 @@ static enum status edit(const struct account_request *request, struct account_ta
     struct account_text old = {0};
     struct buf line = BUF_INIT;
     enum status st = ST_NO_MEMORY;
-    if (request->action != ACCOUNT_UPDATE || account_request_read_line(&old, present, why))
+    if (read_old(request, present, &old, why))
         account_text_compose(&line, name, &request->wanted, &old);
     const char *conflict = account_text_check_change(&request->wanted, &old);
     if (line.len && buf_ok(&line))
@@ -140,7 +187,9 @@ static enum status edit(const struct account_request *request, struct account_ta
                      !(request->force && strcmp(present, line.data) == 0)
                  ? ST_CONDITION
                  : ST_OK;
-    if (st == ST_CONDITION)
+    if (st == ST_CONDITION && policy_entry_name(name))
+        buf_addf(why, "the store already has the policy '%s'", policy_entry_name(name));
+    else if (st == ST_CONDITION)
         buf_addf(why,
                  "the store already has the access key '%s'. To change it, use --update and give "
                  "all the prefixes that it should have; for a new secret key, use --rotate",
@@ -149,6 +198,8 @@ static enum status edit(const struct account_request *request, struct account_ta
         buf_adds(why, conflict);
         st = ST_CONDITION;
     }
+    if (!st && (!present || request->action == ACCOUNT_REMOVE))
+        account_links_remove_children(table, name);
     if (!st)
         account_table_set(table, name, request->action == ACCOUNT_REMOVE ? NULL : line.data);
     table->changed = true;
@@ -158,12 +209,37 @@ static enum status edit(const struct account_request *request, struct account_ta
     return st;
 }
 
+/* A request need not stem from account_request_parse(), so nothing in it may add words to a line.
+ */
+static const char *check_request(const struct account_request *request)
+{
+    const struct account_text *wanted = &request->wanted;
+    const char *name = request->name.data, *policy = policy_entry_name(name);
+    const char *document = wanted->details[DETAIL_DOCUMENT];
+    bool adds_key = request->action == ACCOUNT_ADD && !policy;
+    if (request->action == ACCOUNT_REMOVE)
+        return NULL;
+    if (request->action == ACCOUNT_CHECK)
+        return "a check changes nothing";
+    if (policy && (!document || !*document || wanted->secret.len || wanted->expires_ms))
+        return "a policy must have a document, and cannot have a secret key or expire";
+    if ((wanted->secret.len || (adds_key && strcmp(name, ANONYMOUS) != 0)) &&
+        account_text_check_secret(buf_text(&wanted->secret)))
+        return "a secret key must have 1 to 256 bytes, without spaces or surrounding quotes";
+    return adds_key || policy ? account_text_check_name(policy ? policy : name) : NULL;
+}
+
 enum status account_request_apply(const struct account_request *request,
                                   struct account_table *table, const struct account_table *others,
                                   struct buf *why)
 {
-    const char *name = request->name.data;
+    const char *name = request->name.data, *policy = policy_entry_name(name);
+    const char *fault = check_request(request);
     struct census before = {0}, after = {0};
+    if (fault) {
+        buf_adds(why, fault);
+        return ST_BAD_REQUEST;
+    }
     if (account_table_line(others, name)) {
         buf_addf(why,
                  "the master's credentials file defines '%s'; change it there, with 'larder key "
@@ -171,10 +247,18 @@ enum status account_request_apply(const struct account_request *request,
                  name);
         return ST_CONDITION;
     }
-    if (request->action != ACCOUNT_ADD && !account_table_line(table, name)) {
+    if (policy && request->action == ACCOUNT_REMOVE && !account_table_line(table, name)) {
+        buf_addf(why, "the policy '%s' %s; see 'larder key policy list'", policy,
+                 builtin_policy(policy) ? "is built in, so it cannot be removed"
+                                        : "does not exist");
+        return ST_CONDITION;
+    }
+    if (!policy && request->action != ACCOUNT_ADD && !account_table_line(table, name)) {
         buf_addf(why, "the store has no access key '%s'; see 'larder key list'", name);
         return ST_CONDITION;
     }
+    if (!account_links_check(request, table, others, why))
+        return ST_CONDITION;
     if (!count(&before, table, why))
         return ST_NO_MEMORY;
     enum status st = edit(request, table, why);

@@ -1,5 +1,5 @@
-/* A request to add, change or remove one stored account: the JSON body of a POST to ACCOUNTS_PATH
- * (larder-api(7), 'Access keys'). */
+/* A request to add, change or remove one stored account or policy: the JSON body of a POST to
+ * ACCOUNTS_PATH (larder-api(7), 'Access keys'). */
 #ifndef LARDER_COMMON_ACCOUNT_REQUEST_H
 #define LARDER_COMMON_ACCOUNT_REQUEST_H
 
@@ -7,11 +7,12 @@
 #include "common/access/account_text.h"
 #include "common/base/status.h"
 
-enum account_action { ACCOUNT_ADD, ACCOUNT_UPDATE, ACCOUNT_REMOVE };
+/* Updating a policy creates it if necessary. ACCOUNT_CHECK only asks about a policy's document. */
+enum account_action { ACCOUNT_ADD, ACCOUNT_UPDATE, ACCOUNT_REMOVE, ACCOUNT_CHECK };
 
 struct account_request {
     enum account_action action;
-    struct buf name;
+    struct buf name; /* That of a policy starts with POLICY_ENTRY. */
     struct account_text wanted;
     bool force;     /* The last admin may be removed or restricted, or an account added again. */
     bool generated; /* The secret key in `wanted` was generated while parsing. */
@@ -33,5 +34,9 @@ enum status account_request_apply(const struct account_request *request,
 /* Parses one line into a zeroed struct. Returns false unless it is a valid account. */
 bool account_request_read_line(struct account_text *account, const char *line,
                                struct buf *why) MUST_CHECK;
+/* Reads an entry, or a built-in policy, into a zeroed struct, which the caller frees in any case.
+ * Returns ST_OK, ST_NOT_FOUND or ST_NO_MEMORY. */
+enum status account_request_find(const struct account_table *table, const char *name,
+                                 struct account_text *found) MUST_CHECK;
 
 #endif

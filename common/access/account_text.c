@@ -1,6 +1,7 @@
 /* Converts between the parts of an account, its line and its JSON object (account_text.h). */
 #include "common/access/account_text.h"
 
+#include <stdlib.h>
 #include <string.h>
 
 #include "common/access/credentials.h"
@@ -19,11 +20,22 @@ void account_text_read(struct account_text *account, const struct account_line *
     buf_adds(&account->secret, account_secret(line->account));
     credentials_add_prefixes(&account->prefixes, line->account);
     buf_adds(&account->comment, line->comment);
+    for (enum account_detail i = 0; i < DETAIL_COUNT; i++)
+        account_text_set(account, i, account_detail(line->account, i));
+}
+
+void account_text_set(struct account_text *account, enum account_detail detail, const char *value)
+{
+    char *copy = value ? strdup(value) : NULL;
+    account->failed |= value && !copy;
+    free(account->details[detail]);
+    account->details[detail] = copy;
 }
 
 bool account_text_ok(const struct account_text *account)
 {
-    return buf_ok(&account->secret) && buf_ok(&account->prefixes) && buf_ok(&account->comment);
+    return buf_ok(&account->secret) && buf_ok(&account->prefixes) && buf_ok(&account->comment) &&
+           !account->failed;
 }
 
 void account_text_free(struct account_text *account)
@@ -31,6 +43,8 @@ void account_text_free(struct account_text *account)
     buf_free(&account->secret);
     buf_free(&account->prefixes);
     buf_free(&account->comment);
+    for (enum account_detail i = 0; i < DETAIL_COUNT; i++)
+        free(account->details[i]);
     *account = (struct account_text){0};
 }
 
@@ -42,8 +56,13 @@ const char *account_text_time(uint64_t ms, char text[ISO_TIME_TEXT])
     return text;
 }
 
-void account_text_mark_metrics(struct account_text *account)
+void account_text_mark_permissions(struct account_text *account)
 {
+    if (account->permissions == RIGHT_POLICY) {
+        account->permissions = RIGHT_DOWNLOAD;
+        buf_truncate(&account->prefixes, 0);
+        buf_adds(&account->prefixes, " " DETAILS_PREFIX);
+    }
     if (!(account->permissions & RIGHT_METRICS))
         return;
     account->permissions &= ~(unsigned)RIGHT_METRICS;
@@ -56,12 +75,38 @@ void account_text_mark_metrics(struct account_text *account)
     buf_adds(&account->prefixes, " " CREDENTIALS_METRICS_MARK);
 }
 
+static bool gives_permissions(const struct account_text *wanted)
+{
+    return wanted->permissions && wanted->permissions != RIGHT_POLICY;
+}
+
+static const char *check_change_of_kind(const struct account_text *wanted,
+                                        const struct account_text *old)
+{
+    const char *parent = wanted->details[DETAIL_PARENT], *old_parent = old->details[DETAIL_PARENT];
+    if (parent &&
+        (!*parent || (old->permissions && (!old_parent || strcmp(parent, old_parent) != 0))))
+        return "the parent of an access key cannot be empty, and cannot change";
+    if (!gives_permissions(wanted) && !wanted->prefixes.len)
+        return NULL;
+    if (account_details_replace_permissions(wanted->details) || old_parent)
+        return "an access key with policies or a parent takes no permissions, buckets or prefixes";
+    if (old->permissions == RIGHT_POLICY && wanted->permissions != RIGHT_METRICS &&
+        !(gives_permissions(wanted) && wanted->prefixes.len))
+        return "this access key has policies. To replace them, give both permissions and buckets "
+               "or prefixes ('--prefix /' for the whole store)";
+    return NULL;
+}
+
 /* An account with only the metrics permission has no prefixes, which would otherwise mean all keys.
  */
 const char *account_text_check_change(const struct account_text *wanted,
                                       const struct account_text *old)
 {
     unsigned permissions = wanted->permissions ? wanted->permissions : old->permissions;
+    const char *why = check_change_of_kind(wanted, old);
+    if (why || wanted->details[DETAIL_POLICIES])
+        return why;
     if (permissions == RIGHT_METRICS && wanted->prefixes.len)
         return "the metrics permission alone covers no keys, so it takes no buckets or prefixes";
     if (permissions != RIGHT_METRICS && old->permissions == RIGHT_METRICS && !wanted->prefixes.len)
@@ -70,26 +115,59 @@ const char *account_text_check_change(const struct account_text *wanted,
     return NULL;
 }
 
+/* Returns whether the account has any details after the change. */
+static bool combine_details(char *details[DETAIL_COUNT], const struct account_text *wanted,
+                            const struct account_text *old)
+{
+    bool any = false;
+    for (enum account_detail i = 0; i < DETAIL_COUNT; i++) {
+        bool is_given = wanted->details[i == DETAIL_DIALECT ? DETAIL_DOCUMENT : i] ||
+                        (i == DETAIL_POLICIES && gives_permissions(wanted));
+        char *value = is_given ? wanted->details[i] : old->details[i];
+        bool is_cleared = value && (i == DETAIL_STATUS ? strcmp(value, STATUS_ENABLED) == 0
+                                                       : i != DETAIL_POLICIES && !*value);
+        details[i] = is_cleared ? NULL : value;
+        any |= details[i] && i != DETAIL_DIALECT;
+    }
+    if (!details[DETAIL_DOCUMENT])
+        details[DETAIL_DIALECT] = NULL;
+    return any;
+}
+
+static void add_expiry(struct buf *line, char separator, uint64_t ms)
+{
+    char time[ISO_TIME_TEXT];
+    if (ms && ms != EXPIRES_NEVER)
+        buf_addf(line, "%c" CREDENTIALS_EXPIRES "%s", separator, account_text_time(ms, time));
+}
+
 void account_text_compose(struct buf *line, const char *name, const struct account_text *wanted,
                           const struct account_text *old)
 {
-    char time[ISO_TIME_TEXT];
+    char *details[DETAIL_COUNT];
+    bool has_details = combine_details(details, wanted, old);
     bool anonymous = strcmp(name, ANONYMOUS) == 0;
     const char *secret = buf_text(wanted->secret.len ? &wanted->secret : &old->secret);
     uint64_t expires_ms = wanted->expires_ms ? wanted->expires_ms : old->expires_ms;
     unsigned permissions = wanted->permissions ? wanted->permissions : old->permissions;
+    if (account_details_replace_permissions(details))
+        permissions = RIGHT_POLICY;
     if (!permissions)
         permissions = anonymous ? RIGHT_DOWNLOAD : RIGHT_READ | RIGHT_WRITE;
     struct account_text marked = {.permissions = permissions};
     buf_adds(&marked.prefixes, buf_text(wanted->prefixes.len ? &wanted->prefixes : &old->prefixes));
-    account_text_mark_metrics(&marked);
+    account_text_mark_permissions(&marked);
     buf_addf(line, "%s %s ", name, anonymous ? "-" : secret);
     credentials_add_permissions(line, marked.permissions & ~(unsigned)RIGHT_KEYS);
-    if (expires_ms && expires_ms != EXPIRES_NEVER)
-        buf_addf(line, "," CREDENTIALS_EXPIRES "%s", account_text_time(expires_ms, time));
+    add_expiry(line, ',', has_details ? DETAILS_GUARD_MS : expires_ms);
     buf_adds(line, buf_text(&marked.prefixes));
     if (permissions & RIGHT_KEYS)
         buf_adds(line, " " CREDENTIALS_KEYS_MARK);
+    if (has_details) {
+        buf_adds(line, " " DETAILS_MARK);
+        add_expiry(line, ' ', expires_ms);
+        account_details_add_words(line, details);
+    }
     if (old->comment.len)
         buf_addf(line, " %s", buf_text(&old->comment));
     line->failed |= !account_text_ok(wanted) || !account_text_ok(old) || !account_text_ok(&marked);
@@ -99,9 +177,8 @@ void account_text_compose(struct buf *line, const char *name, const struct accou
 /* --- JSON --- */
 
 /* Appends a JSON array of the words in `text`, which are separated by commas or spaces. */
-static void add_words(struct buf *out, const char *name, const struct buf *words)
+static void add_words(struct buf *out, const char *name, const char *text)
 {
-    const char *text = buf_text(words);
     json_open_array(out, name);
     for (text += strspn(text, ", "); *text;) {
         size_t len = strcspn(text, ", ");
@@ -109,7 +186,6 @@ static void add_words(struct buf *out, const char *name, const struct buf *words
         text += len + strspn(text + len, ", ");
     }
     json_close_array(out);
-    out->failed |= !buf_ok(words);
 }
 
 void account_text_add_json(struct buf *out, const struct account_text *account)
@@ -117,12 +193,18 @@ void account_text_add_json(struct buf *out, const struct account_text *account)
     char time[ISO_TIME_TEXT];
     struct buf permissions = BUF_INIT;
     credentials_add_permissions(&permissions, account->permissions);
-    add_words(out, "permissions", &permissions);
-    add_words(out, "prefixes", &account->prefixes);
+    add_words(out, "permissions", buf_text(&permissions));
+    add_words(out, "prefixes", buf_text(&account->prefixes));
     if (account->expires_ms == EXPIRES_NEVER)
         json_put_text(out, "expires", "never");
     else if (account->expires_ms)
         json_put_text(out, "expires", account_text_time(account->expires_ms, time));
+    for (enum account_detail i = 0; i < DETAIL_COUNT; i++)
+        if (account->details[i] && i == DETAIL_POLICIES)
+            add_words(out, account_detail_names[i], account->details[i]);
+        else if (account->details[i])
+            json_put_text(out, account_detail_names[i], account->details[i]);
+    out->failed |= !buf_ok(&permissions) || !account_text_ok(account);
     buf_free(&permissions);
 }
 
@@ -156,6 +238,39 @@ static bool parse_prefixes(struct account_text *account, const struct json *list
     return !list || json_is_list(list);
 }
 
+static bool parse_policies(struct account_text *account, const struct json *list)
+{
+    struct buf names = BUF_INIT;
+    bool ok = json_is_list(list) && json_count(list) <= POLICIES_ATTACHED_MAX;
+    for (size_t i = 0; ok && i < json_count(list); i++) {
+        const char *name = json_text(json_item(list, i));
+        ok = name && !account_text_check_name(name);
+        if (ok && !policy_list_has(buf_text(&names), name))
+            buf_addf(&names, "%s%s", i ? "," : "", name);
+    }
+    account_text_set(account, DETAIL_POLICIES, buf_text(&names));
+    account->failed |= !buf_ok(&names);
+    buf_free(&names);
+    return ok;
+}
+
+static bool parse_details(struct account_text *account, const struct json *json)
+{
+    for (enum account_detail i = 0; i < DETAIL_COUNT; i++) {
+        const struct json *value = json_member(json, account_detail_names[i]);
+        account_text_set(account, i, json_text(value));
+        if (value &&
+            !(i == DETAIL_POLICIES ? parse_policies(account, value) : json_text(value) != NULL))
+            return false;
+    }
+    if (account_details_replace_permissions(account->details) &&
+        strcmp(buf_text(&account->prefixes), " " DETAILS_PREFIX) == 0) {
+        account->permissions = RIGHT_POLICY;
+        buf_truncate(&account->prefixes, 0);
+    }
+    return true;
+}
+
 const char *account_text_parse_json(struct account_text *account, const struct json *json)
 {
     const char *expires = string_member(json, "expires");
@@ -164,6 +279,9 @@ const char *account_text_parse_json(struct account_text *account, const struct j
         return "'permissions' must be a list of download, read, write, admin, keys or metrics";
     if (!parse_prefixes(account, json_member(json, "prefixes")))
         return "'prefixes' must be a list of percent-encoded prefixes, such as /bucket/folder/";
+    if (!parse_details(account, json))
+        return "'policies' must be a list of at most 32 names, and 'document' and the other "
+               "details must be strings";
     if (strcmp(expires, "never") == 0)
         account->expires_ms = EXPIRES_NEVER;
     else if (json_member(json, "expires") && !credentials_parse_time(expires, &account->expires_ms))

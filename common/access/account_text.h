@@ -5,6 +5,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "common/access/account_details.h"
 #include "common/base/attr.h"
 #include "common/base/buf.h"
 #include "common/format/iso_time.h"
@@ -22,17 +23,21 @@ struct account_text {
     uint64_t expires_ms;
     struct buf prefixes; /* Each prefix is percent-encoded and preceded by a space. */
     struct buf comment;
+    char *details[DETAIL_COUNT]; /* In a change, NULL keeps the old value, and "" clears it. */
+    bool failed;                 /* A detail could not be copied. */
 };
 
 /* Fills in a zeroed struct. */
 void account_text_read(struct account_text *account, const struct account_line *line);
+/* Copies the value, which may be NULL. */
+void account_text_set(struct account_text *account, enum account_detail detail, const char *value);
 /* Returns false if memory has run out. */
 bool account_text_ok(const struct account_text *account) MUST_CHECK;
 void account_text_free(struct account_text *account); /* Leaves a zeroed struct. */
 
-/* Replaces the metrics permission with CREDENTIALS_METRICS_MARK, for readers that may be of an
- * earlier release. account_text_parse_json() reverses that. */
-void account_text_mark_metrics(struct account_text *account);
+/* Replaces RIGHT_METRICS and RIGHT_POLICY with the prefixes that stand for them, for readers that
+ * may be of an earlier release. account_text_parse_json() reverses that. */
+void account_text_mark_permissions(struct account_text *account);
 
 /* Returns NULL, or the reason why `wanted` cannot be combined with `old`, which may be zeroed. */
 const char *account_text_check_change(const struct account_text *wanted,
@@ -42,8 +47,8 @@ const char *account_text_check_change(const struct account_text *wanted,
 void account_text_compose(struct buf *line, const char *name, const struct account_text *wanted,
                           const struct account_text *old);
 
-/* Adds the members "permissions", "prefixes" and, if there is a date, "expires" to an open JSON
- * object. */
+/* Adds the members "permissions", "prefixes" and, if they are set, "expires" and the details to an
+ * open JSON object. */
 void account_text_add_json(struct buf *out, const struct account_text *account);
 /* Reads those members and "secret_key" into a zeroed struct. Each may be missing. Returns NULL, or
  * what is wrong with them. */

@@ -13,6 +13,7 @@
 #include "common/access/secret.h"
 #include "common/base/log.h"
 #include "common/base/loop.h"
+#include "master/buckets/policy.h"
 #include "master/buckets/sealed_accounts.h"
 #include "master/buckets/table.h"
 #include "master/cluster/cluster.h"
@@ -50,6 +51,25 @@ struct accounts {
     const char *logged;
 };
 
+/* Only a file, or a later release, can have supplied a policy that this release refuses. */
+static void *parse_policy(const char *document, const char *dialect)
+{
+    char why[POLICY_WHY];
+    struct policy *policy = policy_parse_stored(document, dialect, NULL, why);
+    if (!policy)
+        log_event(LOG_ERROR, "master",
+                  "event=policy-invalid error=\"a policy cannot be enforced, so its access keys "
+                  "may do nothing; 'larder key policy list' shows why\"");
+    return policy;
+}
+
+static void free_policy(void *policy)
+{
+    policy_free(policy);
+}
+
+static const struct policy_reader policy_reader = {parse_policy, free_policy};
+
 /* --- The file --- */
 
 static enum status load_file(struct master *master, bool is_reload, struct buf *why)
@@ -76,7 +96,7 @@ enum status accounts_open(struct master *master, struct buf *why)
     struct accounts *accounts = master->accounts = calloc(1, sizeof *accounts);
     if (accounts)
         (void)pthread_mutex_init(&accounts->lock, NULL);
-    if (!accounts || !(accounts->in_force = credentials_new())) {
+    if (!accounts || !(accounts->in_force = credentials_new(&policy_reader))) {
         buf_adds(why, status_text(ST_NO_MEMORY));
         return ST_NO_MEMORY;
     }

@@ -4,6 +4,7 @@
  */
 #include "master/admin/accounts_route.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "common/access/account_request.h"
@@ -16,6 +17,7 @@
 #include "common/http/http_request.h"
 #include "common/http/http_text.h"
 #include "master/accounts/accounts.h"
+#include "master/accounts/edits.h"
 #include "master/config.h"
 #include "master/context.h"
 #include "master/http/input.h"
@@ -62,13 +64,64 @@ static void add_account(struct buf *out, const char *name, const char *line)
     struct buf why = BUF_INIT;
     json_put_text(out, "access_key", name);
     out->failed |= !account_request_read_line(&account, line, &why);
-    account_text_mark_metrics(&account);
+    account_text_mark_permissions(&account);
     account_text_add_json(out, &account);
     account_text_free(&account);
     buf_free(&why);
 }
 
+/* Adds the members that say which parts of a policy have no effect. Returns false, and appends the
+ * reason to `why`, if it has none at all. */
+static bool add_check(struct buf *out, const struct account_text *policy, struct buf *why)
+{
+    struct buf ignored = BUF_INIT;
+    bool ok = accounts_check_policy(policy->details[DETAIL_DOCUMENT],
+                                    policy->details[DETAIL_DIALECT], &ignored, why);
+    if (ok && ignored.len)
+        json_put_text(out, "ignored", ignored.data);
+    buf_free(&ignored);
+    return ok;
+}
+
+static void add_policy(struct buf *out, const struct account_table *table, const char *entry)
+{
+    struct account_text policy = {0};
+    struct buf why = BUF_INIT;
+    out->failed |= account_request_find(table, entry, &policy) != ST_OK;
+    json_put_text(out, "policy", policy_entry_name(entry));
+    json_put_text(out, "document", policy.details[DETAIL_DOCUMENT]);
+    if (policy.details[DETAIL_DIALECT])
+        json_put_text(out, "dialect", policy.details[DETAIL_DIALECT]);
+    json_put_bool(out, "builtin", !account_table_line(table, entry));
+    if (!add_check(out, &policy, &why))
+        json_put_text(out, "error", buf_text(&why));
+    account_text_free(&policy);
+    buf_free(&why);
+}
+
 /* --- GET --- */
+
+static void add_policies(const struct account_table *table, struct buf *out)
+{
+    char name[POLICY_ENTRY_SIZE];
+    json_open_array(out, "policies");
+    for (const struct account_entry *entry = table->first; entry; entry = entry->next) {
+        if (!entry->line || !policy_entry_name(entry->name))
+            continue;
+        json_open_object(out, NULL);
+        add_policy(out, table, entry->name);
+        json_close_object(out);
+    }
+    for (const struct builtin_policy *policy = builtin_policies; policy->name; policy++) {
+        (void)snprintf(name, sizeof name, POLICY_ENTRY "%s", policy->name);
+        if (account_table_line(table, name))
+            continue;
+        json_open_object(out, NULL);
+        add_policy(out, table, name);
+        json_close_object(out);
+    }
+    json_close_array(out);
+}
 
 static void add_list(const struct master *master, struct account_table *table, struct buf *out)
 {
@@ -76,7 +129,7 @@ static void add_list(const struct master *master, struct account_table *table, s
     out->failed |= accounts_merge_file(master, table) != ST_OK;
     json_open_array(out, "accounts");
     for (const struct account_entry *entry = table->first; entry; entry = entry->next) {
-        if (!entry->line)
+        if (!entry->line || policy_entry_name(entry->name))
             continue;
         json_open_object(out, NULL);
         add_account(out, entry->name, entry->line);
@@ -84,6 +137,7 @@ static void add_list(const struct master *master, struct account_table *table, s
         json_close_object(out);
     }
     json_close_array(out);
+    add_policies(table, out);
 }
 
 void accounts_show(struct worker *worker, struct http_request *req)
@@ -134,42 +188,10 @@ static enum status merge_file(void *arg, struct account_table *table, struct buf
     return account_merge(table, &editing->body, (enum account_source)editing->source, why);
 }
 
-/* The waiting edits of the mirror do not fit, so only the one for the request's account is stored.
- * The mirror's other accounts are in force on this master, and become `others`. */
-static enum status merge_one_account(const struct editing *editing, struct account_table *table,
-                                     struct account_table *others)
-{
-    const struct master *master = editing->change.worker->master;
-    const char *name = buf_text(&editing->request.name);
-    struct stored_accounts stored = {0};
-    enum status st = accounts_read_stored(master, &stored)
-                         ? ST_LAGGING
-                         : accounts_merge_file(master, &stored.table);
-    *others = stored.table;
-    account_table_set(table, name, account_table_line(others, name));
-    account_table_import(others, name, NULL);
-    return st;
-}
-
-/* The request first stores the edits of a mirror that are still waiting. An imported file has no
- * stamp, so this master's copy of it could undo a newer import. */
 static enum status apply_request(void *arg, struct account_table *table, struct buf *why)
 {
     const struct editing *editing = arg;
-    const struct master *master = editing->change.worker->master;
-    struct account_table others = {0};
-    unsigned role = master->config->credentials_role;
-    enum status st = ST_OK;
-    if (role == SOURCE_SEPARATE)
-        st = accounts_merge_file(master, &others);
-    else if (role == SOURCE_MIRROR && table->size_limit)
-        st = merge_one_account(editing, table, &others);
-    else if (role == SOURCE_MIRROR)
-        st = accounts_merge_file(master, table);
-    if (!st)
-        st = account_request_apply(&editing->request, table, &others, why);
-    account_table_free(&others);
-    return st;
+    return accounts_apply_request(editing->change.worker->master, table, &editing->request, why);
 }
 
 static void describe_result(const struct editing *editing, const struct account_table *table,
@@ -197,7 +219,9 @@ static void describe_result(const struct editing *editing, const struct account_
               *name ? name : "-");
     request_log_note_change(editing->req, event, name);
     json_begin(out);
-    if (line)
+    if (line && policy_entry_name(name))
+        add_policy(out, table, name);
+    else if (line)
         add_account(out, name, line);
     if (line && request->generated)
         json_put_text(out, "secret_key", buf_text(&request->wanted.secret));
@@ -249,6 +273,21 @@ static const char *parse(struct editing *editing, const struct buf *text)
                : "?merge must be 'mirror' or 'import', and needs ?sealed";
 }
 
+static void check_policy(struct editing *editing)
+{
+    struct buf out = BUF_INIT, why = BUF_INIT;
+    json_begin(&out);
+    bool ok = add_check(&out, &editing->request.wanted, &why);
+    json_close_object(&out);
+    if (ok)
+        respond(editing->req, &out);
+    else
+        http_reply_status(editing->req, ST_BAD_REQUEST, buf_text(&why));
+    buf_free(&out);
+    buf_free(&why);
+    editing_free(editing);
+}
+
 static void begin(struct worker *worker, struct http_request *req, enum status st,
                   const struct buf *text, int discards)
 {
@@ -264,7 +303,9 @@ static void begin(struct worker *worker, struct http_request *req, enum status s
                                                .done = edited,
                                                .arg = editing};
     const char *why = discards ? NULL : parse(editing, text);
-    if ((st = why ? ST_BAD_REQUEST : accounts_change(&editing->change)))
+    if (!why && editing->request.action == ACCOUNT_CHECK)
+        check_policy(editing);
+    else if ((st = why ? ST_BAD_REQUEST : accounts_change(&editing->change)))
         edited(editing, st, why, NULL);
 }
 

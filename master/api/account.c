@@ -16,19 +16,55 @@
 #include "common/http/http_request.h"
 #include "common/http/http_text.h"
 #include "master/accounts/accounts.h"
+#include "master/buckets/access.h"
+#include "master/buckets/policy.h"
 #include "master/config.h"
 #include "master/context.h"
+#include "master/http/client_address.h"
 #include "master/http/public_url.h"
 
-/* Appends the members that say what the account may do with all keys that start with `prefix`. */
-static void add_permissions(struct buf *out, const struct account *account, const char *prefix)
+static bool may(const struct access *sender, enum action action, const char *prefix)
 {
-    size_t len = strlen(prefix);
-    json_put_key(out, "prefix", prefix, len);
-    json_put_bool(out, "list", account_may(account, RIGHT_READ, prefix, len));
-    json_put_bool(out, "download", account_may(account, RIGHT_DOWNLOAD, prefix, len));
-    json_put_bool(out, "write", account_may(account, RIGHT_WRITE, prefix, len));
-    json_put_bool(out, "settings", account_may(account, RIGHT_ADMIN, prefix, len));
+    struct access access = *sender;
+    access.action = action;
+    access.key = prefix;
+    access.len = strlen(prefix);
+    if (account_has_policies(access.account) &&
+        (!strchr(prefix + 1, '/') || !access_policies_allow(&access)))
+        return false;
+    return account_may_by_policy(access.account, actions[action].right, prefix, access.len);
+}
+
+/* Appends the members that say what the account may do with the keys that start with `prefix`. Its
+ * policies are asked only about the prefix itself. */
+static void add_permissions(struct buf *out, const struct access *sender, const char *prefix)
+{
+    json_put_key(out, "prefix", prefix, strlen(prefix));
+    json_put_bool(out, "list", may(sender, ACTION_ListBucket, prefix));
+    json_put_bool(out, "download", may(sender, ACTION_GetObject, prefix));
+    json_put_bool(out, "write",
+                  may(sender, ACTION_PutObject, prefix) ||
+                      may(sender, ACTION_DeleteObject, prefix));
+    json_put_bool(out, "settings", may(sender, ACTION_PutBucketVersioning, prefix));
+}
+
+/* Appends an entry for each folder that the policies name, and in which they allow something. */
+static void add_folders(struct buf *out, const struct access *sender)
+{
+    struct buf folders = BUF_INIT;
+    for (const struct account *at = sender->account; at; at = account_parent(at))
+        for (size_t i = 0; account_policy(at, i); i++)
+            policy_add_folders(account_policy(at, i), account_principal(at), &folders);
+    for (const char *at = NULL; (at = strings_next(&folders, at));) {
+        if (!may(sender, ACTION_ListBucket, at) && !may(sender, ACTION_GetObject, at) &&
+            !may(sender, ACTION_PutObject, at))
+            continue;
+        json_open_object(out, NULL);
+        add_permissions(out, sender, at);
+        json_close_object(out);
+    }
+    out->failed |= !buf_ok(&folders);
+    buf_free(&folders);
 }
 
 static bool names_prefix(const struct account *account, const char *prefix)
@@ -39,17 +75,17 @@ static bool names_prefix(const struct account *account, const char *prefix)
     return at != NULL;
 }
 
-/* Appends an entry for each prefix on the line of `owner`, which is either `account` itself or the
+/* Appends an entry for each prefix on the line of `owner`, which is either the sender itself or the
  * anonymous account. */
-static void add_prefixes(struct buf *out, const struct account *account,
-                         const struct account *owner)
+static void add_prefixes(struct buf *out, const struct access *sender, const struct account *owner)
 {
+    const struct account *account = sender->account;
     for (const char *at = NULL; (at = account_next_prefix(owner, at));) {
         if (owner != account &&
             (names_prefix(account, at) || !account_may(account, RIGHT_DOWNLOAD, at, strlen(at))))
             continue;
         json_open_object(out, NULL);
-        add_permissions(out, account, at);
+        add_permissions(out, sender, at);
         json_close_object(out);
     }
 }
@@ -60,8 +96,15 @@ static void describe(const struct master *master, struct http_request *req,
     struct buf out = BUF_INIT;
     struct account *anonymous;
     bool named = account && !account_is_anonymous(account);
+    bool has_policies = account_has_policies(account);
+    struct http_head head = *http_request_head(req);
+    head.query_len = 0; /* A condition must not take this request's "prefix" for a listing's. */
+    const struct access sender = {
+        .account = account, .head = &head, .native = true, .peer = client_address(req)};
     json_begin(&out);
-    add_permissions(&out, account, prefix);
+    add_permissions(&out, &sender, prefix);
+    if (has_policies)
+        json_put_bool(&out, "has_policies", true);
     json_put_bool(&out, "admin", account_may(account, RIGHT_ADMIN, "/", 1));
     json_put_bool(&out, "keys", master->credentials && account_may(account, RIGHT_KEYS, "/", 1));
     json_put_bool(&out, "overwrite", master->config->overwrite);
@@ -69,10 +112,12 @@ static void describe(const struct master *master, struct http_request *req,
     if (named)
         json_put_text(&out, "name", account_name(account));
     json_open_array(&out, "prefixes");
-    if (account)
-        add_prefixes(&out, account, account);
-    if (named && credentials_find(master->credentials, NULL, &anonymous)) {
-        add_prefixes(&out, account, anonymous);
+    if (has_policies)
+        add_folders(&out, &sender);
+    else if (account)
+        add_prefixes(&out, &sender, account);
+    if (named && !has_policies && credentials_find(master->credentials, NULL, &anonymous)) {
+        add_prefixes(&out, &sender, anonymous);
         account_release(anonymous);
     }
     json_close_array(&out);

@@ -15,7 +15,8 @@
 #include "common/http/http_head.h"
 #include "master/buckets/encryption.h"
 
-#define DIGITS "0123456789"
+#define DIGITS        "0123456789"
+#define USERNAME_MARK '\xff' /* No JSON text has this byte. */
 
 enum { VALUE_MAX = 4096, ABSENT = -1, NOT_KNOWN = -2 };
 
@@ -116,6 +117,39 @@ bool has_policy_variable(const char *text)
         if (!is_escape(text))
             return true;
     return false;
+}
+
+void mark_username(struct buf *out, const char *text)
+{
+    for (; *text; text++) {
+        bool is_name = !strncmp(text, "${aws:username}", strlen("${aws:username}")) ||
+                       !strncmp(text, "${aws:userid}", strlen("${aws:userid}"));
+        buf_addc(out, is_name ? USERNAME_MARK : *text);
+        text += is_name ? strcspn(text, "}") : 0;
+    }
+}
+
+const char *expand_username(const char *text, const char *name, bool is_pattern,
+                            char space[EXPANDED_MAX])
+{
+    char *end = space;
+    if (!strchr(text, USERNAME_MARK))
+        return text;
+    if (!name)
+        return NULL;
+    for (size_t longest = strlen("${$}") * strlen(name) + 1; *text; text++) {
+        if ((size_t)(end - space) + longest >= EXPANDED_MAX)
+            return NULL;
+        if (*text != USERNAME_MARK)
+            *end++ = *text;
+        for (const char *at = name; *text == USERNAME_MARK && *at; at++)
+            if (is_pattern && strchr("$*?", *at))
+                end = stpcpy(end, (const char[]){'$', '{', *at, '}', 0});
+            else
+                *end++ = *at;
+    }
+    *end = 0;
+    return space;
 }
 
 /* The literal text after a '*' is found with memmem(), or compared with the end of `text`. If it
@@ -220,20 +254,10 @@ static void find_key(struct condition *condition, const char *name)
     }
 }
 
-/* Appends a string, a number or a boolean as text. Returns false if the operator cannot use it. */
-static bool add_value(struct condition *condition, const struct json *value)
+/* Returns false if the operator cannot use the value. */
+static bool add_text(struct condition *condition, const char *text)
 {
-    char number[24];
     struct network network;
-    const char *text = json_text(value);
-    if (json_int(value, -1) >= 0) {
-        (void)snprintf(number, sizeof number, "%" PRId64, json_int(value, 0));
-        text = number;
-    } else if (json_bool(value, false) == json_bool(value, true)) {
-        text = json_bool(value, false) ? "true" : "false";
-    }
-    if (!text)
-        return false;
     if (condition->comparison->test == LIKE)
         buf_adds(&condition->values, text);
     else
@@ -250,6 +274,25 @@ static bool add_value(struct condition *condition, const struct json *value)
     default:
         return !strcasecmp(text, "true") || !strcasecmp(text, "false");
     }
+}
+
+/* Appends a string, a number or a boolean as text. */
+static bool add_value(struct condition *condition, const struct json *value)
+{
+    struct buf text = BUF_INIT;
+    if (json_int(value, -1) >= 0)
+        buf_addf(&text, "%" PRId64, json_int(value, 0));
+    else if (json_bool(value, false) == json_bool(value, true))
+        buf_adds(&text, json_bool(value, false) ? "true" : "false");
+    else if (!json_text(value))
+        return false;
+    else if (condition->takes_username)
+        mark_username(&text, json_text(value));
+    else
+        buf_adds(&text, json_text(value));
+    bool ok = buf_ok(&text) && add_text(condition, buf_text(&text));
+    buf_free(&text);
+    return ok;
 }
 
 bool condition_parse(struct condition *condition, const char *comparison, const char *key,
@@ -498,7 +541,12 @@ enum truth condition_test(const struct condition *condition, const struct policy
     if (len == ABSENT && comparison->test != IS_ABSENT)
         return condition->if_exists || comparison->holds_without ? TRUTH_YES : TRUTH_NO;
     bool passed = false;
-    for (const char *at = NULL; !passed && (at = strings_next(&condition->values, at));)
-        passed = passes(comparison->test, value, len, at);
+    for (const char *at = NULL; !passed && (at = strings_next(&condition->values, at));) {
+        char space[EXPANDED_MAX];
+        const char *wanted = expand_username(at, request->account, comparison->test == LIKE, space);
+        if (!wanted)
+            return TRUTH_UNDECIDED;
+        passed = passes(comparison->test, value, len, wanted);
+    }
     return passed != comparison->negated ? TRUTH_YES : TRUTH_NO;
 }

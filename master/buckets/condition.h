@@ -25,6 +25,8 @@ struct policy_request {
     bool secure;      /* The request came over TLS. */
     /* The request counts as one that asks for encryption, whatever its headers say. */
     bool assumes_encryption;
+    bool moves_tags;    /* The action reads or sets tags as a part of an upload or a copy. */
+    bool lists_buckets; /* The action is s3:ListAllMyBuckets, whatever `action` says. */
     /* The tags of the existing object, in the form of a query, or NULL if they are not known. */
     const char *tags;
     size_t tags_len;
@@ -41,8 +43,9 @@ struct condition {
     const struct condition_operator *comparison;
     const struct condition_key *key;
     bool if_exists;
-    struct buf tag;    /* The name of the tag, if the key is about a tag. */
-    struct buf values; /* Each value is followed by a NUL. */
+    bool takes_username; /* Set this before parsing to accept the variable ${aws:username}. */
+    struct buf tag;      /* The name of the tag, if the key is about a tag. */
+    struct buf values;   /* Each value is followed by a NUL. */
 };
 
 enum { POLICY_WHY = 320 };
@@ -65,6 +68,13 @@ bool condition_limits_network(const struct condition *condition);
 /* Returns whether the text has a "${" that does not begin one of the escapes ${$}, ${*} and ${?}.
  */
 bool has_policy_variable(const char *text);
+/* Appends the text, with a mark in place of each ${aws:username} and ${aws:userid}. */
+void mark_username(struct buf *out, const char *text);
+enum { EXPANDED_MAX = 4096 };
+/* Returns the text with `name` in place of those marks, in `space` if necessary. For a pattern, the
+ * name is escaped. Returns NULL if the name is NULL or the result does not fit. */
+const char *expand_username(const char *text, const char *name, bool is_pattern,
+                            char space[EXPANDED_MAX]);
 /* Matches a pattern in which '*' stands for any text, '?' for one character, and an escape for the
  * character in its braces. */
 bool wildcard_matches(const char *pattern, const char *text, size_t len, bool ignore_case);

@@ -41,7 +41,8 @@ static bool may_be_missing(struct worker *worker, const struct access *access,
 
 /* If the lookup fails in a bucket without settings, a request that needs an ACL is denied. Objects
  * there rarely have an ACL, and a sender without permissions should not learn about the store's
- * health. A session's policy, however, may well have allowed the request if the tags were known. */
+ * health. An account's policy, however, may well have allowed the request if the tags were known.
+ */
 static void object_found(void *arg, enum status st)
 {
     struct lookup *lookup = arg;
@@ -53,7 +54,7 @@ static void object_found(void *arg, enum status st)
         decision = ACCESS_NOT_GRANTED;
     bool has_settings = bucket_settings_of(master, access->key, access->len)->number;
     if (st && st != ST_NOT_FOUND &&
-        (has_settings || decision == ACCESS_ALLOWED || decision == ACCESS_OUTSIDE_SESSION))
+        (has_settings || decision == ACCESS_ALLOWED || decision == ACCESS_OUTSIDE_POLICY))
         lookup->done(lookup->arg, st, NULL);
     else if (st == ST_NOT_FOUND && decision == ACCESS_NOT_GRANTED &&
              access_may_list(master, access))

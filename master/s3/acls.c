@@ -298,10 +298,11 @@ static void change_bucket_acl(struct s3 *s3, const struct xml *document)
 }
 
 /* An account that may write objects but not read them must not be able to make them readable. The
- * same goes for a session whose policy keeps it from reading. */
+ * same goes for one whose policy keeps it from reading. */
 static bool is_write_only(const struct s3 *s3, const struct stored *object)
 {
-    if (account_policy_text(s3->signer.account) && !s3_allows_object(s3, ACTION_GetObject, object))
+    if ((account_policy_text(s3->signer.account) || account_has_policies(s3->signer.account)) &&
+        !s3_allows_object(s3, ACTION_GetObject, object))
         return true;
     enum right reading = s3_version(s3).kind ? RIGHT_READ : RIGHT_DOWNLOAD;
     return s3_may(s3, RIGHT_WRITE, &s3->key) && !s3_may(s3, reading, &s3->key);

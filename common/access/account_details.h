@@ -1,0 +1,74 @@
+/*
+ * The details of an account say what permissions and prefixes cannot. They make its line one of:
+ *
+ * - a user, which has a list of named policies instead of permissions;
+ * - a service account, which has a parent, and may have a policy that narrows the parent's access;
+ * - a named policy, which is not an access key at all;
+ * - an access key with permissions that is disabled.
+ *
+ * The details start the line's comment, so releases that do not know them preserve them. Such a
+ * line expires at DETAILS_GUARD_MS, so those releases refuse the access key. The real expiry time
+ * is among the details:
+ *
+ *   app s3cr3t download,expires=1970-01-01T00:00:01Z /admin/policy #+iam policies=a,b
+ */
+#ifndef LARDER_COMMON_ACCOUNT_DETAILS_H
+#define LARDER_COMMON_ACCOUNT_DETAILS_H
+
+#include <stdbool.h>
+
+#include "common/base/attr.h"
+
+struct buf;
+
+#define DETAILS_MARK     "#+iam"
+#define DETAILS_GUARD_MS 1000
+/* With "download", this prefix stands for RIGHT_POLICY. No key starts with /admin/. */
+#define DETAILS_PREFIX "/admin/policy"
+
+#define POLICY_ENTRY    "policy#" /* The name of a policy's entry starts with this. */
+#define DIALECT_MINIO   "minio"
+#define STATUS_DISABLED "disabled"
+#define STATUS_ENABLED  "enabled"
+
+enum { POLICIES_ATTACHED_MAX = 32, POLICY_NAME_MAX = 128, POLICY_DOCUMENT_MAX = 20 * 1024 };
+
+enum account_detail {
+    DETAIL_POLICIES, /* Names, separated by commas. "" is a user who may do nothing. */
+    DETAIL_PARENT,
+    DETAIL_STATUS, /* STATUS_DISABLED, or STATUS_ENABLED, which is stored as absent. */
+    DETAIL_NAME,   /* Only a service account has a name and a description. */
+    DETAIL_DESCRIPTION,
+    DETAIL_DIALECT,  /* DIALECT_MINIO or absent. It is replaced whenever the document is. */
+    DETAIL_DOCUMENT, /* The text of a named policy, or of a service account's own. */
+    DETAIL_COUNT
+};
+
+/* The names of the details, in a line and in JSON. Arrays of details have NULL for absent ones. */
+extern const char *const account_detail_names[DETAIL_COUNT];
+
+/* Decodes the word NAME=VALUE in place. Returns false if it is unknown, malformed or repeated. */
+bool account_details_parse_word(char *details[DETAIL_COUNT], char *word) MUST_CHECK;
+/* Appends the words, each preceded by a space. */
+void account_details_add_words(struct buf *line, char *const details[DETAIL_COUNT]);
+/* Returns NULL, or why the entry `name` cannot have these details. */
+const char *account_details_check(const char *name, char *const details[DETAIL_COUNT]) MUST_CHECK;
+bool account_details_replace_permissions(char *const details[DETAIL_COUNT]) MUST_CHECK;
+
+/* Returns the name of the policy that an entry holds, or NULL if the entry is an access key. */
+const char *policy_entry_name(const char *entry_name);
+
+enum { POLICY_ENTRY_SIZE = sizeof POLICY_ENTRY + POLICY_NAME_MAX + 1 };
+/* Writes the name of the entry for the first policy in `*list`, which may be NULL, and advances the
+ * list. Returns false at its end. */
+bool policy_list_next(const char **list, char entry[POLICY_ENTRY_SIZE]) MUST_CHECK;
+bool policy_list_has(const char *list, const char *name) MUST_CHECK;
+
+/* These exist unless a stored policy has the same name. They have MinIO's dialect. The list ends
+ * with a NULL name. */
+extern const struct builtin_policy {
+    const char *name, *document;
+} builtin_policies[];
+const char *builtin_policy(const char *name); /* Returns the document, or NULL. */
+
+#endif

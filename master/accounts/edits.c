@@ -1,0 +1,82 @@
+/* Implements edits.h. */
+#include "master/accounts/edits.h"
+
+#include <string.h>
+
+#include "common/base/json.h"
+#include "master/accounts/accounts.h"
+#include "master/buckets/policy.h"
+#include "master/config.h"
+#include "master/context.h"
+
+const char *accounts_read_all(const struct master *master, struct account_table *table)
+{
+    struct stored_accounts stored = {0};
+    const char *why = accounts_read_stored(master, &stored);
+    if (!why && accounts_merge_file(master, &stored.table))
+        why = status_text(ST_NO_MEMORY);
+    *table = stored.table;
+    return why;
+}
+
+bool accounts_check_policy(const char *document, const char *dialect, struct buf *ignored,
+                           struct buf *why)
+{
+    char problem[POLICY_WHY];
+    policy_free(policy_parse_stored(document ? document : "", dialect, ignored, problem));
+    buf_adds(why, problem);
+    return !*problem;
+}
+
+/* The waiting edits of the mirror do not fit, so only the one for the request's account is stored.
+ * The mirror's other accounts are in force on this master, and become `others`. */
+static enum status merge_one_account(const struct master *master, const char *name,
+                                     struct account_table *table, struct account_table *others)
+{
+    enum status st = accounts_read_all(master, others) ? ST_LAGGING : ST_OK;
+    account_table_set(table, name, account_table_line(others, name));
+    account_table_import(others, name, NULL);
+    return st;
+}
+
+/* The request first stores the edits of a mirror that are still waiting. An imported file has no
+ * stamp, so this master's copy of it could undo a newer import. */
+static enum status apply(const struct master *master, struct account_table *table,
+                         const struct account_request *request, struct buf *why)
+{
+    struct account_table others = {0};
+    unsigned role = master->config->credentials_role;
+    enum status st = ST_OK;
+    if (role == SOURCE_SEPARATE)
+        st = accounts_merge_file(master, &others);
+    else if (role == SOURCE_MIRROR && table->size_limit)
+        st = merge_one_account(master, buf_text(&request->name), table, &others);
+    else if (role == SOURCE_MIRROR)
+        st = accounts_merge_file(master, table);
+    if (!st)
+        st = account_request_apply(request, table, &others, why);
+    account_table_free(&others);
+    return st;
+}
+
+/* A document is stored without its white space. */
+enum status accounts_apply_request(const struct master *master, struct account_table *table,
+                                   const struct account_request *request, struct buf *why)
+{
+    const char *document = request->wanted.details[DETAIL_DOCUMENT];
+    if (!request->name.data || !buf_ok(&request->name) || !account_text_ok(&request->wanted))
+        return ST_NO_MEMORY;
+    if (!document || !*document)
+        return apply(master, table, request, why);
+    if (!accounts_check_policy(document, request->wanted.details[DETAIL_DIALECT], NULL, why))
+        return ST_BAD_REQUEST;
+    struct account_request compact = *request;
+    struct buf text = BUF_INIT;
+    struct json *json = json_parse(document, strlen(document), NULL);
+    json_add_value(&text, json);
+    compact.wanted.details[DETAIL_DOCUMENT] = text.data;
+    enum status st = json && buf_ok(&text) ? apply(master, table, &compact, why) : ST_NO_MEMORY;
+    json_free(json);
+    buf_free(&text);
+    return st;
+}

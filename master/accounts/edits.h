@@ -1,0 +1,24 @@
+/* Reads and edits the accounts and policies, for the routes that manage them. */
+#ifndef LARDER_MASTER_ACCOUNTS_EDITS_H
+#define LARDER_MASTER_ACCOUNTS_EDITS_H
+
+#include "common/access/account_request.h"
+
+struct master;
+
+/* Fills a zeroed table with the stored entries and those of this master's file. Returns NULL, or
+ * why they are not available. The caller frees the table in both cases. */
+const char *accounts_read_all(const struct master *master, struct account_table *table) MUST_CHECK;
+
+/* Returns false, and appends the reason to `why`, if the policy cannot be enforced. For the other
+ * arguments, see policy_parse_stored(). */
+bool accounts_check_policy(const char *document, const char *dialect, struct buf *ignored,
+                           struct buf *why) MUST_CHECK;
+
+/* Checks a request and applies it. Call it once in the `edit` of accounts_change(). It fails like
+ * account_request_apply(). */
+enum status accounts_apply_request(const struct master *master, struct account_table *table,
+                                   const struct account_request *request,
+                                   struct buf *why) MUST_CHECK;
+
+#endif
