@@ -11,7 +11,10 @@
 #include "common/access/secret.h"
 #include "tests/fuzz/fuzz.h"
 
-#define START "9 2\n5 0 0 K secret admin\n6 1 1 gone\n9 0 1 app secret read /a/ # note\n"
+#define START                                                                                      \
+    "9 2\n5 0 0 K secret admin\n6 1 1 gone\n9 0 1 app secret read /a/ # note\n"                    \
+    "9 0 0 user secret download #+iam policies=p\n9 0 0 job secret download #+iam parent=user\n"   \
+    "9 0 0 policy#p secret download #+iam document={}\n"
 
 static void set_up(void)
 {

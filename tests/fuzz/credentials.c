@@ -63,8 +63,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
     struct account *a = NULL;
     if (c && credentials_find(c, "K", &a))
         check(*account_secret(a) &&
-                  (account_may_see(a, "/", 1) || account_permissions(a) == RIGHT_METRICS),
-              "it has a secret, and some keys or only the metrics");
+                  (account_may_see(a, "/", 1) || account_permissions(a) == RIGHT_METRICS ||
+                   account_is_disabled(a) || account_parent(a)),
+              "it has a secret, and some keys unless its kind explains their absence");
     credentials_free(c);
     account_release(a);
     check_edits(bytes, len);

@@ -1,5 +1,5 @@
-/* The policies of buckets and sessions: the input is a policy, optionally followed by a NUL and a
- * request's query. */
+/* The policies of buckets, sessions and stored accounts: the input is a policy, optionally followed
+ * by a NUL and a request's query. */
 #include "master/buckets/policy.h"
 
 #include <string.h>
@@ -7,19 +7,28 @@
 #include "common/http/http_head.h"
 #include "tests/fuzz/fuzz.h"
 
-static void try_policy(const char *bucket, const uint8_t *bytes, size_t len)
+enum kind { BUCKET, SESSION, STORED, MINIO, KINDS };
+
+static void try_policy(enum kind kind, const uint8_t *bytes, size_t len)
 {
     static struct http_head head;
     const char *text = (const char *)bytes;
     char why[POLICY_WHY];
     size_t policy_len = len ? strnlen(text, len) : 0, skip = policy_len + (policy_len < len);
-    struct policy *policy = policy_parse(bucket, len ? text : "", policy_len, why);
+    struct buf document = BUF_INIT, ignored = BUF_INIT, folders = BUF_INIT;
+    buf_add(&document, text, policy_len);
+    struct policy *policy =
+        kind >= STORED
+            ? policy_parse_stored(buf_text(&document), kind == MINIO ? DIALECT_MINIO : NULL,
+                                  &ignored, why)
+            : policy_parse(kind == BUCKET ? "bucket" : NULL, buf_text(&document), policy_len, why);
     check(!policy == (why[0] != 0), "a refusal has a reason");
     head.query = len ? text + skip : "";
     head.query_len = len - skip;
     struct policy_request request = {.key = "/bucket/name",
                                      .len = strlen("/bucket/name"),
                                      .head = &head,
+                                     .account = len % 3 ? "n*me" : NULL,
                                      .native = len % 2,
                                      .peer = "[2001:db8::1]:80",
                                      .tags = head.query,
@@ -27,12 +36,16 @@ static void try_policy(const char *bucket, const uint8_t *bytes, size_t len)
     for (request.action = 0; request.action < ACTION_COUNT; request.action++)
         check(policy_evaluate(policy, &request) != POLICY_DENIES || policy_has_deny(policy),
               "only a Deny denies");
+    policy_add_folders(policy, request.account, &folders);
     policy_free(policy);
+    buf_free(&document);
+    buf_free(&ignored);
+    buf_free(&folders);
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
 {
-    try_policy("bucket", bytes, len);
-    try_policy(NULL, bytes, len);
+    for (enum kind kind = 0; kind < KINDS; kind++)
+        try_policy(kind, bytes, len);
     return 0;
 }

@@ -11,6 +11,7 @@
 
 #include "common/base/attr.h"
 
+struct account_text;
 struct buf;
 struct option_list;
 
@@ -27,5 +28,9 @@ bool account_options_secret(const char *path, struct buf *out, struct buf *why) 
  * the option or field in the message. */
 bool account_options_expiry(const char *label, const char *text, uint64_t *ms,
                             struct buf *why) MUST_CHECK;
+/* Adds the names to the account's policies. The word NO_POLICIES adds none, but makes it a user. */
+#define NO_POLICIES "none"
+bool account_options_policies(const struct option_list *names, struct account_text *account,
+                              struct buf *why) MUST_CHECK;
 
 #endif

@@ -71,6 +71,9 @@ struct json *accounts_call(struct client *client, struct accounts_call *call, st
         client_why(client, st, why);
         if (http == 404)
             buf_adds(why, ". That master's release cannot store access keys; upgrade it");
+        if (http == 400 && strstr(buf_text(why), "unknown member"))
+            buf_adds(why, ". An earlier release does not know policies, parents or a status; "
+                          "upgrade all masters first");
     }
     return json;
 }
@@ -135,4 +138,41 @@ bool accounts_apply(struct client *client, const struct account_change *change,
     buf_free(&request.name);
     buf_free(&body);
     return ok;
+}
+
+struct json *accounts_change_policy(struct client *client, enum account_action action,
+                                    const char *name, const char *document,
+                                    struct accounts_call *call, struct buf *why)
+{
+    struct account_request request = {.action = action};
+    struct buf body = BUF_INIT;
+    buf_addf(&request.name, POLICY_ENTRY "%s", name);
+    account_text_set(&request.wanted, DETAIL_DOCUMENT, document);
+    account_request_format(&request, &body);
+    call->body = &body;
+    call->is_repeatable = action == ACCOUNT_UPDATE;
+    struct json *json = accounts_call(client, call, why);
+    call->body = NULL;
+    account_request_free(&request);
+    buf_free(&body);
+    return json;
+}
+
+const struct json *accounts_find_policy(const struct json *list, const char *name)
+{
+    const struct json *policies = json_member(list, "policies");
+    for (size_t i = 0; i < json_count(policies); i++)
+        if (strcmp(string_member(json_item(policies, i), "policy"), name) == 0)
+            return json_item(policies, i);
+    return NULL;
+}
+
+void accounts_describe_policies(struct buf *out, const struct account_text *account)
+{
+    const char *policies = account->details[DETAIL_POLICIES];
+    if (account->details[DETAIL_PARENT])
+        buf_addf(out, "service account of %s%s", account->details[DETAIL_PARENT],
+                 account->details[DETAIL_DOCUMENT] ? ", with its own policy" : "");
+    else
+        buf_addf(out, "policies: %s", policies && *policies ? policies : "none");
 }

@@ -12,6 +12,7 @@
 #include <string.h>
 #include <strings.h>
 
+#include "common/access/account_links.h"
 #include "common/access/account_request.h"
 #include "common/access/account_stamp.h"
 #include "common/access/credentials.h"
@@ -25,6 +26,7 @@
 #include "tools/larder/api/account_options.h"
 #include "tools/larder/api/accounts.h"
 #include "tools/larder/api/client.h"
+#include "tools/larder/commands/key_policy.h"
 #include "tools/larder/files/edited_file.h"
 #include "tools/larder/server/inspection.h"
 #include "tools/larder/server/mirror.h"
@@ -47,10 +49,11 @@ struct survey {
 };
 
 struct key_command {
-    char *file, *store, *master, *ca, *secret, *import_secret, *expires;
-    struct option_list permissions, prefixes, buckets;
+    char *file, *store, *master, *ca, *secret, *import_secret, *expires, *parent, *status;
+    struct option_list permissions, prefixes, buckets, policies;
     bool update, rotate, force, json;
 
+    char *const *policy_args; /* The words after "policy". */
     const char *name;
     const char *path;           /* The credentials file, or NULL if there is none. */
     const char *used_store;     /* The directory in --store or LARDER_STORE, if it is used. */
@@ -89,8 +92,10 @@ static void survey_account(void *arg, const struct account_line *line)
     struct survey *survey = arg;
     const struct account *account = line->account;
     const char *name = account_name(account);
+    if (policy_entry_name(name))
+        return;
     survey->accounts++;
-    survey->any_expires |= account_expires_ms(account) != 0;
+    survey->any_expires |= account_expires_ms(account) || account_is_disabled(account);
     survey->admins += account_may(account, RIGHT_ADMIN, "/", 1);
     if (strlen(name) > survey->name_width)
         survey->name_width = strlen(name);
@@ -337,9 +342,21 @@ static bool load_store(struct key_command *key)
 
 static const char *shown_prefixes(const struct account_text *account)
 {
+    if (account->permissions == RIGHT_POLICY)
+        return "(what its policies or its parent allow)";
     if (account->permissions == RIGHT_METRICS)
         return "(no keys)";
     return account->prefixes.len ? account->prefixes.data + 1 : "(all keys)";
+}
+
+static const char *shown_scope(const struct account_text *account, struct buf *text)
+{
+    if (account->permissions != RIGHT_POLICY)
+        return shown_prefixes(account);
+    buf_addc(text, '(');
+    accounts_describe_policies(text, account);
+    buf_addc(text, ')');
+    return buf_text(text);
 }
 
 /* --- larder key list --- */
@@ -357,9 +374,11 @@ static void list_account(void *arg, const struct account_line *line)
 {
     struct key_command *key = arg;
     struct account_text account = {0};
-    struct buf out = BUF_INIT;
+    struct buf out = BUF_INIT, scope = BUF_INIT;
     char time[ISO_TIME_TEXT];
     const char *name = account_name(line->account);
+    if (policy_entry_name(name))
+        return;
     account_text_read(&account, line);
     if (key->json) {
         if (key->listed++)
@@ -374,12 +393,15 @@ static void list_account(void *arg, const struct account_line *line)
         const char *expires = account_text_time(account.expires_ms, time);
         if (account.expires_ms <= loop_wall_ms())
             expires = account.expires_ms ? "expired" : "never";
-        list_row(key, name, buf_text(&out), expires, shown_prefixes(&account));
+        if (account.details[DETAIL_STATUS])
+            expires = STATUS_DISABLED;
+        list_row(key, name, buf_text(&out), expires, shown_scope(&account, &scope));
     }
     if (!account_text_ok(&account) || !buf_ok(&out))
         (void)out_of_memory(key);
     account_text_free(&account);
     buf_free(&out);
+    buf_free(&scope);
 }
 
 static bool list_accounts(struct key_command *key)
@@ -426,6 +448,13 @@ static bool discard_accounts(struct key_command *key)
     return ok;
 }
 
+/* --- larder key policy --- */
+
+static bool manage_policies(struct key_command *key)
+{
+    return key_policy_run(key->client, key->policy_args, key->json, &key->why);
+}
+
 /* --- larder key add --- */
 
 /* The configuration of a local store is preferred, because it needs no request. */
@@ -445,7 +474,7 @@ static void find_endpoint(const struct key_command *key, char endpoint[ADDRESS_U
 static bool print_account(struct key_command *key, const char *secret, const char *endpoint)
 {
     const struct account_text *account = &key->after.account;
-    struct buf permissions = BUF_INIT, out = BUF_INIT;
+    struct buf permissions = BUF_INIT, out = BUF_INIT, scope = BUF_INIT;
     char time[ISO_TIME_TEXT];
     bool changes = key->update || key->rotate;
     credentials_add_permissions(&permissions, account->permissions);
@@ -461,7 +490,9 @@ static bool print_account(struct key_command *key, const char *secret, const cha
     } else {
         buf_addf(&out, "%s '%s' %s %s.\n  Permissions:  %s\n  Prefixes:     %s\n",
                  changes ? "Changed" : "Added", key->name, changes ? "in" : "to", place(key),
-                 buf_text(&permissions), shown_prefixes(account));
+                 buf_text(&permissions), shown_scope(account, &scope));
+        if (account->details[DETAIL_STATUS])
+            buf_adds(&out, "  Status:       " STATUS_DISABLED "\n");
         if (account->expires_ms)
             buf_addf(&out, "  Expires:      %s\n", account_text_time(account->expires_ms, time));
     }
@@ -474,6 +505,7 @@ static bool print_account(struct key_command *key, const char *secret, const cha
     say("%s", buf_text(&out));
     bool ok = (buf_ok(&permissions) && buf_ok(&out)) || out_of_memory(key);
     buf_free(&permissions);
+    buf_free(&scope);
     buf_free(&out);
     return ok;
 }
@@ -552,9 +584,23 @@ static bool check_is_new(struct key_command *key)
     return !key->before.line;
 }
 
+static bool check_links_in_file(struct key_command *key)
+{
+    const struct account_request request = {.action = ACCOUNT_UPDATE, .wanted = key->wanted};
+    struct account_table file = {0}, none = {0};
+    bool ok = !account_merge(&file, &key->edited.content, SOURCE_SEPARATE, &key->why) &&
+              account_links_check(&request, &file, &none, &key->why);
+    if (!ok)
+        buf_addf(&key->why, ". This command has read only %s; use --master URL for the store",
+                 key->path);
+    account_table_free(&file);
+    return ok;
+}
+
 static bool add_to_file(struct key_command *key, bool changes)
 {
-    if (!load(key, changes) || !(changes ? require_account(key) : check_is_new(key)))
+    if (!load(key, changes) || !(changes ? require_account(key) : check_is_new(key)) ||
+        !check_links_in_file(key))
         return false;
     const char *conflict = account_text_check_change(&key->wanted, &key->before.account);
     if (conflict) {
@@ -627,6 +673,25 @@ static bool refuse_value(const struct key_command *key)
     return false;
 }
 
+static bool has_detail_options(const struct key_command *key)
+{
+    return key->policies.count || key->parent || key->status;
+}
+
+static bool parse_detail_options(struct key_command *key)
+{
+    bool has_permissions = key->permissions.count || key->buckets.count || key->prefixes.count;
+    if (has_permissions + !!key->policies.count + !!key->parent > 1)
+        return refuse("an access key has either --policy, or --parent, or --permissions with "
+                      "--bucket and --prefix");
+    if (key->status && strcmp(key->status, STATUS_ENABLED) != 0 &&
+        strcmp(key->status, STATUS_DISABLED) != 0)
+        return refuse("--status must be 'enabled' or 'disabled'");
+    account_text_set(&key->wanted, DETAIL_PARENT, key->parent);
+    account_text_set(&key->wanted, DETAIL_STATUS, key->status);
+    return account_options_policies(&key->policies, &key->wanted, &key->why) || refuse_value(key);
+}
+
 static bool parse_add_options(struct key_command *key)
 {
     struct account_text *wanted = &key->wanted;
@@ -650,9 +715,9 @@ static bool parse_add_options(struct key_command *key)
         return refuse("name what becomes public with --bucket or --prefix ('--prefix /' for the "
                       "whole store)");
     if (key->update && !key->rotate && !key->import_secret && !wanted->permissions &&
-        !wanted->prefixes.len && !key->expires)
-        return refuse(
-            "--update needs --permissions, --bucket, --prefix, --expires or --import-secret");
+        !wanted->prefixes.len && !key->expires && !has_detail_options(key))
+        return refuse("--update needs --permissions, --bucket, --prefix, --policy, --status, "
+                      "--expires or --import-secret");
     if (key->import_secret && !account_options_secret(key->import_secret, &wanted->secret, why))
         return refuse_value(key);
     return (buf_ok(&wanted->secret) && buf_ok(&wanted->prefixes)) || refuse("out of memory");
@@ -663,10 +728,12 @@ typedef bool key_action(struct key_command *key);
 static bool check_options(struct key_command *key, key_action *action)
 {
     if (action == add_account)
-        return parse_add_options(key);
+        return parse_detail_options(key) && parse_add_options(key);
     if (key->permissions.count || key->prefixes.count || key->buckets.count || key->update ||
-        key->rotate || key->import_secret || key->expires)
+        key->rotate || key->import_secret || key->expires || has_detail_options(key))
         return refuse("the options that describe an access key apply only to 'add'");
+    if (action == manage_policies)
+        return !key->force || refuse("'policy' has no --force");
     if (action == discard_accounts)
         return (key->force && !key->json) || refuse("'discard' loses the stored access keys for "
                                                     "good, so it needs --force; it has no --json");
@@ -737,7 +804,8 @@ static int choose_location(struct key_command *key, bool needs_store)
     if (!!key->path + !!key->store + !!key->master > 1)
         return usage("--file, --store and --master each select the access keys; use only one");
     if (key->path && needs_store)
-        return usage("'discard' applies to a store, not to a file");
+        return usage(key->policy_args ? "'policy' applies to a store, not to a file"
+                                      : "'discard' applies to a store, not to a file");
     if (key->path)
         return *key->path ? EXIT_OK : usage("--credentials is empty");
     if (key->master)
@@ -767,15 +835,23 @@ static int run(struct key_command *key, char *const *args, int count)
                          : strcmp(word, "list") == 0    ? list_accounts
                          : strcmp(word, "remove") == 0  ? remove_account
                          : strcmp(word, "discard") == 0 ? discard_accounts
+                         : strcmp(word, "policy") == 0  ? manage_policies
                                                         : NULL;
     int expected = action == list_accounts || action == discard_accounts ? 1 : 2;
     if (!action)
-        return usage("the first argument must be add, list, remove or discard");
-    if (!arguments_check_count("larder key", count, expected, expected))
+        return usage("the first argument must be add, list, remove, policy or discard");
+    if (action == manage_policies) {
+        key->policy_args = args + 1;
+        const char *fault = key_policy_check(key->policy_args, count - 1, key->json);
+        if (fault)
+            return usage(fault);
+    } else if (!arguments_check_count("larder key", count, expected, expected)) {
         return EXIT_TROUBLE;
-    if (count == 2)
+    } else if (count == 2) {
         key->name = is_anonymous(args[1]) ? ANONYMOUS : args[1];
-    if (!check_options(key, action) || choose_location(key, action == discard_accounts))
+    }
+    if (!check_options(key, action) ||
+        choose_location(key, action == discard_accounts || action == manage_policies))
         return EXIT_TROUBLE;
     bool ok = action(key);
     edited_file_close(&key->edited);
@@ -805,6 +881,11 @@ int key_run(int argc, char **argv)
          "limit the access key to these buckets"},
         {"prefix", 0, OPTION_LIST, &key.prefixes, 0, 0, NULL, "LIST",
          "limit it to these prefixes, such as s3://photos/2024/"},
+        {"policy", 0, OPTION_LIST, &key.policies, 0, 0, NULL, "LIST",
+         "give it these named policies, or 'none', instead of permissions"},
+        {"parent", 0, OPTION_TEXT, &key.parent, 0, 0, NULL, "NAME",
+         "make it a service account of the access key NAME"},
+        {"status", 0, OPTION_TEXT, &key.status, 0, 0, NULL, "WORD", "'enabled' or 'disabled'"},
         {"expires", 0, OPTION_TEXT, &key.expires, 0, 0, NULL, "WHEN",
          "a date (2030-01-31), a time, a duration (90d) or 'never'"},
         {"import-secret", 0, OPTION_TEXT, &key.import_secret, 0, 0, NULL, "FILE",
@@ -820,6 +901,7 @@ int key_run(int argc, char **argv)
     const struct option_program program = {
         "larder key",
         "add NAME [OPTION]...\n   or: larder key list [--json]\n   or: larder key remove NAME\n"
+        "   or: larder key policy set NAME FILE | show NAME | list | remove NAME\n"
         "   or: larder key discard --force",
         "Manages the store's access keys. 'add' creates the access key NAME and prints its secret\n"
         "key once. To let anyone download from a bucket, run 'larder key add anonymous --bucket\n"

@@ -1,4 +1,4 @@
-/* This file renders the list of access keys, and the pages that create, rotate and remove one. */
+/* This file renders the list of access keys, and the pages that change them and their policies. */
 #include <string.h>
 
 #include "common/access/account_text.h"
@@ -6,6 +6,8 @@
 #include "common/access/credentials_edit.h"
 #include "common/base/json.h"
 #include "common/base/loop.h"
+#include "tools/larder/api/account_options.h"
+#include "tools/larder/api/accounts.h"
 #include "tools/larder/console/html.h"
 #include "tools/larder/console/pages.h"
 
@@ -40,16 +42,23 @@ static void add_row(struct page *page, const struct json *entry)
     const char *name = string_member(entry, "access_key");
     bool anonymous = strcmp(name, ANONYMOUS) == 0;
     out->failed |= account_text_parse_json(&account, entry) != NULL;
-    credentials_add_permissions(&words, account.permissions);
+    if (account.permissions == RIGHT_POLICY)
+        accounts_describe_policies(&words, &account);
+    else
+        credentials_add_permissions(&words, account.permissions);
     html(out, "<tr><td><b>$t</b>", name);
     if (anonymous)
         html(out, " <span class='state care'>everyone</span>");
     else if (page->user && strcmp(name, page->user) == 0)
         html(out, " <span class='state plain'>you</span>");
+    if (account.details[DETAIL_STATUS])
+        html(out, " <span class='state bad'>disabled</span>");
     html(out, "<td class=text data-label=Permissions>$t<td class=text data-label=Buckets>",
          buf_text(&words));
     if (account.permissions == RIGHT_METRICS)
         html(out, "none");
+    else if (account.permissions == RIGHT_POLICY)
+        html(out, account.details[DETAIL_PARENT] ? "by parent" : "by policy");
     else
         add_scope(out, json_member(entry, "prefixes"), account.permissions);
     html(out,
@@ -62,14 +71,39 @@ static void add_row(struct page *page, const struct json *entry)
         html(out, "in the master's file");
     } else {
         if (!anonymous)
-            html(out, "<a href='/access-keys?rotate=$u' aria-label='Rotate $t'>Rotate</a> ", name,
-                 name);
+            html(out,
+                 "<a href='/access-keys?edit=$u' aria-label='Edit $t'>Edit</a> "
+                 "<a href='/access-keys?rotate=$u' aria-label='Rotate $t'>Rotate</a> ",
+                 name, name, name, name);
         html(out, "<a class=delete href='/access-keys?remove=$u' aria-label='Remove $t'>Remove</a>",
              name, name);
     }
     html(out, "\n");
     account_text_free(&account);
     buf_free(&words);
+}
+
+static void add_policies_field(struct buf *out, const char *value)
+{
+    html(out,
+         "<label><b>Policies</b><input name=policies value='$t' autocapitalize=none "
+         "spellcheck=false><small>They replace the permissions and buckets. Separate them with "
+         "commas, or enter " NO_POLICIES " to allow nothing.</small></label>",
+         value);
+}
+
+static void add_policies(struct buf *out, const struct json *policies)
+{
+    html(out, "<section id=policies><h2>Policies</h2><div class=card><table><tbody>");
+    for (size_t i = 0; i < json_count(policies); i++) {
+        const struct json *policy = json_item(policies, i);
+        const char *name = string_member(policy, "policy");
+        html(out, "<tr><td><a href='/policy?name=$u'>$t</a><td>$t\n", name, name,
+             json_member(policy, "error")                       ? "invalid"
+             : json_bool(json_member(policy, "builtin"), false) ? "built in"
+                                                                : "");
+    }
+    html(out, "<tr><td><a class=button href=/policy>New policy</a><td></table></div></section>\n");
 }
 
 static void add_form(struct page *page, const struct access_key_form *form)
@@ -86,12 +120,15 @@ static void add_form(struct page *page, const struct access_key_form *form)
     html(out,
          "</label><label><b>Buckets</b><input name=buckets value='$t' placeholder=all "
          "autocapitalize=none spellcheck=false><small>Separate them with commas. A folder such as "
-         "photos/2024/ works too.</small></label>"
+         "photos/2024/ works too.</small></label>",
+         form->buckets);
+    add_policies_field(out, form->policies);
+    html(out,
          "<label><b>Expires</b><input name=expires value='$t' placeholder=never "
          "autocapitalize=none><small>Enter a date such as 2030-01-31, or a duration such as "
          "90d.</small></label><p class=buttons><button class='primary busy'>Create access "
          "key</button></p></form></section>\n",
-         form->buckets, form->expires);
+         form->expires);
 }
 
 void page_access_keys(struct page *page, const struct json *list,
@@ -108,10 +145,65 @@ void page_access_keys(struct page *page, const struct json *list,
         add_row(page, json_item(accounts, i));
     html(out, "</table></section>\n");
     add_form(page, form);
+    if (json_member(list, "policies"))
+        add_policies(out, json_member(list, "policies"));
     if (!page->user)
         html(out, "<footer>This console has no sign-in, so every user of this machine can change "
                   "access keys here.</footer>");
     html(out, "</main>\n");
+}
+
+void page_edit_access_key(struct page *page, const struct json *account)
+{
+    static const struct choice states[] = {
+        {STATUS_ENABLED, STATUS_ENABLED}, {STATUS_DISABLED, STATUS_DISABLED}, {NULL, NULL}};
+    struct buf *out = &page->out;
+    struct account_text text = {0};
+    const char *name = string_member(account, "access_key");
+    out->failed |= account_text_parse_json(&text, account) != NULL;
+    const char *policies = text.details[DETAIL_POLICIES];
+    page_begin(page, name);
+    html(out,
+         "<section id=place><h1>$t</h1></section>\n<section><form id=edit class='card fields' "
+         "method=post action='/edit-access-key?name=$u'><input type=hidden name=token value=$t>"
+         "<label><b>Status</b>",
+         name, name, page->token);
+    page_add_select(out, "status", states,
+                    text.details[DETAIL_STATUS] ? STATUS_DISABLED : STATUS_ENABLED);
+    html(out, "</label>");
+    if (!text.details[DETAIL_PARENT])
+        add_policies_field(out, !policies ? "" : *policies ? policies : NO_POLICIES);
+    if (text.details[DETAIL_DOCUMENT])
+        html(out, "<pre>$l</pre>", text.details[DETAIL_DOCUMENT]);
+    html(out, "<p class=buttons><a href=/access-keys>Cancel</a> <button class='primary "
+              "busy'>Save</button></p></form></section></main>\n");
+    account_text_free(&text);
+}
+
+void page_policy(struct page *page, const struct json *stored, const char *name,
+                 const char *document)
+{
+    struct buf *out = &page->out;
+    page_begin(page, "Policy");
+    html(out,
+         "<form id=policy class=panel method=post action='/policy$t'><input type=hidden name=token "
+         "value=$t><h1>Policy</h1><label>Name<input name=name value='$t' $t autocapitalize=none "
+         "autocomplete=off></label><label>Document (JSON)<textarea name=document rows=14 required "
+         "spellcheck=false>$l</textarea></label>",
+         stored ? "?replace" : "", page->token, name, stored ? "readonly" : "required", document);
+    if (json_member(stored, "error"))
+        html(out, "<p class='problem bad'>$s.</p>", string_member(stored, "error"));
+    if (json_member(stored, "ignored"))
+        html(out, "<p>These actions grant nothing here: $t.</p>", string_member(stored, "ignored"));
+    if (json_member(stored, "dialect"))
+        html(out,
+             "<p class='problem care'>This policy has MinIO's meaning. If you save it here, it "
+             "must name buckets and the actions for versions explicitly, in a Deny too.</p>");
+    html(out, "<p class=buttons><a href=/access-keys>Cancel</a> <button class='primary busy'>Save "
+              "policy</button>");
+    if (!json_bool(json_member(stored, "builtin"), true))
+        html(out, " <button formaction='/policy?remove'>Remove</button>");
+    html(out, "</p></form></main>\n");
 }
 
 void page_open_store(struct page *page)
@@ -135,7 +227,8 @@ void page_confirm_access_key(struct page *page, const char *name, bool rotates)
          rotates ? "It gets a new secret key. The old one stops working at once, and so do the "
                    "links that were shared with it."
                  : "Clients that use it lose their access at once, and links that were shared "
-                   "with it stop working. No objects are deleted.");
+                   "with it stop working. Its service accounts are removed too. No objects are "
+                   "deleted.");
     if (page->user && strcmp(name, page->user) == 0)
         html(&page->out, "<p>This is your own access key, so you will be signed out.</p>");
     html(&page->out,

@@ -8,6 +8,7 @@
 #include "common/base/json.h"
 #include "common/base/options.h"
 #include "common/base/text.h"
+#include "common/format/query.h"
 #include "tools/larder/api/account_options.h"
 #include "tools/larder/api/accounts.h"
 #include "tools/larder/api/client.h"
@@ -35,13 +36,13 @@ static struct json *fetch_accounts(struct visit *visit)
     return list;
 }
 
-static bool has_account(const struct json *list, const char *name)
+static const struct json *find_account(const struct json *list, const char *name)
 {
     const struct json *accounts = json_member(list, "accounts");
     for (size_t i = 0; i < json_count(accounts); i++)
         if (strcmp(string_member(json_item(accounts, i), "access_key"), name) == 0)
-            return true;
-    return false;
+            return json_item(accounts, i);
+    return NULL;
 }
 
 static bool read_name(struct visit *visit, const char *parameter, char name[USER_KEY_SIZE])
@@ -52,6 +53,18 @@ static bool read_name(struct visit *visit, const char *parameter, char name[USER
     return false;
 }
 
+/* Returns the account that the parameter names. Otherwise, it renders an error and returns NULL. */
+static const struct json *chosen_account(struct visit *visit, const struct json *list,
+                                         const char *parameter)
+{
+    char name[USER_KEY_SIZE];
+    const struct json *account =
+        visit_parameter(visit, parameter, name, sizeof name) ? find_account(list, name) : NULL;
+    if (!account)
+        visit_refuse(visit, 404, "No such access key", "Choose an access key from the list.");
+    return account;
+}
+
 void route_access_keys(struct visit *visit)
 {
     char name[USER_KEY_SIZE];
@@ -59,20 +72,29 @@ void route_access_keys(struct visit *visit)
     struct json *list = fetch_accounts(visit);
     if (!list)
         return;
-    if (!rotates && !visit_has(visit, "remove"))
+    if (visit_has(visit, "edit")) {
+        const struct json *account = chosen_account(visit, list, "edit");
+        if (account)
+            page_edit_access_key(&visit->page, account);
+    } else if (!rotates && !visit_has(visit, "remove")) {
         page_access_keys(&visit->page, list,
                          &(struct access_key_form){.permissions = "read,write"});
-    else if (read_name(visit, rotates ? "rotate" : "remove", name))
+    } else if (read_name(visit, rotates ? "rotate" : "remove", name)) {
         page_confirm_access_key(&visit->page, name, rotates);
+    }
     json_free(list);
 }
 
-/* Applies the change, and renders the new secret key or redirects to the list. */
+/* Applies the change, and renders the new secret key or redirects to the list. An update with a
+ * status comes from the form that edits an access key, and keeps the secret key. */
 static bool apply(struct visit *visit, enum account_action action, const char *name,
                   struct account_text *wanted, struct buf *why)
 {
-    const struct account_change change = {
-        .action = action, .name = name, .wanted = wanted, .generated = action != ACCOUNT_REMOVE};
+    const struct account_change change = {.action = action,
+                                          .name = name,
+                                          .wanted = wanted,
+                                          .generated = action != ACCOUNT_REMOVE &&
+                                                       !wanted->details[DETAIL_STATUS]};
     struct accounts_call call = {0};
     struct account_text stored = {0};
     struct permissions may = {0};
@@ -88,7 +110,8 @@ static bool apply(struct visit *visit, enum account_action action, const char *n
         page_secret_key(&visit->page, name, wanted->secret.data, string_member(may.account, "s3"),
                         buf_text(&missing));
     else if (ok)
-        visit_redirect(visit, "/access-keys?done=remove");
+        visit_redirect(visit, action == ACCOUNT_REMOVE ? "/access-keys?done=remove"
+                                                       : "/access-keys?done=settings");
     else
         visit->request->status = call.was_unavailable ? 502 : 409;
     /* The master's own message advises --force, which the console lacks. */
@@ -106,8 +129,9 @@ static bool apply(struct visit *visit, enum account_action action, const char *n
 }
 
 /* Adds a bucket or a folder. The final slash keeps "/photos" from covering "/photos-old/" too. */
-static bool add_folder(const struct option_list *item, struct buf *prefixes, struct buf *why)
+static bool add_folder(const struct option_list *item, struct account_text *wanted, struct buf *why)
 {
+    struct buf *prefixes = &wanted->prefixes;
     if (!account_options_prefixes(item, !strchr(item->items[0], '/'), prefixes, why))
         return false;
     if (prefixes->len && prefixes->data[prefixes->len - 1] != '/')
@@ -115,9 +139,18 @@ static bool add_folder(const struct option_list *item, struct buf *prefixes, str
     return true;
 }
 
+static bool add_permission(const struct option_list *item, struct account_text *wanted,
+                           struct buf *why)
+{
+    return account_options_permissions(item, &wanted->permissions, why);
+}
+
+typedef bool item_parser(const struct option_list *item, struct account_text *wanted,
+                         struct buf *why);
+
 /* Parses a list whose items are separated by commas. A list of nothing but commas is invalid,
  * because it must not give access to all buckets. */
-static bool parse_list(const char *text, bool is_permissions, struct account_text *wanted,
+static bool parse_list(const char *text, item_parser *add, struct account_text *wanted,
                        struct buf *why)
 {
     char copy[FIELD_SIZE], *rest = copy;
@@ -129,8 +162,7 @@ static bool parse_list(const char *text, bool is_permissions, struct account_tex
         if (!*item && (any || rest))
             continue;
         any = true;
-        ok = is_permissions ? account_options_permissions(&list, &wanted->permissions, why)
-                            : add_folder(&list, &wanted->prefixes, why);
+        ok = add(&list, wanted, why);
     }
     return ok;
 }
@@ -142,14 +174,17 @@ static bool parse_form(const struct access_key_form *form, const struct json *li
     if (strcasecmp(form->name, ANONYMOUS) == 0)
         fault = "this name stands for clients without an access key. To let anyone download, make "
                 "a bucket public in its settings";
-    else if (has_account(list, form->name))
+    else if (find_account(list, form->name))
         fault = "an access key with this name already exists. Choose another name";
+    else if (*form->policies && (*form->buckets || strcmp(form->permissions, "read,write") != 0))
+        fault = "policies replace the permissions and buckets, so leave those two as they were";
     if (fault) {
         buf_adds(why, fault);
         return false;
     }
-    return parse_list(form->permissions, true, wanted, why) &&
-           (!*form->buckets || parse_list(form->buckets, false, wanted, why)) &&
+    return (*form->policies ? parse_list(form->policies, account_options_policies, wanted, why)
+                            : parse_list(form->permissions, add_permission, wanted, why)) &&
+           (!*form->buckets || parse_list(form->buckets, add_folder, wanted, why)) &&
            (!*form->expires ||
             account_options_expiry("Expires", form->expires, &wanted->expires_ms, why));
 }
@@ -161,7 +196,8 @@ void route_add_access_key(struct visit *visit)
     struct buf why = BUF_INIT;
     if (!visit_field(visit, "name", form.name) || !visit_field(visit, "buckets", form.buckets) ||
         !visit_field(visit, "permissions", form.permissions) ||
-        !visit_field(visit, "expires", form.expires))
+        !visit_field(visit, "expires", form.expires) ||
+        !visit_field(visit, "policies", form.policies))
         return;
     struct json *list = fetch_accounts(visit);
     bool valid = list && parse_form(&form, list, &wanted, &why);
@@ -195,4 +231,81 @@ void route_rotate_access_key(struct visit *visit)
 void route_remove_access_key(struct visit *visit)
 {
     change_existing(visit, ACCOUNT_REMOVE);
+}
+
+/* An empty field leaves an access key its permissions, but takes all policies from a user. */
+void route_edit_access_key(struct visit *visit)
+{
+    char policies[FIELD_SIZE], status[FIELD_SIZE];
+    struct account_text wanted = {0};
+    struct buf why = BUF_INIT;
+    if (!visit_field(visit, "policies", policies) || !visit_field(visit, "status", status))
+        return;
+    struct json *list = fetch_accounts(visit);
+    const struct json *account = list ? chosen_account(visit, list, "name") : NULL;
+    account_text_set(&wanted, DETAIL_STATUS, status);
+    account_text_set(&wanted, DETAIL_POLICIES, json_member(account, "policies") ? "" : NULL);
+    if (account && *policies && !parse_list(policies, account_options_policies, &wanted, &why))
+        visit_refuse_with(visit, 400, "Nothing was changed", &why);
+    else if (account &&
+             !apply(visit, ACCOUNT_UPDATE, string_member(account, "access_key"), &wanted, &why))
+        visit_refuse_with(visit, visit->request->status, "The request failed", &why);
+    json_free(list);
+    account_text_free(&wanted);
+    buf_free(&why);
+}
+
+/* --- Policies --- */
+
+void route_policy(struct visit *visit)
+{
+    char name[FIELD_SIZE];
+    struct json *list = visit_field(visit, "name", name) ? fetch_accounts(visit) : NULL;
+    const struct json *stored = accounts_find_policy(list, name);
+    if (list)
+        page_policy(&visit->page, stored, name, string_member(stored, "document"));
+    json_free(list);
+}
+
+/* A policy may exceed the limit of visit_parameter(). A malformed one counts as empty. */
+static void read_document(const struct buf *form, struct buf *text)
+{
+    struct parameter field;
+    for (size_t at = 0; !text->len && query_next(buf_text(form), form->len, &at, &field);)
+        if (text_choice("document", field.name, field.name_len) == 0)
+            for (size_t i = 0; i < field.value_len; i++)
+                buf_addc(text, field.value[i] == '+' ? ' ' : field.value[i]);
+    long len = text->len ? key_decode(text->data, text->len, text->data, text->len) : 0;
+    buf_truncate(text, len <= 0 || memchr(text->data, 0, (size_t)len) ? 0 : (size_t)len);
+}
+
+void route_change_policy(struct visit *visit)
+{
+    char name[FIELD_SIZE];
+    struct json *list = visit_field(visit, "name", name) ? fetch_accounts(visit) : NULL;
+    if (!list)
+        return;
+    struct accounts_call call = {0};
+    struct buf document = BUF_INIT, why = BUF_INIT;
+    enum account_action action = visit_has(visit, "remove")    ? ACCOUNT_REMOVE
+                                 : visit_has(visit, "replace") ? ACCOUNT_UPDATE
+                                                               : ACCOUNT_ADD;
+    read_document(&visit->request->form, &document);
+    struct json *result =
+        accounts_change_policy(visit->session.client, action, name,
+                               action == ACCOUNT_REMOVE ? NULL : document.data, &call, &why);
+    if (!result) {
+        visit->request->status = call.was_unavailable ? 502 : 409;
+        visit->page.problem = visit_sentence(&why);
+        page_policy(&visit->page, action == ACCOUNT_ADD ? NULL : accounts_find_policy(list, name),
+                    name, buf_text(&document));
+    } else if (action == ACCOUNT_REMOVE) {
+        visit_redirect(visit, "/access-keys?done=delete");
+    } else {
+        visit_return(visit, "/policy", "name", name, "settings");
+    }
+    json_free(result);
+    json_free(list);
+    buf_free(&document);
+    buf_free(&why);
 }

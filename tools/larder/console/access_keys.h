@@ -4,12 +4,18 @@
 
 struct visit;
 
-/* GET /access-keys lists them, or asks for confirmation if `rotate` or `remove` names one. */
+/* GET /access-keys lists them, or asks for confirmation if `rotate` or `remove` names one. With
+ * `edit`, it shows the form for POST /edit-access-key. */
 void route_access_keys(struct visit *visit);
 /* POST /add-access-key and POST /rotate-access-key respond with the only page that has the new
  * secret key. Like POST /remove-access-key, they take the access key in `name`. */
 void route_add_access_key(struct visit *visit);
 void route_rotate_access_key(struct visit *visit);
 void route_remove_access_key(struct visit *visit);
+void route_edit_access_key(struct visit *visit);
+/* GET /policy shows the policy `name`, or an empty form. POST /policy adds one, unless it has
+ * `replace` or `remove`. */
+void route_policy(struct visit *visit);
+void route_change_policy(struct visit *visit);
 
 #endif

@@ -13,7 +13,7 @@
 static bool writes_anywhere(const struct permissions *may)
 {
     const struct json *prefixes = json_member(may->account, "prefixes");
-    bool writes = may->write;
+    bool writes = may->write || json_member(may->account, "has_policies");
     for (size_t i = 0; i < json_count(prefixes); i++)
         writes |= json_bool(json_member(json_item(prefixes, i), "write"), false);
     return writes;

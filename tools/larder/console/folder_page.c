@@ -241,7 +241,11 @@ static void add_unlisted(struct buf *out, const struct folder *folder, size_t ab
     const struct permissions *may = &folder->may;
     bool has_prefixes = add_own_prefixes(out, folder, above);
     if (!may->download && !may->write) {
-        if (!has_prefixes)
+        if (!folder->view.prefix[1] && json_member(may->account, "has_policies"))
+            html(out,
+                 "<section id=by-policy class=card><p class=empty>Your access key has policies. "
+                 "See <a href=/buckets>Buckets</a>, or enter BUCKET/ above.</p></section>");
+        else if (!has_prefixes)
             html(out, "<section id=denied class=card><p class=empty>Your access key has no "
                       "permissions here.</p></section>");
         return;

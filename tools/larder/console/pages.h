@@ -191,11 +191,17 @@ const char *page_setting_name(enum bucket_field field);
 
 struct access_key_form {
     char name[FIELD_SIZE], permissions[FIELD_SIZE], buckets[FIELD_SIZE], expires[FIELD_SIZE];
+    char policies[FIELD_SIZE];
 };
 
 /* `list` is the master's list of accounts. */
 void page_access_keys(struct page *page, const struct json *list,
                       const struct access_key_form *form);
+/* Shows the form for the policies and the status of one of that list's accounts. */
+void page_edit_access_key(struct page *page, const struct json *account);
+/* Shows the form for a policy. `stored` is its entry in the list, or NULL for a new one. */
+void page_policy(struct page *page, const struct json *stored, const char *name,
+                 const char *document);
 /* Explains how a store without credentials gets its first access key. */
 void page_open_store(struct page *page);
 /* Asks whether to rotate, or else to remove, an access key. */

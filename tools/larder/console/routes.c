@@ -239,6 +239,9 @@ static const struct {
     {HTTP_POST, TAB_ACCESS_KEYS, "/add-access-key", route_add_access_key},
     {HTTP_POST, TAB_ACCESS_KEYS, "/rotate-access-key", route_rotate_access_key},
     {HTTP_POST, TAB_ACCESS_KEYS, "/remove-access-key", route_remove_access_key},
+    {HTTP_POST, TAB_ACCESS_KEYS, "/edit-access-key", route_edit_access_key},
+    {HTTP_GET, TAB_ACCESS_KEYS, "/policy", route_policy},
+    {HTTP_POST, TAB_ACCESS_KEYS, "/policy", route_change_policy},
 };
 
 static const char *find_notice(const struct visit *visit)

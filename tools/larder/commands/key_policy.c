@@ -1,0 +1,137 @@
+/* Only a master can check a policy, so these commands never edit a credentials file. */
+#include "tools/larder/commands/key_policy.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "common/base/file_advice.h"
+#include "common/base/json.h"
+#include "common/base/text.h"
+#include "tools/larder/api/account_options.h"
+#include "tools/larder/api/accounts.h"
+#include "tools/larder/terminal/output.h"
+
+enum verb { LIST, SHOW, REMOVE, SET };
+
+static int verb_of(const char *word)
+{
+    return text_choice("list|show|remove|set", word, strlen(word));
+}
+
+const char *key_policy_check(char *const *args, int count, bool json)
+{
+    static const int counts[] = {[LIST] = 1, [SHOW] = 2, [REMOVE] = 2, [SET] = 3};
+    int verb = count ? verb_of(args[0]) : -1;
+    if (verb < 0 || count != counts[verb])
+        return "'policy' must be followed by 'set NAME FILE', 'show NAME', 'list' or 'remove NAME'";
+    if (json && verb > SHOW)
+        return "'policy set' and 'policy remove' have no --json";
+    if (verb == SET && strcmp(args[1], NO_POLICIES) == 0)
+        return "'--policy " NO_POLICIES "' means no policies, so choose another name";
+    return verb == LIST ? NULL : account_text_check_name(args[1]);
+}
+
+static bool print_json(const struct json *value, struct buf *why)
+{
+    struct buf out = BUF_INIT;
+    json_add_value(&out, value);
+    bool ok = buf_ok(&out);
+    if (ok)
+        say("%s\n", out.data);
+    else
+        buf_adds(why, status_text(ST_NO_MEMORY));
+    buf_free(&out);
+    return ok;
+}
+
+static bool print_list(const struct json *policies)
+{
+    say("%-24s  %s\n", "POLICY", "ORIGIN");
+    for (size_t i = 0; i < json_count(policies); i++) {
+        const struct json *policy = json_item(policies, i);
+        const char *error = string_member(policy, "error");
+        say("%-24s  %s%s%s\n", string_member(policy, "policy"),
+            json_bool(json_member(policy, "builtin"), false) ? "built in"
+            : json_member(policy, "dialect")                 ? "MinIO"
+                                                             : "larder",
+            *error ? "; its access keys may do nothing, because " : "", error);
+    }
+    return true;
+}
+
+static bool show(const struct json *list, const char *name, bool json, struct buf *why)
+{
+    const struct json *policy = accounts_find_policy(list, name);
+    if (!policy) {
+        buf_addf(why, "there is no policy '%s'; see 'larder key policy list'", name);
+        return false;
+    }
+    if (!json)
+        say("%s\n", string_member(policy, "document"));
+    return !json || print_json(policy, why);
+}
+
+static bool read_document(const char *path, struct buf *text, struct buf *why)
+{
+    char bytes[POLICY_DOCUMENT_MAX + 1];
+    FILE *file = strcmp(path, "-") == 0 ? stdin : fopen(path, "re");
+    size_t len = file ? fread(bytes, 1, sizeof bytes, file) : 0;
+    const char *fault = NULL;
+    if (!file || ferror(file))
+        fault = file_advice_unreadable(path, errno);
+    else if (len == sizeof bytes)
+        fault = "it is larger than 20 KiB; remove its white space, or split it";
+    else if (!text_decode(text, bytes, len) || !text->len || strlen(text->data) != text->len)
+        fault = "it is empty, or is not text";
+    if (fault)
+        buf_addf(why, "cannot read the policy in %s: %s", path, fault);
+    if (file && file != stdin)
+        (void)fclose(file);
+    return !fault;
+}
+
+/* Removes the policy if `path` is NULL. */
+static bool change(struct client *client, const struct json *list, const char *name,
+                   const char *path, struct buf *why)
+{
+    const struct json *old = accounts_find_policy(list, name);
+    struct accounts_call call = {.retries = true};
+    struct buf document = BUF_INIT;
+    struct json *result = NULL;
+    if (!path || read_document(path, &document, why))
+        result = accounts_change_policy(client, path ? ACCOUNT_UPDATE : ACCOUNT_REMOVE, name,
+                                        document.data, &call, why);
+    buf_free(&document);
+    if (!result)
+        return false;
+    say("%s the policy '%s'.\n", !path ? "Removed" : old ? "Replaced" : "Added", name);
+    if (json_member(result, "ignored"))
+        say("These actions grant nothing here: %s\n", string_member(result, "ignored"));
+    if (path && json_member(old, "dialect"))
+        output_note("The old policy had MinIO's meaning. The new one must name buckets and the "
+                    "actions for versions explicitly, in a Deny too; see larder-policies(7).");
+    json_free(result);
+    return true;
+}
+
+bool key_policy_run(struct client *client, char *const *args, bool json, struct buf *why)
+{
+    struct json *list = accounts_call(client, &(struct accounts_call){.retries = true}, why);
+    const struct json *policies = json_member(list, "policies");
+    int verb = verb_of(args[0]);
+    bool ok = false;
+    if (!list)
+        return false;
+    if (!policies)
+        buf_adds(why,
+                 "the master's release has no policies for access keys; upgrade all masters first");
+    else if (verb == LIST)
+        ok = json ? print_json(policies, why) : print_list(policies);
+    else if (verb == SHOW)
+        ok = show(list, args[1], json, why);
+    else
+        ok = change(client, list, args[1], verb == SET ? args[2] : NULL, why);
+    json_free(list);
+    return ok;
+}

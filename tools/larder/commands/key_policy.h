@@ -1,0 +1,19 @@
+/* Implements `larder key policy`, which sets, shows, lists and removes named policies. */
+#ifndef LARDER_TOOLS_KEY_POLICY_H
+#define LARDER_TOOLS_KEY_POLICY_H
+
+#include <stdbool.h>
+
+#include "common/base/attr.h"
+
+struct buf;
+struct client;
+
+/* In both functions, `args` are the words after "policy". This one returns NULL, or what is wrong
+ * with them. */
+const char *key_policy_check(char *const *args, int count, bool json) MUST_CHECK;
+/* On failure, it appends the reason to `why`. */
+bool key_policy_run(struct client *client, char *const *args, bool json,
+                    struct buf *why) MUST_CHECK;
+
+#endif
