@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/access/account_merge.h"
 #include "common/access/credentials.h"
 #include "common/access/credentials_edit.h"
 #include "common/base/json.h"
@@ -87,6 +88,11 @@ static const char *check_change_of_kind(const struct account_text *wanted,
     if (parent &&
         (!*parent || (old->permissions && (!old_parent || strcmp(parent, old_parent) != 0))))
         return "the parent of an access key cannot be empty, and cannot change";
+    const char *status = wanted->details[DETAIL_STATUS];
+    if (strcmp(buf_text(&old->comment), ACCOUNT_ROOT_MARK) == 0 &&
+        (wanted->details[DETAIL_POLICIES] || (status && strcmp(status, STATUS_DISABLED) == 0)))
+        return "the root access key cannot be disabled or have policies, because the next start "
+               "would undo that; rotate or remove it instead";
     if (!gives_permissions(wanted) && !wanted->prefixes.len)
         return NULL;
     if (account_details_replace_permissions(wanted->details) || old_parent)

@@ -5,6 +5,7 @@
 #include "master/accounts/accounts.h"
 
 #include <pthread.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -21,7 +22,8 @@
 #include "master/context.h"
 #include "master/index/clock.h"
 
-#define PURPOSE "accounts"
+#define PURPOSE  "accounts"
+#define DENY_ALL "{\"Statement\":{\"Effect\":\"Deny\",\"Action\":\"*\",\"Resource\":\"*\"}}"
 
 #define NOT_RECEIVED "this master has not received the store's access keys yet; try again"
 #define NOT_READ                                                                                   \
@@ -207,6 +209,18 @@ static uint64_t current_inputs(const struct master *master)
     return inputs;
 }
 
+/* The store may have replaced a built-in policy with a stricter one, which only a mirror shows. */
+static void suspend_builtin_policies(const struct account_table *table, struct buf *lines)
+{
+    char name[POLICY_ENTRY_SIZE];
+    for (const struct builtin_policy *policy = builtin_policies; policy->name; policy++) {
+        (void)snprintf(name, sizeof name, POLICY_ENTRY "%s", policy->name);
+        const struct account_entry *entry = account_table_find(table, name);
+        if (!entry || !entry->has_file_secret)
+            buf_addf(lines, "%s none download " DETAILS_MARK " document=" DENY_ALL "\n", name);
+    }
+}
+
 /* Stored accounts that may be outdated grant nothing, but they still keep an old file from reviving
  * what they know to be removed. Returns false if memory runs out, which leaves no account. */
 static bool compute(struct master *master)
@@ -222,6 +236,8 @@ static bool compute(struct master *master)
     else if (!accounts->unstored_since_ms)
         accounts->unstored_since_ms = loop_now_ms();
     account_table_add_lines(&stored.table, why != NULL, &lines);
+    if (why && lines.len && master->config->credentials_role != SOURCE_MIRROR)
+        suspend_builtin_policies(&stored.table, &lines);
     if (why && why != accounts->logged && find_settings(master))
         log_event(LOG_ERROR, "master", "event=accounts-unavailable error=\"%s\"", why);
     accounts->logged = why;

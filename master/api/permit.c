@@ -25,6 +25,7 @@
 #include "common/http/http_request.h"
 #include "common/http/http_trace.h"
 #include "master/accounts/accounts.h"
+#include "master/api/bucket_check.h"
 #include "master/buckets/sealed_accounts.h"
 #include "master/context.h"
 #include "master/http/authorize.h"
@@ -174,6 +175,30 @@ static void decided(void *arg, enum status st, const char *why)
     permit_free(permit);
 }
 
+/* Returns the length of "/BUCKET/" if the request would create that bucket, were it missing, and
+ * the account's policies do not allow that. Otherwise, it returns 0. */
+static size_t bucket_that_must_exist(const struct permit *permit)
+{
+    if (!account_has_policies(permit->account) || action_of(permit) != ACTION_PutObject)
+        return 0;
+    const char *slash = permit->len ? memchr(permit->path + 1, '/', permit->len - 1) : NULL;
+    if (!slash)
+        return 0;
+    struct access creation = describe(permit, permit->path, (size_t)(slash + 1 - permit->path));
+    creation.action = ACTION_CreateBucket;
+    return access_policies_allow(&creation) ? 0 : creation.len;
+}
+
+static void key_decided(void *arg, enum status st, const char *why)
+{
+    struct permit *permit = arg;
+    size_t len = st ? 0 : bucket_that_must_exist(permit);
+    if (len)
+        bucket_check_eager(permit->worker, permit->path, len, decided, permit);
+    else
+        decided(permit, st, why);
+}
+
 static void check_account(struct permit *permit);
 
 /* Concludes gate_await_eager(). Returns false, and frees the permit, if the request was refused or
@@ -196,7 +221,7 @@ static void index_current(void *arg, bool passed)
     if (!confirm(permit, passed))
         return;
     const struct access access = describe(permit, permit->path, permit->len);
-    authorize_eager(permit->worker, &access, named_version(permit->req), decided, permit);
+    authorize_eager(permit->worker, &access, named_version(permit->req), key_decided, permit);
 }
 
 /* Takes over the account. The usual request on a single master needs no memory. */
@@ -206,7 +231,7 @@ static void authorize_key(const struct permit *start)
     const struct access access = describe(start, start->path, start->len);
     struct permit *permit = NULL;
     struct key source;
-    if (!master->cluster && !is_copy(start, &source) &&
+    if (!master->cluster && !is_copy(start, &source) && !bucket_that_must_exist(start) &&
         access_decide(master, &access) == ACCESS_ALLOWED && !access_hides_absence(master, &access))
         start->next.serve(start->worker, start->req, start->next.route);
     else if (!(permit = malloc(sizeof *permit)))

@@ -15,6 +15,8 @@ struct json;
 /* What a policy can ask about a request. */
 struct policy_request {
     const char *account; /* The sender's name, or NULL if the request is not signed. */
+    const char
+        *own_name; /* If `account` is a service account's parent, a Deny may name this too. */
     enum action action;
     /* "/BUCKET/NAME" for an object, "/BUCKET/PREFIX" for a listing, and "/BUCKET/" otherwise. */
     const char *key;

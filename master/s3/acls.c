@@ -245,7 +245,10 @@ bool s3_collect_bucket_access(struct s3 *s3, struct settings_change *change, str
         return false;
     }
     change->text[SETTING_OWNERSHIP] = document;
-    if (!s3_may(s3, RIGHT_ADMIN, &s3->key)) {
+    bool by_policy = account_has_policies(s3->signer.account) &&
+                     s3_allows(s3, ACTION_PutBucketAcl, s3->key.bytes, s3->key.len) &&
+                     s3_allows(s3, ACTION_PutBucketOwnershipControls, s3->key.bytes, s3->key.len);
+    if (!by_policy && !s3_may(s3, RIGHT_ADMIN, &s3->key)) {
         bool needs_admin =
             has_grant_header(s3) || (ownership && strcmp(ownership, "BucketOwnerEnforced") != 0);
         if (needs_admin)

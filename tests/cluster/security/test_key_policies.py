@@ -51,13 +51,13 @@ class PolicyTest:
         self.key("add", name, "--import-secret", "-", *options, text=SECRET)
         return endpoint_of(self.master, account=(name, SECRET))
 
-    def post(self, status=200, **request):
+    def post(self, status=200, /, **request):
         return self.expect(fetch("POST", self.master.url + "/admin/accounts", json.dumps(request).encode(),
                                  basic(":".join(ROOT))), status)
 
     def native(self, user, method, path):
-        return fetch(method, self.master.url + path, b"" if method == "PUT" else None,
-                     basic(f"{user}:{SECRET}"))
+        body = None if method != "PUT" else b"" if "?from=" in path else b"value"
+        return fetch(method, self.master.url + path, body, basic(f"{user}:{SECRET}"))
 
     def furnish(self, master):
         self.master, self.root = master, endpoint_of(master, account=ROOT)
@@ -77,6 +77,8 @@ class PolicyTest:
                 job = endpoint_of(master, account=("job", SECRET))
                 self.assertEqual(self.native("job", "GET", "/home/ann/?list").status, status)
                 for n in range(4):
+                    self.expect(self.native("job", "PUT", f"/home/ann/{master.name}{n}"),
+                                *((201, 307) if status == 200 else (403,)))
                     self.expect(job.put(f"/home/ann/{n}", b"value"), status)
                     self.expect(job.get(f"/home/ann/{n}"), status)
                     self.expect(job.put(f"/home/bob/{n}", b"value"), 403)
@@ -92,7 +94,7 @@ class OneMaster(PolicyTest, S3Test):
     def test_every_path_asks_the_policies(self):
         self.secured()
         ann, everything = self.ann, statement("s3:*", "*")
-        self.ok(self.root.put("/home", policy({**everything, "Principal": "*"}).encode(), policy=""), 204)
+        self.expect(self.root.put("/home", policy({**everything, "Principal": "*"}).encode(), policy=""), 204)
         sessions = Session.of(ann), Session.of(ann, Policy=policy(everything))
         for n, folder in enumerate(("/home/ann/", "/home/ann/hidden/", "/home/bob/")):
             responses = [
@@ -120,10 +122,17 @@ class OneMaster(PolicyTest, S3Test):
         self.ok(full.put("/third"))
         for path in ("/admin/status", "/admin/metrics", "/admin/accounts", "/home?list", "/?watch", "/home"):
             self.expect(self.native("full", "GET", path), 403)
-        denial = statement("s3:GetObject", "*", "Deny", Principal={"AWS": "full"})
-        self.ok(full.put("/home", policy(denial).encode(), policy=""), 204)
-        for user in (full, self.add("job", "--parent", "full")):
-            self.expect(user.get("/home/ann/a"), 403)
+        job = self.add("job", "--parent", "full")
+        for name, status in (("full", 403), ("job", 200)):
+            denial = statement("s3:GetObject", "*", "Deny", Principal={"AWS": name})
+            self.expect(full.put("/home", policy(denial).encode(), policy=""), 204)
+            self.expect(full.get("/home/ann/a"), status)
+            self.expect(job.get("/home/ann/a"), 403)
+        self.add("writer", "--policy", "writeonly")
+        for user, path, status in (("writer", "/fourth/a", 403), ("writer", "/third/a", 201),
+                                   ("full", "/fourth/a", 201), ("writer", "/fourth/b", 201)):
+            self.expect(self.native(user, "PUT", path), status)
+        self.assertIn(b'"write":false', self.native("ann", "GET", "/admin/account?prefix=%00home/").body)
 
     def test_the_two_dialects(self):
         self.secured()
@@ -131,6 +140,7 @@ class OneMaster(PolicyTest, S3Test):
                           {"Effect": "Allow", "Action": "admin:*"})
         for dialect, status in (({"dialect": "minio"}, 200), ({}, 403)):
             stored = self.post(action="update", policy="home", document=document, **dialect)
+            self.key("policy", "set", "home", "-", text=document)  # An edit keeps the dialect.
             self.assertEqual(json.loads(stored.body)["ignored"], "admin:*")
             for response in (self.ann.get("/"), self.ann.get("/home"), self.ann.get("/home", versions=""),
                              self.ann.get("/home/bob/a", versionId="null"),
@@ -194,7 +204,8 @@ class OneMaster(PolicyTest, S3Test):
             self.assertIn("home/ann/", text_of(ann.get("/keys")))
             self.assertIn("hidden/", text_of(ann.get("/keys?prefix=/home/ann/")))
             self.assertLess(ann.upload("/home/ann/new", b"value").status, 300)
-            for response in (ann.get("/download?key=/home/ann/hidden/a"), ann.upload("/home/bob/b", b"value"),
+            self.assertIn("denied access", text_of(ann.get("/download?key=/home/ann/hidden/a")))
+            for response in (ann.upload("/home/bob/b", b"value"),
                              ann.post("/policy?replace", name="hidden", document=HOME)):
                 self.expect(response, 403)
             self.assertIn("policies: home,hidden", text_of(admin.get("/access-keys")))
@@ -249,6 +260,9 @@ class Mirror(ServerTest):
         store.larder("key", "add", "ann", "--policy", "home")
         store.larder("key", "add", "job", "--parent", "ann")
         store.until("the mirror has the keys", lambda: "\njob " in mirror.read_text())
+        refused = subprocess.run([BIN + "/larder", "key", "remove", "ann", "--file", mirror],
+                                 capture_output=True, timeout=60 * SLOW)
+        self.assertIn(b"remove the service account first", refused.stderr)
         for programs, *args in ((BIN, "add", "bob", "--policy", "home"),
                                 (build_release("48906a19"), "remove", "ann")):
             subprocess.run([programs + "/larder", "key", *args, "--file", mirror], check=True,
@@ -274,4 +288,6 @@ class SeveralShards(PolicyTest, ShardsTest):
     def test_every_shard_has_the_policies(self):
         store = self.new_store(Guarded, **self.options())
         self.furnish(store.join([*store.master_options, "--s3", str(free_port())]))
-        self.check_everywhere(store.shards)
+        self.check_everywhere([self.master])
+        self.master = store.master
+        self.expect(self.native("job", "GET", "/home/ann/?list"), 403)

@@ -73,13 +73,11 @@ bool account_options_policies(const struct option_list *names, struct account_te
 {
     struct buf list = BUF_INIT;
     const char *fault = NULL;
-    if (account->details[DETAIL_POLICIES])
-        buf_adds(&list, account->details[DETAIL_POLICIES]);
     for (size_t i = 0; !fault && i < names->count; i++) {
         const char *name = text_trim(names->items[i]);
         if ((fault = account_text_check_name(name)))
             buf_addf(why, "'%.100s' is not the name of a policy: %s", options_redact(name), fault);
-        else if (strcmp(name, NO_POLICIES) != 0)
+        else if (names->count > 1 || strcmp(name, NO_POLICIES) != 0)
             buf_addf(&list, "%s%s", list.len ? "," : "", name);
         account_text_set(account, DETAIL_POLICIES, buf_text(&list));
     }

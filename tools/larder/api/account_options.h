@@ -28,7 +28,7 @@ bool account_options_secret(const char *path, struct buf *out, struct buf *why) 
  * the option or field in the message. */
 bool account_options_expiry(const char *label, const char *text, uint64_t *ms,
                             struct buf *why) MUST_CHECK;
-/* Adds the names to the account's policies. The word NO_POLICIES adds none, but makes it a user. */
+/* Sets the account's policies, if there are names. NO_POLICIES alone stands for an empty list. */
 #define NO_POLICIES "none"
 bool account_options_policies(const struct option_list *names, struct account_text *account,
                               struct buf *why) MUST_CHECK;

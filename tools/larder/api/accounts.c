@@ -141,13 +141,16 @@ bool accounts_apply(struct client *client, const struct account_change *change,
 }
 
 struct json *accounts_change_policy(struct client *client, enum account_action action,
-                                    const char *name, const char *document,
+                                    const char *name, const char *document, const struct json *list,
                                     struct accounts_call *call, struct buf *why)
 {
     struct account_request request = {.action = action};
     struct buf body = BUF_INIT;
     buf_addf(&request.name, POLICY_ENTRY "%s", name);
     account_text_set(&request.wanted, DETAIL_DOCUMENT, document);
+    const struct json *old = accounts_find_policy(list, name);
+    if (!json_bool(json_member(old, "builtin"), true))
+        account_text_set(&request.wanted, DETAIL_DIALECT, json_text(json_member(old, "dialect")));
     account_request_format(&request, &body);
     call->body = &body;
     call->is_repeatable = action == ACCOUNT_UPDATE;

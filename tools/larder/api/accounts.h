@@ -48,9 +48,11 @@ bool accounts_apply(struct client *client, const struct account_change *change,
                     struct accounts_call *call, struct account_text *stored,
                     struct buf *why) MUST_CHECK;
 
-/* Adds, replaces or removes a policy. `document` may be NULL. Returns like accounts_call(). */
+/* Adds, replaces or removes a policy. `document` may be NULL. A stored policy in the master's
+ * `list` keeps its dialect, without which its Deny would cover less. Returns like accounts_call().
+ */
 struct json *accounts_change_policy(struct client *client, enum account_action action,
-                                    const char *name, const char *document,
+                                    const char *name, const char *document, const struct json *list,
                                     struct accounts_call *call, struct buf *why) MUST_CHECK;
 /* Returns the named policy in the master's list of accounts, or NULL. */
 const struct json *accounts_find_policy(const struct json *list, const char *name);

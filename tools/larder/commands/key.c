@@ -44,6 +44,7 @@ struct survey {
     unsigned line;    /* The number of that account's line, or 0 if it has none. */
     struct account_text account;
     size_t accounts, admins;
+    unsigned child_line; /* The line of one of that account's service accounts, or 0. */
     size_t name_width;
     bool any_expires;
 };
@@ -94,6 +95,9 @@ static void survey_account(void *arg, const struct account_line *line)
     const char *name = account_name(account);
     if (policy_entry_name(name))
         return;
+    const char *parent = account_detail(account, DETAIL_PARENT);
+    if (parent && survey->name && strcmp(parent, survey->name) == 0)
+        survey->child_line = line->number;
     survey->accounts++;
     survey->any_expires |= account_expires_ms(account) || account_is_disabled(account);
     survey->admins += account_may(account, RIGHT_ADMIN, "/", 1);
@@ -146,6 +150,11 @@ static bool is_acceptable(struct key_command *key, bool removing)
     if (!after->line != removing || after->accounts + removing != before->accounts + !before->line)
         buf_addf(&key->why, "%s mixes different line endings or encodings; correct it in an editor",
                  key->path);
+    else if (after->child_line && (removing || !before->line))
+        buf_addf(&key->why,
+                 "line %u of %s is a service account of '%s', which must not pass to a new access "
+                 "key of that name; remove the service account first",
+                 before->child_line, key->path, key->name);
     else if (!after->accounts)
         buf_addf(&key->why,
                  "'%s' is the last access key, and a master does not accept a file without access "

@@ -101,16 +101,15 @@ static bool change(struct client *client, const struct json *list, const char *n
     struct json *result = NULL;
     if (!path || read_document(path, &document, why))
         result = accounts_change_policy(client, path ? ACCOUNT_UPDATE : ACCOUNT_REMOVE, name,
-                                        document.data, &call, why);
+                                        document.data, list, &call, why);
     buf_free(&document);
     if (!result)
         return false;
     say("%s the policy '%s'.\n", !path ? "Removed" : old ? "Replaced" : "Added", name);
     if (json_member(result, "ignored"))
-        say("These actions grant nothing here: %s\n", string_member(result, "ignored"));
-    if (path && json_member(old, "dialect"))
-        output_note("The old policy had MinIO's meaning. The new one must name buckets and the "
-                    "actions for versions explicitly, in a Deny too; see larder-policies(7).");
+        say("These actions have no effect here: %s\n", string_member(result, "ignored"));
+    if (json_member(result, "dialect"))
+        say("It keeps MinIO's meaning; see larder-policies(7).\n");
     json_free(result);
     return true;
 }

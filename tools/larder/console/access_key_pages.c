@@ -194,11 +194,10 @@ void page_policy(struct page *page, const struct json *stored, const char *name,
     if (json_member(stored, "error"))
         html(out, "<p class='problem bad'>$s.</p>", string_member(stored, "error"));
     if (json_member(stored, "ignored"))
-        html(out, "<p>These actions grant nothing here: $t.</p>", string_member(stored, "ignored"));
+        html(out, "<p>These actions have no effect here: $t.</p>",
+             string_member(stored, "ignored"));
     if (json_member(stored, "dialect"))
-        html(out,
-             "<p class='problem care'>This policy has MinIO's meaning. If you save it here, it "
-             "must name buckets and the actions for versions explicitly, in a Deny too.</p>");
+        html(out, "<p>This policy has MinIO's meaning; see larder-policies(7).</p>");
     html(out, "<p class=buttons><a href=/access-keys>Cancel</a> <button class='primary busy'>Save "
               "policy</button>");
     if (!json_bool(json_member(stored, "builtin"), true))

@@ -167,6 +167,15 @@ static bool parse_list(const char *text, item_parser *add, struct account_text *
     return ok;
 }
 
+static bool parse_policies(const char *text, struct account_text *wanted, struct buf *why)
+{
+    char copy[FIELD_SIZE], *items[FIELD_SIZE], *rest = memcpy(copy, text, strlen(text) + 1);
+    struct option_list names = {items, 0};
+    while (rest)
+        items[names.count++] = strsep(&rest, ",");
+    return account_options_policies(&names, wanted, why);
+}
+
 static bool parse_form(const struct access_key_form *form, const struct json *list,
                        struct account_text *wanted, struct buf *why)
 {
@@ -182,7 +191,7 @@ static bool parse_form(const struct access_key_form *form, const struct json *li
         buf_adds(why, fault);
         return false;
     }
-    return (*form->policies ? parse_list(form->policies, account_options_policies, wanted, why)
+    return (*form->policies ? parse_policies(form->policies, wanted, why)
                             : parse_list(form->permissions, add_permission, wanted, why)) &&
            (!*form->buckets || parse_list(form->buckets, add_folder, wanted, why)) &&
            (!*form->expires ||
@@ -245,7 +254,7 @@ void route_edit_access_key(struct visit *visit)
     const struct json *account = list ? chosen_account(visit, list, "name") : NULL;
     account_text_set(&wanted, DETAIL_STATUS, status);
     account_text_set(&wanted, DETAIL_POLICIES, json_member(account, "policies") ? "" : NULL);
-    if (account && *policies && !parse_list(policies, account_options_policies, &wanted, &why))
+    if (account && *policies && !parse_policies(policies, &wanted, &why))
         visit_refuse_with(visit, 400, "Nothing was changed", &why);
     else if (account &&
              !apply(visit, ACCOUNT_UPDATE, string_member(account, "access_key"), &wanted, &why))
@@ -293,7 +302,7 @@ void route_change_policy(struct visit *visit)
     read_document(&visit->request->form, &document);
     struct json *result =
         accounts_change_policy(visit->session.client, action, name,
-                               action == ACCOUNT_REMOVE ? NULL : document.data, &call, &why);
+                               action == ACCOUNT_REMOVE ? NULL : document.data, list, &call, &why);
     if (!result) {
         visit->request->status = call.was_unavailable ? 502 : 409;
         visit->page.problem = visit_sentence(&why);

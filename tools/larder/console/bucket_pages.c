@@ -24,7 +24,7 @@ static bool lists_bucket(const struct permissions *may, const char *name)
 {
     const struct json *prefixes = json_member(may->account, "prefixes");
     struct key folder, prefix;
-    bool lists = may->list;
+    bool lists = may->list || json_member(may->account, "has_policies");
     (void)snprintf(folder.bytes, sizeof folder.bytes, "/%s/", name);
     for (size_t i = 0; i < json_count(prefixes); i++) {
         const struct json *entry = json_item(prefixes, i);
