@@ -5,6 +5,7 @@
 #include "master/accounts/accounts.h"
 
 #include <pthread.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -13,6 +14,7 @@
 #include "common/access/secret.h"
 #include "common/base/log.h"
 #include "common/base/loop.h"
+#include "master/buckets/policy.h"
 #include "master/buckets/sealed_accounts.h"
 #include "master/buckets/table.h"
 #include "master/cluster/cluster.h"
@@ -20,7 +22,8 @@
 #include "master/context.h"
 #include "master/index/clock.h"
 
-#define PURPOSE "accounts"
+#define PURPOSE  "accounts"
+#define DENY_ALL "{\"Statement\":{\"Effect\":\"Deny\",\"Action\":\"*\",\"Resource\":\"*\"}}"
 
 #define NOT_RECEIVED "this master has not received the store's access keys yet; try again"
 #define NOT_READ                                                                                   \
@@ -50,6 +53,25 @@ struct accounts {
     const char *logged;
 };
 
+/* Only a file, or a later release, can have supplied a policy that this release refuses. */
+static void *parse_policy(const char *document, const char *dialect)
+{
+    char why[POLICY_WHY];
+    struct policy *policy = policy_parse_stored(document, dialect, NULL, why);
+    if (!policy)
+        log_event(LOG_ERROR, "master",
+                  "event=policy-invalid error=\"a policy cannot be enforced, so its access keys "
+                  "may do nothing; 'larder key policy list' shows why\"");
+    return policy;
+}
+
+static void free_policy(void *policy)
+{
+    policy_free(policy);
+}
+
+static const struct policy_reader policy_reader = {parse_policy, free_policy};
+
 /* --- The file --- */
 
 static enum status load_file(struct master *master, bool is_reload, struct buf *why)
@@ -76,7 +98,7 @@ enum status accounts_open(struct master *master, struct buf *why)
     struct accounts *accounts = master->accounts = calloc(1, sizeof *accounts);
     if (accounts)
         (void)pthread_mutex_init(&accounts->lock, NULL);
-    if (!accounts || !(accounts->in_force = credentials_new())) {
+    if (!accounts || !(accounts->in_force = credentials_new(&policy_reader))) {
         buf_adds(why, status_text(ST_NO_MEMORY));
         return ST_NO_MEMORY;
     }
@@ -187,6 +209,18 @@ static uint64_t current_inputs(const struct master *master)
     return inputs;
 }
 
+/* The store may have replaced a built-in policy with a stricter one, which only a mirror shows. */
+static void suspend_builtin_policies(const struct account_table *table, struct buf *lines)
+{
+    char name[POLICY_ENTRY_SIZE];
+    for (const struct builtin_policy *policy = builtin_policies; policy->name; policy++) {
+        (void)snprintf(name, sizeof name, POLICY_ENTRY "%s", policy->name);
+        const struct account_entry *entry = account_table_find(table, name);
+        if (!entry || !entry->has_file_secret)
+            buf_addf(lines, "%s none download " DETAILS_MARK " document=" DENY_ALL "\n", name);
+    }
+}
+
 /* Stored accounts that may be outdated grant nothing, but they still keep an old file from reviving
  * what they know to be removed. Returns false if memory runs out, which leaves no account. */
 static bool compute(struct master *master)
@@ -202,6 +236,8 @@ static bool compute(struct master *master)
     else if (!accounts->unstored_since_ms)
         accounts->unstored_since_ms = loop_now_ms();
     account_table_add_lines(&stored.table, why != NULL, &lines);
+    if (why && lines.len && master->config->credentials_role != SOURCE_MIRROR)
+        suspend_builtin_policies(&stored.table, &lines);
     if (why && why != accounts->logged && find_settings(master))
         log_event(LOG_ERROR, "master", "event=accounts-unavailable error=\"%s\"", why);
     accounts->logged = why;

@@ -245,7 +245,10 @@ bool s3_collect_bucket_access(struct s3 *s3, struct settings_change *change, str
         return false;
     }
     change->text[SETTING_OWNERSHIP] = document;
-    if (!s3_may(s3, RIGHT_ADMIN, &s3->key)) {
+    bool by_policy = account_has_policies(s3->signer.account) &&
+                     s3_allows(s3, ACTION_PutBucketAcl, s3->key.bytes, s3->key.len) &&
+                     s3_allows(s3, ACTION_PutBucketOwnershipControls, s3->key.bytes, s3->key.len);
+    if (!by_policy && !s3_may(s3, RIGHT_ADMIN, &s3->key)) {
         bool needs_admin =
             has_grant_header(s3) || (ownership && strcmp(ownership, "BucketOwnerEnforced") != 0);
         if (needs_admin)
@@ -298,10 +301,11 @@ static void change_bucket_acl(struct s3 *s3, const struct xml *document)
 }
 
 /* An account that may write objects but not read them must not be able to make them readable. The
- * same goes for a session whose policy keeps it from reading. */
+ * same goes for one whose policy keeps it from reading. */
 static bool is_write_only(const struct s3 *s3, const struct stored *object)
 {
-    if (account_policy_text(s3->signer.account) && !s3_allows_object(s3, ACTION_GetObject, object))
+    if ((account_policy_text(s3->signer.account) || account_has_policies(s3->signer.account)) &&
+        !s3_allows_object(s3, ACTION_GetObject, object))
         return true;
     enum right reading = s3_version(s3).kind ? RIGHT_READ : RIGHT_DOWNLOAD;
     return s3_may(s3, RIGHT_WRITE, &s3->key) && !s3_may(s3, reading, &s3->key);
