@@ -1,0 +1,46 @@
+"""Shared by the tests of `larder import --users`."""
+import json
+import os
+import subprocess
+
+from access import Secret, file_with
+from harness import BIN, SLOW, fetch, patience
+from s3_stores import ROOT, basic
+
+SECRET = "a-secret-key"
+
+
+def statement(effect, actions, resource="*", **more):
+    return {"Effect": effect, "Action": ["s3:" + action for action in actions.split()],
+            "Resource": ["arn:aws:s3:::" + resource], **more}
+
+
+def policy(*statements):
+    return {"Version": "2012-10-17", "Statement": list(statements)}
+
+
+UNENFORCEABLE = policy(statement("Allow", "*"), statement("Deny", "*", "files/${jwt:sub}/*"))
+
+
+class ImportsUsers:
+    """The test sets `master`, and `source` to an S3 client of the source."""
+
+    def options(self, *master_options):
+        secret = Secret().options
+        return {"volumes": 1, "volume_options": secret,
+                "master_options": ["--credentials", file_with("%s %s keys\n" % ROOT), *secret, *master_options]}
+
+    def run_import(self, path, *options, status=0):
+        names = ("LARDER_ACCESS_KEY", "LARDER_SECRET_KEY", "AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY")
+        done = subprocess.run(
+            [BIN + "/larder", "import", "http://" + self.source.host, "--users", path, "-m", self.master.url, *options],
+            env={**os.environ, **dict(zip(names, ROOT + self.source.account))}, stdout=subprocess.PIPE,
+            stderr=subprocess.STDOUT, text=True, timeout=120 * SLOW * patience())
+        self.assertEqual(done.returncode, status, done.stdout)
+        self.assertNotIn(SECRET, done.stdout)
+        return done.stdout
+
+    def accounts(self, **request):
+        body = json.dumps(request).encode() if request else None
+        response = fetch("POST" if request else "GET", self.master.url + "/admin/accounts", body, basic(ROOT))
+        return json.loads(self.expect(response, 200).body)

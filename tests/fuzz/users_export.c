@@ -1,0 +1,18 @@
+/* MinIO's exported users. The input is tried as an archive, and as the files in one. */
+#include "tools/larder/import/users_export.c"
+
+#include "tests/fuzz/users_export_checks.h"
+#include "tools/larder/import/users_canonical.c"
+
+int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
+{
+    struct buf input = BUF_INIT, archive = BUF_INIT, content = BUF_INIT;
+    buf_add(&input, bytes, len);
+    check_archive(&input, &content);
+    pack_lines(&archive, buf_text(&input));
+    check_archive(&archive, &content);
+    buf_free(&input);
+    buf_free(&archive);
+    buf_free(&content);
+    return 0;
+}

@@ -1,0 +1,465 @@
+/*
+ * Imports policies, then users, then service accounts. Nobody gains a right, because:
+ *
+ * 1. Nothing in the store is changed. Each entry is created complete, by one request.
+ * 2. An entry refers only to policies and parents that this run has created or found identical.
+ *    The exception is MinIO's root user, who had every right.
+ * 3. An account gets all of its policies or no rights, since any of them may contain a Deny.
+ * 4. A request that gets no verdict ends the run, so that a repeated run decides in the same way.
+ */
+#include "tools/larder/import/users.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/access/account_text.h"
+#include "common/access/credentials.h"
+#include "common/base/buf.h"
+#include "common/base/crc.h"
+#include "common/base/json.h"
+#include "common/base/json_writer.h"
+#include "tools/larder/api/accounts.h"
+#include "tools/larder/api/client.h"
+#include "tools/larder/import/users_canonical.h"
+#include "tools/larder/import/users_export.h"
+#include "tools/larder/terminal/access_key.h"
+#include "tools/larder/terminal/output.h"
+
+#define DENY_ALL "{\"Statement\":{\"Effect\":\"Deny\",\"Action\":\"s3:*\",\"Resource\":\"*\"}}"
+
+struct run {
+    struct client *client;
+    bool is_dry_run, is_incomplete, has_stopped;
+    struct users_export file;
+    struct json *store; /* The store's accounts and policies before the run. */
+    /* JSON objects that map the names of the imported entries to their names in the store. */
+    struct json *policies, *users;
+};
+
+/* The import of one part of the file. */
+struct step {
+    struct run *run;
+    const char *kind;
+    /* Returns whether the store has the entry now. If not, it appends the reason to `why`. */
+    bool (*import)(struct step *step, const struct json *entry);
+    uint64_t added, present, skipped;
+    struct buf names; /* The text of run.policies or run.users. */
+    /* The current entry: */
+    const char *name;
+    struct buf stored_name, why;
+    struct buf restriction; /* Why the account gets no rights. */
+};
+
+/* --- Requests --- */
+
+static void stop(struct run *run, const char *why)
+{
+    if (!run->has_stopped)
+        output_error("the import of users stopped: %s. Run the command again to resume it", why);
+    run->has_stopped = true;
+}
+
+/* Closes, sends and frees `body`. If the master refuses it, the reason is appended to `why`. */
+static bool post(struct step *step, struct buf *body, struct buf *why)
+{
+    struct run *run = step->run;
+    struct accounts_call call = {.body = body, .is_repeatable = true, .retries = true};
+    struct buf failure = BUF_INIT;
+    json_close_object(body);
+    struct json *response = run->has_stopped ? NULL : accounts_call(run->client, &call, &failure);
+    int status = call.was_unavailable ? 0 : client_status(run->client);
+    bool ok = response != NULL;
+    if (!ok && !((status == 400 || status == 412) && client_reason(run->client, why)))
+        stop(run, buf_text(&failure));
+    if (json_member(response, "ignored") && !builtin_policy(step->name))
+        say("The %s '%s' names actions that grant nothing in larder: %s\n", step->kind, step->name,
+            string_member(response, "ignored"));
+    json_free(response);
+    buf_free(&failure);
+    buf_free(body);
+    return ok;
+}
+
+static void put_document(struct buf *body, const char *document)
+{
+    json_put_text(body, "document", document);
+    json_put_text(body, "dialect", DIALECT_MINIO);
+}
+
+static bool is_enforceable(struct step *step, const struct buf *document, struct buf *why)
+{
+    struct buf body = BUF_INIT;
+    json_begin(&body);
+    json_put_text(&body, "action", "check");
+    put_document(&body, buf_text(document));
+    body.failed |= !buf_ok(document);
+    return post(step, &body, why);
+}
+
+/* With "force", the request also succeeds if an identical entry exists. */
+static void begin_addition(struct buf *body, const char *member, const char *name)
+{
+    json_begin(body);
+    json_put_text(body, "action", "add");
+    json_put_bool(body, "force", true);
+    json_put_text(body, member, name);
+}
+
+/* Frees `body`. */
+static bool finish_addition(struct step *step, struct buf *body, bool exists)
+{
+    bool ok = step->run->is_dry_run || post(step, body, &step->why);
+    *(exists ? &step->present : &step->added) += ok;
+    buf_free(body);
+    return ok;
+}
+
+static bool refuse(struct step *step, const char *why)
+{
+    buf_adds(&step->why, why);
+    return false;
+}
+
+static const struct json *find(const struct json *list, const char *member, const char *name)
+{
+    for (size_t i = 0; i < json_count(list); i++)
+        if (strcmp(string_member(json_item(list, i), member), name) == 0)
+            return json_item(list, i);
+    return NULL;
+}
+
+static bool has_document(const struct json *stored, const char *document)
+{
+    return strcmp(string_member(stored, "dialect"), DIALECT_MINIO) == 0 &&
+           users_canonical_equal(string_member(stored, "document"), document);
+}
+
+/* --- Policies --- */
+
+/* The new name depends only on the policy, so a repeated run finds it again. */
+static void rename_policy(struct step *step, const struct json *policy)
+{
+    struct buf form = BUF_INIT;
+    bool is_valid = !account_text_check_name(step->name);
+    buf_adds(&form, step->name);
+    users_canonical_add(&form, policy);
+    buf_clear(&step->stored_name);
+    buf_addf(&step->stored_name, "%.100s-%08x", is_valid ? step->name : "policy",
+             (unsigned)crc32c_update(0, buf_text(&form), form.len));
+    say("The policy '%s' is named '%s' in larder, which %s.\n", step->name,
+        buf_text(&step->stored_name),
+        is_valid ? "has a different policy of that name" : "does not allow its name");
+    buf_free(&form);
+}
+
+static bool store_policy(struct step *step, const struct json *policy, const char *document)
+{
+    const struct json *list = json_member(step->run->store, "policies");
+    const struct json *stored = find(list, "policy", step->name);
+    if (account_text_check_name(step->name) || (stored && !has_document(stored, document))) {
+        rename_policy(step, policy);
+        stored = find(list, "policy", buf_text(&step->stored_name));
+    }
+    if (stored && !has_document(stored, document))
+        return refuse(step, "its copy in larder has been changed");
+    if (stored) {
+        step->present++;
+        return true;
+    }
+    struct buf body = BUF_INIT;
+    begin_addition(&body, "policy", buf_text(&step->stored_name));
+    put_document(&body, document);
+    if (finish_addition(step, &body, false))
+        return true;
+    stop(step->run, buf_text(&step->why)); /* Someone else has just taken the name. */
+    return false;
+}
+
+static bool import_policy(struct step *step, const struct json *policy)
+{
+    struct buf document = BUF_INIT;
+    json_add_value(&document, policy);
+    bool ok = is_enforceable(step, &document, &step->why) &&
+              store_policy(step, policy, buf_text(&document));
+    buf_free(&document);
+    return ok;
+}
+
+/* --- Accounts --- */
+
+static const struct json *find_account(const struct run *run, const char *name)
+{
+    return find(json_member(run->store, "accounts"), "access_key", name);
+}
+
+static bool check_credentials(struct step *step, const struct json *entry)
+{
+    const char *fault = account_text_check_name(step->name);
+    if (strcmp(step->name, ANONYMOUS) == 0)
+        fault = "larder reserves this name for requests without a signature";
+    if (!fault && account_text_check_secret(string_member(entry, "secretKey")))
+        fault = "a secret key must have 1 to 256 bytes, without spaces or surrounding quotes";
+    if (fault)
+        buf_addf(&step->why, "%s. Create a new access key with 'larder key add'", fault);
+    return !fault;
+}
+
+/* Adds what all accounts have to `body`, and frees it. `has_same_rights` refers to `stored`, which
+ * may be NULL. Only the master can compare the secret keys, so a dry run does not. */
+static bool store_account(struct step *step, const struct json *entry, struct buf *body,
+                          const struct json *stored, bool has_same_rights)
+{
+    const char *status = string_member(entry, "status");
+    bool is_enabled = strcmp(status, "enabled") == 0 || strcmp(status, "on") == 0;
+    json_put_text(body, "secret_key", string_member(entry, "secretKey"));
+    json_put_text(body, "status", is_enabled ? STATUS_ENABLED : STATUS_DISABLED);
+    bool ok = (!stored || (has_same_rights && is_enabled == !json_member(stored, "status"))) &&
+              finish_addition(step, body, stored != NULL);
+    if (!ok && stored) {
+        buf_clear(&step->why);
+        buf_adds(&step->why, "larder has a different access key of this name. To replace it, "
+                             "remove it with 'larder key remove', and import again");
+    }
+    buf_free(body);
+    return ok;
+}
+
+/* Fills the empty `list` with a JSON array of the user's policies, by their names in the store. */
+static void list_policies(struct step *step, struct buf *list)
+{
+    struct buf names = BUF_INIT, seen = BUF_INIT, *restriction = &step->restriction;
+    const char *group = users_export_policies(&step->run->file, step->name, &names);
+    unsigned count = 0;
+    if (group)
+        buf_addf(restriction, "its group '%s' is disabled, so MinIO denies it everything", group);
+    json_open_array(list, NULL);
+    for (char *rest = names.data, *name; !restriction->len && (name = strsep(&rest, ","));) {
+        const char *stored = string_member(step->run->policies, name);
+        if (!*name || (*stored && policy_list_has(buf_text(&seen), stored)))
+            continue;
+        if (!*stored)
+            buf_addf(restriction, "its policy '%s' was not imported", name);
+        else if (++count > POLICIES_ATTACHED_MAX)
+            buf_addf(restriction, "it has more than %d policies", POLICIES_ATTACHED_MAX);
+        buf_addf(&seen, "%s,", stored);
+        json_put_text(list, NULL, stored);
+    }
+    if (restriction->len)
+        buf_truncate(list, 1);
+    json_close_array(list);
+    if (!buf_ok(&names) || !buf_ok(restriction) || !buf_ok(list))
+        stop(step->run, status_text(ST_NO_MEMORY));
+    buf_free(&names);
+    buf_free(&seen);
+}
+
+static bool import_user(struct step *step, const struct json *user)
+{
+    if (!check_credentials(step, user))
+        return false;
+    const struct json *stored = find_account(step->run, step->name);
+    struct buf body = BUF_INIT, wanted = BUF_INIT, attached = BUF_INIT;
+    list_policies(step, &wanted);
+    json_add_value(&attached, json_member(stored, "policies"));
+    bool is_same = users_canonical_equal(buf_text(&attached), buf_text(&wanted));
+    begin_addition(&body, "access_key", step->name);
+    json_put_raw(&body, "policies", buf_text(is_same ? &attached : &wanted));
+    bool ok = store_account(step, user, &body, stored, is_same);
+    if (ok && strstr(buf_text(&wanted), "\"consoleAdmin\""))
+        say("The user '%s' has consoleAdmin, which allows only S3 requests in larder.\n",
+            step->name);
+    buf_free(&wanted);
+    buf_free(&attached);
+    return ok;
+}
+
+static bool manages_keys(const struct json *stored)
+{
+    struct account_text account = {0};
+    bool manages = !account_text_parse_json(&account, stored) && account.permissions & RIGHT_KEYS;
+    account_text_free(&account);
+    return manages;
+}
+
+/* Returns the access key that takes the place of MinIO's root user, or NULL if none is obvious. */
+static const char *find_root(const struct run *run, const char *minio_root)
+{
+    if (manages_keys(find_account(run, minio_root)))
+        return minio_root;
+    if (manages_keys(find_account(run, access_key_name())))
+        return access_key_name();
+    const struct json *accounts = json_member(run->store, "accounts");
+    const char *only = NULL;
+    for (size_t i = 0; i < json_count(accounts); i++) {
+        if (!manages_keys(json_item(accounts, i)))
+            continue;
+        if (only)
+            return NULL;
+        only = string_member(json_item(accounts, i), "access_key");
+    }
+    return only;
+}
+
+/* The file does not name the root user, and a parent that it lacks may have been deleted. But the
+ * root user's is the only permanent key that MinIO accepts and does not export. */
+static const char *find_parent(struct step *step, const char *name)
+{
+    const struct run *run = step->run;
+    const char *source_key = getenv("AWS_ACCESS_KEY_ID"), *parent = NULL, *fault;
+    if (json_member(run->file.parts[EXPORT_USERS], name) ||
+        json_member(run->file.parts[EXPORT_SERVICE_ACCOUNTS], name)) {
+        parent = json_text(json_member(run->users, name));
+        fault = "was not imported";
+    } else if (source_key && *name && strcmp(source_key, name) == 0) {
+        parent = find_root(run, name);
+        fault = "is MinIO's root user. Run the import with the access key that should take its "
+                "place, which needs the keys permission";
+    } else {
+        fault = "is not in the file. If that is MinIO's root user, put its key in "
+                "AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY";
+    }
+    if (!parent)
+        buf_addf(&step->why, "its parent '%s' %s", name, fault);
+    return parent;
+}
+
+/* Adds a service account's own policy, if it has one. Returns whether `stored` has the same. */
+static bool put_inline_policy(struct step *step, struct buf *body, const struct json *policy,
+                              const struct json *stored, bool has_new_parent)
+{
+    if (!policy)
+        return !json_member(stored, "document");
+    struct buf text = BUF_INIT;
+    json_add_value(&text, policy);
+    bool ok = is_enforceable(step, &text, &step->restriction);
+    if (ok && has_new_parent && strcasestr(buf_text(&text), "aws:user")) {
+        buf_adds(&step->restriction, "its policy depends on its parent's name, which changes");
+        ok = false;
+    }
+    const char *document = ok ? buf_text(&text) : DENY_ALL;
+    bool is_same = has_document(stored, document);
+    put_document(body, is_same ? string_member(stored, "document") : document);
+    buf_free(&text);
+    return is_same;
+}
+
+static bool import_service_account(struct step *step, const struct json *entry)
+{
+    struct exported_service_account account;
+    const char *fault = users_export_service_account(entry, &account);
+    if (fault)
+        return refuse(step, fault);
+    const char *parent = find_parent(step, string_member(entry, "parent"));
+    if (!parent || !check_credentials(step, entry))
+        return false;
+    const struct json *stored = find_account(step->run, step->name);
+    bool has_new_parent = strcmp(parent, string_member(entry, "parent")) != 0;
+    struct buf body = BUF_INIT;
+    char expires[ISO_TIME_TEXT] = "";
+    begin_addition(&body, "access_key", step->name);
+    json_put_text(&body, "parent", parent);
+    json_put_text(&body, "name", string_member(entry, "name"));
+    json_put_text(&body, "description", string_member(entry, "description"));
+    if (account.expires_ms)
+        json_put_text(&body, "expires", account_text_time(account.expires_ms, expires));
+    bool is_same = put_inline_policy(step, &body, account.policy, stored, has_new_parent) &&
+                   strcmp(string_member(stored, "parent"), parent) == 0 &&
+                   strcmp(string_member(stored, "expires"), expires) == 0;
+    bool ok = store_account(step, entry, &body, stored, is_same);
+    if (ok && has_new_parent)
+        say("The service account '%s' of MinIO's root user belongs to '%s' in larder.\n",
+            step->name, parent);
+    return ok;
+}
+
+/* --- The run --- */
+
+static void import_entry(void *arg, const char *name, const struct json *entry)
+{
+    struct step *step = arg;
+    struct run *run = step->run;
+    if (run->has_stopped)
+        return;
+    step->name = name;
+    buf_adds(&step->stored_name, name);
+    bool ok = step->import(step, entry);
+    if (ok)
+        json_put_text(&step->names, name, buf_text(&step->stored_name));
+    if (!ok && !run->has_stopped)
+        output_error("cannot import the %s '%s': %s", step->kind, name, buf_text(&step->why));
+    else if (ok && step->restriction.len)
+        output_error("the %s '%s' gets no rights: %s. Give it a policy with 'larder key update'",
+                     step->kind, name, buf_text(&step->restriction));
+    step->skipped += !ok;
+    run->is_incomplete |= !ok || step->restriction.len;
+    buf_free(&step->stored_name);
+    buf_free(&step->why);
+    buf_free(&step->restriction);
+}
+
+/* Returns the names of the imported entries, as in run.policies. */
+static struct json *import_part(struct run *run, enum export_part part, const char *title,
+                                const char *kind,
+                                bool (*import)(struct step *step, const struct json *entry))
+{
+    struct step step = {.run = run, .kind = kind, .import = import};
+    json_begin(&step.names);
+    json_each(run->file.parts[part], import_entry, &step);
+    json_close_object(&step.names);
+    struct json *names = json_parse(buf_text(&step.names), step.names.len, NULL);
+    buf_free(&step.names);
+    if (!names)
+        stop(run, status_text(ST_NO_MEMORY));
+    if (!run->has_stopped)
+        say("%s: %" PRIu64 " %s, %" PRIu64 " already present, %" PRIu64 " not imported\n", title,
+            step.added, run->is_dry_run ? "to add" : "added", step.present, step.skipped);
+    return names;
+}
+
+static void report_external(void *arg, const char *name, const struct json *attached)
+{
+    struct run *run = arg;
+    if (!*string_member(attached, "policy") || json_member(run->file.parts[EXPORT_USERS], name) ||
+        json_member(run->file.parts[EXPORT_GROUPS], name))
+        return;
+    output_error("cannot import '%s': it has policies, but is not one of MinIO's own users or "
+                 "groups, and larder supports neither LDAP nor OpenID",
+                 name);
+    run->is_incomplete = true;
+}
+
+static bool load(struct run *run, const char *path)
+{
+    struct accounts_call call = {.is_repeatable = true, .retries = true};
+    struct buf why = BUF_INIT;
+    bool ok = false;
+    if (!users_export_read(&run->file, path, &why))
+        buf_adds(&why, ". Create the file with 'mc admin cluster iam export ALIAS'");
+    else if ((run->store = accounts_call(run->client, &call, &why)) &&
+             !(ok = json_is_list(json_member(run->store, "policies"))))
+        buf_adds(&why, "the master's release does not support policies; upgrade all masters first");
+    if (!ok)
+        output_file_error("cannot import users from", path, buf_text(&why));
+    buf_free(&why);
+    return ok;
+}
+
+bool import_users(struct client *client, const char *path, bool is_dry_run)
+{
+    struct run run = {.client = client, .is_dry_run = is_dry_run};
+    bool ok = load(&run, path);
+    if (ok) {
+        for (size_t part = EXPORT_USER_POLICIES; part <= EXPORT_EXTERNAL_POLICIES; part++)
+            json_each(run.file.parts[part], report_external, &run);
+        run.policies = import_part(&run, EXPORT_POLICIES, "Policies", "policy", import_policy);
+        run.users = import_part(&run, EXPORT_USERS, "Users", "user", import_user);
+        json_free(import_part(&run, EXPORT_SERVICE_ACCOUNTS, "Service accounts", "service account",
+                              import_service_account));
+    }
+    users_export_free(&run.file);
+    json_free(run.store);
+    json_free(run.policies);
+    json_free(run.users);
+    return ok && !run.is_incomplete && !run.has_stopped;
+}

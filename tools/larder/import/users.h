@@ -1,0 +1,16 @@
+/* Copies MinIO's users, service accounts and policies into the store. */
+#ifndef LARDER_TOOLS_IMPORT_USERS_H
+#define LARDER_TOOLS_IMPORT_USERS_H
+
+#include <stdbool.h>
+
+#include "common/base/attr.h"
+
+struct client;
+
+/* Imports the file that `mc admin cluster iam export` has written, and prints a report. Returns
+ * false if anything was not carried over. The source must have accepted the access key in
+ * AWS_ACCESS_KEY_ID, because that is how MinIO's root user is recognized. */
+bool import_users(struct client *client, const char *path, bool is_dry_run) MUST_CHECK;
+
+#endif

@@ -1,0 +1,18 @@
+/* Compares policies by their content, since MinIO orders their lists differently in each export. */
+#ifndef LARDER_TOOLS_IMPORT_USERS_CANONICAL_H
+#define LARDER_TOOLS_IMPORT_USERS_CANONICAL_H
+
+#include <stdbool.h>
+
+#include "common/base/attr.h"
+
+struct buf;
+struct json;
+
+/* Appends a text that identifies a policy or a list of names. It ignores order and repetition, the
+ * brackets around a single value, and statements that only concern MinIO's administration. */
+void users_canonical_add(struct buf *out, const struct json *value);
+/* Returns whether two JSON texts are valid and have the same canonical form. */
+bool users_canonical_equal(const char *first, const char *second) MUST_CHECK;
+
+#endif
