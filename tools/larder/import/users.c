@@ -389,8 +389,10 @@ static void import_entry(void *arg, const char *name, const struct json *entry)
     if (!ok && !run->has_stopped)
         output_error("cannot import the %s '%s': %s", step->kind, name, buf_text(&step->why));
     else if (ok && step->restriction.len)
-        output_error("the %s '%s' gets no rights: %s. Give it a policy with 'larder key update'",
-                     step->kind, name, buf_text(&step->restriction));
+        output_error(
+            "the %s '%s' gets no rights: %s. Correct that in MinIO, remove the account with "
+            "'larder key remove', and import a new export",
+            step->kind, name, buf_text(&step->restriction));
     step->skipped += !ok;
     run->is_incomplete |= !ok || step->restriction.len;
     buf_free(&step->stored_name);
