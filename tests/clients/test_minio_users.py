@@ -13,8 +13,8 @@ POLICIES = {
     "keep": policy(statement("Deny", "DeleteObject")),
     "writeonly": policy(statement("Allow", "PutObject", "other/*")),
 }
-USERS = {"ann": "home readonly", "bob": "files", "cat": "writeonly", "dan": "", "eve": "readwrite", "fay": "readwrite",
-         "gus": "consoleAdmin", "a+b@example.org": "readonly"}
+USERS = {"ann": "home readonly", "bob": "files", "cat": "writeonly", "dan": "", "eve": "readwrite",
+         "fay": "readwrite", "gus": "consoleAdmin", "a+b@example.org": "readonly"}
 PASSWORD = SECRET + "<#\"é\\/+%"
 OBJECTS = ("/files/a", "/files/ann/a", "/other/a")
 
@@ -49,7 +49,7 @@ class Users(ImportsUsers, ClusterTest):
                                         ("former", "readonly", "fay")):
             self.admin("group add", group, member)
             self.admin("policy attach", attached, "--group", group)
-        services = {"of-ann": ["ann", "--policy", files["home"], "--name", "job", "--description", "für # alle"],
+        services = {"of-ann": ["ann", "--policy", files["home"], "--name", "job", "--description", "é # x"],
                     "of-bob": ["bob"], "of-eve": ["eve"], "of-fay": ["fay"], "stopped": ["bob"],
                     "of-root": [ROOT_USER], "narrow": [ROOT_USER, "--policy", files["files"]]}
         for name, args in services.items():
@@ -60,7 +60,8 @@ class Users(ImportsUsers, ClusterTest):
 
     def assert_same_rights(self, names):
         for name in names:
-            self.assertEqual(statuses(endpoint_of(self.master).port, name), statuses(self.source.port, name), name)
+            self.assertEqual(statuses(endpoint_of(self.master).port, name),
+                             statuses(self.source.port, name), name)
 
     def test_the_same_requests_are_allowed(self):
         self.minio = Minio(self)

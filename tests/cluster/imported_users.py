@@ -26,14 +26,15 @@ class ImportsUsers:
     """The test sets `master`, and `source` to an S3 client of the source."""
 
     def options(self, *master_options):
-        secret = Secret().options
+        secret, credentials = Secret().options, file_with("%s %s keys\n" % ROOT)
         return {"volumes": 1, "volume_options": secret,
-                "master_options": ["--credentials", file_with("%s %s keys\n" % ROOT), *secret, *master_options]}
+                "master_options": ["--credentials", credentials, *secret, *master_options]}
 
     def run_import(self, path, *options, status=0):
         names = ("LARDER_ACCESS_KEY", "LARDER_SECRET_KEY", "AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY")
         done = subprocess.run(
-            [BIN + "/larder", "import", "http://" + self.source.host, "--users", path, "-m", self.master.url, *options],
+            [BIN + "/larder", "import", "http://" + self.source.host, "--users", path,
+             "-m", self.master.url, *options],
             env={**os.environ, **dict(zip(names, ROOT + self.source.account))}, stdout=subprocess.PIPE,
             stderr=subprocess.STDOUT, text=True, timeout=120 * SLOW * patience())
         self.assertEqual(done.returncode, status, done.stdout)

@@ -32,12 +32,14 @@ def users(**policies):
 
 
 def service(parent, inline=None, **more):
-    return {"parent": parent, "secretKey": SECRET, "status": "on", "groups": None, "sessionPolicy": inline, **more}
+    return {"parent": parent, "secretKey": SECRET, "status": "on", "groups": None,
+            "sessionPolicy": inline, **more}
 
 
 class Case(ImportsUsers):
     def prepare(self, master):
-        source = Cluster(**with_endpoint("--credentials", file_with("minio its-secret-key admin\n"), volumes=1))
+        credentials = file_with("minio its-secret-key admin\n")
+        source = Cluster(**with_endpoint("--credentials", credentials, volumes=1))
         self.addCleanup(source.close)
         self.master, self.source = master, endpoint_of(source.master, account=("minio", "its-secret-key"))
         for path in ("/files", "/files/a"):
@@ -47,11 +49,13 @@ class Case(ImportsUsers):
         def rights(name):
             s3 = endpoint_of(self.master, account=(name, SECRET))
             responses = {"r": s3.get("/files/a"), "w": s3.put("/files/b", b"")}
-            return "".join(right for right in responses if self.expect(responses[right], 200, 403).status == 200)
+            return "".join(right for right in responses
+                           if self.expect(responses[right], 200, 403).status == 200)
         self.assertEqual({name: rights(name) for name in expected}, expected)
 
     def import_a_reader(self):
-        self.run_import(export(policies={"app": READING}, **users(ann="app"), svcaccts={"job": service("ann")}))
+        self.run_import(export(policies={"app": READING}, **users(ann="app"),
+                               svcaccts={"job": service("ann")}))
         self.assert_rights(ann="r", job="r")
 
 
@@ -65,27 +69,29 @@ class OneMaster(Case, ClusterTest):
         many = {f"p{n}": READING for n in range(33)}
         home = policy(statement("Allow", "*"), statement("Deny", "*", "${aws:username}/*"))
         path = export(
-            policies={"app": READING, "readwrite": READING, "a/b": READING, "all": EVERYTHING, "odd": UNENFORCEABLE,
-                      **many},
-            **users(ann="app", bob="readwrite", cat="a/b", dan="all,odd", eve="all,gone", fay="all", gus=",".join(many),
-                    taken="", root="", anonymous="all", **{"policy#x": "all"}),
+            policies={"app": READING, "readwrite": READING, "a/b": READING, "all": EVERYTHING,
+                      "odd": UNENFORCEABLE, **many},
+            **users(ann="app", bob="readwrite", cat="a/b", dan="all,odd", eve="all,gone", fay="all",
+                    gus=",".join(many), taken="", root="", anonymous="all", **{"policy#x": "all"}),
             stsuser_mappings={"uid=x": {"policy": "all"}},
             svcaccts={"of_taken": service("taken"), "of_root": service("root"), "orphan": service("deleted"),
                       "of_minio": service("minio", READING), "renamed": service("minio", home),
-                      "ldap": service("fay", claims={"ldapUser": "fay"}), "odd": service("fay", UNENFORCEABLE),
-                      "empty": service("fay", policy()), "blank": service("fay", {"Version": "", "Statement": None}),
+                      "ldap": service("fay", claims={"ldapUser": "fay"}),
+                      "odd": service("fay", UNENFORCEABLE), "empty": service("fay", policy()),
+                      "blank": service("fay", {"Version": "", "Statement": None}),
                       "expired": service("fay", expiration="2020-01-31T12:00:00.5+01:00"),
+                      "claimed": service("fay", expiration="1970-01-01T00:00:00Z", claims={"exp": 99}),
                       "undated": service("fay", expiration="soon")})
         output = self.run_import(path, status=1)
-        self.assert_rights(ann="r", bob="r", cat="r", dan="", eve="", fay="rw", gus="", of_minio="r", renamed="",
-                           odd="", empty="", blank="rw", expired="")
+        self.assert_rights(ann="r", bob="r", cat="r", dan="", eve="", fay="rw", gus="", of_minio="r",
+                           renamed="", odd="", empty="", blank="rw", expired="")
         for name in ("dan", "eve", "gus", "renamed", "odd", "empty"):
             self.assertIn(f"'{name}' gets no rights", output)
         stored = self.accounts()
         names = {account["access_key"] for account in stored["accounts"]}
         self.assertLessEqual({"dan", "odd", "expired"}, names)
-        for name in ("taken", "root", "anonymous", "policy#x", "uid=x", "of_taken", "of_root", "orphan", "ldap",
-                     "undated"):
+        for name in ("taken", "root", "anonymous", "policy#x", "uid=x", "of_taken", "of_root", "orphan",
+                     "ldap", "claimed", "undated"):
             self.assertRegex(output, f"cannot import [a-z ]*'{name}'")
             self.assertEqual(name in names, name in ("taken", "root"), name)
         self.assertEqual(self.run_import(path, status=1).count(": 0 added"), 3)
@@ -94,14 +100,21 @@ class OneMaster(Case, ClusterTest):
     def test_a_second_run_continues_and_keeps_later_changes(self):
         self.import_a_reader()
         reordered = policy(statement("Allow", "ListBucket GetObject"))
-        path = export(policies={"app": reordered}, **users(ann="app", bob="app,app"), svcaccts={"new": service("ann")})
+        path = export(policies={"app": reordered}, **users(ann="app", bob="app,app"),
+                      svcaccts={"new": service("ann")})
         before = self.accounts()
         self.assertIn("Users: 1 to add, 1 already present", self.run_import(path, "--dry-run"))
         self.assertEqual(self.accounts(), before)
         self.assertIn("Policies: 0 added", self.run_import(path))
         self.accounts(action="update", access_key="bob", status="disabled")
-        self.assertIn("'bob': larder has a different access key", self.run_import(path, status=1))
+        self.assertIn("of this name is disabled", self.run_import(path, status=1))
         self.assert_rights(ann="r", new="r", bob="")
+
+    def test_a_deleted_user_cannot_pass_for_root(self):
+        before, self.source.account = self.accounts(), ("deleted", "its-secret-key")
+        for buckets in ([], ["files"]):
+            self.run_import(export(svcaccts={"orphan": service("deleted")}), *buckets, status=1)
+        self.assertEqual(self.accounts(), before)
 
     def test_an_invalid_file_imports_nothing(self):
         before, ann = self.accounts(), users(ann="")
@@ -109,8 +122,9 @@ class OneMaster(Case, ClusterTest):
                              (file_with("x" * 5000000), "larger than 4 MiB"),
                              (export(**ann, groups={"x" * 5000000: {}}), "larger than 4 MiB"),
                              (export(**ann, groups=None), "groups.json is missing"),
-                             (export(**ann, groups={"g": {"status": "enabled", "members": "ann"}}), "MinIO's format"),
-                             (export(users={"ann": {**USER, "secretKey": SECRET + " keys"}}), "without spaces")):
+                             (export(**ann, groups={"g": {"status": "enabled", "members": "ann"}}),
+                              "MinIO's format"),
+                             (export(users={"ann": {**USER, "secretKey": SECRET + " x"}}), "without spaces")):
             self.assertIn(reason, self.run_import(path, status=1))
         self.assertEqual(self.accounts(), before)
 
@@ -120,7 +134,8 @@ class SeveralMasters(Case, MastersTest):
 
     def test_through_a_follower(self):
         c = self.new_masters(masters=2, etcds=1, **self.options())
-        self.prepare(next(m for m in c.masters if fetch("DELETE", m.url + "/k", None, basic(ROOT)).status == 307))
+        self.prepare(next(m for m in c.masters
+                          if fetch("DELETE", m.url + "/k", None, basic(ROOT)).status == 307))
         self.import_a_reader()
 
 

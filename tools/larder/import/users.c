@@ -56,7 +56,8 @@ struct step {
 static void stop(struct run *run, const char *why)
 {
     if (!run->has_stopped)
-        output_error("the import of users stopped: %s. Run the command again to resume it", why);
+        output_error("the import of users stopped: %s. Once that is fixed, run the command again",
+                     why);
     run->has_stopped = true;
 }
 
@@ -214,12 +215,18 @@ static bool store_account(struct step *step, const struct json *entry, struct bu
     bool is_enabled = strcmp(status, "enabled") == 0 || strcmp(status, "on") == 0;
     json_put_text(body, "secret_key", string_member(entry, "secretKey"));
     json_put_text(body, "status", is_enabled ? STATUS_ENABLED : STATUS_DISABLED);
-    bool ok = (!stored || (has_same_rights && is_enabled == !json_member(stored, "status"))) &&
-              finish_addition(step, body, stored != NULL);
+    const char *difference = NULL;
+    if (stored && is_enabled != !json_member(stored, "status"))
+        difference = is_enabled ? "is disabled" : "is still enabled";
+    else if (stored && !has_same_rights)
+        difference = "has different rights";
+    bool ok = !difference && finish_addition(step, body, stored != NULL);
     if (!ok && stored) {
         buf_clear(&step->why);
-        buf_adds(&step->why, "larder has a different access key of this name. To replace it, "
-                             "remove it with 'larder key remove', and import again");
+        buf_addf(&step->why,
+                 "larder's access key of this name %s, and was left as it is. If you want to "
+                 "change it, use 'larder key add --update'",
+                 difference ? difference : "has a different secret key or description");
     }
     buf_free(body);
     return ok;
@@ -330,9 +337,12 @@ static bool put_inline_policy(struct step *step, struct buf *body, const struct 
 {
     if (!policy)
         return !json_member(stored, "document");
-    struct buf text = BUF_INIT;
+    struct buf text = BUF_INIT, why = BUF_INIT;
     json_add_value(&text, policy);
-    bool ok = is_enforceable(step, &text, &step->restriction);
+    bool ok = is_enforceable(step, &text, &why);
+    if (!ok)
+        buf_addf(&step->restriction, "its own policy was refused: %s", buf_text(&why));
+    buf_free(&why);
     if (ok && has_new_parent && strcasestr(buf_text(&text), "aws:user")) {
         buf_adds(&step->restriction, "its policy depends on its parent's name, which changes");
         ok = false;
@@ -368,7 +378,8 @@ static bool import_service_account(struct step *step, const struct json *entry)
                    strcmp(string_member(stored, "expires"), expires) == 0;
     bool ok = store_account(step, entry, &body, stored, is_same);
     if (ok && has_new_parent)
-        say("The service account '%s' of MinIO's root user belongs to '%s' in larder.\n",
+        say("The service account '%s' of MinIO's root user belongs to '%s' in larder, and works "
+            "only as long as that access key does.\n",
             step->name, parent);
     return ok;
 }
@@ -389,10 +400,9 @@ static void import_entry(void *arg, const char *name, const struct json *entry)
     if (!ok && !run->has_stopped)
         output_error("cannot import the %s '%s': %s", step->kind, name, buf_text(&step->why));
     else if (ok && step->restriction.len)
-        output_error(
-            "the %s '%s' gets no rights: %s. Correct that in MinIO, remove the account with "
-            "'larder key remove', and import a new export",
-            step->kind, name, buf_text(&step->restriction));
+        output_error("the %s '%s' gets no rights: %s. If it needs any, change that in MinIO, "
+                     "remove the account from larder, and import a new export",
+                     step->kind, name, buf_text(&step->restriction));
     step->skipped += !ok;
     run->is_incomplete |= !ok || step->restriction.len;
     buf_free(&step->stored_name);

@@ -41,12 +41,11 @@ struct validation {
     bool ok;
 };
 
-static void validate_entry(void *arg, const char *name, const struct json *entry)
+static void validate_entry(void *arg, const char *name UNUSED, const struct json *entry)
 {
     struct validation *validation = arg;
     const struct layout *layout = validation->layout;
     const struct json *list = layout->list ? json_member(entry, layout->list) : NULL;
-    (void)name;
     validation->ok &= json_is_map(entry) &&
                       (!layout->text || json_text(json_member(entry, layout->text))) &&
                       (!layout->list || json_is_list(list) || is_literally(list, "null"));
@@ -179,11 +178,12 @@ static bool is_external(const struct json *entry)
 static bool read_expiry(const struct json *entry, uint64_t *ms)
 {
     const struct json *time = json_member(entry, "expiration");
-    *ms = 0;
-    if (!time || is_literally(time, "null"))
-        return !json_member(json_member(entry, "claims"), "exp");
+    const struct json *claim = json_member(json_member(entry, "claims"), "exp");
     const char *text = string_member(entry, "expiration");
-    return strcmp(text, "0001-01-01T00:00:00Z") == 0 || iso_time_parse(text, ms);
+    bool is_unset =
+        !time || is_literally(time, "null") || strcmp(text, "0001-01-01T00:00:00Z") == 0;
+    *ms = 0;
+    return (is_unset || iso_time_parse(text, ms)) && (*ms || !claim || json_int(claim, 1) <= 0);
 }
 
 const char *users_export_service_account(const struct json *entry,
