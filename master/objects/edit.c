@@ -446,7 +446,8 @@ static void add_notification(struct edit *edit, const struct meta *meta)
     struct object_event what = {edit->notification, &edit->key, edit->result.id, meta,
                                 edit->rec.md5};
     edit->notification = NOTIFY_NOTHING;
-    if (what.event == NOTIFY_NOTHING || key_is_internal(edit->key.bytes, edit->key.len))
+    if (what.event == NOTIFY_NOTHING || edit->op.is_import ||
+        key_is_internal(edit->key.bytes, edit->key.len))
         return;
     if (edit->op.is_expiry)
         what.event = what.event == NOTIFY_MARKER ? NOTIFY_EXPIRY_MARKER : NOTIFY_EXPIRY_DELETE;

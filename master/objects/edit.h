@@ -100,6 +100,7 @@ struct edit_operation {
      * with ST_CONFLICT, and does nothing, if it might change the key's own record. */
     bool shares_lock;
     bool is_expiry; /* A lifecycle rule deletes the object, which notifications report. */
+    bool is_import; /* The edit causes no notification, and applies no default retention. */
     /*
      * Decides how this edit competes with other clients for the key:
      *

@@ -82,9 +82,11 @@ enum status put_set_headers(struct put *put, const char *headers)
         return ST_OK;
     }
     buf_adds(&lines, headers ? headers : "");
-    enum status st = object_lock_add_default(
-        bucket_settings_of(edit->worker->master, edit->key.bytes, edit->key.len), &lines,
-        clock_retention_start_ms(edit->worker->master));
+    enum status st = ST_OK;
+    if (!edit->op.is_import)
+        st = object_lock_add_default(
+            bucket_settings_of(edit->worker->master, edit->key.bytes, edit->key.len), &lines,
+            clock_retention_start_ms(edit->worker->master));
     bool large_tags = stored_headers_add(&lines, PROPERTY_TAGS, put->op.tags) != ST_OK;
     if (st || !buf_ok(&lines)) {
         buf_free(&lines);

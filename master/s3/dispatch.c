@@ -16,6 +16,7 @@
 #include "common/access/canonical.h"
 #include "common/access/digests.h"
 #include "common/access/query_headers.h"
+#include "common/format/import_stamp.h"
 #include "common/http/allow_list.h"
 #include "master/s3/acls.h"
 #include "master/s3/bucket_settings.h"
@@ -41,6 +42,7 @@
 /* An operation that accepts these headers verifies the checksum, or refuses an unknown
  * algorithm. */
 #define CHECKSUMS "x-amz-checksum-* x-amz-trailer "
+#define IMPORTING IMPORT_HEADER " "
 #define LOCKING   S3_LOCK_MODE " " S3_LOCK_UNTIL " " S3_LOCK_LEGAL_HOLD " "
 #define COPYING                                                                                    \
     "x-amz-copy-source x-amz-copy-source-if-match x-amz-copy-source-if-none-match "                \
@@ -70,7 +72,7 @@ static const struct s3_operation operations[] = {
     {ON_OBJECT, HTTP_GET, "attributes", NO_BUCKET, ACTION_GetObjectAttributes, s3_get_attributes,
      VERSION, "x-amz-object-attributes x-amz-max-parts x-amz-part-number-marker "},
     {ON_OBJECT, HTTP_GET, NULL, NO_BUCKET, ACTION_GetObject, s3_get_object,
-     VERSION "partNumber download dl raw inline relay redirect ", ""},
+     VERSION "partNumber download dl raw inline relay redirect ", IMPORTING},
     {ON_OBJECT, HTTP_PUT, "uploadId", AT_PART | COPIES, ACTION_PutObject, s3_upload_part,
      "partNumber ", CHECKSUMS COPYING "x-amz-copy-source-range "},
     {ON_OBJECT, HTTP_PUT, "uploadId", AT_PART, ACTION_PutObject, s3_upload_part, "partNumber ",
@@ -87,7 +89,7 @@ static const struct s3_operation operations[] = {
     {ON_OBJECT, HTTP_PUT, NULL, AT_KEY | COPIES, ACTION_PutObject, s3_put_object, VERSION,
      S3_GRANTS CONDITIONS CHECKSUMS COPYING LOCKING},
     {ON_OBJECT, HTTP_PUT, NULL, AT_KEY, ACTION_PutObject, s3_put_object, VERSION,
-     S3_GRANTS CONDITIONS CHECKSUMS LOCKING},
+     S3_GRANTS CONDITIONS CHECKSUMS LOCKING IMPORTING},
     {ON_OBJECT, HTTP_POST, "uploads", 0, ACTION_PutObject, s3_create_upload, "",
      S3_GRANTS CONDITIONS CHECKSUMS LOCKING},
     {ON_OBJECT, HTTP_POST, "uploadId", AT_KEY, ACTION_PutObject, s3_complete_upload, "",
@@ -96,7 +98,7 @@ static const struct s3_operation operations[] = {
     {ON_OBJECT, HTTP_DELETE, "tagging", AT_KEY, ACTION_DeleteObjectTagging,
      s3_delete_object_tagging, VERSION, ""},
     {ON_OBJECT, HTTP_DELETE, NULL, AT_KEY, ACTION_DeleteObject, s3_delete_object, VERSION,
-     CONDITIONS},
+     CONDITIONS IMPORTING},
     {ON_BUCKET, HTTP_HEAD, NULL, 0, ACTION_ListBucket, s3_head_bucket, "", ""},
     {ON_BUCKET, HTTP_GET, "acl", 0, ACTION_GetBucketAcl, s3_get_bucket_acl, "", ""},
     {ON_BUCKET, HTTP_GET, "uploads", 0, ACTION_ListBucketMultipartUploads, s3_list_uploads, LISTING,

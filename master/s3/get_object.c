@@ -7,6 +7,7 @@
 #include <strings.h>
 
 #include "common/access/stored_checksum.h"
+#include "common/format/import_stamp.h"
 #include "common/format/stored_headers.h"
 #include "common/http/conditions.h"
 #include "master/context.h"
@@ -17,6 +18,7 @@
 #include "master/s3/allows.h"
 #include "master/s3/checksums.h"
 #include "master/s3/encryption.h"
+#include "master/s3/importing.h"
 #include "master/s3/lifecycle.h"
 #include "master/s3/names.h"
 #include "master/s3/operations.h"
@@ -113,6 +115,8 @@ static void add_headers(void *arg, const struct stored *object, char *lines, int
             add_part_checksum(s3, saved, parts);
     }
     for (const char *name, *text; stored_headers_next(&lines, &name, &text);) {
+        if (!strcmp(name, IMPORT_STAMP) && !s3_may_import(s3))
+            continue;
         if (!stored_headers_is_internal(name) && !stored_checksum_is_line(name) &&
             !is_overridden(s3, name))
             http_reply_header(s3->req, name, text);

@@ -15,6 +15,7 @@
 
 #include "common/access/payload.h"
 #include "common/access/stored_checksum.h"
+#include "common/format/import_stamp.h"
 #include "common/format/stored_headers.h"
 #include "common/http/conditions.h"
 #include "master/buckets/object_lock.h"
@@ -32,6 +33,7 @@
 #include "master/s3/checksums.h"
 #include "master/s3/expiry.h"
 #include "master/s3/form.h"
+#include "master/s3/importing.h"
 #include "master/s3/lifecycle.h"
 #include "master/s3/names.h"
 #include "master/s3/operations.h"
@@ -186,6 +188,7 @@ void s3_edit(struct s3 *s3, const struct key *key, struct put_operation *put, ed
         order.none_match = s3_quoted(s3_header(s3, "If-None-Match"), s3->none_match);
         order.unmodified = s3_header(s3, "If-Unmodified-Since");
         order.result = &s3->changed;
+        order.is_import = s3_nonempty_header(s3, IMPORT_HEADER) != NULL;
         if (put) {
             put->overwrite = s3->worker->master->config->s3_overwrite;
             put->is_from_form = s3->form != NULL;
@@ -194,8 +197,12 @@ void s3_edit(struct s3 *s3, const struct key *key, struct put_operation *put, ed
             order.bypass_governance = s3_bypasses_governance(s3, key->bytes, key->len);
         }
     }
-    s3->edit_error = put && put->source ? edit_submit(s3->worker, key, &put_flow, &order)
-                                        : shard_edit_submit(s3->worker, key, &order);
+    if (order.is_import && !s3_may_import(s3))
+        s3->edit_error = ST_DENIED;
+    else if (put && put->source)
+        s3->edit_error = edit_submit(s3->worker, key, &put_flow, &order);
+    else
+        s3->edit_error = shard_edit_submit(s3->worker, key, &order);
     if (!s3->edit_error)
         return;
     s3->edit_done = done;
@@ -315,10 +322,15 @@ static enum status collect_part_headers(struct writing *writing)
 }
 
 /* Adds the checksum to the headers that are stored in the index. The volume servers limit the size
- * of stored headers, so their copy may lack the checksum. The index has no such limit. */
-static void add_index_checksum(void *arg, struct buf *lines)
+ * of stored headers, so their copy may lack the checksum. The index has no such limit. An import's
+ * stamp is only in the index. */
+static void add_index_headers(void *arg, struct buf *lines)
 {
-    stored_checksum_add_to_index(lines, checksum_of(arg));
+    const struct writing *writing = arg;
+    const char *stamp = s3_nonempty_header(writing->s3, IMPORT_HEADER);
+    stored_checksum_add_to_index(lines, checksum_of(writing));
+    if (stamp)
+        buf_addf(lines, IMPORT_STAMP ": %.*s\n", IMPORT_STAMP_LENGTH, stamp);
 }
 
 /* --- Reading the body or the original --- */
@@ -544,7 +556,7 @@ static void begin(struct writing *writing)
     /* This callback is set here, not in writing_new(), because upload markers must not have it.
      * Markers are stored by shard_edit_submit(), which would call the callback with its own `arg`
      * instead of `writing`. */
-    writing->put.add_index_headers = add_index_checksum;
+    writing->put.add_index_headers = add_index_headers;
     if (!source)
         store_body(writing);
     else if (s3_read_checksum(s3, &writing->requested))

@@ -46,7 +46,7 @@ layers()
 found=$(
     layers master "s3,admin,api http objects health accounts shards cluster webhooks repair copies volumes buckets shards/map buckets index access_log"
     layers volume "requests scrub masters objects disk"
-    layers tools/larder "commands console,server,status diagnosis recovery bench api http terminal files"
+    layers tools/larder "commands console,import,server,status diagnosis recovery bench api http terminal files"
     layers common "checkpoint access http format base"
 )
 [ -z "$found" ] || { echo "$found"; bad=1; }

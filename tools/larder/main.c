@@ -27,6 +27,7 @@ static const struct command commands[] = {
     {"put", "store a file, a directory or standard input", put_run},
     {"get", "download an object or a folder", get_run},
     {"sync", "store the new and changed files of a directory", sync_run},
+    {"import", "copy buckets and users from MinIO or another S3 store", import_run},
     {"cp", "copy objects within the store", cp_run},
     {"mv", "rename objects", mv_run},
     {"rm", "delete objects", rm_run},

@@ -18,6 +18,7 @@ int server_run(int argc, char **argv);
 int put_run(int argc, char **argv);
 int get_run(int argc, char **argv);
 int sync_run(int argc, char **argv);
+int import_run(int argc, char **argv);
 int cp_run(int argc, char **argv);
 int mv_run(int argc, char **argv);
 int du_run(int argc, char **argv);

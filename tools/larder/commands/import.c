@@ -1,0 +1,209 @@
+/* Implements `larder import`, which copies buckets and users from another S3 store. */
+#include <limits.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "common/base/json.h"
+#include "common/format/bucket_name.h"
+#include "common/format/xml.h"
+#include "tools/larder/api/client.h"
+#include "tools/larder/import/bucket.h"
+#include "tools/larder/import/job.h"
+#include "tools/larder/terminal/access_key.h"
+#include "tools/larder/terminal/arguments.h"
+#include "tools/larder/terminal/commands.h"
+#include "tools/larder/terminal/interrupt.h"
+
+enum { DEFAULT_JOBS = 16 };
+
+struct import_command {
+    char *master, *endpoint, *users;
+    struct import import;
+};
+
+static char *variable(const char *name)
+{
+    char *value = getenv(name);
+    return value && *value ? value : NULL;
+}
+
+static bool describe_source(struct endpoint *source, const char *url)
+{
+    char tls_why[HTTP_TLS_WHY_SIZE];
+    const char *region = variable("AWS_REGION");
+    *source = (struct endpoint){.is_source = true,
+                                .access_key = variable("AWS_ACCESS_KEY_ID"),
+                                .secret_key = variable("AWS_SECRET_ACCESS_KEY"),
+                                .token = variable("AWS_SESSION_TOKEN"),
+                                .tls.ca = variable("AWS_CA_BUNDLE")};
+    (void)snprintf(source->region, sizeof source->region, "%s", region ? region : "");
+    const char *why = endpoint_set_url(source, url);
+    if (why)
+        output_error("the source's URL is invalid: %s. Write it like http://HOST:9000, and name "
+                     "any buckets as further arguments",
+                     why);
+    else if (!source->access_key || !source->secret_key)
+        output_error(
+            "the source's access key is missing. Set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY");
+    else if (source->tls.ca && !http_tls_check_files(&source->tls, "", "AWS_CA_BUNDLE", tls_why))
+        output_error("%s", tls_why);
+    else
+        return true;
+    return false;
+}
+
+static bool check_names(char *const *buckets, int count)
+{
+    for (int i = 0; i < count; i++)
+        if (!*buckets[i] || buckets[i][strspn(buckets[i], BUCKET_NAME_LISTED)]) {
+            output_error("'%s' is not the name of a bucket. Only whole buckets can be imported",
+                         options_redact(buckets[i]));
+            return false;
+        }
+    return true;
+}
+
+/* Asks the master for its S3 endpoint, unless `url` names it. That accepts no cluster secret. */
+static bool describe_larder(struct endpoint *larder, struct client *client, const char *url)
+{
+    access_key_use_alone();
+    *larder = (struct endpoint){.access_key = access_key_is_set() ? access_key_name() : NULL,
+                                .secret_key = access_key_secret()};
+    enum status st = client_request(client, "GET", "/admin/account");
+    int http = st ? 0 : client_status(client);
+    if (http != 200 && (larder->access_key || (http != 401 && http != 403))) {
+        client_explain(client, st, "start the import", NULL);
+        return false;
+    }
+    struct json *account = client_json(client);
+    const char *why = NULL;
+    bool ok = false;
+    url = url ? url : string_member(account, "s3");
+    if (!json_bool(json_member(account, "admin"), false))
+        output_error("an import needs an access key of larder with the admin permission. Set "
+                     "LARDER_ACCESS_KEY and LARDER_SECRET_KEY, or use --credentials FILE");
+    else if (!*url)
+        output_error("this master has no S3 endpoint. Restart it with --s3 PORT, or name another "
+                     "master's with --endpoint");
+    else if ((why = endpoint_set_url(larder, url)))
+        output_error("larder's S3 endpoint is invalid: %s. Write it like https://HOST:PORT", why);
+    else
+        ok = true;
+    json_free(account);
+    return ok;
+}
+
+/* Returns the result of ListBuckets, or NULL after printing an error with the advice. */
+static struct xml *list_buckets(struct remote *remote, const char *advice)
+{
+    struct xml *root = NULL;
+    if (remote_get(remote, NULL, NULL, NULL)) {
+        if (!xml_parse(&root, buf_text(&remote->body), remote->body.len) &&
+            !strcmp(root->name, "ListAllMyBucketsResult")) {
+            const char *token = xml_text(root, "ContinuationToken");
+            if (!token || !*token)
+                return root;
+        }
+        (void)remote_reject(remote, "its response is not a complete list of buckets");
+    }
+    output_error("could not list the buckets: %s. %s", remote->why, advice);
+    xml_free(root);
+    return NULL;
+}
+
+/* Returns false if the import could not begin. */
+static bool import_buckets(struct import_job *job, char *const *buckets, int count)
+{
+    struct xml *root = list_buckets(
+        &job->larder,
+        "If larder's S3 endpoint has another address from here, name it with --endpoint");
+    if (!root)
+        return false;
+    xml_free(root);
+    for (int i = 0; i < count; i++)
+        import_bucket(job, buckets[i]);
+    if (count)
+        return true;
+    root = list_buckets(
+        &job->source, "Check that the URL is the source's S3 endpoint, and check AWS_ACCESS_KEY_ID "
+                      "and AWS_SECRET_ACCESS_KEY. For a private CA, set AWS_CA_BUNDLE");
+    if (!root)
+        return false;
+    const struct xml *first = xml_child(xml_child(root, "Buckets"), "Bucket");
+    if (!first)
+        output_error("warning: the source shows no buckets to this access key");
+    for (const struct xml *bucket = first; bucket; bucket = xml_next(bucket))
+        import_bucket(job, xml_text(bucket, "Name") ? xml_text(bucket, "Name") : "");
+    xml_free(root);
+    return true;
+}
+
+static bool import_objects(struct import *import, const struct endpoint *source,
+                           const struct endpoint *larder, char *const *buckets, int count)
+{
+    struct import_job job = {.import = import};
+    bool uses_tls = strstr(source->url, "https://") || strstr(larder->url, "https://");
+    bool ok = remote_open(&job.source, source) && remote_open(&job.larder, larder) &&
+              (!uses_tls || http_tls_load_system_cas());
+    if (!ok)
+        output_error("could not start the import: %s", status_text(ST_NO_MEMORY));
+    ok = ok && import_buckets(&job, buckets, count) && import_report(import);
+    remote_close(&job.source);
+    remote_close(&job.larder);
+    buf_free(&import->omissions);
+    return ok;
+}
+
+static int run(void *arg, char *const *args, int count)
+{
+    struct import_command *command = arg;
+    struct endpoint source, larder;
+    struct client *client;
+    if (!describe_source(&source, args[0]) || !check_names(args + 1, count - 1) ||
+        !(client = client_new(command->master)))
+        return EXIT_TROUBLE;
+    client_raise_fd_limit();
+    interrupt_watch();
+    bool ok = describe_larder(&larder, client, command->endpoint);
+    if (ok) {
+        ok = import_objects(&command->import, &source, &larder, args + 1, count - 1);
+    }
+    client_free(client);
+    return output_flush() && ok ? EXIT_OK : EXIT_FAILED;
+}
+
+static const char summary[] =
+    "Copies the named buckets, or all, from the S3 store at URL, which it never changes. Set\n"
+    "AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY to that store's access key. It copies bucket\n"
+    "settings, and current objects with their metadata, tags and locks. It then compares both\n"
+    "listings, and lists what it did not carry. Run it again to resume, or to copy what has "
+    "changed.\n"
+    "Exit status: 0 every object and user has arrived, 1 some have not, 2 usage error.";
+
+int import_run(int argc, char **argv)
+{
+    struct import_command command = {.import.jobs = DEFAULT_JOBS};
+    struct import *import = &command.import;
+    const struct option_spec options[] = {
+        {"master", 'm', OPTION_TEXT, &command.master, 0, 0, NULL, "URL", "address of the master"},
+        {"endpoint", 0, OPTION_TEXT, &command.endpoint, 0, 0, NULL, "URL",
+         "larder's S3 endpoint (default: the one that the master reports)"},
+        {"users", 0, OPTION_TEXT, &command.users, 0, 0, NULL, "FILE",
+         "also import the ZIP file of 'mc admin cluster iam export'"},
+        {"dry-run", 'n', OPTION_FLAG, &import->is_dry_run, 0, 0, NULL, NULL,
+         "print what would be done, and change nothing"},
+        {"overwrite", 0, OPTION_FLAG, &import->overwrites, 0, 0, NULL, NULL,
+         "also replace objects that were changed in larder"},
+        {"replace-settings", 0, OPTION_FLAG, &import->replaces_settings, 0, 0, NULL, NULL,
+         "also replace bucket settings that differ in larder"},
+        {"delete", 0, OPTION_FLAG, &import->deletes, 0, 0, NULL, NULL,
+         "delete imported objects that the source no longer has"},
+        {"ignore-etags", 0, OPTION_FLAG, &import->ignores_etags, 0, 0, NULL, NULL,
+         "do not verify the bytes against the source's ETags"},
+        {"jobs", 0, OPTION_UNSIGNED, &import->jobs, 1, 256, NULL, "N",
+         "objects to copy at a time (default: 16)"},
+    };
+    const struct option_program program = {"larder import", "URL [BUCKET]...", summary, options,
+                                           sizeof options / sizeof options[0]};
+    return arguments_run(&program, argc, argv, 1, INT_MAX, run, &command);
+}

@@ -1,0 +1,205 @@
+/* See bucket.h. The main thread reads the listings, and hands each key to a worker. */
+#include "tools/larder/import/bucket.h"
+
+#include <stdlib.h>
+
+#include "common/format/xml.h"
+#include "tools/larder/import/job.h"
+#include "tools/larder/import/listing.h"
+#include "tools/larder/import/object.h"
+#include "tools/larder/import/settings.h"
+#include "tools/larder/terminal/workers.h"
+
+typedef void entry_handler(struct import_job *job, const struct page_entry *entry);
+
+struct task {
+    entry_handler *handle;
+    struct page_entry entry;
+};
+
+/* --- Workers --- */
+
+static void end_worker(void *state)
+{
+    struct import_job *job = state;
+    remote_close(&job->source);
+    remote_close(&job->larder);
+    buf_free(&job->bytes);
+    free(job);
+}
+
+static void *begin_worker(void *arg)
+{
+    const struct import_job *parent = arg;
+    struct import_job *job = malloc(sizeof *job);
+    if (!job)
+        return NULL;
+    *job = (struct import_job){
+        .import = parent->import, .bucket = parent->bucket, .was_empty = parent->was_empty};
+    if (remote_open(&job->source, &parent->source.endpoint) &&
+        remote_open(&job->larder, &parent->larder.endpoint))
+        return job;
+    end_worker(job);
+    return NULL;
+}
+
+static void work(void *job, void *item)
+{
+    struct task *task = item;
+    task->handle(job, &task->entry);
+    free(task);
+}
+
+static void give_up(struct import_job *job)
+{
+    output_error("could not import /%s/: out of memory or threads. Use fewer --jobs", job->bucket);
+    job->import->has_given_up = true;
+}
+
+static void submit(struct import_job *job, struct workers *workers, entry_handler *handle,
+                   const struct page_entry *entry)
+{
+    const struct task task = {handle, *entry};
+    if (workers_submit_copy(workers, &task, sizeof task))
+        give_up(job);
+}
+
+static void run_pass(struct import_job *job,
+                     void (*pass)(struct import_job *job, struct workers *workers))
+{
+    const struct workers_callbacks callbacks = {begin_worker, work, end_worker, job};
+    struct workers *workers = workers_new(job->import->jobs, &callbacks);
+    if (workers)
+        pass(job, workers);
+    else
+        give_up(job);
+    workers_finish(workers);
+}
+
+/* Returns false at the end of the listing, and reports a failure. */
+static bool advance(struct import_job *job, struct s3_listing *listing)
+{
+    if (import_is_stopping(job->import))
+        return false;
+    return s3_listing_next(listing) ||
+           (listing->has_failed &&
+            import_fail(job, "list", listing->folder ? listing->folder : "", listing->remote));
+}
+
+/* --- Copying --- */
+
+/* If MinIO has an object "a", it serves "a/b", but lists it only when asked for the prefix "a/". */
+static void copy_with_hidden(struct import_job *job, const struct page_entry *entry)
+{
+    size_t len = strlen(entry->key);
+    import_object(job, entry);
+    if (!job->source.endpoint.is_minio || !entry->is_storable || entry->key[len - 1] == '/' ||
+        len + 2 > KEY_MAX)
+        return;
+    struct s3_listing hidden = {
+        .remote = &job->source, .bucket = job->bucket, .folder = entry->key};
+    while (advance(job, &hidden))
+        if (strlen(hidden.entry.key) > len + 1)
+            copy_with_hidden(job, &hidden.entry);
+    s3_listing_free(&hidden);
+}
+
+static void copy_objects(struct import_job *job, struct workers *workers)
+{
+    struct s3_listing listing = {.remote = &job->source, .bucket = job->bucket};
+    while (advance(job, &listing))
+        submit(job, workers, copy_with_hidden, &listing.entry);
+    s3_listing_free(&listing);
+}
+
+/* A store silently leaves out the tags and locks that the access key may not read. */
+static void check_permissions(struct import_job *job, const char *key)
+{
+    static const struct {
+        const char *query, *title;
+    } properties[] = {{"tagging=", "any tags of objects"},
+                      {"retention=", "any retentions"},
+                      {"legal-hold=", "any legal holds"}};
+    for (size_t i = 0; i < sizeof properties / sizeof *properties; i++)
+        if (!remote_get(&job->source, job->bucket, key, properties[i].query) &&
+            job->source.http == 403)
+            import_omit(job, properties[i].title, "the source's access key may not read them");
+}
+
+/* Returns whether the source's bucket can be listed. On a terminal, it also adds up the sizes. */
+static bool survey(struct import_job *job, uint64_t *bytes)
+{
+    struct s3_listing listing = {.remote = &job->source, .bucket = job->bucket};
+    bool has_entry = advance(job, &listing), is_shown = output_is_terminal();
+    if (has_entry && listing.entry.is_storable)
+        check_permissions(job, listing.entry.key);
+    output_transient("listing the source");
+    for (; has_entry && is_shown; has_entry = advance(job, &listing))
+        *bytes += listing.entry.size;
+    s3_listing_free(&listing);
+    return !listing.has_failed && !import_is_stopping(job->import);
+}
+
+/* Creates larder's bucket if it is missing, and sets `was_empty`. */
+static bool prepare_bucket(struct import_job *job)
+{
+    struct remote *larder = &job->larder;
+    const struct remote_request create = {.method = "PUT", .bucket = job->bucket};
+    if (remote_get(larder, job->bucket, NULL, "versions=&max-keys=1&encoding-type=url")) {
+        struct xml *root;
+        job->was_empty = !xml_parse(&root, buf_text(&larder->body), larder->body.len) &&
+                         !xml_child(root, "Version") && !xml_child(root, "DeleteMarker") &&
+                         xml_has_text(root, "IsTruncated", "false");
+        xml_free(root);
+        return true;
+    }
+    job->was_empty = true;
+    return (larder->http == 404 && (job->import->is_dry_run || remote_send(larder, &create))) ||
+           import_fail(job, "create", "", larder);
+}
+
+/* --- Comparing --- */
+
+/* Whatever the listings do not settle is examined at both stores. A source that sorts its keys
+ * differently therefore costs requests, but causes no wrong result. */
+static void compare_listings(struct import_job *job, struct workers *workers)
+{
+    struct s3_listing originals = {.remote = &job->source, .bucket = job->bucket};
+    struct s3_listing copies = {.remote = &job->larder, .bucket = job->bucket};
+    const struct page_entry *original = &originals.entry, *copy = &copies.entry;
+    bool has_original = advance(job, &originals), has_copy = advance(job, &copies);
+    while ((has_original || has_copy) && !originals.has_failed && !copies.has_failed) {
+        int order =
+            has_original && has_copy ? strcmp(original->key, copy->key) : has_copy - has_original;
+        bool is_same =
+            !order && original->size == copy->size && !strcmp(original->etag, copy->etag);
+        if (order > 0)
+            submit(job, workers, import_check_copy, copy);
+        else if (!is_same && original->is_storable && !job->import->is_dry_run)
+            submit(job, workers, import_check_original, original);
+        if (order <= 0)
+            has_original = advance(job, &originals);
+        if (order >= 0)
+            has_copy = advance(job, &copies);
+    }
+    s3_listing_free(&originals);
+    s3_listing_free(&copies);
+}
+
+void import_bucket(struct import_job *job, const char *bucket)
+{
+    struct import *import = job->import;
+    uint64_t bytes = 0;
+    job->bucket = bucket;
+    if (!survey(job, &bytes) || !prepare_bucket(job) || !import_settings(job, BEFORE_OBJECTS))
+        return;
+    import->progress = progress_new_bytes(bucket, bytes);
+    run_pass(job, copy_objects);
+    progress_free(import->progress);
+    import->progress = NULL;
+    output_transient("comparing the listings");
+    if (!(import->is_dry_run && job->was_empty))
+        run_pass(job, compare_listings);
+    (void)import_settings(job, AFTER_OBJECTS);
+    output_transient("");
+}

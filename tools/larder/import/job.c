@@ -1,0 +1,108 @@
+/* Counts and reports what an import does; see job.h. */
+#include "tools/larder/import/job.h"
+
+#include "common/format/key.h"
+#include "tools/larder/terminal/interrupt.h"
+
+enum { OUTAGES_MAX = 32, LABEL_WIDTH = 16 };
+
+bool import_is_stopping(const struct import *import)
+{
+    return import->has_given_up || interrupt_seen();
+}
+
+static const char *name_of(struct buf *name, const struct import_job *job, const char *key)
+{
+    buf_addf(name, "/%s/", job->bucket);
+    key_encode(name, key, strlen(key));
+    return buf_text(name);
+}
+
+void import_print(const struct import_job *job, const char *what, const char *key, const char *more)
+{
+    struct buf name = BUF_INIT;
+    say("%s %s%s\n", what, name_of(&name, job, key), more);
+    buf_free(&name);
+}
+
+bool import_fail(struct import_job *job, const char *action, const char *key,
+                 const struct remote *remote)
+{
+    struct import *import = job->import;
+    struct buf name = BUF_INIT;
+    if (import_is_stopping(import))
+        return false;
+    bool is_too_old = remote == &job->larder && remote->http == 501;
+    bool is_outage = remote_failed_temporarily(remote) || remote->http == 507;
+    if (is_too_old || remote->st == ST_UNAVAILABLE ||
+        (is_outage && ++import->outages >= OUTAGES_MAX))
+        import->has_given_up = true;
+    import->counts[COUNT_ERRORS]++;
+    output_error("could not %s %s: %s%s", action, name_of(&name, job, key), remote->why,
+                 is_too_old ? ". Upgrade every master before you import" : "");
+    buf_free(&name);
+    return false;
+}
+
+void import_omit(struct import_job *job, const char *what, const char *why)
+{
+    buf_addf(&job->import->omissions, "  %s: %s%s%s\n", job->bucket, what, why ? ": " : "",
+             why ? why : "");
+}
+
+static void print_if_any(const char *text, uint64_t count)
+{
+    if (count)
+        progress_print(text, &count);
+}
+
+static void print_omissions(const struct import *import)
+{
+    const _Atomic uint64_t *counts = import->counts;
+    if (counts[COUNT_COPIED] || import->omissions.len)
+        say("Not carried:\n");
+    print_if_any("  the modification times, and any ACLs and additional checksums, of # object~",
+                 counts[COUNT_COPIED]);
+    print_if_any("  the ETags of # multipart or encrypted object~; each new ETag is an MD5",
+                 counts[COUNT_NEW_ETAG]);
+    print_if_any("  the encryption of # object~; see larder-security(7), 'Encryption at rest'",
+                 counts[COUNT_DECRYPTED]);
+    print_if_any("  the storage class, redirect or unreadable metadata of # object~",
+                 counts[COUNT_WITHOUT_EXTRAS]);
+    say("%s", buf_text(&import->omissions));
+    print_if_any("The bytes of # object~ could not be verified against an ETag of the source.",
+                 counts[COUNT_UNVERIFIED]);
+}
+
+bool import_report(const struct import *import)
+{
+    const _Atomic uint64_t *counts = import->counts;
+    struct buf size = BUF_INIT;
+    if (counts[COUNT_COPIED])
+        progress_bytes(&size, counts[COUNT_BYTES]);
+    say("Objects:\n");
+    progress_row(LABEL_WIDTH, import->is_dry_run ? "to copy" : "copied", counts[COUNT_COPIED],
+                 buf_text(&size));
+    progress_row(LABEL_WIDTH, "unchanged", counts[COUNT_UNCHANGED], "");
+    progress_row(LABEL_WIDTH, "kept", counts[COUNT_KEPT],
+                 "changed in larder; --overwrite replaces them");
+    progress_row(LABEL_WIDTH, import->is_dry_run ? "to delete" : "deleted", counts[COUNT_DELETED],
+                 "no longer at the source");
+    progress_row(LABEL_WIDTH, "only in larder", counts[COUNT_ONLY_IN_LARDER], "not deleted");
+    progress_row(LABEL_WIDTH, "different", counts[COUNT_DIFFERENT],
+                 "missing or outdated in the final comparison");
+    progress_row(LABEL_WIDTH, "errors", counts[COUNT_ERRORS], "see the messages above");
+    buf_free(&size);
+    print_omissions(import);
+    bool is_finished =
+        !import_is_stopping(import) && !counts[COUNT_ERRORS] && !counts[COUNT_DIFFERENT];
+    if (import->is_dry_run)
+        say("This was a dry run, so nothing was changed.\n");
+    else if (!is_finished)
+        say("The import is incomplete. Correct any errors, and run the same command again.\n");
+    else if (counts[COUNT_KEPT])
+        say("The listings were compared: only the kept objects differ from the source.\n");
+    else
+        say("The listings were compared: every object has arrived.\n");
+    return is_finished && !counts[COUNT_KEPT];
+}

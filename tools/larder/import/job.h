@@ -1,0 +1,60 @@
+/* The state that the threads of an import share, and that of each thread. */
+#ifndef LARDER_TOOLS_IMPORT_JOB_H
+#define LARDER_TOOLS_IMPORT_JOB_H
+
+#include <stdatomic.h>
+
+#include "tools/larder/import/remote.h"
+#include "tools/larder/terminal/output.h"
+
+enum import_count {
+    COUNT_COPIED,
+    COUNT_BYTES,
+    COUNT_UNCHANGED,
+    COUNT_KEPT,
+    COUNT_DELETED,
+    COUNT_ONLY_IN_LARDER,
+    COUNT_DIFFERENT,
+    COUNT_ERRORS,
+    /* These count the copied objects that have lost something. */
+    COUNT_NEW_ETAG,
+    COUNT_UNVERIFIED,
+    COUNT_DECRYPTED,
+    COUNT_WITHOUT_EXTRAS,
+    IMPORT_COUNTS
+};
+
+struct import {
+    unsigned jobs;
+    bool is_dry_run, overwrites, replaces_settings, deletes, ignores_etags;
+    struct progress *progress; /* May be NULL. */
+    struct buf omissions;      /* What was not carried, as lines. Only the main thread uses it. */
+    _Atomic uint64_t counts[IMPORT_COUNTS];
+    _Atomic unsigned outages; /* The failures in a row that were not specific to an object. */
+    _Atomic bool has_given_up;
+};
+
+struct import_job {
+    struct import *import;
+    struct remote source, larder;
+    const char *bucket;
+    bool was_empty;   /* larder's bucket had no object or version when its import began. */
+    struct buf bytes; /* The current object, if it is small. */
+    struct progress_share share;
+};
+
+bool import_is_stopping(const struct import *import) MUST_CHECK;
+/* Prints the summary, and returns whether every object has arrived. */
+bool import_report(const struct import *import) MUST_CHECK;
+
+/* Prints "WHAT /BUCKET/KEY" and `more` as a line of standard output. */
+void import_print(const struct import_job *job, const char *what, const char *key,
+                  const char *more);
+/* Prints and counts an error with the remote's reason. `key` is "" for the bucket. Returns false.
+ */
+bool import_fail(struct import_job *job, const char *action, const char *key,
+                 const struct remote *remote);
+/* Adds a line to the list of what was not carried. `why` may be NULL. */
+void import_omit(struct import_job *job, const char *what, const char *why);
+
+#endif

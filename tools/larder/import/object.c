@@ -1,0 +1,201 @@
+/*
+ * Compares the source's object, the original, with larder's, the copy. The copy's stamp
+ * (description.h) shows which of the two has changed, so no clocks are compared. Every change is
+ * conditional on the copy that was examined, so a concurrent write to larder wins.
+ */
+#include "tools/larder/import/object.h"
+
+#include <stdio.h>
+
+#include "tools/larder/import/transfer.h"
+
+enum { RACES_MAX = 3, CONDITIONS_SIZE = ETAG_SIZE + 160 };
+
+enum relation {
+    NOT_AT_SOURCE,
+    UP_TO_DATE,
+    OUTDATED, /* The copy is missing, or only the original has changed. */
+    CHANGED_IN_LARDER
+};
+
+struct pair {
+    struct transfer_order order;
+    const struct page_entry *entry;
+    bool is_retry;
+    struct description original, copy;
+    enum relation relation;
+};
+
+/* One attempt at a key. Like the other steps here, it returns NULL or the remote that has failed.
+ */
+typedef struct remote *attempt(struct import_job *job, struct pair *pair);
+
+static struct remote *relate(struct pair *pair)
+{
+    const struct description *original = &pair->original, *copy = &pair->copy;
+    bool looks_same = copy->exists && description_matches(original, copy);
+    pair->relation = CHANGED_IN_LARDER;
+    if (!original->exists) {
+        pair->relation = NOT_AT_SOURCE;
+    } else if (stamp_matches_original(copy, original) ||
+               (looks_same && !strcmp(original->etag, copy->etag))) {
+        pair->relation = UP_TO_DATE;
+    } else if (copy->exists ? stamp_matches_copy(copy) : !copy->has_delete_marker) {
+        pair->relation = OUTDATED;
+    } else if (looks_same && !transfer_knows_md5(&pair->order)) {
+        /* A rebuild of the index loses the stamps, and then only the bytes can decide. */
+        bool matches;
+        struct remote *failed = transfer_compare(&pair->order, copy->etag, &matches);
+        pair->relation = matches ? UP_TO_DATE : CHANGED_IN_LARDER;
+        return failed;
+    }
+    return NULL;
+}
+
+/* With `will_store`, a small new object takes only one GET and one PUT. */
+static struct remote *examine(struct import_job *job, struct pair *pair, bool will_store)
+{
+    const char *key = pair->entry->key;
+    bool is_optimistic = will_store && !pair->is_retry;
+    if (!(is_optimistic && job->was_empty) &&
+        !description_fetch(&pair->copy, &job->larder, job->bucket, key, NULL))
+        return &job->larder;
+    pair->order.has_bytes =
+        is_optimistic && !pair->copy.exists && pair->entry->size <= TRANSFER_PIECE;
+    if (!description_fetch(&pair->original, &job->source, job->bucket, key,
+                           pair->order.has_bytes ? &job->bytes : NULL))
+        return &job->source;
+    return relate(pair);
+}
+
+static const char *conditions_for(const struct description *copy, const char *more,
+                                  char lines[CONDITIONS_SIZE])
+{
+    (void)snprintf(lines, CONDITIONS_SIZE, "If-Match: \"%s\"\nIf-Unmodified-Since: %s\n%s",
+                   copy->etag, copy->modified, more);
+    return copy->exists ? lines : "If-None-Match: *\n";
+}
+
+static struct remote *store(struct import_job *job, const struct pair *pair)
+{
+    char lines[CONDITIONS_SIZE];
+    _Atomic uint64_t *counts = job->import->counts;
+    struct remote *failed = NULL;
+    if (job->import->is_dry_run)
+        import_print(job, pair->copy.exists ? "would replace" : "would copy", pair->entry->key, "");
+    else if ((failed = transfer_store(&pair->order, conditions_for(&pair->copy, "", lines))))
+        return failed;
+    counts[COUNT_COPIED]++;
+    counts[COUNT_BYTES] += pair->original.size;
+    counts[COUNT_NEW_ETAG] +=
+        job->import->is_dry_run ? !transfer_knows_md5(&pair->order)
+                                : !strstr(remote_header(&job->larder, "ETag"), pair->original.etag);
+    counts[COUNT_DECRYPTED] += pair->original.is_encrypted;
+    counts[COUNT_WITHOUT_EXTRAS] += pair->original.has_extras;
+    return NULL;
+}
+
+static struct remote *try_copy(struct import_job *job, struct pair *pair)
+{
+    struct remote *failed = examine(job, pair, !job->import->is_dry_run);
+    if (failed || pair->relation == NOT_AT_SOURCE)
+        return failed;
+    if (pair->relation == UP_TO_DATE) {
+        job->import->counts[COUNT_UNCHANGED]++;
+    } else if (pair->relation == CHANGED_IN_LARDER && !job->import->overwrites) {
+        import_print(job, "kept", pair->entry->key,
+                     pair->copy.exists ? ": it was written in larder, and differs from the source"
+                                       : ": it was deleted in larder");
+        job->import->counts[COUNT_KEPT]++;
+    } else {
+        return store(job, pair);
+    }
+    return NULL;
+}
+
+static struct remote *try_check_original(struct import_job *job, struct pair *pair)
+{
+    struct remote *failed = examine(job, pair, false);
+    /* Kept objects have been reported, and already decide the exit status. */
+    if (failed || pair->relation == UP_TO_DATE ||
+        (pair->relation == CHANGED_IN_LARDER && job->import->counts[COUNT_KEPT]))
+        return failed;
+    import_print(job, pair->copy.exists ? "different" : "missing", pair->entry->key,
+                 pair->original.exists ? "" : ": the source lists it, but does not return it");
+    job->import->counts[COUNT_DIFFERENT]++;
+    return NULL;
+}
+
+static struct remote *try_check_copy(struct import_job *job, struct pair *pair)
+{
+    char lines[CONDITIONS_SIZE];
+    struct import *import = job->import;
+    struct remote *failed = examine(job, pair, false);
+    /* MinIO responds with 400 for a key that it could never have. */
+    bool is_foreign = failed == &job->source && job->source.http == 400 && !*pair->copy.stamp;
+    if (!is_foreign && (failed || pair->original.exists || !pair->copy.exists))
+        return failed;
+    if (!import->deletes || !stamp_matches_copy(&pair->copy)) {
+        import->counts[COUNT_ONLY_IN_LARDER]++;
+        return NULL;
+    }
+    const struct remote_request request = {
+        .method = "DELETE",
+        .bucket = job->bucket,
+        .key = pair->entry->key,
+        .headers = conditions_for(&pair->copy, IMPORT_HEADER ": true\n", lines)};
+    if (!import->is_dry_run && !remote_send(&job->larder, &request))
+        return &job->larder;
+    import_print(job, import->is_dry_run ? "would delete" : "deleted", pair->entry->key, "");
+    import->counts[COUNT_DELETED]++;
+    return NULL;
+}
+
+/* A failed change may have been carried out, so each attempt examines both objects again. */
+static void persist(struct import_job *job, const struct page_entry *entry, attempt *step,
+                    const char *action)
+{
+    uint64_t since_ms = 0;
+    for (unsigned tries = 0; !import_is_stopping(job->import); tries++) {
+        struct pair pair = {.order = {job, entry->key, &pair.original, false},
+                            .entry = entry,
+                            .is_retry = tries > 0};
+        const struct remote *failed = step(job, &pair);
+        description_free(&pair.original);
+        description_free(&pair.copy);
+        if (!failed) {
+            job->import->outages = 0;
+            return;
+        }
+        bool lost_race = (failed->http == 412 || failed->http == 409 || failed->http == 404) &&
+                         tries < RACES_MAX;
+        if (!lost_race && !(failed == &job->larder && pair.original.exists &&
+                            remote_should_retry(failed, &since_ms))) {
+            (void)import_fail(job, action, entry->key, failed);
+            return;
+        }
+    }
+}
+
+void import_object(struct import_job *job, const struct page_entry *entry)
+{
+    job->share = (struct progress_share){job->import->progress, 0};
+    if (entry->is_storable) {
+        persist(job, entry, try_copy, "copy");
+    } else {
+        import_print(job, "could not copy", entry->key,
+                     "...: a key must have 1 to 1,024 bytes and no NUL. Rename the object");
+        job->import->counts[COUNT_ERRORS]++;
+    }
+    progress_share_update(&job->share, entry->size);
+}
+
+void import_check_original(struct import_job *job, const struct page_entry *entry)
+{
+    persist(job, entry, try_check_original, "compare");
+}
+
+void import_check_copy(struct import_job *job, const struct page_entry *entry)
+{
+    persist(job, entry, try_check_copy, job->import->deletes ? "compare or delete" : "compare");
+}

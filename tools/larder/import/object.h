@@ -1,0 +1,15 @@
+/* Decides what to do with one key, does it, and reports the result. */
+#ifndef LARDER_TOOLS_IMPORT_OBJECT_H
+#define LARDER_TOOLS_IMPORT_OBJECT_H
+
+struct import_job;
+struct page_entry;
+
+/* Copies an object of the source, unless larder has it already or has changed its own. */
+void import_object(struct import_job *job, const struct page_entry *entry);
+/* These examine a key of the source's listing, or of larder's, that the other listing does not
+ * confirm. */
+void import_check_original(struct import_job *job, const struct page_entry *entry);
+void import_check_copy(struct import_job *job, const struct page_entry *entry);
+
+#endif

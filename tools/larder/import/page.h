@@ -1,0 +1,34 @@
+/* Parses a response to ListObjectsV2. */
+#ifndef LARDER_TOOLS_IMPORT_PAGE_H
+#define LARDER_TOOLS_IMPORT_PAGE_H
+
+#include <stdint.h>
+
+#include "common/format/key.h"
+
+enum { ETAG_SIZE = 128 };
+
+struct page_entry {
+    char key[KEY_MAX + 1];
+    char etag[ETAG_SIZE]; /* It has no quotes. */
+    uint64_t size;
+    bool is_storable; /* If false, the key is too long or has a NUL, and `key` is its beginning. */
+};
+
+struct page {
+    struct xml *root;
+    const struct xml *next; /* The next entry, or NULL. */
+    const char *token;      /* Continues the listing, or is NULL on the last page. */
+    bool is_encoded;
+};
+
+/* Returns false unless the text is a valid listing. Call page_free() in either case. */
+bool page_parse(struct page *page, const char *text, size_t len) MUST_CHECK;
+/* Returns false after the last entry. */
+bool page_next(struct page *page, struct page_entry *entry) MUST_CHECK;
+void page_free(struct page *page);
+
+/* Copies an ETag without its quotes. The result is "" if it is too long or unfit for a header. */
+void etag_unquote(char etag[ETAG_SIZE], const char *text);
+
+#endif

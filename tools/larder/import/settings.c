@@ -1,0 +1,234 @@
+/*
+ * See settings.h. A setting has no stamp, so a difference could have arisen on either side.
+ * larder's setting therefore stays, unless the user asks to replace it.
+ */
+#include "tools/larder/import/settings.h"
+
+#include <inttypes.h>
+
+#include "common/base/crc.h"
+#include "common/base/json.h"
+#include "common/format/url.h"
+#include "common/format/xml.h"
+#include "tools/larder/import/job.h"
+
+enum treatment {
+    PLAIN,
+    GUARDED, /* It can expose or delete objects, so a bucket that is in use does not get it. */
+    LATE,
+    UNSUPPORTED
+};
+
+struct setting {
+    const char *query, *title;
+    const char *root; /* The root element, or NULL for JSON. */
+    enum treatment treatment;
+    /* Appends the source's document without what larder would refuse. May be NULL. */
+    void (*adapt)(struct import_job *job, const struct xml *root, struct buf *out);
+};
+
+/* --- Adapting the source's documents --- */
+
+static void adapt_versioning(struct import_job *job, const struct xml *root, struct buf *out)
+{
+    if (!xml_child(root, "Status"))
+        return;
+    import_omit(job, "any older versions and delete markers, and the version IDs", NULL);
+    if (xml_child(root, "ExcludedPrefixes") || xml_has_text(root, "ExcludeFolders", "true"))
+        import_omit(job, "the exclusions from versioning", NULL);
+    if (xml_has_text(root, "MfaDelete", "Enabled"))
+        import_omit(job, "MFA delete", NULL);
+    buf_addf(out, "<%s>", root->name);
+    xml_add_element(out, xml_child(root, "Status"));
+    buf_addf(out, "</%s>", root->name);
+}
+
+/* By default, `mc event add` also asks for events about reads. */
+static void adapt_notification(struct import_job *job, const struct xml *root, struct buf *out)
+{
+    bool has_reads = false, has_rules = false;
+    buf_addf(out, "<%s>", root->name);
+    for (const struct xml *rule = root->first; rule; rule = rule->next) {
+        size_t start = out->len, reads = 0;
+        buf_addf(out, "<%s>", rule->name);
+        for (const struct xml *part = rule->first; part; part = part->next)
+            if (!strcmp(part->name, "Event") && strstr(part->text, ":ObjectAccessed:"))
+                reads++;
+            else
+                xml_add_element(out, part);
+        buf_addf(out, "</%s>", rule->name);
+        if (reads && reads == xml_count(rule, "Event"))
+            buf_truncate(out, start);
+        has_reads |= reads > 0;
+        has_rules |= out->len > start;
+    }
+    buf_addf(out, "</%s>", root->name);
+    if (!has_rules)
+        buf_truncate(out, 0);
+    if (has_reads)
+        import_omit(job, "notifications about reads", NULL);
+}
+
+/* Every bucket has a grant for its owner. Other grants name accounts of the source, or groups. */
+static void adapt_acl(struct import_job *job UNUSED, const struct xml *root, struct buf *out)
+{
+    if (xml_count(xml_child(root, "AccessControlList"), "Grant") > 1)
+        xml_add_element(out, root);
+}
+
+static const struct setting settings[] = {
+    {"versioning=", "versioning", "VersioningConfiguration", PLAIN, adapt_versioning},
+    {"object-lock=", "object lock", "ObjectLockConfiguration", PLAIN, NULL},
+    {"tagging=", "the bucket's tags", "Tagging", PLAIN, NULL},
+    {"cors=", "the CORS rules", "CORSConfiguration", PLAIN, NULL},
+    {"encryption=", "default encryption", "ServerSideEncryptionConfiguration", PLAIN, NULL},
+    {"notification=", "the notification rules", "NotificationConfiguration", PLAIN,
+     adapt_notification},
+    {"ownershipControls=", "the ownership controls", "OwnershipControls", PLAIN, NULL},
+    {"publicAccessBlock=", "the public access block", "PublicAccessBlockConfiguration", PLAIN,
+     NULL},
+    {"policy=", "the policy", NULL, GUARDED, NULL},
+    {"lifecycle=", "the lifecycle rules", "LifecycleConfiguration", GUARDED, NULL},
+    {"quota=", "the quota", "BucketQuota", LATE, NULL},
+    {"acl=", "the bucket's ACL", "AccessControlPolicy", UNSUPPORTED, adapt_acl},
+    {"replication=", "replication", "ReplicationConfiguration", UNSUPPORTED, NULL},
+    {"website=", "website hosting", "WebsiteConfiguration", UNSUPPORTED, NULL},
+    {"logging=", "logging to a bucket", "BucketLoggingStatus", UNSUPPORTED, NULL},
+};
+
+/* --- Reading. `out` stays empty if the setting is not configured. --- */
+
+static bool fetch_minio_quota(struct import_job *job, struct buf *out)
+{
+    struct remote *source = &job->source;
+    struct buf query = BUF_INIT;
+    url_put_text(&query, "bucket", job->bucket);
+    bool ok =
+        buf_ok(&query) && remote_get(source, "minio", "admin/v3/get-bucket-quota", query.data + 1);
+    struct json *json = ok ? json_parse(buf_text(&source->body), source->body.len, NULL) : NULL;
+    uint64_t bytes = json_unsigned(json, json_unsigned(json, "size") ? "size" : "quota");
+    if (bytes)
+        buf_addf(out, "<BucketQuota><Bytes>%" PRIu64 "</Bytes></BucketQuota>", bytes);
+    json_free(json);
+    buf_free(&query);
+    return ok || source->http == 404;
+}
+
+/* A store that does not know a setting either refuses the request, or lists the bucket instead. */
+static bool fetch(struct import_job *job, struct remote *remote, const struct setting *setting,
+                  struct buf *out)
+{
+    struct xml *root;
+    if (remote->endpoint.is_minio && !strcmp(setting->query, "quota="))
+        return fetch_minio_quota(job, out);
+    if (!remote_get(remote, job->bucket, NULL, setting->query))
+        return remote->http == 404 || remote->http == 405 || remote->http == 501;
+    if (xml_parse(&root, buf_text(&remote->body), remote->body.len)) {
+        buf_adds(out, buf_text(&remote->body));
+    } else if (setting->root && !strcmp(root->name, setting->root) && root->first) {
+        if (setting->adapt && remote->endpoint.is_source)
+            setting->adapt(job, root, out);
+        else
+            xml_add_element(out, root);
+    }
+    xml_free(root);
+    return buf_ok(out) || remote_reject(remote, status_text(ST_NO_MEMORY));
+}
+
+/* --- Comparing. MinIO returns tags and the lists of a policy in a random order. --- */
+
+static uint64_t digest_text(uint64_t seed, const char *text)
+{
+    return crc64nvme_update(seed, text, strlen(text) + 1);
+}
+
+static uint64_t digest_xml(const struct xml *element)
+{
+    uint64_t sum = digest_text(0, element->text);
+    for (const struct xml *child = element->first; child; child = child->next)
+        sum += digest_xml(child);
+    return digest_text(sum, element->name);
+}
+
+static void digest_json(void *total, const char *name, const struct json *value)
+{
+    uint64_t sum = json_text(value) ? digest_text(0, json_text(value))
+                                    : (uint64_t)json_int(value, json_bool(value, false));
+    json_each(value, digest_json, &sum);
+    for (size_t i = 0; i < json_count(value); i++)
+        digest_json(&sum, "", json_item(value, i));
+    *(uint64_t *)total += digest_text(sum, name);
+}
+
+static uint64_t digest(const struct buf *document)
+{
+    struct xml *root;
+    struct json *json = json_parse(buf_text(document), document->len, NULL);
+    uint64_t sum = xml_parse(&root, buf_text(document), document->len) ? 0 : digest_xml(root);
+    digest_json(&sum, "", json);
+    json_free(json);
+    xml_free(root);
+    return sum;
+}
+
+/* --- Copying --- */
+
+/* A refusal is listed at the end, but an outage is an error. */
+static bool report(struct import_job *job, const struct setting *setting,
+                   const struct remote *remote)
+{
+    if (!remote->http || remote->http == 507 || remote_failed_temporarily(remote))
+        return import_fail(job, "copy the settings of", "", remote);
+    import_omit(job, setting->title, remote->why);
+    return true;
+}
+
+static bool apply(struct import_job *job, const struct setting *setting, const struct buf *wanted,
+                  const struct buf *present)
+{
+    const struct remote_request request = {
+        .method = "PUT", .bucket = job->bucket, .query = setting->query, .body = wanted};
+    bool replaces = job->import->replaces_settings;
+    if (present->len && digest(present) == digest(wanted))
+        return true;
+    if (present->len && !replaces)
+        import_omit(job, setting->title, "larder's setting differs; use --replace-settings");
+    else if (setting->treatment == GUARDED && !job->was_empty && !replaces)
+        import_omit(job, setting->title,
+                    "larder's bucket already had objects; use --replace-settings");
+    else if (job->import->is_dry_run)
+        say("would set %s of /%s/\n", setting->title, job->bucket);
+    else if (!remote_send(&job->larder, &request))
+        return report(job, setting, &job->larder);
+    return true;
+}
+
+static bool copy_setting(struct import_job *job, const struct setting *setting)
+{
+    struct buf wanted = BUF_INIT, present = BUF_INIT;
+    bool ok = true;
+    if (!fetch(job, &job->source, setting, &wanted)) {
+        ok = report(job, setting, &job->source);
+    } else if (setting->treatment == UNSUPPORTED) {
+        if (wanted.len)
+            import_omit(job, setting->title, NULL);
+    } else if (!fetch(job, &job->larder, setting, &present)) {
+        ok = report(job, setting, &job->larder);
+    } else if (wanted.len) {
+        ok = apply(job, setting, &wanted, &present);
+    } else if (present.len && setting->treatment == GUARDED) {
+        import_omit(job, setting->title, "the source has none, but larder's bucket keeps its own");
+    }
+    buf_free(&wanted);
+    buf_free(&present);
+    return ok;
+}
+
+bool import_settings(struct import_job *job, enum import_phase phase)
+{
+    for (size_t i = 0; i < sizeof settings / sizeof *settings; i++)
+        if ((settings[i].treatment == LATE) == (phase == AFTER_OBJECTS) &&
+            (import_is_stopping(job->import) || !copy_setting(job, &settings[i])))
+            return false;
+    return true;
+}

@@ -1,0 +1,15 @@
+/* Copies a bucket's settings, and notes those that larder does not get. */
+#ifndef LARDER_TOOLS_IMPORT_SETTINGS_H
+#define LARDER_TOOLS_IMPORT_SETTINGS_H
+
+#include <stdbool.h>
+
+struct import_job;
+
+/* A setting that could refuse the import's own writes comes after the objects. */
+enum import_phase { BEFORE_OBJECTS, AFTER_OBJECTS };
+
+/* Returns false after an error. A setting that larder does not support is no error. */
+bool import_settings(struct import_job *job, enum import_phase phase);
+
+#endif

@@ -1,0 +1,262 @@
+/*
+ * Sends an object to larder in one PUT, and fetches each piece when that PUT asks for it.
+ *
+ * If the source's ETag is an MD5, it goes along as Content-MD5, and larder verifies the whole path.
+ * Otherwise, a CRC in a trailer protects the way to larder. The ETag of a multipart upload is
+ * recomputed here from the parts, before the last piece is sent.
+ */
+#include "tools/larder/import/transfer.h"
+
+#include <assert.h>
+#include <endian.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <strings.h>
+
+#include "common/base/crc.h"
+#include "common/base/md5.h"
+#include "common/base/text.h"
+#include "common/format/xml.h"
+
+#define TRAILER "x-amz-checksum-crc32c"
+#define MISMATCH                                                                                   \
+    "the object's bytes do not match its ETag. If the object is intact, but this store's ETags "   \
+    "are not MD5s, use --ignore-etags"
+
+enum { PARTS_MAX = 10000 };
+
+struct transfer {
+    const struct transfer_order *order;
+    struct remote *source;
+    bool has_source_failed;
+    uint64_t offset; /* The number of bytes that have been fetched. */
+    const char *unsent;
+    size_t unsent_len;
+    uint32_t crc;
+    char framing[64];
+    /* `part_ends` has the offset at which each part ends. It is NULL if the parts are not known. */
+    uint64_t *part_ends, parts, part;
+    struct md5 *of_part, *of_digests;
+};
+
+/* --- Verifying --- */
+
+/* Returns what follows the MD5 in the ETag, or "?" if it does not begin with one. */
+static const char *etag_suffix(const struct transfer_order *order)
+{
+    const char *etag = order->original->etag;
+    if (order->job->import->ignores_etags || order->original->has_opaque_etag ||
+        strspn(etag, "0123456789abcdefABCDEF") != MD5_HEX)
+        return "?";
+    return etag + MD5_HEX;
+}
+
+bool transfer_knows_md5(const struct transfer_order *order)
+{
+    return !*etag_suffix(order);
+}
+
+/* Asks for the size of each part. Returns false if the source does not report them. */
+static bool measure_parts(struct transfer *transfer)
+{
+    const struct transfer_order *order = transfer->order;
+    char query[32];
+    const struct remote_request request = {
+        .method = "HEAD", .bucket = order->job->bucket, .key = order->key, .query = query};
+    uint64_t end = 0, size;
+    for (uint64_t i = 0; i + 1 < transfer->parts; i++) {
+        (void)snprintf(query, sizeof query, "partNumber=%" PRIu64, i + 1);
+        if (!remote_send(transfer->source, &request) ||
+            !*remote_header(transfer->source, "x-amz-mp-parts-count") ||
+            !decimal_parse(remote_header(transfer->source, "Content-Length"), &size) ||
+            size > order->original->size - end)
+            return false;
+        transfer->part_ends[i] = end += size;
+    }
+    transfer->part_ends[transfer->parts - 1] = order->original->size;
+    return true;
+}
+
+static bool find_parts(struct transfer *transfer)
+{
+    const char *suffix = etag_suffix(transfer->order);
+    if (*suffix != '-' || !decimal_parse(suffix + 1, &transfer->parts) || !transfer->parts ||
+        transfer->parts > PARTS_MAX)
+        return true;
+    transfer->part_ends = calloc(transfer->parts, sizeof *transfer->part_ends);
+    transfer->of_part = md5_new();
+    transfer->of_digests = md5_new();
+    if (!transfer->part_ends || !transfer->of_part || !transfer->of_digests)
+        return remote_reject(transfer->source, status_text(ST_NO_MEMORY));
+    if (measure_parts(transfer))
+        return true;
+    free(transfer->part_ends);
+    transfer->part_ends = NULL;
+    return transfer->source->http && !remote_failed_temporarily(transfer->source);
+}
+
+static bool end_part(struct transfer *transfer)
+{
+    unsigned char digest[MD5_SIZE];
+    if (md5_finish(transfer->of_part, digest))
+        return false;
+    md5_update(transfer->of_digests, digest, sizeof digest);
+    md5_free(transfer->of_part);
+    transfer->of_part = md5_new();
+    return transfer->of_part != NULL;
+}
+
+/* Hashes the piece that has just been fetched. Returns false if it completes a wrong ETag. */
+static bool verify_parts(struct transfer *transfer)
+{
+    char hex[MD5_HEX + 1];
+    uint64_t start = transfer->offset - transfer->unsent_len, at = start;
+    for (; transfer->part < transfer->parts; transfer->part++) {
+        uint64_t part_end = transfer->part_ends[transfer->part];
+        uint64_t end = part_end < transfer->offset ? part_end : transfer->offset;
+        assert(at <= end);
+        md5_update(transfer->of_part, transfer->unsent + (at - start), end - at);
+        at = end;
+        if (end < part_end)
+            return true;
+        if (!end_part(transfer))
+            return false;
+    }
+    return !md5_finish_hex(transfer->of_digests, hex) &&
+           !strncasecmp(hex, transfer->order->original->etag, MD5_HEX);
+}
+
+/* --- Reading --- */
+
+static bool fetch_range(struct transfer *transfer, uint64_t len)
+{
+    const struct transfer_order *order = transfer->order;
+    char headers[ETAG_SIZE + 96];
+    (void)snprintf(headers, sizeof headers,
+                   "If-Match: \"%s\"\nRange: bytes=%" PRIu64 "-%" PRIu64 "\n",
+                   order->original->etag, transfer->offset, transfer->offset + len - 1);
+    const struct remote_request request = {
+        .method = "GET", .bucket = order->job->bucket, .key = order->key, .headers = headers};
+    return remote_send(transfer->source, &request);
+}
+
+/* Makes the next piece `unsent`. */
+static bool fetch_piece(struct transfer *transfer)
+{
+    const struct transfer_order *order = transfer->order;
+    const struct buf *piece = order->has_bytes ? &order->job->bytes : &transfer->source->body;
+    uint64_t len = order->original->size - transfer->offset;
+    if (!order->has_bytes) {
+        len = len < TRANSFER_PIECE ? len : TRANSFER_PIECE;
+        if (!fetch_range(transfer, len))
+            return false;
+    }
+    if (piece->len != len)
+        return remote_reject(transfer->source, "it sent the wrong number of bytes");
+    transfer->unsent = piece->data;
+    transfer->unsent_len = piece->len;
+    transfer->offset += len;
+    progress_share_update(&order->job->share, transfer->offset);
+    return !transfer->part_ends || verify_parts(transfer) ||
+           remote_reject(transfer->source, MISMATCH);
+}
+
+struct remote *transfer_compare(const struct transfer_order *order, const char *md5, bool *matches)
+{
+    char hex[MD5_HEX + 1];
+    struct transfer transfer = {.order = order, .source = &order->job->source};
+    struct md5 *digest = md5_new();
+    bool ok = digest || remote_reject(transfer.source, status_text(ST_NO_MEMORY));
+    while (ok && transfer.offset < order->original->size && (ok = fetch_piece(&transfer)))
+        md5_update(digest, transfer.unsent, transfer.unsent_len);
+    *matches = ok && !md5_finish_hex(digest, hex) && !strcmp(hex, md5);
+    md5_free(digest);
+    return ok ? NULL : transfer.source;
+}
+
+/* --- Writing. A streamed object is a single chunk of aws-chunked. --- */
+
+static size_t frame_start(struct transfer *transfer)
+{
+    transfer->unsent = transfer->framing;
+    return (size_t)snprintf(transfer->framing, sizeof transfer->framing, "%" PRIx64 "\r\n",
+                            transfer->order->original->size);
+}
+
+static size_t frame_end(struct transfer *transfer)
+{
+    uint32_t crc = htobe32(transfer->crc);
+    char text[BASE64_LENGTH(sizeof crc) + 1] = "";
+    (void)base64_encode(text, &crc, sizeof crc);
+    transfer->unsent = transfer->framing;
+    return (size_t)snprintf(transfer->framing, sizeof transfer->framing,
+                            "\r\n0\r\n" TRAILER ":%s\r\n\r\n", text);
+}
+
+/* This blocks the PUT's event loop, which serves nothing else. The source has a loop of its own. */
+static size_t supply(void *arg, char *to, size_t max)
+{
+    struct transfer *transfer = arg;
+    if (!transfer->unsent_len && transfer->offset == transfer->order->original->size) {
+        transfer->unsent_len = frame_end(transfer);
+    } else if (!transfer->unsent_len) {
+        transfer->has_source_failed = !fetch_piece(transfer);
+        if (transfer->has_source_failed)
+            return HTTP_READ_ABORT;
+        transfer->crc = crc32c_update(transfer->crc, transfer->unsent, transfer->unsent_len);
+    }
+    size_t len = transfer->unsent_len < max ? transfer->unsent_len : max;
+    memcpy(to, transfer->unsent, len);
+    transfer->unsent += len;
+    transfer->unsent_len -= len;
+    return len;
+}
+
+static bool put(struct transfer *transfer, const char *conditions)
+{
+    const struct transfer_order *order = transfer->order;
+    struct import_job *job = order->job;
+    uint64_t size = order->original->size;
+    struct remote_request request = {.method = "PUT", .bucket = job->bucket, .key = order->key};
+    struct buf lines = BUF_INIT;
+    buf_adds(&lines, conditions);
+    description_add_headers(&lines, order->original);
+    if (transfer_knows_md5(order))
+        buf_addf(&lines, "Content-MD5: %s\n", order->original->etag);
+    if (order->has_bytes && transfer_knows_md5(order)) {
+        request.body = &job->bytes;
+    } else if (size) {
+        buf_addf(&lines, "x-amz-trailer: " TRAILER "\nx-amz-decoded-content-length: %" PRIu64 "\n",
+                 size);
+        size_t end_len = frame_end(transfer);
+        transfer->unsent_len = frame_start(transfer);
+        request.length = transfer->unsent_len + size + end_len;
+        request.read = supply;
+        request.arg = transfer;
+    }
+    request.headers = lines.data;
+    bool ok = buf_ok(&lines) ? remote_send(&job->larder, &request)
+                             : remote_reject(&job->larder, status_text(ST_NO_MEMORY));
+    buf_free(&lines);
+    return xml_has_text(job->larder.error, "Code", "BadDigest")
+               ? remote_reject(&job->larder, MISMATCH)
+               : ok;
+}
+
+struct remote *transfer_store(const struct transfer_order *order, const char *conditions)
+{
+    struct import_job *job = order->job;
+    struct transfer transfer = {.order = order, .source = &job->source};
+    struct remote *failed = NULL;
+    if (!find_parts(&transfer))
+        failed = &job->source;
+    else if (!put(&transfer, conditions))
+        failed = transfer.has_source_failed ? &job->source : &job->larder;
+    else if (!transfer.part_ends && !transfer_knows_md5(order))
+        job->import->counts[COUNT_UNVERIFIED]++;
+    free(transfer.part_ends);
+    md5_free(transfer.of_part);
+    md5_free(transfer.of_digests);
+    return failed;
+}
