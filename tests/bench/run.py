@@ -22,6 +22,7 @@ import rows_cluster_cost
 import rows_cpu
 import rows_downloads
 import rows_drain
+import rows_import
 import rows_index
 import rows_masters
 import rows_quota
@@ -109,6 +110,7 @@ def main(wanted):
             rows_quota.all_rows(bench)
             rows_access_log.all_rows(bench)
             rows_tool.all_rows(bench)
+            rows_import.all_rows(bench)
             rows.last_rows(bench)
             # These take long to set up, so each gets the whole time limit.
             for module in (rows_small_puts, rows_downloads, rows_status, rows_index, rows_background,

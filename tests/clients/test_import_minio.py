@@ -1,0 +1,121 @@
+"""`larder import` from a real MinIO, and the procedure in larder-migration(7)."""
+import json
+import pathlib
+import re
+import signal
+import subprocess
+from concurrent.futures import ThreadPoolExecutor
+
+import access
+from harness import BIN, SLOW, patience, poll
+from importing import DEFAULT_RETENTION, HEADERS, LOCK, ODD_KEYS, WITH_LOCK, ImportTest
+from real_minio import ROOT_PASSWORD, ROOT_USER, Minio, mc_environment
+from receivers import Receiver, targets_file
+from s3 import PART, S3, text, texts
+from s3_stores import ROOT, credentials
+
+PAGE = pathlib.Path(__file__).parents[2] / "tools/manual/larder-migration.7.md"
+
+
+class FromMinio(ImportTest):
+    def start(self, *options, **variables):
+        self.minio = Minio(self, **variables)
+        self.source = self.minio.s3
+        self.larder = self.store(*credentials(self), *options, account=ROOT, volumes=1)
+        self.master_url = self.larder.url
+        self.give("/photos")
+
+    def test_objects_and_settings(self):
+        receiver, old_receiver = Receiver(self), Receiver(self)
+        self.start("--webhooks", targets_file(app=receiver), MINIO_SITE_REGION="anywhere",
+                   MINIO_NOTIFY_WEBHOOK_ENABLE_app="on", MINIO_KMS_SECRET_KEY="test:" + "A" * 43 + "=",
+                   MINIO_NOTIFY_WEBHOOK_ENDPOINT_app="http://127.0.0.1:%d" % old_receiver.port)
+        hidden = ["cat", "cat/small", "cat/small/grey", "dog", "dog/", "dog/small"]
+        keys = ["/photos/" + name for name in ODD_KEYS + hidden]
+        for key in keys:
+            self.give(key, b"" if key.endswith("/") else key.encode(), HEADERS)
+        self.give_parts("/photos/parts", [PART + b"x", PART, b"end"], HEADERS)
+        for kind in ("AES256", "aws:kms"):
+            self.give("/photos/" + kind, b"secret", {"x-amz-server-side-encryption": kind})
+        self.give("/vault", b"", WITH_LOCK)
+        self.give("/vault/free", b"x")
+        self.give("/vault/locked", b"x", LOCK)
+        self.give("/vault", DEFAULT_RETENTION, object_lock="")
+        self.give("/vault", json.dumps({"Version": "2012-10-17", "Statement": [
+            {"Effect": "Allow", "Principal": "*", "Action": "s3:*", "Resource": "arn:aws:s3:::vault/*"},
+            {"Effect": "Deny", "Principal": "*", "Action": "s3:PutObject", "Resource": "arn:aws:s3:::vault/l*"},
+        ]}).encode(), policy="")
+        keys += ["/photos/parts", "/photos/AES256", "/photos/aws:kms", "/vault/free", "/vault/locked"]
+        for command in ("anonymous set download store/photos", "tag set store/photos a=1&b=2&c=3",
+                        "ilm rule add --expire-days 30 store/photos", "quota set --size 1GB store/photos",
+                        "event add store/photos arn:minio:sqs:anywhere:app:webhook"):
+            self.minio.mc(*command.split())
+
+        output = self.run_import(copied=len(keys), only_in_larder=0)
+        self.assert_arrived(*keys)
+        for words in ("the encryption of 2 objects", "1 object could not be verified"):
+            self.assertIn(words, output)
+        omitted = ["photos: notifications about reads",
+                   "vault: any older versions and delete markers, and the version IDs"]
+        self.assertEqual(re.findall(r"(?:photos|vault): .*", output), omitted)
+        for anonymous in (S3(self.source.port), S3(self.s3.port)):
+            self.ok(anonymous.get("/photos/cat"))
+            self.ok(anonymous.get("/vault"))
+            self.expect(anonymous.put("/vault/locked", b"y"), 403)
+        self.assertEqual(text(self.s3.get("/photos", quota=""), "Bytes"), "1000000000")
+        self.assertEqual(text(self.s3.get("/photos", lifecycle=""), "Rule/Expiration/Days"), "30")
+        self.assertEqual(sorted(texts(self.s3.get("/photos", tagging=""), "TagSet/Tag/Key")), list("abc"))
+        self.assertEqual(text(self.s3.get("/vault", object_lock=""), "Rule/DefaultRetention/Days"), "9")
+
+        self.give("/photos/cat/small", b"new")
+        self.minio.mc("tag", "set", "store/vault/free", "new=tag")
+        self.ok(self.s3.put("/photos//cat", b"MinIO cannot have this key"))
+        output = self.run_import("--delete", copied=2, unchanged=len(keys) - 2, deleted=0)
+        self.assertEqual(re.findall(r"(?:photos|vault): .*", output), omitted)
+        self.assert_arrived("/photos/cat/small", "/vault/free")
+        self.ok(self.s3.put("/photos/cat/small", b"ours"))
+        poll("the event arrives", 60 * SLOW, lambda: 4 in [event.object["size"] for event in receiver.events()])
+        self.assertEqual([event.key for event in receiver.wait(2)], ["/photos//cat", "/photos/cat/small"])
+
+    def test_each_side_is_killed_halfway(self):
+        def arrived():
+            return len(texts(self.s3.get("/photos"), "Contents/Key"))
+        self.start()
+        keys = ["/photos/%03d" % number for number in range(160)]
+        with ThreadPoolExecutor(4) as pool:
+            list(pool.map(lambda key: self.give(key, PART if key.endswith("05") else key.encode()), keys))
+        for victim in (None, self.minio, self.larder.master):
+            enough = min(arrived() + 5, len(keys))
+            process = self.start_import("--jobs", "1")
+            poll("more objects arrive", 60 * SLOW, lambda enough=enough: arrived() >= enough, every=0.001)
+            (victim or process).kill()
+            process.send_signal(signal.SIGINT)
+            self.finish(process)
+            if victim:
+                victim.start()
+            self.larder.wait_master_ready()
+            self.assertTrue(process.returncode or arrived() == len(keys))
+        self.run_import(kept=0)
+        self.assert_arrived(*keys)
+        self.run_import(copied=0, unchanged=len(keys))
+
+    def test_the_manual(self):
+        secret = ["--secret", access.file_with("a-cluster-secret-only-for-this-test")]
+        self.start(*secret)
+        self.give("/photos/cat", b"meow")
+        users = {"readonly": (200, 403), "writeonly": (403, 200), "readwrite": (200, 200)}
+        for name in users:
+            self.minio.mc("admin", "user", "add", "store", name, "secret-of-" + name)
+            self.minio.mc("admin", "policy", "attach", "store", name, "--user", name)
+        section = PAGE.read_text().split("## Move from")[1].split("\n## ")[0]
+        script = "".join(re.findall(r"(?s)```sh\n(.*?)```", section))
+        for name, value in (("URL", self.minio.url), ("ACCESS_KEY", ROOT_USER), ("SECRET_KEY", ROOT_PASSWORD)):
+            script = script.replace("OLD_" + name, value)
+        env = {**self.environment(), **mc_environment(self, self.minio.dir, self.minio.url)}
+        env.update(MC_HOST_old=env["MC_HOST_store"], PATH=BIN + ":" + env["PATH"], AWS_SECRET_ACCESS_KEY="")
+        done = subprocess.run(["sh", "-ec", script], env=env, cwd=self.minio.dir, stdin=subprocess.DEVNULL,
+                              capture_output=True, text=True, timeout=120 * SLOW * patience())
+        self.assertEqual((done.returncode, done.stdout.count("every object has arrived")), (0, 2), done)
+        for name, statuses in users.items():
+            user = S3(self.s3.port, (name, "secret-of-" + name))
+            self.assertEqual((user.get("/photos/cat").status, user.put("/photos/dog", b"x").status), statuses)

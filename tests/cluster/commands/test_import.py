@@ -1,0 +1,198 @@
+"""`larder import` from another larder: what arrives, what a second run changes, and what it refuses."""
+import http.client
+import http.server
+import json
+import os
+import threading
+from unittest import mock
+
+from harness import free_port
+from importing import DEFAULT_RETENTION, HEADERS, LOCK, ODD_KEYS, WITH_LOCK, ImportTest, tagging
+from receivers import Receiver, targets_file
+from s3 import PART, endpoint_of, text, with_endpoint
+from s3_stores import ANN, READER, ROOT, S3Masters, ShardedS3Test, credentials
+from terminals import on_terminal
+
+
+class Relay(http.server.BaseHTTPRequestHandler):
+    """Passes reads on to the source, and their bodies through the server's `alter`."""
+
+    def do_GET(self):
+        connection = http.client.HTTPConnection(self.server.source)
+        connection.request(self.command, self.path, headers=dict(self.headers))
+        response = connection.getresponse()
+        body = self.server.alter(self.command + " " + self.path, response.read())
+        connection.close()
+        self.send_response_only(response.status)
+        for name, value in response.getheaders():
+            if name.lower() not in ("transfer-encoding", "connection"):
+                self.send_header(name, value)
+        self.end_headers()
+        self.wfile.write(body)
+
+    do_HEAD = do_GET
+
+
+class Import(ImportTest, ShardedS3Test):
+    def setUp(self):
+        self.old = self.notifying_store()
+        self.source, self.bucket = self.s3, self.b
+
+    def destination(self, *options, account=None):
+        self.receiver = Receiver(self)
+        store = self.new_cluster(**with_endpoint("--webhooks", targets_file(app=self.receiver), *options, volumes=1))
+        self.s3, self.master_url = endpoint_of(store.master, account=account), store.url
+        return store
+
+    def relay(self, alter):
+        server = self.enterContext(http.server.ThreadingHTTPServer(("127.0.0.1", 0), Relay))
+        server.source, server.alter = self.source.host, alter
+        threading.Thread(target=server.serve_forever, args=(0.01,)).start()
+        self.addCleanup(server.shutdown)
+        return "http://127.0.0.1:%d" % server.server_port
+
+    def give_variety(self):
+        keys = [self.bucket + "/" + name for name in (*ODD_KEYS, "/leading", "a//b", "../up", ".", "k" * 1024)]
+        for key in keys:
+            self.give(key, key.encode(), HEADERS)
+        self.give(self.bucket + "/nothing")
+        self.give(self.bucket + "/large", PART)
+        self.give_parts(self.bucket + "/parts", [PART + b"x", PART, b"end"], HEADERS)
+        return keys + [self.bucket + name for name in ("/nothing", "/large", "/parts")]
+
+    def check_two_runs(self):
+        keys = self.give_variety()
+        output = self.run_import(copied=len(keys))
+        self.assertIn("the ETags of 1 multipart", output)
+        self.assertNotIn("could not be verified", output)
+        self.assert_arrived(*keys)
+        for key in keys[:8]:
+            self.give(key, b"new")
+        self.run_import(copied=8, unchanged=len(keys) - 8)
+        self.assert_arrived(*keys[:8])
+
+    def test_objects_arrive(self):
+        self.destination(*credentials(self), account=ROOT)
+        self.check_two_runs()
+
+    def test_with_shards(self):
+        self.master_url = self.sharded(2).url
+        self.check_two_runs()
+
+    def test_through_a_follower(self):
+        store = S3Masters(masters=2, etcds=1, volumes=1)
+        self.addCleanup(store.close)
+        follower = store.followers()[0]
+        self.s3, self.master_url = endpoint_of(follower), follower.url
+        self.check_two_runs()
+
+    def test_a_second_run_keeps_what_was_written_to_larder(self):
+        store, b = self.destination(), self.b
+        for name in "bytes tags type same gone ours both retagged rewritten gone-but-ours".split():
+            self.give(b + "/" + name, b"old")
+        self.run_import("--dry-run", to_copy=10)
+        self.expect(self.s3.head(b), 404)
+        self.run_import(copied=10)
+        for name in ("/ours", "/both", "/gone-but-ours", "/new"):
+            self.ok(self.s3.put(b + name, b"our"))
+        self.ok(self.s3.put(b + "/retagged", tagging(b"our"), tagging=""))
+        self.ok(self.s3.copy(b + "/same", b + "/rewritten"))
+        for name in ("/bytes", "/both", "/retagged", "/rewritten"):
+            self.give(b + name, b"new")
+        self.give(b + "/tags", tagging(b"new"), tagging="")
+        self.give(b + "/type", b"old", {"content-type": "text/new"})
+        for name in ("/gone", "/gone-but-ours"):
+            self.expect(self.source.delete(b + name), 204)
+        self.run_import("--dry-run", "--delete", "--overwrite", to_copy=7, to_delete=1)
+        self.run_import(status=1, copied=3, unchanged=1, kept=4, only_in_larder=3)
+        self.assert_arrived(b + "/bytes", b + "/tags", b + "/type")
+        self.has(b + "/both", b"our")
+        self.run_import("--overwrite", "--delete", copied=4, deleted=1, only_in_larder=2)
+        self.assert_arrived(b + "/both", b + "/retagged")
+        self.has(b + "/gone-but-ours", b"our")
+        self.assertEqual([event.key[len(b):] for event in self.all_events(store.master)],
+                         ["/ours", "/both", "/gone-but-ours", "/new", "/rewritten"])
+
+    def test_no_run_applies_the_default_retention(self):
+        self.destination()
+        self.give("/vault", b"", WITH_LOCK)
+        for name in ("free", "deleted"):
+            self.give("/vault/" + name, b"x")
+        self.give("/vault/locked", b"x", LOCK)
+        self.give("/vault", DEFAULT_RETENTION, object_lock="")
+        self.assertIn("older versions", self.run_import("vault", copied=3))
+        self.give("/vault/free", tagging(b"new"), tagging="")
+        self.give("/vault/locked", b"<LegalHold><Status>OFF</Status></LegalHold>", legal_hold="")
+        self.expect(self.s3.delete("/vault/deleted"), 204)
+        self.run_import("vault", status=1, copied=2, kept=1)
+        self.assert_arrived("/vault/free")
+        self.assertNotIn("x-amz-object-lock-legal-hold", self.ok(self.s3.head("/vault/locked")).headers)
+        self.ok(self.s3.put("/vault/ordinary", b"x"))
+        self.ok(self.s3.get("/vault/ordinary", retention=""))
+
+    def test_settings_that_were_changed_in_larder_stay(self):
+        self.destination()
+        policy = {"Statement": [{"Effect": "Allow", "Principal": "*", "Action": "s3:GetObject",
+                                 "Resource": "arn:aws:s3:::%s/*" % self.b[1:]}]}
+        self.give(self.b + "/key", b"x")
+        self.give(self.b, json.dumps(policy).encode(), policy="")
+        self.give(self.b, tagging(b"old"), tagging="")
+        self.run_import()
+        self.assertNotIn("Not carried", self.run_import())
+        self.expect(self.s3.delete(self.b, policy=""), 204)
+        self.expect(self.s3.put(self.b, tagging(b"our"), tagging=""), 200, 204)
+        self.assertEqual(self.run_import().count("use --replace-settings"), 2)
+        self.expect(self.s3.get(self.b, policy=""), 404)
+        self.run_import("--replace-settings")
+        self.assertEqual(json.loads(self.s3.get(self.b, policy="").body), policy)
+        self.assertEqual(text(self.s3.get(self.b, tagging=""), "TagSet/Tag/Value"), "old")
+
+    def test_corrupt_bytes_are_not_stored(self):
+        self.destination()
+        self.give(self.b + "/small", b"intact")
+        self.give(self.b + "/large", PART + b"intact")
+        self.give_parts(self.b + "/parts", [b"intact" + PART, b"end"])
+        url = self.relay(lambda _, body: body.replace(b"intact", b"broken"))
+        output = self.run_import(url=url, status=1, copied=0, errors=3, different=3)
+        self.assertEqual(output.count("do not match its ETag"), 3)
+        self.assertIsNone(text(self.s3.get(self.b), "Contents/Key"))
+        self.assertIn("3 objects could not be verified", self.run_import("--ignore-etags", copied=3))
+
+    def test_writes_during_the_import(self):
+        def interfere(request, body):
+            if request == "GET %s/raced" % self.b:
+                self.s3.put(self.b + "/raced", b"our")
+                self.source.put(self.b + "/late", b"x")
+            return body
+        self.destination()
+        self.give(self.b + "/raced", b"old")
+        output = self.run_import(url=self.relay(interfere), status=1, kept=1, different=1)
+        self.assertIn("missing %s/late" % self.b, output)
+        self.has(self.b + "/raced", b"our")
+
+    def test_an_equal_object_without_a_stamp_has_arrived(self):
+        store = self.destination()
+        self.give_parts(self.b + "/parts", [b"same"])
+        self.ok(self.s3.put(self.b))
+        self.ok(self.s3.put(self.b + "/parts", b"else"))
+        self.run_import(status=1, kept=1)
+        self.ok(self.s3.put(self.b + "/parts", b"same"))
+        self.run_import(unchanged=1)
+        with mock.patch.dict(os.environ, self.environment()):
+            self.assertIn("comparing the listings", str(on_terminal(store, "import", "http://" + self.source.host)))
+
+    def test_refusals(self):
+        store = self.destination(*credentials(self), account=ROOT)
+        self.assertIn("further arguments", self.run_import(url="http://%s/bucket" % self.source.host, status=2))
+        self.assertIn("whole buckets", self.run_import("bucket/folder", status=2))
+        self.assertIn("could not list /absent/", self.run_import("absent", status=1))
+        self.expect(self.s3.head("/absent"), 404)
+        for url in (self.old.url, "http://127.0.0.1:%d" % free_port()):
+            self.assertIn("source's S3 endpoint", self.run_import(url=url, status=1))
+        self.ok(self.s3.put("/home"))
+        ann, marked = endpoint_of(store.master, account=ANN), {"x-amz-larder-import": "true"}
+        self.ok(ann.put("/home/ann/key", b"x"))
+        self.refused(ann.put("/home/ann/key", b"y", marked), 403, "AccessDenied")
+        self.refused(ann.delete("/home/ann/key", marked), 403, "AccessDenied")
+        self.s3 = endpoint_of(store.master, account=READER)
+        self.assertIn("admin permission", self.run_import(status=1))

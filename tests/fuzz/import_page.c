@@ -1,0 +1,19 @@
+/* Another store's listing: every entry of an accepted page is read, and fits into a request. */
+#include "common/format/xml.h"
+#include "tests/fuzz/fuzz.h"
+#include "tools/larder/import/page.h"
+
+int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
+{
+    struct page page;
+    struct page_entry entry;
+    size_t count = 0;
+    bool is_valid = page_parse(&page, (const char *)bytes, len);
+    for (; page_next(&page, &entry); count++) {
+        check(strlen(entry.key) <= KEY_MAX && (*entry.key || !entry.is_storable), "a valid key");
+        check(!strpbrk(entry.etag, "\"\r\n"), "the ETag fits into a header");
+    }
+    check(count == (is_valid ? xml_count(page.root, "Contents") : 0), "no entry is skipped");
+    page_free(&page);
+    return 0;
+}
