@@ -25,6 +25,7 @@
 #include "common/base/log.h"
 #include "common/base/planted.h"
 #include "common/format/features.h"
+#include "common/format/import_stamp.h"
 #include "common/format/meta.h"
 #include "common/format/scheme.h"
 #include "common/format/stored_headers.h"
@@ -173,8 +174,8 @@ static void take_index_headers(struct copy_job *job)
 }
 
 /* Returns true if the index has a header that `response` lacks, or has with another value. The
- * checksum does not count, because the replicas of a large object often never had it. `response` is
- * NULL for a source that has no headers at all. */
+ * checksum does not count, because the replicas of a large object often never had it. No replica
+ * has an import's stamp. `response` is NULL for a source that has no headers at all. */
 static bool lacks_index_header(const struct copy_job *job, const struct http_call *response)
 {
     struct buf lines = BUF_INIT;
@@ -183,7 +184,8 @@ static bool lacks_index_header(const struct copy_job *job, const struct http_cal
     char *at = lines.data;
     for (const char *name, *value; !lacks && stored_headers_next(&at, &name, &value);) {
         const char *found = response ? http_call_header(response, name) : NULL;
-        lacks = strcmp(name, STORED_CHECKSUM) != 0 && (!found || strcmp(found, value) != 0);
+        lacks = strcmp(name, STORED_CHECKSUM) != 0 && strcmp(name, IMPORT_STAMP) != 0 &&
+                (!found || strcmp(found, value) != 0);
     }
     buf_free(&lines);
     return lacks;

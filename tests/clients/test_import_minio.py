@@ -77,13 +77,30 @@ class FromMinio(ImportTest):
         poll("the event arrives", 60 * SLOW, lambda: 4 in [event.object["size"] for event in receiver.events()])
         self.assertEqual([event.key for event in receiver.wait(2)], ["/photos//cat", "/photos/cat/small"])
 
+    def test_refusals(self):
+        self.start()
+        self.give("/vault", b"", WITH_LOCK)
+        self.give("/vault/locked", b"x", LOCK)
+        self.minio.mc("admin", "user", "add", "store", *ROOT)
+        self.minio.mc("admin", "policy", "create", "store", "partial", access.file_with(json.dumps({
+            "Version": "2012-10-17", "Statement": [{"Effect": "Allow", "Resource": "arn:aws:s3:::*",
+                                                    "Action": ["s3:List*", "s3:GetBucket*", "s3:GetObject"]}]})))
+        self.minio.mc("admin", "policy", "attach", "store", "partial", "--user", ROOT[0])
+        alias = "http://localhost:%d" % self.source.port
+        self.assertIn("is the source", self.run_import("--endpoint", alias, status=1))
+        self.source = S3(self.source.port, ROOT)
+        self.assertIn("needs s3:GetObjectRetention", self.run_import("vault", status=1, copied=0))
+
     def test_each_side_is_killed_halfway(self):
         def arrived():
             return len(texts(self.s3.get("/photos"), "Contents/Key"))
         self.start()
-        keys = ["/photos/%03d" % number for number in range(160)]
+        keys = ["/photos/%03d" % number for number in range(60)]
         with ThreadPoolExecutor(4) as pool:
             list(pool.map(lambda key: self.give(key, PART if key.endswith("05") else key.encode()), keys))
+        self.give("/photos", json.dumps({"Version": "2012-10-17", "Statement": [
+            {"Effect": "Deny", "Principal": "*", "Action": "s3:PutObject", "Resource": "arn:aws:s3:::photos/*"},
+        ]}).encode(), policy="")
         for victim in (None, self.minio, self.larder.master):
             enough = min(arrived() + 5, len(keys))
             process = self.start_import("--jobs", "1")
@@ -96,6 +113,7 @@ class FromMinio(ImportTest):
             self.larder.wait_master_ready()
             self.assertTrue(process.returncode or arrived() == len(keys))
         self.run_import(kept=0)
+        self.ok(self.s3.get("/photos", policy=""))
         self.assert_arrived(*keys)
         self.run_import(copied=0, unchanged=len(keys))
 

@@ -189,6 +189,7 @@ class Import(ImportTest, ShardedS3Test):
         self.expect(self.s3.head("/absent"), 404)
         for url in (self.old.url, "http://127.0.0.1:%d" % free_port()):
             self.assertIn("source's S3 endpoint", self.run_import(url=url, status=1))
+        self.assertIn("is the source", self.run_import(url="http://" + self.s3.host, status=1))
         self.ok(self.s3.put("/home"))
         ann, marked = endpoint_of(store.master, account=ANN), {"x-amz-larder-import": "true"}
         self.ok(ann.put("/home/ann/key", b"x"))

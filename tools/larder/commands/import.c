@@ -1,14 +1,18 @@
 /* Implements `larder import`, which copies buckets and users from another S3 store. */
+#include <errno.h>
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <unistd.h>
 
 #include "common/base/json.h"
 #include "common/format/bucket_name.h"
 #include "common/format/xml.h"
+#include "common/http/http_signing.h"
 #include "tools/larder/api/client.h"
 #include "tools/larder/import/bucket.h"
 #include "tools/larder/import/job.h"
+#include "tools/larder/import/users.h"
 #include "tools/larder/terminal/access_key.h"
 #include "tools/larder/terminal/arguments.h"
 #include "tools/larder/terminal/commands.h"
@@ -70,6 +74,7 @@ static bool describe_larder(struct endpoint *larder, struct client *client, cons
     *larder = (struct endpoint){.access_key = access_key_is_set() ? access_key_name() : NULL,
                                 .secret_key = access_key_secret()};
     enum status st = client_request(client, "GET", "/admin/account");
+    http_signing_override(NULL, NULL); /* Later requests to the master may use the secret. */
     int http = st ? 0 : client_status(client);
     if (http != 200 && (larder->access_key || (http != 401 && http != 403))) {
         client_explain(client, st, "start the import", NULL);
@@ -120,6 +125,14 @@ static bool import_buckets(struct import_job *job, char *const *buckets, int cou
     if (!root)
         return false;
     xml_free(root);
+    /* The master reports its public URL, which may still lead to the old store. */
+    if (job->larder.endpoint.is_minio ||
+        !strcmp(job->larder.endpoint.url, job->source.endpoint.url)) {
+        output_error("nothing was imported, because larder's S3 endpoint %s is the source, or "
+                     "another MinIO. Check the source's URL, or name larder's with --endpoint",
+                     job->larder.endpoint.url);
+        return false;
+    }
     for (int i = 0; i < count; i++)
         import_bucket(job, buckets[i]);
     if (count)
@@ -129,6 +142,7 @@ static bool import_buckets(struct import_job *job, char *const *buckets, int cou
                       "and AWS_SECRET_ACCESS_KEY. For a private CA, set AWS_CA_BUNDLE");
     if (!root)
         return false;
+    job->import->has_read_source = true;
     const struct xml *first = xml_child(xml_child(root, "Buckets"), "Bucket");
     if (!first)
         output_error("warning: the source shows no buckets to this access key");
@@ -159,14 +173,23 @@ static int run(void *arg, char *const *args, int count)
     struct import_command *command = arg;
     struct endpoint source, larder;
     struct client *client;
+    if (command->users && access(command->users, R_OK)) {
+        output_file_error("cannot read", command->users, strerror(errno));
+        return EXIT_FAILED;
+    }
     if (!describe_source(&source, args[0]) || !check_names(args + 1, count - 1) ||
         !(client = client_new(command->master)))
         return EXIT_TROUBLE;
     client_raise_fd_limit();
     interrupt_watch();
-    bool ok = describe_larder(&larder, client, command->endpoint);
-    if (ok) {
-        ok = import_objects(&command->import, &source, &larder, args + 1, count - 1);
+    struct import *import = &command->import;
+    bool ok = describe_larder(&larder, client, command->endpoint) &&
+              import_objects(import, &source, &larder, args + 1, count - 1);
+    if (command->users && import->has_read_source && !interrupt_seen()) {
+        ok = import_users(client, command->users, import->is_dry_run) && ok;
+    } else if (command->users) {
+        output_error("no users were imported, because the import ended early");
+        ok = false;
     }
     client_free(client);
     return output_flush() && ok ? EXIT_OK : EXIT_FAILED;

@@ -99,8 +99,11 @@ static void copy_with_hidden(struct import_job *job, const struct page_entry *en
     struct s3_listing hidden = {
         .remote = &job->source, .bucket = job->bucket, .folder = entry->key};
     while (advance(job, &hidden))
-        if (strlen(hidden.entry.key) > len + 1)
+        if (strlen(hidden.entry.key) > len + 1 && !strncmp(hidden.entry.key, entry->key, len)) {
             copy_with_hidden(job, &hidden.entry);
+            if (!job->import->is_dry_run)
+                import_check_original(job, &hidden.entry);
+        }
     s3_listing_free(&hidden);
 }
 
@@ -112,32 +115,42 @@ static void copy_objects(struct import_job *job, struct workers *workers)
     s3_listing_free(&listing);
 }
 
-/* A store silently leaves out the tags and locks that the access key may not read. */
-static void check_permissions(struct import_job *job, const char *key)
+static bool is_denied(struct import_job *job, const char *key, const char *query)
 {
-    static const struct {
-        const char *query, *title;
-    } properties[] = {{"tagging=", "any tags of objects"},
-                      {"retention=", "any retentions"},
-                      {"legal-hold=", "any legal holds"}};
-    for (size_t i = 0; i < sizeof properties / sizeof *properties; i++)
-        if (!remote_get(&job->source, job->bucket, key, properties[i].query) &&
-            job->source.http == 403)
-            import_omit(job, properties[i].title, "the source's access key may not read them");
+    return !remote_get(&job->source, job->bucket, key, query) && job->source.http == 403;
+}
+
+/* A store silently leaves out the tags and locks that the access key may not read. Returns false if
+ * the bucket is known to have object lock, and its objects would arrive unlocked. */
+static bool check_permissions(struct import_job *job, const char *key)
+{
+    const char *why = "the source's access key may not read them";
+    if (is_denied(job, key, "tagging="))
+        import_omit(job, "any tags of objects", why);
+    if (!is_denied(job, key, "retention=") && !is_denied(job, key, "legal-hold="))
+        return true;
+    import_omit(job, "any locks of objects", why);
+    if (!remote_get(&job->larder, job->bucket, NULL, "object-lock=") &&
+        !remote_get(&job->source, job->bucket, NULL, "object-lock="))
+        return true;
+    (void)remote_reject(&job->source,
+                        "its access key needs s3:GetObjectRetention and s3:GetObjectLegalHold");
+    return import_fail(job, "import", "", &job->source);
 }
 
 /* Returns whether the source's bucket can be listed. On a terminal, it also adds up the sizes. */
 static bool survey(struct import_job *job, uint64_t *bytes)
 {
     struct s3_listing listing = {.remote = &job->source, .bucket = job->bucket};
-    bool has_entry = advance(job, &listing), is_shown = output_is_terminal();
+    bool has_entry = advance(job, &listing), is_shown = output_is_terminal(), is_permitted = true;
     if (has_entry && listing.entry.is_storable)
-        check_permissions(job, listing.entry.key);
+        has_entry = is_permitted = check_permissions(job, listing.entry.key);
     output_transient("listing the source");
     for (; has_entry && is_shown; has_entry = advance(job, &listing))
         *bytes += listing.entry.size;
     s3_listing_free(&listing);
-    return !listing.has_failed && !import_is_stopping(job->import);
+    job->import->has_read_source |= !listing.has_failed;
+    return is_permitted && !listing.has_failed && !import_is_stopping(job->import);
 }
 
 /* Creates larder's bucket if it is missing, and sets `was_empty`. */
@@ -186,11 +199,17 @@ static void compare_listings(struct import_job *job, struct workers *workers)
     s3_listing_free(&copies);
 }
 
+static uint64_t count_own_objects(const struct import *import)
+{
+    return import->counts[COUNT_KEPT] + import->counts[COUNT_ONLY_IN_LARDER];
+}
+
 void import_bucket(struct import_job *job, const char *bucket)
 {
     struct import *import = job->import;
-    uint64_t bytes = 0;
+    uint64_t bytes = 0, own_objects = count_own_objects(import);
     job->bucket = bucket;
+    job->has_only_imports = false;
     if (!survey(job, &bytes) || !prepare_bucket(job) || !import_settings(job, BEFORE_OBJECTS))
         return;
     import->progress = progress_new_bytes(bucket, bytes);
@@ -200,6 +219,7 @@ void import_bucket(struct import_job *job, const char *bucket)
     output_transient("comparing the listings");
     if (!(import->is_dry_run && job->was_empty))
         run_pass(job, compare_listings);
+    job->has_only_imports = count_own_objects(import) == own_objects;
     (void)import_settings(job, AFTER_OBJECTS);
     output_transient("");
 }

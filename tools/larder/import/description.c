@@ -122,7 +122,9 @@ bool description_fetch(struct description *object, struct remote *remote, const 
         .headers = remote->endpoint.is_source ? NULL : IMPORT_HEADER ": true\n"};
     if (!remote_send(remote, &request)) {
         object->has_delete_marker = !strcmp(remote_header(remote, "x-amz-delete-marker"), "true");
-        return remote->http == 404;
+        /* A proxy may respond with 404 while the store behind it is down. */
+        return remote->http == 404 &&
+               (*remote_header(remote, "x-amz-request-id") || !remote->endpoint.is_minio);
     }
     if (body) {
         const struct buf spare = *body;

@@ -1,6 +1,7 @@
 /* Counts and reports what an import does; see job.h. */
 #include "tools/larder/import/job.h"
 
+#include "common/format/import_stamp.h"
 #include "common/format/key.h"
 #include "tools/larder/terminal/interrupt.h"
 
@@ -32,14 +33,18 @@ bool import_fail(struct import_job *job, const char *action, const char *key,
     struct buf name = BUF_INIT;
     if (import_is_stopping(import))
         return false;
-    bool is_too_old = remote == &job->larder && remote->http == 501;
+    /* The response to a HEAD has no message. */
+    bool is_too_old = remote == &job->larder && remote->http == 501 &&
+                      (!remote->error || strstr(remote->why, IMPORT_HEADER));
     bool is_outage = remote_failed_temporarily(remote) || remote->http == 507;
     if (is_too_old || remote->st == ST_UNAVAILABLE ||
         (is_outage && ++import->outages >= OUTAGES_MAX))
         import->has_given_up = true;
     import->counts[COUNT_ERRORS]++;
     output_error("could not %s %s: %s%s", action, name_of(&name, job, key), remote->why,
-                 is_too_old ? ". Upgrade every master before you import" : "");
+                 is_too_old            ? ". Upgrade every master before you import"
+                 : remote->http == 301 ? ". Use the URL of the bucket's region"
+                                       : "");
     buf_free(&name);
     return false;
 }

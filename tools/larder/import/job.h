@@ -27,6 +27,7 @@ enum import_count {
 struct import {
     unsigned jobs;
     bool is_dry_run, overwrites, replaces_settings, deletes, ignores_etags;
+    bool has_read_source;      /* The source has accepted the access key. */
     struct progress *progress; /* May be NULL. */
     struct buf omissions;      /* What was not carried, as lines. Only the main thread uses it. */
     _Atomic uint64_t counts[IMPORT_COUNTS];
@@ -38,8 +39,9 @@ struct import_job {
     struct import *import;
     struct remote source, larder;
     const char *bucket;
-    bool was_empty;   /* larder's bucket had no object or version when its import began. */
-    struct buf bytes; /* The current object, if it is small. */
+    bool was_empty;        /* larder's bucket had no object or version when its import began. */
+    bool has_only_imports; /* The final comparison has found no object of larder's own. */
+    struct buf bytes;      /* The current object, if it is small. */
     struct progress_share share;
 };
 

@@ -95,6 +95,13 @@ static struct remote *store(struct import_job *job, const struct pair *pair)
     return NULL;
 }
 
+static void report_difference(struct import_job *job, const struct pair *pair)
+{
+    import_print(job, pair->copy.exists ? "different" : "missing", pair->entry->key,
+                 pair->original.exists ? "" : ": the source lists it, but does not return it");
+    job->import->counts[COUNT_DIFFERENT]++;
+}
+
 static struct remote *try_copy(struct import_job *job, struct pair *pair)
 {
     struct remote *failed = examine(job, pair, !job->import->is_dry_run);
@@ -120,9 +127,7 @@ static struct remote *try_check_original(struct import_job *job, struct pair *pa
     if (failed || pair->relation == UP_TO_DATE ||
         (pair->relation == CHANGED_IN_LARDER && job->import->counts[COUNT_KEPT]))
         return failed;
-    import_print(job, pair->copy.exists ? "different" : "missing", pair->entry->key,
-                 pair->original.exists ? "" : ": the source lists it, but does not return it");
-    job->import->counts[COUNT_DIFFERENT]++;
+    report_difference(job, pair);
     return NULL;
 }
 
@@ -131,6 +136,9 @@ static struct remote *try_check_copy(struct import_job *job, struct pair *pair)
     char lines[CONDITIONS_SIZE];
     struct import *import = job->import;
     struct remote *failed = examine(job, pair, false);
+    /* The source has not listed the key, but may have it all the same. */
+    if (!failed && pair->relation == OUTDATED && !import->is_dry_run)
+        report_difference(job, pair);
     /* MinIO responds with 400 for a key that it could never have. */
     bool is_foreign = failed == &job->source && job->source.http == 400 && !*pair->copy.stamp;
     if (!is_foreign && (failed || pair->original.exists || !pair->copy.exists))
@@ -183,9 +191,9 @@ void import_object(struct import_job *job, const struct page_entry *entry)
     if (entry->is_storable) {
         persist(job, entry, try_copy, "copy");
     } else {
-        import_print(job, "could not copy", entry->key,
-                     "...: a key must have 1 to 1,024 bytes and no NUL. Rename the object");
-        job->import->counts[COUNT_ERRORS]++;
+        const struct remote refusal = {
+            .why = "a key must have 1 to 1,024 bytes and no NUL. Rename the object"};
+        (void)import_fail(job, "copy the key that begins with", entry->key, &refusal);
     }
     progress_share_update(&job->share, entry->size);
 }

@@ -109,6 +109,8 @@ static void add_headers(struct buf *lines, const struct endpoint *endpoint,
 
 static enum status fetch(struct remote *remote, const struct remote_request *request)
 {
+    if (interrupt_seen())
+        return ST_CLOSED;
     struct endpoint *endpoint = &remote->endpoint;
     struct buf url = BUF_INIT, lines = BUF_INIT;
     add_url(&url, endpoint, request);

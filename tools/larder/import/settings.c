@@ -212,6 +212,11 @@ static uint64_t digest(const struct buf *document)
 
 /* --- Copying --- */
 
+static bool denies(const struct setting *setting, const struct buf *document)
+{
+    return !setting->root && strstr(buf_text(document), "\"Deny\"");
+}
+
 /* A refusal is listed at the end, but an outage is an error. */
 static bool report(struct import_job *job, const struct setting *setting,
                    const struct remote *remote)
@@ -232,20 +237,22 @@ static bool apply(struct import_job *job, const struct setting *setting, const s
         return true;
     if (present->len && !replaces)
         import_omit(job, setting->title, "larder's setting differs; use --replace-settings");
-    else if (setting->treatment == GUARDED && !job->was_empty && !replaces)
+    else if (setting->treatment == GUARDED && !job->was_empty && !job->has_only_imports &&
+             !replaces)
         import_omit(job, setting->title,
                     "larder's bucket already had objects; use --replace-settings");
     else if (job->import->is_dry_run)
         say("would set %s of /%s/\n", setting->title, job->bucket);
     else if (!remote_send(&job->larder, &request))
-        return report(job, setting, &job->larder);
+        return denies(setting, wanted)
+                   ? import_fail(job, "copy the policy, which has a Deny, of", "", &job->larder)
+                   : report(job, setting, &job->larder);
     return true;
 }
 
 static enum import_phase phase_of(const struct setting *setting, const struct buf *document)
 {
-    bool denies = !setting->root && strstr(buf_text(document), "\"Deny\"");
-    return denies || setting->treatment == LATE ? AFTER_OBJECTS : BEFORE_OBJECTS;
+    return denies(setting, document) || setting->treatment == LATE ? AFTER_OBJECTS : BEFORE_OBJECTS;
 }
 
 static bool copy_setting(struct import_job *job, const struct setting *setting,
