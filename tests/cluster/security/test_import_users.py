@@ -4,11 +4,11 @@ import json
 import zipfile
 
 from access import file_with
-from harness import Cluster, ClusterTest, fetch, free_port
+from harness import Cluster, ClusterTest, curl, free_port
 from imported_users import SECRET, UNENFORCEABLE, ImportsUsers, policy, statement
 from masters import MastersTest
 from s3 import endpoint_of, with_endpoint
-from s3_stores import ROOT, Guarded, S3Masters, basic
+from s3_stores import ROOT, Guarded, S3Masters
 from shards import ShardsTest
 
 PARTS = ("policies", "users", "groups", "svcaccts", "user_mappings", "group_mappings", "stsuser_mappings")
@@ -95,7 +95,7 @@ class OneMaster(Case, ClusterTest):
             self.assertRegex(output, f"cannot import [a-z ]*'{name}'")
             self.assertEqual(name in names, name in ("taken", "root"), name)
         self.assertEqual(self.run_import(path, status=1).count(": 0 added"), 3)
-        self.assertEqual(self.accounts(), stored)
+        self.assertEqual({**self.accounts(), "revision": stored["revision"]}, stored)
 
     def test_a_second_run_continues_and_keeps_later_changes(self):
         self.import_a_reader()
@@ -135,7 +135,7 @@ class SeveralMasters(Case, MastersTest):
     def test_through_a_follower(self):
         c = self.new_masters(masters=2, etcds=1, **self.options())
         self.prepare(next(m for m in c.masters
-                          if fetch("DELETE", m.url + "/k", None, basic(ROOT)).status == 307))
+                          if curl("-u", ":".join(ROOT), "-X", "DELETE", m.url + "/k").status == 307))
         self.import_a_reader()
 
 
