@@ -21,7 +21,9 @@ enum s3_needs {
     AT_PART = 4,   /* The operation runs on the shard that has its part. */
     /* The request has an x-amz-copy-source header. Without that header, s3_dispatch() does not
      * choose this operation. */
-    COPIES = 8
+    COPIES = 8,
+    /* The operation is one of mc/commands.h, and `selector` is its name in the access log. */
+    MC_COMMAND = 16
 };
 
 #define S3_NO_ACTION ACTION_COUNT

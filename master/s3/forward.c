@@ -22,6 +22,7 @@
 #include "master/health/health.h"
 #include "master/http/forward.h"
 #include "master/objects/shard_client.h"
+#include "master/s3/dispatch.h"
 #include "master/s3/endpoint.h"
 #include "master/s3/lifecycle.h"
 #include "master/s3/logging.h"
@@ -77,6 +78,11 @@ static void responded(struct forward *forward, struct http_call *call)
         else
             forward_give_up(forward, "did not accept the request",
                             "make sure that it runs with --s3");
+        return;
+    }
+    if (s3->operation->needs & MC_COMMAND && http_call_status(call) < 300 && !s3->started) {
+        http_reply(s3->req, http_call_status(call), text, forward->response.len); /* Not XML. */
+        s3_free(s3);
         return;
     }
     if (!strncmp(text, S3_DECLARATION, strlen(S3_DECLARATION)))

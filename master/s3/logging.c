@@ -41,6 +41,8 @@ static const char *irregular_name(const struct s3 *s3)
                  {s3_create_bucket, "CreateBucket"},
                  {s3_delete_objects, "DeleteObjects"}};
     const struct s3_operation *operation = s3->operation;
+    if (operation->needs & MC_COMMAND)
+        return operation->selector;
     if (operation->start == s3_put_object)
         return operation->needs & COPIES ? "CopyObject" : "PutObject";
     if (operation->start == s3_upload_part)
@@ -94,6 +96,7 @@ void s3_log_request(const struct s3 *s3)
         return;
     describe_s3_sender(&entry, s3);
     entry.operation = name_s3_operation(s3, operation);
+    entry.detail = http_request_trace(s3->req)->detail;
     entry.key = s3->key.bytes;
     entry.key_len = s3->bucket_len ? s3->key.len : 0;
     entry.version = request_log_version(s3->req, "x-amz-version-id", version);

@@ -6,10 +6,13 @@
 
 #include "common/base/attr.h"
 
+#define MINIO_ADMIN_PATH "/minio/admin/"
+#define MINIO_NO_GROUPS  "larder has no groups. Use 'mc admin policy attach --user' for each member"
+
 struct s3;
 
-/* Returns whether the request is for MinIO's admin API. It must then be refused, because its path
- * would otherwise name an object in the bucket "minio". */
+/* Returns whether the request is for MinIO's admin API. It must come from MinIO's admin library,
+ * because for other clients the path names an object in the bucket "minio". */
 bool s3_is_minio_admin(const struct s3 *s3) MUST_CHECK;
 /* Returns what to use instead of a request that is not implemented, or NULL if nothing is known. */
 const char *s3_minio_advice(const struct s3 *s3);

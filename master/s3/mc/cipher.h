@@ -1,0 +1,33 @@
+/*
+ * The encryption of the bodies in MinIO's admin API. The password is the sender's secret key.
+ *
+ * A message starts with a salt of 32 bytes, one byte for the suite, and a nonce of 8 bytes. The
+ * text follows in fragments of 16 KiB, each with a tag. The last fragment may be shorter.
+ */
+#ifndef LARDER_MASTER_S3_MC_CIPHER_H
+#define LARDER_MASTER_S3_MC_CIPHER_H
+
+#include "common/base/buf.h"
+
+/* mc uses ChaCha20 on a CPU without AES instructions, and PBKDF2 in a FIPS build. */
+enum mc_suite { MC_ARGON2_AES, MC_ARGON2_CHACHA, MC_PBKDF2_AES, MC_SUITES };
+enum { MC_SALT_SIZE = 32, MC_KEY_SIZE = 32, MC_FRAGMENT = 16 * 1024 };
+
+struct mc_key {
+    enum mc_suite suite;
+    unsigned char salt[MC_SALT_SIZE], bytes[MC_KEY_SIZE];
+};
+
+/* Takes the suite and the salt from a message. Returns false if it has no valid header. */
+bool mc_key_read(struct mc_key *key, const struct buf *message) MUST_CHECK;
+/* Chooses a random salt, and a suite that every client can read. */
+bool mc_key_choose(struct mc_key *key) MUST_CHECK;
+/* Computes `bytes`. Argon2id needs 64 MiB and about 0.1 s, so never call this on an event loop. */
+bool mc_key_derive(struct mc_key *key, const char *password) MUST_CHECK;
+
+/* These functions append to `out`, which must not be used after a failure. Each message gets a
+ * random nonce, so a response can use the key of its request. */
+bool mc_encrypt(const struct mc_key *key, const struct buf *text, struct buf *out) MUST_CHECK;
+bool mc_decrypt(const struct mc_key *key, const struct buf *message, struct buf *out) MUST_CHECK;
+
+#endif

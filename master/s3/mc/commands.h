@@ -1,0 +1,16 @@
+/*
+ * The part of MinIO's admin API that init scripts use through `mc admin` and `mc quota`. Each
+ * command is an operation of the S3 endpoint, which authenticates, forwards and logs it like any
+ * other. Errors are S3's XML with MinIO's codes, because mc reads that as well as JSON.
+ */
+#ifndef LARDER_MASTER_S3_MC_COMMANDS_H
+#define LARDER_MASTER_S3_MC_COMMANDS_H
+
+#include "common/base/attr.h"
+#include "master/s3/dispatch.h"
+
+/* Sets the operation and the target of a request for which s3_is_minio_admin() holds. Returns false
+ * if the request was refused. */
+bool mc_dispatch(struct s3 *s3) MUST_CHECK;
+
+#endif

@@ -1,0 +1,122 @@
+"""An init script with the real mc has the same results on larder as on a real MinIO."""
+import json
+import pathlib
+import subprocess
+import tempfile
+import time
+from concurrent.futures import ThreadPoolExecutor
+
+from harness import SLOW, patience
+from mc_admin import AGENT, PATH, call, encrypt, policy
+from real_minio import ROOT_PASSWORD, ROOT_USER, Minio, mc_environment
+from supervised import Endpoint, ServerTest
+
+SECRET = "the/secret+key"
+EXPIRY = time.strftime("%Y-%m-%d", time.gmtime(time.time() + 30 * 86400))
+POLICIES = {"app.json": policy(("Allow", "*", "uploads/*"), ("Deny", "DeleteObject", "uploads/kept/*")),
+            "read.json": policy(("Allow", "GetObject", "*")), "bad.json": policy(("Allow", "Fly", "*"))}
+
+# The outputs of the commands with --json are compared too. Without AES instructions, mc uses ChaCha20.
+INIT = f"""
+mc mb --ignore-existing store/uploads store/reports
+mc admin user info store app --json
+mc admin user add store app {SECRET}
+mc admin policy create store app app.json
+GODEBUG=cpu.aes=off mc admin policy attach store app --user app --json
+mc admin user add store reader {SECRET}
+mc admin policy attach store readonly --user reader
+mc admin user svcacct add store app --access-key thumbs --secret-key {SECRET} --policy read.json --json
+mc quota set store/uploads --size 1GiB
+"""
+CHANGES = f"""
+mc admin user svcacct add store {ROOT_USER} --access-key backup --secret-key {SECRET}
+mc admin user svcacct edit store thumbs --policy app.json --name small --expiry {EXPIRY}
+mc admin user svcacct info store thumbs --json
+mc admin user svcacct list store app --json
+mc admin policy detach store readonly readwrite --user reader --json
+mc admin user disable store writer
+mc admin user list store --json
+mc admin policy list store --json
+mc admin policy info store app
+mc quota info store/uploads --json
+"""
+REMOVALS = """
+mc admin user enable store writer
+mc admin policy remove store app
+mc admin user remove store app
+mc admin user remove store app
+mc admin policy remove store app
+mc admin policy remove store app
+mc admin policy info store app
+mc admin policy remove store readwrite
+mc admin policy create store bad bad.json
+mc admin user svcacct remove store backup
+mc admin user svcacct remove store backup
+mc quota clear store/uploads
+mc quota info store/uploads --json
+mc quota set store/missing --size 1GiB
+"""
+
+
+class Store:
+    """Collects what a client can observe."""
+
+    def __init__(self, test, url):
+        self.url, self.root, self.seen = url, Endpoint(url, (ROOT_USER, ROOT_PASSWORD)), {}
+        self.home = pathlib.Path(test.enterContext(tempfile.TemporaryDirectory()))
+        self.environment = mc_environment(test, self.home, url)
+        for name, document in POLICIES.items():
+            (self.home / name).write_text(json.dumps(document))
+
+    def shell(self, line):
+        return subprocess.run(["sh", "-c", line], env=self.environment, cwd=self.home, text=True,
+                              stdin=subprocess.DEVNULL, capture_output=True, timeout=120 * SLOW * patience())
+
+    def run(self, step, script):
+        for number, line in enumerate(script.strip().splitlines()):
+            done = self.shell(line)
+            output = sorted(done.stdout.splitlines()) if "--json" in line and not done.returncode else []
+            self.seen[step, number, line] = done.returncode, list(map(json.loads, output))
+        for key in ("/uploads/k", "/uploads/kept/k", "/reports/k"):
+            for user in ("app", "reader", "thumbs", "backup", "writer", "idle"):
+                self.root.put(key, b"v")
+                client, bucket = Endpoint(self.url, (user, SECRET)), "/" + key.split("/")[1]
+                self.seen[step, user, key] = [response.status for response in (
+                    client.get(key), client.put(key, b"v"), client.get(bucket), client.delete(key))]
+
+    def act_as_other_releases(self):
+        """A FIPS build uses PBKDF2, and an old mc has `policy set`. The spaces fill the first fragment."""
+        body = b" " * 20000 + json.dumps({"secretKey": SECRET, "status": "enabled"}).encode()
+        self.seen["other releases"] = [response.status for response in (
+            call(self.root, "PUT", "add-user", encrypt(ROOT_PASSWORD, body), accessKey="idle"),
+            call(self.root, "PUT", "add-user", encrypt(ROOT_PASSWORD, body), accessKey="writer"),
+            call(self.root, "PUT", "set-user-or-group-policy", userOrGroup="writer", policyName="writeonly",
+                 isGroup="false"),
+            self.root.get(PATH.replace("v3", "v4") + "list-users", AGENT))]
+
+    def observe(self):
+        self.act_as_other_releases()
+        for step, script in (("first", INIT), ("second", INIT), ("changes", CHANGES), ("removals", REMOVALS)):
+            self.run(step, script)
+        return self.seen
+
+
+class InitScript(ServerTest):
+    maxDiff = None
+
+    def test_same_results_as_on_minio(self):
+        minio, machine = Store(self, Minio(self).url), self.local_machine()
+        machine.start("--no-tls", "data",
+                      env=["MINIO_ROOT_USER=" + ROOT_USER, "MINIO_ROOT_PASSWORD=" + ROOT_PASSWORD])
+        larder = Store(self, machine.settings["s3"])
+        with ThreadPoolExecutor(2) as pool:
+            expected, seen = pool.map(Store.observe, (minio, larder))
+        self.assertEqual({case: {"MinIO": expected[case], "larder": seen[case]}
+                          for case in expected if expected[case] != seen[case]}, {})
+        self.assertEqual(seen["other releases"], [200, 200, 200, 426])
+        self.assertEqual(seen["second", "app", "/uploads/kept/k"], [200, 200, 200, 403])
+        self.assertEqual(seen["second", "thumbs", "/uploads/k"], [200, 403, 403, 403])
+
+        refused = larder.shell("mc admin group add store staff reader")
+        self.assertEqual(refused.returncode, 1)
+        self.assertIn("larder has no groups", refused.stderr)

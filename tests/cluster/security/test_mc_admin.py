@@ -1,0 +1,133 @@
+"""MinIO's admin API on one master, through a follower, and with shards. test_mc uses the real mc."""
+import json
+import tempfile
+from concurrent.futures import ThreadPoolExecutor
+
+from access import Secret, file_with
+from access_logs import await_line
+from harness import curl, free_port
+from masters import MastersTest
+from mc_admin import PATH, call, decrypt, encrypt, policy
+from s3 import S3, S3Test, endpoint_of
+from s3_stores import ANN, ROOT, Guarded, S3Masters
+from shards import ShardsTest
+
+ADMIN, NEW_USER = ("operator", "the-secret-of-operator"), {"secretKey": ANN[1], "status": "enabled"}
+ATTACH, INVALID = "idp/builtin/policy/attach", "XMinioAdminInvalidArgument"
+
+
+class AdminTest(S3Test):
+    def options(self):
+        secret, file = Secret().options, file_with("%s %s keys\n%s %s admin\n" % (*ROOT, *ADMIN))
+        return {"volumes": 1, "master_options": ["--credentials", file, *secret], "volume_options": secret}
+
+    def admin(self, *request, **query):
+        return self.expect(call(self.s3, *request, **query), 200, 204).body
+
+    def provision(self, other):
+        """Sends the commands to `self.s3`, and checks their effect on the master `other`."""
+        ann, key = endpoint_of(other, account=ANN), self.b + "/k"
+        self.admin("PUT", "add-user", NEW_USER, accessKey="ann")
+        self.refused(ann.put(key, b"v"), 403, "AccessDenied")
+        document = json.dumps(policy(("Allow", "*", self.b[1:] + "/*"))).encode()
+        self.admin("PUT", "add-canned-policy", document, name="app")
+        attachment = {"user": "ann", "policies": ["app"]}
+        self.assertEqual(decrypt(ROOT[1], self.admin("POST", ATTACH, attachment))["policiesAttached"], ["app"])
+        self.refused(call(self.s3, "POST", ATTACH, attachment), 400, "XMinioAdminPolicyChangeAlreadyApplied")
+        self.soon(lambda: ann.get(self.b), 200)
+        self.ok(ann.put(key, b"v"))
+        self.assertEqual(decrypt(ROOT[1], self.admin("GET", "list-users")),
+                         {"ann": {"policyName": "app", "status": "enabled"}})
+
+        request = {"targetUser": "ann", "policy": policy(("Allow", "GetObject", "*"))}
+        made = decrypt(ROOT[1], self.admin("PUT", "add-service-account", request))["credentials"]
+        service = endpoint_of(other, account=(made["accessKey"], made["secretKey"]))
+        for edit, status in (({"newName": "reader"}, 403), ({"newPolicy": {}}, 200)):
+            self.admin("POST", "update-service-account", edit, accessKey=made["accessKey"])
+            self.soon(lambda: service.get(key), 200)
+            self.expect(service.put(key, b"v"), status)
+
+        self.admin("PUT", "set-bucket-quota", b'{"quota":4096}', bucket=self.b[1:])
+        self.refused(call(ann, "PUT", "set-bucket-quota", b"{}", bucket=self.b[1:]), 403, "AccessDenied")
+        self.assertEqual(json.loads(self.admin("GET", "get-bucket-quota", bucket=self.b[1:]))["quota"], 4096)
+        self.admin("DELETE", "remove-user", accessKey="ann")
+        self.soon(lambda: service.get(key), 403)
+
+
+class OneMaster(AdminTest):
+    def setUp(self):
+        options = self.options()
+        self.log = self.enterContext(tempfile.TemporaryDirectory())
+        self.c = self.store(*options.pop("master_options"), "--access-log", "changes", "--access-log-dir",
+                            self.log, account=ROOT, **options)
+
+    def test_changes_take_effect_and_are_logged(self):
+        self.ok(self.s3.put("/minio"))
+        self.ok(self.s3.put(PATH + "list-users", b"an object"))
+        self.provision(self.c.master)
+        self.has(PATH + "list-users", b"an object")
+        for fields in ({"operation": "AddUser", "detail": "account-stored ann", "bucket": None},
+                       {"operation": "CreatePolicy", "detail": "account-stored policy#app"},
+                       {"operation": "AttachPolicy", "detail": "account-stored ann"},
+                       {"operation": "RemoveUser", "detail": "account-removed ann"},
+                       {"operation": "PutBucketQuota", "bucket": self.b[1:]}):
+            await_line(self.log, "changes", access_key="root", status=200, **fields)
+
+    def test_only_the_keys_permission_manages_users(self):
+        self.admin("PUT", "add-user", NEW_USER, accessKey="ann")
+        self.admin("PUT", "set-user-or-group-policy", userOrGroup="ann", policyName="consoleAdmin")
+        self.admin("PUT", "add-service-account", {"accessKey": "of-root", "secretKey": ANN[1]})
+        for account in (None, ADMIN, ANN, ("of-root", ANN[1]), ("root", "a-wrong-secret")):
+            client = S3(self.s3.port, account)
+            self.expect(call(client, "GET", "list-users"), 403)
+            self.expect(call(client, "PUT", "add-service-account", b"never decrypted"), 403)
+        await_line(self.log, "", access_key="ann", operation="ListUsers", status=403)
+
+    def test_bad_requests_change_nothing(self):
+        text = json.dumps(NEW_USER).encode()
+        for body in (b"", text, encrypt("another-secret", text), encrypt(ROOT[1], text)[:-1],
+                     {**NEW_USER, "policy": "readonly"}, {"secretKey": "password admin\nx y"}):
+            self.refused(call(self.s3, "PUT", "add-user", body, accessKey="ann"), 400, INVALID)
+        self.refused(call(self.s3, "PUT", "add-user", bytes(65537), accessKey="ann"), 400,
+                     "MaxMessageLengthExceeded")
+        for name in ("", "anonymous", "Anonymous", "policy#readonly", "two words", "operator"):
+            self.expect(call(self.s3, "PUT", "add-user", NEW_USER, accessKey=name), 400, 403)
+        for body in (b"", b'{"quota":-1}', b'{"rate":1}', b'{"quota":1,"quotatype":"fifo"}'):
+            self.refused(call(self.s3, "PUT", "set-bucket-quota", body, bucket=self.b[1:]), 400, INVALID)
+        self.assertIn(b"no groups", call(self.s3, "POST", ATTACH, {"group": "g", "policies": ["p"]}).body)
+        self.assertEqual(decrypt(ROOT[1], self.admin("GET", "list-users")), {})
+
+    def test_concurrent_attachments_are_all_kept(self):
+        names = ["consoleAdmin", "diagnostics", "readonly", "readwrite", "writeonly"]
+        self.admin("PUT", "add-user", NEW_USER, accessKey="ann")
+        with ThreadPoolExecutor(len(names)) as pool:
+            list(pool.map(lambda name: self.admin("POST", ATTACH, {"user": "ann", "policies": [name]}), names))
+        user = json.loads(self.admin("GET", "user-info", accessKey="ann"))
+        self.assertCountEqual(user["policyName"].split(","), names)
+
+
+class OpenStore(AdminTest):
+    def test_has_quotas_but_no_users(self):
+        self.store(volumes=1)
+        self.admin("PUT", "set-bucket-quota", b'{"size":1}', bucket=self.b[1:])
+        self.assertIn(b"open to everyone", self.expect(call(self.s3, "GET", "list-users"), 501).body)
+
+
+class SeveralMasters(AdminTest, MastersTest):
+    cluster_class = S3Masters
+
+    def test_through_a_follower(self):
+        c = self.new_masters(masters=2, etcds=1, **self.options())
+        follower, = (master for master in c.masters
+                     if curl("-u", ":".join(ROOT), "-X", "DELETE", master.url + "/k").status == 307)
+        self.enter(follower, account=ROOT)
+        self.provision(follower)
+
+
+class SeveralShards(AdminTest, ShardsTest):
+    def test_through_every_shard(self):
+        store = self.new_store(Guarded, **self.options())
+        first, second = (store.join([*store.master_options, "--s3", str(free_port())]) for _ in range(2))
+        for master, other in ((first, second), (second, first)):
+            self.enter(master, account=ROOT)
+            self.provision(other)
