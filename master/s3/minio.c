@@ -10,8 +10,7 @@
 #include "master/s3/s3.h"
 #include "master/s3/versions.h"
 
-#define ADMIN_PATH   "/minio/admin/"
-#define NO_ADMIN_API "larder does not have MinIO's admin API. "
+#define NO_ADMIN_API "larder does not have this part of MinIO's admin API. "
 #define NO_REPLICATION                                                                             \
     "larder does not replicate buckets to other stores. To keep a copy elsewhere, use "            \
     "'larder follow'; see larder-offsite(7)"
@@ -22,8 +21,13 @@ static const struct {
     const char *advice;
 } replacements[] = {
     {{"replication", "remote-target", "batch"}, NO_REPLICATION},
-    {{"quota"}, NO_ADMIN_API "Use 'larder bucket NAME --quota SIZE'"},
-    {{"user", "account", "group", "polic"},
+    {{"group"}, MINIO_NO_GROUPS},
+    {{"import-iam"}, NO_ADMIN_API "Use 'larder import --users FILE'"},
+    {{"/config", "config-kv", "/service"},
+     NO_ADMIN_API "Change the options of 'larder server', and restart it. For webhooks, see "
+                  "larder-notifications(7)"},
+    {{"trace", "/log"}, NO_ADMIN_API "See larder-access-log(7)"},
+    {{"user", "account", "access-key", "polic"},
      NO_ADMIN_API "Use 'larder key' for access keys and their permissions"},
     {{"heal"}, NO_ADMIN_API "Use 'larder scrub --wait'"},
     {{"pools"}, NO_ADMIN_API "Use 'larder status' and 'larder drain'"},
@@ -38,8 +42,8 @@ static bool path_has(const struct http_head *head, const char *word)
 
 bool s3_is_minio_admin(const struct s3 *s3)
 {
-    if (s3->head->path_len < strlen(ADMIN_PATH) ||
-        memcmp(s3->head->path, ADMIN_PATH, strlen(ADMIN_PATH)) != 0)
+    if (s3->head->path_len < strlen(MINIO_ADMIN_PATH) ||
+        memcmp(s3->head->path, MINIO_ADMIN_PATH, strlen(MINIO_ADMIN_PATH)) != 0)
         return false;
     const char *agent = s3_header(s3, "User-Agent");
     return agent && strstr(agent, "madmin-go");
@@ -93,6 +97,8 @@ const char *s3_minio_advice(const struct s3 *s3)
                           memcmp(head->query, "replication", strlen("replication")) == 0;
         return replicates ? NO_REPLICATION : NULL;
     }
+    if (s3->operation) /* The command exists, and has its own reason. */
+        return NULL;
     for (size_t i = 0; i < sizeof replacements / sizeof replacements[0]; i++)
         for (size_t n = 0; n < sizeof replacements[i].words / sizeof(const char *); n++)
             if (path_has(head, replacements[i].words[n]))

@@ -32,7 +32,7 @@ struct run {
     struct mc_key key;
     bool has_key;
     struct accounts_change storing;
-    enum s3_error error; /* What the last translation has returned. */
+    enum s3_error error; /* Why translate() has returned ST_BAD_REQUEST, or S3_OK. */
 };
 
 static void forget_result(struct mc_call *call)
@@ -83,15 +83,15 @@ static void respond(struct run *run, enum status st, const char *why)
 
 /* --- 3. The command --- */
 
-/* The sender's access key may have been removed while the request waited. */
 static enum status translate(struct run *run, struct buf *why)
 {
     struct mc_call *call = &run->call;
     struct master *master = call->s3->worker->master;
     forget_result(call);
     const char *unavailable = is_on_accounts(run) ? accounts_read_all(master, &call->table) : NULL;
+    /* The sender's access key may have been removed while the request waited. */
     accounts_refresh(master);
-    if (call->s3->signer.has_key &&
+    if (call->s3->signer.account &&
         !credentials_still_have(master->credentials, call->s3->signer.account))
         unavailable = ACCOUNT_CHANGED;
     if (unavailable) {
@@ -105,13 +105,30 @@ static enum status translate(struct run *run, struct buf *why)
     return run->error ? ST_BAD_REQUEST : ST_OK;
 }
 
+/* A command that succeeds without a change stores the table too. This shard's copy may be outdated,
+ * or an earlier attempt may not have reached the other shards. */
 static enum status edit(void *arg, struct account_table *table, struct buf *why)
 {
     struct run *run = arg;
     enum status st = translate(run, why);
+    table->changed = true;
+    if (st == ST_BAD_REQUEST && run->error == S3_XMinioAdminPolicyChangeAlreadyApplied)
+        return ST_OK;
     if (st || !run->call.change.name.len)
         return st;
     return accounts_apply_request(run->storing.worker->master, table, &run->call.change, why);
+}
+
+static void warn_of_ignored_actions(const struct account_request *change)
+{
+    struct buf ignored = BUF_INIT, why = BUF_INIT;
+    const char *document = change->wanted.details[DETAIL_DOCUMENT];
+    if (document && accounts_check_policy(document, DIALECT_MINIO, &ignored, &why) && ignored.len)
+        log_event(LOG_WARN, "master",
+                  "account=%s warning=\"These actions have no effect in larder: %.256s\"",
+                  change->name.data, ignored.data);
+    buf_free(&ignored);
+    buf_free(&why);
 }
 
 static void stored(void *arg, enum status st, const char *why,
@@ -126,8 +143,9 @@ static void stored(void *arg, enum status st, const char *why,
                   http_request_id(s3->req), s3->peer ? s3->peer : http_request_peer(s3->req), event,
                   change->name.data);
         request_log_note_change(s3->req, event, change->name.data);
+        warn_of_ignored_actions(change);
     }
-    respond(run, st, why);
+    respond(run, !st && run->error ? ST_BAD_REQUEST : st, why);
 }
 
 static void perform(struct run *run)

@@ -8,6 +8,8 @@
 #include "master/s3/minio.h"
 #include "master/s3/s3.h"
 
+#define ALLOW_ALL "{\"Effect\":\"Allow\",\"Action\":[\"s3:*\"],\"Resource\":[\"arn:aws:s3:::*\"]}"
+
 /* Returns the policy's document, which belongs to call->found, or NULL if there is none. */
 static const char *find_policy(struct mc_call *call, const char *name)
 {
@@ -116,6 +118,9 @@ void mc_merge_policies(struct mc_call *call, const char *user, struct buf *out)
     json_open_array(out, "Statement");
     if (mc_find_key(call, user) == MC_USER)
         each_name(call, call->found.details[DETAIL_POLICIES], add_statements, out);
+    else if (call->found.permissions & RIGHT_LIST && call->found.permissions & RIGHT_WRITE &&
+             !call->found.prefixes.len)
+        json_put_raw(out, NULL, ALLOW_ALL);
     json_close_array(out);
     json_close_object(out);
 }

@@ -5,10 +5,10 @@ from concurrent.futures import ThreadPoolExecutor
 
 from access import Secret, file_with
 from access_logs import await_line
-from harness import curl, free_port
+from harness import SLOW, curl, free_port, poll
 from masters import MastersTest
-from mc_admin import PATH, call, decrypt, encrypt, policy
-from s3 import S3, S3Test, endpoint_of
+from mc_admin import AGENT, PATH, call, decrypt, encrypt, policy
+from s3 import S3, S3Test, endpoint_of, text
 from s3_stores import ANN, ROOT, Guarded, S3Masters
 from shards import ShardsTest
 
@@ -24,6 +24,11 @@ class AdminTest(S3Test):
     def admin(self, *request, **query):
         return self.expect(call(self.s3, *request, **query), 200, 204).body
 
+    def reads(self, client, path, status):
+        """A follower responds with 503 if the access key changes while it catches up."""
+        self.expect(poll("the master is up to date", 20 * SLOW,
+                         lambda: (response := client.get(path)).status != 503 and response), status)
+
     def provision(self, other):
         """Sends the commands to `self.s3`, and checks their effect on the master `other`."""
         ann, key = endpoint_of(other, account=ANN), self.b + "/k"
@@ -34,7 +39,7 @@ class AdminTest(S3Test):
         attachment = {"user": "ann", "policies": ["app"]}
         self.assertEqual(decrypt(ROOT[1], self.admin("POST", ATTACH, attachment))["policiesAttached"], ["app"])
         self.refused(call(self.s3, "POST", ATTACH, attachment), 400, "XMinioAdminPolicyChangeAlreadyApplied")
-        self.soon(lambda: ann.get(self.b), 200)
+        self.reads(ann, self.b, 200)
         self.ok(ann.put(key, b"v"))
         self.assertEqual(decrypt(ROOT[1], self.admin("GET", "list-users")),
                          {"ann": {"policyName": "app", "status": "enabled"}})
@@ -44,14 +49,17 @@ class AdminTest(S3Test):
         service = endpoint_of(other, account=(made["accessKey"], made["secretKey"]))
         for edit, status in (({"newName": "reader"}, 403), ({"newPolicy": {}}, 200)):
             self.admin("POST", "update-service-account", edit, accessKey=made["accessKey"])
-            self.soon(lambda: service.get(key), 200)
+            self.reads(service, key, 200)
             self.expect(service.put(key, b"v"), status)
 
         self.admin("PUT", "set-bucket-quota", b'{"quota":4096}', bucket=self.b[1:])
         self.refused(call(ann, "PUT", "set-bucket-quota", b"{}", bucket=self.b[1:]), 403, "AccessDenied")
         self.assertEqual(json.loads(self.admin("GET", "get-bucket-quota", bucket=self.b[1:]))["quota"], 4096)
+        for word, status in (("disabled", 403), ("enabled", 200)):
+            self.admin("PUT", "set-user-status", accessKey="ann", status=word)
+            self.reads(service, key, status)
         self.admin("DELETE", "remove-user", accessKey="ann")
-        self.soon(lambda: service.get(key), 403)
+        self.reads(service, key, 403)
 
 
 class OneMaster(AdminTest):
@@ -82,10 +90,18 @@ class OneMaster(AdminTest):
             self.expect(call(client, "GET", "list-users"), 403)
             self.expect(call(client, "PUT", "add-service-account", b"never decrypted"), 403)
         await_line(self.log, "", access_key="ann", operation="ListUsers", status=403)
+        self.expect(call(self.s3, "GET", "list-users", expires=600), 501)
+
+        self.s3.service = "sts"
+        issued = self.ok(self.s3.post("/", b"", Action="AssumeRole"))
+        *account, token = (text(issued, "AssumeRoleResult/Credentials/" + name)
+                           for name in ("AccessKeyId", "SecretAccessKey", "SessionToken"))
+        response = S3(self.s3.port, account).get(PATH + "list-users", {**AGENT, "x-amz-security-token": token})
+        self.assertIn(b"keys permission", self.expect(response, 403).body)
 
     def test_bad_requests_change_nothing(self):
-        text = json.dumps(NEW_USER).encode()
-        for body in (b"", text, encrypt("another-secret", text), encrypt(ROOT[1], text)[:-1],
+        user = json.dumps(NEW_USER).encode()
+        for body in (b"", user, encrypt("another-secret", user), encrypt(ROOT[1], user)[:-1],
                      {**NEW_USER, "policy": "readonly"}, {"secretKey": "password admin\nx y"}):
             self.refused(call(self.s3, "PUT", "add-user", body, accessKey="ann"), 400, INVALID)
         self.refused(call(self.s3, "PUT", "add-user", bytes(65537), accessKey="ann"), 400,

@@ -41,8 +41,8 @@ class RefusalMessages(RebuildTest):
         admin, mc = "/minio/admin/v3/", {"User-Agent": "MinIO (linux; amd64) madmin-go/3.0.70 mc/RELEASE"}
         self.ok(self.s3.put("/minio"))
         for response, advice in ((self.s3.get(admin + "info", mc), "larder status"),
-                                 (self.s3.put(admin + "add-user", b"x", mc), "larder key"),
-                                 (self.s3.put(admin + "set-bucket-quota", b"x", mc, bucket="b"), "--quota"),
+                                 (self.s3.get(admin + "list-access-keys-bulk", mc), "larder key"),
+                                 (self.s3.put(admin + "update-group-members", b"x", mc), "attach --user"),
                                  (self.s3.put(admin + "set-remote-target", b"x", mc, bucket="b"),
                                   "larder follow"),
                                  (self.s3.put(self.b, b"<Replication/>", replication=""), "larder follow"),
