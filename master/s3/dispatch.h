@@ -22,7 +22,7 @@ enum s3_needs {
     /* The request has an x-amz-copy-source header. Without that header, s3_dispatch() does not
      * choose this operation. */
     COPIES = 8,
-    /* The operation is one of mc/commands.h, and `selector` is its name in the access log. */
+    /* The operation is one of mc_commands.h, and `selector` is its name in the access log. */
     MC_COMMAND = 16
 };
 

@@ -37,7 +37,8 @@ class AdminTest(S3Test):
         document = json.dumps(policy(("Allow", "*", self.b[1:] + "/*"))).encode()
         self.admin("PUT", "add-canned-policy", document, name="app")
         attachment = {"user": "ann", "policies": ["app"]}
-        self.assertEqual(decrypt(ROOT[1], self.admin("POST", ATTACH, attachment))["policiesAttached"], ["app"])
+        result = decrypt(ROOT[1], self.admin("POST", ATTACH, attachment))
+        self.assertEqual(result["policiesAttached"], ["app"])
         self.refused(call(self.s3, "POST", ATTACH, attachment), 400, "XMinioAdminPolicyChangeAlreadyApplied")
         self.reads(ann, self.b, 200)
         self.ok(ann.put(key, b"v"))
@@ -96,7 +97,8 @@ class OneMaster(AdminTest):
         issued = self.ok(self.s3.post("/", b"", Action="AssumeRole"))
         *account, token = (text(issued, "AssumeRoleResult/Credentials/" + name)
                            for name in ("AccessKeyId", "SecretAccessKey", "SessionToken"))
-        response = S3(self.s3.port, account).get(PATH + "list-users", {**AGENT, "x-amz-security-token": token})
+        session = S3(self.s3.port, account)
+        response = session.get(PATH + "list-users", {**AGENT, "x-amz-security-token": token})
         self.assertIn(b"keys permission", self.expect(response, 403).body)
 
     def test_bad_requests_change_nothing(self):
@@ -117,7 +119,8 @@ class OneMaster(AdminTest):
         names = ["consoleAdmin", "diagnostics", "readonly", "readwrite", "writeonly"]
         self.admin("PUT", "add-user", NEW_USER, accessKey="ann")
         with ThreadPoolExecutor(len(names)) as pool:
-            list(pool.map(lambda name: self.admin("POST", ATTACH, {"user": "ann", "policies": [name]}), names))
+            list(pool.map(lambda name: self.admin("POST", ATTACH, {"user": "ann", "policies": [name]}),
+                          names))
         user = json.loads(self.admin("GET", "user-info", accessKey="ann"))
         self.assertCountEqual(user["policyName"].split(","), names)
 

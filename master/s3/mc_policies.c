@@ -4,7 +4,7 @@
 #include "common/base/json.h"
 #include "common/base/json_writer.h"
 #include "common/base/loop.h"
-#include "master/s3/mc/call.h"
+#include "master/s3/mc_call.h"
 #include "master/s3/minio.h"
 #include "master/s3/s3.h"
 

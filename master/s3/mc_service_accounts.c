@@ -3,7 +3,7 @@
 
 #include "common/base/durable.h"
 #include "common/base/json_writer.h"
-#include "master/s3/mc/call.h"
+#include "master/s3/mc_call.h"
 #include "master/s3/s3.h"
 
 enum { GENERATED_KEY_LEN = 20 };

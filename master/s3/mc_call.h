@@ -1,11 +1,11 @@
-/* One request of commands.h, and the functions that translate it. */
+/* One request of mc_commands.h, and the functions that translate it. */
 #ifndef LARDER_MASTER_S3_MC_CALL_H
 #define LARDER_MASTER_S3_MC_CALL_H
 
 #include "common/access/account_request.h"
 #include "master/s3/dispatch.h"
 #include "master/s3/errors.h"
-#include "master/s3/mc/body.h"
+#include "master/s3/mc_body.h"
 
 struct mc_call {
     struct s3 *s3;
@@ -49,7 +49,7 @@ static inline enum s3_error mc_refusal(struct mc_call *call, enum s3_error error
     return error;
 }
 
-/* --- users.c --- */
+/* --- mc_users.c --- */
 
 enum mc_kind { MC_MISSING, MC_USER, MC_SERVICE, MC_KEY_WITH_PERMISSIONS };
 
@@ -62,19 +62,19 @@ enum s3_error mc_change_key(struct mc_call *call, enum account_action action,
                             const char *name) MUST_CHECK;
 mc_translation mc_add_user, mc_remove_user, mc_set_user_status, mc_show_user, mc_list_users;
 
-/* --- policies.c --- */
+/* --- mc_policies.c --- */
 
 /* Appends a policy with the statements of all the user's policies. It replaces call->found. */
 void mc_merge_policies(struct mc_call *call, const char *user, struct buf *out);
 mc_translation mc_create_policy, mc_remove_policy, mc_show_policy, mc_list_policies,
     mc_attach_policies, mc_detach_policies, mc_set_policies;
 
-/* --- service_accounts.c --- */
+/* --- mc_service_accounts.c --- */
 
 mc_translation mc_add_service, mc_edit_service, mc_remove_service, mc_show_service,
     mc_list_services;
 
-/* --- quotas.c --- */
+/* --- mc_quotas.c --- */
 
 /* mc_set_quota() leaves the setting's document in `out`. */
 mc_translation mc_set_quota, mc_show_quota;

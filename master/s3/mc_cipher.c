@@ -3,7 +3,7 @@
  * little-endian order. Its associated data is a byte that marks the last fragment, followed by the
  * tag of an empty fragment 0, which has no associated data and is not sent.
  */
-#include "master/s3/mc/cipher.h"
+#include "master/s3/mc_cipher.h"
 
 #include <argon2.h>
 #include <openssl/evp.h>

@@ -1,5 +1,5 @@
 /* The forms have different names for the same fields, so one table describes all of them. */
-#include "master/s3/mc/body.h"
+#include "master/s3/mc_body.h"
 
 #include <string.h>
 

@@ -4,7 +4,7 @@
 #include "common/base/json_writer.h"
 #include "master/buckets/quota.h"
 #include "master/s3/bucket_settings.h"
-#include "master/s3/mc/call.h"
+#include "master/s3/mc_call.h"
 
 enum s3_error mc_set_quota(struct mc_call *call)
 {

@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "common/base/json_writer.h"
-#include "master/s3/mc/call.h"
+#include "master/s3/mc_call.h"
 
 enum { ACCESS_KEY_MIN = 3, SECRET_KEY_MIN = 8 };
 

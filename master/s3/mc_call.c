@@ -7,7 +7,7 @@
  *    accounts_change(), so that concurrent commands cannot undo each other.
  * 4. respond() sends the result.
  */
-#include "master/s3/mc/call.h"
+#include "master/s3/mc_call.h"
 
 #include "common/access/payload.h"
 #include "common/base/log.h"
@@ -19,7 +19,7 @@
 #include "master/objects/accounts_change.h"
 #include "master/s3/bucket_settings.h"
 #include "master/s3/checksums.h"
-#include "master/s3/mc/cipher.h"
+#include "master/s3/mc_cipher.h"
 #include "master/s3/s3.h"
 
 #define NOT_ENCRYPTED "The body is not encrypted with the secret key that signed the request"

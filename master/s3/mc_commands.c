@@ -1,10 +1,10 @@
 /* Chooses the command for a request from a table. */
-#include "master/s3/mc/commands.h"
+#include "master/s3/mc_commands.h"
 
 #include <string.h>
 
 #include "common/http/allow_list.h"
-#include "master/s3/mc/call.h"
+#include "master/s3/mc_call.h"
 #include "master/s3/minio.h"
 #include "master/s3/s3.h"
 
