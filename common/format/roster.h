@@ -93,7 +93,8 @@ struct roster {
     /* More than one machine has run a master. From then on, leaving out an option does not reset
      * it. */
     bool remembers_options;
-    bool minio_root; /* As in the membership record, for machines that join without a token. */
+    /* As in the membership record, for machines that join without a token. */
+    bool minio_root, minio_options;
     char *options[ROSTER_OPTIONS]; /* NULL for an option that was not given. */
     struct roster_machine *machines;
     size_t count;

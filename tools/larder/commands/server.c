@@ -17,6 +17,7 @@
 #include "tools/larder/server/join.h"
 #include "tools/larder/server/listed_name.h"
 #include "tools/larder/server/master_client.h"
+#include "tools/larder/server/minio_options.h"
 #include "tools/larder/server/monitor.h"
 #include "tools/larder/server/security.h"
 #include "tools/larder/server/shared_options.h"
@@ -126,7 +127,8 @@ static int run_machine(struct machine *machine)
             return exits[end];
     }
     if (!join_load_token(machine) || !apply_store_options(machine) ||
-        !security_check_files(machine->members) || !provisions_choose(machine))
+        !security_check_files(machine->members) || !provisions_choose(machine) ||
+        !minio_options_apply(machine))
         return EXIT_TROUBLE;
     listed_name_follow(machine);
     if (!addresses_choose(machine))
@@ -385,7 +387,8 @@ int server_run(int argc, char **argv)
         network_check_names(&names) && join_list(&program, "name", &names, &o.name) &&
         join_list(&program, "trusted-proxy", &proxies, &o.trusted_proxies) &&
         join_list(&program, "buckets", &buckets, &o.buckets) && variables_take(o.variables) &&
-        webhook_file_choose(&o) && peers_parse(&o.peers, &machines, o.port) && check_secret(&o) &&
+        webhook_file_choose(&o) && variables_drop_unused() &&
+        peers_parse(&o.peers, &machines, o.port) && check_secret(&o) &&
         (!o.sole_master || check_sole_master(argc, argv));
     if (ok && !o.dirs.count && !o.replace.count) {
         output_error("server: give at least one directory, as in 'larder server data'; see "

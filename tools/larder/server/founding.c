@@ -98,6 +98,7 @@ bool founding_make_token(struct machine *machine, struct roster *roster)
     token->replicas = roster->replicas;
     token->fixed_replicas = roster->fixed_replicas;
     token->minio_root = roster->minio_root;
+    token->minio_options = roster->minio_options;
     token->roster = roster;
     return true;
 }

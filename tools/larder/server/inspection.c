@@ -190,6 +190,11 @@ static bool check_empty(const struct inspected *dir)
         return true;
     if (errno)
         output_file_error("cannot list", dir->path, strerror(errno));
+    else if (faccessat(dir->fd, ".minio.sys", F_OK, 0) == 0)
+        output_error("%s holds MinIO's data, which larder cannot read and has left untouched. Give "
+                     "larder a new volume or an empty directory, start MinIO on this one, and copy "
+                     "the objects with 'larder import'; see larder-migration(7)",
+                     dir->path);
     else if (faccessat(dir->fd, ".larder/id", F_OK, 0) == 0)
         output_error("%s belongs to a separately started larder-volume. Keep running it with "
                      "larder-volume, or give 'larder server' an empty directory",

@@ -120,6 +120,7 @@ static bool start_record(struct machine *machine)
     members->replicas = machine->token.replicas;
     members->fixed_replicas = machine->token.fixed_replicas;
     members->minio_root = machine->token.minio_root;
+    members->minio_options = machine->token.minio_options;
     members->joined = true;
     members->tls = machine->token.tls;
     adopt_roster(machine);

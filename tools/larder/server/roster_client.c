@@ -229,6 +229,7 @@ static struct roster *create(const struct membership *members)
     memcpy(roster->store, members->store, sizeof roster->store);
     roster->failover = members->new_failover;
     roster->minio_root = members->minio_root;
+    roster->minio_options = members->minio_options;
     roster->replicas = members->replicas;
     roster->fixed_replicas = members->fixed_replicas;
     return roster;

@@ -356,6 +356,7 @@ static void write_token(struct machine *machine)
     token.roster = members->roster;
     token.tls = members->tls;
     token.minio_root = members->minio_root;
+    token.minio_options = members->minio_options;
     token.replicas = members->replicas;
     token.fixed_replicas = members->fixed_replicas;
     token.volumes = members->volumes;

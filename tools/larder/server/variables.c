@@ -1,9 +1,12 @@
 /* Reads and clears the environment of `larder server`. */
 #include "tools/larder/server/variables.h"
 
+#include <fnmatch.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
+#include "common/base/buf.h"
 #include "common/base/text.h"
 #include "tools/larder/server/etcd_program.h"
 #include "tools/larder/terminal/output.h"
@@ -18,9 +21,9 @@ const char *const variable_names[VARIABLES] = {
     [MINIO_ROOT_USER_FILE] = "MINIO_ROOT_USER_FILE",
     [MINIO_ROOT_PASSWORD] = "MINIO_ROOT_PASSWORD",
     [MINIO_ROOT_PASSWORD_FILE] = "MINIO_ROOT_PASSWORD_FILE",
-    [MINIO_ACCESS_KEY] = "MINIO_ACCESS_KEY",
-    [MINIO_SECRET_KEY] = "MINIO_SECRET_KEY",
-    [MINIO_DEFAULT_BUCKETS] = "MINIO_DEFAULT_BUCKETS",
+    [MINIO_API_CORS_ALLOW_ORIGIN] = "MINIO_API_CORS_ALLOW_ORIGIN",
+    [MINIO_DOMAIN] = "MINIO_DOMAIN",
+    [MINIO_SERVER_URL] = "MINIO_SERVER_URL",
 };
 
 /* These variables are meant for commands that the user types. They must not redirect the programs
@@ -46,18 +49,6 @@ static bool take(const char *name, char **value)
     return ok;
 }
 
-static void report_ignored(char *const values[VARIABLES])
-{
-    static const char *const replacements[VARIABLES] = {
-        [MINIO_ACCESS_KEY] = "LARDER_ROOT_USER",
-        [MINIO_SECRET_KEY] = "LARDER_ROOT_PASSWORD",
-        [MINIO_DEFAULT_BUCKETS] = "LARDER_BUCKETS",
-    };
-    for (enum variable i = 0; i < VARIABLES; i++)
-        if (values[i] && replacements[i])
-            output_error("%s is ignored; use %s", variable_names[i], replacements[i]);
-}
-
 bool variables_take(char *values[VARIABLES])
 {
     clear_client_variables();
@@ -67,8 +58,56 @@ bool variables_take(char *values[VARIABLES])
             output_error("out of memory");
             return false;
         }
-    report_ignored(values);
     return true;
+}
+
+static const char *advice_for(const char *name)
+{
+    static const struct {
+        const char *pattern, *advice;
+    } known[] = {
+        {"MINIO_ACCESS_KEY", "use LARDER_ROOT_USER"},
+        {"MINIO_SECRET_KEY", "use LARDER_ROOT_PASSWORD"},
+        {"MINIO_ACCESS_KEY_FILE", "use LARDER_ROOT_USER_FILE"},
+        {"MINIO_SECRET_KEY_FILE", "use LARDER_ROOT_PASSWORD_FILE"},
+        {"MINIO_DEFAULT_BUCKETS", "use LARDER_BUCKETS"},
+        {"MINIO_*ADDRESS", "the command line sets the addresses"},
+        {"MINIO_VOLUMES", "the command line names the directories"},
+        {"MINIO_*REGION*", "larder accepts any region"},
+        {"MINIO_KMS_*",
+         "larder does NOT encrypt objects. See larder-security(7), 'Encryption at rest'"},
+        {"MINIO_IDENTITY_*", "only access keys can sign in. See larder-key(1)"},
+        {"MINIO_STORAGE_CLASS_*", "larder keeps replicas instead of parity. See larder-sizing(7)"},
+        {"MINIO_PROMETHEUS_*", "see larder-metrics(7)"},
+        {"MINIO_AUDIT_*", "see larder-access-log(7)"},
+    };
+    for (size_t i = 0; i < sizeof known / sizeof *known; i++)
+        if (fnmatch(known[i].pattern, name, 0) == 0)
+            return known[i].advice;
+    return "see larder-server(8), 'Variables of MinIO'";
+}
+
+/* The names are collected first, because unsetenv() changes `environ`. No message has a value,
+ * which may be a secret. */
+bool variables_drop_unused(void)
+{
+    struct buf names = BUF_INIT; /* Each is followed by a NUL. */
+    for (char **entry = environ; *entry; entry++) {
+        if (fnmatch("MINIO_*=?*", *entry, 0) == 0) {
+            buf_add(&names, *entry, strcspn(*entry, "="));
+            buf_addc(&names, '\0');
+        }
+    }
+    bool ok = buf_ok(&names);
+    if (!ok)
+        output_error("out of memory");
+    for (size_t at = 0; ok && at < names.len; at += strlen(names.data + at) + 1) {
+        const char *name = names.data + at;
+        output_error("%s is ignored; %s", name, advice_for(name));
+        (void)unsetenv(name);
+    }
+    buf_free(&names);
+    return ok;
 }
 
 void variables_free(char *values[VARIABLES])

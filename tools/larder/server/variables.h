@@ -19,10 +19,9 @@ enum variable {
     MINIO_ROOT_USER_FILE,
     MINIO_ROOT_PASSWORD,
     MINIO_ROOT_PASSWORD_FILE,
-    /* The remaining variables are only reported as ignored. */
-    MINIO_ACCESS_KEY,
-    MINIO_SECRET_KEY,
-    MINIO_DEFAULT_BUCKETS,
+    MINIO_API_CORS_ALLOW_ORIGIN,
+    MINIO_DOMAIN,
+    MINIO_SERVER_URL,
     VARIABLES
 };
 extern const char *const variable_names[VARIABLES];
@@ -30,6 +29,9 @@ extern const char *const variable_names[VARIABLES];
 /* Fills a zeroed array with the values, without surrounding white space. A variable that is unset
  * or blank stays NULL. Call variables_free() even after a failure. */
 bool variables_take(char *values[VARIABLES]) MUST_CHECK;
+/* Names every MINIO_ variable that is still in the environment in a warning, and removes it. Call
+ * this after variables_take() and webhook_file_choose() have taken theirs. */
+bool variables_drop_unused(void) MUST_CHECK;
 void variables_free(char *values[VARIABLES]);
 
 #endif

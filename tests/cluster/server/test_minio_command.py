@@ -1,0 +1,201 @@
+"""The image's entry point with MinIO's command, and `larder server` with MinIO's variables."""
+import json
+import os
+import pathlib
+import random
+import re
+import shlex
+import subprocess
+import tempfile
+import unittest
+
+from harness import ROOT, fetch, patience
+from supervised import LARDER, ServerTest
+
+ENTRY_POINT = ROOT + "/tools/package/entrypoint.sh"
+KEY = ["MINIO_ROOT_USER=app", "MINIO_ROOT_PASSWORD=hidden-password"]
+APP, OTHER = "https://app.example", "https://other.example"
+MAPPED = [f"MINIO_API_CORS_ALLOW_ORIGIN={APP}", "MINIO_DOMAIN=s3.example", "MINIO_SERVER_URL=https://s3.example/"]
+
+
+def install_larder(directory, script):
+    """Returns a setting of PATH with which `larder` is this shell script."""
+    (directory / "larder").write_text(f"#!/bin/sh\n{script}\n")
+    (directory / "larder").chmod(0o755)
+    return f"PATH={directory}:{os.environ['PATH']}"
+
+
+def names(variables):
+    return [variable.partition("=")[0] for variable in variables]
+
+
+def ignored(output):
+    return re.findall(r"(\w+) is ignored", output)
+
+
+class TranslationTest(unittest.TestCase):
+    """Here, `larder` only prints its arguments and its MINIO_ variables."""
+
+    def setUp(self):
+        self.dir = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        self.path = install_larder(self.dir, r"printf '%s\n' " + '"$@"; echo; env | grep "^MINIO_.*=." || true')
+
+    def enter(self, command, env=KEY, status=0, program=ENTRY_POINT):
+        done = subprocess.run(["env", "-i", self.path, *env, program, *shlex.split(command)], cwd=self.dir,
+                              stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=60 * patience())
+        self.assertEqual(done.returncode, status, done)
+        self.assertNotIn("hidden", done.stderr)
+        arguments, _, variables = done.stdout.partition("\n\n")
+        self.variables, self.said = variables.splitlines(), done.stderr
+        return arguments.splitlines()
+
+    def test_other_commands_run_unchanged(self):
+        self.assertEqual(self.enter("larder server 'a b' '*'", env=[]), ["server", "a b", "*"])
+        self.assertEqual((self.variables, self.said), ([], ""))
+        self.enter("sh -c 'exit 7'", status=7)
+
+    def test_spellings_of_one_command(self):
+        expected = ["server", "--no-tls", "--relay", "--zone=larder", "--listen=0.0.0.0", "--advertise=localhost",
+                    "--s3=9000", "--console=9001", "--", "/data"]
+        for command in ("server /data --console-address :9001", "minio server --console-address=:9001 /data",
+                        """server --address "':9000'" '--console-address=":9001"' /data""",
+                        "--quiet server -address=0.0.0.0:9000 --json -console-address 0.0.0.0:9001 -- /data"):
+            self.assertEqual(self.enter(command), expected)
+        self.assertEqual(ignored(self.said), ["quiet", "json"])
+        (self.dir / "minio").symlink_to(ENTRY_POINT)
+        env = ["MINIO_VOLUMES=/data", "MINIO_CONSOLE_ADDRESS=:9001", "MINIO_BROWSER=on", "MINIO_ACCESS_KEY=app",
+               "MINIO_SECRET_KEY_FILE=file"]
+        self.assertEqual(self.enter("server", env, program="./minio"), expected)
+        self.assertCountEqual(self.variables, ["MINIO_ROOT_USER=app", "MINIO_ROOT_PASSWORD_FILE=file",
+                                               "MINIO_API_CORS_ALLOW_ORIGIN=*"])
+
+        # Variables that are overridden stay, so that `larder server` warns about them.
+        env = [*KEY, *MAPPED, "MINIO_VOLUMES=/other", "MINIO_CONSOLE_ADDRESS=:1", "MINIO_ACCESS_KEY=old"]
+        self.assertEqual(self.enter("server /data --console-address :9001", env), expected)
+        self.assertCountEqual(self.variables, env)
+
+    def test_addresses(self):
+        for options, env, expected in (
+                ("", ["MINIO_ADDRESS=:80"], "--s3=80 --console=3080"),
+                ("--console-address :9001", ["MINIO_BROWSER=Off"], "--console=off"),
+                ("--address [::1]:9000", [], "--listen=[::1] --advertise=[::1]"),
+                ("--address :3001 --console-address :3100", [], "--port=3200")):
+            self.assertLess(set(expected.split()), set(self.enter("server /data " + options, KEY + env)))
+
+    def test_ranges(self):
+        chance = random.Random(1)
+        for _ in range(40):
+            pattern, expected = "/d", ["/d"]
+            for _ in range(chance.randrange(4)):
+                first, width = chance.randrange(12), chance.choice([1, 3])
+                numbers = [f"{first + step:0{width}}" for step in range(chance.randint(1, 3))]
+                tail = chance.choice(["", "/x", " *", "%s", "$HOME", ",", "=", "..."])
+                pattern += f"{{{numbers[0]}...{numbers[-1]}}}{tail}"
+                expected = [path + number + tail for path in expected for number in numbers]
+            arguments = self.enter(shlex.join(["server", pattern, "last"]))
+            self.assertEqual(arguments[arguments.index("--") + 1:], [*expected, "last"])
+
+    def test_refusals(self):
+        for command, message in (
+                ("server", "at least one directory"), ("minio", "accepts only"), ("gateway s3", "accepts only"),
+                ("server http://node{1...4}/data", "--machines"), ("server /d{1...999999}", "too many"),
+                ("server /d{4...1}", "invalid range"), ("server /d{1..4}", "invalid range"),
+                ("server " + "{1...1}" * 200, "too long"), ("server /d -S /certs", "--tls-cert"),
+                ("server /d --sftp=hidden", "--sftp is not supported"), ("server /d --address", "needs a value"),
+                ("server /d --address 9000", "not valid"), ("server /d --address :65536", "not valid"),
+                ("server /d --console-address 127.0.0.1:9001", "the same host")):
+            self.assertEqual(self.enter(command, status=2), [])
+            self.assertIn(message, self.said)
+        for env in [], ["MINIO_ROOT_USER= ", "MINIO_ROOT_PASSWORD="]:
+            self.enter("server /data", env, status=2)
+            self.assertIn("no default password", self.said)
+
+
+class StoreTest(ServerTest):
+    def entered_machine(self):
+        """Returns a machine that starts through the entry point, and still gets the harness's options."""
+        store = self.local_machine()
+        own = [LARDER, "server", "--port", store.port, *store.defaults("master"), *store.defaults("volume")]
+        store.env = [install_larder(store.root, f'shift; exec {shlex.join(map(str, own))} "$@"'), *KEY]
+        store.program, store.defaults = ENTRY_POINT, lambda part: []
+        store.options = [f"--address={store.host}:{store.port + 10}", f"--console-address=:{store.port + 11}"]
+        return store
+
+    def origins(self, store):
+        return [origin for origin in (APP, OTHER) if fetch("OPTIONS", store.settings["s3"] + "/photos/a", None, {
+            "Origin": origin, "Access-Control-Request-Method": "PUT"}).status == 200]
+
+    def test_minios_command(self):
+        store = self.entered_machine()
+        said = store.start("disk{1...2}")
+        self.assertIn("2 disks and 2 replicas", said)
+        self.assertEqual(ignored(said), [])
+        self.expect(fetch("GET", f"http://{store.host}:{store.port + 10}/minio/health/live"), 200)
+        self.assertEqual(store.account(), ("app", "hidden-password"))
+        self.assertEqual(self.origins(store), [APP, OTHER])
+        stored = self.fill(store, {"/photos/a": b"kept"})
+        self.expect(fetch("GET", store.settings["s3"] + "/photos/a"), 403)
+        store.env += MAPPED
+        store.restart("disk1", "disk2")
+        self.assertEqual(self.origins(store), [APP])
+        self.assert_readable(store, stored)
+
+    def test_minios_data_is_left_untouched(self):
+        store = self.entered_machine()
+        (store / "disk2/.minio.sys").mkdir(parents=True)
+        os.utime(store / "disk2", (1, 1))
+        self.assert_refused(store, ["disk{1...2}"], "'larder import'")
+        self.assertEqual((store / "disk2").stat().st_mtime, 1)
+
+    def test_variables_apply_unless_an_option_is_given(self):
+        store = self.local_machine()
+        store.env = KEY
+        store.run("a", "--setup-only")
+        said = store.start("a", env=[*MAPPED, f'MINIO_API_CORS_ALLOW_ORIGIN="https://*.example, {APP}/"',
+                                     "MINIO_DOMAIN=s3.example,second.example"])
+        self.assertEqual(re.findall(r"'(\S+)' is ignored", said), ["https://*.example", "second.example"])
+        self.assertEqual(self.origins(store), [APP])
+        self.fill(store, {"/photos/a": b"by host"})
+        store.larder("bucket", "photos", "--public", "on")
+        self.assertEqual(fetch("GET", store.settings["s3"] + "/a", None, {"Host": "photos.s3.example"}).body,
+                         b"by host")
+        self.assertIn("https://s3.example/photos/a?", store.larder("share", "/photos/a"))
+
+        joined = self.local_machine()
+        joined.env = KEY + MAPPED
+        self.assertEqual(ignored(joined.run("a", "--token", store / "a/security/token", "--setup-only")), [])
+        self.assertTrue(store.record()["roster"]["minio_options"])
+
+        store.env, store.more["master"] = KEY + MAPPED, [f"--cors={OTHER}", '--s3-domain=""']
+        self.assertEqual(ignored(store.restart("a", "--s3-url", OTHER)), names(MAPPED))
+        self.assertEqual(self.origins(store), [OTHER])
+        self.assertIn(OTHER + "/photos/a?", store.larder("share", "/photos/a"))
+
+    def test_no_value_keeps_the_master_from_starting(self):
+        store, chance = self.local_machine(), random.Random(1)
+        pieces = [",", ",http://", ",app://", "a.example", "[::1]", ":80", *"*/.:@#%\\é"]
+        values = [name + "=" + "".join(chance.choices(pieces, k=800)) + "," + "x" * 400 for name in names(MAPPED)]
+        self.assertIn("it is too long", store.start("a", env=KEY + values))
+
+    def test_a_store_of_an_earlier_release_does_not_change(self):
+        store = self.local_machine()
+        store.env = KEY + MAPPED
+        store.run("a", "--setup-only")
+        for path in store / "a/members.json", store / "a/security/token":
+            record = json.loads(path.read_text())
+            del record["minio_options"]
+            path.write_text(json.dumps(record))
+        self.assertEqual(ignored(store.start("a")), names(MAPPED))
+        self.assertEqual(self.origins(store), [])
+
+    def test_every_unused_variable_is_named(self):
+        store = self.local_machine()
+        unused = MAPPED + [f"MINIO_{name}=hidden" for name in (
+            "ACCESS_KEY_FILE", "SECRET_KEY", "KMS_AUTO_ENCRYPTION", "NOTIFY_REDIS_KEY", "ROOT_USERS", "new.name")]
+        said = store.start("a", env=[*unused, "MINIO_EMPTY=", "MINION=1"])
+        self.assertCountEqual(re.findall(r"(\S+) is ignored", said), names(unused))
+        self.assertIn("does NOT encrypt", said)
+        self.assertNotIn("hidden", said)
+        self.assertEqual(self.origins(store), [])
+        for child in store.children():
+            self.assertNotIn(b"=hidden", pathlib.Path(f"/proc/{child}/environ").read_bytes())

@@ -1,0 +1,22 @@
+/*
+ * Lets MinIO's variables for CORS, the domain and the server's URL stand in for shared options
+ * (shared_options.h) that this start was not given.
+ *
+ * Releases before 1.2.0 ignored these variables, and an upgrade must not change what a store
+ * allows. They therefore apply only if the record has had `minio_options` since the store's
+ * creation.
+ */
+#ifndef LARDER_TOOLS_MINIO_OPTIONS_H
+#define LARDER_TOOLS_MINIO_OPTIONS_H
+
+#include <stdbool.h>
+
+#include "common/base/attr.h"
+
+struct machine;
+
+/* Call this after shared_options_read() and root_key_choose(). It warns about whatever it does not
+ * apply, and fails only if memory runs out. */
+bool minio_options_apply(struct machine *machine) MUST_CHECK;
+
+#endif
