@@ -143,18 +143,14 @@ class InstallTest(CloneTest):
             "docker stop larder"]))
         self.assertIn((self.clone / "README.md").read_text() + "ready\n", said)
 
-    def test_the_compose_service_that_replaces_minio(self):
-        page = (self.clone / "tools/manual/larder-migration.7.md").read_text()
-        lines = re.search(r"(?s)```yaml\n(.*?)```", page)[1].splitlines()
-        service = "".join(line[lines[0].index("# After"):] + "\n" for line in lines)
-        command = " ".join(re.search(r"command: >\n  larder server(.*\n(?:  .*\n)*)", service)[1].split())
-        check = re.search(r"test: \[CMD, (.*)\]", service)[1].replace(",", "")
-        self.env.update(re.findall(r"(LARDER_\w+): (.*)", service))
-        self.assertIn('volumes: ["data:/var/lib/larder"]', service)
+    def test_a_compose_service_with_plain_http_and_buckets(self):
+        command = "--no-tls --relay --listen 0.0.0.0 --advertise localhost /var/lib/larder/store"
+        self.env.update(LARDER_ROOT_USER="app", LARDER_ROOT_PASSWORD="change-me",
+                        LARDER_BUCKETS="uploads,reports")
         said = self.apart("\n".join([
             ". " + shlex.quote(os.path.join(ROOT, "tests/clients/container.sh")),
-            "compose_up %s %s" % (shlex.quote(command), check),
-            "publish " + re.search(r'ports: \["(\d+):\1"\]', service)[1],
+            f"compose_up {shlex.quote(command)} larder status",
+            "publish 9000",
             "s3() { curl -fsS --retry 30 --retry-connrefused --aws-sigv4 aws:amz:us-east-1:s3"
             ' -H "x-amz-content-sha256: UNSIGNED-PAYLOAD"'
             ' -u "$LARDER_ROOT_USER:$LARDER_ROOT_PASSWORD" "$@"; }',

@@ -116,3 +116,54 @@ class ImageTest(ContainerTest):
         self.s3("app:change-me", "-X", "PUT", "-d", "hello", "http://127.0.0.1:9000/uploads/greeting")
         self.assertEqual(self.s3("app:change-me", "http://127.0.0.1:9000/uploads/greeting"), "hello")
         self.stop()
+
+    def test_the_compose_service_that_replaces_minio(self):
+        page = pathlib.Path(ROOT, "tools/manual/larder-migration.7.md").read_text()
+        text = re.search(r"(?s)## Replace MinIO in a Compose file.*?```yaml\n(.*?)```", page)[1]
+        service = dict(re.findall(r"(?m)^ *(\w+): (.*?)(?: +#.*)?$", text))
+        options = [*(f"--env={name}={value}" for name, value in service.items() if name.isupper()),
+                   *(f"--publish=127.0.0.1:{ports}" for ports in json.loads(service["ports"])),
+                   *(f"--volume={volume}" for volume in json.loads(service["volumes"]))]
+        check = "docker exec larder " + shlex.join(json.loads(service["test"])[1:])
+        user = "{MINIO_ROOT_USER}:{MINIO_ROOT_PASSWORD}".format(**service)
+        url = "http://127.0.0.1:9000/photos"
+        for host in "first", "second":
+            self.shell(f"docker run -d --name larder --hostname {host} {shlex.join(options)} "
+                       f"{service['image']} {service['command']}")
+            poll("the health check passes", 60, lambda: self.succeeds(check))
+            self.await_store()
+            if host == "first":
+                self.s3(user, "-X", "PUT", url)
+            self.s3(user, "-X", "PUT", "-d", host, f"{url}/{host}")
+            self.assertRegex(self.s3(user, "-i", "-H", "Origin: https://app.example", url + "/first"),
+                             r"(?s)Access-Control-Allow-Origin: https://app.example\n.*\nfirst$")
+            self.assertFalse(self.succeeds(f"curl -f {url}/first"))
+            self.assertIn("<html", self.shell("curl -fsSL -H 'Host: nas:9001' http://127.0.0.1:9001/"))
+            self.assertRegex(self.shell("docker exec larder larder --store /data status"), "^ready\n")
+            self.assertNotRegex(self.shell("docker logs larder 2>&1"), "ignored|warning")
+            self.stop()
+
+    def test_minio_in_a_shell_with_four_volumes(self):
+        # Unlike podman, Docker gives a new volume to root unless the image has its mount point.
+        self.assertEqual(self.shell("docker run --rm --network none --image-volume ignore larder "
+                                    "stat -c %u /data /data{1..4} /export"), "900\n" * 6)
+        self.shell("""mkdir certs
+            docker run -d --name larder --read-only --cap-drop ALL --entrypoint sh -p 127.0.0.1:9000:3001 \\
+                -v d1:/data1 -v d2:/data2 -v d3:/data3 -v d4:/data4 -v "$PWD/certs:/root/.minio/certs" \\
+                -e MINIO_ACCESS_KEY=app -e MINIO_SECRET_KEY=change-me \\
+                larder -c 'exec minio server --address=:3001 /data{1...4}'""")
+        self.await_store()
+        self.assertRegex(self.shell("docker logs larder 2>&1"), "(?s)certs are ignored.*with 4 disks")
+        self.s3("app:change-me", "-X", "PUT", "http://127.0.0.1:9000/photos")
+        self.stop()
+
+    def test_minios_command_says_why_it_cannot_start(self):
+        self.shell("umask 022; mkdir -p old/.minio.sys empty")
+        key = "-e MINIO_ROOT_USER=app -e MINIO_ROOT_PASSWORD=change-me"
+        for options, message in (("", "no default password"), (key + " -v ./old:/data", "'larder import'"),
+                                 (key + " -v ./old:/data:ro", "'larder import'"),
+                                 (key + " -v ./empty:/data", "'chown 900'")):
+            done = self.attempt(f"docker run --rm --network none {options} larder server /data")
+            self.assertIn(message, done.stderr)
+            self.assertNotEqual(done.returncode, 0)
+        self.assertEqual(self.shell("find old empty").split(), ["old", "old/.minio.sys", "empty"])

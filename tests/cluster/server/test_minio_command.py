@@ -15,7 +15,8 @@ from supervised import LARDER, ServerTest
 ENTRY_POINT = ROOT + "/tools/package/entrypoint.sh"
 KEY = ["MINIO_ROOT_USER=app", "MINIO_ROOT_PASSWORD=hidden-password"]
 APP, OTHER = "https://app.example", "https://other.example"
-MAPPED = [f"MINIO_API_CORS_ALLOW_ORIGIN={APP}", "MINIO_DOMAIN=s3.example", "MINIO_SERVER_URL=https://s3.example/"]
+MAPPED = [f"MINIO_API_CORS_ALLOW_ORIGIN={APP}", "MINIO_DOMAIN=s3.example",
+          "MINIO_SERVER_URL=https://s3.example/"]
 
 
 def install_larder(directory, script):
@@ -38,11 +39,13 @@ class TranslationTest(unittest.TestCase):
 
     def setUp(self):
         self.dir = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
-        self.path = install_larder(self.dir, r"printf '%s\n' " + '"$@"; echo; env | grep "^MINIO_.*=." || true')
+        self.path = install_larder(self.dir,
+                                   r"printf '%s\n' " + '"$@"; echo; env | grep "^MINIO_.*=." || true')
 
     def enter(self, command, env=KEY, status=0, program=ENTRY_POINT):
         done = subprocess.run(["env", "-i", self.path, *env, program, *shlex.split(command)], cwd=self.dir,
-                              stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=60 * patience())
+                              stdin=subprocess.DEVNULL, capture_output=True, text=True,
+                              timeout=60 * patience())
         self.assertEqual(done.returncode, status, done)
         self.assertNotIn("hidden", done.stderr)
         arguments, _, variables = done.stdout.partition("\n\n")
@@ -55,16 +58,16 @@ class TranslationTest(unittest.TestCase):
         self.enter("sh -c 'exit 7'", status=7)
 
     def test_spellings_of_one_command(self):
-        expected = ["server", "--no-tls", "--relay", "--zone=larder", "--listen=0.0.0.0", "--advertise=localhost",
-                    "--s3=9000", "--console=9001", "--", "/data"]
+        expected = ["server", "--no-tls", "--relay", "--zone=larder", "--listen=0.0.0.0",
+                    "--advertise=localhost", "--s3=9000", "--console=9001", "--", "/data"]
         for command in ("server /data --console-address :9001", "minio server --console-address=:9001 /data",
                         """server --address "':9000'" '--console-address=":9001"' /data""",
                         "--quiet server -address=0.0.0.0:9000 --json -console-address 0.0.0.0:9001 -- /data"):
             self.assertEqual(self.enter(command), expected)
         self.assertEqual(ignored(self.said), ["quiet", "json"])
         (self.dir / "minio").symlink_to(ENTRY_POINT)
-        env = ["MINIO_VOLUMES=/data", "MINIO_CONSOLE_ADDRESS=:9001", "MINIO_BROWSER=on", "MINIO_ACCESS_KEY=app",
-               "MINIO_SECRET_KEY_FILE=file"]
+        env = ["MINIO_VOLUMES=/data", "MINIO_CONSOLE_ADDRESS=:9001", "MINIO_BROWSER=on",
+               "MINIO_ACCESS_KEY=app", "MINIO_SECRET_KEY_FILE=file"]
         self.assertEqual(self.enter("server", env, program="./minio"), expected)
         self.assertCountEqual(self.variables, ["MINIO_ROOT_USER=app", "MINIO_ROOT_PASSWORD_FILE=file",
                                                "MINIO_API_CORS_ALLOW_ORIGIN=*"])
@@ -97,11 +100,13 @@ class TranslationTest(unittest.TestCase):
 
     def test_refusals(self):
         for command, message in (
-                ("server", "at least one directory"), ("minio", "accepts only"), ("gateway s3", "accepts only"),
+                ("server", "at least one directory"), ("minio", "accepts only"),
+                ("gateway s3", "accepts only"),
                 ("server http://node{1...4}/data", "--machines"), ("server /d{1...999999}", "too many"),
                 ("server /d{4...1}", "invalid range"), ("server /d{1..4}", "invalid range"),
                 ("server " + "{1...1}" * 200, "too long"), ("server /d -S /certs", "--tls-cert"),
-                ("server /d --sftp=hidden", "--sftp is not supported"), ("server /d --address", "needs a value"),
+                ("server /d --sftp=hidden", "--sftp is not supported"),
+                ("server /d --address", "needs a value"),
                 ("server /d --address 9000", "not valid"), ("server /d --address :65536", "not valid"),
                 ("server /d --console-address 127.0.0.1:9001", "the same host")):
             self.assertEqual(self.enter(command, status=2), [])
@@ -122,8 +127,9 @@ class StoreTest(ServerTest):
         return store
 
     def origins(self, store):
-        return [origin for origin in (APP, OTHER) if fetch("OPTIONS", store.settings["s3"] + "/photos/a", None, {
-            "Origin": origin, "Access-Control-Request-Method": "PUT"}).status == 200]
+        url, asked = store.settings["s3"] + "/photos/a", {"Access-Control-Request-Method": "PUT"}
+        return [origin for origin in (APP, OTHER)
+                if fetch("OPTIONS", url, None, {"Origin": origin, **asked}).status == 200]
 
     def test_minios_command(self):
         store = self.entered_machine()
@@ -155,10 +161,8 @@ class StoreTest(ServerTest):
                                      "MINIO_DOMAIN=s3.example,second.example"])
         self.assertEqual(re.findall(r"'(\S+)' is ignored", said), ["https://*.example", "second.example"])
         self.assertEqual(self.origins(store), [APP])
-        self.fill(store, {"/photos/a": b"by host"})
-        store.larder("bucket", "photos", "--public", "on")
-        self.assertEqual(fetch("GET", store.settings["s3"] + "/a", None, {"Host": "photos.s3.example"}).body,
-                         b"by host")
+        self.fill(store, {"/photos/a": b"hosted"})
+        self.assertEqual(store.s3().request("GET", "/a", None, {"Host": "photos.s3.example"}).body, b"hosted")
         self.assertIn("https://s3.example/photos/a?", store.larder("share", "/photos/a"))
 
         joined = self.local_machine()
@@ -174,7 +178,8 @@ class StoreTest(ServerTest):
     def test_no_value_keeps_the_master_from_starting(self):
         store, chance = self.local_machine(), random.Random(1)
         pieces = [",", ",http://", ",app://", "a.example", "[::1]", ":80", *"*/.:@#%\\é"]
-        values = [name + "=" + "".join(chance.choices(pieces, k=800)) + "," + "x" * 400 for name in names(MAPPED)]
+        values = [name + "=" + "".join(chance.choices(pieces, k=800)) + "," + "x" * 400
+                  for name in names(MAPPED)]
         self.assertIn("it is too long", store.start("a", env=KEY + values))
 
     def test_a_store_of_an_earlier_release_does_not_change(self):
@@ -191,7 +196,7 @@ class StoreTest(ServerTest):
     def test_every_unused_variable_is_named(self):
         store = self.local_machine()
         unused = MAPPED + [f"MINIO_{name}=hidden" for name in (
-            "ACCESS_KEY_FILE", "SECRET_KEY", "KMS_AUTO_ENCRYPTION", "NOTIFY_REDIS_KEY", "ROOT_USERS", "new.name")]
+            "ACCESS_KEY_FILE", "SECRET_KEY", "KMS_AUTO_ENCRYPTION", "NOTIFY_REDIS_KEY", "ROOT_USERS", "a.b")]
         said = store.start("a", env=[*unused, "MINIO_EMPTY=", "MINION=1"])
         self.assertCountEqual(re.findall(r"(\S+) is ignored", said), names(unused))
         self.assertIn("does NOT encrypt", said)
