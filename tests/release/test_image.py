@@ -162,8 +162,8 @@ class ImageTest(ContainerTest):
         key = "-e MINIO_ROOT_USER=app -e MINIO_ROOT_PASSWORD=change-me"
         for options, message in (("", "no default password"), (key + " -v ./old:/data", "'larder import'"),
                                  (key + " -v ./old:/data:ro", "'larder import'"),
-                                 (key + " -v ./empty:/data", "'chown 900'")):
+                                 (key + " -v ./empty:/data", "chown.*900")):
             done = self.attempt(f"docker run --rm --network none {options} larder server /data")
-            self.assertIn(message, done.stderr)
+            self.assertRegex(done.stderr, message)
             self.assertNotEqual(done.returncode, 0)
         self.assertEqual(self.shell("find old empty").split(), ["old", "old/.minio.sys", "empty"])
