@@ -139,7 +139,7 @@ class ImageTest(ContainerTest):
                              r"(?s)Access-Control-Allow-Origin: https://app.example\n.*\nfirst$")
             self.assertFalse(self.succeeds(f"curl -f {url}/first"))
             self.assertIn("<html", self.shell("curl -fsSL -H 'Host: nas:9001' http://127.0.0.1:9001/"))
-            self.assertRegex(self.shell("docker exec larder larder --store /data status"), "^ready\n")
+            self.assertRegex(self.shell("docker exec larder larder status"), "^ready\n")
             self.assertNotRegex(self.shell("docker logs larder 2>&1"), "ignored|warning")
             self.stop()
 
@@ -163,7 +163,8 @@ class ImageTest(ContainerTest):
         for options, message in (("", "no default password"), (key + " -v ./old:/data", "'larder import'"),
                                  (key + " -v ./old:/data:ro", "'larder import'"),
                                  (key + " -v ./empty:/data", "chown.*900")):
-            done = self.attempt(f"docker run --rm --network none {options} larder server /data")
+            # As in MinIO's image, the relative path starts at the root.
+            done = self.attempt(f"docker run --rm --network none {options} larder server data")
             self.assertRegex(done.stderr, message)
             self.assertNotEqual(done.returncode, 0)
         self.assertEqual(self.shell("find old empty").split(), ["old", "old/.minio.sys", "empty"])

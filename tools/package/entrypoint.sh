@@ -162,6 +162,9 @@ for word in "${words[@]:1}"; do
 done
 ((${#dirs[@]})) || refuse "give at least one directory, as in 'server /data'"
 
+# MinIO's image starts in /, so `server data` means the volume on /data.
+[[ $PWD != /var/lib/larder ]] || cd /
+
 # The default zone is the host name, which changes with every container.
 options=(--no-tls --relay --zone=larder)
 choose_addresses
@@ -172,5 +175,6 @@ export MINIO_API_CORS_ALLOW_ORIGIN=${MINIO_API_CORS_ALLOW_ORIGIN:-*}
 if grep -qsE '/\.minio(/certs| )' /proc/self/mounts; then
     say "warning: certificates in .minio/certs are ignored, and the store serves plain HTTP; see $MANUAL"
 fi
-say "MinIO's command runs as: larder server ${options[*]} ${dirs[*]}"
+say "MinIO's command runs as: MINIO_API_CORS_ALLOW_ORIGIN=${MINIO_API_CORS_ALLOW_ORIGIN@Q}" \
+    "larder server ${options[*]} ${dirs[*]}"
 exec larder server "${options[@]}" -- "${dirs[@]}"

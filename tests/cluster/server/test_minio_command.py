@@ -175,6 +175,14 @@ class StoreTest(ServerTest):
         self.assertEqual(self.origins(store), [OTHER])
         self.assertIn(OTHER + "/photos/a?", store.larder("share", "/photos/a"))
 
+        # Once several machines have run a master, the options stay in force without being repeated.
+        store.until("the roster has them", lambda: store.record()["roster"]["options"]["cors"] == OTHER)
+        store.stop()
+        record, store.more["master"] = store.record(), []
+        record["roster"]["remembers_options"] = True
+        (store / "a/members.json").write_text(json.dumps(record))
+        self.assertEqual(store.run("a", "--setup-only").count("already share a different value"), 3)
+
     def test_no_value_keeps_the_master_from_starting(self):
         store, chance = self.local_machine(), random.Random(1)
         pieces = [",", ",http://", ",app://", "a.example", "[::1]", ":80", *"*/.:@#%\\é"]

@@ -67,8 +67,6 @@ static const char *why_ignored(const struct machine *machine, const struct mappi
 {
     const char *config = machine->options->master_config;
     struct stat info;
-    if (machine->given[mapping->option])
-        return "larder's own option is set";
     if (!machine->members->minio_options)
         return "the store was not created with MINIO_ROOT_USER by release 1.2.0 or later";
     if (config && !stat(config, &info) && S_ISFIFO(info.st_mode))
@@ -78,18 +76,32 @@ static const char *why_ignored(const struct machine *machine, const struct mappi
     return NULL;
 }
 
+/* The roster does not say where a value came from, so it may be another machine's explicit option.
+ */
+static bool contradicts_store(const struct roster *roster, enum roster_option option,
+                              const char *value)
+{
+    const char *stored = roster && roster->remembers_options ? roster->options[option] : NULL;
+    return stored && strcmp(stored, value) != 0;
+}
+
 static bool apply(struct machine *machine, const struct mapping *mapping)
 {
-    const char *why = why_ignored(machine, mapping);
-    if (why) {
-        output_error("%s is ignored, because %s; use %s", variable_names[mapping->variable], why,
-                     mapping->replacement);
+    const char *name = variable_names[mapping->variable];
+    char **given = &machine->given[mapping->option];
+    if (*given) {
+        output_error("%s is ignored, because %s is set", name, mapping->replacement);
         return true;
     }
     struct buf value = BUF_INIT;
-    add_items(mapping, machine->options->variables[mapping->variable], &value);
-    bool ok =
-        buf_ok(&value) && (!value.len || (machine->given[mapping->option] = strdup(value.data)));
+    const char *why = why_ignored(machine, mapping);
+    if (!why)
+        add_items(mapping, machine->options->variables[mapping->variable], &value);
+    if (!why && contradicts_store(machine->members->roster, mapping->option, buf_text(&value)))
+        why = "the store's machines already share a different value";
+    if (why)
+        output_error("%s is ignored, because %s; use %s", name, why, mapping->replacement);
+    bool ok = buf_ok(&value) && (why || !value.len || (*given = strdup(value.data)));
     buf_free(&value);
     if (!ok)
         output_error("out of memory");

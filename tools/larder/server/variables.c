@@ -66,10 +66,10 @@ static const char *advice_for(const char *name)
     static const struct {
         const char *pattern, *advice;
     } known[] = {
-        {"MINIO_ACCESS_KEY", "use LARDER_ROOT_USER"},
-        {"MINIO_SECRET_KEY", "use LARDER_ROOT_PASSWORD"},
-        {"MINIO_ACCESS_KEY_FILE", "use LARDER_ROOT_USER_FILE"},
-        {"MINIO_SECRET_KEY_FILE", "use LARDER_ROOT_PASSWORD_FILE"},
+        {"MINIO_ACCESS_KEY", "it does NOT protect the store. Use LARDER_ROOT_USER"},
+        {"MINIO_SECRET_KEY", "it does NOT protect the store. Use LARDER_ROOT_PASSWORD"},
+        {"MINIO_ACCESS_KEY_FILE", "it does NOT protect the store. Use LARDER_ROOT_USER_FILE"},
+        {"MINIO_SECRET_KEY_FILE", "it does NOT protect the store. Use LARDER_ROOT_PASSWORD_FILE"},
         {"MINIO_DEFAULT_BUCKETS", "use LARDER_BUCKETS"},
         {"MINIO_*ADDRESS", "the command line sets the addresses"},
         {"MINIO_VOLUMES", "the command line names the directories"},

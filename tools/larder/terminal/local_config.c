@@ -195,11 +195,11 @@ static bool is_same_path(const char *a, const char *b)
     return !a[same + strspn(a + same, "/")] && !b[same + strspn(b + same, "/")];
 }
 
-/* Loads the first disk in server.conf whose files can be read, or else the last that has a
+/* Loads the first disk in the file `name` whose files can be read, or else the last that has a
  * client.conf. If `member` is not NULL, this does nothing unless that is one of the disks. */
-static bool try_server(const char *config_dir, const char *member)
+static bool try_server(const char *config_dir, const char *name, const char *member)
 {
-    if (read_file(config_dir, "server.conf"))
+    if (read_file(config_dir, name))
         return false;
     struct option_list dirs = parsed.dirs;
     parsed.dirs = (struct option_list){0};
@@ -240,7 +240,7 @@ bool local_config_load_store(const char *dir)
         struct buf config_dir = BUF_INIT;
         find_config_dir(&config_dir);
         if (config_dir.len)
-            (void)try_server(config_dir.data, dir);
+            (void)try_server(config_dir.data, "server.conf", dir);
         buf_free(&config_dir);
     }
     if (!from_server)
@@ -288,12 +288,15 @@ static bool try_volume(const char *config_dir)
     return !is_default && keep_masters();
 }
 
+/* Only the container image has image.conf, which lists the directories that are usual with MinIO.
+ */
 void local_config_discover(void)
 {
     struct buf dir = BUF_INIT;
     find_config_dir(&dir);
-    if (dir.len && !try_server(dir.data, NULL) && !try_master(dir.data))
-        (void)try_volume(dir.data);
+    if (dir.len && !try_server(dir.data, "server.conf", NULL) && !try_master(dir.data) &&
+        !try_volume(dir.data))
+        (void)try_server(dir.data, "image.conf", NULL);
     options_free(&program);
     buf_free(&dir);
 }
