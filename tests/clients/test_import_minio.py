@@ -30,8 +30,7 @@ class FromMinio(ImportTest):
         self.start("--webhooks", targets_file(app=receiver), MINIO_SITE_REGION="anywhere",
                    MINIO_NOTIFY_WEBHOOK_ENABLE_app="on", MINIO_KMS_SECRET_KEY="test:" + "A" * 43 + "=",
                    MINIO_NOTIFY_WEBHOOK_ENDPOINT_app="http://127.0.0.1:%d" % old_receiver.port)
-        hidden = ["cat", "cat/small", "cat/small/grey", "dog", "dog/", "dog/small"]
-        keys = ["/photos/" + name for name in ODD_KEYS + hidden]
+        keys = ["/photos/" + name for name in (*ODD_KEYS, "cat", "cat/", "dog/small")]
         for key in keys:
             self.give(key, b"" if key.endswith("/") else key.encode(), HEADERS)
         self.give_parts("/photos/parts", [PART + b"x", PART, b"end"], HEADERS)
@@ -67,15 +66,16 @@ class FromMinio(ImportTest):
         self.assertEqual(sorted(texts(self.s3.get("/photos", tagging=""), "TagSet/Tag/Key")), list("abc"))
         self.assertEqual(text(self.s3.get("/vault", object_lock=""), "Rule/DefaultRetention/Days"), "9")
 
-        self.give("/photos/cat/small", b"new")
+        self.give("/photos/dog", b"This hides dog/small from the listing.")
         self.minio.mc("tag", "set", "store/vault/free", "new=tag")
         self.ok(self.s3.put("/photos//cat", b"MinIO cannot have this key"))
         output = self.run_import("--delete", copied=2, unchanged=len(keys) - 2, deleted=0)
+        self.assertIn("MinIO does not list", output)
         self.assertEqual(re.findall(r"(?:photos|vault): .*", output), omitted)
-        self.assert_arrived("/photos/cat/small", "/vault/free")
-        self.ok(self.s3.put("/photos/cat/small", b"ours"))
-        poll("the event arrives", 60 * SLOW, lambda: 4 in [event.object["size"] for event in receiver.events()])
-        self.assertEqual([event.key for event in receiver.wait(2)], ["/photos//cat", "/photos/cat/small"])
+        self.assert_arrived("/photos/dog", "/photos/dog/small", "/vault/free")
+        self.ok(self.s3.put("/photos/dog", b"ours"))
+        self.assertEqual(sorted((event.key, event.object["size"]) for event in receiver.wait(2)),
+                         [("/photos//cat", 26), ("/photos/dog", 4)])
 
     def test_refusals(self):
         self.start()
@@ -118,8 +118,8 @@ class FromMinio(ImportTest):
         self.run_import(copied=0, unchanged=len(keys))
 
     def test_the_manual(self):
-        secret = ["--secret", access.file_with("a-cluster-secret-only-for-this-test")]
-        self.start(*secret)
+        secret = access.file_with("a-cluster-secret-only-for-this-test")
+        self.start("--secret", secret)
         self.give("/photos/cat", b"meow")
         users = {"readonly": (200, 403), "writeonly": (403, 200), "readwrite": (200, 200)}
         for name in users:
@@ -130,7 +130,8 @@ class FromMinio(ImportTest):
         for name, value in (("URL", self.minio.url), ("ACCESS_KEY", ROOT_USER), ("SECRET_KEY", ROOT_PASSWORD)):
             script = script.replace("OLD_" + name, value)
         env = {**self.environment(), **mc_environment(self, self.minio.dir, self.minio.url)}
-        env.update(MC_HOST_old=env["MC_HOST_store"], PATH=BIN + ":" + env["PATH"], AWS_SECRET_ACCESS_KEY="")
+        env.update(MC_HOST_old=env["MC_HOST_store"], PATH=BIN + ":" + env["PATH"], AWS_SECRET_ACCESS_KEY="",
+                   LARDER_SECRET_FILE=secret)
         done = subprocess.run(["sh", "-ec", script], env=env, cwd=self.minio.dir, stdin=subprocess.DEVNULL,
                               capture_output=True, text=True, timeout=120 * SLOW * patience())
         self.assertEqual((done.returncode, done.stdout.count("every object has arrived")), (0, 2), done)

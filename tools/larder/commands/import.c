@@ -161,7 +161,11 @@ static bool import_objects(struct import *import, const struct endpoint *source,
               (!uses_tls || http_tls_load_system_cas());
     if (!ok)
         output_error("could not start the import: %s", status_text(ST_NO_MEMORY));
-    ok = ok && import_buckets(&job, buckets, count) && import_report(import);
+    ok = ok && import_buckets(&job, buckets, count);
+    if (job.source.endpoint.is_minio)
+        buf_adds(&import->omissions,
+                 "  any object that MinIO does not list, such as a/b if there is an object a\n");
+    ok = ok && import_report(import);
     remote_close(&job.source);
     remote_close(&job.larder);
     buf_free(&import->omissions);

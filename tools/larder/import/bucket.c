@@ -82,36 +82,16 @@ static bool advance(struct import_job *job, struct s3_listing *listing)
     if (import_is_stopping(job->import))
         return false;
     return s3_listing_next(listing) ||
-           (listing->has_failed &&
-            import_fail(job, "list", listing->folder ? listing->folder : "", listing->remote));
+           (listing->has_failed && import_fail(job, "list", "", listing->remote));
 }
 
 /* --- Copying --- */
-
-/* If MinIO has an object "a", it serves "a/b", but lists it only when asked for the prefix "a/". */
-static void copy_with_hidden(struct import_job *job, const struct page_entry *entry)
-{
-    size_t len = strlen(entry->key);
-    import_object(job, entry);
-    if (!job->source.endpoint.is_minio || !entry->is_storable || entry->key[len - 1] == '/' ||
-        len + 2 > KEY_MAX)
-        return;
-    struct s3_listing hidden = {
-        .remote = &job->source, .bucket = job->bucket, .folder = entry->key};
-    while (advance(job, &hidden))
-        if (strlen(hidden.entry.key) > len + 1 && !strncmp(hidden.entry.key, entry->key, len)) {
-            copy_with_hidden(job, &hidden.entry);
-            if (!job->import->is_dry_run)
-                import_check_original(job, &hidden.entry);
-        }
-    s3_listing_free(&hidden);
-}
 
 static void copy_objects(struct import_job *job, struct workers *workers)
 {
     struct s3_listing listing = {.remote = &job->source, .bucket = job->bucket};
     while (advance(job, &listing))
-        submit(job, workers, copy_with_hidden, &listing.entry);
+        submit(job, workers, import_object, &listing.entry);
     s3_listing_free(&listing);
 }
 

@@ -13,10 +13,6 @@ static bool fetch_page(struct s3_listing *listing)
     buf_adds(&query, "?list-type=2&encoding-type=url");
     if (token)
         url_put_text(&query, "continuation-token", token);
-    if (listing->folder) {
-        url_put_text(&query, "prefix", listing->folder);
-        buf_adds(&query, "%2F");
-    }
     bool ok = buf_ok(&query) ? remote_get(remote, listing->bucket, NULL, query.data + 1)
                              : remote_reject(remote, status_text(ST_NO_MEMORY));
     if (ok && !page_parse(&page, buf_text(&remote->body), remote->body.len))

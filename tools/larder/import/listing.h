@@ -4,11 +4,10 @@
 
 #include "tools/larder/import/page.h"
 
-/* The caller sets the first three members, and zeroes the rest. */
+/* The caller sets the first two members, and zeroes the rest. */
 struct s3_listing {
     struct remote *remote; /* It may be used for other requests during the listing. */
     const char *bucket;
-    const char *folder; /* If not NULL, only keys that begin with this and a '/' are listed. */
     struct page page;
     struct page_entry entry;
     bool has_failed; /* The remote has the reason. */
