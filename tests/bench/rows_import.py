@@ -1,4 +1,5 @@
 """The speed of `larder import` against rclone's, and its memory for more and more objects."""
+
 import contextlib
 import os
 import shutil
@@ -15,7 +16,11 @@ from rows import Row
 sys.path.append(os.path.join(os.path.dirname(means.HERE), "clients"))
 from real_minio import ROOT_PASSWORD, ROOT_USER, Minio  # noqa: E402
 
-ENVIRONMENT = {"PATH": os.environ["PATH"], "AWS_ACCESS_KEY_ID": ROOT_USER, "AWS_SECRET_ACCESS_KEY": ROOT_PASSWORD}
+ENVIRONMENT = {
+    "PATH": os.environ["PATH"],
+    "AWS_ACCESS_KEY_ID": ROOT_USER,
+    "AWS_SECRET_ACCESS_KEY": ROOT_PASSWORD,
+}
 
 
 @contextlib.contextmanager
@@ -36,15 +41,29 @@ def import_command(store, url, bucket):
 
 def rclone_command(store, url, bucket):
     remote = ":s3,provider=%s,access_key_id=%s,secret_access_key=%s,endpoint='%s':%s"
-    return ["rclone", "sync", "--config", "", "--metadata", "--transfers", "16", "--checkers", "16",
-            remote % ("Minio", ROOT_USER, ROOT_PASSWORD, url, bucket),
-            remote % ("Other", "any", "any", store.s3_url, bucket)]
+    return [
+        "rclone",
+        "sync",
+        "--config",
+        "",
+        "--metadata",
+        "--transfers",
+        "16",
+        "--checkers",
+        "16",
+        remote % ("Minio", ROOT_USER, ROOT_PASSWORD, url, bucket),
+        remote % ("Other", "any", "any", store.s3_url, bucket),
+    ]
 
 
 def fill_small(minio):
     with ThreadPoolExecutor(4) as pool:
-        return sum(pool.map(lambda n: minio.s3.put("/small/%d/%d" % (n % 10, n), os.urandom(4096)).status == 200,
-                            range(1500)))
+        return sum(
+            pool.map(
+                lambda n: minio.s3.put("/small/%d/%d" % (n % 10, n), os.urandom(4096)).status == 200,
+                range(1500),
+            )
+        )
 
 
 def fill_large(minio):
@@ -62,15 +81,23 @@ def speed_row(b, bucket, what, unit, fill):
             means.run(command(store, minio.url, bucket), 600, ENVIRONMENT)
             return amount / (time.monotonic() - began)
 
-    row, owner = Row("import-" + bucket, "import from MinIO, " + what, "rclone sync", 1.0, unit), unittest.TestCase()
+    row, owner = (
+        Row("import-" + bucket, "import from MinIO, " + what, "rclone sync", 1.0, unit),
+        unittest.TestCase(),
+    )
     if not b.wants(row.name):
         return
     try:
         minio = Minio(owner)
         minio.s3.put("/" + bucket, b"")
         amount = fill(minio)
-        b.row(row, lambda: rate(import_command), lambda: rate(rclone_command), after=lambda: None,
-              need=None if shutil.which("rclone") else "rclone is missing")
+        b.row(
+            row,
+            lambda: rate(import_command),
+            lambda: rate(rclone_command),
+            after=lambda: None,
+            need=None if shutil.which("rclone") else "rclone is missing",
+        )
     except unittest.SkipTest as reason:
         b.row(row, need=str(reason))
     finally:
@@ -78,12 +105,16 @@ def speed_row(b, bucket, what, unit, fill):
 
 
 def peak_memory(b, objects):
-    """Returns MiB. It reads /proc, because a child's ru_maxrss includes the memory of Python before the exec."""
+    """Returns MiB. It reads /proc, because a child's ru_maxrss includes the memory of Python."""
     with new_store(b, "import-source") as source, new_store(b, "import-destination") as store:
         means.load(source.url, "put", 32, keys=objects, size=16, prefix="/many/")
         peak = 0
-        with subprocess.Popen(import_command(store, source.s3_url, "many"), env=ENVIRONMENT, text=True,
-                              stdout=subprocess.DEVNULL) as process:
+        with subprocess.Popen(
+            import_command(store, source.s3_url, "many"),
+            env=ENVIRONMENT,
+            text=True,
+            stdout=subprocess.DEVNULL,
+        ) as process:
             while process.poll() is None:
                 with open("/proc/%d/status" % process.pid) as status:
                     peak = max([peak, *(int(line.split()[1]) for line in status if line.startswith("VmHWM"))])
@@ -96,6 +127,17 @@ def peak_memory(b, objects):
 def all_rows(b):
     speed_row(b, "small", "1,500 objects of 4 KiB", "/s", fill_small)
     speed_row(b, "large", "four multipart objects of 48 MiB", "MiB/s", fill_large)
-    b.row(Row("import-memory", "peak memory of an import of 100,000 objects", "that of 10,000", 1.1, "MiB",
-              "ratio most"), lambda: peak_memory(b, 100000), lambda: peak_memory(b, 10000), turns=1,
-          after=lambda: None)
+    b.row(
+        Row(
+            "import-memory",
+            "peak memory of an import of 100,000 objects",
+            "that of 10,000",
+            1.1,
+            "MiB",
+            "ratio most",
+        ),
+        lambda: peak_memory(b, 100000),
+        lambda: peak_memory(b, 10000),
+        turns=1,
+        after=lambda: None,
+    )

@@ -1,4 +1,5 @@
 """`larder import` from a real MinIO, and the procedure in larder-migration(7)."""
+
 import json
 import pathlib
 import re
@@ -27,9 +28,14 @@ class FromMinio(ImportTest):
 
     def test_objects_and_settings(self):
         receiver, old_receiver = Receiver(self), Receiver(self)
-        self.start("--webhooks", targets_file(app=receiver), MINIO_SITE_REGION="anywhere",
-                   MINIO_NOTIFY_WEBHOOK_ENABLE_app="on", MINIO_KMS_SECRET_KEY="test:" + "A" * 43 + "=",
-                   MINIO_NOTIFY_WEBHOOK_ENDPOINT_app="http://127.0.0.1:%d" % old_receiver.port)
+        self.start(
+            "--webhooks",
+            targets_file(app=receiver),
+            MINIO_SITE_REGION="anywhere",
+            MINIO_NOTIFY_WEBHOOK_ENABLE_app="on",
+            MINIO_KMS_SECRET_KEY="test:" + "A" * 43 + "=",
+            MINIO_NOTIFY_WEBHOOK_ENDPOINT_app="http://127.0.0.1:%d" % old_receiver.port,
+        )
         keys = ["/photos/" + name for name in (*ODD_KEYS, "cat", "cat/", "dog/small")]
         for key in keys:
             self.give(key, b"" if key.endswith("/") else key.encode(), HEADERS)
@@ -40,26 +46,51 @@ class FromMinio(ImportTest):
         self.give("/vault/free", b"x")
         self.give("/vault/locked", b"x", LOCK)
         self.give("/vault", DEFAULT_RETENTION, object_lock="")
-        self.give("/vault", json.dumps({"Version": "2012-10-17", "Statement": [
-            {"Effect": "Allow", "Principal": "*", "Action": "s3:*", "Resource": "arn:aws:s3:::vault/*"},
-            {"Effect": "Deny", "Principal": "*", "Action": "s3:PutObject", "Resource": "arn:aws:s3:::vault/l*"},
-        ]}).encode(), policy="")
+        self.give(
+            "/vault",
+            json.dumps(
+                {
+                    "Version": "2012-10-17",
+                    "Statement": [
+                        {
+                            "Effect": "Allow",
+                            "Principal": "*",
+                            "Action": "s3:*",
+                            "Resource": "arn:aws:s3:::vault/*",
+                        },
+                        {
+                            "Effect": "Deny",
+                            "Principal": "*",
+                            "Action": "s3:PutObject",
+                            "Resource": "arn:aws:s3:::vault/l*",
+                        },
+                    ],
+                }
+            ).encode(),
+            policy="",
+        )
         keys += ["/photos/parts", "/photos/AES256", "/photos/aws:kms", "/vault/free", "/vault/locked"]
-        for command in ("anonymous set download store/photos", "tag set store/photos a=1&b=2&c=3",
-                        "ilm rule add --expire-days 30 store/photos", "quota set --size 1GB store/photos",
-                        "event add store/photos arn:minio:sqs:anywhere:app:webhook"):
+        for command in (
+            "anonymous set download store/photos",
+            "tag set store/photos a=1&b=2&c=3",
+            "ilm rule add --expire-days 30 store/photos",
+            "quota set --size 1GB store/photos",
+            "event add store/photos arn:minio:sqs:anywhere:app:webhook",
+        ):
             self.minio.mc(*command.split())
 
         output = self.run_import(copied=len(keys), only_in_larder=0)
         self.assert_arrived(*keys)
         for words in ("the encryption of 2 objects", "1 object could not be verified"):
             self.assertIn(words, output)
-        omitted = ["photos: notifications about reads",
-                   "vault: any older versions and delete markers, and the version IDs"]
+        omitted = [
+            "photos: notifications about reads",
+            "vault: any older versions and delete markers, and the version IDs",
+        ]
         self.assertEqual(re.findall(r"(?:photos|vault): .*", output), omitted)
         for anonymous in (S3(self.source.port), S3(self.s3.port)):
             self.ok(anonymous.get("/photos/cat"))
-            self.ok(anonymous.get("/vault"))
+            self.expect(anonymous.get("/vault"), 403)
             self.expect(anonymous.put("/vault/locked", b"y"), 403)
         self.assertEqual(text(self.s3.get("/photos", quota=""), "Bytes"), "1000000000")
         self.assertEqual(text(self.s3.get("/photos", lifecycle=""), "Rule/Expiration/Days"), "30")
@@ -74,17 +105,37 @@ class FromMinio(ImportTest):
         self.assertEqual(re.findall(r"(?:photos|vault): .*", output), omitted)
         self.assert_arrived("/photos/dog", "/photos/dog/small", "/vault/free")
         self.ok(self.s3.put("/photos/dog", b"ours"))
-        self.assertEqual(sorted((event.key, event.object["size"]) for event in receiver.wait(2)),
-                         [("/photos//cat", 26), ("/photos/dog", 4)])
+        self.assertEqual(
+            sorted((event.key, event.object["size"]) for event in receiver.wait(2)),
+            [("/photos//cat", 26), ("/photos/dog", 4)],
+        )
 
     def test_refusals(self):
         self.start()
         self.give("/vault", b"", WITH_LOCK)
         self.give("/vault/locked", b"x", LOCK)
         self.minio.mc("admin", "user", "add", "store", *ROOT)
-        self.minio.mc("admin", "policy", "create", "store", "partial", access.file_with(json.dumps({
-            "Version": "2012-10-17", "Statement": [{"Effect": "Allow", "Resource": "arn:aws:s3:::*",
-                                                    "Action": ["s3:List*", "s3:GetBucket*", "s3:GetObject"]}]})))
+        self.minio.mc(
+            "admin",
+            "policy",
+            "create",
+            "store",
+            "partial",
+            access.file_with(
+                json.dumps(
+                    {
+                        "Version": "2012-10-17",
+                        "Statement": [
+                            {
+                                "Effect": "Allow",
+                                "Resource": "arn:aws:s3:::*",
+                                "Action": ["s3:List*", "s3:GetBucket*", "s3:GetObject"],
+                            }
+                        ],
+                    }
+                )
+            ),
+        )
         self.minio.mc("admin", "policy", "attach", "store", "partial", "--user", ROOT[0])
         alias = "http://localhost:%d" % self.source.port
         self.assertIn("is the source", self.run_import("--endpoint", alias, status=1))
@@ -94,13 +145,28 @@ class FromMinio(ImportTest):
     def test_each_side_is_killed_halfway(self):
         def arrived():
             return len(texts(self.s3.get("/photos"), "Contents/Key"))
+
         self.start()
         keys = ["/photos/%03d" % number for number in range(60)]
         with ThreadPoolExecutor(4) as pool:
             list(pool.map(lambda key: self.give(key, PART if key.endswith("05") else key.encode()), keys))
-        self.give("/photos", json.dumps({"Version": "2012-10-17", "Statement": [
-            {"Effect": "Deny", "Principal": "*", "Action": "s3:PutObject", "Resource": "arn:aws:s3:::photos/*"},
-        ]}).encode(), policy="")
+        self.give(
+            "/photos",
+            json.dumps(
+                {
+                    "Version": "2012-10-17",
+                    "Statement": [
+                        {
+                            "Effect": "Deny",
+                            "Principal": "*",
+                            "Action": "s3:PutObject",
+                            "Resource": "arn:aws:s3:::photos/*",
+                        },
+                    ],
+                }
+            ).encode(),
+            policy="",
+        )
         for victim in (None, self.minio, self.larder.master):
             enough = min(arrived() + 5, len(keys))
             process = self.start_import("--jobs", "1")
@@ -127,13 +193,28 @@ class FromMinio(ImportTest):
             self.minio.mc("admin", "policy", "attach", "store", name, "--user", name)
         section = PAGE.read_text().split("## Move from")[1].split("\n## ")[0]
         script = "".join(re.findall(r"(?s)```sh\n(.*?)```", section))
-        for name, value in (("URL", self.minio.url), ("ACCESS_KEY", ROOT_USER), ("SECRET_KEY", ROOT_PASSWORD)):
+        for name, value in (
+            ("URL", self.minio.url),
+            ("ACCESS_KEY", ROOT_USER),
+            ("SECRET_KEY", ROOT_PASSWORD),
+        ):
             script = script.replace("OLD_" + name, value)
         env = {**self.environment(), **mc_environment(self, self.minio.dir, self.minio.url)}
-        env.update(MC_HOST_old=env["MC_HOST_store"], PATH=BIN + ":" + env["PATH"], AWS_SECRET_ACCESS_KEY="",
-                   LARDER_SECRET_FILE=secret)
-        done = subprocess.run(["sh", "-ec", script], env=env, cwd=self.minio.dir, stdin=subprocess.DEVNULL,
-                              capture_output=True, text=True, timeout=120 * SLOW * patience())
+        env.update(
+            MC_HOST_old=env["MC_HOST_store"],
+            PATH=BIN + ":" + env["PATH"],
+            AWS_SECRET_ACCESS_KEY="",
+            LARDER_SECRET_FILE=secret,
+        )
+        done = subprocess.run(
+            ["sh", "-ec", script],
+            env=env,
+            cwd=self.minio.dir,
+            stdin=subprocess.DEVNULL,
+            capture_output=True,
+            text=True,
+            timeout=120 * SLOW * patience(),
+        )
         self.assertEqual((done.returncode, done.stdout.count("every object has arrived")), (0, 2), done)
         for name, statuses in users.items():
             user = S3(self.s3.port, (name, "secret-of-" + name))

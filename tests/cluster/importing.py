@@ -1,4 +1,5 @@
 """Runs `larder import`, and compares what two S3 stores hold."""
+
 import os
 import re
 import subprocess
@@ -8,17 +9,43 @@ from notifying import NotificationTest
 from s3 import b64, texts
 from s3_stores import ROOT
 
-ODD_KEYS = ["caf\u00e9", "cafe\u0301", "folder/", "folder/file", "empty/", "a b+c%20&?#=", " edges ", "tab\there",
-            "line\nbreak", "<\"'>", "back\\slash", "\uff0f\u2401\U0001f600", "control\x01", "~*!()"]
-HEADERS = {"content-type": "text/odd; charset=x", "cache-control": "no-store", "content-encoding": "gzip",
-           "content-language": "de", "content-disposition": 'attachment; filename="a b"',
-           "expires": "Thu, 01 Jan 2099 00:00:00 GMT", "x-amz-meta-colour": "dark blue",
-           "x-amz-tagging": "team=a%20b&sum=1%2B1"}
-LOCK = {"x-amz-object-lock-mode": "GOVERNANCE", "x-amz-object-lock-legal-hold": "ON",
-        "x-amz-object-lock-retain-until-date": "2099-01-02T03:04:05.000Z"}
+ODD_KEYS = [
+    "caf\u00e9",
+    "cafe\u0301",
+    "folder/",
+    "folder/file",
+    "empty/",
+    "a b+c%20&?#=",
+    " edges ",
+    "tab\there",
+    "line\nbreak",
+    "<\"'>",
+    "back\\slash",
+    "\uff0f\u2401\U0001f600",
+    "control\x01",
+    "~*!()",
+]
+HEADERS = {
+    "content-type": "text/odd; charset=x",
+    "cache-control": "no-store",
+    "content-encoding": "gzip",
+    "content-language": "de",
+    "content-disposition": 'attachment; filename="a b"',
+    "expires": "Thu, 01 Jan 2099 00:00:00 GMT",
+    "x-amz-meta-colour": "dark blue",
+    "x-amz-tagging": "team=a%20b&sum=1%2B1",
+}
+LOCK = {
+    "x-amz-object-lock-mode": "GOVERNANCE",
+    "x-amz-object-lock-legal-hold": "ON",
+    "x-amz-object-lock-retain-until-date": "2099-01-02T03:04:05.000Z",
+}
 WITH_LOCK = {"x-amz-bucket-object-lock-enabled": "true"}
-DEFAULT_RETENTION = (b"<ObjectLockConfiguration><ObjectLockEnabled>Enabled</ObjectLockEnabled><Rule><DefaultRetention>"
-                     b"<Mode>GOVERNANCE</Mode><Days>9</Days></DefaultRetention></Rule></ObjectLockConfiguration>")
+DEFAULT_RETENTION = (
+    b"<ObjectLockConfiguration><ObjectLockEnabled>Enabled</ObjectLockEnabled><Rule>"
+    b"<DefaultRetention><Mode>GOVERNANCE</Mode><Days>9</Days></DefaultRetention>"
+    b"</Rule></ObjectLockConfiguration>"
+)
 
 
 def tagging(value):
@@ -31,13 +58,25 @@ class ImportTest(NotificationTest):
     def environment(self):
         name, secret = self.source.account or ROOT
         own = dict(zip(("LARDER_ACCESS_KEY", "LARDER_SECRET_KEY"), self.s3.account or ()))
-        return {**os.environ, **own, "LARDER_MASTER": self.master_url, "AWS_ACCESS_KEY_ID": name,
-                "AWS_SECRET_ACCESS_KEY": secret}
+        return {
+            **os.environ,
+            **own,
+            "LARDER_MASTER": self.master_url,
+            "AWS_ACCESS_KEY_ID": name,
+            "AWS_SECRET_ACCESS_KEY": secret,
+        }
 
     def start_import(self, *args, url=None):
-        process = self.enterContext(subprocess.Popen(
-            [BIN + "/larder", "import", url or "http://" + self.source.host, "--jobs", "4", *args], text=True,
-            env=self.environment(), stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT))
+        process = self.enterContext(
+            subprocess.Popen(
+                [BIN + "/larder", "import", url or "http://" + self.source.host, "--jobs", "4", *args],
+                text=True,
+                env=self.environment(),
+                stdin=subprocess.DEVNULL,
+                stdout=subprocess.PIPE,
+                stderr=subprocess.STDOUT,
+            )
+        )
         self.addCleanup(process.kill)
         return process
 
@@ -49,7 +88,9 @@ class ImportTest(NotificationTest):
         process = self.start_import(*args, url=url)
         output = self.finish(process)
         self.assertEqual(process.returncode, status, output)
-        rows = {name.replace(" ", "_"): int(n) for name, n in re.findall(r"(?m)^ *([a-z ]+?):?  +(\d+)", output)}
+        rows = {
+            name.replace(" ", "_"): int(n) for name, n in re.findall(r"(?m)^ *([a-z ]+?):?  +(\d+)", output)
+        }
         self.assertEqual({name: rows.get(name, 0) for name in counts}, counts, output)
         return output
 
@@ -66,9 +107,16 @@ class ImportTest(NotificationTest):
 
     def view(self, s3, key):
         response, tags = self.ok(s3.get(key)), self.ok(s3.get(key, tagging=""))
-        headers = {name: value for name, value in response.headers.items()
-                   if name in HEADERS or name in LOCK or name.startswith(("x-amz-meta-", "larder-import"))}
-        return md5(response.body), headers, sorted(zip(texts(tags, "TagSet/Tag/Key"), texts(tags, "TagSet/Tag/Value")))
+        headers = {
+            name: value
+            for name, value in response.headers.items()
+            if name in HEADERS or name in LOCK or name.startswith(("x-amz-meta-", "larder-import"))
+        }
+        return (
+            md5(response.body),
+            headers,
+            sorted(zip(texts(tags, "TagSet/Tag/Key"), texts(tags, "TagSet/Tag/Value"))),
+        )
 
     def assert_arrived(self, *keys):
         for key in keys:

@@ -1,4 +1,5 @@
 """`larder import` from another larder: what arrives, what a second run changes, and what it refuses."""
+
 import http.client
 import http.server
 import json
@@ -40,7 +41,9 @@ class Import(ImportTest, ShardedS3Test):
 
     def destination(self, *options, account=None):
         self.receiver = Receiver(self)
-        store = self.new_cluster(**with_endpoint("--webhooks", targets_file(app=self.receiver), *options, volumes=1))
+        store = self.new_cluster(
+            **with_endpoint("--webhooks", targets_file(app=self.receiver), *options, volumes=1)
+        )
         self.s3, self.master_url = endpoint_of(store.master, account=account), store.url
         return store
 
@@ -52,7 +55,9 @@ class Import(ImportTest, ShardedS3Test):
         return "http://127.0.0.1:%d" % server.server_port
 
     def give_variety(self):
-        keys = [self.bucket + "/" + name for name in (*ODD_KEYS, "/leading", "a//b", "../up", ".", "k" * 1024)]
+        keys = [
+            self.bucket + "/" + name for name in (*ODD_KEYS, "/leading", "a//b", "../up", ".", "k" * 1024)
+        ]
         for key in keys:
             self.give(key, key.encode(), HEADERS)
         self.give(self.bucket + "/nothing")
@@ -110,8 +115,10 @@ class Import(ImportTest, ShardedS3Test):
         self.run_import("--overwrite", "--delete", copied=4, deleted=1, only_in_larder=2)
         self.assert_arrived(b + "/both", b + "/retagged")
         self.has(b + "/gone-but-ours", b"our")
-        self.assertEqual([event.key[len(b):] for event in self.all_events(store.master)],
-                         ["/ours", "/both", "/gone-but-ours", "/new", "/rewritten"])
+        self.assertEqual(
+            [event.key[len(b) :] for event in self.all_events(store.master)],
+            ["/ours", "/both", "/gone-but-ours", "/new", "/rewritten"],
+        )
 
     def test_no_run_applies_the_default_retention(self):
         self.destination()
@@ -132,8 +139,16 @@ class Import(ImportTest, ShardedS3Test):
 
     def test_settings_that_were_changed_in_larder_stay(self):
         self.destination()
-        policy = {"Statement": [{"Effect": "Allow", "Principal": "*", "Action": "s3:GetObject",
-                                 "Resource": "arn:aws:s3:::%s/*" % self.b[1:]}]}
+        policy = {
+            "Statement": [
+                {
+                    "Effect": "Allow",
+                    "Principal": "*",
+                    "Action": "s3:GetObject",
+                    "Resource": "arn:aws:s3:::%s/*" % self.b[1:],
+                }
+            ]
+        }
         self.give(self.b + "/key", b"x")
         self.give(self.b, json.dumps(policy).encode(), policy="")
         self.give(self.b, tagging(b"old"), tagging="")
@@ -164,6 +179,7 @@ class Import(ImportTest, ShardedS3Test):
                 self.s3.put(self.b + "/raced", b"our")
                 self.source.put(self.b + "/late", b"x")
             return body
+
         self.destination()
         self.give(self.b + "/raced", b"old")
         output = self.run_import(url=self.relay(interfere), status=1, kept=1, different=1)
@@ -179,11 +195,15 @@ class Import(ImportTest, ShardedS3Test):
         self.ok(self.s3.put(self.b + "/parts", b"same"))
         self.run_import(unchanged=1)
         with mock.patch.dict(os.environ, self.environment()):
-            self.assertIn("comparing the listings", str(on_terminal(store, "import", "http://" + self.source.host)))
+            self.assertIn(
+                "comparing the listings", str(on_terminal(store, "import", "http://" + self.source.host))
+            )
 
     def test_refusals(self):
         store = self.destination(*credentials(self), account=ROOT)
-        self.assertIn("further arguments", self.run_import(url="http://%s/bucket" % self.source.host, status=2))
+        self.assertIn(
+            "further arguments", self.run_import(url="http://%s/bucket" % self.source.host, status=2)
+        )
         self.assertIn("whole buckets", self.run_import("bucket/folder", status=2))
         self.assertIn("could not list /absent/", self.run_import("absent", status=1))
         self.expect(self.s3.head("/absent"), 404)

@@ -76,43 +76,6 @@ static void adapt_acl(struct import_job *job UNUSED, const struct xml *root, str
         xml_add_element(out, root);
 }
 
-/* In MinIO, a resource that covers all of a bucket's objects also covers the bucket. MinIO always
- * writes resources as a list, so the bucket is inserted there. */
-static void adapt_statement(const char *bucket, const struct json *statement, struct buf *out)
-{
-    struct buf text = BUF_INIT, actions = BUF_INIT, itself = BUF_INIT, objects = BUF_INIT;
-    json_add_value(&text, statement);
-    if (json_member(statement, "Action"))
-        json_add_value(&actions, json_member(statement, "Action"));
-    buf_addf(&itself, "\"arn:aws:s3:::%s\"", bucket);
-    buf_addf(&objects, "\"arn:aws:s3:::%s/*\"", bucket);
-    const char *all = buf_text(&text), *at = strstr(all, buf_text(&objects));
-    bool concerns_bucket =
-        !actions.len || strchr(actions.data, '*') || strstr(actions.data, "Bucket");
-    if (at && concerns_bucket && !strstr(all, buf_text(&itself)))
-        buf_addf(out, "%.*s%s,%s", (int)(at - all), all, buf_text(&itself), at);
-    else
-        buf_adds(out, all);
-    out->failed |= !buf_ok(&text) || !buf_ok(&actions) || !buf_ok(&itself) || !buf_ok(&objects);
-    buf_free(&text);
-    buf_free(&actions);
-    buf_free(&itself);
-    buf_free(&objects);
-}
-
-static void adapt_minio_policy(const char *bucket, const struct buf *text, struct buf *out)
-{
-    struct json *policy = json_parse(buf_text(text), text->len, NULL);
-    const struct json *statements = json_member(policy, "Statement");
-    buf_adds(out, "{\"Version\":\"2012-10-17\",\"Statement\":[");
-    for (size_t i = 0; i < json_count(statements); i++) {
-        buf_adds(out, i ? "," : "");
-        adapt_statement(bucket, json_item(statements, i), out);
-    }
-    buf_adds(out, "]}");
-    json_free(policy);
-}
-
 static const struct setting settings[] = {
     {"versioning=", "versioning", "VersioningConfiguration", PLAIN, adapt_versioning},
     {"object-lock=", "object lock", "ObjectLockConfiguration", PLAIN, NULL},
@@ -160,9 +123,7 @@ static bool fetch(struct import_job *job, struct remote *remote, const struct se
         return fetch_minio_quota(job, out);
     if (!remote_get(remote, job->bucket, NULL, setting->query))
         return remote->http == 404 || remote->http == 405 || remote->http == 501;
-    if (remote->endpoint.is_minio && !setting->root) {
-        adapt_minio_policy(job->bucket, &remote->body, out);
-    } else if (xml_parse(&root, buf_text(&remote->body), remote->body.len)) {
+    if (xml_parse(&root, buf_text(&remote->body), remote->body.len)) {
         buf_adds(out, buf_text(&remote->body));
     } else if (setting->root && !strcmp(root->name, setting->root) && root->first) {
         if (setting->adapt && remote->endpoint.is_source)
