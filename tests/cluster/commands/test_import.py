@@ -80,6 +80,19 @@ class Import(ImportTest, ShardedS3Test):
         self.destination(*credentials(self), account=ROOT)
         self.check_two_runs()
 
+    def test_another_source_leaves_the_first_ones_objects_alone(self):
+        self.destination()
+        keys = [self.bucket + name for name in ("/both", "/first")]
+        for key in keys:
+            self.give(key, b"first")
+        self.run_import(copied=2)
+        first, self.source = self.source, endpoint_of(self.new_cluster(**with_endpoint(volumes=1)).master)
+        self.give(self.bucket)
+        self.give(keys[0], b"second")
+        self.assertIn("another URL", self.run_import("--delete", status=1, copied=0, deleted=0))
+        self.source = first
+        self.assert_arrived(*keys)
+
     def test_with_shards(self):
         self.master_url = self.sharded(2).url
         self.check_two_runs()

@@ -120,6 +120,7 @@ bool description_fetch(struct description *object, struct remote *remote, const 
         .bucket = bucket,
         .key = key,
         .headers = remote->endpoint.is_source ? NULL : IMPORT_HEADER ": true\n"};
+    object->origin = crc64nvme_update(0, remote->endpoint.url, strlen(remote->endpoint.url));
     if (!remote_send(remote, &request)) {
         object->has_delete_marker = !strcmp(remote_header(remote, "x-amz-delete-marker"), "true");
         /* A proxy may respond with 404 while the store behind it is down. */
@@ -188,7 +189,7 @@ void description_add_headers(struct buf *lines, const struct description *origin
     if (!original->is_retention_over)
         buf_adds(lines, buf_text(&original->retention));
     buf_addf(lines, IMPORT_HEADER ": %016" PRIx64 "%016" PRIx64 "\n", digest_all(original),
-             digest_properties_in_force(original));
+             original->origin + digest_properties_in_force(original));
 }
 
 static bool is_digest(const char *text, uint64_t digest)
@@ -204,7 +205,7 @@ bool stamp_matches_original(const struct description *copy, const struct descrip
 }
 
 /* Any change other than to the tags or the lock replaces the object, and so removes the stamp. */
-bool stamp_matches_copy(const struct description *copy)
+bool stamp_matches_copy(const struct description *copy, const struct description *original)
 {
-    return is_digest(copy->stamp + DIGEST_LENGTH, digest_properties(copy));
+    return is_digest(copy->stamp + DIGEST_LENGTH, original->origin + digest_properties(copy));
 }

@@ -11,6 +11,7 @@ struct remote;
 struct description {
     bool exists, has_delete_marker;
     uint64_t size;
+    uint64_t origin; /* A digest of the URL of the store that was asked. */
     char etag[ETAG_SIZE], modified[64];
     /* These three are header lines for a PUT. `properties` has the tags and the legal hold. */
     struct buf headers, properties, retention;
@@ -31,11 +32,13 @@ void description_free(struct description *object);
 bool description_matches(const struct description *a, const struct description *b) MUST_CHECK;
 
 /* Appends the headers of the PUT that imports the object. They include a stamp of two digests: one
- * of the original, and one of the tags and lock that the copy gets. */
+ * of the original, and one of its origin and of the tags and lock that the copy gets. */
 void description_add_headers(struct buf *lines, const struct description *original);
-/* Return whether the stamp shows that the original, or the copy, is as it was at the import. */
+/* Return whether the stamp shows that the original, or the copy, is as it was at the import.
+ * A copy from another source counts as changed, so that this import leaves it alone. */
 bool stamp_matches_original(const struct description *copy,
                             const struct description *original) MUST_CHECK;
-bool stamp_matches_copy(const struct description *copy) MUST_CHECK;
+bool stamp_matches_copy(const struct description *copy,
+                        const struct description *original) MUST_CHECK;
 
 #endif

@@ -40,7 +40,7 @@ static struct remote *relate(struct pair *pair)
     } else if (stamp_matches_original(copy, original) ||
                (looks_same && !strcmp(original->etag, copy->etag))) {
         pair->relation = UP_TO_DATE;
-    } else if (copy->exists ? stamp_matches_copy(copy) : !copy->has_delete_marker) {
+    } else if (copy->exists ? stamp_matches_copy(copy, original) : !copy->has_delete_marker) {
         pair->relation = OUTDATED;
     } else if (looks_same && !transfer_knows_md5(&pair->order)) {
         /* A rebuild of the index loses the stamps, and then only the bytes can decide. */
@@ -111,8 +111,9 @@ static struct remote *try_copy(struct import_job *job, struct pair *pair)
         job->import->counts[COUNT_UNCHANGED]++;
     } else if (pair->relation == CHANGED_IN_LARDER && !job->import->overwrites) {
         import_print(job, "kept", pair->entry->key,
-                     pair->copy.exists ? ": it was written in larder, and differs from the source"
-                                       : ": it was deleted in larder");
+                     pair->copy.exists
+                         ? ": it was written in larder, or imported from another URL, and differs"
+                         : ": it was deleted in larder");
         job->import->counts[COUNT_KEPT]++;
     } else {
         return store(job, pair);
@@ -143,7 +144,7 @@ static struct remote *try_check_copy(struct import_job *job, struct pair *pair)
     bool is_foreign = failed == &job->source && job->source.http == 400 && !*pair->copy.stamp;
     if (!is_foreign && (failed || pair->original.exists || !pair->copy.exists))
         return failed;
-    if (!import->deletes || !stamp_matches_copy(&pair->copy)) {
+    if (!import->deletes || !stamp_matches_copy(&pair->copy, &pair->original)) {
         import->counts[COUNT_ONLY_IN_LARDER]++;
         return NULL;
     }
