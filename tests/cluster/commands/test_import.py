@@ -93,6 +93,19 @@ class Import(ImportTest, ShardedS3Test):
         self.source = first
         self.assert_arrived(*keys)
 
+    def test_a_policy_that_the_source_has_withdrawn(self):
+        self.destination()
+        public = {"Effect": "Allow", "Principal": "*", "Action": "s3:GetObject",
+                  "Resource": f"arn:aws:s3:::{self.bucket[1:]}/*"}
+        self.give(self.bucket, json.dumps({"Statement": [public]}).encode(), policy="")
+        self.run_import()
+        self.expect(self.source.request("DELETE", self.bucket, policy=""), 204)
+        self.assertIn("still in force", self.run_import())
+        self.assertIn("would remove", self.run_import("--replace-settings", "--dry-run"))
+        self.ok(self.s3.get(self.bucket, policy=""))
+        self.run_import("--replace-settings")
+        self.expect(self.s3.get(self.bucket, policy=""), 404)
+
     def test_with_shards(self):
         self.master_url = self.sharded(2).url
         self.check_two_runs()

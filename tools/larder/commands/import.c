@@ -85,8 +85,9 @@ static bool describe_larder(struct endpoint *larder, struct client *client, cons
     bool ok = false;
     url = url ? url : string_member(account, "s3");
     if (!json_bool(json_member(account, "admin"), false))
-        output_error("an import needs an access key of larder with the admin permission. Set "
-                     "LARDER_ACCESS_KEY and LARDER_SECRET_KEY, or use --credentials FILE");
+        output_error(
+            "an import needs an access key of larder with the admin permission. Set "
+            "LARDER_ACCESS_KEY and LARDER_SECRET_KEY, or use --store DIR on the store's machine");
     else if (!*url)
         output_error("this master has no S3 endpoint. Restart it with --s3 PORT, or name another "
                      "master's with --endpoint");

@@ -152,6 +152,8 @@ static uint64_t digest_xml(const struct xml *element)
 
 static void digest_json(void *total, const char *name, const struct json *value)
 {
+    if (!strcmp(name, "Sid")) /* MinIO leaves out an empty one. */
+        return;
     uint64_t sum = json_text(value) ? digest_text(0, json_text(value))
                                     : (uint64_t)json_int(value, json_bool(value, false));
     json_each(value, digest_json, &sum);
@@ -211,6 +213,22 @@ static bool apply(struct import_job *job, const struct setting *setting, const s
     return true;
 }
 
+/* Deals with a setting that only larder's bucket has, perhaps from an earlier run. */
+static bool withdraw(struct import_job *job, const struct setting *setting)
+{
+    const struct remote_request request = {
+        .method = "DELETE", .bucket = job->bucket, .query = setting->query};
+    if (!job->import->replaces_settings)
+        import_omit(
+            job, setting->title,
+            "the source has none, but larder's is still in force; --replace-settings removes it");
+    else if (job->import->is_dry_run)
+        say("would remove %s of /%s/\n", setting->title, job->bucket);
+    else if (!remote_send(&job->larder, &request))
+        return import_fail(job, "remove a setting of", "", &job->larder);
+    return true;
+}
+
 static enum import_phase phase_of(const struct setting *setting, const struct buf *document)
 {
     return denies(setting, document) || setting->treatment == LATE ? AFTER_OBJECTS : BEFORE_OBJECTS;
@@ -236,7 +254,7 @@ static bool copy_setting(struct import_job *job, const struct setting *setting,
     } else if (wanted.len) {
         ok = apply(job, setting, &wanted, &present);
     } else if (present.len && setting->treatment == GUARDED) {
-        import_omit(job, setting->title, "the source has none, but larder's bucket keeps its own");
+        ok = withdraw(job, setting);
     }
     buf_free(&wanted);
     buf_free(&present);

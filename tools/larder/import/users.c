@@ -225,7 +225,7 @@ static bool store_account(struct step *step, const struct json *entry, struct bu
         buf_clear(&step->why);
         buf_addf(&step->why,
                  "larder's access key of this name %s, and was left as it is. If you want to "
-                 "change it, use 'larder key add --update'",
+                 "change it, use 'larder key add NAME --update' with --policy or --status",
                  difference ? difference : "has a different secret key or description");
     }
     buf_free(body);
