@@ -15,6 +15,7 @@ FROM $BASE
 RUN apt-get update && apt-get install -y --no-install-recommends systemd curl && rm /usr/sbin/policy-rc.d
 COPY old /old
 RUN apt-get update && apt-get install -y /old/larder_*.deb
+RUN apt-get update && apt-get install -y --no-install-recommends libargon2-dev libzip-dev
 CMD ["/lib/systemd/systemd"]
 """
 S3 = ("curl -fsS --aws-sigv4 aws:amz:us-east-1:s3 -H x-amz-content-sha256:UNSIGNED-PAYLOAD"

@@ -223,7 +223,7 @@ int import_run(int argc, char **argv)
         {"overwrite", 0, OPTION_FLAG, &import->overwrites, 0, 0, NULL, NULL,
          "also replace objects that were changed in larder"},
         {"replace-settings", 0, OPTION_FLAG, &import->replaces_settings, 0, 0, NULL, NULL,
-         "also replace bucket settings that differ in larder"},
+         "also replace or remove bucket settings that differ"},
         {"delete", 0, OPTION_FLAG, &import->deletes, 0, 0, NULL, NULL,
          "delete imported objects that the source no longer has"},
         {"ignore-etags", 0, OPTION_FLAG, &import->ignores_etags, 0, 0, NULL, NULL,
