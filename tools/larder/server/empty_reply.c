@@ -62,6 +62,11 @@ void empty_reply_stop(struct empty_reply *reply)
     if (reply->is_running) {
         loop_stop(reply->loop);
         (void)pthread_join(reply->thread, NULL);
+        /* After a TLS write, libevent holds the stream until a deferred callback has run. The stop
+         * may have come just before that, so the loop makes one more iteration. */
+        connections_close(reply->connections);
+        loop_stop(reply->loop);
+        loop_run(reply->loop);
     }
     connections_free(reply->connections);
     loop_free(reply->loop);
