@@ -25,12 +25,12 @@ struct http_call *post_start(struct http_client *client, const struct webhook_ta
     char authorization[sizeof "Authorization: Bearer " + WEBHOOK_TOKEN_MAX];
     (void)snprintf(authorization, sizeof authorization, "Authorization: %s%s",
                    strchr(target->token, ' ') ? "" : "Bearer ", target->token);
-    const char *const headers[] = {"Content-Type: application/json", "User-Agent: larder",
-                                   closes ? "Connection: close" : "Connection: keep-alive",
-                                   *target->token ? authorization : NULL, NULL};
+    const char *const headers[] = {"Connection: close", "Content-Type: application/json",
+                                   "User-Agent: larder", *target->token ? authorization : NULL,
+                                   NULL};
     const struct http_call_spec spec = {.method = "POST",
                                         .url = target->url,
-                                        .headers = headers,
+                                        .headers = closes ? headers : headers + 1,
                                         .no_signing = true,
                                         .trusts_system_cas = true,
                                         .repeatable = true,
