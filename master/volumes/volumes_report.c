@@ -38,8 +38,10 @@ void volumes_each_owner(struct volumes *volumes,
         const struct volume *volume = volumes->list[i];
         for (size_t j = 0; j < volume->subvolume_count && !volume->facts.removed; j++) {
             const struct subvolume_report *disk = &volume->subvolumes[j];
+            /* A volume that is down cannot report that the owner has stopped. */
+            bool is_active = disk->owner_active && volume->state != VOLUME_DOWN;
             if (disk->owner.id[0])
-                fn(arg, volume->name, &disk->owner, disk->owner_active);
+                fn(arg, volume->name, &disk->owner, is_active);
         }
     }
     (void)pthread_rwlock_unlock(&volumes->lock);
