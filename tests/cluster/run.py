@@ -15,8 +15,7 @@ import selection
 ALONE = {"test_05_latency", "test_09_memory", "test_12_standstill"}
 ON_DISK = ALONE | {"test_12_reads"}  # what is in memory never leaves the page cache
 # Those that take longest begin first, so that none of them goes on when all the others are over.
-LONG = ("test_probe", "test_store_identity", "test_wiped_machines",
-        "test_failover_snapshots", "test_failover_growth", "test_repaired_metadata", "test_upgrade",
+LONG = ("test_failover_snapshots", "test_failover_growth", "test_repaired_metadata", "test_upgrade",
         "test_failover_repair", "test_failover_upgrade", "test_failover_disaster", "test_shard_recovery",
         "test_etcd_versions", "test_changing_addresses", "test_11_healing", "test_15_members",
         "test_operator_mistakes", "test_lost_disks", "test_14_masters", "test_failover_uneven",
@@ -25,7 +24,7 @@ LONG = ("test_probe", "test_store_identity", "test_wiped_machines",
         "test_08_tools", "test_shard_admin", "test_volume_procedures", "test_incomplete_work",
         "test_shard_moves", "test_server_upgrade", "test_server_machines", "test_shard_s3",
         "test_stalled_disk", "test_retiring", "test_same_command", "test_outdated_index",
-        "test_shard_lists")
+        "test_shard_lists", "test_probe")
 LIMIT = int(os.environ.get("CLUSTER_LIMIT", "1800"))  # seconds for one file: a longer one hangs
 
 

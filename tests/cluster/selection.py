@@ -10,7 +10,8 @@ import timing
 
 FAILED = pathlib.Path(__file__).resolve().parents[2] / "build/failed"
 # The marks of timing.py, and the support modules that use short leases or the manual's commands.
-REAL_TIMEOUTS = re.compile(r"@real_timeouts|@no_stalls|\nfrom (several|sharded|versioned|machines) import")
+REAL_TIMEOUTS = re.compile(
+    r"@real_timeouts|@no_stalls|\nfrom (etcd_quota|several|sharded|versioned|machines) import")
 
 
 def files_in(folder):
