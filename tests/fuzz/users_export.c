@@ -1,8 +1,7 @@
 /* MinIO's exported users. The input is tried as an archive, and as the files in one. */
-#include "tools/larder/import/users_export.c"
+#include "tools/larder/import/users_export.h"
 
 #include "tests/fuzz/users_export_checks.h"
-#include "tools/larder/import/users_canonical.c"
 
 int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
 {
