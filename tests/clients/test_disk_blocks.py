@@ -8,6 +8,13 @@ KEY = "photos/2024/summer holidays/IMG_20240712_183015.jpg"
 SIZE, INODE_VALUE_MAX = 4096, 60
 
 
+def holds(path, data):
+    try:
+        return path.read_bytes() == data
+    except FileNotFoundError:  # The master has just removed an overwritten object.
+        return False
+
+
 class Plain(ClientTest):
     def setUp(self):
         super().setUp()
@@ -23,7 +30,7 @@ class Plain(ClientTest):
         """The replicas' own headers are checked too, because a rebuild depends on them."""
         head = self.s3.head_object(Bucket=self.bucket, Key=KEY, ChecksumMode="ENABLED")
         replicas = [path for volume in self.cluster.volumes for name in self.cluster.files(volume)
-                    if (path := pathlib.Path(volume.dir, name)).read_bytes() == data]
+                    if holds(path := pathlib.Path(volume.dir, name), data)]
         self.assertEqual([path.stat().st_blocks * 512 for path in replicas], [SIZE] * self.VOLUMES)
         self.assertEqual([os.listxattr(path) for path in replicas], [["user.larder.info"]] * self.VOLUMES)
         headers = self.expect(self.plain(KEY), 200).headers
