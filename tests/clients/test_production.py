@@ -93,7 +93,7 @@ class ProductionTest(MachinesTest):
             + runbook("store1", "Restore the index from a backup") + on("store1", COMPARE_FILES)
             + runbook("store1", "Rebuild the index from the objects")
             + switch_failover("store1", "--failover") + await_failover("store1")
-            + self.replace_disk("store1", "/mnt/disk1")  # test_readme replaces a disk without an index.
+            + self.replace_disk("store2", "/mnt/disk2") + self.replace_disk("store1", "/mnt/disk1")
             + await_failover("store1") + self.unplug("store3") + self.install("store3")
             + runbook("store3", "Replace a machine", OTHER="store1")
             + await_failover("store3") + self.unplug("store1") + self.install("store1")

@@ -169,13 +169,13 @@ END_TEST
 
 START_TEST(an_ambiguous_name_changes_nothing)
 {
+    (void)fake_answer("http://m:1/admin/keys?limit=1000&start=/", 200,
+                      "{\"next\":\"\",\"records\":[]}");
     answer("POST", "http://m:1/admin/remove-volume?lost", 200, "removed\n");
-    (void)fake_answer(
-        "http://m:1/admin/volumes", 200,
-        "{\"volumes\":[{\"name\":\"a:1\",\"state\":\"down\",\"host\":\"twin\","
-        "\"dir\":\"/d/volume\"},"
-        "{\"name\":\"a:2\",\"state\":\"down\",\"host\":\"twin\",\"dir\":\"/e/volume\"},"
-        "{\"name\":\"[::1]:1\",\"state\":\"down\",\"host\":\"twin\",\"dir\":\"/d/volume\"}]}");
+    (void)fake_answer("http://m:1/admin/volumes", 200,
+                      "{\"volumes\":[{\"name\":\"a:1\",\"host\":\"twin\",\"dir\":\"/d/volume\"},"
+                      "{\"name\":\"a:2\",\"host\":\"twin\",\"dir\":\"/e/volume\"},"
+                      "{\"name\":\"[::1]:1\",\"host\":\"twin\",\"dir\":\"/d/volume\"}]}");
     ck_assert_int_eq(fake_run(remove_volume_run, "-m m:1 -y --lost twin"), EXIT_TROUBLE);
     ck_assert_int_eq(fake_run(remove_volume_run, "-m m:1 -y --lost /d"), EXIT_TROUBLE);
     ck_assert_int_eq(fake_run(remove_volume_run, "-m m:1 -y --lost twin:/d"), EXIT_TROUBLE);
@@ -186,7 +186,7 @@ START_TEST(an_ambiguous_name_changes_nothing)
     ck_assert_uint_eq(posts("http://m:1/admin/remove-volume?lost"), 3);
 
     (void)fake_answer("http://m:1/admin/volumes", 200,
-                      "{\"volumes\":[{\"name\":\"a:1\",\"state\":\"down\",\"dir\":\"/d\"},"
+                      "{\"volumes\":[{\"name\":\"a:1\",\"state\":\"up\",\"dir\":\"/d\"},"
                       "{\"name\":\"b:1\",\"state\":\"down\",\"dir\":\"\"}]}");
     ck_assert_int_eq(fake_run(remove_volume_run, "-m m:1 -y --lost /d"), EXIT_TROUBLE);
     ck_assert_int_eq(fake_run(remove_volume_run, "-m m:1 -y --lost a:/d"), EXIT_OK);

@@ -21,7 +21,7 @@ static void try_policy(enum kind kind, const uint8_t *bytes, size_t len)
         kind >= STORED
             ? policy_parse_stored(buf_text(&document), kind == MINIO ? DIALECT_MINIO : NULL,
                                   &ignored, why)
-            : policy_parse(kind == BUCKET ? "bucket" : NULL, buf_text(&document), policy_len, why);
+            : policy_parse(kind == BUCKET ? "bucket" : NULL, len ? text : "", policy_len, why);
     check(!policy == (why[0] != 0), "a refusal has a reason");
     head.query = len ? text + skip : "";
     head.query_len = len - skip;

@@ -55,6 +55,15 @@ class Targets(NotificationTest, ShardsTest):
         self.put("3-last")
         poll("the POST hangs", 20 * SLOW, lambda: hanging.posts[-1].key.endswith("-last"))
 
+    def test_a_receiver_that_hangs_from_the_start(self):
+        hanging = Receiver(self, lambda event: 200 if event.key in {e.key for e in hanging.posts} else HANG)
+        c = self.store("--webhooks", targets_file(hanging=hanging), volumes=1)
+        self.notify(rule("hanging"))
+        for number in range(10):
+            self.put(str(number))
+        hanging.wait(5)  # The pace falls, so up to seven timeouts follow each other.
+        wait_queue(c.master, "hanging", backlog=0, delivered=10, dropped=0)
+
     def test_a_receiver_that_serves_one_connection_at_a_time(self):
         is_queued = threading.Event()
         receiver = Receiver(self, lambda event: is_queued.wait(600) and 200, connections=1)
