@@ -170,14 +170,6 @@ static uint64_t unreadable_disks(const struct volume *volume)
     return hash;
 }
 
-static bool awaits_sweep(const struct volume *volume)
-{
-    for (size_t i = 0; i < VOLUME_DISKS; i++)
-        if (disks_is_unswept(volume, i))
-            return true;
-    return false;
-}
-
 /* A volume is impaired if it may lack replicas whose keys are not in the repair queue. */
 struct survey {
     uint64_t own_reach;
@@ -195,7 +187,7 @@ static struct survey survey_volumes(const struct risk_search *search)
         if (volume->facts.removed)
             continue;
         uint64_t unreadable = unreadable_disks(volume);
-        bool is_impaired = unreadable || awaits_sweep(volume);
+        bool is_impaired = unreadable || disks_await_sweep(volume);
         survey.impaired += is_impaired;
         if (address_same_host(search->own_address, volume->facts.address)) {
             survey.own_is_impaired |= is_impaired;

@@ -305,13 +305,21 @@ bool volumes_in_doubt(struct volumes *volumes, const char *location, uint64_t su
     return doubt;
 }
 
+bool disks_await_sweep(const struct volume *volume)
+{
+    for (size_t i = 0; i < VOLUME_DISKS; i++)
+        if (disks_is_unswept(volume, i))
+            return true;
+    return false;
+}
+
 bool volumes_await_sweep(struct volumes *volumes)
 {
     bool awaits = false;
     (void)pthread_rwlock_rdlock(&volumes->lock);
     for (size_t i = 0; i < volumes->count; i++)
-        for (size_t slot = 0; slot < VOLUME_DISKS && !volumes->list[i]->facts.removed; slot++)
-            awaits = awaits || disks_is_unswept(volumes->list[i], slot);
+        awaits =
+            awaits || (!volumes->list[i]->facts.removed && disks_await_sweep(volumes->list[i]));
     (void)pthread_rwlock_unlock(&volumes->lock);
     return awaits;
 }

@@ -75,6 +75,8 @@ bool disks_need_sweep(const struct volume *volume, const struct volume_facts *be
  * function's name, it is unrelated to write stamps. */
 uint64_t disks_stamp(const struct volume *volume);
 bool disks_is_unswept(const struct volume *volume, size_t number);
+/* Returns whether that holds for any of the volume's disks. */
+bool disks_await_sweep(const struct volume *volume);
 /* Returns true if the named disk, or its whole volume, is unswept. */
 bool disks_is_in_doubt(const struct volume *volume, const char *disk);
 /* Writes the name of a disk, which is empty for number 0, and returns it. */
