@@ -144,6 +144,14 @@ struct json *json_item(const struct json *array, size_t i)
     return wrap(json_array_get(unwrap(array), i));
 }
 
+struct json *json_find(const struct json *array, const char *name, const char *value)
+{
+    for (size_t i = 0; i < json_count(array); i++)
+        if (strcmp(string_member(json_item(array, i), name), value) == 0)
+            return json_item(array, i);
+    return NULL;
+}
+
 const char *json_text(const struct json *value)
 {
     return json_string_value(unwrap(value));

@@ -46,6 +46,8 @@ int64_t json_int(const struct json *value, int64_t fallback);
 bool json_bool(const struct json *value, bool fallback);
 /* Copies a string member, or "" if it is missing. Returns false if it does not fit. */
 bool json_copy_text(const struct json *object, const char *name, char *to, size_t size) MUST_CHECK;
+/* Returns the first item of an array whose string_member() `name` equals `value`, or NULL. */
+struct json *json_find(const struct json *array, const char *name, const char *value);
 /* Calls fn for each member of an object. */
 void json_each(const struct json *object,
                void (*fn)(void *arg, const char *name, const struct json *value), void *arg);

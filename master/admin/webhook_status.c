@@ -51,10 +51,7 @@ static void sum_shards(const struct shard_responses *all, struct webhook_reports
 
 static bool has_target(const struct json *targets, const char *name)
 {
-    for (size_t i = 0; i < json_count(targets); i++)
-        if (!strcmp(string_member(json_item(targets, i), "name"), name))
-            return json_bool(json_member(json_item(targets, i), "configured"), false);
-    return false;
+    return json_bool(json_member(json_find(targets, "name", name), "configured"), false);
 }
 
 void webhook_status_compare(const struct shard_responses *all, struct health *health)

@@ -163,11 +163,7 @@ struct json *accounts_change_policy(struct client *client, enum account_action a
 
 const struct json *accounts_find_policy(const struct json *list, const char *name)
 {
-    const struct json *policies = json_member(list, "policies");
-    for (size_t i = 0; i < json_count(policies); i++)
-        if (strcmp(string_member(json_item(policies, i), "policy"), name) == 0)
-            return json_item(policies, i);
-    return NULL;
+    return json_find(json_member(list, "policies"), "policy", name);
 }
 
 void accounts_describe_policies(struct buf *out, const struct account_text *account)

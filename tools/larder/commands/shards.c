@@ -151,11 +151,7 @@ static bool has_ended(const struct removal *removal, const struct json *shards)
 /* Returns the first problem that says that a webhook target holds up the shard, or NULL. */
 static const struct json *find_stuck_target(const struct json *status)
 {
-    const struct json *problems = json_member(status, "problems");
-    for (size_t i = 0; i < json_count(problems); i++)
-        if (!strcmp(string_member(json_item(problems, i), "code"), PROBLEM_EVENTS_HOLD_SHARD))
-            return json_item(problems, i);
-    return NULL;
+    return json_find(json_member(status, "problems"), "code", PROBLEM_EVENTS_HOLD_SHARD);
 }
 
 /* Says why the shard cannot leave, and with --force tells it to drop the events. That is repeated

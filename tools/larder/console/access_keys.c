@@ -38,11 +38,7 @@ static struct json *fetch_accounts(struct visit *visit)
 
 static const struct json *find_account(const struct json *list, const char *name)
 {
-    const struct json *accounts = json_member(list, "accounts");
-    for (size_t i = 0; i < json_count(accounts); i++)
-        if (strcmp(string_member(json_item(accounts, i), "access_key"), name) == 0)
-            return json_item(accounts, i);
-    return NULL;
+    return json_find(json_member(list, "accounts"), "access_key", name);
 }
 
 static bool read_name(struct visit *visit, const char *parameter, char name[USER_KEY_SIZE])

@@ -122,14 +122,6 @@ static bool refuse(struct step *step, const char *why)
     return false;
 }
 
-static const struct json *find(const struct json *list, const char *member, const char *name)
-{
-    for (size_t i = 0; i < json_count(list); i++)
-        if (strcmp(string_member(json_item(list, i), member), name) == 0)
-            return json_item(list, i);
-    return NULL;
-}
-
 static bool has_document(const struct json *stored, const char *document)
 {
     return strcmp(string_member(stored, "dialect"), DIALECT_MINIO) == 0 &&
@@ -156,11 +148,10 @@ static void rename_policy(struct step *step, const struct json *policy)
 
 static bool store_policy(struct step *step, const struct json *policy, const char *document)
 {
-    const struct json *list = json_member(step->run->store, "policies");
-    const struct json *stored = find(list, "policy", step->name);
+    const struct json *stored = accounts_find_policy(step->run->store, step->name);
     if (account_text_check_name(step->name) || (stored && !has_document(stored, document))) {
         rename_policy(step, policy);
-        stored = find(list, "policy", buf_text(&step->stored_name));
+        stored = accounts_find_policy(step->run->store, buf_text(&step->stored_name));
     }
     if (stored && !has_document(stored, document))
         return refuse(step, "its copy in larder has been changed");
@@ -191,7 +182,7 @@ static bool import_policy(struct step *step, const struct json *policy)
 
 static const struct json *find_account(const struct run *run, const char *name)
 {
-    return find(json_member(run->store, "accounts"), "access_key", name);
+    return json_find(json_member(run->store, "accounts"), "access_key", name);
 }
 
 static bool check_credentials(struct step *step, const struct json *entry)

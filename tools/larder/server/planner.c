@@ -109,21 +109,12 @@ static const struct json *cluster_member(const struct json *status, const char *
     return json_member(json_member(status, "cluster"), name);
 }
 
-/* Returns the item of `list` whose member `name` has this value, or NULL. */
-static const struct json *find_item(const struct json *list, const char *name, const char *value)
-{
-    for (size_t i = 0; i < json_count(list); i++)
-        if (strcmp(string_member(json_item(list, i), name), value) == 0)
-            return json_item(list, i);
-    return NULL;
-}
-
 static bool has_healthy_etcd(const struct json *status, const struct roster_machine *machine)
 {
     struct buf url = BUF_INIT;
     if (machine)
         roster_add_etcd_url(machine, ETCD_CLIENT_PORT, &url);
-    const struct json *entry = find_item(cluster_member(status, "etcd"), "url", buf_text(&url));
+    const struct json *entry = json_find(cluster_member(status, "etcd"), "url", buf_text(&url));
     buf_free(&url);
     return json_bool(json_member(entry, "healthy"), false);
 }
@@ -238,7 +229,7 @@ static void begin_dissolving(const struct membership *members, const struct json
     for (size_t i = 0; i < next->count; i++) {
         const struct roster_machine *machine = &next->machines[i];
         const char *role = string_member(
-            find_item(cluster_member(status, "members"), "address", machine->address), "role");
+            json_find(cluster_member(status, "members"), "address", machine->address), "role");
         bool has_index = strcmp(role, "writer") == 0 || strcmp(role, "follower") == 0;
         if (has_index && presence_of(members, machine) == UP &&
             (!chosen || strcmp(machine->id, next->founder) == 0))
