@@ -35,13 +35,13 @@ asyncio.run(serve())
 END
 }
 
-# Starts `larder server` with the arguments in $1.
+# Passes the command in $1 to the image's entry point.
 launch()
 {
     PATH=$PWD/bin:$PATH unshare --net --mount --uts --pid --fork sh -ec "
         ip link set lo up; ip address add 192.0.2.1 dev lo; hostname larder; mount -t tmpfs none /var/lib
         mount -t proc none /proc
-        exec unshare --map-user=900 --map-group=900 larder server $1" &>container.log &
+        exec unshare --map-user=900 --map-group=900 tools/package/entrypoint.sh $1" &>container.log &
     engine=$!
 }
 
@@ -63,7 +63,7 @@ docker()
         local words="$*"
         # shellcheck disable=SC2046
         export $(grep -oP -- '-e \K\S+' <<<"$words")
-        launch "$(grep -oP '^CMD \["larder", "server",\K[^]]*' tools/package/Containerfile | tr -d '",')"
+        launch "$(grep -oP '^CMD \[\K[^]]*' tools/package/Containerfile | tr -d '",')"
         until grep -qs 'Try it' container.log; do
             kill -0 $engine
             sleep 0.05

@@ -47,9 +47,9 @@ def section(page, heading):
 
 def access_runbooks(directory):
     """Returns a script with the procedures for access keys. It prints 200, hello, 200, 403 and 200."""
-    add, publish, remove = ("\n".join(line for step in procedures.steps(SECURITY, heading) for line in step)
-                            for heading in ("Give an application its own access key", "Make a bucket public",
-                                            "Rotate an access key"))
+    add, publish = ("\n".join(line for step in procedures.steps(SECURITY, heading) for line in step)
+                    for heading in ("Give an application its own access key", "Make a bucket public"))
+    add_second, remove = map("\n".join, procedures.steps(SECURITY, "Rotate an access key"))
     rotate = re.search(r"`(larder key .*?)`", section(SECURITY, "Rotate an access key"))[1]
     return on("store1", f"""
         cd {directory}
@@ -61,7 +61,7 @@ def access_runbooks(directory):
         {publish}
         old=$({rotate} | {SECRET_KEY})
         await 200 "shop:$old"
-        new=$(larder key add shop2 --bucket invoices | {SECRET_KEY})
+        new=$({add_second} | {SECRET_KEY})
         {remove}
         await 403 "shop:$old"; await 200 "shop2:$new"
         """)

@@ -11,6 +11,9 @@ import procedures
 from clone import CloneTest
 from harness import ROOT, ClusterTest, fetch, patience
 
+S3 = ("curl -fsS --retry 30 --retry-connrefused --aws-sigv4 aws:amz:us-east-1:s3"
+      " -H x-amz-content-sha256:UNSIGNED-PAYLOAD")
+
 
 class InstallTest(CloneTest):
     def files(self, folder):
@@ -144,17 +147,38 @@ class InstallTest(CloneTest):
             "docker stop larder"]))
         self.assertIn((self.clone / "README.md").read_text() + "ready\n", said)
 
+    def test_the_compose_service_that_replaces_minio(self):
+        page = (self.clone / "tools/manual/larder-migration.7.md").read_text()
+        text = re.search(r"(?s)## Replace MinIO in a Compose file.*?```yaml\n(.*?)```", page)[1]
+        service = dict(re.findall(r"(?m)^ *(\w+): (.*?)(?: +#.*)?$", text))
+        self.env.update({name: value for name, value in service.items() if name.isupper()})
+        # The simulated container can write only below /var/lib, so its volume is there.
+        volume, = json.loads(service["volumes"])
+        command = service["command"].replace(volume.partition(":")[2], "/var/lib/data")
+        ports = [re.fullmatch(r"(\d+):\1", pair)[1] for pair in json.loads(service["ports"])]
+        said = self.apart(f"""
+            . {shlex.quote(os.path.join(ROOT, "tests/clients/container.sh"))}
+            compose_up {shlex.join([command, *json.loads(service["test"])[1:]])}
+            publish {shlex.join(ports)}
+            s3() {{ {S3} -u "$MINIO_ROOT_USER:$MINIO_ROOT_PASSWORD" "$@"; }}
+            s3 http://127.0.0.1:9000/reports -X PUT
+            s3 http://127.0.0.1:9000/reports/file -T LICENSE
+            s3 http://127.0.0.1:9000/reports/file | cmp LICENSE
+            curl -sS http://127.0.0.1:9000/reports/file
+            curl -fsSL --retry 30 --retry-all-errors http://127.0.0.1:9001/
+            docker stop larder""")
+        self.assertRegex(said, "(?s)AccessDenied.*<html")
+        self.assertNotIn("ignored", (self.clone / "container.log").read_text())
+
     def test_a_compose_service_with_plain_http_and_buckets(self):
-        command = "--no-tls --relay --listen 0.0.0.0 --advertise localhost /var/lib/larder/store"
+        command = "larder server --no-tls --relay --listen 0.0.0.0 --advertise localhost /var/lib/larder/store"
         self.env.update(LARDER_ROOT_USER="app", LARDER_ROOT_PASSWORD="change-me",
                         LARDER_BUCKETS="uploads,reports")
         said = self.apart("\n".join([
             ". " + shlex.quote(os.path.join(ROOT, "tests/clients/container.sh")),
             f"compose_up {shlex.quote(command)} larder status",
             "publish 9000",
-            "s3() { curl -fsS --retry 30 --retry-connrefused --aws-sigv4 aws:amz:us-east-1:s3"
-            ' -H "x-amz-content-sha256: UNSIGNED-PAYLOAD"'
-            ' -u "$LARDER_ROOT_USER:$LARDER_ROOT_PASSWORD" "$@"; }',
+            "s3() { " + S3 + ' -u "$LARDER_ROOT_USER:$LARDER_ROOT_PASSWORD" "$@"; }',
             "s3 http://127.0.0.1:9000/reports/file -T LICENSE",
             "s3 http://127.0.0.1:9000/reports/file | cmp LICENSE",
             "s3 http://127.0.0.1:9000/",

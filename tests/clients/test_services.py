@@ -7,38 +7,36 @@ SERVICES = "tools/manual/larder-services.7.md"
 DIR = "/var/lib/larder/volume"
 MASTER = {"SERVICE": "larder-master", "INDEX": "/var/lib/larder/index"}
 OPTIONS = "--replicas 3 --subvolumes 2 --secret /etc/larder/secret --tls-ca /etc/larder/ca.pem"
+VOLUMES = "store1:3001,store2:3001,store3:3001"
+SWAP = "Swap the disk of a subvolume"
 
 
 class ServicesTest(MachinesTest):
     def install(self, host):
-        return (self.boot([host], [DIR + "/sv00", DIR + "/sv01"])
-                + on(host, "apt install ~/larder_*.deb; chown -R larder: /var/lib/larder"))
+        return self.boot([host], [DIR + "/sv00", DIR + "/sv01"]) + on(host, "apt install ~/larder_*.deb")
 
     def test_separate_services(self):
+        setup = section(SERVICES, "Servers on several machines")
         said = self.apart(
             "".join(map(self.install, HOSTS))
-            + self.blocks(section(SERVICES, "Servers on several machines"), HOSTS)
-            + "".join(on(host, "systemctl start larder-volume") for host in HOSTS)
-            + on("store1", "systemctl start larder-master; larder status; echo hello | larder put photos/a; "
-                           "larder stat photos/a; larder verify --deep")
+            + self.blocks(setup, HOSTS)
+            + on("store1", "echo hello | larder put photos/a; larder stat photos/a; larder verify --deep")
             + self.blocks(section("tools/manual/larder-production.7.md", "Step 5"), HOSTS)
             + on("store1", STORE_FILES)
-            + on("store2", f"systemctl stop larder-volume; umount {DIR}/sv01; sed -i /sv01/d /etc/fstab")
-            + self.mount_disk("store2", DIR + "/sv01") + on("store2", f"chown larder: {DIR}/sv01")
-            + runbook("store2", "Swap the disk of a subvolume", DIR=DIR, DISK="sv01")
+            + runbook("store2", SWAP, [1], DIR=DIR, DISK="sv01") + self.mount_disk("store2", DIR + "/sv01")
+            + runbook("store2", SWAP, [2, 3, 4], DIR=DIR, DISK="sv01")
             + runbook("store1", "Restore the index from a backup", **MASTER)
             + self.unplug("store3", "larder-volume") + self.install("store3")
-            + on("store3", "cp -a $TOP/saved-store3/. /etc/larder; systemctl start larder-volume")
+            + on("store3", "cp -a $TOP/saved-store3/. /etc/larder")
+            + self.blocks(setup[setup.index("Start the services"):], ["store3"])
             + runbook("store3", "Refill an empty volume", VOLUME="store3:3001")
             + runbook("store1", "Rebuild the index of a separate master", **MASTER, OPTIONS=OPTIONS,
-                      VOLUMES="store1:3001,store2:3001,store3:3001")
+                      VOLUMES=VOLUMES)
             + self.unplug("store1", "larder-master larder-volume") + self.install("store1")
             + on("store1", "cp -a $TOP/saved-store1/. /etc/larder")
-            + runbook("store1", "Rebuild the index of a separate master", [1], **MASTER,
-                      OPTIONS=OPTIONS + " --without store1:3001",
-                      VOLUMES="store1:3001,store2:3001,store3:3001")
-            + on("store1", "systemctl start larder-volume")
-            + runbook("store1", "Refill an empty volume", VOLUME="store1:3001")
+            + runbook("store1", "Replace the master's machine", OPTIONS=OPTIONS, VOLUMES=VOLUMES,
+                      VOLUME="store1:3001")
+            + runbook("store1", "Refill an empty volume", [2], VOLUME="store1:3001")
             + on("store1", "larder verify")
             + on("store1", COMPARE_FILES) + access_runbooks("/etc/larder"))
         self.assertIn("\nready\n", said)

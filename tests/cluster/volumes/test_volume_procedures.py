@@ -15,6 +15,7 @@ DISABLE = "systemctl disable --now larder-volume"
 ADD, REMOVE, GIVE_UP = "Add a volume", "Remove a volume", "Give up a lost volume or disk"
 SWAP, MOVE_DISK = "Swap the disk of a subvolume", "Move a subvolume to another disk"
 MOVE, REFILL = "Move or rename a volume", "Refill an empty volume"
+REPLACE_MASTER = "Replace the master's machine"  # clients/test_services.py runs this one.
 
 
 class ProceduresTest(ClusterTest):
@@ -36,7 +37,7 @@ class ProceduresTest(ClusterTest):
     def test_no_procedure_is_left_out(self):
         headings = procedures.headings(PAGE)
         self.assertEqual(headings[:headings.index("Several masters")],
-                         [ADD, REMOVE, GIVE_UP, SWAP, MOVE_DISK, MOVE, REFILL])
+                         [ADD, REMOVE, GIVE_UP, SWAP, MOVE_DISK, MOVE, REFILL, REPLACE_MASTER])
 
     def test_add_a_volume(self):
         c, _ = self.store(2)
@@ -60,7 +61,8 @@ class ProceduresTest(ClusterTest):
         self.assertTrue(replicas.short(c, self.objects))
         os.mkdir(volume.dir + "/sv01")
         # Only clients/test_services.py formats and mounts a device.
-        self.follow(SWAP, {1: volume.stop, 2: lambda: None, START: volume.start})
+        skipped = {line: lambda: None for step in procedures.steps(PAGE, SWAP)[:2] for line in step}
+        self.follow(SWAP, {**skipped, STOP: volume.stop, START: volume.start})
 
     def test_give_up_a_failed_disk(self):
         c, volume = self.store()
