@@ -48,23 +48,45 @@ class QuotaCases:
                                 value=base64_of(b"0"))[0], 200)
         for i in range(20):
             c.put_soon(c.masters[0], "/before/%d" % i, "value")
-        c.put_soon(c.masters[0], "/before", "value")
-        c.settle()  # At the quota, no master can publish its position after a later change.
-        self.wait_told(c)
+        for _ in range(10):
+            if self.fill_undisturbed(c):
+                return c
+            c.etcd("kv/compaction", revision=self.delete(c, b"/filler/", b"/filler0"), physical=True)
+            self.end_alarm(c)
+        self.fail("the leader or the log changed every time that etcd was filled")
+
+    def read(self, c, key, end=b""):
+        """Returns etcd's entries for a key or a range."""
+        def attempt():
+            status, response = c.etcd("kv/range", key=base64_of(key), range_end=base64_of(end))
+            return status == 200 and response
+        return poll("etcd responds", 30 * SLOW, attempt).get("kvs", [])
+
+    def fill_undisturbed(self, c):
+        """Fills etcd, and returns False if an election got in the way.
+
+        A full etcd elects no leader, and accepts no positions. An election just before that leaves either
+        no leader, or log entries beyond the published positions, which the masters must keep.
+        """
+        c.put_soon(c.masters[0], "/before", "value", seconds=60)
+        leader = self.read(c, b"/larder/writer")
+        c.settle()
+        poll("all positions are published", 30 * SLOW, lambda: self.all_published(c), every=0.2)
         self.fill(c)
+        poll("etcd raises its alarm", 20 * SLOW, lambda: c.etcd("maintenance/alarm")[1].get("alarms"))
+        self.last_append = self.read(c, b"/larder/head")[0]["mod_revision"]
+        if not leader or self.read(c, b"/larder/writer") != leader or not self.all_published(c):
+            return False
         poll("writes get 507", 20 * SLOW,
              lambda: c.put_at(c.writer(), "/during", "value").status == 507)
-        return c
+        return True
 
-    def wait_told(self, c):
-        """Until etcd knows that all masters have synced what they have."""
-        def told():
-            at, to = base64_of(b"/larder/positions/"), base64_of(b"/larder/positions0")
-            _, answer = c.etcd("kv/range", key=at, range_end=to)
-            values = [int(base64.b64decode(kv["value"]).split()[0]) for kv in answer["kvs"]
-                      if b"away" not in base64.b64decode(kv["key"])]
-            return len(values) == 3 and min(values) >= c.state(c.writer())["head"]
-        poll("all positions are told", 30 * SLOW, told, every=0.2)
+    def all_published(self, c):
+        """Returns whether etcd knows that all masters have synced the whole log."""
+        def numbers(*keys):
+            return [int(base64.b64decode(kv["value"]).split()[0]) for kv in self.read(c, *keys)
+                    if b"away" not in base64.b64decode(kv["key"])]
+        return numbers(b"/larder/positions/", b"/larder/positions0") == numbers(b"/larder/head") * 3
 
     def check_reads(self, c):
         for master in c.masters:
@@ -77,7 +99,8 @@ class QuotaCases:
         """The log is empty, and etcd has forgotten what was in it."""
         poll("the log is trimmed", 30 * SLOW, lambda: c.log_keys() == 0, every=0.2)
         poll("etcd is compacted", 30 * SLOW,
-             lambda: c.etcd("kv/range", key=base64_of(b"/larder/head"), revision=5)[0] != 200,
+             lambda: "compacted" in str(c.etcd("kv/range", key=base64_of(b"/larder/head"),
+                                               revision=self.last_append)),
              every=0.2)
 
     def wait_writes(self, c):

@@ -83,6 +83,15 @@ class EtcdTest(MastersTest):
 class QuotaTest(QuotaCases, MastersTest):
     """With the installed etcd."""
 
+    def test_an_election_just_before_the_quota(self):
+        def elect_and_fill(c):
+            del self.fill  # Only the first attempt has an election.
+            c.etcd("kv/deleterange", key=base64_of(b"/larder/writer"))
+            c.put_soon(c.masters[0], "/elected", "value", seconds=60)
+            self.fill(c)
+        self.fill = elect_and_fill
+        self.test_quota_without_a_writer()
+
 
 if __name__ == "__main__":
     unittest.main()
