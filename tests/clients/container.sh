@@ -5,7 +5,7 @@
 in_container()
 {
     nsenter --target "$container" --user --net --mount --uts --preserve-credentials \
-        env PATH="$PWD/bin" LARDER_CONFIG_DIR="$PWD/tools/package" "$@"
+        env PATH="$PWD/bin:$PATH" LARDER_CONFIG_DIR="$PWD/tools/package" "$@"
 }
 
 # Forwards the arguments, which are ports on the host's loopback interface, into the container's network.

@@ -171,7 +171,8 @@ class InstallTest(CloneTest):
         self.assertNotIn("ignored", (self.clone / "container.log").read_text())
 
     def test_a_compose_service_with_plain_http_and_buckets(self):
-        command = "larder server --no-tls --relay --listen 0.0.0.0 --advertise localhost /var/lib/larder/store"
+        command = ("larder server --no-tls --relay --listen 0.0.0.0 --advertise localhost"
+                   " /var/lib/larder/store")
         self.env.update(LARDER_ROOT_USER="app", LARDER_ROOT_PASSWORD="change-me",
                         LARDER_BUCKETS="uploads,reports")
         said = self.apart("\n".join([
