@@ -15,7 +15,10 @@ FROM $BASE
 RUN apt-get update && apt-get install -y --no-install-recommends systemd curl && rm /usr/sbin/policy-rc.d
 COPY old /old
 RUN apt-get update && apt-get install -y /old/larder_*.deb
-RUN apt-get update && apt-get install -y --no-install-recommends libargon2-dev libzip-dev
+# The container has no network, so apt's cache gets the packages that the new one asks for.
+COPY new /new
+RUN rm -f /etc/apt/apt.conf.d/docker-clean
+RUN apt-get update && apt-get install -y --download-only /new/larder_*.deb
 CMD ["/lib/systemd/systemd"]
 """
 S3 = ("curl -fsS --aws-sigv4 aws:amz:us-east-1:s3 -H x-amz-content-sha256:UNSIGNED-PAYLOAD"
@@ -38,7 +41,7 @@ class AptUpgradeTest(ContainerTest):
         self.addCleanup(self.shell, f"podman rm --force --ignore --time 0 {NAME}")
         self.addCleanup(self.show, f"podman exec {NAME} journalctl -n 60 -u larder-server")
         self.shell(f"""podman run "${{podman_flags[@]}}" -d --name {NAME} --hostname store1 --network none \\
-                           --systemd always -v "$PWD/new:/new:ro" localhost/larder-apt-upgrade""")
+                           --systemd always localhost/larder-apt-upgrade""")
         poll("systemd has booted", 60, every=0.2,
              condition=lambda: self.succeeds(f"podman exec {NAME} systemctl is-active multi-user.target"))
 
