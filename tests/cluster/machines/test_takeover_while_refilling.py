@@ -79,3 +79,22 @@ class Refilling(FailoverTest):
             third.larder("remove-volume", "--lost", volume)
         self.assert_in_doubt(third, self.stored)
         self.assert_recovers(third, second / "a/volume")
+
+    @real_timeouts
+    def test_a_file_has_vanished_unnoticed(self):
+        first, second, third = self.start_cluster()
+        key = next(iter(self.stored))
+        for machine in first, second, third:
+            machine.stop(signal.SIGKILL)
+        os.unlink(f"{third / 'a/volume'}{file_path(key)}")
+        self.take_over(third)
+        self.assertIn(f"{key}: dropped", third.larder("verify", "--repair", "--without", ",".join(LOST)))
+        self.expect(third.request("GET", key + "?record"), 404)  # Nothing is waiting to be erased.
+        third.larder("remove-volume", "--lost", LOST[1])
+        first.start("a")
+        third.until("all volumes are up", lambda: all(v["state"] == "up" for v in third.volumes()))
+        third.larder("scrub", "--wait")
+        self.expect(third.request("GET", key), 404)
+        [kept] = first.top.glob("a/volume*" + file_path(key))
+        self.fill(third, {key: kept.read_bytes()})
+        self.assert_serves(third)

@@ -1,5 +1,8 @@
 """A single disk that was given up brings no deleted key back, and keeps its files."""
+import http.client
+import http.server
 import os
+import threading
 
 from harness import SLOW, poll
 from healing import HealingTest
@@ -75,6 +78,45 @@ class GivenUpSubvolume(HealingTest, BackupTest):
         self.repair(c, "--without", self.volume.address)
         os.rename(c.path("old"), self.directory)
         self.volume.start()
+        self.assert_stays_out()
+
+    def mount_at(self, trigger):
+        """Returns the URL of a proxy for the master, which mounts the disk at the first such request."""
+        test = self
+
+        class Proxy(http.server.BaseHTTPRequestHandler):
+            def forward(self):
+                if self.path.startswith(trigger) and not os.path.exists(test.directory):
+                    test.mount()
+                master = http.client.HTTPConnection(test.c.master.address, timeout=60 * SLOW)
+                body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
+                master.request(self.command, self.path, body or None, dict(self.headers))
+                response = master.getresponse()
+                self.send_response_only(response.status)
+                for name, value in response.getheaders():
+                    if name.lower() not in ("connection", "transfer-encoding"):
+                        self.send_header(name, value)
+                self.end_headers()
+                self.wfile.write(response.read())
+                master.close()
+
+            do_GET = do_POST = forward
+
+        proxy = http.server.HTTPServer(("127.0.0.1", 0), Proxy)
+        threading.Thread(target=proxy.serve_forever, daemon=True).start()
+        self.addCleanup(proxy.server_close)
+        self.addCleanup(proxy.shutdown)
+        return f"http://127.0.0.1:{proxy.server_port}"
+
+    def test_it_is_mounted_during_a_reconciliation(self):
+        c = self.c
+        self.lose_index(c)
+        self.start_restored(c, self.earlier)
+        self.assert_refuses(2, "verify", "--repair", "--without", self.disk,
+                            "--master", self.mount_at("/admin/keys"))
+        self.unmount()
+        self.repair(c, "--without", self.disk)
+        self.mount()
         self.assert_stays_out()
 
     def test_a_backup_from_before_the_replacement(self):

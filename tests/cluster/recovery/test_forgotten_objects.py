@@ -1,4 +1,5 @@
 """An object that the index has forgotten keeps its files, and can be brought back."""
+import os
 import shutil
 
 from healing import HealingTest
@@ -44,3 +45,17 @@ class ForgottenObjects(HealingTest, BackupTest):
         self.repair(c, "--adopt")
         for key, value in values.items():
             self.assertEqual(self.expect(c.get(key), 200).body, value)
+
+    def test_a_known_loss_outlasts_a_restore(self):
+        c = self.new_cluster(volumes=1, subvolumes=1)
+        [(key, value)], [volume] = self.fill(c, 1).items(), c.volumes
+        path = os.path.join(volume.dir, *c.files(volume))
+        os.rename(path, c.path("aside"))
+        self.run_tool(c, 1, "verify", "--settle", "1ms")
+        backup, _ = self.backup(c)
+        self.lose_index(c)
+        self.start_restored(c, backup)
+        self.assertIn(key + ": in doubt", self.run_tool(c, 1, "verify", "--repair").stderr.decode())
+        self.expect(c.get(key), 503)
+        os.renames(c.path("aside"), path)
+        self.assertEqual(self.soon(lambda: c.get(key), 200).body, value)

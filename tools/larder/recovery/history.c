@@ -94,21 +94,6 @@ static struct record earlier_record(const struct key *home, struct version_recor
     return view;
 }
 
-/* Copies a record that has a version into `to`, which must be empty. */
-static enum status copy_record(struct record *to, const struct key *key, const struct record *from)
-{
-    struct buf value = BUF_INIT, work = BUF_INIT;
-    bool has_value = record_encode(from, key, &value);
-    bool has_work = record_encode_work(from, &work);
-    enum status st = buf_ok(&value) && buf_ok(&work) ? ST_OK : ST_NO_MEMORY;
-    if (!st)
-        st = record_decode(to, has_value ? buf_text(&value) : NULL, value.len,
-                           has_work ? buf_text(&work) : NULL, work.len);
-    buf_free(&value);
-    buf_free(&work);
-    return st;
-}
-
 /* --- Moving records --- */
 
 /* Moves the version in `from` to `to`, which must have none, with the garbage of its generation.
@@ -306,11 +291,8 @@ enum status history_add(struct history *history, struct scan_group *group,
                        has_generation(&version.record, known.generation) &&
                        strcmp(known.md5, version.record.md5) == 0;
     record_init(&resolution->record);
-    if (!st && resolution->change == RESOLVE_KEPT) {
-        record_free(&version.record);
-        version.changed = false;
-        st = copy_record(&version.record, &group->key, &known);
-    }
+    if (!st && resolution->change == RESOLVE_KEPT)
+        version.changed = resolution->may_hide_newer;
     if (!st && key_order(parts.key, parts.len, history->object.bytes, history->object.len) != 0) {
         st = history_finish(history, ST_OK);
         (void)version_key_object(&history->object, &group->key);

@@ -447,6 +447,8 @@ enum status members_update_disks(struct client *client, const struct inventory *
     const struct json *members = json_member(lists.newest, "volumes");
     for (size_t i = 0; i < json_count(members) && !st; i++)
         st = send_disks(client, json_item(members, i));
+    for (size_t i = 0; i < json_count(members) && !st; i++)
+        st = refuse_old_disks(&lists, json_item(members, i));
     lists_free(&lists);
     return st;
 }

@@ -19,7 +19,7 @@ struct option_list;
 enum status members_update(struct client *client, const struct option_list *without) MUST_CHECK;
 
 /* Tells such a master which single disks are given up by now. `client` must hold the lease of a
- * reconciliation. Prints an error on failure. */
+ * reconciliation. Fails if one of them is mounted. Prints an error on failure. */
 enum status members_update_disks(struct client *client,
                                  const struct inventory *inventory) MUST_CHECK;
 

@@ -75,8 +75,8 @@ struct reconciler {
 
     struct buf batch; /* The unsent records, as comma-separated JSON objects. */
     uint64_t counts[RESOLVE_CHANGES];
-    uint64_t corrupt, conflicts, quarantined, lost, may_be_old;
-    uint64_t stranded; /* The objects of which the survivors of a takeover have no replica. */
+    uint64_t corrupt, conflicts, quarantined, lost, may_be_old, hidden;
+    uint64_t stranded; /* The objects that only a lost disk may have. */
     bool has_dropped;  /* Whether name_dropped() has printed a key. */
     bool is_takeover;
 };
@@ -385,7 +385,7 @@ static void count_quarantined(struct reconciler *reconciler, const struct scan_g
     buf_free(&key);
 }
 
-/* Names a key that is in doubt after a takeover. Sidecars and settings need no replica, because the
+/* Names a key that only a lost disk may have. Sidecars and settings need no replica, because the
  * master writes them again from its index. */
 static void count_stranded(struct reconciler *reconciler, const struct key *home)
 {
@@ -410,6 +410,15 @@ static void name_dropped(struct reconciler *reconciler, const struct key *home)
     reconciler->has_dropped = true;
     history_full_name(&name, home);
     output_error("%s: dropped; its files are gone, so it was deleted or lost", buf_text(&name));
+    buf_free(&name);
+}
+
+static void count_hidden(struct reconciler *reconciler, const struct key *home)
+{
+    struct buf name = BUF_INIT;
+    reconciler->hidden++;
+    history_full_name(&name, home);
+    output_error("%s: " RESOLVE_HIDDEN_NOTE, buf_text(&name));
     buf_free(&name);
 }
 
@@ -445,11 +454,13 @@ static enum status visit(void *arg, struct version_records records, struct scan_
     else if (!st && exists && !resolution.lost &&
              !(resolution.may_be_old && key_is_sidecar(&group->key)))
         reconciler->counts[resolution.change]++;
-    if (!st && reconciler->is_takeover && resolution.change == RESOLVE_KEPT &&
-        !resolution.quarantined)
+    if (!st && (reconciler->is_takeover || resolution.was_lost) &&
+        resolution.change == RESOLVE_KEPT && !resolution.quarantined)
         count_stranded(reconciler, &group->key);
     if (!st && resolution.presumed_deleted)
         name_dropped(reconciler, &group->key);
+    if (!st && resolution.may_hide_newer)
+        count_hidden(reconciler, &group->key);
     reconciler->corrupt += resolution.corrupt;
     reconciler->conflicts += resolution.conflict;
     if (st)
@@ -549,6 +560,8 @@ static enum status repair(struct reconciler *reconciler, const struct target *ta
     reconciler->lost += reconciler->history.lost_count;
     if (!st)
         st = send_batch(reconciler);
+    if (!st) /* A disk that was given up may have been mounted in the meantime. */
+        st = members_update_disks(reconciler->client, reconciler->options.inventory);
     if (!st)
         st = post(reconciler->client, "/admin/reconcile?end", NULL, "enable writes");
     if (!st && target->shard)
@@ -570,7 +583,7 @@ enum status reconcile_run(struct reconciler *reconciler, struct scan *scan, uint
         st = repair(reconciler, &reconciler->targets[i], scan);
     progress_free(reconciler->progress);
     *healthy = !reconciler->quarantined && !reconciler->lost && !reconciler->may_be_old &&
-               !reconciler->stranded;
+               !reconciler->stranded && !reconciler->hidden;
     for (size_t i = 0; i < reconciler->count && !st && writes; i++)
         writes = wait_for_writes(reconciler->targets[i].client);
     if (!st)

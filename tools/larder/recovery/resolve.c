@@ -5,9 +5,9 @@
  * and each generation in placement order, so that the files of one volume are adjacent. Finally, it
  * chooses a version and makes each file either a replica or garbage.
  *
- * Every file must end up in the record, or it would never be removed from its disk. The exception
- * is a key without any intact replica. Its files become garbage only if they are known to have been
- * deleted or overwritten, so some may be left out of the record.
+ * Every file must end up in the record, or it would never be removed from its disk. There are two
+ * exceptions. The files of a key without any intact replica become garbage only if they are known
+ * to have been deleted or overwritten. And spare_files() leaves out those that may be the object.
  *
  * When in doubt, the code keeps information rather than dropping it. The janitor corrects a record
  * that lists a nonexistent file. By contrast, an omitted location loses a replica, and an omitted
@@ -19,6 +19,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/buf.h"
 #include "common/format/guard_keys.h"
 #include "common/format/placement.h"
 #include "common/format/shares.h"
@@ -284,10 +285,11 @@ enum { CLOCK_SKEW_MS = 10 * 1000 };
 
 /* Returns whether the file may have been created after the time `made_ms`. A key that has been
  * completely removed from the index starts again at generation 0. The new object and the one in the
- * earlier index may then both have generation 0, and only the creation time tells them apart. */
+ * earlier index may then both have generation 0, and only the file's times tell them apart. The
+ * object's time is from the master's clock, unless the file was copied without its attributes. */
 static bool is_newer(const struct scan_file *file, uint64_t made_ms)
 {
-    return file->created + CLOCK_SKEW_MS > made_ms;
+    return file->created + CLOCK_SKEW_MS > made_ms || (file->md5[0] && file->modified > made_ms);
 }
 
 /* Returns whether generation 0 of the key was written after the earlier index was saved. A
@@ -475,9 +477,12 @@ static const struct scan_file *apply_version(const struct resolver *resolver,
     if (!resolution->none_intact)
         chosen = vote(version, known ? known->md5 : "");
     bool is_unlinked = known && known->state == KEY_UNLINKED;
+    /* An UNLINK would have marked a replica, so the same content may have been stored again. */
+    resolution->may_hide_newer = is_unlinked && chosen->generation == 0;
     for (size_t i = 0; i < version->count; i++) {
         const struct scan_file *file = &version->files[i];
         is_unlinked = is_unlinked || file->unlinked;
+        resolution->may_hide_newer &= file->md5[0] && !file->unlinked;
         resolution->conflict = resolution->conflict || contradicts(file, chosen);
         mkv_names += matches(file, chosen) && file->naming == NAMING_MKV;
         larder_names += matches(file, chosen) && file->naming == NAMING_LARDER;
@@ -565,12 +570,14 @@ static void forget_earlier_tombstone(const struct scan_list *list, struct record
 /* Sets the state of a key that has no visible version. If the earlier index had a version and the
  * key still has garbage, the record gets a tombstone, which keeps those files from counting as a
  * version until they are removed. The record needs no tombstone if there is no garbage and no
- * volume holds one. */
+ * volume holds one. It must not cover a version that an excluded volume may still have. */
 static void set_absent(const struct resolver *resolver, struct record *record)
 {
     if (!record->has_tombstone && record->garbage.count && info_is_visible(resolver->known)) {
         record->has_tombstone = true;
         record->tombstone = resolver->known->generation;
+        if (record->tombstone && may_be_elsewhere(resolver))
+            record->tombstone--;
     }
     if (record->garbage.count + record->holder_count == 0)
         record->has_tombstone = false;
@@ -663,6 +670,77 @@ static enum status keep_excluded(const struct resolver *resolver, const struct k
     return st;
 }
 
+/* --- Files that may be the object after all --- */
+
+/* Returns whether a file that lost to `chosen`, which may be NULL, could be from a later write,
+ * because the key has started again. */
+static bool may_be_newest(const struct resolver *resolver, const struct scan_file *file,
+                          const struct scan_file *chosen)
+{
+    const struct record *known = resolver->known;
+    if (!is_intact(file) || is_deleted(resolver->group, file->generation))
+        return false;
+    /* The higher generation may be a deleted object, on an older copy of a disk. */
+    if (chosen && file->generation <= chosen->generation)
+        return file->generation < chosen->generation && file->md5[0] &&
+               file->modified > chosen->modified && file->modified > chosen->generation;
+    /* Otherwise may_be_later() has ruled the file out, perhaps only because of its time. */
+    return known && resolver->options.index_ms &&
+           (!was_garbage(known, file->generation) ||
+            (file->generation == 0 &&
+             inventory_volume(resolver->options.inventory, file->volume)->is_larder));
+}
+
+/* Keeps the janitor from removing a generation, and from covering it with a tombstone. */
+static void spare(const struct scan_group *group, struct record *record, uint64_t generation)
+{
+    for (size_t i = record->garbage.count; i-- > 0;)
+        if (record->garbage.list[i].generation == generation)
+            record_drop_file(record, &record->garbage.list[i]);
+    if (record->has_tombstone && record->tombstone >= generation)
+        forget_earlier_tombstone(&group->tombstones, record);
+    if (record->state == KEY_DELETED && !record->has_tombstone)
+        record->state = KEY_PENDING;
+}
+
+/* Returns whether a deletion that was unfinished in a backup has ended. The master removes the
+ * tombstones only after all files, so a file that an excluded volume has now is a new object. */
+static bool deletion_has_ended(const struct resolver *resolver)
+{
+    const struct record *known = resolver->known;
+    const struct scan_group *group = resolver->group;
+    if (resolver->options.is_takeover || info_is_visible(known) || group->tombstones.count)
+        return false;
+    for (size_t i = 0; i < known->holder_count; i++)
+        if (inventory_find(resolver->options.inventory, known->holders[i]) &&
+            !is_excluded(resolver, known->holders[i]))
+            return group->files.count == 0;
+    return false;
+}
+
+/* Takes the files off the garbage list that only a clock or a missing file speaks against. The
+ * audit leaves them alone too, because they are older than the recovery. */
+static void spare_files(const struct resolver *resolver, const struct scan_file *chosen,
+                        struct resolution *resolution)
+{
+    const struct scan_group *group = resolver->group;
+    const struct record *known = resolver->known;
+    for (size_t i = 0; i < group->files.count; i++) {
+        if (may_be_newest(resolver, &group->files.items[i], chosen)) {
+            spare(group, &resolution->record, group->files.items[i].generation);
+            resolution->may_hide_newer = true;
+        }
+    }
+    if (!known || !may_be_elsewhere(resolver))
+        return;
+    if (deletion_has_ended(resolver))
+        spare(group, &resolution->record, 0);
+    if (info_is_visible(known) && resolution->change != RESOLVE_KEPT &&
+        !is_deleted(group, known->generation) &&
+        (!chosen || chosen->generation < known->generation))
+        spare(group, &resolution->record, known->generation);
+}
+
 /* --- Comparing with the earlier index --- */
 
 /* Returns whether two records have the same replica locations. Their order is ignored, because
@@ -705,21 +783,49 @@ static enum resolve_change classify_change(const struct key *key, const struct r
                                                                                 : RESOLVE_SAME;
 }
 
-/* Returns whether the survivor of a takeover has missed the deletion of a version that has no
- * files. Sidecars and settings protect other objects, and the master can write them again, so they
- * are kept. */
+/* Returns whether the survivor of a takeover seems to have missed the deletion of a version that
+ * has no files. Sidecars and settings protect other objects, and the master can write them again,
+ * so they are kept. */
 static bool missed_deletion(const struct resolver *resolver, const struct key *key)
 {
     return resolver->options.is_takeover && !key_is_sidecar(key) && !key_is_settings(key) &&
            expects_file(resolver);
 }
 
+/* Returns whether the earlier index had already found all replicas missing from their volumes. That
+ * they are still missing is then no sign of a deletion. */
+static bool was_lost(const struct resolver *resolver)
+{
+    const struct record *known = resolver->known;
+    if (!record_is_lost(known) || known->bad.corrupt || key_is_sidecar(&resolver->group->key))
+        return false;
+    for (size_t i = 0; i < known->location_count; i++)
+        if (inventory_find(resolver->options.inventory, known->locations[i]))
+            return true;
+    return false;
+}
+
+/* Copies a record that has a version into `to`, which must be empty. */
+static enum status copy_record(struct record *to, const struct key *key, const struct record *from)
+{
+    struct buf value = BUF_INIT, work = BUF_INIT;
+    bool has_value = record_encode(from, key, &value);
+    bool has_work = record_encode_work(from, &work);
+    enum status st = buf_ok(&value) && buf_ok(&work) ? ST_OK : ST_NO_MEMORY;
+    if (!st)
+        st = record_decode(to, has_value ? buf_text(&value) : NULL, value.len,
+                           has_work ? buf_text(&work) : NULL, work.len);
+    buf_free(&value);
+    buf_free(&work);
+    return st;
+}
+
 /*
  * Adds the earlier record's information about excluded locations, and classifies the change.
  *
  * If the earlier index has a version but none was found, the key is normally considered deleted.
- * The result is RESOLVE_KEPT instead if the version is in quarantine or may be on a volume that was
- * not scanned.
+ * The result is RESOLVE_KEPT instead if the version is in quarantine, was already lost, or may be
+ * on a volume that was not scanned.
  */
 static enum status merge_known(const struct resolver *resolver, const struct scan_group *group,
                                const struct record *known, struct resolution *resolution)
@@ -728,10 +834,14 @@ static enum status merge_known(const struct resolver *resolver, const struct sca
     bool is_gone = info_is_visible(known) && !info_is_visible(record);
     bool in_doubt = may_be_elsewhere(resolver) && !is_deleted(group, known->generation) &&
                     !missed_deletion(resolver, &group->key);
-    resolution->change = RESOLVE_KEPT;
-    if (is_gone && (resolution->quarantined || in_doubt))
-        return ST_OK;
-    resolution->presumed_deleted = is_gone && !is_deleted(group, known->generation);
+    bool is_unexplained = is_gone && !is_deleted(group, known->generation);
+    resolution->was_lost = is_unexplained && was_lost(resolver);
+    if (is_gone && (resolution->quarantined || in_doubt || resolution->was_lost)) {
+        resolution->change = RESOLVE_KEPT;
+        record_free(record);
+        return copy_record(record, &group->key, known);
+    }
+    resolution->presumed_deleted = is_unexplained;
     enum status st = keep_excluded(resolver, &group->key, known, record);
     /* A KEY_ABSENT record is not stored, so a record that still has work for the janitor must be
      * KEY_PENDING instead. */
@@ -844,5 +954,9 @@ enum status resolve(struct resolver *resolver, struct scan_group *group, const s
         if (resolution->quarantined || has_vanished(resolver, group, record))
             st = record_loss(resolver, group, resolution);
     }
-    return st || !known ? st : merge_known(resolver, group, known, resolution);
+    if (!st && known)
+        st = merge_known(resolver, group, known, resolution);
+    if (!st && !resolution->lost)
+        spare_files(resolver, chosen, resolution);
+    return st;
 }

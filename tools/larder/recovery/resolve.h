@@ -59,6 +59,9 @@
  * unlinked state in the earlier index is ignored. Only the marks on its replicas then show that it
  * was unlinked. WebDAV volumes cannot store those marks, so an unlinked object on them becomes live
  * again.
+ *
+ * A file that loses only because of its time, or because its deletion is presumed, is "spared": it
+ * becomes neither a replica nor garbage, and stays on its disk for the operator to judge.
  */
 #ifndef LARDER_TOOLS_RESOLVE_H
 #define LARDER_TOOLS_RESOLVE_H
@@ -93,8 +96,8 @@ enum resolve_change {
     RESOLVE_DELETED,
     RESOLVE_MOVED, /* The generation is the same, but the replicas have changed. */
     RESOLVE_WORK,  /* Only the janitor's pending work may differ. */
-    /* The result is uncertain, because volumes were not scanned or the last replicas are in
-     * quarantine. Keep the earlier record, and ignore the new one. */
+    /* The result is uncertain, because volumes were not scanned, or the last replicas are lost or
+     * in quarantine. The record is the earlier one, without any files that were spared. */
     RESOLVE_KEPT,
     RESOLVE_CHANGES
 };
@@ -119,7 +122,13 @@ struct resolution {
     bool lost;
     /* Whether the earlier index's version is dropped although no tombstone covers it. */
     bool presumed_deleted;
+    bool was_lost; /* Whether the version is kept because it had no replica in that index either. */
+    /* Whether a file that may be the key's latest object is spared, or stays unlinked. */
+    bool may_hide_newer;
 };
+
+#define RESOLVE_HIDDEN_NOTE                                                                        \
+    "a file that is not served may be newer; see larder-recovery(7), 'Files in doubt'"
 
 /* Creates a resolver for use by one thread. Returns NULL if memory runs out. */
 struct resolver *resolver_new(const struct resolve_options *options) MUST_CHECK;
