@@ -295,8 +295,7 @@ static void count_problems(struct rebuild *rebuild, const struct key *key,
                               !key_is_internal(object.bytes, object.len);
     const char *note =
         resolution->quarantined ? "its newest version is corrupt and in quarantine, or was deleted"
-        : resolution->none_intact    ? "all replicas are corrupt; they were left unchanged"
-        : resolution->may_hide_newer ? RESOLVE_HIDDEN_NOTE
+        : resolution->none_intact ? "all replicas are corrupt; they were left unchanged"
         : resolution->fell_back
             ? "all replicas of the newest version are corrupt; using an older version"
         : resolution->conflict ? "its replicas differ; using the content that most of them have"

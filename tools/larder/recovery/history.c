@@ -17,6 +17,7 @@
 #include "tools/larder/api/info.h"
 #include "tools/larder/recovery/resolve.h"
 #include "tools/larder/recovery/scan.h"
+#include "tools/larder/terminal/output.h"
 
 static const struct version_id null_id = {VERSION_NULL, 0};
 
@@ -272,6 +273,16 @@ static enum status location(struct history *history, const struct key *home,
     return st;
 }
 
+static void name_hidden(const struct key *home)
+{
+    struct buf name = BUF_INIT;
+    history_full_name(&name, home);
+    output_error(
+        "%s: a file that is not served may be newer; see larder-recovery(7), 'Files in doubt'",
+        buf_text(&name));
+    buf_free(&name);
+}
+
 enum status history_add(struct history *history, struct scan_group *group,
                         const struct version_records *earlier, struct resolution *resolution)
 {
@@ -291,6 +302,8 @@ enum status history_add(struct history *history, struct scan_group *group,
                        has_generation(&version.record, known.generation) &&
                        strcmp(known.md5, version.record.md5) == 0;
     record_init(&resolution->record);
+    if (!st && resolution->may_hide_newer)
+        name_hidden(&group->key);
     if (!st && resolution->change == RESOLVE_KEPT)
         version.changed = resolution->may_hide_newer;
     if (!st && key_order(parts.key, parts.len, history->object.bytes, history->object.len) != 0) {

@@ -92,7 +92,7 @@ struct history {
 
 /* Resolves the version in `group`. Groups must arrive in the order of a scan. `earlier` holds the
  * records of the earlier index, and is NULL for a rebuild. `resolution` gets the result of
- * resolve(), but without the record. */
+ * resolve(), but without the record. Prints the key if it `may_hide_newer`. */
 enum status history_add(struct history *history, struct scan_group *group,
                         const struct version_records *earlier,
                         struct resolution *resolution) MUST_CHECK;

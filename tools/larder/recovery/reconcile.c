@@ -413,15 +413,6 @@ static void name_dropped(struct reconciler *reconciler, const struct key *home)
     buf_free(&name);
 }
 
-static void count_hidden(struct reconciler *reconciler, const struct key *home)
-{
-    struct buf name = BUF_INIT;
-    reconciler->hidden++;
-    history_full_name(&name, home);
-    output_error("%s: " RESOLVE_HIDDEN_NOTE, buf_text(&name));
-    buf_free(&name);
-}
-
 static void count_uncertain(void *arg, const struct key *uncertain)
 {
     struct reconciler *reconciler = arg;
@@ -459,8 +450,7 @@ static enum status visit(void *arg, struct version_records records, struct scan_
         count_stranded(reconciler, &group->key);
     if (!st && resolution.presumed_deleted)
         name_dropped(reconciler, &group->key);
-    if (!st && resolution.may_hide_newer)
-        count_hidden(reconciler, &group->key);
+    reconciler->hidden += resolution.may_hide_newer;
     reconciler->corrupt += resolution.corrupt;
     reconciler->conflicts += resolution.conflict;
     if (st)

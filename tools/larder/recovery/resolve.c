@@ -672,6 +672,16 @@ static enum status keep_excluded(const struct resolver *resolver, const struct k
 
 /* --- Files that may be the object after all --- */
 
+/* Returns whether the scan may have missed a tombstone. Its absence then casts no doubt on a
+ * deletion that the earlier index has recorded. */
+static bool may_miss_tombstone(const struct resolver *resolver)
+{
+    for (size_t i = 0; i < resolver->known->holder_count; i++)
+        if (is_excluded(resolver, resolver->known->holders[i]))
+            return true;
+    return resolver->options.is_takeover;
+}
+
 /* Returns whether a file that lost to `chosen`, which may be NULL, could be from a later write,
  * because the key has started again. */
 static bool may_be_newest(const struct resolver *resolver, const struct scan_file *file,
@@ -687,8 +697,15 @@ static bool may_be_newest(const struct resolver *resolver, const struct scan_fil
     /* Otherwise may_be_later() has ruled the file out, perhaps only because of its time. */
     return known && resolver->options.index_ms &&
            (!was_garbage(known, file->generation) ||
-            (file->generation == 0 &&
+            (file->generation == 0 && !may_miss_tombstone(resolver) &&
              inventory_volume(resolver->options.inventory, file->volume)->is_larder));
+}
+
+static bool has_work(const struct record *record)
+{
+    return record->garbage.count || record->holder_count || record->maybe_count ||
+           record->has_tombstone || record->under_replicated || record->suspect ||
+           record->md5_pending;
 }
 
 /* Keeps the janitor from removing a generation, and from covering it with a tombstone. */
@@ -699,8 +716,8 @@ static void spare(const struct scan_group *group, struct record *record, uint64_
             record_drop_file(record, &record->garbage.list[i]);
     if (record->has_tombstone && record->tombstone >= generation)
         forget_earlier_tombstone(&group->tombstones, record);
-    if (record->state == KEY_DELETED && !record->has_tombstone)
-        record->state = KEY_PENDING;
+    if (!info_is_visible(record) && !record->has_tombstone)
+        record->state = has_work(record) ? KEY_PENDING : KEY_ABSENT;
 }
 
 /* Returns whether a deletion that was unfinished in a backup has ended. The master removes the
@@ -711,10 +728,12 @@ static bool deletion_has_ended(const struct resolver *resolver)
     const struct scan_group *group = resolver->group;
     if (resolver->options.is_takeover || info_is_visible(known) || group->tombstones.count)
         return false;
-    for (size_t i = 0; i < known->holder_count; i++)
-        if (inventory_find(resolver->options.inventory, known->holders[i]) &&
-            !is_excluded(resolver, known->holders[i]))
+    for (size_t i = 0; i < known->holder_count; i++) {
+        const struct inventory_volume *volume =
+            inventory_find(resolver->options.inventory, known->holders[i]);
+        if (volume && !volume->unswept && !is_excluded(resolver, known->holders[i]))
             return group->files.count == 0;
+    }
     return false;
 }
 
@@ -733,8 +752,10 @@ static void spare_files(const struct resolver *resolver, const struct scan_file 
     }
     if (!known || !may_be_elsewhere(resolver))
         return;
-    if (deletion_has_ended(resolver))
+    if (was_garbage(&resolution->record, 0) && deletion_has_ended(resolver)) {
         spare(group, &resolution->record, 0);
+        resolution->may_hide_newer = true;
+    }
     if (info_is_visible(known) && resolution->change != RESOLVE_KEPT &&
         !is_deleted(group, known->generation) &&
         (!chosen || chosen->generation < known->generation))
@@ -753,13 +774,6 @@ static bool same_locations(const struct record *a, const struct record *b)
         if (!record_has_location(b, a->locations[i]))
             return false;
     return true;
-}
-
-static bool has_work(const struct record *record)
-{
-    return record->garbage.count || record->holder_count || record->maybe_count ||
-           record->has_tombstone || record->under_replicated || record->suspect ||
-           record->md5_pending;
 }
 
 /* Returns the most significant difference between the earlier record and the new one. The naming

@@ -127,9 +127,6 @@ struct resolution {
     bool may_hide_newer;
 };
 
-#define RESOLVE_HIDDEN_NOTE                                                                        \
-    "a file that is not served may be newer; see larder-recovery(7), 'Files in doubt'"
-
 /* Creates a resolver for use by one thread. Returns NULL if memory runs out. */
 struct resolver *resolver_new(const struct resolve_options *options) MUST_CHECK;
 void resolver_free(struct resolver *resolver);
