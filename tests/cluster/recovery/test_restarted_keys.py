@@ -165,7 +165,7 @@ class RestartedKeys(S3Test, BackupTest):
         [new] = files_of(c, key)
         self.lose_index(c)
         shutil.copy2(c.path("second"), old)
-        done = self.run_tool(c, 0, "rebuild", "--db", c.path("index"), "--replicas", "1",
+        done = self.run_tool(c, 1, "rebuild", "--db", c.path("index"), "--replicas", "1",
                              "--subvolumes", str(c.subvolumes), "--volumes", c.volumes[0].address)
         c.start_master()
         c.settle()

@@ -69,7 +69,7 @@ struct rebuild {
     uint64_t live, unlinked, deleted, noncurrent, markers, internal;
     uint64_t under_replicated, garbage, corrupt;
     uint64_t conflicts, fell_back, lost, quarantined, unreadable_settings;
-    bool lacks_objects; /* A client's object is among the quarantined keys. */
+    bool lacks_objects; /* A client's object is in quarantine, or may be in a spared file. */
     struct buf notes;   /* Lines about the keys that need attention. */
     size_t note_count;  /* The number of lines in `notes`. */
 };
@@ -293,6 +293,7 @@ static void count_problems(struct rebuild *rebuild, const struct key *key,
     rebuild->lacks_objects |= resolution->quarantined &&
                               version_key_object(&object, key).kind != VERSION_SIDECAR &&
                               !key_is_internal(object.bytes, object.len);
+    rebuild->lacks_objects |= resolution->may_hide_newer;
     const char *note =
         resolution->quarantined ? "its newest version is corrupt and in quarantine, or was deleted"
         : resolution->none_intact ? "all replicas are corrupt; they were left unchanged"
