@@ -398,6 +398,21 @@ START_TEST(unseen_copies_count)
 }
 END_TEST
 
+/* Loop: nothing speaks against the write; a tombstone covers it; a later write has replaced it. */
+START_TEST(an_intent_on_an_excluded_volume_may_be_the_object)
+{
+    index_says("L1 live 5 larder " MD5_A " a:1", "W1;garbage 7 larder c:1;");
+    unseen = "c:1";
+    if (_i == 1)
+        add_mark(&group.tombstones, 0, 7);
+    if (_i == 2)
+        add_copy(0, 9, MD5_B);
+    reconcile();
+    ck_assert_int_eq(got.may_hide_newer, _i == 0);
+    ck_assert_int_eq(got.record.garbage.count == 0, _i == 0);
+}
+END_TEST
+
 int main(void)
 {
     const TTest *const tests[] = {nothing_has_happened,
@@ -435,5 +450,6 @@ int main(void)
     tcase_add_loop_test(tcase, a_quarantine_that_does_not_count, 0, 4);
     tcase_add_loop_test(tcase, started_again_below_a_generation_from_a_clock_that_was_ahead, 0, 2);
     tcase_add_loop_test(tcase, only_a_newer_file_displaces_a_version_in_doubt, 0, 2);
+    tcase_add_loop_test(tcase, an_intent_on_an_excluded_volume_may_be_the_object, 0, 3);
     return suite_run(suite);
 }

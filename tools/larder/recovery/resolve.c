@@ -734,7 +734,24 @@ static bool deletion_has_ended(const struct resolver *resolver)
         if (volume && !volume->unswept && !is_excluded(resolver, known->holders[i]))
             return group->files.count == 0;
     }
+    /* A deletion that had only begun would have written tombstones, if any volume can hold one. */
+    for (size_t i = 0; !known->holder_count && i < resolver->volume_count; i++)
+        if (inventory_volume(resolver->options.inventory, i)->is_larder)
+            return group->files.count == 0;
     return false;
+}
+
+/* Returns whether garbage in a backup may be the intent of a write that then succeeded, but only on
+ * excluded volumes. */
+static bool may_have_succeeded(const struct resolver *resolver, const struct garbage_entry *file,
+                               const struct record *record)
+{
+    const struct record *known = resolver->known;
+    return !resolver->options.is_takeover && is_excluded(resolver, file->location) &&
+           was_garbage(record, file->generation) &&
+           (!record->has_tombstone || file->generation > record->tombstone) &&
+           (!info_is_visible(known) || file->generation > known->generation) &&
+           (!info_is_visible(record) || file->generation > record->generation);
 }
 
 /* Takes the files off the garbage list that only a clock or a missing file speaks against. The
@@ -752,6 +769,12 @@ static void spare_files(const struct resolver *resolver, const struct scan_file 
     }
     if (!known || !may_be_elsewhere(resolver))
         return;
+    for (size_t i = 0; i < known->garbage.count; i++) {
+        if (may_have_succeeded(resolver, &known->garbage.list[i], &resolution->record)) {
+            spare(group, &resolution->record, known->garbage.list[i].generation);
+            resolution->may_hide_newer = true;
+        }
+    }
     if (was_garbage(&resolution->record, 0) && deletion_has_ended(resolver)) {
         spare(group, &resolution->record, 0);
         resolution->may_hide_newer = true;
