@@ -285,17 +285,17 @@ static void member_counted(struct member *member)
     else if (member->keys)
         member_finish(member, ST_CONFLICT,
                       "%" PRIu64 " keys still have a replica on the volume. Drain it first, or "
-                      "remove it with --lost (?lost in the API)",
+                      "remove it with 'larder remove-volume --lost'",
                       member->keys);
     else if (!member->draining)
         member_finish(member, ST_CONFLICT,
-                      "the volume has not been drained. Drain it first, or remove it with --lost "
-                      "(?lost in the API)");
+                      "the volume has not been drained. Drain it first, or remove it with "
+                      "'larder remove-volume --lost'");
     else if (member->work)
         member_finish(member, ST_CONFLICT,
                       "replicas of %" PRIu64
                       " keys are still being written or removed on the volume. Try again in a few "
-                      "seconds, or remove it with --lost (?lost in the API)",
+                      "seconds, or remove it with 'larder remove-volume --lost'",
                       member->work);
     else
         submit(member);

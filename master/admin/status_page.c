@@ -31,6 +31,7 @@
  *   reported it and no repair has been requested, or it is corrupt and the index has no MD5.
  * - `own`, `own_below`, `own_doubtful` and `own_reported` count internal keys separately: buckets,
  *   multipart uploads, parts, noncurrent versions, delete markers and sidecars.
+ * - `unreadable` counts the keys with no available replica, including internal keys.
  * - `age_seconds` is the age of the count. While `whole` is false, `unlinked`, `copies` and `below`
  *   cover only the keys examined so far, `counted` is the number of visible keys among those, and
  *   `keys` may come from the last complete count.

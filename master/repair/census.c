@@ -63,14 +63,14 @@ struct tally {
     struct census_count counts[KEY_KINDS];
     struct replica_sets *sets; /* NULL if there is no tally. */
     uint64_t reach;            /* The volumes_version() to which the counts apply. */
-    uint64_t state;            /* The index_version() when the walk began. */
+    uint64_t state;            /* The census_index_version() when the walk began. */
     bool lost;                 /* The counts could not be updated. */
 };
 
 /* The circumstances in which a count began. */
 struct count_start {
     uint64_t ms;       /* From loop_now_ms(). */
-    uint64_t state;    /* index_version() */
+    uint64_t state;    /* census_index_version() */
     uint64_t list;     /* sharding.list */
     uint64_t findings; /* The number of calls to census_invalidate(). */
 };
@@ -108,11 +108,10 @@ struct census {
     struct folder_totals *totals;            /* Its totals, or NULL. */
 };
 
-/* Returns a number that changes whenever the index does. It is the sum of two counters. The
- * sequence number increases before a commit becomes visible, and the number of changes increases
- * afterwards. If a count begins in the middle of a commit, the sum therefore changes once more, and
- * the count is recognized as outdated. */
-static uint64_t index_version(struct index *index)
+/* This is the sum of two counters. The sequence number increases before a commit becomes visible,
+ * and the number of changes increases afterwards. If a count begins in the middle of a commit, the
+ * sum therefore changes once more, and the count is recognized as outdated. */
+uint64_t census_index_version(struct index *index)
 {
     uint64_t changes, writes;
     index_counters(index, &changes, &writes);
@@ -213,7 +212,7 @@ static bool lacks_weaker_keys(const struct tally *tally, const struct master *ma
     unsigned fewest = fewest_replicas(tally, master->config->replicas);
     struct index_cursor cursor;
     bool found = false;
-    if (tally->state == index_version(master->index))
+    if (tally->state == census_index_version(master->index))
         return false;
     index_cursor_begin(&cursor, master->index, INDEX_WORK "/", strlen(INDEX_WORK "/"), NULL);
     while (!found && index_cursor_next(&cursor)) {
@@ -290,7 +289,7 @@ static void begin_count(struct census *census, uint64_t reach, uint64_t list)
     census->tally = (struct tally){
         .sets = replica_sets_new(master->volumes, master->config->replicas, SETS_BYTES),
         .reach = reach,
-        .state = index_version(master->index)};
+        .state = census_index_version(master->index)};
     census->new_totals = census->tally.sets ? folder_totals_new() : NULL;
     if (!census->new_totals) { /* The next tick tries again. */
         tally_free(&census->tally);
@@ -425,7 +424,7 @@ static void census_tick(void *arg)
     const struct master *master = census->timed.worker->master;
     uint64_t reach = volumes_version(master->volumes);
     uint64_t list = sharding_of(master->shards).list;
-    uint64_t state = index_version(master->index);
+    uint64_t state = census_index_version(master->index);
     bool changed = census->reported.state != state;
     if (census->report.complete && list != census->reported.list)
         withdraw_report(census);
@@ -514,7 +513,7 @@ void census_hurry(struct census *census)
 /* If there is no complete count, reports the keys that have been counted so far. */
 void census_get_report(struct census *census, struct census_report *report)
 {
-    uint64_t state = index_version(census->timed.worker->master->index);
+    uint64_t state = census_index_version(census->timed.worker->master->index);
     uint64_t list = sharding_of(census->timed.worker->master->shards).list;
     uint64_t reach = volumes_version(census->timed.worker->master->volumes);
     (void)pthread_mutex_lock(&census->lock);
@@ -537,7 +536,7 @@ void census_get_report(struct census *census, struct census_report *report)
 
 void census_get_totals(struct census *census, struct totals_page *page)
 {
-    uint64_t state = index_version(census->timed.worker->master->index);
+    uint64_t state = census_index_version(census->timed.worker->master->index);
     uint64_t list = sharding_of(census->timed.worker->master->shards).list;
     (void)pthread_mutex_lock(&census->lock);
     if (census->totals && list == census->reported.list) {
@@ -571,6 +570,7 @@ void census_json(const struct census_report *report, unsigned wanted, struct buf
     json_put_uint(out, "below", census_below(count, wanted));
     json_put_uint(out, "own", report->internal.keys);
     json_put_uint(out, "own_below", census_below(&report->internal, wanted));
+    json_put_uint(out, "unreadable", count->replicas[0] + report->internal.replicas[0]);
     json_put_uint(out, "doubtful", count->doubtful);
     json_put_uint(out, "own_doubtful", report->internal.doubtful);
     json_put_uint(out, "reported", count->reported);

@@ -14,6 +14,7 @@
 
 struct buf;
 struct census;
+struct index;
 struct totals_page;
 struct worker;
 
@@ -84,6 +85,9 @@ void census_get_report(struct census *census, struct census_report *report);
 void census_get_totals(struct census *census, struct totals_page *page);
 /* Returns the number of keys that have fewer than `wanted` available replicas. */
 uint64_t census_below(const struct census_count *count, unsigned wanted) MUST_CHECK;
+
+/* Returns a number that changes whenever the index does. May be called from any thread. */
+uint64_t census_index_version(struct index *index) MUST_CHECK;
 
 /* Appends the JSON member "census". */
 void census_json(const struct census_report *report, unsigned wanted, struct buf *out);

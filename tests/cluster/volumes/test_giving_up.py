@@ -1,5 +1,6 @@
 """`remove-volume --lost` saves the last replicas of a running volume, and counts those of a dead one."""
 import os
+import subprocess
 
 from corruption import flip_in_file
 from harness import fetch
@@ -65,6 +66,41 @@ class GivingUp(ShardsTest):
 
     def test_the_other_replica_is_corrupt_and_no_volume_is_spare(self):
         self.give_up_after_damage(2, lambda path: flip_in_file(path, 0), is_refused=True)
+
+    def test_recovery_after_the_route_has_trusted_the_index(self):
+        """The steps are those of larder-recovery(7), 'Recover objects from an old disk'."""
+        c = self.new_cluster(volumes=2, replicas=2, subvolumes=1)
+        self.fill(c)
+        old, other = c.volumes
+        files = c.files(old)
+        for name in c.files(other):
+            os.unlink(os.path.join(other.dir, name))
+        refusal = self.expect(fetch("POST", c.url + "/admin/remove-volume", old.address.encode()), 409)
+        self.assertIn(b"'larder remove-volume --lost'", refusal.body)
+        self.expect(fetch("POST", c.url + "/admin/remove-volume?lost", old.address.encode()), 200)
+        self.assertEqual(c.larder("add-volume", c.new_volume().address).returncode, 0)
+        self.assertEqual(c.larder("scrub", "--wait").returncode, 1)
+        self.assertEqual(c.files(old), files)
+
+        missing = c.larder("verify", "--missing-files", "--settle", "1ms").stdout
+        subprocess.run(["rsync", "-aXu", "--files-from=-", old.dir, other.dir], input=missing, check=True)
+        for command in "scrub", "repair":
+            done = c.larder(command, "--wait")
+            self.assertEqual(done.returncode, 0, done)
+        old.kill()
+        self.assert_intact(c)
+
+    def test_the_scrub_fails_until_the_lost_keys_are_deleted(self):
+        c = self.new_cluster(volumes=2, replicas=1)
+        self.expect(c.put("/lost", "x"), 201)
+        [dead] = map(c.volume_of, c.places_with("/lost"))
+        self.kill(c, dead)
+        self.give_up(c, dead.address)
+        done = c.larder("scrub", "--wait")
+        self.assertEqual(done.returncode, 1, done)
+        self.assertIn(b"Recover objects from an old disk", done.stderr)
+        self.soon(lambda: c.delete("/lost"), 204)
+        self.assertEqual(c.larder("scrub", "--wait").returncode, 0)
 
     def test_an_object_without_any_replica_is_no_obstacle(self):
         c = self.new_cluster(volumes=3, replicas=2)

@@ -195,6 +195,7 @@ static enum status poll_status(struct client *client, struct wait_state *state)
         .counting = report_is_counting(json),
         .counted = json_unsigned(json_member(json, "census"), "counted"),
         .under_replicated = report_under_replicated(json),
+        .unreadable = json_unsigned(json_member(json, "census"), "unreadable"),
         .count_age = json_unsigned(json_member(json, "census"), "age_seconds"),
         .audit_keys = json_unsigned(audit, "keys"),
         .audit_suspects = json_unsigned(audit, "suspects"),

@@ -36,7 +36,8 @@ struct wait_state {
     uint64_t counted; /* The number of keys counted so far. */
     /* The number of under-replicated keys; see report_under_replicated(). */
     uint64_t under_replicated;
-    uint64_t count_age; /* The age of the count in seconds, rounded down. */
+    uint64_t unreadable; /* The number of keys with no available replica. */
+    uint64_t count_age;  /* The age of the count in seconds, rounded down. */
     uint64_t audit_keys, audit_suspects, audit_files, audit_orphans, audit_skipped;
     uint64_t term; /* The leader's term, or 0 if there is only one master. */
     /* Whether keys have moved, or a master has restarted or been replaced, since the wait began. */

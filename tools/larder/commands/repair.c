@@ -100,6 +100,7 @@ struct recount {
     uint64_t began_ms;
     uint64_t counted;
     unsigned restarts;
+    bool only_unreadable; /* Only the keys with no available replica matter. */
 };
 
 /*
@@ -108,7 +109,7 @@ struct recount {
  *
  * The wait ends when the count is complete. However, a count that finds under-replicated keys may
  * be older than the repairs, so it is accepted only if it began after this wait did. The wait also
- * ends if a new sweep has started.
+ * ends if a new sweep has started, except with `only_unreadable`.
  */
 static int64_t left_to_count(void *arg, const struct wait_state *state, struct progress *progress)
 {
@@ -123,6 +124,8 @@ static int64_t left_to_count(void *arg, const struct wait_state *state, struct p
         return -1;
     }
     bool current = (state->count_age + 1) * 1000 <= loop_now_ms() - recount->began_ms;
+    if (recount->only_unreadable)
+        return state->counting || (state->unreadable && (state->sweeping || !current));
     return !state->sweeping && (state->counting || (state->under_replicated && !current));
 }
 
@@ -523,6 +526,23 @@ static enum wait_result wait_for_repairs(const struct repair_task *scrub)
     return end;
 }
 
+/* Checks that every key has an available replica. The audit does not find the keys whose volumes
+ * were all lost or given up, because it has nothing to compare them with. */
+static enum wait_result confirm_readable(const struct repair_task *scrub)
+{
+    struct wait_state state;
+    struct recount recount = {.began_ms = loop_now_ms(), .only_unreadable = true};
+    const struct wait_job job = {
+        .label = "counting", .unit = "keys", .left = left_to_count, .arg = &recount};
+    enum wait_result end = wait_for_job(scrub->client, &job, &state);
+    if (end != WAIT_DONE || !state.unreadable)
+        return end;
+    output_error("the scrub could not find a replica of %" PRIu64 " key%s", state.unreadable,
+                 state.unreadable == 1 ? "" : "s");
+    explain_problems(scrub->client);
+    return WAIT_STUCK;
+}
+
 /* Runs `larder scrub`. With --wait, the audit starts after the volumes have finished, so that it
  * finds the replicas that they have quarantined. Without --wait, the audit starts while they are
  * still reading. */
@@ -542,8 +562,10 @@ static enum wait_result scrub(struct repair_task *scrub)
     /* Check the volumes and disks again, because one may have failed during the scrub. */
     if (end == WAIT_DONE && scrub->waits && !scrub->incomplete && !report_unavailable(scrub))
         return WAIT_FAILED;
-    if (end != WAIT_DONE || !scrub->incomplete)
+    if (end != WAIT_DONE)
         return end;
+    if (!scrub->incomplete)
+        return scrub->waits && !scrub->only_volumes ? confirm_readable(scrub) : WAIT_DONE;
     output_error(
         "the scrub is incomplete, because it skips the volumes, disks or files named above");
     return WAIT_FAILED;
