@@ -12,6 +12,7 @@
 #include "master/context.h"
 #include "master/copies/place_copies.h"
 #include "master/index/index.h"
+#include "master/repair/census.h"
 #include "master/repair/replica_counts.h"
 #include "master/volumes/disks.h"
 #include "master/volumes/volumes_state.h"
@@ -150,6 +151,7 @@ static unsigned examine_key(void *arg, const struct index_cursor *entry)
     if (search->found || (!search->reads_all && !may_need_repair(entry)) ||
         key_from_bytes(&key, entry->key + skip, entry->key_len - skip))
         return KEY_WALK_SKIP;
+    search->saw_no_keys = false;
     enum status st = index_get_all(search->walk.worker->master->index, &key, &rec);
     if (st != ST_CORRUPT)
         search->found = st ? RISK_UNKNOWN : risk_of(search, &key, &rec);
@@ -246,6 +248,7 @@ void risk_search_tick(struct risk_search *search, const char *own_address, enum 
     search->scope = scope;
     search->reach = reach;
     struct survey survey = survey_volumes(search);
+    uint64_t version = census_index_version(search->walk.worker->master->index);
     bool is_due = loop_now_ms() >= search->due_ms;
     search->reads_all = needs_all_keys(search, &survey);
     if (scope == RISKS_OWN) {
@@ -253,11 +256,15 @@ void risk_search_tick(struct risk_search *search, const char *own_address, enum 
          */
         bool has_read_queue = search->due_ms != 0;
         search->reads_all &= has_read_queue && loop_now_ms() >= search->all_due_ms;
-        is_due |= search->reads_all;
+        bool is_still_empty =
+            has_read_queue && search->saw_no_keys && !search->found && version == search->version;
+        is_due = search->reads_all || (is_due && !is_still_empty);
     }
     if (!is_due)
         return;
     search->found = RISK_NONE;
+    search->version = version;
+    search->saw_no_keys = true;
     search->own_reach = survey.own_reach;
     search->walk.prefix = search->reads_all ? "/" : INDEX_WORK "/";
     key_walk_start(&search->walk);

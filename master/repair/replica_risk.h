@@ -47,6 +47,8 @@ struct risk_search {
     bool found_in_all;   /* The last such walk that had a result found RISK_ONE_MACHINE. */
     uint64_t due_ms;     /* The earliest time for the next search, from loop_now_ms(). */
     uint64_t all_due_ms; /* Likewise, for the next search of all keys for RISKS_OWN. */
+    uint64_t version;    /* census_index_version() when the search began. */
+    bool saw_no_keys;    /* The last search came across no key that may need repair. */
     _Atomic enum replica_risk found;
 };
 

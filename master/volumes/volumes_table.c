@@ -565,6 +565,11 @@ void volumes_check_started(struct volumes *volumes, size_t i)
 
 void volumes_check_completed(struct volumes *volumes, size_t i, uint64_t started_ms)
 {
+    (void)pthread_rwlock_rdlock(&volumes->lock);
+    bool is_recorded = volumes->list[i]->completed_ms == started_ms;
+    (void)pthread_rwlock_unlock(&volumes->lock);
+    if (is_recorded)
+        return;
     (void)pthread_rwlock_wrlock(&volumes->lock);
     if (!volumes_is_settling(volumes->list[i]))
         volumes->list[i]->completed_ms = started_ms;
