@@ -28,7 +28,7 @@ enum {
     /* An orchestrator is slow to notice that a machine no longer passes. So the leader gives
      * machines that have started together with it this long to pass, before it stands in. */
     STAND_IN_MS = 10000,
-    /* The previous leader may have stood in, and Kubernetes takes up to 18 seconds to notice that
+    /* The previous leader may have stood in, and Kubernetes takes up to 16 seconds to notice that
      * it has stopped. A master must have led for longer than that before it stands in. */
     LEAD_MS = 20000
 };
@@ -52,7 +52,7 @@ struct rejoining {
 };
 
 static _Atomic enum replica_risk last_risk = RISK_UNKNOWN;
-static atomic_bool has_passed, is_absent, stands_in;
+static atomic_bool has_passed, is_absent, stands_in, reports_for_others;
 
 static const char *const risk_texts[] = {
     [RISK_NONE] = NULL,
@@ -147,9 +147,37 @@ static bool lacks_roster(struct rejoining *job)
 
 /* --- The replicas --- */
 
+static bool machine_runs_master(struct cluster *cluster, const char *address)
+{
+    struct cluster_master peer;
+    for (size_t i = 0; cluster_running_master(cluster, i, &peer); i++)
+        if (address_same_host(peer.address, address))
+            return true;
+    return false;
+}
+
+/* Returns true if two machines have a volume that is down, and no master to report it. A rolling
+ * restart causes only one. */
+static bool two_machines_are_gone(const struct master *master)
+{
+    struct volume_facts facts;
+    char first[sizeof facts.address] = "";
+    for (size_t i = 0; i < volumes_count(master->volumes); i++) {
+        const char *name = volumes_name(master->volumes, i);
+        if (volume_readable(volumes_state(master->volumes, name)) ||
+            !volumes_facts(master->volumes, name, &facts) || facts.removed ||
+            machine_runs_master(master->cluster, facts.address))
+            continue;
+        if (*first && !address_same_host(first, facts.address))
+            return true;
+        memcpy(first, facts.address, sizeof first);
+    }
+    return false;
+}
+
 static enum risk_scope current_scope(void)
 {
-    return last_risk == RISK_NONE ? RISKS_OWN : RISKS_ALL;
+    return last_risk == RISK_NONE && !reports_for_others ? RISKS_OWN : RISKS_ALL;
 }
 
 static void searched(enum risk_scope scope, enum replica_risk risk)
@@ -264,6 +292,7 @@ static void tick(void *arg)
     track_absence(job, serves);
     if (!leads)
         job->led_ms = loop_now_ms();
+    reports_for_others = !leads && two_machines_are_gone(master);
     if (serves && !missing_part(master))
         check_replicas(job);
     if (serves && leads && last_risk != RISK_NONE)

@@ -4,6 +4,9 @@
  * (replica_risk.h). From then on, the machine looks only for RISKS_OWN. If it finds one, it must
  * rejoin again, although its parts need not all work.
  *
+ * An orchestrator does not probe the machines that it has scaled away. So while two machines are
+ * gone, the followers look for RISKS_ALL in their place. The leader does not, and stays in service.
+ *
  * If every machine were waiting, clients would reach none, and could not even free the space that
  * repair needs. The leader therefore "stands in" while no other master passes the probe.
  *

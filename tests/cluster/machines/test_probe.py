@@ -110,6 +110,28 @@ class Probe(OrchestratedTest):
             third.until("it reports the objects of other machines too", lambda: reports_risk(third))
         self.await_probe(*self.pods)
 
+    def test_machines_without_a_seat(self):
+        """They report their own faults. After `kubectl scale`, the remaining followers report for them."""
+        machines = self.new_pods(5)
+        kept, later = self.install(machines[:3]), machines[3:]
+        self.pods = machines
+        self.launch(*later)
+        for machine in later:
+            machine.await_banner()
+        self.await_cluster(*machines)
+        self.store_everywhere(objects(150))
+        self.await_probe(*machines)
+        with frozen(later[0], "a"), frozen(later[1], "a"):
+            for machine in later:
+                machine.until("the probe fails again", lambda m=machine: reports_risk(m))
+            self.await_probe(*kept)
+        for machine in later:
+            machine.stop()
+        poll("only one machine passes", 60 * SLOW,
+             lambda: sum(map(reports_risk, kept)) == 2 and any(map(passes, kept)), every=0.2)
+        self.launch(*later)
+        self.await_probe(*machines)
+
     def test_volume_is_not_registered(self):
         """The store knows no volume at the machine's new address until it has reached one there."""
         *others, third = self.install(self.new_pods(3))
