@@ -28,7 +28,7 @@ enum {
     /* An orchestrator is slow to notice that a machine no longer passes. So the leader gives
      * machines that have started together with it this long to pass, before it stands in. */
     STAND_IN_MS = 10000,
-    /* The previous leader may have stood in, and Kubernetes takes up to 16 seconds to notice that
+    /* The previous leader may have stood in, and Kubernetes takes up to 18 seconds to notice that
      * it has stopped. A master must have led for longer than that before it stands in. */
     LEAD_MS = 20000
 };
@@ -52,7 +52,10 @@ struct rejoining {
 };
 
 static _Atomic enum replica_risk last_risk = RISK_UNKNOWN;
-static atomic_bool has_passed, is_absent, stands_in, reports_for_others;
+static atomic_bool has_passed, is_absent, stands_in;
+/* Whether this follower searches in the place of machines that are gone, and whether such a search
+ * made it fail the probe. Only the job uses these. */
+static bool reports_for_others, fails_for_others;
 
 static const char *const risk_texts[] = {
     [RISK_NONE] = NULL,
@@ -189,6 +192,7 @@ static void searched(enum risk_scope scope, enum replica_risk risk)
     else
         log_event(has_passed ? LOG_WARN : LOG_INFO, "cluster", "event=rejoining advice=\"%s\"",
                   risk_texts[risk]);
+    fails_for_others = last_risk == RISK_NONE && reports_for_others;
     last_risk = risk;
 }
 
@@ -293,6 +297,8 @@ static void tick(void *arg)
     if (!leads)
         job->led_ms = loop_now_ms();
     reports_for_others = !leads && two_machines_are_gone(master);
+    if (leads && fails_for_others)
+        searched(RISKS_ALL, RISK_NONE);
     if (serves && !missing_part(master))
         check_replicas(job);
     if (serves && leads && last_risk != RISK_NONE)

@@ -19,9 +19,9 @@
 
 /* A store that grows may raise its number of replicas. After this long, a sweep has queued keys. */
 enum { NEW_VOLUME_MS = 10 * 60 * 1000 };
-/* The pause after a search, as a multiple of its reading time. The search for RISKS_OWN is repeated
- * for as long as the master runs. */
-enum { PAUSE_FACTOR = 9, OWN_PAUSE_FACTOR = 99 };
+/* The pause after a search, as a multiple of its reading time. A search that finds nothing is
+ * repeated for as long as the master runs. */
+enum { PAUSE_FACTOR = 9, LONG_PAUSE_FACTOR = 99 };
 
 /* --- One key, on the thread pool --- */
 
@@ -230,7 +230,8 @@ static void search_ended(void *arg, enum status st)
     if (search->reads_all && search->found != RISK_UNKNOWN)
         search->found_in_all = search->found == RISK_ONE_MACHINE;
     uint64_t *due_ms = is_own && search->reads_all ? &search->all_due_ms : &search->due_ms;
-    *due_ms = loop_now_ms() + (is_own ? OWN_PAUSE_FACTOR : PAUSE_FACTOR) * search->walk.reading_ms;
+    unsigned factor = is_own || !search->found ? LONG_PAUSE_FACTOR : PAUSE_FACTOR;
+    *due_ms = loop_now_ms() + factor * search->walk.reading_ms;
     search->done(search->scope, search->found);
 }
 

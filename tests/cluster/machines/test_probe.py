@@ -129,7 +129,10 @@ class Probe(OrchestratedTest):
             machine.stop()
         poll("only one machine passes", 60 * SLOW,
              lambda: sum(map(reports_risk, kept)) == 2 and any(map(passes, kept)), every=0.2)
-        self.launch(*later)
+        leader = next(filter(passes, kept))
+        leader.stop()
+        poll("the next leader passes", 60 * SLOW, lambda: any(map(passes, kept)), every=0.2)
+        self.launch(leader, *later)
         self.await_probe(*machines)
 
     def test_volume_is_not_registered(self):
