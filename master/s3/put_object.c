@@ -211,10 +211,25 @@ void s3_edit(struct s3 *s3, const struct key *key, struct put_operation *put, ed
     loop_post(s3->worker->loop, &s3->message);
 }
 
+static size_t user_metadata_size(const struct http_head *head)
+{
+    size_t size = 0;
+    for (const struct http_header *at = head->headers; at < head->headers + head->header_count;
+         at++)
+        if (stored_headers_is_user_metadata(at->name))
+            size += strlen(at->name) - strlen(STORED_USER_PREFIX) + strlen(at->value);
+    return size;
+}
+
 static void store(struct writing *writing, enum status st)
 {
+    size_t size = st == ST_METADATA_TOO_LARGE ? user_metadata_size(writing->s3->head) : 0;
+    const struct s3_detail sizes[] = {
+        {"Size", NULL, size}, {"MaxSizeAllowed", NULL, USER_METADATA_MAX}, {0}};
     writing->put.tags = writing->tags.data;
-    if (s3_check(writing->s3, st, NULL))
+    if (size > USER_METADATA_MAX)
+        s3_refuse_with(writing->s3, S3_MetadataTooLarge, NULL, sizes);
+    else if (s3_check(writing->s3, st, NULL))
         s3_edit(writing->s3, &writing->key, &writing->put, stored, writing);
 }
 
@@ -277,13 +292,9 @@ static enum status collect_headers(struct writing *writing)
     const struct http_head *head = writing->s3->head;
     struct buf *lines = &writing->headers;
     enum status st = ST_OK;
-    size_t user_bytes = 0;
     for (const struct http_header *at = head->headers;
-         at < head->headers + head->header_count && !st; at++) {
-        if (stored_headers_is_user_metadata(at->name))
-            user_bytes += strlen(at->name) - strlen(STORED_USER_PREFIX) + strlen(at->value);
+         at < head->headers + head->header_count && !st; at++)
         st = add_header(lines, head, at);
-    }
     size_t len = lines->len;
     if (!st && writing->kind == UPLOAD)
         st = stored_headers_add(lines, STORED_MULTIPART, MD5_OF_EMPTY "-10000 " MD5_OF_EMPTY);
@@ -296,7 +307,7 @@ static enum status collect_headers(struct writing *writing)
                                         writing->requested.type);
     (void)add_checksum_header(writing);
     writing->put.type = http_head_header(head, "Content-Type");
-    if (user_bytes > USER_METADATA_MAX ||
+    if (user_metadata_size(head) > USER_METADATA_MAX ||
         (writing->put.type && strlen(writing->put.type) > META_TYPE_MAX))
         return ST_METADATA_TOO_LARGE;
     return st || buf_ok(lines) ? st : ST_NO_MEMORY;

@@ -1,0 +1,15 @@
+"""An error about a size says what was sent and what is allowed."""
+from s3 import S3Test, text
+
+
+class Sizes(S3Test):
+    def test_members(self):
+        self.store("--max-value", "1000", volumes=1, subvolumes=1)
+        put, key = self.s3.put, self.b + "/k"
+        for response, code, member, size, limit in (
+                (put(key, bytes(1001)), "EntityTooLarge", "ProposedSize", "1001", "1000"),
+                (put(key + "é" * 600, b"v"), "KeyTooLongError", "Size", "1201", "1024"),
+                (put(key, b"v", {"x-amz-meta-a": "v" * 4000}), "MetadataTooLarge", "Size", "4001", "2048")):
+            self.refused(response, 400, code)
+            self.assertEqual([text(response, name) for name in (member, "MaxSizeAllowed", "HostId")],
+                             [size, limit, "larder"])
