@@ -5,6 +5,7 @@
 
 #include "common/base/buf.h"
 #include "common/base/md5.h"
+#include "common/base/text.h"
 #include "common/format/index_keys.h"
 #include "common/format/version.h"
 
@@ -90,8 +91,21 @@ bool entry_op_uses_versions(const struct entry_op *op)
 
 /* --- Entries --- */
 
+uint64_t entry_long_skip(const struct entry *entry)
+{
+    const char *at = entry->ops;
+    struct entry_op op;
+    uint64_t last;
+    if (!entry->ops_len || !entry_next_op(&at, at + entry->ops_len, &op) || !op.value ||
+        op.key_len != strlen(INDEX_SEQUENCE) || memcmp(op.key, INDEX_SEQUENCE, op.key_len) != 0)
+        return 0;
+    return decimal_parse_bytes(op.value, op.value_len, &last) && last > entry->first ? last : 0;
+}
+
 static char format_of(const struct entry *entry)
 {
+    if (entry_long_skip(entry))
+        return '3';
     const char *at = entry->ops;
     struct entry_op op;
     while (entry->ops_len && entry_next_op(&at, entry->ops + entry->ops_len, &op))
@@ -156,5 +170,6 @@ enum status entry_decode(struct entry *entry, const char *bytes, size_t len)
 
 uint64_t entry_last(const struct entry *entry)
 {
-    return entry->first + entry->count - 1;
+    uint64_t last = entry_long_skip(entry);
+    return last ? last : entry->first + entry->count - 1;
 }

@@ -30,6 +30,7 @@
 
 enum {
     RETRY_MS = 20,       /* the delay before an append is retried; etcd may be electing a leader */
+    RELEASES_MS = 3000,  /* the longest wait in check_long_skip() */
     POLL_STALE_MS = 3000 /* how long a poll of the leader key is trusted */
 };
 
@@ -52,6 +53,17 @@ static bool may_try(void *arg, bool again)
            index_term(claim->cluster->master->index) == claim->term;
 }
 
+/* Returns ST_TOO_LARGE if a master could not decode a long skip. A leader that has only just
+ * started waits until it has read the others' releases. */
+static enum status check_long_skip(struct append_claim *claim)
+{
+    char old[CLUSTER_ADDRESS_MAX];
+    for (unsigned ms = 0; !cluster_old_master(claim->cluster, old); ms += RETRY_MS)
+        if (ms >= RELEASES_MS || !may_try(claim, true))
+            return ST_NOT_LEADER;
+    return claim->cluster->all_know_long_skips ? ST_OK : ST_TOO_LARGE;
+}
+
 /* Appends a commit to the log. It blocks the index's committer thread, so only one append is in
  * progress at a time. */
 static enum status append(void *arg, uint64_t term, uint64_t first, uint32_t count,
@@ -62,12 +74,15 @@ static enum status append(void *arg, uint64_t term, uint64_t first, uint32_t cou
     struct oplog_claim claim = {.term = (int64_t)term, .may_try = may_try, .arg = &context};
     struct entry entry = {
         .first = first, .count = count, .ops = buf_text(ops), .ops_len = ops->len};
+    enum status st = entry_long_skip(&entry) ? check_long_skip(&context) : ST_OK;
     claim.lease = election_lease(cluster);
     if (!claim.lease || !may_try(&context, false))
         return ST_NOT_LEADER;
+    if (st)
+        return st;
     cluster->proposed = entry_last(&entry);
     uint64_t sent_ms = clock_boot_ms();
-    enum status st = oplog_append(&cluster->keys, cluster->etcd, &claim, &entry);
+    st = oplog_append(&cluster->keys, cluster->etcd, &claim, &entry);
     if (!st)
         election_extend_read_lease(cluster, sent_ms);
     if (st && st != ST_OUTCOME_UNKNOWN && st != ST_NOT_LEADER)

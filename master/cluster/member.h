@@ -114,8 +114,9 @@ struct cluster {
     uint64_t difference_ms;  /* when they began to differ */
     /* The masters that peer_check.c cannot reach, in CLUSTER_ADDRESS_MAX bytes each. */
     struct buf unreachable;
-    struct buf checkers; /* Likewise, the masters whose checks have arrived here. */
-    bool releases_known; /* true once `old_master` has been read from etcd */
+    struct buf checkers;              /* Likewise, the masters whose checks have arrived here. */
+    _Atomic bool all_know_long_skips; /* see entry_long_skip() */
+    bool releases_known;              /* true once `old_master` has been read from etcd */
     char old_master[CLUSTER_ADDRESS_MAX]; /* see cluster_old_master() */
 };
 

@@ -23,6 +23,8 @@ enum {
 #define KNOWS_VERSIONS " versions"
 /* Likewise, this says that the master waits for its predecessor's read lease (election.c). */
 #define HONORS_LEASES " leases"
+/* This says that it can decode a long skip (entry.h). */
+#define KNOWS_SKIPS " skips"
 
 struct publisher {
     struct cluster *cluster;
@@ -41,7 +43,7 @@ static bool publish_position(struct publisher *publisher)
     char member[OPLOG_KEY_MAX];
     char position[OPLOG_KEY_MAX];
     struct buf status = BUF_INIT;
-    char value[24 + sizeof KNOWS_VERSIONS HONORS_LEASES];
+    char value[24 + sizeof KNOWS_VERSIONS HONORS_LEASES KNOWS_SKIPS];
     int64_t lease = election_lease(cluster);
     if (!lease)
         return false;
@@ -55,7 +57,8 @@ static bool publish_position(struct publisher *publisher)
         buf_free(&status);
         return true;
     }
-    (void)snprintf(value, sizeof value, "%" PRIu64 KNOWS_VERSIONS HONORS_LEASES, synced);
+    (void)snprintf(value, sizeof value, "%" PRIu64 KNOWS_VERSIONS HONORS_LEASES KNOWS_SKIPS,
+                   synced);
     const struct etcd_txn txn = {
         .puts = {{member, buf_text(&status), 0, lease}, {position, value, 0, 0}}};
     enum status st = buf_ok(&status) ? etcd_txn(publisher->etcd, &txn, REQUEST_MS) : ST_NO_MEMORY;
@@ -103,7 +106,7 @@ static int64_t read_releases(struct publisher *publisher)
         return 0;
     const struct etcd_response *response = etcd_last(publisher->etcd);
     const char *old = "";
-    bool all_honor = true;
+    bool all_honor = true, all_skip = true;
     size_t own = response->count;
     for (size_t i = 0; i < response->count; i++) {
         const struct etcd_kv *kv = &response->kvs[i];
@@ -115,11 +118,13 @@ static int64_t read_releases(struct publisher *publisher)
         if (!*old && !strstr(kv->value, KNOWS_VERSIONS))
             old = address;
         all_honor = all_honor && strstr(kv->value, HONORS_LEASES);
+        all_skip = all_skip && strstr(kv->value, KNOWS_SKIPS);
     }
     if (own == response->count) /* the leader has dropped this master's position */
         publisher->published_lease = 0;
     cluster->rank = own;
     cluster->all_honor_read_leases = all_honor;
+    cluster->all_know_long_skips = all_skip;
     (void)pthread_mutex_lock(&cluster->lock);
     (void)snprintf(cluster->old_master, sizeof cluster->old_master, "%s", old);
     cluster->releases_known = true;

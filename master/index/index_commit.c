@@ -27,6 +27,7 @@
 #include "common/base/pool.h"
 #include "common/base/thread.h"
 #include "common/format/entry.h"
+#include "common/format/sequence.h"
 #include "common/format/shard_map.h"
 #include "master/index/index_notifications.h"
 #include "master/index/index_state.h"
@@ -183,6 +184,8 @@ void index_change_known_epoch(struct index *index, struct index_change *change,
     uint64_t last;
     if (index_epoch_last(index, epoch->id, &last) != ST_OK || last < epoch->number)
         add_number(change, INDEX_EPOCHS, epoch->id, epoch->number);
+    if (!index_knows_epoch(index, epoch))
+        index_skip_to(index, epoch->number + SEQUENCE_UNREPORTED_MAX);
 }
 
 void index_change_free(struct index_change *change)
@@ -531,6 +534,18 @@ static struct index_change *take_refused(struct index *index, struct index_chang
     return refused;
 }
 
+/* Carries out index_skip_to(). A single master stores the new number with the next group. */
+static enum status skip_numbers(struct index *index, uint64_t term)
+{
+    uint64_t last = index->skip_to;
+    if (last <= index->sequence)
+        return ST_OK;
+    if (index->options.log)
+        return index_skip_in_log(index, term, last);
+    index->sequence = last;
+    return ST_OK;
+}
+
 static void commit_group(struct index *index, struct index_change *group, uint64_t term,
                          uint32_t count)
 {
@@ -541,12 +556,12 @@ static void commit_group(struct index *index, struct index_change *group, uint64
     enum status space = check_reserve(index); /* A leader needs it too, to apply what it logs. */
     struct index_change *refused = space ? take_refused(index, &group, &count) : NULL;
     enum status st = ST_OK;
+    if (count)
+        st = term == INDEX_NO_TERM ? ST_NOT_LEADER : skip_numbers(index, term);
     uint64_t sequence = index->sequence;
     for (struct index_change *change = group; change; change = change->next)
         index_number_notifications(change, ++sequence);
-    if (count && term == INDEX_NO_TERM)
-        st = ST_NOT_LEADER;
-    else if (count)
+    if (count && !st)
         st = index->options.log ? index_commit_to_log(index, group, term, count)
                                 : commit_locally(index, group, count);
     if (st != ST_NOT_LEADER && st != ST_OUTCOME_UNKNOWN) { /* These are not storage failures. */

@@ -8,6 +8,8 @@
  * change that LevelDB has written to a table. Every operation sets or removes a key regardless of
  * its previous value, so a replay gives the same result.
  */
+#include <inttypes.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -36,6 +38,7 @@ uint64_t index_reading_term(struct index *index)
 static void set_term(struct index *index, uint64_t term)
 {
     index->term = term;
+    index->skip_to = 0;
     index->health = ST_OK;
     index->write_failed = false;
 }
@@ -151,6 +154,22 @@ enum status index_commit_to_log(struct index *index, const struct index_change *
     if (st == ST_OUTCOME_UNKNOWN || st == ST_NOT_LEADER || (!st && apply(index, &entry)))
         index_end_term(index, term);
     return st;
+}
+
+enum status index_skip_in_log(struct index *index, uint64_t term, uint64_t last)
+{
+    struct index_change skip = {.ops = BUF_INIT};
+    uint64_t count = last - index->sequence;
+    if (count <= UINT32_MAX)
+        return index_commit_to_log(index, &skip, term, (uint32_t)count);
+    char text[24];
+    (void)snprintf(text, sizeof text, "%" PRIu64, last);
+    entry_add_op(&skip.ops, INDEX_SEQUENCE, "", 0, text, strlen(text));
+    enum status st = buf_ok(&skip.ops) ? index_commit_to_log(index, &skip, term, 1) : ST_NO_MEMORY;
+    buf_free(&skip.ops);
+    /* The log refuses a long skip while a master is too old for it. That must not stop writes, so
+     * the next commit tries again. */
+    return st == ST_TOO_LARGE ? ST_OK : st;
 }
 
 /* --- Flushing to disk --- */

@@ -52,6 +52,15 @@ void index_change_remove_notification(struct index_change *change, const char *t
     add_op(change, target, number, NULL, 0);
 }
 
+void index_skip_to(struct index *index, uint64_t sequence)
+{
+    (void)pthread_mutex_lock(&index->lock);
+    /* A corrupt number must not make NUMBER overflow. */
+    if (sequence > index->skip_to && sequence < INT64_MAX / INDEX_NOTIFICATIONS_PER_CHANGE)
+        index->skip_to = sequence;
+    (void)pthread_mutex_unlock(&index->lock);
+}
+
 uint64_t index_notifications_stamp(const struct index *index)
 {
     return index->notifications_stamp;

@@ -31,6 +31,12 @@ void index_change_add_notification(struct index_change *change, const char *targ
 void index_change_remove_notification(struct index_change *change, const char *target,
                                       uint64_t number);
 
+/* Makes the changes that are submitted from now on get sequence numbers above `sequence`. An index
+ * that takes over keys from another one calls this, because NUMBER is the event's sequencer, which
+ * must rise for each key. The skip is durable once such a change is, and is forgotten if the term
+ * ends before that. Thread-safe. */
+void index_skip_to(struct index *index, uint64_t sequence);
+
 /* Appends the name of an entry. */
 void index_notification_name(struct buf *out, const char *target, uint64_t number);
 /* The reverse of index_notification_name(). */

@@ -80,6 +80,7 @@ struct index {
     bool ending;
     bool stopped; /* The committer has exited. */
     _Atomic uint64_t sequence;
+    _Atomic uint64_t skip_to; /* See index_skip_to(). */
     _Atomic uint64_t changes, writes, reopenings;
     _Atomic enum status health;
     _Atomic bool write_failed;
@@ -170,6 +171,8 @@ void index_suspect_all(struct index *index);
 /* Commits a group of changes through the cluster's log. */
 enum status index_commit_to_log(struct index *index, const struct index_change *group,
                                 uint64_t term, uint32_t count) MUST_CHECK;
+/* Appends an entry that only uses up the sequence numbers up to `last`. */
+enum status index_skip_in_log(struct index *index, uint64_t term, uint64_t last) MUST_CHECK;
 /* Invalidates all snapshots before the database is closed. The caller must hold db_lock for
  * writing. */
 void index_drop_snapshots(struct index *index);

@@ -11,6 +11,7 @@
 #include "common/base/planted.h"
 #include "common/format/entry.h"
 #include "common/http/http_request.h"
+#include "master/index/index_notifications.h"
 #include "master/repair/janitor.h"
 #include "master/shards/internal.h"
 #include "master/shards/shard_requests.h"
@@ -82,6 +83,8 @@ static enum status decide(void *arg, struct shard_map *map, struct index_change 
         batch->why = "the batch is not the next one";
     if (batch->why)
         return ST_SHARD_UNAVAILABLE;
+    /* Even an empty batch needs this, because its range may cover keys that were deleted. */
+    index_skip_to(batch->master->index, batch->after);
     buf_add(&change->ops, buf_text(&batch->ops), batch->ops.len);
     struct key mark;
     mark.len = (size_t)snprintf(mark.bytes, sizeof mark.bytes, " %u %" PRIu64, batch->source,

@@ -1,21 +1,28 @@
 """A key's sequencer rises across an upgrade, and when the key moves between shards."""
+import base64
+import os
 import threading
 from concurrent.futures import ThreadPoolExecutor
+from unittest import mock
 
-from harness import build_release, from_release
+from clocks import Clock
+from harness import SLOW, build_release, from_release, poll
+from masters import base64_of
 from receivers import Receiver, targets_file
-from shards import ShardsTest
+from shards import Groups, ShardsTest
 from tool_cases import BackupTest
 
 KEYS = ["/photos/%d" % number for number in range(12)]
 
 
-class Sequencers(ShardsTest, BackupTest):
+class SequencerTest(ShardsTest, BackupTest):
+    layout = {}
+
     def setUp(self):
         super().setUp()
         self.receiver, self.rounds = Receiver(self), 0
         options = ["--overwrite", "--webhooks", targets_file(app=self.receiver)]
-        self.c = self.new_store(volumes=1, subvolumes=1, master_options=options)
+        self.c = self.new_store(volumes=1, subvolumes=1, master_options=options, **self.layout)
         done = self.c.larder("bucket", "photos", "--create", "--notify", "app")
         self.assertEqual(done.returncode, 0, done)
 
@@ -46,6 +53,69 @@ class Sequencers(ShardsTest, BackupTest):
         for key in KEYS:
             self.assertEqual([event.object["size"] for event in events if event.key == key],
                              list(range(1, self.rounds + 1)))
+
+    def restart_as_older_release(self, master):
+        master.stop()
+        self.c.client.close()
+        master.argv = from_release(build_release("48906a19"), master.argv)
+        master.start()
+
+    def wait_delivered(self):
+        self.receiver.wait(self.rounds * len(KEYS))
+
+
+class Sequencers(SequencerTest):
+    def clock(self, seconds):
+        clock = Clock(self.c.path("clock"))
+        clock.shift(seconds)
+        return clock
+
+    def test_deleted_keys_move_to_a_shard_with_a_slow_clock(self):
+        self.c.join()
+        self.c.master.kill()  # This makes it skip a million numbers.
+        self.c.client.close()
+        self.c.start_master()
+        self.c.wait_connected()
+        self.write()
+        for key in KEYS:
+            self.expect(self.c.delete(key), 204)
+        shard = self.c.new_shard()
+        self.clock(-600).govern(shard)
+        shard.start()
+        self.c.wait_settled()
+        self.write()
+        events = sorted(self.receiver.wait(3 * len(KEYS)), key=lambda event: event.sequencer)
+        for key in KEYS:
+            self.assertEqual([e.object.get("size") for e in events if e.key == key], [1, None, 2])
+
+    def test_an_older_release_continues_the_numbers(self):
+        self.write()
+        shard = self.c.join()
+        self.write()
+        self.restart_as_older_release(shard)
+        self.c.wait_connected()
+        self.write()
+        self.check()
+
+    def test_the_clock_goes_back_between_recoveries(self):
+        path, _ = self.backup(self.c)
+        clock = self.clock(0)
+        for seconds, restores in ((600, True), (300, True), (0, False)):
+            clock.shift(seconds)
+            self.lose_index(self.c)
+            with mock.patch.dict(os.environ, clock.environment()):
+                if restores:
+                    self.restore(self.c, path)
+                else:
+                    self.run_tool(self.c, 0, "rebuild", "--db", self.c.path("index"),
+                                  "--volumes", self.c.volumes[0].url)
+            self.c.start_master(ready=False)
+            if restores:
+                self.repair(self.c)
+            self.c.wait_master_ready()
+            self.write()
+            self.wait_delivered()
+        self.check()
 
     def test_a_shard_joins_and_leaves(self):
         self.write()
@@ -79,3 +149,50 @@ class Sequencers(ShardsTest, BackupTest):
         self.c.remove(shard)
         self.write()
         self.check()
+
+
+class SeveralMasters(SequencerTest):
+    """The keys of a shard with high sequence numbers move to a cluster, whose leader then changes."""
+    layout = {"kind": Groups, "masters": 2, "etcds": 1}
+
+    def join_rebuilt_shard(self):
+        """Its numbers are so high that the cluster needs a long skip."""
+        shard = self.c.join()
+        self.c.lose_index(shard)
+        self.run_tool(self.c, 0, "rebuild", "--db", shard.dir, "--join", self.c.master.url, "--shard", "2")
+        return shard
+
+    def move_and_fail_over(self, shard):
+        self.c.client.close()
+        shard.start()
+        self.c.wait_connected()
+        self.write()
+        self.c.remove(shard)
+        self.write()
+        leader = self.c.writer()
+        leader.stop()
+        self.c.writer()
+        self.c.client.close()
+        leader.start()
+        self.c.wait_master_ready()
+        self.write()
+
+    def test_an_older_follower_takes_over(self):
+        self.restart_as_older_release(self.c.followers()[0])
+        shard = self.c.join()
+        shard.kill()
+        self.move_and_fail_over(shard)
+        self.check()
+
+    def test_a_long_skip(self):
+        self.move_and_fail_over(self.join_rebuilt_shard())
+        self.check()
+
+    def test_an_older_follower_is_not_stopped_by_a_long_skip(self):
+        follower = self.c.followers()[0]
+        self.restart_as_older_release(follower)
+        key = base64_of(b"/larder/positions/" + follower.address.encode())
+        poll("the follower has published its release", 30 * SLOW, lambda: b"skips" not in b"".join(
+            base64.b64decode(kv["value"]) for kv in self.c.etcd("kv/range", key=key).get("kvs", [])))
+        self.move_and_fail_over(self.join_rebuilt_shard())
+        self.wait_delivered()

@@ -48,6 +48,7 @@
 #include "common/format/meta.h"
 #include "common/format/owner.h"
 #include "common/format/record.h"
+#include "common/format/sequence.h"
 #include "common/format/shard_map.h"
 #include "tools/larder/recovery/inventory.h"
 #include "tools/larder/terminal/interrupt.h"
@@ -65,7 +66,8 @@ struct newindex {
     bool has_versions; /* A record has been added that needs support for versioning. */
     struct checkpoint_load *load;
     char id[IDENTITY_SIZE + 1];
-    uint64_t now_ms; /* The start time, in Unix milliseconds. */
+    uint64_t now_ms;   /* The start time, in Unix milliseconds. */
+    uint64_t reported; /* The highest sequence number that a disk has recorded. */
 };
 
 /* Prints `why` if `st` is an error, frees `why`, and returns `st`. */
@@ -551,8 +553,11 @@ enum status newindex_add_owners(struct newindex *index, const char *store,
                                 const struct epoch *epochs, size_t count)
 {
     enum status st = store[0] ? put_text(index, INDEX_STORE, "", store) : ST_OK;
-    for (size_t i = 0; i < count && !st; i++)
+    for (size_t i = 0; i < count && !st; i++) {
         st = put_number(index, INDEX_EPOCHS, epochs[i].id, epochs[i].number);
+        if (epochs[i].number > index->reported)
+            index->reported = epochs[i].number;
+    }
     return st;
 }
 
@@ -639,13 +644,17 @@ static enum status swap(struct newindex *index, char **old)
 
 /* Gives a rebuilt index a new ID and a sequence number. The number is the current time in
  * microseconds, so that it is higher than any that `larder watch` clients received from the lost
- * index (larder-files(5), 'Index'). For a restore, checkpoint_load.c takes care of this. */
+ * index (larder-files(5), 'Index'). If the disks show that the clock is too slow for that, they
+ * decide. For a restore, checkpoint_load.c takes care of this. */
 static enum status add_identity(struct newindex *index)
 {
     char id[IDENTITY_SIZE + sizeof INDEX_ID_VERSIONS];
     (void)snprintf(id, sizeof id, "%s%s", index->id, index->has_versions ? INDEX_ID_VERSIONS : "");
     enum status st = put_text(index, INDEX_ID, "", id);
-    return st ? st : put_number(index, INDEX_SEQUENCE, "", index->now_ms * 1000 + 1);
+    uint64_t by_clock = index->now_ms * 1000 + 1;
+    uint64_t by_disks = index->reported + SEQUENCE_UNREPORTED_MAX;
+    return st ? st
+              : put_number(index, INDEX_SEQUENCE, "", by_clock > by_disks ? by_clock : by_disks);
 }
 
 /* A restore checks for a signal one last time before the swap, because afterwards it cannot be
