@@ -7,8 +7,8 @@
  *     HEADERS
  *
  * Single spaces separate the fields, which may be empty. RULE and KEY are percent-encoded. HEADERS
- * are the object's Content-Type and user metadata, as in stored_headers.h. Only entries from
- * development builds of 1.2.0 have the second line.
+ * are the object's Content-Type and user metadata, as in stored_headers.h. The second line is left
+ * out if LEAST is 0, as it is in every new entry.
  */
 #ifndef LARDER_COMMON_NOTIFICATION_ENTRY_H
 #define LARDER_COMMON_NOTIFICATION_ENTRY_H

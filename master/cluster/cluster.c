@@ -10,6 +10,7 @@
 #include "master/cluster/cluster.h"
 
 #include <inttypes.h>
+#include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -61,7 +62,15 @@ static enum status check_long_skip(struct append_claim *claim)
     for (unsigned ms = 0; !cluster_old_master(claim->cluster, old); ms += RETRY_MS)
         if (ms >= RELEASES_MS || !may_try(claim, true))
             return ST_NOT_LEADER;
-    return claim->cluster->all_know_long_skips ? ST_OK : ST_TOO_LARGE;
+    if (claim->cluster->all_know_long_skips)
+        return ST_OK;
+    static _Atomic uint64_t warned_term;
+    if (atomic_exchange(&warned_term, claim->term) != claim->term)
+        log_event(
+            LOG_WARN, "cluster",
+            "event=numbers-not-skipped error=\"a master is older than 1.2.0, so the sequencers "
+            "of webhook events may fall\" advice=\"upgrade all masters\"");
+    return ST_TOO_LARGE;
 }
 
 /* Appends a commit to the log. It blocks the index's committer thread, so only one append is in

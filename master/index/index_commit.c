@@ -184,7 +184,9 @@ void index_change_known_epoch(struct index *index, struct index_change *change,
     uint64_t last;
     if (index_epoch_last(index, epoch->id, &last) != ST_OK || last < epoch->number)
         add_number(change, INDEX_EPOCHS, epoch->id, epoch->number);
-    if (!index_knows_epoch(index, epoch))
+    /* A restore took its number from a clock, which may be slow. Other copies of an index must not
+     * skip, because their numbers show which of them is newer (master/volumes/stale.c). */
+    if (index->restored_made_ms)
         index_skip_to(index, epoch->number + SEQUENCE_UNREPORTED_MAX);
 }
 

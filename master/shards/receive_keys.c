@@ -69,6 +69,7 @@ static enum status parse(struct batch *batch, const struct buf *body)
 static enum status decide(void *arg, struct shard_map *map, struct index_change *change)
 {
     struct batch *batch = arg;
+    struct epoch epoch;
     struct shard *source = shard_map_find(map, batch->source);
     const struct shard *self = shard_map_find(map, map->self);
     if (!source || !self || batch->self != map->self || batch->number != map->number ||
@@ -81,6 +82,9 @@ static enum status decide(void *arg, struct shard_map *map, struct index_change 
         return ST_OK;
     else if (strcmp(source->taken, batch->begin) != 0 && !planted("take-twice"))
         batch->why = "the batch is not the next one";
+    /* The numbers that are skipped below must not count as part of the previous epoch. */
+    else if (!index_epoch(batch->master->index, &epoch))
+        batch->why = "the shard's leader has only just taken over";
     if (batch->why)
         return ST_SHARD_UNAVAILABLE;
     /* Even an empty batch needs this, because its range may cover keys that were deleted. */

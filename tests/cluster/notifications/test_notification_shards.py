@@ -193,6 +193,6 @@ class SeveralMasters(SequencerTest):
         self.restart_as_older_release(follower)
         key = base64_of(b"/larder/positions/" + follower.address.encode())
         poll("the follower has published its release", 30 * SLOW, lambda: b"skips" not in b"".join(
-            base64.b64decode(kv["value"]) for kv in self.c.etcd("kv/range", key=key).get("kvs", [])))
+            base64.b64decode(kv["value"]) for kv in self.c.etcd("kv/range", key=key)[1].get("kvs", [])))
         self.move_and_fail_over(self.join_rebuilt_shard())
         self.wait_delivered()
