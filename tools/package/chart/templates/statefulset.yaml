@@ -99,13 +99,12 @@ spec:
             timeoutSeconds: 5
             failureThreshold: 12
           # The threshold outlasts an election, during which every pod fails this probe and holds its requests.
-          # Seven failures span 12 seconds, and an election takes up to 10.
-          # They must take less time than LEAD_MS in master/http/rejoining.c.
+          # It must take less time than LEAD_MS in master/http/rejoining.c.
           readinessProbe:
             httpGet: {path: "/admin/ready?serving", port: api, scheme: {{ $scheme }}}
             periodSeconds: 2
             timeoutSeconds: 2
-            failureThreshold: 7
+            failureThreshold: 8
           # The Service keeps sending new connections for a moment after a pod has been deleted.
           lifecycle:
             preStop:
