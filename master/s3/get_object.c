@@ -18,6 +18,7 @@
 #include "master/s3/allows.h"
 #include "master/s3/checksums.h"
 #include "master/s3/encryption.h"
+#include "master/s3/epoch_condition.h"
 #include "master/s3/importing.h"
 #include "master/s3/lifecycle.h"
 #include "master/s3/names.h"
@@ -179,7 +180,7 @@ static bool check_overrides(struct s3 *s3)
     return true;
 }
 
-void s3_get_object(struct s3 *s3)
+static void get_object(struct s3 *s3)
 {
     static const struct relay_endpoint endpoint = {
         .narrow = narrow, .add_headers = add_headers, .done = relay_done};
@@ -197,4 +198,9 @@ void s3_get_object(struct s3 *s3)
         }
     }
     relay_start_eager(s3->worker, s3->req, &s3->key, s3_version(s3), &endpoint, s3);
+}
+
+void s3_get_object(struct s3 *s3)
+{
+    s3_check_epoch_eager(s3, get_object);
 }

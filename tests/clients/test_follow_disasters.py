@@ -4,8 +4,8 @@ import os
 import shutil
 import time
 
-from following import FollowCase
-from harness import build_release, from_release, quote
+from following import SAME_TIME, FollowCase
+from harness import build_release, from_release, poll, quote
 from s3 import endpoint_of
 
 
@@ -44,6 +44,12 @@ class DisasterTest(FollowCase):
         self.source.master = self.source.new_master(volumes=[self.source.new_volume().address])
         self.source.start_master()
         self.s3 = endpoint_of(self.source.master)
+        self.source.client.close()
+
+    def downgrade(self):
+        self.source.master.stop()
+        self.source.master.argv = from_release(build_release("48906a19"), self.source.master.argv)
+        self.source.start_master()
 
     def test_a_wiped_source(self):
         self.start_stores()
@@ -98,7 +104,7 @@ class DisasterTest(FollowCase):
         follower = self.follow("store:", "copy:")
         follower.wait_for_stamp(1)
         follower.stop()
-        shutil.rmtree(self.home / ".local/state/larder")
+        self.forget_history()
         self.delete([110, 111])
         for options in [], ["--allow-deletions", "1"]:
             follower = self.follow(*options, "store:", "copy:")
@@ -156,6 +162,107 @@ class DisasterTest(FollowCase):
         self.source.start_master()
         self.expect_one_withheld()
 
+    def forget_history(self):
+        shutil.rmtree(self.home / ".local/state/larder")
+
+    def next_second(self):
+        moment = int(time.time()) + 1.1
+        poll("the next second begins", 10, lambda: time.time() > moment)
+
+    def copy_once(self, *args):
+        follower = self.follow(*args)
+        follower.wait_for_stamp(1)
+        follower.stop()
+
+    def expect_refusal(self, message, *args):
+        follower = self.follow(*args)
+        self.expect_no_stamp(follower, message)
+        follower.stop()
+
+    def test_without_a_history_only_a_stale_copy_is_overwritten(self):
+        self.start_stores()
+        targets, file = ["copy:", f"{self.home}/copy"], self.home / "copy/photos/a"
+        for value in b"1", b"2":
+            self.put("a", value, SAME_TIME)
+            for target in targets:
+                self.copy_once("store:", target)
+            self.next_second()
+            self.assertEqual([self.target.get("/photos/a").body, file.read_bytes()], [value] * 2)
+            self.forget_history()
+
+        # The copies have a later version, as after a rollback.
+        self.ok(endpoint_of(self.target.master).put("/photos/a", b"3", SAME_TIME))
+        file.write_bytes(b"3")
+        os.utime(file, (1700000000, 1700000000))
+        for target in targets:
+            self.expect_refusal("overwrites_withheld", "store:", target)
+
+        self.forget_history()
+        self.next_second()
+        self.wipe()
+        self.expect(self.source.put("/photos/a", b"4"), 201)
+        self.expect_refusal("overwrites_withheld", "store:", "copy:")
+        self.assertEqual([self.target.get("/photos/a").body, file.read_bytes()], [b"3"] * 2)
+
+    def test_permission_for_one_break_does_not_cover_the_next(self):
+        self.start_copy(1).stop()
+        self.wipe()
+        self.expect(self.source.put("/photos/second", b"2"), 201)
+        self.copy_once("--allow-deletions", "1", "store:", "copy:")
+        self.wipe()
+        self.expect(self.source.put("/photos/third", b"3"), 201)
+        self.expect_refusal("--allow-deletions 2", "--allow-deletions", "1", "store:", "copy:")
+        self.assertEqual(self.copied("second"), 1)
+        self.copy_once("--allow-deletions", "2", "store:", "copy:")
+        self.wipe()
+        self.assertEqual(self.follow("--allow-deletions", "1", "store:", "copy:").exit_status(), 2)
+        self.assertEqual(self.contents(self.target), {"photos/third": b"3"})
+
+    def test_allow_empty_that_was_left_in_a_service(self):
+        """The history is unknown, because the new store has an older master."""
+        self.start_stores()
+        self.put("a")
+        self.copy_once("--allow-empty", "store:", "copy:")
+        self.next_second()
+        self.wipe()
+        self.downgrade()
+        follower = self.follow("--allow-empty", "store:", "copy:")
+        poll("the command decides", 90, lambda: follower.stamped() or follower.process.poll())
+        self.assertEqual(self.copied(), 1)
+        self.assertEqual(follower.exit_status(), 2, follower.log())
+        self.expect(self.source.put("/photos/a", b"replaced"), 201)
+        self.expect_refusal("overwrites_withheld", "--allow-empty", "store:", "copy:")
+
+    def test_a_running_rclone_cannot_read_a_replaced_source(self):
+        self.start_stores()
+        script, held, done = self.home / "rclone", self.home / "held", self.home / "done"
+        script.write_text('#!/bin/bash\nif [[ "$*" = *--ignore-times* ]]; then\n'
+                          'trap "touch ~/done" EXIT; touch ~/held\n'
+                          'while [ -e ~/held ]; do sleep 0.1; done; fi\n'
+                          f'{shutil.which("rclone")} "$@"\n')
+        script.chmod(0o755)
+        self.put("a", b"first")
+        follower = self.follow("store:", "copy:", PATH=f"{self.home}:{os.environ['PATH']}")
+        follower.wait_for_stamp(1)
+        self.put("a", b"second")
+        follower.wait("rclone starts", held.exists)
+        with follower.paused():
+            self.wipe()
+            self.expect(self.source.put("/photos/a", b"wrong"), 201)
+            held.unlink()
+            follower.wait("rclone ends", done.exists)
+        self.assertEqual(self.contents(self.target), {"photos/a": b"first"})
+        follower.stop()
+
+    def test_a_download_can_depend_on_the_epoch_of_every_shard(self):
+        self.start_stores()
+        self.source.join(options=[])
+        self.put("a")
+        lineage = json.loads(self.source.request("GET", "/", query="list&lineage").body)["lineage"]
+        first, second = (shard["epoch"] for shard in lineage)
+        for epochs, status in (f"{first} {second}", 200), (first, 412), (second, 412):
+            self.expect(self.s3.request("GET", "/photos/a", None, {"Larder-If-Epoch": epochs}), status)
+
     def test_another_spelling_of_the_target_has_the_same_history(self):
         self.start_stores()
         self.put("a", b"original")
@@ -191,9 +298,7 @@ class DisasterTest(FollowCase):
 
     def test_an_older_master(self):
         follower = self.start_copy(3)
-        self.source.master.stop()
-        self.source.master.argv = from_release(build_release("48906a19"), self.source.master.argv)
-        self.source.start_master()
+        self.downgrade()
         self.catch_up(follower)
         self.delete([0])
         self.put("old/1")

@@ -34,6 +34,7 @@
 #include "common/format/key.h"
 #include "tools/larder/api/client.h"
 #include "tools/larder/api/watch_stream.h"
+#include "tools/larder/commands/follow_ages.h"
 #include "tools/larder/commands/follow_extras.h"
 #include "tools/larder/commands/follow_history.h"
 #include "tools/larder/commands/follow_source.h"
@@ -77,8 +78,6 @@ struct news {
 
 struct follower {
     char *master, *stamp; /* The options. */
-    bool allow_empty;
-    unsigned allow_deletions;
     struct rclone_remotes remotes;
     struct buf prefix; /* The prefix of the source's keys, which ends with '/'. */
 
@@ -95,7 +94,8 @@ struct follower {
     bool is_starting;        /* The options may still allow a loss. */
     struct history history;
     bool listings_disagree;    /* As found by the last survey. */
-    struct news unapplied;     /* The deletions that were not made, and the writes since then. */
+    bool is_accepted;          /* The source was accepted after that survey. */
+    struct news unapplied;     /* The changes that were not made, and the writes since then. */
     uint64_t rest_until_ms;    /* A needed comparison waits until this time. */
     uint64_t daily_ms;         /* When the daily comparison is due, or 0 before the first one. */
     unsigned retry_ms;         /* The last pause after a failed comparison, or 0 after a success. */
@@ -190,7 +190,14 @@ static void *watch(void *arg)
 static enum history_verdict current_verdict(const struct follower *follower)
 {
     enum history_verdict verdict = follower->history.verdict;
-    return verdict == HISTORY_UNBROKEN && follower->listings_disagree ? HISTORY_UNKNOWN : verdict;
+    bool has_doubt = follower->listings_disagree && !follower->is_accepted;
+    return verdict == HISTORY_UNBROKEN && has_doubt ? HISTORY_UNKNOWN : verdict;
+}
+
+static void spend_options(struct follower *follower)
+{
+    follower->is_starting = false;
+    history_spend(&follower->history);
 }
 
 /* Checks the history before a decision that depends on it. Another store can accept the watch's
@@ -199,7 +206,8 @@ static bool update_history(struct follower *follower)
 {
     bool is_checked = history_check(&follower->history, false);
     if (follower->history.has_changed) {
-        follower->history.has_changed = follower->is_starting = false;
+        follower->history.has_changed = false;
+        spend_options(follower);
         follower->needs_comparison = true;
         expect_gap(follower);
     }
@@ -207,11 +215,20 @@ static bool update_history(struct follower *follower)
 }
 
 /* Returns whether the decisions since update_history() still hold. Every change to the target
- * passes through here. A long copy is not ended just because the master does not respond. */
+ * passes through here. A long copy is not ended just because the master does not respond,
+ * for the source itself refuses the downloads once it has left the epochs that were checked. */
 static bool may_change(void *arg, bool is_running)
 {
-    struct history *history = arg;
-    return (history_check(history, is_running) || is_running) && !history->has_changed;
+    struct follower *follower = arg;
+    struct history *history = &follower->history;
+    struct buf epochs = BUF_INIT;
+    bool may = (history_check(history, is_running) || is_running) && !history->has_changed;
+    if (!follower->listings_disagree)
+        history_add_epochs(history, &epochs);
+    bool is_same = !strcmp(buf_text(&epochs), buf_text(&follower->remotes.epochs));
+    buf_free(&follower->remotes.epochs);
+    follower->remotes.epochs = epochs;
+    return may && buf_ok(&epochs) && (is_same || !is_running);
 }
 
 /* --- Batches --- */
@@ -266,7 +283,8 @@ static void apply_batch(struct follower *follower, const char *const *events, si
         if (*events[i] == DELETED ? !has_deleted && !only_adds : !has_copied)
             source_log_skipped(&follower->prefix, events[i] + 1,
                                "its batch failed three times; left to a comparison");
-        if (*events[i] == DELETED ? !has_deleted : follower->unapplied.count > 0)
+        if (*events[i] == DELETED ? !has_deleted
+                                  : only_adds || !has_copied || follower->unapplied.count > 0)
             add_event(&follower->unapplied, *events[i], events[i] + 1);
     }
     buf_free(&written);
@@ -325,31 +343,54 @@ static int name_order(const void *name, const void *event)
     return strcmp(name, *(const char *const *)event + 1);
 }
 
-static bool saw_deletion(void *arg, const char *name)
+static bool saw(struct backlog *backlog, char kind, const char *name)
 {
-    struct backlog *backlog = arg;
     if (backlog->follower->history.verdict == HISTORY_BROKEN)
-        return false; /* The deleted object may only have had the same name as the copy's. */
+        return false; /* The object may only have had the same name as the copy's. */
     if (!backlog->is_loaded)
         load_backlog(backlog);
     if (!backlog->count)
         return false;
     const char *const *event = (const char *const *)bsearch(
         name, (const void *)backlog->events, backlog->count, sizeof *event, name_order);
-    return event && **event == DELETED;
+    return event && **event == kind;
+}
+
+static bool saw_deletion(void *arg, const char *name)
+{
+    return saw(arg, DELETED, name);
+}
+
+static bool saw_write(void *arg, const char *name)
+{
+    return saw(arg, WRITTEN, name);
 }
 
 /* Returns how many objects may be deleted although the watch has not reported their deletion. */
 static size_t count_allowed(const struct follower *follower, bool is_empty)
 {
     enum history_verdict verdict = current_verdict(follower);
-    if (verdict == HISTORY_UNBROKEN && (!is_empty || follower->allow_empty))
+    const struct history *history = &follower->history;
+    if (verdict == HISTORY_UNBROKEN && (!is_empty || history->allow_empty))
         return SIZE_MAX;
     if (!follower->is_starting)
         return 0;
-    if (verdict == HISTORY_UNKNOWN && is_empty && follower->allow_empty)
+    if (verdict == HISTORY_UNKNOWN && is_empty && history->allow_empty && !history->is_empty_spent)
         return SIZE_MAX;
-    return follower->allow_deletions;
+    if (!history_has_spent(history, history->allow_deletions))
+        return history->allow_deletions;
+    log_event(LOG_WARN, "follow",
+              "event=option_ignored why=\"an earlier run has used up --allow-deletions %u\"",
+              history->allow_deletions);
+    return 0;
+}
+
+/* Returns a value for --allow-deletions that covers `count` objects, and is not used up. */
+static size_t advised_count(const struct follower *follower, size_t count)
+{
+    while (history_has_spent(&follower->history, count))
+        count++;
+    return count;
 }
 
 static enum comparison refuse_empty(const struct follower *follower, size_t count)
@@ -357,10 +398,11 @@ static enum comparison refuse_empty(const struct follower *follower, size_t coun
     output_error("stopped, because SOURCE has no objects but TARGET has some. Check the names in "
                  "SOURCE. If the store was lost, restore it as in larder-offsite(7). To delete the "
                  "objects in TARGET, use --allow-deletions %zu%s",
-                 count,
+                 advised_count(follower, count),
                  current_verdict(follower) == HISTORY_BROKEN
                      ? ". --allow-empty does not apply to a replaced or restored store"
-                     : " or --allow-empty");
+                 : follower->history.is_empty_spent ? ". --allow-empty has been used up"
+                                                    : " or --allow-empty");
     return COMPARISON_REFUSED;
 }
 
@@ -377,24 +419,24 @@ static bool add_missing(struct follower *follower, const struct extras *extras)
             "event=deletions_withheld objects=%zu why=\"only TARGET has these objects, and %s. "
             "See larder-offsite(7), 'Withheld deletions'. To delete them, and to overwrite all "
             "that differ, run this command once with --allow-deletions %zu or more\"",
-            count, doubt, count);
+            count, doubt, advised_count(follower, count));
     bool is_same = !extras->source_count || rclone_copy_all(&follower->remotes, RCLONE_KEEP);
     if (!is_same && !count && !interrupt_seen())
         log_event(LOG_ERROR, "follow",
                   "event=overwrites_withheld why=\"%s. The objects that rclone calls immutable "
                   "differ in TARGET. Save those that you need. To overwrite them all, run this "
-                  "command once with --allow-deletions 1\"",
-                  doubt);
+                  "command once with --allow-deletions %zu\"",
+                  doubt, advised_count(follower, 1));
     return is_same && !count;
 }
 
 /* Ends any doubt, unless the history has changed again during the comparison. */
 static bool accept_source(struct follower *follower)
 {
-    if (!may_change(&follower->history, false))
+    if (!may_change(follower, false))
         return false;
     history_accept(&follower->history);
-    follower->listings_disagree = false;
+    follower->is_accepted = true;
     return true;
 }
 
@@ -407,6 +449,7 @@ static enum comparison make_equal(struct follower *follower, struct extras *extr
         return COMPARISON_FAILED;
     follower->has_impossible_key = survey.impossible_keys > 0;
     follower->listings_disagree = survey.disagrees;
+    follower->is_accepted = false;
     if (!history_is_reported(&follower->history))
         history_doubt(&follower->history);
     bool is_empty = !extras->source_count;
@@ -416,12 +459,20 @@ static enum comparison make_equal(struct follower *follower, struct extras *extr
     extras->allowed = count_allowed(follower, is_empty);
     if (!extras_list_target(extras, follower->remotes.target))
         return COMPARISON_FAILED;
-    follower->is_starting = false;
+    spend_options(follower);
     bool has_too_many = extras->unseen_count > extras->allowed;
     if (is_empty && has_too_many)
         return refuse_empty(follower, extras->unseen_count);
-    /* A source of unknown history is believed if it has every key of the target. */
-    if (has_too_many || (current_verdict(follower) == HISTORY_BROKEN && !extras->allowed))
+    /* A source of unknown history is believed if it has every key of a target that is just stale.
+     */
+    const struct age_evidence evidence = {history_may_be_stranger(&follower->history), saw_write,
+                                          extras->arg};
+    size_t suspects = 0;
+    if (current_verdict(follower) == HISTORY_UNKNOWN && !has_too_many && !extras->allowed &&
+        extras->common_count && !ages_count_suspects(&follower->remotes, &evidence, &suspects))
+        return COMPARISON_FAILED;
+    if (has_too_many || suspects ||
+        (current_verdict(follower) == HISTORY_BROKEN && !extras->allowed))
         return add_missing(follower, extras) && accept_source(follower) ? COMPARED
                                                                         : COMPARISON_FAILED;
     if (!accept_source(follower))
@@ -576,10 +627,8 @@ static int follow(void *arg, char *const *args, int count UNUSED)
     /* Without a final slash, rclone would copy only an object that has the name of the folder. */
     struct buf source = BUF_INIT;
     buf_addf(&source, "%s%s", args[0], strchr(":/", args[0][strlen(args[0]) - 1]) ? "" : "/");
-    follower->remotes = (struct rclone_remotes){.source = buf_text(&source),
-                                                .target = target,
-                                                .may_change = may_change,
-                                                .arg = &follower->history};
+    follower->remotes = (struct rclone_remotes){
+        .source = buf_text(&source), .target = target, .may_change = may_change, .arg = follower};
     follower->stream = (struct watch_stream){.on_change = on_change,
                                              .on_heartbeat = on_heartbeat,
                                              .arg = follower,
@@ -598,6 +647,7 @@ static int follow(void *arg, char *const *args, int count UNUSED)
     buf_free(&follower->news.events);
     buf_free(&follower->unapplied.events);
     buf_free(&follower->prefix);
+    buf_free(&follower->remotes.epochs);
     buf_free(&source);
     return result;
 }
@@ -610,9 +660,9 @@ int follow_run(int argc, char **argv)
          "address of SOURCE's master (required)"},
         {"stamp", 0, OPTION_TEXT, &follower.stamp, 0, 0, NULL, "FILE",
          "keep this file's age equal to the lag of the copy"},
-        {"allow-empty", 0, OPTION_FLAG, &follower.allow_empty, 0, 0, NULL, NULL,
+        {"allow-empty", 0, OPTION_FLAG, &follower.history.allow_empty, 0, 0, NULL, NULL,
          "if SOURCE has no objects, delete all objects in TARGET"},
-        {"allow-deletions", 0, OPTION_UNSIGNED, &follower.allow_deletions, 0, 0, NULL, "N",
+        {"allow-deletions", 0, OPTION_UNSIGNED, &follower.history.allow_deletions, 0, 0, NULL, "N",
          "once, delete up to N objects in doubt, and overwrite any"},
     };
     const struct option_program program = {

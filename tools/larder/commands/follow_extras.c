@@ -49,8 +49,8 @@ static void on_target_object(void *arg, const char *name)
 {
     struct extras *extras = arg;
     if (extras_source_has(extras, name))
-        return;
-    if (extras->saw_deletion(extras->arg, name))
+        extras->common_count++;
+    else if (extras->saw_deletion(extras->arg, name))
         buf_addf(&extras->seen, "%s\n", name);
     else if (++extras->unseen_count <= extras->allowed)
         buf_addf(&extras->unseen, "%s\n", name);

@@ -18,7 +18,7 @@ struct extras {
     void *arg;
     size_t allowed; /* At most this many unseen extras may be deleted. */
 
-    size_t source_count, unseen_count;
+    size_t source_count, common_count, unseen_count;
     /* Names for rclone_delete(). `unseen` is complete only if it is allowed. */
     struct buf seen, unseen;
 

@@ -3,6 +3,7 @@
 
 #include <fcntl.h>
 #include <pwd.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -10,6 +11,7 @@
 
 #include "common/base/durable.h"
 #include "common/base/json.h"
+#include "common/base/json_writer.h"
 #include "common/base/log.h"
 #include "common/base/loop.h"
 #include "common/base/md5.h"
@@ -34,6 +36,42 @@ static const struct json *shards_of(const struct json *response)
 bool history_is_reported(const struct history *history)
 {
     return json_count(shards_of(history->last)) > 0;
+}
+
+static const char *store_of(const struct json *response)
+{
+    return string_member(json_item(shards_of(response), 0), "store");
+}
+
+void history_add_epochs(const struct history *history, struct buf *out)
+{
+    const struct json *shard;
+    for (size_t i = 0; (shard = json_item(shards_of(history->last), i)); i++) {
+        if (!*string_member(shard, "epoch")) {
+            buf_clear(out);
+            return;
+        }
+        buf_addf(out, " %s", string_member(shard, "epoch"));
+    }
+}
+
+bool history_may_be_stranger(const struct history *history)
+{
+    return !history->store.len || !history_is_reported(history);
+}
+
+bool history_has_spent(const struct history *history, size_t deletions)
+{
+    char word[32];
+    (void)snprintf(word, sizeof word, " %zu ", deletions);
+    return strstr(buf_text(&history->spent_deletions), word) != NULL;
+}
+
+static void mark_spent(struct history *history)
+{
+    history->is_empty_spent |= history->allow_empty;
+    if (history->allow_deletions && !history_has_spent(history, history->allow_deletions))
+        buf_addf(&history->spent_deletions, " %u ", history->allow_deletions);
 }
 
 /* --- The file --- */
@@ -81,7 +119,7 @@ static void add_canonical_target(struct buf *out, const char *target)
     }
 }
 
-/* A file that cannot be understood may have recorded a break. */
+/* A file that cannot be understood may have recorded a break, and the use of the options. */
 static void load(struct history *history)
 {
     int directory = open_directory(history->directory.data);
@@ -96,6 +134,11 @@ static void load(struct history *history)
                       history->directory.data, history->name.data);
         history->has_rebooted =
             strcmp(string_member(history->last, "boot"), buf_text(&history->boot)) != 0;
+        history->is_empty_spent = json_bool(json_member(history->last, "allow_empty"), false);
+        buf_adds(&history->spent_deletions, string_member(history->last, "allow_deletions"));
+        if (!history->last)
+            mark_spent(history);
+        buf_adds(&history->store, string_member(history->last, "store"));
         const char *verdict = string_member(history->last, "history");
         if (!strcmp(verdict, verdicts[HISTORY_UNBROKEN]))
             history->verdict = HISTORY_UNBROKEN;
@@ -125,6 +168,9 @@ static void save(struct history *history)
     struct buf text = BUF_INIT;
     buf_addf(&text, "{\"history\":\"%s\",\"boot\":\"%s\"", verdicts[history->verdict],
              buf_text(&history->boot));
+    json_put_text(&text, "store", buf_text(&history->store));
+    json_put_bool(&text, "allow_empty", history->is_empty_spent);
+    json_put_text(&text, "allow_deletions", buf_text(&history->spent_deletions));
     if (history_is_reported(history)) {
         buf_adds(&text, ",\"lineage\":");
         json_add_value(&text, shards_of(history->last));
@@ -179,6 +225,8 @@ void history_close(struct history *history)
     buf_free(&history->directory);
     buf_free(&history->name);
     buf_free(&history->boot);
+    buf_free(&history->store);
+    buf_free(&history->spent_deletions);
     buf_free(&history->saved);
 }
 
@@ -253,8 +301,8 @@ static bool judge(const struct history *history, const struct json *response, bo
 {
     const struct json *old = shards_of(history->last), *new = shards_of(response);
     size_t old_count = json_count(old), new_count = json_count(new), common = 0;
-    bool is_broken =
-        old_count && new_count && !same_text(json_item(old, 0), json_item(new, 0), "store");
+    const char *store = old_count ? store_of(history->last) : buf_text(&history->store);
+    bool is_broken = *store && new_count && strcmp(store, store_of(response)) != 0;
     bool may_share_snapshot = false;
     for (size_t i = 0; i < old_count && !is_broken; i++) {
         const struct json *before = json_item(old, i), *now = find_same_shard(response, before);
@@ -307,8 +355,22 @@ void history_doubt(struct history *history)
     save(history);
 }
 
+void history_spend(struct history *history)
+{
+    mark_spent(history);
+    save(history);
+}
+
 void history_accept(struct history *history)
 {
+    if (history_is_reported(history)) {
+        buf_clear(&history->store);
+        buf_adds(&history->store, store_of(history->last));
+    }
+    if (!history->allow_empty && !history->allow_deletions) {
+        history->is_empty_spent = false;
+        buf_clear(&history->spent_deletions);
+    }
     history->verdict = HISTORY_UNBROKEN;
     save(history);
 }

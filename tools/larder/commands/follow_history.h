@@ -10,6 +10,7 @@
 #define LARDER_TOOLS_FOLLOW_HISTORY_H
 
 #include <stdbool.h>
+#include <stddef.h>
 #include <stdint.h>
 
 #include "common/base/attr.h"
@@ -26,6 +27,11 @@ struct history {
     enum history_verdict verdict;
     /* A check other than the first has found a reason for doubt. The caller clears this. */
     bool has_changed;
+    bool allow_empty; /* The caller sets this run's options. */
+    unsigned allow_deletions;
+    bool is_empty_spent;        /* See history_spend(). */
+    struct buf spent_deletions; /* Each value is between spaces. */
+    struct buf store;           /* The ID of the store that was copied, if it was ever known. */
 
     struct client *client;
     struct buf request;
@@ -37,8 +43,8 @@ struct history {
     bool cannot_save;
 };
 
-/* Loads what is remembered about the copy of `prefix` in `target`. `history` must be zeroed. Prints
- * an error and returns false on failure. */
+/* Loads what is remembered about the copy of `prefix` in `target`. `history` must be zeroed, except
+ * for the options. Prints an error and returns false on failure. */
 bool history_open(struct history *history, const char *masters, const struct buf *prefix,
                   const char *target) MUST_CHECK;
 void history_close(struct history *history);
@@ -48,6 +54,16 @@ void history_close(struct history *history);
 bool history_check(struct history *history, bool is_quiet) MUST_CHECK;
 /* Returns false if the master is too old to report its lineage. */
 bool history_is_reported(const struct history *history) MUST_CHECK;
+
+/* Fills `out` with the epochs of the last check, each after a space, unless a shard has none. */
+void history_add_epochs(const struct history *history, struct buf *out);
+/* Returns whether the source may be another store than the one that was copied. */
+bool history_may_be_stranger(const struct history *history) MUST_CHECK;
+
+/* Records that this run's options have had their turn, so that they allow nothing if they are left
+ * in a service. They become usable again once a run with neither has called history_accept(). */
+void history_spend(struct history *history);
+bool history_has_spent(const struct history *history, size_t deletions) MUST_CHECK;
 
 /* Lowers the verdict to HISTORY_UNKNOWN. */
 void history_doubt(struct history *history);

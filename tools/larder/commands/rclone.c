@@ -9,6 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "common/base/json.h"
@@ -102,6 +103,7 @@ struct run {
     /* In a listing, this function consumes the lines of `output` as they arrive. */
     void (*on_line)(void *arg, const char *line);
     void *arg;
+    const char *noise;       /* Errors that contain this text are not copied. */
     bool is_immutable;       /* An object that differs is an error, and is not overwritten. */
     bool found_no_directory; /* Set by run_rclone(). */
 };
@@ -163,8 +165,7 @@ static bool run_rclone(struct run *run, const char *const *words)
     if (!good)
         output_error("cannot create a temporary file for rclone: %s", strerror(errno));
     struct child child = {.results = run->output ? ends[1] : 0};
-    if (run->on_line) /* For a listing, that is a result and not an error. */
-        child.noise = "directory not found";
+    child.noise = run->noise;
     child_set_path(&child, "rclone", "rclone");
     child_add(&child, "--quiet");
     child_add(&child, "--low-level-retries=3");
@@ -172,6 +173,10 @@ static bool run_rclone(struct run *run, const char *const *words)
         child_add(&child, "--files-from-raw=/proc/self/fd/%d", file);
         child_add(&child, "--no-traverse");
         child_add(&child, "--retries=1");
+    }
+    if (run->changes && run->changes->epochs.len) {
+        child_add(&child, "--header-download=Larder-If-Epoch:%s", run->changes->epochs.data);
+        child_add(&child, "--multi-thread-streams=0"); /* Those would not send the header. */
     }
     if (run->is_immutable)
         child_add(&child, "--immutable");
@@ -387,9 +392,116 @@ bool rclone_list(const char *remote, rclone_listed *each, void *arg)
 {
     struct buf line = BUF_INIT;
     struct listing listing = {.each = each, .arg = arg};
-    struct run run = {.output = &line, .on_line = on_listed_line, .arg = &listing};
+    struct run run = {.output = &line,
+                      .noise = "directory not found",
+                      .on_line = on_listed_line,
+                      .arg = &listing};
     bool listed = run_rclone(&run, WORDS("lsf", "--recursive", "--files-only", "--", remote));
     bool good = buf_ok(&line) && (listed || (run.found_no_directory && !listing.has_lines));
+    buf_free(&line);
+    return good;
+}
+
+struct timed_listing {
+    const char *directory; /* The remote if it is a local path, or NULL. */
+    rclone_timed *each;
+    void *arg;
+    bool is_malformed;
+};
+
+/* Parses a time such as 2030-01-31T12:00:00.5+01:00. */
+static bool parse_time(const char *text, time_t *seconds)
+{
+    struct tm parts = {0}, zone = {0};
+    const char *rest = strptime(text, "%Y-%m-%dT%H:%M:%S", &parts);
+    if (!rest || !strptime(rest + strspn(rest, ".0123456789"), "%z", &zone))
+        return false;
+    *seconds = timegm(&parts) - zone.tm_gmtoff;
+    return true;
+}
+
+/* Each object has a line. A file's modification time is the client's, so its ctime is used. */
+static void on_timed_line(void *arg, const char *line)
+{
+    struct timed_listing *listing = arg;
+    const char *end = strrchr(line, '}');
+    if (!end)
+        return;
+    struct json *json = json_parse(line, (size_t)(end + 1 - line), NULL);
+    const char *name = string_member(json, "Path");
+    struct buf path = BUF_INIT;
+    struct stat file;
+    time_t stored;
+    if (listing->directory)
+        buf_addf(&path, "%s/%s", listing->directory, name);
+    if (parse_time(string_member(json, "ModTime"), &stored))
+        listing->each(listing->arg, name,
+                      path.len && !stat(path.data, &file) ? file.st_ctime : stored);
+    else
+        listing->is_malformed = true;
+    buf_free(&path);
+    json_free(json);
+}
+
+bool rclone_list_times(const char *remote, rclone_timed *each, void *arg)
+{
+    struct buf line = BUF_INIT;
+    struct timed_listing listing = {.directory =
+                                        remote[strcspn(remote, ":/")] == ':' ? NULL : remote,
+                                    .each = each,
+                                    .arg = arg};
+    struct run run = {.output = &line, .on_line = on_timed_line, .arg = &listing};
+    bool good = run_rclone(&run, WORDS("lsjson", "--recursive", "--files-only", "--no-mimetype",
+                                       "--use-server-modtime", "--", remote)) &&
+                buf_ok(&line);
+    if (listing.is_malformed)
+        output_error("cannot tell which side is newer, because rclone lists an object without a "
+                     "time. To overwrite all that differ, use --allow-deletions");
+    buf_free(&line);
+    return good && !listing.is_malformed;
+}
+
+void rclone_list_buckets(const char *source, rclone_timed *each, void *arg)
+{
+    struct buf line = BUF_INIT, root = BUF_INIT;
+    struct timed_listing listing = {.each = each, .arg = arg};
+    struct run run = {.output = &line, .on_line = on_timed_line, .arg = &listing};
+    const char *colon = strrchr(source, ':');
+    buf_add(&root, source, colon ? (size_t)(colon + 1 - source) : 0);
+    if (root.len)
+        (void)run_rclone(&run, WORDS("lsjson", "--dirs-only", "--", buf_text(&root)));
+    buf_free(&root);
+    buf_free(&line);
+}
+
+/* A dry run logs each action that it skips. */
+static void on_logged_line(void *arg, const char *line)
+{
+    const struct listing *listing = arg;
+    struct json *json = json_parse(line, strlen(line), NULL);
+    const char *name = string_member(json, "object");
+    const char *action = string_member(json, "skipped");
+    if (*action && !strstr(action, "modification time"))
+        listing->each(listing->arg, name);
+    else if (!json || !strcmp(string_member(json, "level"), "error"))
+        output_error("rclone cannot compare SOURCE and TARGET: %s", line);
+    json_free(json);
+}
+
+bool rclone_list_differences(const struct rclone_remotes *remotes, rclone_listed *each, void *arg)
+{
+    struct buf line = BUF_INIT;
+    struct listing listing = {.each = each, .arg = arg};
+    struct run run = {
+        .output = &line, .noise = "seek log file", .on_line = on_logged_line, .arg = &listing};
+    bool good = true;
+    for (int by_md5 = 0; good && by_md5 <= 1; by_md5++)
+        good = run_rclone(&run, WORDS("copy", "--dry-run", "--quiet=false", "--log-level=NOTICE",
+                                      "--use-json-log", "--log-file=/dev/stdout",
+                                      "--no-unicode-normalization",
+                                      by_md5 ? "--checksum" : "--checksum=false", "--",
+                                      remotes->source, remotes->target)) &&
+               buf_ok(&line);
     buf_free(&line);
     return good;
 }

@@ -7,6 +7,7 @@
 
 #include <stdbool.h>
 #include <stddef.h>
+#include <time.h>
 
 #include "common/base/attr.h"
 #include "common/base/buf.h"
@@ -20,6 +21,9 @@ struct rclone_remotes {
      * false, the operation fails. */
     bool (*may_change)(void *arg, bool is_running);
     void *arg;
+    /* Unless this is empty, the source serves objects only in these epochs, which may_change() sets
+     * before each run. See master/s3/epoch_condition.h. */
+    struct buf epochs;
 };
 
 /* Sets `names_max`. Prints an error and returns false if rclone is missing or too old. */
@@ -53,6 +57,17 @@ bool rclone_delete(const struct rclone_remotes *remotes, const struct buf *names
 /* Calls `each` for every object that rclone can address. A missing bucket or directory is empty. */
 typedef void rclone_listed(void *arg, const char *name);
 bool rclone_list(const char *remote, rclone_listed *each, void *arg) MUST_CHECK;
+
+/* Works like that, and adds when the remote stored each object. If the remote is neither S3 nor a
+ * local path, that may be the modification time instead. */
+typedef void rclone_timed(void *arg, const char *name, time_t stored);
+bool rclone_list_times(const char *remote, rclone_timed *each, void *arg) MUST_CHECK;
+/* Lists the buckets of the source's store with their creation times, if its access key may. */
+void rclone_list_buckets(const char *source, rclone_timed *each, void *arg);
+
+/* Calls `each`, once or twice, for every object that rclone_copy_all() would copy. */
+bool rclone_list_differences(const struct rclone_remotes *remotes, rclone_listed *each,
+                             void *arg) MUST_CHECK;
 
 /* Copies every object that is missing or different in the target. It deletes nothing. With
  * RCLONE_KEEP, it copies the missing ones, and fails if any is different. */
