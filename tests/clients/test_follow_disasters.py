@@ -1,7 +1,9 @@
 """Trouble at the source of `larder follow` never erases the copy, and never leaves its stamp fresh."""
+import contextlib
 import json
 import os
 import shutil
+import subprocess
 import time
 
 from following import SAME_TIME, FollowCase
@@ -253,6 +255,87 @@ class DisasterTest(FollowCase):
             follower.wait("rclone ends", done.exists)
         self.assertEqual(self.contents(self.target), {"photos/a": b"first"})
         follower.stop()
+
+    def interrupt_overwrite(self, target, **variables):
+        """Kills the command during one slow download, and the source during the next."""
+        self.start_stores()
+        copy, name = self.home / 'the "copy"', "d/a"
+        target = target or str(copy)
+        variables["RCLONE_CONFIG_VAULT_REMOTE"] = str(copy)
+        slow = {"RCLONE_BWLIMIT": "64k", "RCLONE_BUFFER_SIZE": "0"}
+
+        def start(**more):
+            return self.follow("store:photos", target, **variables, **more)
+
+        def partial():
+            with contextlib.suppress(FileNotFoundError):
+                return {(file, file.stat().st_mtime) for file in copy.rglob("*")
+                        if file.is_file() and file.stat().st_size > 1000}
+            return set()
+
+        def read(path):
+            return subprocess.run(["rclone", "-q", "cat", path], env=follower.env, check=True,
+                                  stdout=subprocess.PIPE).stdout
+
+        self.put(name, b"old")
+        follower = start(**slow)
+        follower.wait_for_stamp(1)
+        self.put(name, bytes(32 << 20))
+        follower.wait("a batch downloads", partial)
+        follower.kill()
+        self.assertEqual(read(f"{target}/{name}")[:9], b"old")
+
+        follower = start(**slow)
+        follower.wait("a comparison downloads", lambda: follower.comparisons() and partial())
+        self.source.master.kill()
+        follower.stop()
+        self.assertEqual(read(f"{target}/{name}")[:9], b"old")
+
+        self.source.start_master()
+        self.put(name, b"newer")
+        follower = start()
+        follower.wait_for_stamp(1)
+        follower.stop()
+        self.assertEqual(read(target), b"newer")
+
+    def test_an_interrupted_overwrite_in_a_directory(self):
+        self.interrupt_overwrite(None)
+
+    def test_an_interrupted_overwrite_in_an_encrypted_directory(self):
+        password = subprocess.check_output(["rclone", "obscure", "secret"], text=True).strip()
+        self.interrupt_overwrite("vault:", RCLONE_CONFIG_VAULT_TYPE="crypt",
+                                 RCLONE_CONFIG_VAULT_PASSWORD=password)
+
+    def test_an_interrupted_rename_is_finished_without_the_source(self):
+        self.start_stores()
+        self.source.master.stop()
+        copy = self.home / "copy"
+        staging = copy / ".larder-follow-staging"
+        staging.mkdir(parents=True)
+        for file, text in (staging / "a", "whole"), (staging / "b", "part"), (copy / "b", "old"):
+            file.write_text(text)
+        follower = self.follow("store:", str(copy))
+        poll("the watch begins", 90, lambda: "event=watching" in follower.log())
+        self.assertEqual({file.name: file.read_text() for file in copy.iterdir()}, {"a": "whole", "b": "old"})
+
+    def test_a_failed_download_holds_up_no_other_overwrite(self):
+        """A script cuts one download short, and reports a failure."""
+        self.start_stores()
+        copy, script, names = self.home / "copy", self.home / "rclone", ["cut", "good", "tab\t"]
+        for name in names:
+            self.put(name, b"old")
+        self.copy_once("store:photos", str(copy))
+        for name in *names, "x" * 300, ".larder-follow-staging/stray":
+            self.put(name, b"newer")
+        script.write_text(f'#!/bin/bash\n{shutil.which("rclone")} "$@" || exit\n'
+                          'if [[ "$*" = *" copy "*-staging ]]; then '
+                          'truncate -s 1 "${@: -1}/cut"; exit 1; fi\n')
+        script.chmod(0o755)
+        follower = self.follow("store:photos", str(copy), PATH=f"{self.home}:{os.environ['PATH']}")
+        follower.wait("the comparison fails", lambda: "comparison_failed" in follower.log())
+        follower.stop()
+        self.assertEqual([file.read_text() for file in sorted(copy.iterdir()) if file.is_file()],
+                         ["old", "newer", "newer"], follower.log())
 
     def test_a_download_can_depend_on_the_epoch_of_every_shard(self):
         self.start_stores()

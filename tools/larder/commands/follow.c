@@ -397,7 +397,7 @@ static enum comparison refuse_empty(const struct follower *follower, size_t coun
 {
     output_error("stopped, because SOURCE has no objects but TARGET has some. Check the names in "
                  "SOURCE. If the store was lost, restore it as in larder-offsite(7). To delete the "
-                 "objects in TARGET, use --allow-deletions %zu%s",
+                 "objects in TARGET, run this command once with --allow-deletions %zu%s",
                  advised_count(follower, count),
                  current_verdict(follower) == HISTORY_BROKEN
                      ? ". --allow-empty does not apply to a replaced or restored store"
@@ -444,7 +444,8 @@ static bool accept_source(struct follower *follower)
 static enum comparison make_equal(struct follower *follower, struct extras *extras)
 {
     struct source_survey survey;
-    if (!update_history(follower) || !extras_list_source(extras, follower->remotes.source) ||
+    if (!rclone_settle(&follower->remotes) || !update_history(follower) ||
+        !extras_list_source(extras, follower->remotes.source) ||
         !source_survey(follower->master, &follower->prefix, extras, &survey))
         return COMPARISON_FAILED;
     follower->has_impossible_key = survey.impossible_keys > 0;
@@ -576,6 +577,7 @@ static int watch_and_keep_up(struct follower *follower)
 {
     pthread_t thread;
     struct watch_stream *stream = &follower->stream;
+    (void)rclone_settle(&follower->remotes); /* The source may be gone for good. */
     key_encode(&stream->prefix, follower->prefix.data, follower->prefix.len);
     stream->client = client_new(follower->master);
     if (!stream->client)
@@ -648,6 +650,7 @@ static int follow(void *arg, char *const *args, int count UNUSED)
     buf_free(&follower->unapplied.events);
     buf_free(&follower->prefix);
     buf_free(&follower->remotes.epochs);
+    buf_free(&follower->remotes.staging);
     buf_free(&source);
     return result;
 }

@@ -31,6 +31,7 @@ enum {
     EXIT_NO_DIRECTORY = 3 /* rclone's exit status for a missing directory or bucket. */
 };
 
+#define STAGING    ".larder-follow-staging"
 #define WORDS(...) ((const char *const[]){__VA_ARGS__, NULL})
 
 /* --- Progress --- */
@@ -178,6 +179,8 @@ static bool run_rclone(struct run *run, const char *const *words)
         child_add(&child, "--header-download=Larder-If-Epoch:%s", run->changes->epochs.data);
         child_add(&child, "--multi-thread-streams=0"); /* Those would not send the header. */
     }
+    if (run->changes && run->changes->staging.len && !run->names)
+        child_add(&child, "--exclude=/" STAGING "{,/**}");
     if (run->is_immutable)
         child_add(&child, "--immutable");
     if (run->checkers)
@@ -260,12 +263,21 @@ static bool is_s3_path(const struct json *remote)
            (!*root || rclone_classify(root) == RCLONE_NAME_PLAIN);
 }
 
+/* Since 1.63, rclone reports PartialUploads, and uses temporary names where they are needed. */
+static bool needs_staging(const struct json *remote)
+{
+    const struct json *features = json_member(remote, "Features");
+    return !json_member(features, "PartialUploads") &&
+           !json_bool(json_member(features, "BucketBased"), false) &&
+           json_bool(json_member(features, "Move"), false);
+}
+
 static bool overlap(const struct buf *a, const struct buf *b)
 {
     return !strncmp(buf_text(a), buf_text(b), a->len < b->len ? a->len : b->len);
 }
 
-bool rclone_find_prefix(const struct rclone_remotes *remotes, struct buf *prefix)
+bool rclone_find_prefix(struct rclone_remotes *remotes, struct buf *prefix)
 {
     struct buf folder = BUF_INIT;
     struct json *source = describe("SOURCE", remotes->source, prefix);
@@ -279,7 +291,10 @@ bool rclone_find_prefix(const struct rclone_remotes *remotes, struct buf *prefix
         problem = "SOURCE and TARGET overlap; choose a TARGET outside SOURCE";
     if (problem)
         output_error("%s", problem);
-    bool good = target && !problem && buf_ok(prefix);
+    if (target && needs_staging(target))
+        buf_addf(&remotes->staging, "%s%s" STAGING, remotes->target,
+                 strcmp(remotes->target + strcspn(remotes->target, ":/"), ":") ? "/" : "");
+    bool good = target && !problem && buf_ok(prefix) && buf_ok(&remotes->staging);
     json_free(source);
     json_free(target);
     buf_free(&folder);
@@ -322,10 +337,15 @@ static bool has_stray_quote(const char *name)
     return false;
 }
 
+static bool is_staging(const char *name)
+{
+    return !strcmp(name, STAGING) || !strncmp(name, STAGING "/", sizeof STAGING);
+}
+
 enum rclone_name rclone_classify(const char *name)
 {
     const char *end = name + strlen(name);
-    if (!has_valid_components(name) || has_stray_quote(name))
+    if (!has_valid_components(name) || has_stray_quote(name) || is_staging(name))
         return RCLONE_NAME_IMPOSSIBLE;
     enum rclone_name kind = RCLONE_NAME_PLAIN;
     for (size_t len; name < end; name += len) {
@@ -338,40 +358,7 @@ enum rclone_name rclone_classify(const char *name)
     return kind;
 }
 
-/* --- Operations --- */
-
-static bool run_on_names(const struct rclone_remotes *remotes, const struct buf *names,
-                         const char *const *words)
-{
-    size_t max = remotes->names_max ? remotes->names_max : SIZE_MAX;
-    for (const char *at = buf_text(names); *at;) {
-        struct run run = {.changes = remotes, .names = at, .checkers = remotes->names_max / 2};
-        for (size_t count = 0; *at && count < max; count++)
-            at += strcspn(at, "\n") + 1;
-        run.names_len = (size_t)(at - run.names);
-        if (!run_rclone(&run, words))
-            return false;
-    }
-    return true;
-}
-
-bool rclone_copy(const struct rclone_remotes *remotes, const struct buf *names,
-                 enum rclone_existing existing)
-{
-    return run_on_names(remotes, names,
-                        WORDS("copy", "--metadata", "--no-unicode-normalization",
-                              existing == RCLONE_KEEP ? "--ignore-existing" : "--ignore-times",
-                              "--", remotes->source, remotes->target));
-}
-
-/* Unlike `delete`, `sync` spares an object that the source has, and removes emptied directories.
- * With a list and --no-traverse, it looks up each name and lists nothing. */
-bool rclone_delete(const struct rclone_remotes *remotes, const struct buf *names)
-{
-    return run_on_names(remotes, names,
-                        WORDS("sync", "--metadata", "--no-unicode-normalization", "--",
-                              remotes->source, remotes->target));
-}
+/* --- Listings --- */
 
 struct listing {
     rclone_listed *each;
@@ -455,8 +442,9 @@ bool rclone_list_times(const char *remote, rclone_timed *each, void *arg)
                                        "--use-server-modtime", "--", remote)) &&
                 buf_ok(&line);
     if (listing.is_malformed)
-        output_error("cannot tell which side is newer, because rclone lists an object without a "
-                     "time. To overwrite all that differ, use --allow-deletions");
+        output_error(
+            "cannot tell which side is newer, because rclone lists an object without a "
+            "time. To overwrite all that differ, run this command once with --allow-deletions N");
     buf_free(&line);
     return good && !listing.is_malformed;
 }
@@ -488,21 +476,201 @@ static void on_logged_line(void *arg, const char *line)
     json_free(json);
 }
 
-bool rclone_list_differences(const struct rclone_remotes *remotes, rclone_listed *each, void *arg)
+static bool list_differences(const struct rclone_remotes *remotes, bool by_md5, rclone_listed *each,
+                             void *arg)
 {
     struct buf line = BUF_INIT;
     struct listing listing = {.each = each, .arg = arg};
     struct run run = {
         .output = &line, .noise = "seek log file", .on_line = on_logged_line, .arg = &listing};
-    bool good = true;
-    for (int by_md5 = 0; good && by_md5 <= 1; by_md5++)
-        good = run_rclone(&run, WORDS("copy", "--dry-run", "--quiet=false", "--log-level=NOTICE",
-                                      "--use-json-log", "--log-file=/dev/stdout",
-                                      "--no-unicode-normalization",
-                                      by_md5 ? "--checksum" : "--checksum=false", "--",
-                                      remotes->source, remotes->target)) &&
-               buf_ok(&line);
+    bool good = run_rclone(&run, WORDS("copy", "--dry-run", "--quiet=false", "--log-level=NOTICE",
+                                       "--use-json-log", "--log-file=/dev/stdout",
+                                       "--no-unicode-normalization",
+                                       by_md5 ? "--checksum" : "--checksum=false", "--",
+                                       remotes->source, remotes->target)) &&
+                buf_ok(&line);
     buf_free(&line);
+    return good;
+}
+
+bool rclone_list_differences(const struct rclone_remotes *remotes, rclone_listed *each, void *arg)
+{
+    return list_differences(remotes, false, each, arg) &&
+           list_differences(remotes, true, each, arg);
+}
+
+/* --- Changes --- */
+
+/* Returns a run for as many names as rclone can take, and advances `at` past them. */
+static struct run take_names(const struct rclone_remotes *remotes, const char **at)
+{
+    size_t max = remotes->names_max ? remotes->names_max : SIZE_MAX;
+    struct run run = {.changes = remotes, .names = *at, .checkers = remotes->names_max / 2};
+    for (size_t count = 0; **at && count < max; count++) {
+        *at += strcspn(*at, "\n");
+        *at += **at == '\n';
+    }
+    run.names_len = (size_t)(*at - run.names);
+    return run;
+}
+
+static bool run_on_names(const struct rclone_remotes *remotes, const struct buf *names,
+                         const char *const *words)
+{
+    for (const char *at = buf_text(names); *at;) {
+        struct run run = take_names(remotes, &at);
+        if (!run_rclone(&run, words))
+            return false;
+    }
+    return true;
+}
+
+static void add_upstream(struct buf *option, const char *name, const char *remote)
+{
+    buf_addf(option, "\"%s=", name);
+    for (; *remote; remote++) {
+        if (*remote == '"')
+            buf_addc(option, '"');
+        buf_addc(option, *remote);
+    }
+    buf_addc(option, '"');
+}
+
+/* Renames staged files to their places. rclone does not move from a folder to its parent, so a
+ * combined remote presents the two side by side. */
+static bool move_staged(const struct rclone_remotes *remotes, const struct buf *names,
+                        enum rclone_existing existing)
+{
+    struct buf option = BUF_INIT;
+    buf_adds(&option, "--combine-upstreams=");
+    add_upstream(&option, "staging", remotes->staging.data);
+    buf_addc(&option, ' ');
+    add_upstream(&option, "target", remotes->target);
+    struct run run = {
+        .names = names->data, .names_len = names->len, .checkers = remotes->names_max / 2};
+    bool good =
+        buf_ok(&option) && buf_ok(names) &&
+        (!names->len ||
+         run_rclone(&run, WORDS("move", option.data, "--metadata", "--no-unicode-normalization",
+                                existing == RCLONE_KEEP ? "--ignore-existing" : "--ignore-times",
+                                "--", ":combine:staging", ":combine:target")));
+    buf_free(&option);
+    return good;
+}
+
+/* Only files that the target has are staged, and rclone deletes each just before the rename. So a
+ * staged file is complete if the target lacks it, and is not needed otherwise. */
+bool rclone_settle(struct rclone_remotes *remotes)
+{
+    if (!remotes->staging.len || remotes->is_settled)
+        return true;
+    struct buf names = BUF_INIT;
+    struct run run = {.output = &names, .noise = "directory not found"};
+    if (run_rclone(&run, WORDS("lsf", "--recursive", "--files-only", "--", remotes->staging.data)))
+        remotes->is_settled =
+            move_staged(remotes, &names, RCLONE_KEEP) &&
+            run_rclone(&(struct run){0}, WORDS("purge", "--", remotes->staging.data));
+    else
+        remotes->is_settled = run.found_no_directory && !names.len;
+    buf_free(&names);
+    return remotes->is_settled;
+}
+
+/* Overwrites files by way of the staging folder. After a failure, those that match the source are
+ * still renamed. A download with several streams could have its full size but not its content. */
+static bool replace_files(struct rclone_remotes *remotes, const struct buf *names)
+{
+    if (!rclone_settle(remotes))
+        return false;
+    remotes->is_settled = false;
+    const char *staging = remotes->staging.data;
+    struct buf complete = BUF_INIT;
+    bool has_all = run_on_names(remotes, names,
+                                WORDS("copy", "--metadata", "--no-unicode-normalization",
+                                      "--multi-thread-streams=0", "--", remotes->source, staging));
+    if (!has_all)
+        (void)run_rclone(&(struct run){.changes = remotes, .output = &complete},
+                         WORDS("check", "--one-way", "--match=-", "--no-unicode-normalization",
+                               "--", staging, remotes->source));
+    bool has_moved = move_staged(remotes, has_all ? names : &complete, RCLONE_OVERWRITE);
+    buf_free(&complete);
+    return rclone_settle(remotes) && has_all && has_moved;
+}
+
+/* Finds which of a run's names the target has. One name that is impossible there fails all the
+ * lookups, so the folders are then listed. */
+static bool find_present(const char *target, struct run run, struct buf *present)
+{
+    run.output = present;
+    run.noise = "directory not found";
+    for (int lists = 0; lists <= 1; lists++) {
+        buf_clear(present);
+        if (run_rclone(&run, WORDS("lsf", "--recursive", "--files-only",
+                                   lists ? "--no-traverse=false" : "--no-traverse", "--", target)))
+            return buf_ok(present);
+    }
+    return run.found_no_directory && !present->len;
+}
+
+/* Copies new files directly, and replaces the others. */
+static bool copy_with_staging(struct rclone_remotes *remotes, const struct buf *names)
+{
+    struct buf present = BUF_INIT;
+    bool good = true, is_reachable = true;
+    for (const char *at = buf_text(names); *at && is_reachable;) {
+        struct run run = take_names(remotes, &at);
+        is_reachable = find_present(remotes->target, run, &present);
+        if (is_reachable && present.len != run.names_len)
+            good &= run_rclone(&run,
+                               WORDS("copy", "--metadata", "--no-unicode-normalization",
+                                     "--ignore-existing", "--", remotes->source, remotes->target));
+        if (is_reachable && present.len)
+            good &= replace_files(remotes, &present);
+    }
+    buf_free(&present);
+    return good && is_reachable;
+}
+
+bool rclone_copy(struct rclone_remotes *remotes, const struct buf *names,
+                 enum rclone_existing existing)
+{
+    if (!rclone_settle(remotes))
+        return false;
+    if (remotes->staging.len && existing == RCLONE_OVERWRITE)
+        return copy_with_staging(remotes, names);
+    return run_on_names(remotes, names,
+                        WORDS("copy", "--metadata", "--no-unicode-normalization",
+                              existing == RCLONE_KEEP ? "--ignore-existing" : "--ignore-times",
+                              "--", remotes->source, remotes->target));
+}
+
+/* Unlike `delete`, `sync` spares an object that the source has, and removes emptied directories.
+ * With a list and --no-traverse, it looks up each name and lists nothing. */
+bool rclone_delete(struct rclone_remotes *remotes, const struct buf *names)
+{
+    return rclone_settle(remotes) && run_on_names(remotes, names,
+                                                  WORDS("sync", "--ignore-existing", "--metadata",
+                                                        "--no-unicode-normalization", "--",
+                                                        remotes->source, remotes->target));
+}
+
+static void add_name(void *arg, const char *name)
+{
+    if (has_valid_components(name) && !is_staging(name))
+        buf_addf(arg, "%s\n", name);
+}
+
+static bool copy_all_with_staging(struct rclone_remotes *remotes)
+{
+    bool good = run_rclone(&(struct run){.changes = remotes},
+                           WORDS("copy", "--metadata", "--no-unicode-normalization",
+                                 "--ignore-existing", "--", remotes->source, remotes->target));
+    for (int by_md5 = 0; by_md5 <= 1; by_md5++) {
+        struct buf names = BUF_INIT;
+        good &= list_differences(remotes, by_md5, add_name, &names);
+        good &= buf_ok(&names) && rclone_copy(remotes, &names, RCLONE_OVERWRITE);
+        buf_free(&names);
+    }
     return good;
 }
 
@@ -510,8 +678,10 @@ bool rclone_list_differences(const struct rclone_remotes *remotes, rclone_listed
  * has only seconds, and a client can set it. An MD5 is unknown for a multipart upload, and in an
  * encrypted remote. So there are two passes, of which the second needs little more than listings.
  */
-bool rclone_copy_all(const struct rclone_remotes *remotes, enum rclone_existing existing)
+bool rclone_copy_all(struct rclone_remotes *remotes, enum rclone_existing existing)
 {
+    if (remotes->staging.len && existing == RCLONE_OVERWRITE)
+        return copy_all_with_staging(remotes);
     struct run run = {.changes = remotes, .is_immutable = existing == RCLONE_KEEP};
     bool by_time = run_rclone(&run, WORDS("copy", "--metadata", "--no-unicode-normalization", "--",
                                           remotes->source, remotes->target));

@@ -24,6 +24,10 @@ struct rclone_remotes {
     /* Unless this is empty, the source serves objects only in these epochs, which may_change() sets
      * before each run. See master/s3/epoch_condition.h. */
     struct buf epochs;
+    /* If rclone would overwrite the target's files in place, this is the path of a folder in the
+     * target where new versions are completed first. rclone_find_prefix() sets it. */
+    struct buf staging;
+    bool is_settled; /* That folder is known not to exist. */
 };
 
 /* Sets `names_max`. Prints an error and returns false if rclone is missing or too old. */
@@ -31,7 +35,7 @@ bool rclone_check_version(struct rclone_remotes *remotes) MUST_CHECK;
 
 /* Appends the prefix of the keys that the source contains, such as "/" or "/photos/". Prints an
  * error and returns false if the remotes cannot be used. */
-bool rclone_find_prefix(const struct rclone_remotes *remotes, struct buf *prefix) MUST_CHECK;
+bool rclone_find_prefix(struct rclone_remotes *remotes, struct buf *prefix) MUST_CHECK;
 
 /* What rclone can do with a name, which is a path relative to a remote. */
 enum rclone_name {
@@ -39,10 +43,14 @@ enum rclone_name {
     /* rclone spells the name differently, so in a list it could mean another object. Only a
      * comparison can copy it. */
     RCLONE_NAME_ENCODED,
-    /* The name is not UTF-8, or has a component "", "." or "..", or a stray U+201B. */
+    /* The name is not UTF-8, or has a component "", "." or "..", or a stray U+201B, or is that of
+       the staging folder. */
     RCLONE_NAME_IMPOSSIBLE
 };
 enum rclone_name rclone_classify(const char *name) MUST_CHECK;
+
+/* Finishes any interrupted renames, and removes the staging folder. It does not need the source. */
+bool rclone_settle(struct rclone_remotes *remotes);
 
 /* What a copy does with an object that the target already has. */
 enum rclone_existing { RCLONE_OVERWRITE, RCLONE_KEEP };
@@ -50,9 +58,9 @@ enum rclone_existing { RCLONE_OVERWRITE, RCLONE_KEEP };
 /* These functions copy objects to the target, and delete there those for which the source returns
  * 404. Each line of `names` is a plain name, or one from rclone_list(). There may be none. An
  * object that does not exist is skipped. */
-bool rclone_copy(const struct rclone_remotes *remotes, const struct buf *names,
+bool rclone_copy(struct rclone_remotes *remotes, const struct buf *names,
                  enum rclone_existing existing) MUST_CHECK;
-bool rclone_delete(const struct rclone_remotes *remotes, const struct buf *names) MUST_CHECK;
+bool rclone_delete(struct rclone_remotes *remotes, const struct buf *names) MUST_CHECK;
 
 /* Calls `each` for every object that rclone can address. A missing bucket or directory is empty. */
 typedef void rclone_listed(void *arg, const char *name);
@@ -71,7 +79,6 @@ bool rclone_list_differences(const struct rclone_remotes *remotes, rclone_listed
 
 /* Copies every object that is missing or different in the target. It deletes nothing. With
  * RCLONE_KEEP, it copies the missing ones, and fails if any is different. */
-bool rclone_copy_all(const struct rclone_remotes *remotes,
-                     enum rclone_existing existing) MUST_CHECK;
+bool rclone_copy_all(struct rclone_remotes *remotes, enum rclone_existing existing) MUST_CHECK;
 
 #endif
