@@ -77,6 +77,16 @@ add_directories()
     fi
 }
 
+# Warns if the directory $1, which need not exist yet, is on the container's own file system.
+check_volume()
+{
+    local existing=$1
+    until [[ -e $existing || $existing == . ]]; do existing=$(dirname -- "$existing"); done
+    [[ $(findmnt --noheadings --first-only --output TARGET --target "$existing") != / ]] ||
+        say "warning: $1 is not on a volume, so its objects will be lost when this container is removed or" \
+            "recreated. Mount a volume there; see $MANUAL"
+}
+
 # split_address OPTION VALUE: sets `host` and `port`. Quotes remain in a command that no shell has read.
 split_address()
 {
@@ -170,6 +180,8 @@ options=(--no-tls --relay --zone=larder)
 choose_addresses
 require_root_key
 export MINIO_API_CORS_ALLOW_ORIGIN=${MINIO_API_CORS_ALLOW_ORIGIN:-*}
+
+for dir in "${dirs[@]}"; do check_volume "$dir"; done
 
 # MinIO turns TLS on if it finds certificates below /root, where this user cannot look.
 if grep -qsE '/\.minio(/certs| )' /proc/self/mounts; then

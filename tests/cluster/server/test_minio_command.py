@@ -1,5 +1,7 @@
 """The image's entry point with MinIO's command, and `larder server` with MinIO's variables."""
+import itertools
 import json
+import math
 import os
 import pathlib
 import random
@@ -32,6 +34,18 @@ def names(variables):
 
 def ignored(output):
     return re.findall(r"(\w+) is ignored", output)
+
+
+def expand(pattern):
+    """Returns the directories that the pattern stands for, or [] if the entry point must refuse it."""
+    pieces = re.split(r"\{(\d{1,6})\.\.\.(\d{1,6})\}", pattern)
+    texts, ends = pieces[::3], list(zip(pieces[1::3], pieces[2::3]))
+    ranges = [range(int(first), int(last) + 1) for first, last in ends]
+    if len(pattern) > 1023 or re.search("[{}]", "".join(texts)) or not 0 < math.prod(map(len, ranges)) <= 64:
+        return []
+    widths = [len(pair[1]) if any(re.match("0.", end) for end in pair) else 1 for pair in ends]
+    return ["{}".join(texts).format(*(str(number).zfill(width) for number, width in zip(numbers, widths)))
+            for numbers in itertools.product(*ranges)]
 
 
 class TranslationTest(unittest.TestCase):
@@ -97,6 +111,28 @@ class TranslationTest(unittest.TestCase):
                 expected = [path + number + tail for path in expected for number in numbers]
             arguments = self.enter(shlex.join(["server", pattern, "last"]))
             self.assertEqual(arguments[arguments.index("--") + 1:], [*expected, "last"])
+
+    def test_mutated_ranges_and_the_limits(self):
+        chance = random.Random(1)
+        patterns = ["/{1...8}{1...8}", "/{0...64}", "/" + "{1...1}" * 146, "/d" + "{1...1}" * 146,
+                    "/" + "{0...999999}" * 80]
+        for _ in range(100):
+            pieces = list("d{1...2}/{08...09}")
+            for _ in range(chance.randint(1, 2)):
+                at = chance.randrange(len(pieces))
+                pieces[at:at + chance.randrange(2)] = chance.choice([*"{}.09-*\\ ", "", "9" * 20, "$(>ran)"])
+            patterns.append("/" + "".join(pieces))
+        for pattern in patterns:
+            expected = expand(pattern)
+            arguments = self.enter(shlex.join(["server", pattern]), status=0 if expected else 2)
+            self.assertEqual([word for word in arguments if word.startswith("/")], expected, pattern)
+        self.assertFalse((self.dir / "ran").exists())
+
+    def test_directories_without_a_volume(self):
+        (self.dir / "link").symlink_to("/dev/shm")
+        self.enter("server /absent{1...2}/disk /dev/shm /dev/shm/absent/disk link/absent /")
+        self.assertEqual(re.findall(r"warning: (\S+) is not on a volume", self.said),
+                         ["/absent1/disk", "/absent2/disk", "/"])
 
     def test_refusals(self):
         for command, message in (
