@@ -4,9 +4,11 @@ import http.client
 import http.server
 import json
 import os
+import ssl
 import threading
 from unittest import mock
 
+from certificates import Authority
 from harness import free_port
 from importing import DEFAULT_RETENTION, HEADERS, LOCK, ODD_KEYS, WITH_LOCK, ImportTest, tagging
 from receivers import Receiver, targets_file
@@ -47,12 +49,16 @@ class Import(ImportTest, ShardedS3Test):
         self.s3, self.master_url = endpoint_of(store.master, account=account), store.url
         return store
 
-    def relay(self, alter):
+    def relay(self, alter, certificate=None):
         server = self.enterContext(http.server.ThreadingHTTPServer(("127.0.0.1", 0), Relay))
         server.source, server.alter = self.source.host, alter
+        if certificate:
+            tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+            tls.load_cert_chain(*certificate)
+            server.socket = tls.wrap_socket(server.socket, server_side=True)
         threading.Thread(target=server.serve_forever, args=(0.01,)).start()
         self.addCleanup(server.shutdown)
-        return "http://127.0.0.1:%d" % server.server_port
+        return "%s://127.0.0.1:%d" % ("https" if certificate else "http", server.server_port)
 
     def give_variety(self):
         keys = [
@@ -79,6 +85,21 @@ class Import(ImportTest, ShardedS3Test):
     def test_objects_arrive(self):
         self.destination(*credentials(self), account=ROOT)
         self.check_two_runs()
+
+    def test_a_source_with_tls(self):
+        self.destination()
+        self.give(self.b + "/small", b"x", HEADERS)
+        self.give_parts(self.b + "/parts", [PART, b"end"])
+        authority = Authority()
+        url = self.relay(lambda _, body: body, authority.issue())
+        for bundle, status in ("", 1), (Authority().cert, 1), (authority.dir + "/absent", 2):
+            with mock.patch.dict(os.environ, AWS_CA_BUNDLE=bundle):
+                self.assertIn("AWS_CA_BUNDLE", self.run_import(url=url, status=status))
+        with mock.patch.dict(os.environ, AWS_CA_BUNDLE=authority.cert):
+            misnamed = self.relay(lambda _, body: body, authority.issue("DNS:other.example"))
+            self.assertIn("certificate", self.run_import(url=misnamed, status=1))
+            self.run_import(url=url, copied=2)
+        self.assert_arrived(self.b + "/small", self.b + "/parts")
 
     def test_another_source_leaves_the_first_ones_objects_alone(self):
         self.destination()
