@@ -26,10 +26,12 @@ def mc_environment(test, home, url, user=ROOT_USER, password=ROOT_PASSWORD):
 class Minio(Server):
     """Runs until the test ends. It keeps its data if the test kills it and starts it again."""
 
-    def __init__(self, test, **variables):
+    def __init__(self, test, drives=1, **variables):
         self.test, port = test, free_port()
         self.dir = test.enterContext(tempfile.TemporaryDirectory(prefix="larder-minio."))
-        argv = [program(test, "minio"), "server", "--address", f"127.0.0.1:{port}", self.dir + "/data"]
+        self.drives = [f"{self.dir}/data{number}" for number in range(drives)]
+        self.import_options = ["--minio-data", ",".join(self.drives)]
+        argv = [program(test, "minio"), "server", "--address", f"127.0.0.1:{port}", *self.drives]
         super().__init__("minio", argv, port, "/minio/health/cluster", self.dir + "/log")
         self.environment = {"HOME": self.dir, "MINIO_UPDATE": "off", "MINIO_BROWSER": "off",
                             "MINIO_ROOT_USER": ROOT_USER, "MINIO_ROOT_PASSWORD": ROOT_PASSWORD, **variables}

@@ -3,6 +3,7 @@
 import json
 import pathlib
 import re
+import shutil
 import signal
 import subprocess
 from concurrent.futures import ThreadPoolExecutor
@@ -24,7 +25,69 @@ class FromMinio(ImportTest):
         self.source = self.minio.s3
         self.larder = self.store(*credentials(self), *options, account=ROOT, volumes=1)
         self.master_url = self.larder.url
+        self.drive_options = self.minio.import_options
         self.give("/photos")
+
+    def start_import(self, *args, url=None):
+        return super().start_import(*self.drive_options, *args, url=url)
+
+    def assert_in_doubt(self, drives, message, **counts):
+        self.drive_options = ["--minio-data=" + drive for drive in drives]
+        output = self.run_import("--delete", status=1, deleted=0, **counts)
+        self.assertIn(message, output)
+        self.assertNotIn("has arrived", output)
+        self.drive_options = self.minio.import_options
+
+    def test_hidden_objects(self):
+        self.start()
+        keys = ["/photos/a/" + name for name in (*ODD_KEYS, "b/c/d", "b", "c/xl.meta")]
+        for key in keys:
+            self.give(key, b"" if key.endswith("/") else key.encode(), HEADERS)
+        self.give_parts("/photos/a/parts", [PART, PART], HEADERS)
+        self.give("/photos/a", b"x")
+        self.give("/vault", b"", WITH_LOCK)
+        for key in "/vault/a/locked", "/vault/a/deleted", "/vault/a":
+            self.give(key, b"x", LOCK)
+        for key in "/vault/a/deleted", "/vault/a":
+            self.expect(self.source.delete(key), 204)
+        keys += ["/photos/a/parts", "/vault/a/locked"]
+
+        self.assert_in_doubt([], "--minio-data DIR", copied=1)
+        self.run_import("--dry-run", to_copy=len(keys))
+        self.run_import(copied=len(keys))
+        self.assert_in_doubt([], "--minio-data DIR")
+        self.assert_arrived(*keys)
+        self.give("/photos/a/b/c/d", b"new")
+        self.expect(self.source.delete(keys[0]), 204)
+        self.run_import("--delete", copied=1, deleted=1)
+        self.assert_arrived(*keys[1:])
+
+    def test_hidden_objects_on_several_drives(self):
+        self.start(drives=4, MINIO_CI_CD="on")  # The variable allows drives on the root file system.
+        drives, keys = self.minio.drives, ["/photos/a/b", "/photos/a/c", "/photos/a"]
+        for key in keys:
+            self.give(key, b"x")
+        shutil.rmtree(drives[0] + keys[0])
+        self.run_import(copied=3, unchanged=0)
+        self.assert_arrived(*keys)
+        self.assert_in_doubt([drives[0]] * 2, "all of its drives")
+
+    def test_wrong_drives(self):
+        self.start()
+        self.give("/photos/a", b"x")
+        other = pathlib.Path(self.minio.dir, "other")
+        (other / ".minio.sys").mkdir(parents=True)
+        self.assert_in_doubt([str(other)], "directories of 'minio server'")
+        valid = pathlib.Path(self.minio.drives[0], ".minio.sys/format.json").read_text()
+        for content, message in (
+            (valid[:-1], "format is unknown"),
+            (" " * 2**20 + valid, "format is unknown"),
+            (valid, "lacks the bucket photos"),
+        ):
+            (other / ".minio.sys/format.json").write_text(content)
+            self.assert_in_doubt([str(other)], message)
+        (other / "photos").mkdir()
+        self.assert_in_doubt([str(other)], "the source has /photos/a, but")
 
     def test_objects_and_settings(self):
         receiver, old_receiver = Receiver(self), Receiver(self)
@@ -100,8 +163,8 @@ class FromMinio(ImportTest):
         self.give("/photos/dog", b"This hides dog/small from the listing.")
         self.minio.mc("tag", "set", "store/vault/free", "new=tag")
         self.ok(self.s3.put("/photos//cat", b"MinIO cannot have this key"))
-        output = self.run_import("--delete", copied=2, unchanged=len(keys) - 2, deleted=0)
-        self.assertIn("MinIO does not list", output)
+        output = self.run_import("--delete", copied=2, unchanged=len(keys) - 1, deleted=0)
+        self.assert_in_doubt([], "MinIO does not list", unchanged=len(keys))
         self.assertEqual(re.findall(r"(?:photos|vault): .*", output), omitted)
         self.assert_arrived("/photos/dog", "/photos/dog/small", "/vault/free")
         self.ok(self.s3.put("/photos/dog", b"ours"))
@@ -186,6 +249,7 @@ class FromMinio(ImportTest):
     def test_the_manual(self):
         secret = access.file_with("a-cluster-secret-only-for-this-test")
         self.start("--secret", secret)
+        self.give("/photos/cat/hidden", b"purr")
         self.give("/photos/cat", b"meow")
         users = {"readonly": (200, 403), "writeonly": (403, 200), "readwrite": (200, 200)}
         for name in users:
@@ -195,6 +259,7 @@ class FromMinio(ImportTest):
         script = "".join(re.findall(r"(?s)```sh\n(.*?)```", section))
         for name, value in (
             ("URL", self.minio.url),
+            ("DIR", self.minio.drives[0]),
             ("ACCESS_KEY", ROOT_USER),
             ("SECRET_KEY", ROOT_PASSWORD),
         ):
@@ -216,6 +281,7 @@ class FromMinio(ImportTest):
             timeout=120 * SLOW * patience(),
         )
         self.assertEqual((done.returncode, done.stdout.count("every object has arrived")), (0, 2), done)
+        self.assert_arrived("/photos/cat/hidden")
         for name, statuses in users.items():
             user = S3(self.s3.port, (name, "secret-of-" + name))
             self.assertEqual((user.get("/photos/cat").status, user.put("/photos/dog", b"x").status), statuses)

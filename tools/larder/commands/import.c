@@ -11,6 +11,7 @@
 #include "common/http/http_signing.h"
 #include "tools/larder/api/client.h"
 #include "tools/larder/import/bucket.h"
+#include "tools/larder/import/drives.h"
 #include "tools/larder/import/job.h"
 #include "tools/larder/import/users.h"
 #include "tools/larder/terminal/access_key.h"
@@ -22,6 +23,7 @@ enum { DEFAULT_JOBS = 16 };
 
 struct import_command {
     char *master, *endpoint, *users;
+    struct option_list minio_data;
     struct import import;
 };
 
@@ -163,9 +165,6 @@ static bool import_objects(struct import *import, const struct endpoint *source,
     if (!ok)
         output_error("could not start the import: %s", status_text(ST_NO_MEMORY));
     ok = ok && import_buckets(&job, buckets, count);
-    if (job.source.endpoint.is_minio)
-        buf_adds(&import->omissions,
-                 "  any object that MinIO does not list, such as a/b if there is an object a\n");
     ok = ok && import_report(import);
     remote_close(&job.source);
     remote_close(&job.larder);
@@ -188,14 +187,17 @@ static int run(void *arg, char *const *args, int count)
     client_raise_fd_limit();
     interrupt_watch();
     struct import *import = &command->import;
-    bool ok = describe_larder(&larder, client, command->endpoint) &&
-              import_objects(import, &source, &larder, args + 1, count - 1);
+    bool ok =
+        (!command->minio_data.count || (import->drives = drives_open(&command->minio_data))) &&
+        describe_larder(&larder, client, command->endpoint) &&
+        import_objects(import, &source, &larder, args + 1, count - 1);
     if (command->users && import->has_read_source && !interrupt_seen()) {
         ok = import_users(client, command->users, import->is_dry_run) && ok;
     } else if (command->users) {
         output_error("no users were imported, because the import ended early");
         ok = false;
     }
+    drives_free(import->drives);
     client_free(client);
     return output_flush() && ok ? EXIT_OK : EXIT_FAILED;
 }
@@ -206,7 +208,7 @@ static const char summary[] =
     "settings, and current objects with their metadata, tags and locks. It then compares both\n"
     "listings, and lists what it did not carry. Run it again to resume, or to copy what has "
     "changed.\n"
-    "Exit status: 0 every object and user has arrived, 1 some have not, 2 usage error.";
+    "Exit status: 0 every object and user has arrived, 1 some may not have, 2 usage error.";
 
 int import_run(int argc, char **argv)
 {
@@ -218,6 +220,8 @@ int import_run(int argc, char **argv)
          "larder's S3 endpoint (default: the one that the master reports)"},
         {"users", 0, OPTION_TEXT, &command.users, 0, 0, NULL, "FILE",
          "also import the ZIP file of 'mc admin cluster iam export'"},
+        {"minio-data", 0, OPTION_LIST, &command.minio_data, 0, 0, NULL, "DIR,...",
+         "MinIO's drives, to find the objects that it does not list"},
         {"dry-run", 'n', OPTION_FLAG, &import->is_dry_run, 0, 0, NULL, NULL,
          "print what would be done, and change nothing"},
         {"overwrite", 0, OPTION_FLAG, &import->overwrites, 0, 0, NULL, NULL,

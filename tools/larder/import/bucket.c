@@ -1,9 +1,11 @@
 /* See bucket.h. The main thread reads the listings, and hands each key to a worker. */
 #include "tools/larder/import/bucket.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "common/format/xml.h"
+#include "tools/larder/import/drives.h"
 #include "tools/larder/import/job.h"
 #include "tools/larder/import/listing.h"
 #include "tools/larder/import/object.h"
@@ -105,6 +107,7 @@ static bool is_denied(struct import_job *job, const char *key, const char *query
 static bool check_permissions(struct import_job *job, const char *key)
 {
     const char *why = "the source's access key may not read them";
+    job->has_checked_permissions = true;
     if (is_denied(job, key, "tagging="))
         import_omit(job, "any tags of objects", why);
     if (!is_denied(job, key, "retention=") && !is_denied(job, key, "legal-hold="))
@@ -116,6 +119,32 @@ static bool check_permissions(struct import_job *job, const char *key)
     (void)remote_reject(&job->source,
                         "its access key needs s3:GetObjectRetention and s3:GetObjectLegalHold");
     return import_fail(job, "import", "", &job->source);
+}
+
+struct hidden_pass {
+    struct import_job *job;
+    struct workers *workers;
+};
+
+static bool submit_hidden(void *arg, const char *key)
+{
+    const struct hidden_pass *pass = arg;
+    struct import_job *job = pass->job;
+    struct page_entry entry = {.size = UINT64_MAX}; /* The object may have any size. */
+    entry.is_storable = snprintf(entry.key, sizeof entry.key, "%s", key) <= KEY_MAX;
+    if (!job->has_checked_permissions && entry.is_storable && !check_permissions(job, key))
+        return false;
+    submit(job, pass->workers, import_object, &entry);
+    return !import_is_stopping(job->import);
+}
+
+static void copy_hidden_objects(struct import_job *job, struct workers *workers)
+{
+    struct import *import = job->import;
+    struct hidden_pass pass = {job, workers};
+    output_transient("searching MinIO's drives");
+    if (!drives_find_hidden(import->drives, job->bucket, submit_hidden, &pass))
+        import->counts[COUNT_ERRORS] += !import_is_stopping(import);
 }
 
 /* Returns whether the source's bucket can be listed. On a terminal, it also adds up the sizes. */
@@ -153,6 +182,20 @@ static bool prepare_bucket(struct import_job *job)
 
 /* --- Comparing --- */
 
+/* Notices if the drives are another MinIO's, or an old copy, or lack a server pool. */
+static void check_drives(struct import_job *job, const char *key)
+{
+    struct import *import = job->import;
+    const struct remote_request head = {.method = "HEAD", .bucket = job->bucket, .key = key};
+    if (!import->drives || import->may_miss_objects ||
+        drives_have(import->drives, job->bucket, key))
+        return;
+    if (!remote_send(&job->source, &head) && job->source.http == 404)
+        return; /* It was deleted after it was listed. */
+    import_print(job, "the source has", key, ", but --minio-data does not");
+    import->may_miss_objects = true;
+}
+
 /* Whatever the listings do not settle is examined at both stores. A source that sorts its keys
  * differently therefore costs requests, but causes no wrong result. */
 static void compare_listings(struct import_job *job, struct workers *workers)
@@ -170,8 +213,10 @@ static void compare_listings(struct import_job *job, struct workers *workers)
             submit(job, workers, import_check_copy, copy);
         else if (!is_same && original->is_storable && !job->import->is_dry_run)
             submit(job, workers, import_check_original, original);
-        if (order <= 0)
+        if (order <= 0) {
+            check_drives(job, original->key);
             has_original = advance(job, &originals);
+        }
         if (order >= 0)
             has_copy = advance(job, &copies);
     }
@@ -189,13 +234,17 @@ void import_bucket(struct import_job *job, const char *bucket)
     struct import *import = job->import;
     uint64_t bytes = 0, own_objects = count_own_objects(import);
     job->bucket = bucket;
-    job->has_only_imports = false;
+    job->has_only_imports = job->has_checked_permissions = false;
     if (!survey(job, &bytes) || !prepare_bucket(job) || !import_settings(job, BEFORE_OBJECTS))
         return;
     import->progress = progress_new_bytes(bucket, bytes);
     run_pass(job, copy_objects);
     progress_free(import->progress);
     import->progress = NULL;
+    if (import->drives && !import_is_stopping(import))
+        run_pass(job, copy_hidden_objects);
+    import->may_miss_objects |=
+        import->drives ? !drives_are_enough(import->drives) : job->source.endpoint.is_minio;
     output_transient("comparing the listings");
     if (!(import->is_dry_run && job->was_empty))
         run_pass(job, compare_listings);

@@ -101,10 +101,16 @@ bool import_report(const struct import *import)
     print_omissions(import);
     bool is_finished =
         !import_is_stopping(import) && !counts[COUNT_ERRORS] && !counts[COUNT_DIFFERENT];
+    if (import->may_miss_objects)
+        say("Objects may be missing, because MinIO does not list a/b if it has an object a.\n"
+            "Keep MinIO, and run this again with %s; see larder-import(1).\n",
+            import->drives ? "all of its drives in --minio-data" : "--minio-data DIR");
     if (import->is_dry_run)
         say("This was a dry run, so nothing was changed.\n");
     else if (!is_finished)
         say("The import is incomplete. Correct any errors, and run the same command again.\n");
+    else if (import->may_miss_objects)
+        return false;
     else if (counts[COUNT_KEPT])
         say("The listings were compared: only the kept objects differ from the source.\n");
     else

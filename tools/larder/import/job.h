@@ -28,6 +28,8 @@ struct import {
     unsigned jobs;
     bool is_dry_run, overwrites, replaces_settings, deletes, ignores_etags;
     bool has_read_source;      /* The source has accepted the access key. */
+    bool may_miss_objects;     /* The source is MinIO, and too few of its drives were searched. */
+    struct drives *drives;     /* NULL without --minio-data. */
     struct progress *progress; /* May be NULL. */
     struct buf omissions;      /* What was not carried, as lines. Only the main thread uses it. */
     _Atomic uint64_t counts[IMPORT_COUNTS];
@@ -41,7 +43,8 @@ struct import_job {
     const char *bucket;
     bool was_empty;        /* larder's bucket had no object or version when its import began. */
     bool has_only_imports; /* The final comparison has found no object of larder's own. */
-    struct buf bytes;      /* The current object, if it is small. */
+    bool has_checked_permissions; /* For this bucket. */
+    struct buf bytes;             /* The current object, if it is small. */
     struct progress_share share;
 };
 

@@ -1,0 +1,32 @@
+/*
+ * Finds the keys that MinIO hides, from the names of the directories on its drives.
+ *
+ * MinIO keeps each object as a directory with a metadata file, and its listings do not descend into
+ * such a directory. An object or a delete marker `a` therefore hides `a/b`, which GET still
+ * returns.
+ */
+#ifndef LARDER_TOOLS_IMPORT_DRIVES_H
+#define LARDER_TOOLS_IMPORT_DRIVES_H
+
+#include <stdbool.h>
+
+#include "common/base/attr.h"
+
+struct drives;
+struct option_list;
+
+/* `dirs` must outlive the result. Returns NULL after printing an error. */
+struct drives *drives_open(const struct option_list *dirs) MUST_CHECK;
+void drives_free(struct drives *drives); /* Accepts NULL. */
+
+/* Returns whether every write to the drives' server pools must have reached one of the drives. */
+bool drives_are_enough(const struct drives *drives) MUST_CHECK;
+bool drives_have(const struct drives *drives, const char *bucket, const char *key) MUST_CHECK;
+
+/* Returns false to end the search. The key may have only a delete marker. */
+typedef bool drives_visitor(void *arg, const char *key);
+/* Visits each hidden key once. Returns false if the visitor did, or after printing an error. */
+bool drives_find_hidden(const struct drives *drives, const char *bucket, drives_visitor *visit,
+                        void *arg) MUST_CHECK;
+
+#endif
