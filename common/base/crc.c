@@ -48,8 +48,26 @@ static uint64_t update(int kind, uint64_t crc, const unsigned char *at, size_t l
     return crc;
 }
 
+#ifdef __x86_64__
+/* The processor's instruction is several times as fast as the tables, which get the last bytes. */
+__attribute__((target("sse4.2"))) static uint64_t update_sse42(uint64_t crc,
+                                                               const unsigned char *at, size_t len)
+{
+    for (; len >= 8; len -= 8, at += 8) {
+        uint64_t w;
+        memcpy(&w, at, sizeof w);
+        crc = __builtin_ia32_crc32di(crc, w);
+    }
+    return update(CRC32C, crc, at, len);
+}
+#endif
+
 uint32_t crc32c_update(uint32_t crc, const void *data, size_t len)
 {
+#ifdef __x86_64__
+    if (__builtin_cpu_supports("sse4.2"))
+        return ~(uint32_t)update_sse42(~crc, data, len);
+#endif
     return ~(uint32_t)update(CRC32C, ~crc, data, len);
 }
 
