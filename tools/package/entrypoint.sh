@@ -81,8 +81,9 @@ add_directories()
 check_volume()
 {
     local existing=$1
-    until [[ -e $existing || $existing == . ]]; do existing=$(dirname -- "$existing"); done
-    [[ $(findmnt --noheadings --first-only --output TARGET --target "$existing") != / ]] ||
+    [[ $1 == /* ]] || existing=$PWD/$1
+    until [[ -e $existing/ ]]; do existing=${existing%/*}; done
+    [[ $(findmnt --noheadings --first-only --output TARGET --target "$existing/") != / ]] ||
         say "warning: $1 is not on a volume, so its objects will be lost when this container is removed or" \
             "recreated. Mount a volume there; see $MANUAL"
 }

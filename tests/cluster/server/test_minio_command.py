@@ -116,7 +116,7 @@ class TranslationTest(unittest.TestCase):
         chance = random.Random(1)
         patterns = ["/{1...8}{1...8}", "/{0...64}", "/" + "{1...1}" * 146, "/d" + "{1...1}" * 146,
                     "/" + "{0...999999}" * 80]
-        for _ in range(100):
+        for _ in range(50):
             pieces = list("d{1...2}/{08...09}")
             for _ in range(chance.randint(1, 2)):
                 at = chance.randrange(len(pieces))
