@@ -54,7 +54,7 @@ class FromMinio(ImportTest):
 
         self.assert_in_doubt([], "--minio-data DIR", copied=1)
         self.run_import("--dry-run", to_copy=len(keys))
-        self.run_import(copied=len(keys))
+        self.assertNotIn("skipped", self.run_import(copied=len(keys)))
         self.assert_in_doubt([], "--minio-data DIR")
         self.assert_arrived(*keys)
         self.give("/photos/a/b/c/d", b"new")
@@ -68,9 +68,10 @@ class FromMinio(ImportTest):
         for key in keys:
             self.give(key, b"x")
         shutil.rmtree(drives[0] + keys[0])
-        self.run_import(copied=3, unchanged=0)
+        shutil.copytree(drives[0] + keys[1], drives[0] + "/photos/a/leftover")
+        self.assertIn("skipped /photos/a/leftover", self.run_import(copied=3, unchanged=0))
         self.assert_arrived(*keys)
-        self.assert_in_doubt([drives[0]] * 2, "all of its drives")
+        self.assert_in_doubt(drives[:2] * 2, "all of its drives")
 
     def test_wrong_drives(self):
         self.start()

@@ -130,7 +130,7 @@ static bool submit_hidden(void *arg, const char *key)
 {
     const struct hidden_pass *pass = arg;
     struct import_job *job = pass->job;
-    struct page_entry entry = {.size = UINT64_MAX}; /* The object may have any size. */
+    struct page_entry entry = {.size = SIZE_UNLISTED};
     entry.is_storable = snprintf(entry.key, sizeof entry.key, "%s", key) <= KEY_MAX;
     if (!job->has_checked_permissions && entry.is_storable && !check_permissions(job, key))
         return false;
@@ -182,7 +182,7 @@ static bool prepare_bucket(struct import_job *job)
 
 /* --- Comparing --- */
 
-/* Notices if the drives are another MinIO's, or an old copy, or lack a server pool. */
+/* Notices if the drives are another MinIO's, or lack a server pool. */
 static void check_drives(struct import_job *job, const char *key)
 {
     struct import *import = job->import;
@@ -214,7 +214,8 @@ static void compare_listings(struct import_job *job, struct workers *workers)
         else if (!is_same && original->is_storable && !job->import->is_dry_run)
             submit(job, workers, import_check_original, original);
         if (order <= 0) {
-            check_drives(job, original->key);
+            if (original->is_storable)
+                check_drives(job, original->key);
             has_original = advance(job, &originals);
         }
         if (order >= 0)

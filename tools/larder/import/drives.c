@@ -11,6 +11,7 @@
 
 #include "common/base/json.h"
 #include "common/base/options.h"
+#include "tools/larder/terminal/interrupt.h"
 #include "tools/larder/terminal/output.h"
 
 #define FORMAT_FILE   ".minio.sys/format.json"
@@ -76,13 +77,13 @@ static bool includes(const struct drives *drives, const char *id)
     return false;
 }
 
-/* A write reaches more than half of the drives of its erasure set. */
-static bool includes_half(const struct drives *drives, const struct json *set)
+/* MinIO can read an object only if at least half of the drives of its erasure set have it. */
+static bool includes_majority(const struct drives *drives, const struct json *set)
 {
     size_t included = 0;
     for (size_t i = 0; i < json_count(set); i++)
         included += includes(drives, json_text(json_item(set, i)));
-    return 2 * included >= json_count(set);
+    return 2 * included > json_count(set);
 }
 
 bool drives_are_enough(const struct drives *drives)
@@ -90,7 +91,7 @@ bool drives_are_enough(const struct drives *drives)
     for (size_t i = 0; i < drives->count; i++) {
         const struct json *sets = json_member(json_member(drives->formats[i], "xl"), "sets");
         for (size_t set = 0; set < json_count(sets); set++)
-            if (!includes_half(drives, json_item(sets, set)))
+            if (!includes_majority(drives, json_item(sets, set)))
                 return false;
     }
     return true;
@@ -175,6 +176,8 @@ static const char *next_subdirectory(DIR *dir)
 
 static bool search_directory(struct search *search, bool is_hidden)
 {
+    if (interrupt_seen())
+        return false;
     DIR *dir = opendir(search->path);
     if (!dir)
         return errno == ENOENT || errno == ENOTDIR || fail(search, errno);

@@ -19,13 +19,14 @@ struct option_list;
 struct drives *drives_open(const struct option_list *dirs) MUST_CHECK;
 void drives_free(struct drives *drives); /* Accepts NULL. */
 
-/* Returns whether every write to the drives' server pools must have reached one of the drives. */
+/* Returns whether every readable object of the drives' server pools is on one of the drives. */
 bool drives_are_enough(const struct drives *drives) MUST_CHECK;
 bool drives_have(const struct drives *drives, const char *bucket, const char *key) MUST_CHECK;
 
 /* Returns false to end the search. The key may have only a delete marker. */
 typedef bool drives_visitor(void *arg, const char *key);
-/* Visits each hidden key once. Returns false if the visitor did, or after printing an error. */
+/* Visits each hidden key once. Returns false if the visitor did, after an interrupt, or after
+ * printing an error. */
 bool drives_find_hidden(const struct drives *drives, const char *bucket, drives_visitor *visit,
                         void *arg) MUST_CHECK;
 

@@ -110,10 +110,10 @@ bool import_report(const struct import *import)
     else if (!is_finished)
         say("The import is incomplete. Correct any errors, and run the same command again.\n");
     else if (import->may_miss_objects)
-        return false;
+        say("Only the objects that were found have been compared.\n");
     else if (counts[COUNT_KEPT])
         say("The listings were compared: only the kept objects differ from the source.\n");
     else
         say("The listings were compared: every object has arrived.\n");
-    return is_finished && !counts[COUNT_KEPT];
+    return is_finished && !import->may_miss_objects && !counts[COUNT_KEPT];
 }

@@ -105,6 +105,10 @@ static void report_difference(struct import_job *job, const struct pair *pair)
 static struct remote *try_copy(struct import_job *job, struct pair *pair)
 {
     struct remote *failed = examine(job, pair, !job->import->is_dry_run);
+    if (!failed && pair->relation == NOT_AT_SOURCE && pair->entry->size == SIZE_UNLISTED &&
+        !pair->original.has_delete_marker)
+        import_print(job, "skipped", pair->entry->key,
+                     ": it is on a drive, but MinIO reports that it does not exist");
     if (failed || pair->relation == NOT_AT_SOURCE)
         return failed;
     if (pair->relation == UP_TO_DATE) {

@@ -2,6 +2,11 @@
 #ifndef LARDER_TOOLS_IMPORT_OBJECT_H
 #define LARDER_TOOLS_IMPORT_OBJECT_H
 
+#include <stdint.h>
+
+/* The size in the entry of a key that was found on MinIO's drives. */
+#define SIZE_UNLISTED UINT64_MAX
+
 struct import_job;
 struct page_entry;
 
