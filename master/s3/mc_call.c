@@ -12,6 +12,7 @@
 #include "common/access/payload.h"
 #include "common/base/log.h"
 #include "common/base/pool.h"
+#include "common/format/mc_cipher.h"
 #include "master/accounts/accounts.h"
 #include "master/accounts/edits.h"
 #include "master/context.h"
@@ -19,7 +20,6 @@
 #include "master/objects/accounts_change.h"
 #include "master/s3/bucket_settings.h"
 #include "master/s3/checksums.h"
-#include "master/s3/mc_cipher.h"
 #include "master/s3/s3.h"
 
 #define NOT_ENCRYPTED "The body is not encrypted with the secret key that signed the request"

@@ -75,10 +75,10 @@ def fill_large(minio):
 
 
 def speed_row(b, bucket, what, unit, fill):
-    def rate(command, *options):
+    def rate(command):
         with new_store(b, "import-destination") as store:
             began = time.monotonic()
-            means.run([*command(store, minio.url, bucket), *options], 600, ENVIRONMENT)
+            means.run(command(store, minio.url, bucket), 600, ENVIRONMENT)
             return amount / (time.monotonic() - began)
 
     row, owner = (
@@ -93,7 +93,7 @@ def speed_row(b, bucket, what, unit, fill):
         amount = fill(minio)
         b.row(
             row,
-            lambda: rate(import_command, *minio.import_options),
+            lambda: rate(import_command),
             lambda: rate(rclone_command),
             after=lambda: None,
             need=None if shutil.which("rclone") else "rclone is missing",

@@ -7,6 +7,7 @@ import shutil
 import signal
 import subprocess
 from concurrent.futures import ThreadPoolExecutor
+from unittest import mock
 
 import access
 from harness import BIN, SLOW, patience, poll
@@ -25,22 +26,84 @@ class FromMinio(ImportTest):
         self.source = self.minio.s3
         self.larder = self.store(*credentials(self), *options, account=ROOT, volumes=1)
         self.master_url = self.larder.url
-        self.drive_options = self.minio.import_options
+        self.drive_options = []
         self.give("/photos")
 
     def start_import(self, *args, url=None):
         return super().start_import(*self.drive_options, *args, url=url)
 
     def assert_in_doubt(self, drives, message, **counts):
-        self.drive_options = ["--minio-data=" + drive for drive in drives]
-        output = self.run_import("--delete", status=1, deleted=0, **counts)
+        with mock.patch.object(self, "drive_options", ["--minio-data=" + drive for drive in drives]):
+            output = self.run_import("--delete", status=1, deleted=0, **counts)
         self.assertIn(message, output)
         self.assertNotIn("has arrived", output)
-        self.drive_options = self.minio.import_options
 
     def test_hidden_objects(self):
         self.start()
-        keys = ["/photos/a/" + name for name in (*ODD_KEYS, "b/c/d", "b", "c/xl.meta")]
+        self.give("/empty")
+        self.check_hidden_objects()
+
+    def test_hidden_objects_with_minio_data(self):
+        self.start()
+        self.drive_options = self.minio.import_options
+        self.check_hidden_objects()
+
+    def test_a_search_that_fails_silently(self):
+        self.start()
+        self.give("/vault", b"", WITH_LOCK)
+        for key in "/vault/a/b\\", "/vault/a":
+            self.give(key, b"x")
+        self.expect(self.source.delete("/vault/a"), 204)
+        self.assert_in_doubt([], "--minio-data DIR", copied=0)
+        self.run_import(*self.minio.import_options, copied=1)
+
+    def test_a_damaged_search(self):
+        self.start()
+        self.give("/photos/a/b", PART[:50000])
+        self.give("/photos/a", b"x")
+        one_fragment = 33 + 16400
+        for damage in lambda body: body[:one_fragment], lambda body: body[:-1], lambda body: body[::-1]:
+            url = self.relay(lambda line, body, damage=damage: damage(body) if "xl.meta" in line else body)
+            self.assert_in_doubt([], "incomplete or invalid", url=url)
+
+    def test_a_large_bucket_is_not_searched(self):
+        def never_end(line, body):
+            lines.append(line)
+            return body.replace(b">false<", b">true <") if "versions=" in line else body
+
+        self.start()
+        self.give("/vault", b"", WITH_LOCK)
+        lines = []
+        self.assert_in_doubt([], "too large", url=self.relay(never_end))
+        self.assertNotIn("volume=vault", "".join(lines))
+
+    def test_a_key_that_may_not_search(self):
+        self.start()
+        for key in "/photos/a/b", "/photos/a":
+            self.give(key, b"x")
+        self.run_import(copied=2)
+        self.minio.mc("admin", "user", "add", "store", "plain", "secret-of-plain")
+        self.minio.mc("admin", "policy", "attach", "store", "readwrite", "--user", "plain")
+        self.source.account = "plain", "secret-of-plain"
+        for message in "admin:InspectData", "MinIO does not list":
+            self.assert_in_doubt([], message)
+        self.assert_arrived("/photos/a/b")
+
+    def test_two_erasure_sets_and_an_offline_drive(self):
+        self.start(drives=8, MINIO_CI_CD="on", MINIO_ERASURE_SET_DRIVE_COUNT="4")
+        self.give("/single")
+        keys = [*(f"/photos/a/{number}" for number in range(8)), "/photos/a", "/single/a"]
+        for key in keys:
+            self.give(key, b"x")
+        drive = pathlib.Path(self.minio.drives[0])
+        drive.rename(drive.with_name("removed"))
+        drive.touch()
+        self.run_import(copied=len(keys))
+        self.assert_arrived(*keys)
+
+    def check_hidden_objects(self):
+        patterns = "x[", "x[1]", "**", "x?", "x\\y", "x\\y/z\\z/z"
+        keys = ["/photos/a/" + name for name in (*ODD_KEYS, *patterns, "b/c/d", "b", "c/xl.meta")]
         for key in keys:
             self.give(key, b"" if key.endswith("/") else key.encode(), HEADERS)
         self.give_parts("/photos/a/parts", [PART, PART], HEADERS)
@@ -50,12 +113,10 @@ class FromMinio(ImportTest):
             self.give(key, b"x", LOCK)
         for key in "/vault/a/deleted", "/vault/a":
             self.expect(self.source.delete(key), 204)
-        keys += ["/photos/a/parts", "/vault/a/locked"]
+        keys += ["/photos/a/parts", "/vault/a/locked", "/photos/a"]
 
-        self.assert_in_doubt([], "--minio-data DIR", copied=1)
         self.run_import("--dry-run", to_copy=len(keys))
         self.assertNotIn("skipped", self.run_import(copied=len(keys)))
-        self.assert_in_doubt([], "--minio-data DIR")
         self.assert_arrived(*keys)
         self.give("/photos/a/b/c/d", b"new")
         self.expect(self.source.delete(keys[0]), 204)
@@ -71,6 +132,7 @@ class FromMinio(ImportTest):
         shutil.copytree(drives[0] + keys[1], drives[0] + "/photos/a/leftover")
         self.assertIn("skipped /photos/a/leftover", self.run_import(copied=3, unchanged=0))
         self.assert_arrived(*keys)
+        self.assertIn("skipped /photos/a/leftover", self.run_import(*self.minio.import_options, unchanged=3))
         self.assert_in_doubt(drives[:2] * 2, "all of its drives")
 
     def test_wrong_drives(self):
@@ -165,7 +227,6 @@ class FromMinio(ImportTest):
         self.minio.mc("tag", "set", "store/vault/free", "new=tag")
         self.ok(self.s3.put("/photos//cat", b"MinIO cannot have this key"))
         output = self.run_import("--delete", copied=2, unchanged=len(keys) - 1, deleted=0)
-        self.assert_in_doubt([], "MinIO does not list", unchanged=len(keys))
         self.assertEqual(re.findall(r"(?:photos|vault): .*", output), omitted)
         self.assert_arrived("/photos/dog", "/photos/dog/small", "/vault/free")
         self.ok(self.s3.put("/photos/dog", b"ours"))
@@ -260,7 +321,6 @@ class FromMinio(ImportTest):
         script = "".join(re.findall(r"(?s)```sh\n(.*?)```", section))
         for name, value in (
             ("URL", self.minio.url),
-            ("DIR", self.minio.drives[0]),
             ("ACCESS_KEY", ROOT_USER),
             ("SECRET_KEY", ROOT_PASSWORD),
         ):

@@ -63,9 +63,6 @@ class Users(ImportsUsers, ClusterTest):
             self.assertEqual(statuses(endpoint_of(self.master).port, name),
                              statuses(self.source.port, name), name)
 
-    def run_import(self, path, *options, status=0):
-        return super().run_import(path, *self.minio.import_options, *options, status=status)
-
     def test_the_same_requests_are_allowed(self):
         self.minio = Minio(self)
         self.source = self.minio.s3

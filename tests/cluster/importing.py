@@ -1,8 +1,12 @@
 """Runs `larder import`, and compares what two S3 stores hold."""
 
+import http.client
+import http.server
 import os
 import re
+import ssl
 import subprocess
+import threading
 
 from harness import BIN, SLOW, md5, patience
 from notifying import NotificationTest
@@ -52,6 +56,25 @@ def tagging(value):
     return b"<Tagging><TagSet><Tag><Key>k</Key><Value>%s</Value></Tag></TagSet></Tagging>" % value
 
 
+class Relay(http.server.BaseHTTPRequestHandler):
+    """Passes reads on to the source, and their bodies through the server's `alter`."""
+
+    def do_GET(self):
+        connection = http.client.HTTPConnection(self.server.source)
+        connection.request(self.command, self.path, headers=dict(self.headers))
+        response = connection.getresponse()
+        body = self.server.alter(self.command + " " + self.path, response.read())
+        connection.close()
+        self.send_response_only(response.status)
+        for name, value in response.getheaders():
+            if name.lower() not in ("transfer-encoding", "connection"):
+                self.send_header(name, value)
+        self.end_headers()
+        self.wfile.write(body)
+
+    do_HEAD = do_GET
+
+
 class ImportTest(NotificationTest):
     """A test sets `source` and `s3` to clients of the two stores, and `master_url` to larder's master."""
 
@@ -65,6 +88,17 @@ class ImportTest(NotificationTest):
             "AWS_ACCESS_KEY_ID": name,
             "AWS_SECRET_ACCESS_KEY": secret,
         }
+
+    def relay(self, alter, certificate=None):
+        server = self.enterContext(http.server.ThreadingHTTPServer(("127.0.0.1", 0), Relay))
+        server.source, server.alter = self.source.host, alter
+        if certificate:
+            tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+            tls.load_cert_chain(*certificate)
+            server.socket = tls.wrap_socket(server.socket, server_side=True)
+        threading.Thread(target=server.serve_forever, args=(0.01,)).start()
+        self.addCleanup(server.shutdown)
+        return "%s://127.0.0.1:%d" % ("https" if certificate else "http", server.server_port)
 
     def start_import(self, *args, url=None):
         process = self.enterContext(

@@ -2,8 +2,8 @@
 #include <stdlib.h>
 
 #include "common/access/account_text.h"
+#include "common/format/mc_cipher.h"
 #include "master/s3/mc_body.h"
-#include "master/s3/mc_cipher.h"
 #include "tests/unit/suite.h"
 
 enum { NONCE_AT = MC_SALT_SIZE + 1, HEADER = NONCE_AT + 8, TAG = 16 };

@@ -1,11 +1,7 @@
 """`larder import` from another larder: what arrives, what a second run changes, and what it refuses."""
 
-import http.client
-import http.server
 import json
 import os
-import ssl
-import threading
 from unittest import mock
 
 from certificates import Authority
@@ -15,25 +11,6 @@ from receivers import Receiver, targets_file
 from s3 import PART, endpoint_of, text, with_endpoint
 from s3_stores import ANN, READER, ROOT, S3Masters, ShardedS3Test, credentials
 from terminals import on_terminal
-
-
-class Relay(http.server.BaseHTTPRequestHandler):
-    """Passes reads on to the source, and their bodies through the server's `alter`."""
-
-    def do_GET(self):
-        connection = http.client.HTTPConnection(self.server.source)
-        connection.request(self.command, self.path, headers=dict(self.headers))
-        response = connection.getresponse()
-        body = self.server.alter(self.command + " " + self.path, response.read())
-        connection.close()
-        self.send_response_only(response.status)
-        for name, value in response.getheaders():
-            if name.lower() not in ("transfer-encoding", "connection"):
-                self.send_header(name, value)
-        self.end_headers()
-        self.wfile.write(body)
-
-    do_HEAD = do_GET
 
 
 class Import(ImportTest, ShardedS3Test):
@@ -48,17 +25,6 @@ class Import(ImportTest, ShardedS3Test):
         )
         self.s3, self.master_url = endpoint_of(store.master, account=account), store.url
         return store
-
-    def relay(self, alter, certificate=None):
-        server = self.enterContext(http.server.ThreadingHTTPServer(("127.0.0.1", 0), Relay))
-        server.source, server.alter = self.source.host, alter
-        if certificate:
-            tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
-            tls.load_cert_chain(*certificate)
-            server.socket = tls.wrap_socket(server.socket, server_side=True)
-        threading.Thread(target=server.serve_forever, args=(0.01,)).start()
-        self.addCleanup(server.shutdown)
-        return "%s://127.0.0.1:%d" % ("https" if certificate else "http", server.server_port)
 
     def give_variety(self):
         keys = [

@@ -221,7 +221,7 @@ int import_run(int argc, char **argv)
         {"users", 0, OPTION_TEXT, &command.users, 0, 0, NULL, "FILE",
          "also import the ZIP file of 'mc admin cluster iam export'"},
         {"minio-data", 0, OPTION_LIST, &command.minio_data, 0, 0, NULL, "DIR,...",
-         "MinIO's drives, to find the objects that it does not list"},
+         "MinIO's drives, if it cannot search them for unlisted objects"},
         {"dry-run", 'n', OPTION_FLAG, &import->is_dry_run, 0, 0, NULL, NULL,
          "print what would be done, and change nothing"},
         {"overwrite", 0, OPTION_FLAG, &import->overwrites, 0, 0, NULL, NULL,

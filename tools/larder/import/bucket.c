@@ -7,6 +7,7 @@
 #include "common/format/xml.h"
 #include "tools/larder/import/drives.h"
 #include "tools/larder/import/job.h"
+#include "tools/larder/import/key_search.h"
 #include "tools/larder/import/listing.h"
 #include "tools/larder/import/object.h"
 #include "tools/larder/import/settings.h"
@@ -89,11 +90,22 @@ static bool advance(struct import_job *job, struct s3_listing *listing)
 
 /* --- Copying --- */
 
+static void end_search(struct import_job *job)
+{
+    key_search_free(job->search);
+    job->search = NULL;
+}
+
 static void copy_objects(struct import_job *job, struct workers *workers)
 {
     struct s3_listing listing = {.remote = &job->source, .bucket = job->bucket};
-    while (advance(job, &listing))
+    while (advance(job, &listing)) {
+        if (job->search)
+            key_search_add_listed(job->search, listing.entry.key);
         submit(job, workers, import_object, &listing.entry);
+    }
+    if (listing.has_failed)
+        end_search(job); /* The bucket may be too large for it. */
     s3_listing_free(&listing);
 }
 
@@ -143,7 +155,12 @@ static void copy_hidden_objects(struct import_job *job, struct workers *workers)
     struct import *import = job->import;
     struct hidden_pass pass = {job, workers};
     output_transient("searching MinIO's drives");
-    if (!drives_find_hidden(import->drives, job->bucket, submit_hidden, &pass))
+    if (job->search && !key_search_run(job->search) && !import_is_stopping(import)) {
+        output_error("could not search /%s/ for hidden objects: %s", job->bucket, job->source.why);
+        import->may_miss_objects = true;
+    }
+    if (job->search ? !key_search_visit(job->search, submit_hidden, &pass)
+                    : !drives_find_hidden(import->drives, job->bucket, submit_hidden, &pass))
         import->counts[COUNT_ERRORS] += !import_is_stopping(import);
 }
 
@@ -182,17 +199,21 @@ static bool prepare_bucket(struct import_job *job)
 
 /* --- Comparing --- */
 
-/* Notices if the drives are another MinIO's, or lack a server pool. */
+/* Notices if the drives are another MinIO's, or lack a server pool, or if MinIO's search is faulty.
+ */
 static void check_drives(struct import_job *job, const char *key)
 {
     struct import *import = job->import;
     const struct remote_request head = {.method = "HEAD", .bucket = job->bucket, .key = key};
-    if (!import->drives || import->may_miss_objects ||
-        drives_have(import->drives, job->bucket, key))
+    bool is_lacking = job->search
+                          ? key_search_lacks(job->search, key)
+                          : import->drives && !drives_have(import->drives, job->bucket, key);
+    if (!is_lacking || import->may_miss_objects)
         return;
     if (!remote_send(&job->source, &head) && job->source.http == 404)
         return; /* It was deleted after it was listed. */
-    import_print(job, "the source has", key, ", but --minio-data does not");
+    import_print(job, "the source has", key,
+                 import->drives ? ", but --minio-data does not" : ", but its search missed it");
     import->may_miss_objects = true;
 }
 
@@ -238,17 +259,20 @@ void import_bucket(struct import_job *job, const char *bucket)
     job->has_only_imports = job->has_checked_permissions = false;
     if (!survey(job, &bytes) || !prepare_bucket(job) || !import_settings(job, BEFORE_OBJECTS))
         return;
+    if (job->source.endpoint.is_minio && !import->drives &&
+        !(job->search = key_search_new(&job->source, bucket)))
+        give_up(job);
     import->progress = progress_new_bytes(bucket, bytes);
     run_pass(job, copy_objects);
     progress_free(import->progress);
     import->progress = NULL;
-    if (import->drives && !import_is_stopping(import))
+    if ((import->drives || job->search) && !import_is_stopping(import))
         run_pass(job, copy_hidden_objects);
-    import->may_miss_objects |=
-        import->drives ? !drives_are_enough(import->drives) : job->source.endpoint.is_minio;
+    import->may_miss_objects |= import->drives && !drives_are_enough(import->drives);
     output_transient("comparing the listings");
     if (!(import->is_dry_run && job->was_empty))
         run_pass(job, compare_listings);
+    end_search(job);
     job->has_only_imports = count_own_objects(import) == own_objects;
     (void)import_settings(job, AFTER_OBJECTS);
     output_transient("");

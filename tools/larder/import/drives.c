@@ -14,9 +14,6 @@
 #include "tools/larder/terminal/interrupt.h"
 #include "tools/larder/terminal/output.h"
 
-#define FORMAT_FILE   ".minio.sys/format.json"
-#define FOLDER_SUFFIX "__XLDIR__" /* It stands for the slash at the end of a key. */
-
 enum { FORMAT_MAX = 1024 * 1024 };
 
 struct drives {
@@ -69,8 +66,9 @@ void drives_free(struct drives *drives)
     free(drives);
 }
 
-static bool includes(const struct drives *drives, const char *id)
+static bool includes(const void *arg, const char *id)
 {
+    const struct drives *drives = arg;
     for (size_t i = 0; id && i < drives->count; i++)
         if (!strcmp(id, string_member(json_member(drives->formats[i], "xl"), "this")))
             return true;
@@ -78,22 +76,25 @@ static bool includes(const struct drives *drives, const char *id)
 }
 
 /* MinIO can read an object only if at least half of the drives of its erasure set have it. */
-static bool includes_majority(const struct drives *drives, const struct json *set)
+bool drives_cover_pool(const struct json *format, drives_filter *counts, const void *arg)
 {
-    size_t included = 0;
-    for (size_t i = 0; i < json_count(set); i++)
-        included += includes(drives, json_text(json_item(set, i)));
-    return 2 * included > json_count(set);
+    const struct json *sets = json_member(json_member(format, "xl"), "sets");
+    for (size_t i = 0; i < json_count(sets); i++) {
+        const struct json *set = json_item(sets, i);
+        size_t counted = 0;
+        for (size_t drive = 0; drive < json_count(set); drive++)
+            counted += counts(arg, json_text(json_item(set, drive)));
+        if (2 * counted <= json_count(set))
+            return false;
+    }
+    return true;
 }
 
 bool drives_are_enough(const struct drives *drives)
 {
-    for (size_t i = 0; i < drives->count; i++) {
-        const struct json *sets = json_member(json_member(drives->formats[i], "xl"), "sets");
-        for (size_t set = 0; set < json_count(sets); set++)
-            if (!includes_majority(drives, json_item(sets, set)))
-                return false;
-    }
+    for (size_t i = 0; i < drives->count; i++)
+        if (!drives_cover_pool(drives->formats[i], includes, drives))
+            return false;
     return true;
 }
 

@@ -12,7 +12,11 @@
 
 #include "common/base/attr.h"
 
+#define FORMAT_FILE   ".minio.sys/format.json"
+#define FOLDER_SUFFIX "__XLDIR__" /* It stands for the slash at the end of a key. */
+
 struct drives;
+struct json;
 struct option_list;
 
 /* `dirs` must outlive the result. Returns NULL after printing an error. */
@@ -22,6 +26,11 @@ void drives_free(struct drives *drives); /* Accepts NULL. */
 /* Returns whether every readable object of the drives' server pools is on one of the drives. */
 bool drives_are_enough(const struct drives *drives) MUST_CHECK;
 bool drives_have(const struct drives *drives, const char *bucket, const char *key) MUST_CHECK;
+
+typedef bool drives_filter(const void *arg, const char *id); /* `id` may be NULL. */
+/* Returns whether the filter accepts a majority of each erasure set in a FORMAT_FILE. */
+bool drives_cover_pool(const struct json *format, drives_filter *counts,
+                       const void *arg) MUST_CHECK;
 
 /* Returns false to end the search. The key may have only a delete marker. */
 typedef bool drives_visitor(void *arg, const char *key);

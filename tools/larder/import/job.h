@@ -41,8 +41,9 @@ struct import_job {
     struct import *import;
     struct remote source, larder;
     const char *bucket;
-    bool was_empty;        /* larder's bucket had no object or version when its import began. */
-    bool has_only_imports; /* The final comparison has found no object of larder's own. */
+    struct key_search *search; /* NULL unless MinIO itself is asked for its hidden keys. */
+    bool was_empty;            /* larder's bucket had no object or version when its import began. */
+    bool has_only_imports;     /* The final comparison has found no object of larder's own. */
     bool has_checked_permissions; /* For this bucket. */
     struct buf bytes;             /* The current object, if it is small. */
     struct progress_share share;

@@ -71,6 +71,8 @@ static void sign(void *arg, struct buf *lines, const struct http_head *head)
 static bool receive(void *arg, const char *data, size_t len)
 {
     struct remote *remote = arg;
+    if (remote->request->write && http_fetch_status(remote->fetcher) == 200)
+        return remote->request->write(remote->request->arg, data, len);
     remote->body.failed |= len > REMOTE_BODY_MAX - remote->body.len;
     buf_add(&remote->body, data, len);
     return buf_ok(&remote->body);
@@ -215,6 +217,8 @@ bool remote_should_retry(const struct remote *remote, uint64_t *since_ms)
 bool remote_send(struct remote *remote, const struct remote_request *request)
 {
     if (request->key && (!strcmp(request->method, "PUT") || !strcmp(request->method, "DELETE")))
+        return send_once(remote, request);
+    if (request->write)
         return send_once(remote, request);
     uint64_t since_ms = 0;
     do {

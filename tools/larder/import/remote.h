@@ -40,6 +40,8 @@ struct remote_request {
     const struct buf *body;
     /* Instead of `body`: supplies `length` bytes in aws-chunked form, as in http_call_spec. */
     size_t (*read)(void *arg, char *to, size_t max);
+    /* Takes the body of a 200 response as it arrives. Such a request is not retried. */
+    bool (*write)(void *arg, const char *data, size_t len);
     void *arg;
     uint64_t length;
 };

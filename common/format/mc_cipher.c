@@ -3,7 +3,7 @@
  * little-endian order. Its associated data is a byte that marks the last fragment, followed by the
  * tag of an empty fragment 0, which has no associated data and is not sent.
  */
-#include "master/s3/mc_cipher.h"
+#include "common/format/mc_cipher.h"
 
 #include <argon2.h>
 #include <openssl/evp.h>
@@ -11,7 +11,7 @@
 #include <string.h>
 
 enum { NONCE_AT = MC_SALT_SIZE + 1, NONCE_SIZE = 8, HEADER_SIZE = NONCE_AT + NONCE_SIZE };
-enum { IV_SIZE = 12, TAG_SIZE = 16, LAST_MARK = 0x80 };
+enum { IV_SIZE = 12, TAG_SIZE = MC_TAG_SIZE, LAST_MARK = 0x80 };
 enum { KDF_KIB = 64 * 1024, KDF_LANES = 4, PBKDF2_ROUNDS = 8192 };
 
 bool mc_key_read(struct mc_key *key, const struct buf *message)
@@ -125,4 +125,41 @@ bool mc_decrypt(const struct mc_key *key, const struct buf *message, struct buf 
             return false;
     }
     return true;
+}
+
+static bool pass_fragment(struct mc_download *download, unsigned char mark)
+{
+    const size_t header_size = 1 + MC_KEY_SIZE;
+    const char nonce[NONCE_SIZE] = {0};
+    struct mc_key key = {.suite = MC_ARGON2_AES};
+    struct stream stream;
+    memcpy(key.bytes, download->bytes + 1, MC_KEY_SIZE);
+    if (download->len < header_size + TAG_SIZE || download->bytes[0] != 1 ||
+        download->fragments == UINT32_MAX || !begin(&stream, &key, nonce))
+        return false;
+    char *text = download->bytes + header_size;
+    size_t len = download->len - header_size - TAG_SIZE;
+    stream.number = ++download->fragments;
+    stream.associated[0] = mark;
+    download->len = header_size;
+    return convert(&stream, false, text, len, text, text + len) &&
+           download->write(download->arg, text, len);
+}
+
+bool mc_download_add(struct mc_download *download, const char *data, size_t len)
+{
+    for (size_t taken; len; data += taken, len -= taken) {
+        if (download->len == sizeof download->bytes && !pass_fragment(download, 0))
+            return false;
+        size_t room = sizeof download->bytes - download->len;
+        taken = len < room ? len : room;
+        memcpy(download->bytes + download->len, data, taken);
+        download->len += taken;
+    }
+    return true;
+}
+
+bool mc_download_end(struct mc_download *download)
+{
+    return pass_fragment(download, LAST_MARK);
 }

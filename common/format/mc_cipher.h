@@ -4,14 +4,14 @@
  * A message starts with a salt of 32 bytes, one byte for the suite, and a nonce of 8 bytes. The
  * text follows in fragments of 16 KiB, each with a tag. The last fragment may be shorter.
  */
-#ifndef LARDER_MASTER_S3_MC_CIPHER_H
-#define LARDER_MASTER_S3_MC_CIPHER_H
+#ifndef LARDER_COMMON_FORMAT_MC_CIPHER_H
+#define LARDER_COMMON_FORMAT_MC_CIPHER_H
 
 #include "common/base/buf.h"
 
 /* mc uses ChaCha20 on a CPU without AES instructions, and PBKDF2 in a FIPS build. */
 enum mc_suite { MC_ARGON2_AES, MC_ARGON2_CHACHA, MC_PBKDF2_AES, MC_SUITES };
-enum { MC_SALT_SIZE = 32, MC_KEY_SIZE = 32, MC_FRAGMENT = 16 * 1024 };
+enum { MC_SALT_SIZE = 32, MC_KEY_SIZE = 32, MC_FRAGMENT = 16 * 1024, MC_TAG_SIZE = 16 };
 
 struct mc_key {
     enum mc_suite suite;
@@ -29,5 +29,19 @@ bool mc_key_derive(struct mc_key *key, const char *password) MUST_CHECK;
  * random nonce, so a response can use the key of its request. */
 bool mc_encrypt(const struct mc_key *key, const struct buf *text, struct buf *out) MUST_CHECK;
 bool mc_decrypt(const struct mc_key *key, const struct buf *message, struct buf *out) MUST_CHECK;
+
+/* Decrypts a response of inspect-data as it arrives. Its header is the byte 1 and the key itself,
+ * and its nonce is zero. The caller sets the first two members, and zeroes the rest. */
+struct mc_download {
+    bool (*write)(void *arg, const char *text, size_t len);
+    void *arg;
+    uint32_t fragments;
+    size_t len;
+    char bytes[1 + MC_KEY_SIZE + MC_FRAGMENT + MC_TAG_SIZE]; /* The header, and one fragment. */
+};
+
+/* These return false if the response is damaged or truncated, or if `write` did. */
+bool mc_download_add(struct mc_download *download, const char *data, size_t len) MUST_CHECK;
+bool mc_download_end(struct mc_download *download) MUST_CHECK;
 
 #endif

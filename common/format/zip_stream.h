@@ -1,0 +1,25 @@
+/*
+ * Reads a ZIP archive as it arrives, in fixed memory; libzip would need all of it. Each entry must
+ * be deflated or empty. Checksums are not verified, so the transport must protect the bytes.
+ */
+#ifndef LARDER_COMMON_FORMAT_ZIP_STREAM_H
+#define LARDER_COMMON_FORMAT_ZIP_STREAM_H
+
+#include <stdbool.h>
+#include <stddef.h>
+
+#include "common/base/attr.h"
+
+enum { ZIP_NAME_MAX = 8192, ZIP_START_MAX = 256 * 1024 };
+
+/* Gets an entry's name, and its first ZIP_START_MAX bytes. Returns false to stop. */
+typedef bool zip_visitor(void *arg, const char *name, const char *start, size_t len);
+
+struct zip_stream *zip_stream_new(zip_visitor *visit, void *arg) MUST_CHECK;
+void zip_stream_free(struct zip_stream *zip); /* Accepts NULL. */
+/* Returns false if the archive is invalid or the visitor has stopped. Add nothing after that. */
+bool zip_stream_add(struct zip_stream *zip, const char *data, size_t len) MUST_CHECK;
+/* Returns whether the central directory has begun, which follows the last entry. */
+bool zip_stream_is_complete(const struct zip_stream *zip) MUST_CHECK;
+
+#endif

@@ -1,0 +1,279 @@
+/*
+ * See key_search.h. MinIO silently leaves out a drive whose search fails. A drive therefore counts
+ * only if it has returned an object, or has nothing in the bucket, and has stayed online.
+ */
+#include "tools/larder/import/key_search.h"
+
+#include <stdlib.h>
+#include <string.h>
+#include <xxhash.h>
+
+#include "common/base/json.h"
+#include "common/format/key.h"
+#include "common/format/mc_cipher.h"
+#include "common/format/url.h"
+#include "common/format/xml.h"
+#include "common/format/zip_stream.h"
+#include "tools/larder/import/remote.h"
+#include "tools/larder/terminal/interrupt.h"
+
+#define TOO_LARGE "the bucket is too large to be searched safely"
+
+enum {
+    OBJECTS_MAX = 200000, /* MinIO keeps the name of each file in memory until it has sent all. */
+    FILES_MAX = 20 * OBJECTS_MAX,
+    PAGE_KEYS = 1000,
+    SLOTS = 2 * OBJECTS_MAX,
+    DRIVES_MAX = 256,
+    UNLISTED_BYTES_MAX = 32 * 1024 * 1024
+};
+enum { LISTED = 1, FOUND = 2, MARKS = LISTED | FOUND };
+enum step { FORMATS, TOP_LEVEL, OBJECTS, BACKSLASHES, STEPS };
+
+/* The pattern for objects misses any path with a backslash. The last one returns those whole. */
+static const char *const patterns[STEPS] = {"format.json", "*", "**/xl.meta", "**/*\\\\*"};
+
+struct drive {
+    char *path; /* It ends with a slash. */
+    struct json *format;
+    bool has_matches[STEPS], is_online[STEPS];
+};
+
+struct key_search {
+    struct remote *source;
+    const char *bucket;
+    enum step step;
+    bool has_matches[STEPS], is_too_large;
+    size_t keys, files, drive_count;
+    struct drive drives[DRIVES_MAX];
+    struct buf unlisted;   /* Keys that each end with a NUL. */
+    uint64_t slots[SLOTS]; /* The hashes of keys, with MARKS as the lowest bits. */
+};
+
+struct key_search *key_search_new(struct remote *source, const char *bucket)
+{
+    struct key_search *search = calloc(1, sizeof *search);
+    if (search) {
+        search->source = source;
+        search->bucket = bucket;
+    }
+    return search;
+}
+
+void key_search_free(struct key_search *search)
+{
+    if (!search)
+        return;
+    for (size_t i = 0; i < search->drive_count; i++) {
+        free(search->drives[i].path);
+        json_free(search->drives[i].format);
+    }
+    buf_free(&search->unlisted);
+    free(search);
+}
+
+/* --- Keys --- */
+
+/* Adds marks to a key, and returns those that it had. */
+static unsigned mark(struct key_search *search, const char *key, unsigned marks)
+{
+    XXH128_hash_t hash = XXH3_128bits(key, strlen(key));
+    uint64_t *slots = search->slots, at = hash.low64 % SLOTS;
+    while (slots[at] && (slots[at] | MARKS) != (hash.high64 | MARKS))
+        at = (at + 1) % SLOTS;
+    unsigned before = slots[at] & MARKS;
+    if (marks && !before && ++search->keys > SLOTS * 3 / 4)
+        search->is_too_large = true;
+    else if (marks)
+        slots[at] |= (hash.high64 & ~(uint64_t)MARKS) | marks;
+    return before;
+}
+
+void key_search_add_listed(struct key_search *search, const char *key)
+{
+    (void)mark(search, key, LISTED);
+}
+
+bool key_search_lacks(struct key_search *search, const char *key)
+{
+    return mark(search, key, 0) == LISTED;
+}
+
+bool key_search_visit(const struct key_search *search, drives_visitor *visit, void *arg)
+{
+    const struct buf *keys = &search->unlisted;
+    for (size_t at = 0; at < keys->len; at += strlen(keys->data + at) + 1)
+        if (!visit(arg, keys->data + at))
+            return false;
+    return true;
+}
+
+/* --- Reading a response --- */
+
+/* Returns what follows the prefix, or NULL. Accepts NULL. */
+static char *after(char *text, const char *prefix)
+{
+    return text && !strncmp(text, prefix, strlen(prefix)) ? text + strlen(prefix) : NULL;
+}
+
+static bool remove_suffix(char *text, const char *suffix)
+{
+    size_t len = strlen(text), suffix_len = strlen(suffix);
+    if (len < suffix_len || strcmp(text + len - suffix_len, suffix) != 0)
+        return false;
+    text[len - suffix_len] = '\0';
+    return true;
+}
+
+static bool add_drive(struct key_search *search, const char *path, const char *text, size_t len)
+{
+    if (search->drive_count == DRIVES_MAX)
+        return false;
+    struct drive *drive = &search->drives[search->drive_count++];
+    drive->path = strdup(path);
+    drive->format = json_parse(text, len, NULL);
+    return drive->path != NULL;
+}
+
+static bool add_match(struct key_search *search, struct drive *drive, char *key)
+{
+    search->has_matches[search->step] = drive->has_matches[search->step] = true;
+    if (!remove_suffix(key, "/xl.meta"))
+        return true;
+    if (remove_suffix(key, FOLDER_SUFFIX))
+        memcpy(key + strlen(key), "/", sizeof "/");
+    if (!mark(search, key, FOUND))
+        buf_add(&search->unlisted, key, strlen(key) + 1);
+    search->is_too_large |= search->unlisted.len > UNLISTED_BYTES_MAX;
+    return buf_ok(&search->unlisted);
+}
+
+static bool add_file(void *arg, const char *name, const char *start, size_t len)
+{
+    struct key_search *search = arg;
+    char path[ZIP_NAME_MAX + 1];
+    memcpy(path, name, strlen(name) + 1);
+    search->is_too_large |= ++search->files > FILES_MAX;
+    if (search->is_too_large)
+        return false;
+    for (size_t i = 0; i < search->drive_count; i++) {
+        struct drive *drive = &search->drives[i];
+        char *file = after(path, drive->path), *key = after(after(file, search->bucket), "/");
+        if (key)
+            return add_match(search, drive, key);
+        /* A response with any match ends with this file from each drive that is online. */
+        if (file && !strcmp(file, FORMAT_FILE)) {
+            drive->is_online[search->step] = true;
+            return true;
+        }
+    }
+    if (search->step == FORMATS && remove_suffix(path, FORMAT_FILE))
+        return add_drive(search, path, start, len);
+    return !remove_suffix(path, "-err.txt");
+}
+
+static bool unzip(void *zip, const char *data, size_t len)
+{
+    return zip_stream_add(zip, data, len);
+}
+
+static bool decrypt(void *download, const char *data, size_t len)
+{
+    return !interrupt_seen() && mc_download_add(download, data, len);
+}
+
+static bool run_step(struct key_search *search)
+{
+    struct remote *source = search->source;
+    struct zip_stream *zip = zip_stream_new(add_file, search);
+    struct mc_download download = {.write = unzip, .arg = zip};
+    struct buf query = BUF_INIT;
+    url_put_text(&query, "file", patterns[search->step]);
+    url_put_text(&query, "volume", search->step == FORMATS ? ".minio.sys" : search->bucket);
+    const struct remote_request request = {.method = "GET",
+                                           .bucket = "minio",
+                                           .key = "admin/v3/inspect-data",
+                                           .query = buf_text(&query) + 1,
+                                           .write = decrypt,
+                                           .arg = &download};
+    search->files = 0;
+    bool ok = zip && buf_ok(&query) ? remote_send(source, &request)
+                                    : remote_reject(source, status_text(ST_NO_MEMORY));
+    if (ok ? !mc_download_end(&download) || !zip_stream_is_complete(zip) : source->st == ST_CLOSED)
+        ok = remote_reject(source, "its response is incomplete or invalid");
+    if (source->http == 403)
+        ok = remote_reject(source, "its access key needs admin:InspectData, as the root key has");
+    zip_stream_free(zip);
+    buf_free(&query);
+    return search->is_too_large ? remote_reject(source, TOO_LARGE) : ok;
+}
+
+/* --- Searching --- */
+
+static bool was_searched(const void *arg, const char *id)
+{
+    const struct key_search *search = arg;
+    for (size_t i = 0; id && i < search->drive_count; i++) {
+        const struct drive *drive = &search->drives[i];
+        if (strcmp(id, string_member(json_member(drive->format, "xl"), "this")) != 0)
+            continue;
+        for (int step = 0; step < STEPS; step++)
+            if (search->has_matches[step] && !drive->is_online[step])
+                return false;
+        return drive->has_matches[OBJECTS] || !drive->has_matches[TOP_LEVEL];
+    }
+    return false;
+}
+
+/* A deleted key of a versioned bucket was not listed, but burdens MinIO like any other. */
+static bool check_versions(struct remote *source, const char *bucket)
+{
+    if (remote_get(source, bucket, NULL, "versioning=") &&
+        !strstr(buf_text(&source->body), "<Status>"))
+        return true;
+    struct xml *page = NULL;
+    bool ok = true;
+    for (int count = 0; ok && !xml_has_text(page, "IsTruncated", "false"); count += PAGE_KEYS) {
+        /* Without a version in the marker, the next page begins at the next key. */
+        const char *marker = xml_text(page, "NextKeyMarker");
+        struct buf query = BUF_INIT;
+        buf_addf(&query, "versions=&encoding-type=url&key-marker=");
+        for (; marker && *marker; marker++)
+            if (*marker == '%')
+                buf_addc(&query, '%');
+            else
+                key_encode(&query, *marker == '+' ? " " : marker, 1);
+        xml_free(page);
+        page = NULL;
+        ok = count < OBJECTS_MAX ? remote_get(source, bucket, NULL, buf_text(&query))
+                                 : remote_reject(source, TOO_LARGE);
+        if (ok && xml_parse(&page, buf_text(&source->body), source->body.len))
+            ok = remote_reject(source, "its list of versions is invalid");
+        buf_free(&query);
+    }
+    xml_free(page);
+    return ok;
+}
+
+bool key_search_run(struct key_search *search)
+{
+    struct remote *source = search->source;
+    if (search->keys > OBJECTS_MAX)
+        return remote_reject(source, TOO_LARGE);
+    if (!check_versions(source, search->bucket))
+        return false;
+    for (; search->step < STEPS; search->step++)
+        if (!run_step(search))
+            return false;
+    bool ok = false;
+    for (size_t i = 0; i < search->drive_count; i++) {
+        const struct json *format = search->drives[i].format;
+        if (!drives_cover_pool(format, was_searched, search)) {
+            ok = false;
+            break;
+        }
+        ok |= json_member(format, "xl") != NULL;
+    }
+    return ok || remote_reject(source, "it could search too few of its drives, for example because "
+                                       "objects were being deleted, or a key has a backslash");
+}
