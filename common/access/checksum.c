@@ -5,10 +5,10 @@
 #include <stdio.h>
 #include <string.h>
 #include <strings.h>
-#include <zlib.h>
 
 #include "common/base/crc.h"
 #include "common/base/text.h"
+#include "common/format/zip_stream.h"
 #include "common/http/http_head.h"
 
 enum { PARTS_DIGITS = 5 };
@@ -195,7 +195,7 @@ void checksum_add(struct checksum *sum, const void *data, size_t len)
     if (sum->hash)
         crypto_hash_add(sum->hash, data, len);
     else if (sum->algorithm == CHECKSUM_CRC32)
-        sum->crc = crc32_z((uLong)sum->crc, data, len);
+        sum->crc = zip_crc32_update((uint32_t)sum->crc, data, len);
     else if (sum->algorithm == CHECKSUM_CRC64NVME)
         sum->crc = crc64nvme_update(sum->crc, data, len);
     else if (sum->algorithm == CHECKSUM_CRC32C)
@@ -214,7 +214,7 @@ void checksum_add_part(struct checksum *sum, enum checksum_type type,
     }
     uint64_t crc = big_endian_decode(bytes, len > 0 ? (size_t)len : 0);
     if (sum->algorithm == CHECKSUM_CRC32)
-        sum->crc = crc32_combine((uLong)sum->crc, (uLong)crc, (z_off_t)size);
+        sum->crc = zip_crc32_combine((uint32_t)sum->crc, (uint32_t)crc, size);
     else if (sum->algorithm == CHECKSUM_CRC32C)
         sum->crc = crc32c_combine((uint32_t)sum->crc, (uint32_t)crc, size);
     else

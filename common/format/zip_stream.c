@@ -110,3 +110,13 @@ bool zip_stream_is_complete(const struct zip_stream *zip)
 {
     return zip->part == DIRECTORY;
 }
+
+uint32_t zip_crc32_update(uint32_t crc, const void *data, size_t len)
+{
+    return (uint32_t)crc32_z(crc, data, len);
+}
+
+uint32_t zip_crc32_combine(uint32_t first, uint32_t second, uint64_t second_len)
+{
+    return (uint32_t)crc32_combine(first, second, (z_off_t)second_len);
+}

@@ -7,6 +7,7 @@
 
 #include <stdbool.h>
 #include <stddef.h>
+#include <stdint.h>
 
 #include "common/base/attr.h"
 
@@ -21,5 +22,9 @@ void zip_stream_free(struct zip_stream *zip); /* Accepts NULL. */
 bool zip_stream_add(struct zip_stream *zip, const char *data, size_t len) MUST_CHECK;
 /* Returns whether the central directory has begun, which follows the last entry. */
 bool zip_stream_is_complete(const struct zip_stream *zip) MUST_CHECK;
+
+/* ZIP's checksum, which S3 calls CRC32. These work like the functions of common/base/crc.h. */
+uint32_t zip_crc32_update(uint32_t crc, const void *data, size_t len);
+uint32_t zip_crc32_combine(uint32_t first, uint32_t second, uint64_t second_len);
 
 #endif

@@ -1,6 +1,8 @@
 /* A response of inspect-data, and the archive in it: entries stay within their limits. */
-#include "common/format/zip_stream.h"
+#include <string.h>
+
 #include "common/format/mc_cipher.h"
+#include "common/format/zip_stream.h"
 #include "tests/fuzz/fuzz.h"
 
 static bool visit(void *arg, const char *name, const char *start, size_t len)

@@ -6,8 +6,8 @@
 
 #include <stdlib.h>
 #include <string.h>
-#include <xxhash.h>
 
+#include "common/base/block_digest.h"
 #include "common/base/json.h"
 #include "common/format/key.h"
 #include "common/format/mc_cipher.h"
@@ -77,15 +77,16 @@ void key_search_free(struct key_search *search)
 /* Adds marks to a key, and returns those that it had. */
 static unsigned mark(struct key_search *search, const char *key, unsigned marks)
 {
-    XXH128_hash_t hash = XXH3_128bits(key, strlen(key));
-    uint64_t *slots = search->slots, at = hash.low64 % SLOTS;
-    while (slots[at] && (slots[at] | MARKS) != (hash.high64 | MARKS))
+    uint64_t hash;
+    block_digest_hash64(key, strlen(key), 0, (char *)&hash);
+    uint64_t *slots = search->slots, at = hash % SLOTS;
+    while (slots[at] && (slots[at] | MARKS) != (hash | MARKS))
         at = (at + 1) % SLOTS;
     unsigned before = slots[at] & MARKS;
     if (marks && !before && ++search->keys > SLOTS * 3 / 4)
         search->is_too_large = true;
     else if (marks)
-        slots[at] |= (hash.high64 & ~(uint64_t)MARKS) | marks;
+        slots[at] |= (hash & ~(uint64_t)MARKS) | marks;
     return before;
 }
 
