@@ -23,6 +23,7 @@
 #include "common/http/http_batch_format.h"
 #include "common/http/http_client.h"
 #include "master/context.h"
+#include "master/objects/local_read.h"
 #include "master/objects/shard_client.h"
 #include "master/objects/stored.h"
 #include "master/repair/flag.h"
@@ -54,6 +55,7 @@ struct reader {
     /* The members from here to `moved` describe the object that is being read. */
     struct http_call *call;
     const char *location;
+    struct local_read local;
     uint64_t tried;       /* one bit for each replica that has been tried */
     size_t absent;        /* the number of replicas that responded with 404 */
     uint64_t received;    /* bytes received so far, out of spec.length */
@@ -94,6 +96,7 @@ void reader_free(struct http_source *source)
         return;
     if (reader->call)
         http_call_cancel(reader->call);
+    local_read_set_waiting(&reader->local, false);
     loop_timer_free(reader->timer);
     md5_free(reader->md5);
     free_object(reader->moved);
@@ -169,6 +172,7 @@ static bool data_received(void *arg, const char *data, size_t len)
     reader->received += len;
     reader->remaining -= len;
     size_t taken = reader->pending.len ? 0 : send_to_sink(reader, data, len);
+    local_read_set_waiting(&reader->local, taken == len);
     if (taken < len)
         buf_add(&reader->pending, data + taken, len - taken);
     else
@@ -245,6 +249,17 @@ static bool follow_move(struct reader *reader)
     return has_moved;
 }
 
+/* Sets reader->location. Returns false if all replicas have been tried. */
+static bool choose_replica(struct reader *reader, bool small)
+{
+    const struct reader_spec *spec = &reader->spec;
+    reader->location = local_read_begin(&reader->local, spec->worker->master, &spec->object->rec,
+                                        small, &reader->tried);
+    if (!reader->location)
+        reader->location = stored_next_location(spec->worker, spec->object, small, &reader->tried);
+    return reader->location != NULL;
+}
+
 static enum status request_next_replica(struct reader *reader)
 {
     const struct reader_spec *read = &reader->spec;
@@ -264,11 +279,8 @@ static enum status request_next_replica(struct reader *reader)
     (void)snprintf(range, sizeof range, "Range: bytes=%" PRIu64 "-%" PRIu64,
                    read->offset + reader->received, read->offset + read->length - 1);
     reader->responded = reader->declined = false;
-    reader->location = stored_next_location(read->worker, read->object, spec.small, &reader->tried);
-    if (!reader->location && follow_move(reader))
-        reader->location =
-            stored_next_location(read->worker, read->object, spec.small, &reader->tried);
-    if (!reader->location)
+    if (!choose_replica(reader, spec.small) &&
+        !(follow_move(reader) && choose_replica(reader, spec.small)))
         return give_up(reader);
     reader->call = stored_call(read->worker, read->object, reader->location, &spec);
     return reader->call ? ST_OK : ST_NO_MEMORY;
@@ -327,6 +339,7 @@ static void advance(void *arg)
         http_call_resume(reader->call);
     else if (!st && reader->remaining)
         st = continue_reading(reader);
+    local_read_set_waiting(&reader->local, reader->call != NULL);
     if (!reader->call) {
         const struct http_body_sink *sink = reader->sink;
         reader->sink = NULL;

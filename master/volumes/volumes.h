@@ -391,6 +391,11 @@ bool volumes_lookup(struct volumes *volumes, const struct key *key, size_t wante
                     const char *const *locations, size_t count, struct buf *text,
                     struct replica_status *replicas, uint64_t *stamp);
 
+/* Returns a bit for each location that is now on the host of `address`, and is readable, prompt and
+ * not in doubt. Returns 0 if all locations are on that host, because none is then nearer. */
+uint64_t volumes_nearest(struct volumes *volumes, const char *address, const char *const *locations,
+                         size_t count);
+
 /* Returns only the stamp that volumes_lookup() would compute, or 0 if the result cannot be cached.
  */
 uint64_t volumes_stamp(struct volumes *volumes, const struct key *key, size_t wanted,

@@ -7,6 +7,7 @@
 
 #include "common/base/buf.h"
 #include "common/base/loop.h"
+#include "common/format/address.h"
 #include "master/volumes/disks.h"
 #include "master/volumes/volumes_state.h"
 
@@ -94,4 +95,26 @@ bool volumes_lookup(struct volumes *volumes, const struct key *key, size_t wante
     bool balanced = check_stamp(volumes, key, wanted, locations, count, stamp);
     (void)pthread_rwlock_unlock(&volumes->lock);
     return balanced;
+}
+
+uint64_t volumes_nearest(struct volumes *volumes, const char *address, const char *const *locations,
+                         size_t count)
+{
+    uint64_t nearest = 0;
+    bool any_remote = false;
+    (void)pthread_rwlock_rdlock(&volumes->lock);
+    for (size_t i = 0; i < count; i++) {
+        const char *disk;
+        const struct volume *volume = volumes_by_location(volumes, locations[i], &disk);
+        if (!volume || !address_same_host(address, volume->facts.address)) {
+            any_remote = true;
+            continue;
+        }
+        enum volume_state state = volumes_state_of(volume, disk);
+        if (volume_readable(state) && state != VOLUME_SLOW && !is_lagging(volume) &&
+            !disks_is_in_doubt(volume, disk))
+            nearest |= (uint64_t)1 << i;
+    }
+    (void)pthread_rwlock_unlock(&volumes->lock);
+    return any_remote ? nearest : 0;
 }

@@ -1,0 +1,32 @@
+/*
+ * Lets a master read the replica on its own machine, which saves a trip across the network.
+ *
+ * Behind a floating address, one master gets all clients, and only its disks would work. A local
+ * volume is therefore preferred only while few reads are waiting for it. A read that waits for its
+ * client does not count, so a full network link never causes more remote reads.
+ */
+#ifndef LARDER_MASTER_LOCAL_READ_H
+#define LARDER_MASTER_LOCAL_READ_H
+
+#include <stdatomic.h>
+#include <stdbool.h>
+#include <stdint.h>
+
+struct master;
+struct record;
+
+/* One read's share in the load of a local volume. It starts out zeroed. */
+struct local_read {
+    atomic_uint *load; /* NULL unless the read is local. */
+    unsigned weight;
+    bool is_waiting;
+};
+
+/* Returns the location of a local replica to prefer, or NULL. The read then counts as waiting.
+ * `small` and `tried` are as for stored_next_location(). */
+const char *local_read_begin(struct local_read *read, const struct master *master,
+                             const struct record *rec, bool small, uint64_t *tried);
+/* Says whether the read is waiting for its volume server. The last call must pass false. */
+void local_read_set_waiting(struct local_read *read, bool is_waiting);
+
+#endif
