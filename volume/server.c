@@ -38,6 +38,7 @@
 #include "volume/masters/shard_list.h"
 #include "volume/masters/store_name.h"
 #include "volume/objects/backfill.h"
+#include "volume/objects/deposits.h"
 #include "volume/objects/early_join.h"
 #include "volume/objects/memory_budget.h"
 #include "volume/objects/verified_cache.h"
@@ -123,6 +124,7 @@ static void start_check(void *arg)
     struct check *next = NULL;
     uint64_t now = loop_now_ms();
     loop_timer_set(server->check_timer, CHECK_EVERY_MS);
+    deposits_expire(server->service.deposits, now);
     for (struct check *check = server->checks; check < server->checks + CHECKS; check++) {
         uint64_t since = atomic_load(&check->since);
         if (since != 0 && now - since < CHECK_SLOW_MS)
@@ -308,9 +310,11 @@ static enum status make_service(struct service *service)
     service->huge_chunks = put_huge_chunks_new();
     service->backfills = backfills_new();
     service->early_joins = early_joins_new(service->backfills);
+    service->deposits = deposits_new();
     bool ok = service->name && service->pulls && service->masters && service->shards &&
               service->lookups && service->verified && service->budget && service->chunks &&
-              service->huge_chunks && service->backfills && service->early_joins;
+              service->huge_chunks && service->backfills && service->early_joins &&
+              service->deposits;
     return ok ? ST_OK : ST_NO_MEMORY;
 }
 
@@ -430,6 +434,7 @@ void server_free(struct server *server)
     pulls_free(server->service.pulls);
     lookups_free(server->service.lookups);
     early_joins_free(server->service.early_joins);
+    deposits_free(server->service.deposits);
     disk_queues_free(server->service.queues);
     registrar_free(server->registrar);
     loop_timer_free(server->check_timer);

@@ -46,6 +46,7 @@ struct service {
     struct verified_cache *verified;  /* objects that were verified recently */
     struct backfills *backfills;      /* block checksums that are being computed for readers */
     struct early_joins *early_joins;  /* joins of parts whose uploads are still in progress */
+    struct deposits *deposits;        /* uploads from followers that wait for the leader */
     struct memory_budget *budget;     /* limits the memory for GET buffers and for batches */
     struct buffer_pool *chunks;       /* buffers for uploads */
     struct buffer_pool *huge_chunks;  /* larger ones, for a few very large uploads */

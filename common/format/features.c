@@ -13,6 +13,7 @@ static const struct {
     {FEATURE_TRAILERS, "trailers"}, {FEATURE_COPIES, "copies"},
     {FEATURE_LATE_MD5, "late-md5"}, {FEATURE_BATCHED_HEAD, "batched-head"},
     {FEATURE_VERSIONS, "versions"}, {FEATURE_LATE_CHECKSUM, "late-checksum"},
+    {FEATURE_DEPOSITS, "deposits"},
 };
 enum { NAMES = sizeof names / sizeof *names };
 
@@ -36,4 +37,9 @@ unsigned features_read(const struct json *report)
                 features |= names[k].feature;
     }
     return features;
+}
+
+bool deposit_id_is_valid(const char *id)
+{
+    return strspn(id, "0123456789abcdef") == DEPOSIT_ID && !id[DEPOSIT_ID];
 }

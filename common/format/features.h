@@ -6,6 +6,8 @@
 #ifndef LARDER_COMMON_FEATURES_H
 #define LARDER_COMMON_FEATURES_H
 
+#include <stdbool.h>
+
 #include "common/base/attr.h"
 
 struct buf;
@@ -15,9 +17,10 @@ enum feature {
     FEATURE_TRAILERS = 1, /* A PUT may end with the object's MD5, which is then not computed. */
     FEATURE_COPIES = 2,   /* An object can be copied to another key without computing its MD5. */
     FEATURE_LATE_MD5 = 4, /* Parts can be joined into an object whose MD5 is computed later. */
-    FEATURE_BATCHED_HEAD = 8,  /* A batch may contain HEAD requests. */
-    FEATURE_VERSIONS = 16,     /* The files and tombstones of object versions are understood. */
-    FEATURE_LATE_CHECKSUM = 32 /* The object's S3 checksum may follow the trailer of a PUT. */
+    FEATURE_BATCHED_HEAD = 8,   /* A batch may contain HEAD requests. */
+    FEATURE_VERSIONS = 16,      /* The files and tombstones of object versions are understood. */
+    FEATURE_LATE_CHECKSUM = 32, /* The object's S3 checksum may follow the trailer of a PUT. */
+    FEATURE_DEPOSITS = 64 /* An upload can wait in a temporary file until the leader adopts it. */
 };
 
 /* The headers that belong to these features. */
@@ -26,6 +29,13 @@ enum feature {
 #define HEADER_COPY_RANGE   "Larder-Copy-Range"
 #define HEADER_DIGEST       "Larder-Digest"
 #define HEADER_MD5          "Larder-MD5"
+
+/* Each of these has the ID of a deposit, in lower-case hex digits. */
+#define HEADER_DEPOSIT "Larder-Deposit"
+#define HEADER_ADOPT   "Larder-Adopt"
+#define HEADER_DISCARD "Larder-Discard"
+enum { DEPOSIT_ID = 32 };
+bool deposit_id_is_valid(const char *id) MUST_CHECK;
 
 /* The object's time in Unix milliseconds. It needs no feature, because older servers ignore it. */
 #define HEADER_TIME "Larder-Time"

@@ -16,6 +16,7 @@
 #include "common/http/http_tls.h"
 #include "volume/disk/disk_queue.h"
 #include "volume/disk/subvolumes.h"
+#include "volume/objects/deposits.h"
 #include "volume/requests/flow.h"
 #include "volume/scrub/scrub.h"
 #include "volume/service.h"
@@ -147,6 +148,18 @@ static void add_subvolume(void *arg, struct subvolume *sub)
                  (int)report.state == state);
 }
 
+static void add_deposits(struct buf *text, struct deposit_counts counts)
+{
+    add_metric(text, "deposits", "gauge", "Uploads from followers that wait for the leader.",
+               counts.waiting);
+    add_metric(text, "deposits_adopted_total", "counter", "Deposits that the leader asked for.",
+               counts.adopted);
+    add_metric(text, "deposits_discarded_total", "counter",
+               "Deposits of failed or refused uploads.", counts.discarded);
+    add_metric(text, "deposits_expired_total", "counter",
+               "Deposits that no master asked for in time.", counts.expired);
+}
+
 void admin_metrics_start(struct service *service, struct http_request *req)
 {
     struct buf text = BUF_INIT;
@@ -155,6 +168,7 @@ void admin_metrics_start(struct service *service, struct http_request *req)
     add_head(&text, "build_info", "gauge", "Always 1; the label gives the version.");
     buf_adds(&text, "larder_volume_build_info{version=\"" LARDER_VERSION "\"} 1\n");
     add_requests(&text, &service->counters);
+    add_deposits(&text, deposits_count(service->deposits));
     add_http(&text, service->lanes);
     for (size_t i = 0; i < sizeof disk_metrics / sizeof *disk_metrics; i++) {
         struct pass pass = {&text, i};

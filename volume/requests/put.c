@@ -12,6 +12,9 @@
  * If the body ends with a trailer (common/format/trailer.h), the MD5 is taken from there instead of
  * being computed, and the object must match the trailer's block digest.
  *
+ * A POST with Larder-Deposit takes the same steps, but leaves the temporary file for adopt.c. It
+ * must have a trailer.
+ *
  * An object that fits in one chunk needs only one job. Small objects that arrive for a disk at the
  * same time are written together by put_write_many() instead of put_write(); see disk_queue.h.
  *
@@ -47,6 +50,7 @@
 #include "volume/disk/disk_queue.h"
 #include "volume/disk/huge_pages.h"
 #include "volume/objects/checksums.h"
+#include "volume/objects/deposits.h"
 #include "volume/objects/early_join.h"
 #include "volume/objects/verified_cache.h"
 #include "volume/objects/writing.h"
@@ -92,6 +96,7 @@ struct put {
     size_t trailer_len;          /* The number of bytes in `trailer_bytes` so far. */
     char trailer_bytes[TRAILER_SIZE + TRAILER_CHECKSUM_SIZE];
     struct trailer trailer;
+    const char *deposit; /* The deposit's ID, or NULL for a PUT. */
     char expected[MD5_HEX + 1];
     struct buf headers; /* The stored headers. */
     /* These members belong to the job while one is in progress. */
@@ -209,6 +214,10 @@ static enum status put_check_headers(struct put *put)
     st = put_expect_trailer(put);
     if (st)
         return st;
+    if (http_request_method(req) == HTTP_POST)
+        put->deposit = http_request_header(req, HEADER_DEPOSIT);
+    if (put->deposit && (!put->trailer_size || !deposit_id_is_valid(put->deposit)))
+        return ST_BAD_REQUEST;
     unsigned long long max_size = put->flow.service->config->max_value;
     put->max_size = max_size ? max_size : UINT64_MAX;
     if (put->length > 0 && (uint64_t)put->length > put->max_size)
@@ -355,7 +364,8 @@ static void put_write_next(struct put *put, bool last)
     put->working = true;
     if (put->writing)
         flow_continue(&put->flow, put_write, put_written);
-    else if (!last || put->flushing.len > SMALL || !flow_join(&put->flow, put_written))
+    else if (!last || put->deposit || put->flushing.len > SMALL ||
+             !flow_join(&put->flow, put_written))
         flow_run(&put->flow, ST_OK, put_write, put_written);
 }
 
@@ -408,6 +418,14 @@ static void prepare_huge_chunk(struct put *put, uint64_t write_ms)
     buffer_pool_return(pool, page, HUGE_PAGE);
 }
 
+static void keep_deposit(struct put *put)
+{
+    const struct deposited upload = {put->writing, put->trailer, put->received};
+    put->flow.result =
+        deposits_add(put->flow.service->deposits, put->deposit, &put->flow.op, &upload);
+    put->writing = NULL;
+}
+
 static void put_write(void *arg)
 {
     struct put *put = arg;
@@ -417,6 +435,10 @@ static void put_write(void *arg)
         return;
     if (!put->last) {
         prepare_huge_chunk(put, loop_coarse_ms() - began_ms);
+        return;
+    }
+    if (put->deposit) {
+        keep_deposit(put);
         return;
     }
     put->flow.result = writing_finish(put->writing, &put->end);
@@ -507,6 +529,9 @@ static void put_finish(void *arg)
     struct http_request *req = put->flow.req;
     if (put->failure) {
         put_refuse(put);
+    } else if (put->deposit) {
+        http_reply_header(req, "Content-MD5", put->trailer.md5);
+        http_reply(req, 200, NULL, 0);
     } else {
         atomic_fetch_add(&put->flow.service->counters.bytes_written, put->received);
         early_joins_note_put(put->flow.service->early_joins, put->flow.op.disks, put->flow.path,
