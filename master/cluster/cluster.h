@@ -84,6 +84,8 @@ bool cluster_has_other_masters(struct cluster *cluster);
 /* Copies the address of a master, running or not, whose last release was too old for object
  * versions, or "" if there is none. Returns false if etcd has not been read yet. Accepts NULL. */
 bool cluster_old_master(struct cluster *cluster, char address[CLUSTER_ADDRESS_MAX]);
+/* Returns true if every other master, running or not, has announced that it accepts deposits. */
+bool cluster_accepts_deposits(struct cluster *cluster);
 
 /* A member of etcd, as it was at most about 3 seconds ago. */
 struct cluster_etcd {

@@ -25,6 +25,9 @@ enum {
 #define HONORS_LEASES " leases"
 /* This says that it can decode a long skip (entry.h). */
 #define KNOWS_SKIPS " skips"
+/* This says that it accepts a receipt instead of a body (master/s3/deposit.h). */
+#define ACCEPTS_DEPOSITS " deposits"
+#define ABILITIES        KNOWS_VERSIONS HONORS_LEASES KNOWS_SKIPS ACCEPTS_DEPOSITS
 
 struct publisher {
     struct cluster *cluster;
@@ -43,7 +46,7 @@ static bool publish_position(struct publisher *publisher)
     char member[OPLOG_KEY_MAX];
     char position[OPLOG_KEY_MAX];
     struct buf status = BUF_INIT;
-    char value[24 + sizeof KNOWS_VERSIONS HONORS_LEASES KNOWS_SKIPS];
+    char value[24 + sizeof ABILITIES];
     int64_t lease = election_lease(cluster);
     if (!lease)
         return false;
@@ -57,8 +60,7 @@ static bool publish_position(struct publisher *publisher)
         buf_free(&status);
         return true;
     }
-    (void)snprintf(value, sizeof value, "%" PRIu64 KNOWS_VERSIONS HONORS_LEASES KNOWS_SKIPS,
-                   synced);
+    (void)snprintf(value, sizeof value, "%" PRIu64 ABILITIES, synced);
     const struct etcd_txn txn = {
         .puts = {{member, buf_text(&status), 0, lease}, {position, value, 0, 0}}};
     enum status st = buf_ok(&status) ? etcd_txn(publisher->etcd, &txn, REQUEST_MS) : ST_NO_MEMORY;
@@ -106,7 +108,7 @@ static int64_t read_releases(struct publisher *publisher)
         return 0;
     const struct etcd_response *response = etcd_last(publisher->etcd);
     const char *old = "";
-    bool all_honor = true, all_skip = true;
+    bool all_honor = true, all_skip = true, all_accept = true;
     size_t own = response->count;
     for (size_t i = 0; i < response->count; i++) {
         const struct etcd_kv *kv = &response->kvs[i];
@@ -119,17 +121,24 @@ static int64_t read_releases(struct publisher *publisher)
             old = address;
         all_honor = all_honor && strstr(kv->value, HONORS_LEASES);
         all_skip = all_skip && strstr(kv->value, KNOWS_SKIPS);
+        all_accept = all_accept && strstr(kv->value, ACCEPTS_DEPOSITS);
     }
     if (own == response->count) /* the leader has dropped this master's position */
         publisher->published_lease = 0;
     cluster->rank = own;
     cluster->all_honor_read_leases = all_honor;
     cluster->all_know_long_skips = all_skip;
+    cluster->all_accept_deposits = all_accept;
     (void)pthread_mutex_lock(&cluster->lock);
     (void)snprintf(cluster->old_master, sizeof cluster->old_master, "%s", old);
     cluster->releases_known = true;
     (void)pthread_mutex_unlock(&cluster->lock);
     return response->revision;
+}
+
+bool cluster_accepts_deposits(struct cluster *cluster)
+{
+    return cluster->all_accept_deposits;
 }
 
 bool cluster_old_master(struct cluster *cluster, char address[CLUSTER_ADDRESS_MAX])

@@ -15,6 +15,7 @@
 #include "common/base/md5.h"
 #include "common/base/status.h"
 
+struct buf;
 struct http_call;
 struct http_call_spec;
 struct replicate;
@@ -59,6 +60,10 @@ struct replicate_spec {
      * and this string lists them (larder-protocol(7), 'Parts'). The caller then supplies no bytes,
      * and calls only replicate_end(). The string must stay valid until replicate_free(). */
     const char *parts;
+    /* If this is not NULL, the volumes keep the bytes as the deposit with this ID, which is neither
+     * visible nor durable (larder-protocol(7), 'Deposits'). A follower may do that. */
+    const char *deposit;
+    bool adopts; /* `parts` is the ID of a deposit, which becomes the object. */
     /* The volumes may join `parts` without computing the MD5, and their block digests are compared
      * instead. All candidates must have FEATURE_LATE_MD5. */
     bool late_md5;
@@ -96,9 +101,8 @@ void replicate_free(struct replicate *rep);
 /* replicate_result() returns the outcome for candidate `i`. Call it after `done`. */
 enum replica_end { REPLICA_UNUSED, REPLICA_STORED, REPLICA_FAILED };
 enum replica_end replicate_result(const struct replicate *rep, size_t i);
-/* Returns the failures as text for people, in the form "LOCATION: reason; LOCATION: reason", or ""
- * if there were none. */
-const char *replicate_failures(const struct replicate *rep);
+/* Appends a message for the client if the write has ended with `st` because volumes failed. */
+void replicate_explain(const struct replicate *rep, enum status st, struct buf *why);
 uint64_t replicate_length(const struct replicate *rep);
 /* Returns the object's MD5 in hex, or "" if it is not known. */
 const char *replicate_md5(const struct replicate *rep);

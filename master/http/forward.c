@@ -132,6 +132,11 @@ static bool find_leader(struct cluster *cluster, char address[CLUSTER_ADDRESS_MA
     return true;
 }
 
+bool forward_find_leader(struct forward *forward)
+{
+    return find_leader(forward->worker->master->cluster, forward->address);
+}
+
 /*
  * Returns whether the destination is down or has been replaced by another master.
  *
@@ -154,17 +159,18 @@ static struct http_call *start_call(struct forward *forward)
     struct buf url = BUF_INIT, lines = BUF_INIT;
     forward->endpoint->describe(forward, &url, &lines);
     const char *const headers[] = {lines.data, NULL};
-    const struct http_call_spec spec = {.method = http_request_method_name(forward->req),
-                                        .url = url.data,
-                                        .headers = headers,
-                                        .no_signing = forward->endpoint->no_signing,
-                                        .has_body = !http_request_no_length(forward->req),
-                                        .body_length = http_request_body_length(forward->req),
-                                        .read = supply_body,
-                                        .write = response_received,
-                                        .done = call_done,
-                                        .arg = forward,
-                                        .stall_ms = STALL_MS};
+    const struct http_call_spec spec = {
+        .method = http_request_method_name(forward->req),
+        .url = url.data,
+        .headers = headers,
+        .no_signing = forward->endpoint->no_signing,
+        .has_body = !http_request_no_length(forward->req),
+        .body_length = forward->deposited_ms ? 0 : http_request_body_length(forward->req),
+        .read = supply_body,
+        .write = response_received,
+        .done = call_done,
+        .arg = forward,
+        .stall_ms = STALL_MS};
     struct http_call *call =
         buf_ok(&url) && buf_ok(&lines) ? http_call_start(forward->worker->client, &spec) : NULL;
     buf_free(&url);
@@ -176,7 +182,7 @@ static struct http_call *start_call(struct forward *forward)
  * begun to read the body. */
 static void send_again(struct forward *forward)
 {
-    bool known = find_leader(forward->worker->master->cluster, forward->address);
+    bool known = forward_find_leader(forward);
     if (!known && loop_now_ms() >= forward->retry_until_ms)
         forward_give_up(forward, "did not respond", "try again");
     else if (known && !(forward->call = start_call(forward)))
@@ -207,7 +213,9 @@ void forward_start_eager(struct forward *forward)
         return;
     }
     /* A request that has been held for a leader already gets only the rest of that time. */
-    if (!forward->shard)
+    if (forward->deposited_ms)
+        forward->retry_until_ms = forward->deposited_ms + CLUSTER_HOLD_MS;
+    else if (!forward->shard)
         forward->retry_until_ms = http_request_started_ms(forward->req) + CLUSTER_HOLD_MS;
     loop_timer_set(forward->watch, WATCH_MS);
     if (!forward->ended)

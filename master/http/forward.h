@@ -44,6 +44,9 @@ struct forward {
     char address[SHARD_ADDRESS];
     struct buf piece; /* The piece of the body that is being passed on. */
     bool ended;       /* The client's body has been read completely. */
+    /* If this is not 0, the request goes without its body, which was deposited at this time. The
+     * wait for a leader then counts from there. */
+    uint64_t deposited_ms;
     /* Set by forward.c: */
     struct buf response;
     struct http_call *call;
@@ -53,6 +56,8 @@ struct forward {
     uint64_t retry_until_ms;
 };
 
+/* Sets forward->address to the leader, which may be this master. Returns false if there is none. */
+bool forward_find_leader(struct forward *forward);
 /* Sends the request. The endpoint's `failed` may be called before this function returns. */
 void forward_start_eager(struct forward *forward);
 /* Fails the request with a message that says `what` the destination did, and gives `advice`. */

@@ -57,6 +57,7 @@ struct put_operation {
      * have all of the parts. */
     const char *parts;
     const struct record *parts_at;
+    bool adopts;      /* `parts` is the ID of a deposit (master/s3/deposit.h) instead. */
     bool joins_parts; /* The object replaces the parts of an upload, so no quota refuses it. */
     bool late_md5;    /* The MD5 of the joined parts may be left for later (repair/late_md5.h). */
     /* The version that an earlier, failed attempt of the same request was writing, if any. Its

@@ -76,6 +76,7 @@ enum status put_start_replicas(struct put *put)
         .expected_md5 = put->op.md5[0] && !put->copy ? put->op.md5 : NULL,
         .checked_late = put->state == PUT_COPYING_STAGED || (put->op.source && !may_complete_early),
         .parts = put->op.parts,
+        .adopts = put->op.adopts,
         .late_md5 = may_defer_md5(put),
         .copy = put->copy ? put_copy_call : NULL,
         .resume = put_resume,

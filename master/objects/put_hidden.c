@@ -110,6 +110,7 @@ static enum status describe_staged(struct put *put)
         put->received = (uint64_t)put->length;
     put->length = (int64_t)put->received;
     put->op.parts = NULL;
+    put->op.adopts = false;
     (void)snprintf(put->op.md5, sizeof put->op.md5, "%s",
                    put->op.skip_md5 ? "" : replicate_md5(put->rep));
     if (!(put->staged = calloc(1, sizeof *put->staged)))

@@ -33,7 +33,9 @@ static enum spread_fit can_store(const void *arg, const struct ranked *volume)
     const struct put *put = arg;
     if (volume->state == VOLUME_FULL && !put->edit.adds_data)
         return SPREAD_LAST_RESORT;
-    if (!volume_writable(volume->state) ||
+    /* A deposit needs no more space, and may itself have filled the disk. */
+    bool has_space = put->op.adopts && volume->state == VOLUME_FULL && volume->keeps;
+    if (!(has_space || volume_writable(volume->state)) ||
         (put->op.parts && (volume->kind != VOLUME_LARDER ||
                            !record_has_location(put->op.parts_at, volume->location))))
         return SPREAD_UNFIT;
@@ -65,7 +67,7 @@ enum status put_choose_candidates(struct put *put)
     if (put->candidate_count >= master->config->min_replicas)
         return ST_OK;
     /* A file that may use the reserve is not held up by full volumes, so others must be offline. */
-    return full && put->edit.adds_data ? ST_NO_SPACE : ST_UNAVAILABLE;
+    return full && put->edit.adds_data && !put->op.adopts ? ST_NO_SPACE : ST_UNAVAILABLE;
 }
 
 /* Adds every candidate to the record as garbage. The record must be committed before any file of

@@ -170,16 +170,6 @@ static void put_history_locked(void *arg, enum status st)
         put_publish(put);
 }
 
-static void replicas_failed(struct put *put, enum status st)
-{
-    const char *failures = replicate_failures(put->rep);
-    if (st != ST_DIGEST && st != ST_NOT_LEADER && failures[0])
-        buf_addf(&put->why, "too few volumes stored the object; %s%s", failures,
-                 st == ST_NO_SPACE ? ". Add a volume with 'larder add-volume', or free up space"
-                                   : "");
-    put_end(put, st);
-}
-
 void put_replicated(void *arg, enum status st)
 {
     struct put *put = arg;
@@ -189,7 +179,8 @@ void put_replicated(void *arg, enum status st)
         else
             put_publish(put);
     } else if (st) {
-        replicas_failed(put, st);
+        replicate_explain(put->rep, st, &put->why);
+        put_end(put, st);
     } else if (put->state == PUT_OVERTAKEN) {
         put_to_next_generation(put);
     } else if ((st = put_want_abandoned(put))) {

@@ -52,11 +52,11 @@ static bool find_quota(const struct edit *edit, struct standing *standing)
 
 /* Returns false if the usage is not known. `*added_ms` then stays 0 unless the ledger has the
  * bucket. */
-static bool find_usage(const struct edit *edit, struct standing *standing, uint64_t *added_ms)
+static bool find_usage(const struct master *master, struct standing *standing, uint64_t *added_ms)
 {
     struct usage usage;
     *added_ms = 0;
-    if (!ledger_get(edit->worker->master->ledger, standing->settings->bucket, &usage))
+    if (!ledger_get(master->ledger, standing->settings->bucket, &usage))
         return false;
     *added_ms = usage.added_ms;
     standing->used = usage_size(usage.here.all) + usage.elsewhere;
@@ -176,7 +176,7 @@ static enum status admit_by_usage(struct edit *edit, struct standing *standing, 
 {
     struct quota_check *check = &edit->quota;
     uint64_t added_ms, size = length < 0 ? 1 : (uint64_t)length;
-    if (!find_usage(edit, standing, &added_ms)) {
+    if (!find_usage(edit->worker->master, standing, &added_ms)) {
         if (awaits_count(check, added_ms))
             return ST_BUSY;
         check->allowed = UINT64_MAX;
@@ -226,7 +226,7 @@ bool quota_still_fits(struct edit *edit, uint64_t received, struct buf *why)
     struct standing standing;
     uint64_t added_ms;
     if (received <= edit->quota.allowed || !find_quota(edit, &standing) ||
-        !find_usage(edit, &standing, &added_ms))
+        !find_usage(edit->worker->master, &standing, &added_ms))
         return true;
     if (!fits(edit, &standing, received)) {
         refuse(edit, &standing, received, why);
@@ -234,4 +234,13 @@ bool quota_still_fits(struct edit *edit, uint64_t received, struct buf *why)
     }
     edit->quota.allowed = space_left(&standing, 0);
     return true;
+}
+
+bool quota_has_space(const struct master *master, const struct bucket_settings *settings,
+                     uint64_t size)
+{
+    struct standing standing = {.settings = settings, .quota = quota_bytes(settings)};
+    uint64_t added_ms;
+    return !standing.quota ||
+           (find_usage(master, &standing, &added_ms) && size <= space_left(&standing, 0));
 }

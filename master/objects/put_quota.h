@@ -9,8 +9,10 @@
 #include "common/base/status.h"
 #include "master/index/ledger.h"
 
+struct bucket_settings;
 struct buf;
 struct edit;
+struct master;
 
 /* The state of that decision, which starts out zeroed. */
 struct quota_check {
@@ -30,5 +32,10 @@ void quota_release(struct edit *edit);
 /* Checks a body of unknown length, of which `received` bytes have arrived. Returns false, and
  * explains that in `why`, if it has grown too large. */
 bool quota_still_fits(struct edit *edit, uint64_t received, struct buf *why) MUST_CHECK;
+
+/* Returns true if the bucket has no quota, or is known to have space for `size` more bytes. This
+ * reserves nothing, and works on a follower too. */
+bool quota_has_space(const struct master *master, const struct bucket_settings *settings,
+                     uint64_t size) MUST_CHECK;
 
 #endif

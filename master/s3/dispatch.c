@@ -248,7 +248,7 @@ static bool is_copy_with_body(const struct s3 *s3)
 static bool check_digests_without_body(struct s3 *s3)
 {
     const char *why;
-    if ((s3->head->method != HTTP_PUT && s3->head->method != HTTP_POST) ||
+    if ((s3->head->method != HTTP_PUT && s3->head->method != HTTP_POST) || s3->receipt ||
         (http_request_has_body(s3->req) && !(s3->operation->needs & COPIES) &&
          s3->operation->start != s3_create_upload))
         return true;

@@ -11,6 +11,9 @@ struct worker;
 
 /* The path prefix, on the native API's port, of S3 requests that another master has forwarded. */
 #define S3_FORWARDED "/admin/forwarded"
+/* Likewise for an upload with a receipt (receipt.h). An older master refuses this route, whereas it
+ * would ignore a header, and store an empty object. */
+#define S3_DEPOSITED "/admin/deposited"
 
 /* The path prefix, on the native API's port, of the requests for s3_handle_buckets(). */
 #define S3_BUCKETS "/admin/buckets"

@@ -22,11 +22,13 @@
 #include "master/health/health.h"
 #include "master/http/forward.h"
 #include "master/objects/shard_client.h"
+#include "master/s3/deposit.h"
 #include "master/s3/dispatch.h"
 #include "master/s3/endpoint.h"
 #include "master/s3/lifecycle.h"
 #include "master/s3/logging.h"
 #include "master/s3/operations.h"
+#include "master/s3/receipt.h"
 #include "master/s3/s3.h"
 #include "master/shards/map/shards.h"
 
@@ -80,6 +82,8 @@ static void responded(struct forward *forward, struct http_call *call)
                             "make sure that it runs with --s3");
         return;
     }
+    if (s3->deposit)
+        deposit_note_response(s3->deposit, http_call_status(call), text);
     if (s3->operation->needs & MC_COMMAND && http_call_status(call) < 300 && !s3->started) {
         http_reply(s3->req, http_call_status(call), text, forward->response.len); /* Not XML. */
         s3_free(s3);
@@ -109,8 +113,9 @@ static void describe(const struct forward *forward, struct buf *url, struct buf 
 {
     const struct s3 *s3 = forward->arg;
     const struct http_head *head = s3->sent;
-    buf_addf(url, "%s%s" S3_FORWARDED "%.*s?%.*s", url_scheme(), forward->address,
-             (int)head->path_len, head->path, (int)head->query_len, head->query);
+    buf_addf(url, "%s%s%s%.*s?%.*s", url_scheme(), forward->address,
+             s3->deposit ? S3_DEPOSITED : S3_FORWARDED, (int)head->path_len, head->path,
+             (int)head->query_len, head->query);
     for (size_t i = 0; i < head->header_count; i++)
         buf_addf(lines, "%s" WRAP "%s: %s", i ? "\r\n" : "", head->headers[i].name,
                  head->headers[i].value);
@@ -119,6 +124,10 @@ static void describe(const struct forward *forward, struct buf *url, struct buf 
                  s3->host_bucket);
     if (s3->peer)
         buf_addf(lines, "%s" CLIENT ": %s", lines->len ? "\r\n" : "", s3->peer);
+    if (s3->deposit) {
+        buf_adds(lines, "\r\n" RECEIPT_HEADER ": ");
+        deposit_add_receipt(s3->deposit, lines);
+    }
 }
 
 /* Returns NULL, and fails the request, if memory runs out. */
@@ -142,12 +151,13 @@ static void begin(struct forward *forward, unsigned shard)
     forward->shard = shard;
     forward->piece = s3->document;
     s3->document = (struct buf)BUF_INIT;
-    if (s3->hops >= SHARD_RPC_HOPS) {
+    if (s3->receipt) { /* The next master would take the missing body for an empty object. */
+        s3_fail(s3, shard ? ST_WRONG_SHARD : cluster_refusal(master->cluster), NULL);
+    } else if (s3->hops >= SHARD_RPC_HOPS) {
         s3_fail(s3, ST_SHARD_UNAVAILABLE, NULL);
     } else if (shard && !shards_address(master->shards, shard, forward->address)) {
         s3_fail(s3, ST_SHARD_UNAVAILABLE, shards_why(master->shards, shard, why));
-    } else if (!shard && ((s3->unwrapped && !s3->hops) ||
-                          !cluster_leader(master->cluster, forward->address))) {
+    } else if (!shard && ((s3->unwrapped && !s3->hops) || !forward_find_leader(forward))) {
         enum status st = cluster_refusal(master->cluster);
         s3_fail(s3, st, health_explain(master, st, text));
     } else {
@@ -160,6 +170,25 @@ void s3_forward(struct s3 *s3, unsigned shard)
     struct forward *forward = new_forward(s3);
     if (forward)
         begin(forward, shard);
+}
+
+static void leader_awaited(void *arg, enum status st)
+{
+    struct forward *forward = arg;
+    if (s3_check(forward->arg, st, NULL))
+        begin(forward, 0);
+}
+
+void s3_forward_to_leader(struct s3 *s3)
+{
+    struct forward *forward = new_forward(s3);
+    if (!forward)
+        return;
+    forward->ended = s3->deposit != NULL;
+    forward->deposited_ms = s3->deposit ? loop_now_ms() : 0;
+    s3->wait =
+        (struct read_index_wait){.loop = s3->worker->loop, .done = leader_awaited, .arg = forward};
+    handover_await(s3->worker->master->cluster, &s3->wait);
 }
 
 /* Forwards the request to the key's shard. If that turns out to be the local shard, this master
@@ -192,13 +221,20 @@ void s3_follow_key(struct s3 *s3, const struct key *key)
 
 /* --- Receiving a forwarded request --- */
 
+static bool is_deposited(const struct http_head *head)
+{
+    return !strncmp(head->path, S3_DEPOSITED "/", strlen(S3_DEPOSITED "/"));
+}
+
 /* The client's signature does not cover the HOPS and BUCKET headers. In a store with credentials, a
- * request with HOPS must therefore be signed with the cluster secret. */
+ * request with HOPS must therefore be signed with the cluster secret. A receipt always must. */
 bool s3_is_wrapped(const struct worker *worker, const struct http_request *req)
 {
     const struct master *master = worker->master;
     const struct http_head *head = http_request_head(req);
     bool clustered = master->config->s3 && master->cluster;
+    if (clustered && is_deposited(head))
+        return http_head_header(head, RECEIPT_HEADER) && secret_has_signed(head);
     if ((!clustered && !shards_active(master->shards)) ||
         strncmp(head->path, S3_FORWARDED "/", strlen(S3_FORWARDED "/")) != 0)
         return false;
@@ -217,14 +253,19 @@ bool s3_unwrap(struct s3 *s3)
     /* Only another master may say who the client is. Without a secret, none can be told apart. */
     if (!secret_is_set() || secret_has_signed(s3->head))
         s3->peer = secret_is_set() ? s3_header(s3, CLIENT) : NULL;
+    if (is_deposited(s3->head) && !(s3->receipt = receipt_parse(s3_header(s3, RECEIPT_HEADER)))) {
+        s3_fail(s3, ST_BAD_REQUEST, "the header " RECEIPT_HEADER " is malformed");
+        return false;
+    }
+    size_t prefix_len = strlen(s3->receipt ? S3_DEPOSITED : S3_FORWARDED);
     struct http_head *head = malloc(sizeof *head);
     if (!head) {
         s3_fail(s3, ST_NO_MEMORY, NULL);
         return false;
     }
     *head = *s3->head;
-    head->path += strlen(S3_FORWARDED);
-    head->path_len -= strlen(S3_FORWARDED);
+    head->path += prefix_len;
+    head->path_len -= prefix_len;
     head->header_count = 0;
     for (size_t i = 0; i < s3->head->header_count; i++) {
         const struct http_header *header = &s3->head->headers[i];

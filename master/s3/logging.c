@@ -10,6 +10,7 @@
 #include "master/http/request_log.h"
 #include "master/s3/dispatch.h"
 #include "master/s3/operations.h"
+#include "master/s3/receipt.h"
 #include "master/s3/s3.h"
 
 static void describe_s3_sender(struct access_entry *entry, const struct s3 *s3)
@@ -97,6 +98,8 @@ void s3_log_request(const struct s3 *s3)
     describe_s3_sender(&entry, s3);
     entry.operation = name_s3_operation(s3, operation);
     entry.detail = http_request_trace(s3->req)->detail;
+    if (s3->receipt)
+        entry.bytes = (uint64_t)s3->receipt->body.length;
     entry.key = s3->key.bytes;
     entry.key_len = s3->bucket_len ? s3->key.len : 0;
     entry.version = request_log_version(s3->req, "x-amz-version-id", version);

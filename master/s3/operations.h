@@ -100,6 +100,8 @@ bool s3_is_open(struct s3 *s3, enum status st) MUST_CHECK;
 /* --- forward.c --- */
 /* Forwards the request to a shard, or to the leader of the local shard if `shard` is 0. */
 void s3_forward(struct s3 *s3, unsigned shard);
+/* Waits for a leader, which may be this master, and forwards the request to it. */
+void s3_forward_to_leader(struct s3 *s3);
 /* Abandons the operation because `key` has moved, and forwards the request to the key's new shard.
  * Responds with 503 if the body has already been read and was not saved. */
 void s3_follow_key(struct s3 *s3, const struct key *key);

@@ -2,11 +2,11 @@
  * Implements the operations that store one object: PutObject, CopyObject, UploadPart,
  * UploadPartCopy and CreateMultipartUpload. The last of these stores an empty upload marker.
  *
- * 1. store_body() takes the bytes from the request. For a copy, find_original() and
- *    original_found() look up the original, which is the object to copy from.
+ * 1. store_body() takes the bytes from the request, and store_deposit() from a deposit. For a copy,
+ *    find_original() and original_found() look up the original, which is the object to copy from.
  * 2. For a copy, choose_checksum() determines the checksum before anything is written, so that the
  *    volume servers store it too. copy() then describes the copy.
- * 3. store() submits the edit (master/objects/put.c).
+ * 3. store() submits the edit (master/objects/put.c), or makes a deposit (deposit.h).
  * 4. stored() responds. For a part, part_checked() first confirms that the upload is still open.
  */
 #include <stdio.h>
@@ -31,6 +31,7 @@
 #include "master/s3/allows.h"
 #include "master/s3/bucket_settings.h"
 #include "master/s3/checksums.h"
+#include "master/s3/deposit.h"
 #include "master/s3/expiry.h"
 #include "master/s3/form.h"
 #include "master/s3/importing.h"
@@ -38,6 +39,7 @@
 #include "master/s3/names.h"
 #include "master/s3/operations.h"
 #include "master/s3/properties.h"
+#include "master/s3/receipt.h"
 #include "master/s3/refusal.h"
 #include "master/s3/s3.h"
 #include "master/s3/versions.h"
@@ -53,14 +55,14 @@ struct writing {
     struct buf headers, tags;
     struct buf copied; /* The stored headers and the type that a copy takes from its original. */
     bool is_copy;
-    /* For a copy, this is the object to copy. For CreateMultipartUpload, it is the existing object,
+    /* For a copy, this is the object to copy. Otherwise, it is the existing object,
      * against which conditions such as If-Match are checked. */
     struct stored original;
     enum reader_failure failure;
     struct reader_spec range;          /* The range of the original to copy. */
     struct stored upload;              /* The upload marker, for a part. */
     struct checksum_request requested; /* The checksum headers of a request that has no body. */
-    struct checksum_value checksum;    /* The checksum of the copied bytes. */
+    struct checksum_value checksum;    /* The checksum of the copied or deposited bytes. */
     char md5[MD5_HEX + 1];             /* The MD5 of a part, once it has been stored. */
 };
 
@@ -211,6 +213,52 @@ void s3_edit(struct s3 *s3, const struct key *key, struct put_operation *put, ed
     loop_post(s3->worker->loop, &s3->message);
 }
 
+static bool object_satisfies(const struct stored *object, const struct conditions *conditions)
+{
+    char etag[META_ETAG];
+    uint64_t offset, length;
+    meta_etag(&object->meta, object->rec.md5, etag);
+    return conditions_status(conditions, etag, (time_t)(object->meta.time_ms / 1000),
+                             object->meta.size, &offset, &length) == 200;
+}
+
+static bool may_replace(struct s3 *s3, const struct stored *object)
+{
+    const struct conditions conditions = {
+        .if_match = s3_quoted(s3_header(s3, "If-Match"), s3->match),
+        .if_none_match = s3_quoted(s3_header(s3, "If-None-Match"), s3->none_match),
+        .if_unmodified_since = s3_header(s3, "If-Unmodified-Since"),
+    };
+    return object_satisfies(object, &conditions);
+}
+
+/* Deposits the body, unless a condition or --no-overwrite may make the leader refuse it. */
+static void deposit_if_acceptable(void *arg, enum status st)
+{
+    struct writing *writing = arg;
+    struct s3 *s3 = writing->s3;
+    bool overwrites =
+        !st && s3->worker->master->config->s3_overwrite && may_replace(s3, &writing->original);
+    if (overwrites || (st == ST_NOT_FOUND && !s3_header(s3, "If-Match")))
+        s3_deposit(s3, &writing->key);
+    else
+        s3_forward_to_leader(s3);
+}
+
+static void edit_or_deposit(struct writing *writing)
+{
+    struct s3 *s3 = writing->s3;
+    if (!s3->wants_deposit) {
+        s3_edit(s3, &writing->key, &writing->put, stored, writing);
+    } else if (writing->kind == OBJECT &&
+               (s3_is_conditional(s3) || !s3->worker->master->config->s3_overwrite)) {
+        writing->original.key = s3->key;
+        stored_find_eager(s3->worker, &writing->original, deposit_if_acceptable, writing);
+    } else {
+        s3_deposit(s3, &writing->key);
+    }
+}
+
 static size_t user_metadata_size(const struct http_head *head)
 {
     size_t size = 0;
@@ -230,7 +278,7 @@ static void store(struct writing *writing, enum status st)
     if (size > USER_METADATA_MAX)
         s3_refuse_with(writing->s3, S3_MetadataTooLarge, NULL, sizes);
     else if (s3_check(writing->s3, st, NULL))
-        s3_edit(writing->s3, &writing->key, &writing->put, stored, writing);
+        edit_or_deposit(writing);
 }
 
 /* --- Stored headers --- */
@@ -363,13 +411,18 @@ static void store_body(struct writing *writing)
     }
 }
 
-static bool object_satisfies(const struct stored *object, const struct conditions *conditions)
+/* The follower has verified the body. */
+static void store_deposit(struct writing *writing, struct receipt *receipt)
 {
-    char etag[META_ETAG];
-    uint64_t offset, length;
-    meta_etag(&object->meta, object->rec.md5, etag);
-    return conditions_status(conditions, etag, (time_t)(object->meta.time_ms / 1000),
-                             object->meta.size, &offset, &length) == 200;
+    writing->checksum = receipt->checksum;
+    writing->put.source = &receipt->body;
+    writing->put.parts = receipt->id;
+    writing->put.parts_at = &receipt->at;
+    writing->put.adopts = true;
+    if (writing->kind == PART)
+        store(writing, collect_part_headers(writing));
+    else if (s3_collect_properties(writing->s3, NULL, &writing->headers, &writing->tags))
+        store(writing, collect_headers(writing));
 }
 
 static bool conditions_hold(struct s3 *s3, const struct stored *object)
@@ -568,7 +621,9 @@ static void begin(struct writing *writing)
      * Markers are stored by shard_edit_submit(), which would call the callback with its own `arg`
      * instead of `writing`. */
     writing->put.add_index_headers = add_index_headers;
-    if (!source)
+    if (s3->receipt)
+        store_deposit(writing, s3->receipt);
+    else if (!source)
         store_body(writing);
     else if (s3_read_checksum(s3, &writing->requested))
         find_original(writing, source);
@@ -607,14 +662,9 @@ static void check_upload_condition(void *arg, enum status st)
 {
     struct writing *writing = arg;
     struct s3 *s3 = writing->s3;
-    const struct conditions conditions = {
-        .if_match = s3_quoted(s3_header(s3, "If-Match"), s3->match),
-        .if_none_match = s3_quoted(s3_header(s3, "If-None-Match"), s3->none_match),
-        .if_unmodified_since = s3_header(s3, "If-Unmodified-Since"),
-    };
-    if (!st && !object_satisfies(&writing->original, &conditions))
+    if (!st && !may_replace(s3, &writing->original))
         s3_fail(s3, ST_CONDITION, NULL);
-    else if (st == ST_NOT_FOUND && conditions.if_match)
+    else if (st == ST_NOT_FOUND && s3_header(s3, "If-Match"))
         s3_fail(s3, st, NULL);
     else
         create_upload(writing, !st && s3->worker->master->config->s3_overwrite ? ST_NOT_FOUND : st);

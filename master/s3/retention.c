@@ -18,6 +18,7 @@
 #include "master/s3/allows.h"
 #include "master/s3/bucket_settings.h"
 #include "master/s3/properties.h"
+#include "master/s3/receipt.h"
 #include "master/s3/s3.h"
 #include "master/shards/old_servers.h"
 
@@ -53,7 +54,8 @@ static bool read_retention(struct s3 *s3, const char *mode, const char *until,
     if (until && !iso_time_parse(until, &retention.until_ms))
         return refuse(s3, malformed,
                       "the retain-until date must be in ISO 8601, such as 2040-01-31T12:00:00Z");
-    if (until && retention.until_ms <= clock_earliest_ms(s3->worker->master))
+    if (until &&
+        retention.until_ms + receipt_age_ms(s3->receipt) <= clock_earliest_ms(s3->worker->master))
         return refuse(s3, S3_InvalidArgument, "the retain-until date must be in the future");
     (void)retention_encode(&retention, text);
     return true;

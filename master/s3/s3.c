@@ -14,7 +14,9 @@
 #include "master/context.h"
 #include "master/http/client_address.h"
 #include "master/http/input.h"
+#include "master/s3/deposit.h"
 #include "master/s3/form.h"
+#include "master/s3/receipt.h"
 #include "master/s3/versions.h"
 
 #define END_OF_YEAR_9999 253402300799 /* Clients cannot parse a later time. */
@@ -65,6 +67,8 @@ void *s3_state(struct s3 *s3, size_t size, void (*clear)(void *state))
 void s3_free(struct s3 *s3)
 {
     drop_state(s3);
+    deposit_free(s3->deposit);
+    receipt_free(s3->receipt);
     buf_free(&s3->document);
     payload_free(s3->payload);
     form_free(s3->form);

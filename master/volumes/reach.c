@@ -62,8 +62,9 @@ static void add_all(struct headers *headers, struct master *master, const char *
     }
 }
 
-struct http_call *reach_call(struct worker *worker, const char *location, const char *path,
-                             const struct http_call_spec *spec)
+static struct http_call *call_location(struct worker *worker, const char *location,
+                                       const char *path, enum reach_sender sender,
+                                       const struct http_call_spec *spec)
 {
     struct master *master = worker->master;
     struct http_call_spec full = *spec;
@@ -81,20 +82,33 @@ struct http_call *reach_call(struct worker *worker, const char *location, const 
     /* Every release that announces features has epochs. */
     bool with_term =
         master->cluster && !volumes_support(master->volumes, location, FEATURE_TRAILERS);
-    add_all(&headers, master, spec->headers, identity, REACH_AS_OWNER, with_term);
+    add_all(&headers, master, spec->headers, identity, sender, with_term);
     full.url = buf_text(&url);
     full.headers = headers.lines;
     /* A PUT, DELETE or UNLINK may be repeated, because the master holds the key's lock until the
      * call ends, and a member list carries its version. */
-    full.repeatable = strcmp(spec->method, "POST") != 0;
+    full.repeatable = spec->repeatable || strcmp(spec->method, "POST") != 0;
     if (batch_base && buf_ok(&url)) {
         (void)stpcpy(mempcpy(batch_url, url.data, batch_base), HTTP_BATCH_PATH);
         full.batch_url = batch_url;
     }
-    if (buf_ok(&url) && (reads || (master_may_write(master) && shards_self(master->shards))))
+    if (buf_ok(&url) && (reads || sender == REACH_ANONYMOUS ||
+                         (master_may_write(master) && shards_self(master->shards))))
         call = http_call_start(worker->client, &full);
     buf_free(&url);
     return call;
+}
+
+struct http_call *reach_call(struct worker *worker, const char *location, const char *path,
+                             const struct http_call_spec *spec)
+{
+    return call_location(worker, location, path, REACH_AS_OWNER, spec);
+}
+
+struct http_call *reach_deposit(struct worker *worker, const char *location, const char *path,
+                                const struct http_call_spec *spec)
+{
+    return call_location(worker, location, path, REACH_ANONYMOUS, spec);
 }
 
 struct http_call *reach_address(struct worker *worker, const char *address, const char *path,

@@ -25,6 +25,11 @@ enum { REACH_CALLER_HEADERS = 6 + STORED_LINES_MAX };
 struct http_call *reach_call(struct worker *worker, const char *location, const char *path,
                              const struct http_call_spec *spec) MUST_CHECK;
 
+/* Like reach_call(), for a request that makes or discards a deposit. It changes no object, so it
+ * has no epoch, and a follower may send it. */
+struct http_call *reach_deposit(struct worker *worker, const char *location, const char *path,
+                                const struct http_call_spec *spec) MUST_CHECK;
+
 /* The headers with which a request identifies its sender. */
 enum reach_sender {
     REACH_ANONYMOUS,

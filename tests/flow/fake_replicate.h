@@ -78,9 +78,9 @@ enum replica_end replicate_result(const struct replicate *rep, size_t i)
     return rep->results[i] == 'F' ? REPLICA_FAILED : REPLICA_UNUSED;
 }
 
-const char *replicate_failures(const struct replicate *rep UNUSED)
+void replicate_explain(const struct replicate *rep UNUSED, enum status st UNUSED,
+                       struct buf *why UNUSED)
 {
-    return "";
 }
 
 uint64_t replicate_length(const struct replicate *rep)

@@ -59,7 +59,7 @@ START_TEST(damaged_references_grant_nothing)
     ck_assert(!credentials_find(set, "policy#readwrite", &a));
     for (size_t i = 0; i < sizeof names / sizeof *names; i++) {
         ck_assert(credentials_find(set, names[i], &a) && !account_may(a, RIGHT_ADMIN, "/", 1));
-        ck_assert(credentials_have_expired(set, a) ||
+        ck_assert(credentials_have_expired(set, a, 0) ||
                   (account_is_restricted(a) && !account_policy(a, 0)));
         account_release(a);
     }

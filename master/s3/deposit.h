@@ -1,0 +1,35 @@
+/*
+ * Keeps large uploads off the leader's network link. A follower streams the body to the volume
+ * servers, which keep it in temporary files, called deposits. That changes no object, so it needs
+ * no lock, intent or epoch. The follower then forwards the request with a receipt (receipt.h)
+ * instead of the body, and the leader runs an ordinary PUT, in which the volumes adopt those files.
+ *
+ * If the leader might refuse the upload, the follower forwards the body instead. The client then
+ * gets the refusal before it has sent the body, and the leader alone decides.
+ */
+#ifndef LARDER_MASTER_S3_DEPOSIT_H
+#define LARDER_MASTER_S3_DEPOSIT_H
+
+#include <stdbool.h>
+
+#include "common/base/attr.h"
+
+struct buf;
+struct deposit;
+struct key;
+struct s3;
+
+/* Returns whether the request is a PutObject or an UploadPart with a body of its own. */
+bool s3_is_upload(const struct s3 *s3) MUST_CHECK;
+/* Returns whether this master is a follower that should try to deposit the request's body. */
+bool s3_may_deposit(const struct s3 *s3) MUST_CHECK;
+/* Continues an authorized upload to `key`, whose payload is open but unread. */
+void s3_deposit(struct s3 *s3, const struct key *key);
+
+void deposit_add_receipt(struct deposit *deposit, struct buf *out);
+/* Notes the status and the body of the leader's response. */
+void deposit_note_response(struct deposit *deposit, int http, const char *text);
+/* Discards the files, unless the leader has stored the object. Accepts NULL. */
+void deposit_free(struct deposit *deposit);
+
+#endif
