@@ -96,6 +96,25 @@ class DisasterTest(FollowCase):
         follower = self.follow("--allow-deletions", "1", "store:", "copy:")
         follower.wait_for_stamp(1)
         self.assertEqual(self.contents(self.target), {"photos/old/0": b"replaced"})
+        self.assertEqual(follower.log().count("event=replacing key=/photos/old/0"), 1)
+        follower.stop()
+
+    def test_the_manual_brings_withheld_copies_back(self):
+        self.start_copy(2).stop()
+        before = self.contents(self.target)
+        self.wipe()
+        self.expect(self.source.put("/photos/old/0", b"outdated"), 201)
+        follower = self.follow("store:", "copy:")
+        self.expect_no_stamp(follower, "deletions_withheld")
+        self.assertIn("event=differs key=/photos/old/0", follower.log())
+        self.assertIn("event=only_in_target key=/photos/old/1", follower.log())
+        names, sides = self.source.path("list"), ("--no-unicode-normalization", "copy:", "store:")
+        follower.run_rclone("copy", "--metadata", "--ignore-existing", *sides)
+        with self.assertRaises(subprocess.CalledProcessError):
+            follower.run_rclone("check", "--download", "--differ", names, *sides)
+        follower.run_rclone("copy", "--metadata", "--ignore-times", "--files-from-raw", names, *sides)
+        follower.wait_for_stamp(1)
+        self.assertEqual(self.contents(self.source), before)
         follower.stop()
 
     def test_unseen_deletions_need_a_history_or_permission(self):
@@ -116,6 +135,7 @@ class DisasterTest(FollowCase):
         follower = self.follow("--allow-deletions", "2", "store:", "copy:")
         follower.wait_for_stamp(1)
         self.assertEqual(self.copied(), 8)
+        self.assertIn("event=deleting key=/photos/old/110", follower.log())
         follower.stop()
 
     def expect_one_withheld(self, **options):

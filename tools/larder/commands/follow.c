@@ -407,7 +407,7 @@ static enum comparison refuse_empty(const struct follower *follower, size_t coun
 }
 
 /* Copies the objects that the target lacks, and returns whether that has made it equal. */
-static bool add_missing(struct follower *follower, const struct extras *extras)
+static bool add_missing(struct follower *follower, struct extras *extras)
 {
     size_t count = extras->unseen_count;
     const char *doubt = current_verdict(follower) == HISTORY_BROKEN
@@ -420,11 +420,15 @@ static bool add_missing(struct follower *follower, const struct extras *extras)
             "See larder-offsite(7), 'Withheld deletions'. To delete them, and to overwrite all "
             "that differ, run this command once with --allow-deletions %zu or more\"",
             count, doubt, advised_count(follower, count));
+    extras_log_unseen(extras, &follower->prefix, "only_in_target");
     bool is_same = !extras->source_count || rclone_copy_all(&follower->remotes, RCLONE_KEEP);
+    if (!is_same && !interrupt_seen())
+        extras_log_differing(extras, &follower->remotes, &follower->prefix, "differs");
     if (!is_same && !count && !interrupt_seen())
         log_event(LOG_ERROR, "follow",
-                  "event=overwrites_withheld why=\"%s. The objects that rclone calls immutable "
-                  "differ in TARGET. Save those that you need. To overwrite them all, run this "
+                  "event=overwrites_withheld why=\"%s. The objects logged as 'differs' may be "
+                  "newer in TARGET. To bring them back, see larder-offsite(7), 'Withheld "
+                  "deletions'. To overwrite them all, run this "
                   "command once with --allow-deletions %zu\"",
                   doubt, advised_count(follower, 1));
     return is_same && !count;
@@ -476,6 +480,10 @@ static enum comparison make_equal(struct follower *follower, struct extras *extr
         (current_verdict(follower) == HISTORY_BROKEN && !extras->allowed))
         return add_missing(follower, extras) && accept_source(follower) ? COMPARED
                                                                         : COMPARISON_FAILED;
+    if (current_verdict(follower) != HISTORY_UNBROKEN && extras->allowed) {
+        extras_log_unseen(extras, &follower->prefix, "deleting");
+        extras_log_differing(extras, &follower->remotes, &follower->prefix, "replacing");
+    }
     if (!accept_source(follower))
         return COMPARISON_FAILED;
     bool has_deleted = rclone_delete(&follower->remotes, &extras->seen) &&

@@ -19,12 +19,14 @@ struct extras {
     size_t allowed; /* At most this many unseen extras may be deleted. */
 
     size_t source_count, common_count, unseen_count;
-    /* Names for rclone_delete(). `unseen` is complete only if it is allowed. */
+    /* Names for rclone_delete(). `unseen` is complete only if it is allowed, but always has the
+     * names for the log. */
     struct buf seen, unseen;
 
     /* The sorted hashes of the source's names. A collision only postpones a deletion. */
     struct buf hashes;
     uint64_t seed;
+    bool *is_common; /* For each hash, whether the target has that name too. */
 };
 
 /* Call these in this order. They print an error and return false on failure. */
@@ -33,6 +35,14 @@ bool extras_list_target(struct extras *extras, const char *target) MUST_CHECK;
 
 /* Returns whether extras_list_source() has found this name. */
 bool extras_source_has(const struct extras *extras, const char *name) MUST_CHECK;
+
+struct rclone_remotes;
+
+/* These log the first 100 keys of the unseen extras, or of the objects that differ between the two
+ * sides. `prefix` is that of the source's keys. */
+void extras_log_unseen(const struct extras *extras, const struct buf *prefix, const char *event);
+void extras_log_differing(struct extras *extras, const struct rclone_remotes *remotes,
+                          const struct buf *prefix, const char *event);
 
 void extras_free(struct extras *extras);
 
