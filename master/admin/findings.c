@@ -12,17 +12,25 @@
  *
  * With the query key=K&tombstone=LOCATION, `larder verify --repair` asks the master to remove a
  * tombstone file (stray_tombstone.h). The response is 204 once it is gone, and 409 if it is needed.
+ * The query key=K&extra=LOCATION&generation=N&written=MS does the same for a file in larder's
+ * naming that may be superseded (superseded.h).
  */
+#include <stdio.h>
+
 #include "common/base/buf.h"
 #include "common/http/http_server.h"
 #include "master/admin/admin.h"
 #include "master/context.h"
+#include "master/copies/surplus.h"
 #include "master/http/input.h"
 #include "master/index/index.h"
 #include "master/index/trust.h"
 #include "master/repair/flag.h"
 #include "master/repair/stray_tombstone.h"
+#include "master/repair/superseded.h"
 #include "master/shards/route.h"
+#include "master/volumes/disks.h"
+#include "master/volumes/volumes.h"
 
 static void findings_store(struct worker *worker, struct http_request *req, const struct key *key)
 {
@@ -53,6 +61,26 @@ static void findings_drop(struct worker *worker, struct http_request *req, const
     buf_free(&location);
 }
 
+static void findings_remove(struct worker *worker, struct http_request *req, const struct key *key)
+{
+    struct volumes *volumes = worker->master->volumes;
+    struct replica_file file = {.naming = NAMING_LARDER};
+    struct buf location = BUF_INIT;
+    char name[VOLUME_NAME_MAX + 1];
+    uint64_t written_ms = 0;
+    enum status st = input_text(req, "extra", &location);
+    (void)snprintf(file.location, sizeof file.location, "%s", buf_text(&location));
+    buf_free(&location);
+    if (st ||
+        (!volumes_find(volumes, file.location, name) && !disks_find(volumes, file.location, name)))
+        http_reply_status(req, ST_BAD_REQUEST, "extra= must name a disk of the store");
+    else if (!input_number(req, "generation", &file.generation) ||
+             !input_number(req, "written", &written_ms))
+        http_reply_status(req, ST_BAD_REQUEST, "generation and written must be numbers");
+    else if ((st = superseded_remove(worker, key, &file, written_ms, http_reply_outcome, req)))
+        http_reply_status(req, st, NULL);
+}
+
 void findings_start(struct worker *worker, struct http_request *req)
 {
     struct buf text = BUF_INIT;
@@ -66,6 +94,8 @@ void findings_start(struct worker *worker, struct http_request *req)
     else if (!trust_may_maintain(worker->master))
         http_reply_status(req, ST_READ_ONLY,
                           "the index accepts no changes until 'larder verify --repair' has run");
+    else if (http_request_has(req, "extra"))
+        route_by_key(worker, req, &key, findings_remove);
     else
         route_by_key(worker, req, &key,
                      http_request_has(req, "tombstone") ? findings_drop : findings_store);

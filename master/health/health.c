@@ -814,7 +814,8 @@ static void report_replicas(const struct census_count *count, const char *what, 
             : count->doubtful
                 ? "Their replicas are missing or corrupt. Run 'larder verify', then 'larder repair "
                   "--wait'. If that does not help, the objects were lost with a disk or corrupted: "
-                  "put the old disk back, or delete the objects that 'larder verify' lists"
+                  "put the old disk back, or delete only those that 'larder verify' marks with "
+                  "'no intact replica'"
             : down ? "Bring back the volumes or disks that are down: they hold the only replicas"
                    : "Bring back the volumes or disks that had them. If those were given up or "
                      "replaced, see larder-recovery(7), 'Recover objects from an old disk'",

@@ -27,12 +27,14 @@
 #include "common/format/record.h"
 #include "common/format/scheme.h"
 #include "common/format/version.h"
+#include "common/http/conditions.h"
 #include "common/http/http_client.h"
 #include "master/config.h"
 #include "master/copies/fanout.h"
 #include "master/index/clock.h"
 #include "master/index/index.h"
 #include "master/repair/locked_record.h"
+#include "master/repair/superseded.h"
 #include "master/repair/unlisted.h"
 #include "master/shards/map/shards.h"
 #include "master/volumes/volumes.h"
@@ -125,7 +127,7 @@ static bool find_key(const struct lister *lister, const char *file)
 /*
  * Returns true if a master of this store wrote the file and the file is older than --orphan-after.
  *
- * These files are always kept:
+ * These files never count as orphans:
  *
  * - Files without a creation time, because no master wrote them.
  * - Files that were written without an epoch. The listing marks them as "loose".
@@ -211,6 +213,28 @@ static void unlisted_checked(void *arg, enum unlisted_result result)
         file_done(orphans, NULL, 0);
 }
 
+static void superseded_removed(void *arg, enum status st)
+{
+    struct orphans *orphans = arg;
+    orphans->counts.orphans += st == ST_OK;
+    file_done(orphans, NULL, 0);
+}
+
+/* Returns true if work was started. */
+static bool remove_if_superseded(struct orphans *orphans, const struct json *entry)
+{
+    uint64_t created = (uint64_t)json_int(json_member(entry, "created"), 0);
+    const char *mtime = json_text(json_member(entry, "mtime"));
+    time_t seconds = 0;
+    if (!mtime || !date_parse(mtime, &seconds))
+        return false;
+    uint64_t modified = (uint64_t)seconds * 1000;
+    return created && !json_bool(json_member(entry, "loose"), false) &&
+           superseded_remove(orphans->worker, &orphans->file.key, &orphans->found,
+                             created > modified ? created : modified, superseded_removed,
+                             orphans) == ST_OK;
+}
+
 /* Deletes the current file unless a record needs it. Returns true if work was started, in which
  * case file_done() unlocks the key later. A file of any age may be taken back. */
 static bool check_file(struct orphans *orphans, const struct json *entry)
@@ -222,7 +246,9 @@ static bool check_file(struct orphans *orphans, const struct json *entry)
     enum unlisted_case found = unlisted_start(&orphans->unlisted);
     if (found != UNLISTED_NO_VERSION)
         return found == UNLISTED_STARTED;
-    if (orphans->may_remove && lock_orphan(orphans) && start_delete(orphans))
+    if (!orphans->may_remove)
+        return remove_if_superseded(orphans, entry);
+    if (lock_orphan(orphans) && start_delete(orphans))
         return true;
     unlock_file(orphans);
     return false;

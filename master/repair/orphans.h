@@ -5,7 +5,8 @@
  *
  * The scan keeps files that are younger than --orphan-after, files whose names do not belong to any
  * key, and files of objects that are short of replicas. If an object has no other replica, its file
- * is taken back (unlisted.h).
+ * is taken back (unlisted.h). A file that a later write has replaced goes at any age
+ * (superseded.h).
  *
  * The scan has ORPHANS_SLICES slices. Slice 0 consists of the directory 00/ of every disk, slice 1
  * of 01/, and so on. One number is therefore enough to resume it.

@@ -55,6 +55,14 @@ static enum ownership judge_epoch(const struct ownership_case *disk, char why[OW
     }
     if (!disk->has_epoch)
         return OWNERSHIP_WAIT;
+    if (disk->restored &&
+        (owner_has_released(owner) || !disk->active || strcmp(owner->master, disk->master) == 0)) {
+        (void)snprintf(why, OWNERSHIP_WHY,
+                       "this index is older than %s, as is usual after a restore; unless you still "
+                       "have the newer index, run 'larder verify --repair'",
+                       disk->volume);
+        return OWNERSHIP_WAIT;
+    }
     (void)snprintf(why, OWNERSHIP_WHY,
                    "this index is older than %s: %s%s wrote to it later; stop this master and use "
                    "the newer index, or, if that is lost, run 'larder verify --repair'",

@@ -114,7 +114,8 @@ static void add_json(struct buf *out, const struct key *key, const struct findin
 
 /* Appends a finding as a line of text. The problem comes first, so that the lines are easy to sort
  * and search. */
-static void add_line(struct buf *out, const struct key *key, const struct finding *finding)
+static void add_line(struct buf *out, const struct key *key, const struct finding *finding,
+                     bool lost)
 {
     char version[VERSION_ID_TEXT];
     buf_addf(out, "%-9s ", problem_name(finding->problem));
@@ -125,7 +126,26 @@ static void add_line(struct buf *out, const struct key *key, const struct findin
         buf_addf(out, ", version %s", version);
     else if (finding->generation)
         buf_addf(out, ", generation %" PRIu64, finding->generation);
-    buf_addf(out, ": %s\n", finding->detail);
+    buf_addf(out, ": %s", finding->detail);
+    if (finding->problem == PROBLEM_EXTRA) {
+        struct buf path = BUF_INIT;
+        if (name_path(&path, key, finding->generation, finding->naming) == ST_OK)
+            buf_addf(out, ", in %s", buf_text(&path) + 1);
+        buf_free(&path);
+    } else if (lost) {
+        buf_adds(out, "; no intact replica");
+    }
+    buf_addc(out, '\n');
+}
+
+/* Returns whether no volume can have an intact file of the version, not even an extra one. */
+static bool is_lost(const struct verify *verify, const struct findings *findings)
+{
+    for (size_t i = 0; i < findings->count; i++)
+        if (findings->list[i].problem == PROBLEM_EXTRA &&
+            findings->list[i].generation == findings->generation)
+            return false;
+    return findings->unreadable && !inventory_has_exclusions(verify->inventory);
 }
 
 /* Prints all findings of one key together. They are printed immediately, so that an interrupted run
@@ -141,7 +161,7 @@ static void report_key(struct verify *verify, const struct key *key,
             buf_adds(&text, verify->problems ? ",\n" : "\n");
             add_json(&text, key, finding);
         } else {
-            add_line(&text, key, finding);
+            add_line(&text, key, finding, is_lost(verify, findings));
         }
         verify->problems++;
         verify->by_problem[finding->problem]++;
@@ -213,6 +233,12 @@ static void finish_json(const struct verify *verify, bool complete)
 static void finish_text(const struct verify *verify, bool complete)
 {
     struct buf text = BUF_INIT;
+    if (verify->by_problem[PROBLEM_EXTRA])
+        buf_adds(&text,
+                 "Extra files can bring deleted keys back in a restore or rebuild, so run\n"
+                 "'larder scrub --wait'. Any that remain may be an object's only copy. Save\n"
+                 "those that you need, and then remove the files, not the keys. Their paths\n"
+                 "are relative to their disk's directory, such as DIR/volume.\n");
     if (verify->without_attributes)
         progress_counts(&text,
                         "Extended attributes are missing from # replica~; 'larder scrub --wait' "
@@ -410,6 +436,9 @@ static void check_again(void *state, void *item)
         report_key(verify, item, &checker->findings);
     if (checked && verify->repair)
         checked = drop_tombstones(checker, item);
+    if (checked && verify->repair && !disputed &&
+        examiner_drop_superseded(checker->examiner, item, &checker->findings))
+        checked = check_key(checker, item);
     bool repaired = checked && wrong && verify->repair &&
                     (!checker->findings.count || repair_key(checker, item));
     verify->repaired += repaired && !disputed;

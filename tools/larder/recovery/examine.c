@@ -90,8 +90,7 @@ static void add_finding(struct comparison *comparison, enum problem problem, con
     }
     findings->list = list;
     struct finding *finding = &list[findings->count++];
-    finding->problem = problem;
-    finding->generation = generation;
+    *finding = (struct finding){.problem = problem, .generation = generation};
     (void)snprintf(finding->location, sizeof finding->location, "%s", location);
     va_list args;
     va_start(args, format);
@@ -244,6 +243,18 @@ static bool is_accounted_for(const struct key *key, const struct record *record,
     return false;
 }
 
+static void add_extra(struct comparison *comparison, const struct scan_file *file)
+{
+    add_finding(comparison, PROBLEM_EXTRA, file->location, file->generation,
+                "%" PRIu64 " bytes that the index does not refer to", file->size);
+    if (comparison->st)
+        return;
+    struct finding *finding = &comparison->findings->list[comparison->findings->count - 1];
+    finding->naming = file->naming;
+    if (file->has_expected) /* Otherwise no master may have written the file. */
+        finding->written_ms = file->created > file->modified ? file->created : file->modified;
+}
+
 enum status examine_compare(const struct inventory *inventory, struct version_records records,
                             const struct scan_group *group, struct findings *findings)
 {
@@ -259,8 +270,7 @@ enum status examine_compare(const struct inventory *inventory, struct version_re
         const struct scan_file *file = &group->files.items[i];
         if (!is_accounted_for(&group->key, records.home, file) &&
             !is_accounted_for(&group->key, records.alternate, file))
-            add_finding(&comparison, PROBLEM_EXTRA, file->location, file->generation,
-                        "%" PRIu64 " bytes that the index does not refer to", file->size);
+            add_extra(&comparison, file);
     }
     return comparison.st;
 }
@@ -574,6 +584,29 @@ bool examiner_repair(struct examiner *examiner, const struct key *key,
                       findings->list[i].problem != PROBLEM_TOMBSTONE;
     return repairable && !client_key_request(examiner->client, "REBALANCE", key, "") &&
            client_status(examiner->client) == 204;
+}
+
+bool examiner_drop_superseded(struct examiner *examiner, const struct key *key,
+                              const struct findings *findings)
+{
+    bool dropped = false;
+    for (size_t i = 0; i < findings->count && !findings->unreadable; i++) {
+        const struct finding *file = &findings->list[i];
+        if (!file->written_ms || file->generation >= findings->generation ||
+            (file->naming != NAMING_LARDER &&
+             !(file->naming == NAMING_MKV && name_is_same_in_both(key))))
+            continue;
+        struct buf path = BUF_INIT;
+        buf_adds(&path, "/admin/findings");
+        url_put_text(&path, "extra", file->location);
+        url_put_uint(&path, "generation", file->generation);
+        url_put_uint(&path, "written", file->written_ms);
+        url_put_bytes(&path, "key", key->bytes, key->len);
+        dropped |= buf_ok(&path) && !client_post(examiner->client, buf_text(&path), NULL) &&
+                   client_status(examiner->client) == 204;
+        buf_free(&path);
+    }
+    return dropped;
 }
 
 /* --- Tombstones that the index does not know --- */

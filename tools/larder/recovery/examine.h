@@ -44,6 +44,9 @@ struct finding {
     uint64_t generation; /* The generation of the affected file. */
     /* The file's location, or "" if the problem affects the whole key. */
     char location[VOLUME_NAME_MAX + 16];
+    /* An extra file's naming scheme, and the later of its times, or 0 if they are unknown. */
+    enum naming naming;
+    uint64_t written_ms;
     char detail[160]; /* A description for the user, truncated if necessary. */
 };
 
@@ -104,6 +107,11 @@ bool examiner_report(struct examiner *examiner, const struct key *key,
  * are extra files and tombstones. */
 bool examiner_repair(struct examiner *examiner, const struct key *key,
                      const struct findings *findings) MUST_CHECK;
+
+/* Asks the master to remove the extra files that a later write has replaced. Returns true if it
+ * removed any. */
+bool examiner_drop_superseded(struct examiner *examiner, const struct key *key,
+                              const struct findings *findings) MUST_CHECK;
 
 /* Asks the master to remove the key's scanned tombstones, except those that keep a deleted file
  * from coming back. The master also keeps those of deletions that it knows. `findings` is the

@@ -378,8 +378,9 @@ static enum status check_owners(const struct inventory *inventory)
         if (strcmp(volume->state, "foreign") != 0 || !*volume->why ||
             inventory_excludes(inventory, volume->name))
             continue;
-        output_error("%s cannot be compared with this index: %s. To skip it, add '--without %s'",
-                     volume->name, volume->why, volume->name);
+        output_error(
+            "%s cannot be compared with this index: %s. If it is lost for good, add '--without %s'",
+            volume->name, volume->why, volume->name);
         return ST_CONFLICT;
     }
     return ST_OK;
@@ -429,10 +430,9 @@ static void check_disk(void *arg, const char *name, const struct json *disk)
             "the store has given up the disk %s, so its files are outdated. Add '--without %s'",
             location, location);
     else
-        output_error(
-            "the disk %s is missing (not mounted?). Mount it, or add '--without %s' to ignore "
-            "its files",
-            location, location);
+        output_error("the disk %s is missing (not mounted?). Mount it, or add '--without %s' if it "
+                     "is lost for good",
+                     location, location);
     probe->st = ST_UNAVAILABLE;
 }
 
@@ -680,9 +680,9 @@ static enum status probe_volume(struct inventory *inventory, size_t i, struct ht
     if (st && (fault == HTTP_FAULT_PROXY || http_fault_is_rejection(fault)))
         output_error("the volume %s cannot be read: %s", volume->name, why);
     else if (st && *why)
-        output_error(
-            "the volume %s cannot be read: %s. Start it, or add '--without %s' to ignore its files",
-            volume->name, why, volume->name);
+        output_error("the volume %s cannot be read: %s. Start it, or add '--without %s' if it is "
+                     "lost for good",
+                     volume->name, why, volume->name);
     if (!st && health)
         st = apply_health(&probe, health);
     if (!st)
@@ -787,7 +787,7 @@ enum status inventory_confirm(const struct inventory *inventory, struct client *
             continue;
         output_error("a different volume responds at the address of %s. If its disk was replaced, "
                      "run 'larder add-volume --replace %s'. If it has moved, run 'larder "
-                     "add-volume' with its new address. To skip it, add '--without %s'",
+                     "add-volume' with its new address. If it is lost for good, add '--without %s'",
                      reported->name, reported->address, reported->name);
         st = ST_CONFLICT;
     }

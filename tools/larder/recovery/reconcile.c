@@ -76,8 +76,9 @@ struct reconciler {
     struct buf batch; /* The unsent records, as comma-separated JSON objects. */
     uint64_t counts[RESOLVE_CHANGES];
     uint64_t corrupt, conflicts, quarantined, lost, may_be_old, hidden;
-    uint64_t stranded; /* The objects that only a lost disk may have. */
-    bool has_dropped;  /* Whether name_dropped() has printed a key. */
+    uint64_t stranded;   /* The objects that only a lost disk may have. */
+    bool has_dropped;    /* Whether name_dropped() has printed a key. */
+    bool may_be_deleted; /* Whether a key is in doubt only because of --without. */
     bool is_takeover;
 };
 
@@ -385,16 +386,24 @@ static void count_quarantined(struct reconciler *reconciler, const struct scan_g
     buf_free(&key);
 }
 
-/* Names a key that only a lost disk may have. Sidecars and settings need no replica, because the
+/* Names a key that is kept without a file. Sidecars and settings need no replica, because the
  * master writes them again from its index. */
-static void count_stranded(struct reconciler *reconciler, const struct key *home)
+static void name_in_doubt(struct reconciler *reconciler, const struct key *home, bool was_lost)
 {
     struct buf key = BUF_INIT;
     if (key_is_sidecar(home) || key_is_settings(home))
         return;
-    reconciler->stranded++;
+    const char *why = "it may have been deleted after the backup, or be only on a skipped volume";
+    if (reconciler->is_takeover)
+        why = "only the lost disks may have it";
+    else if (was_lost)
+        why = "its files were already missing before the backup";
+    if (reconciler->is_takeover || was_lost)
+        reconciler->stranded++;
+    else
+        reconciler->may_be_deleted = true;
     history_full_name(&key, home);
-    output_error("%s: in doubt; only the lost disks may have it", buf_text(&key));
+    output_error("%s: in doubt; %s", buf_text(&key), why);
     buf_free(&key);
 }
 
@@ -445,9 +454,8 @@ static enum status visit(void *arg, struct version_records records, struct scan_
     else if (!st && exists && !resolution.lost &&
              !(resolution.may_be_old && key_is_sidecar(&group->key)))
         reconciler->counts[resolution.change]++;
-    if (!st && (reconciler->is_takeover || resolution.was_lost) &&
-        resolution.change == RESOLVE_KEPT && !resolution.quarantined)
-        count_stranded(reconciler, &group->key);
+    if (!st && resolution.change == RESOLVE_KEPT && !resolution.quarantined)
+        name_in_doubt(reconciler, &group->key, resolution.was_lost);
     if (!st && resolution.presumed_deleted)
         name_dropped(reconciler, &group->key);
     reconciler->hidden += resolution.may_hide_newer;
@@ -486,8 +494,11 @@ static void report(const struct reconciler *reconciler, bool writes)
                  "keys that no longer have a file on any volume");
     progress_row(12, "moved", counts[RESOLVE_MOVED], "keys whose replicas have changed");
     progress_row(12, "unchanged", counts[RESOLVE_SAME] + counts[RESOLVE_WORK], "keys");
-    progress_row(12, "in doubt", counts[RESOLVE_KEPT],
-                 "keys without a file, kept because a volume that was not scanned may have one");
+    progress_row(
+        12, "in doubt", counts[RESOLVE_KEPT],
+        inventory_has_exclusions(reconciler->options.inventory)
+            ? "keys without a file, kept because a volume that was not scanned may have one"
+            : "keys without a file, kept because nothing shows that they were deleted");
     progress_row(12, "quarantined", reconciler->quarantined,
                  "keys whose last replicas are corrupt and in quarantine; records kept");
     progress_row(12, "lost", reconciler->lost,
@@ -502,7 +513,12 @@ static void report(const struct reconciler *reconciler, bool writes)
     if (reconciler->has_dropped)
         say("If you had not deleted a key that was dropped, see larder-recovery(7),\n"
             "'Recover objects from an old disk'.\n");
-    if (reconciler->stranded)
+    if (reconciler->may_be_deleted)
+        say("If you had deleted a key that is in doubt, delete it again.\n");
+    if (reconciler->stranded && !reconciler->is_takeover)
+        say("The keys in doubt cannot be read. Upload them again, delete them, or see\n"
+            "larder-recovery(7), 'Recover objects from an old disk'.\n");
+    else if (reconciler->stranded)
         say("The keys in doubt cannot be read, so keep the lost machines' disks. To recover the "
             "objects\nfrom them, see larder-recovery(7), 'Recover objects from an old disk'.\n");
 }

@@ -112,7 +112,7 @@ static enum status report_failure(struct walker *walker, enum status st, const c
     const char *name = walker->walk->locations[walker->location].name;
     if (st && fail(walker->walk, st) && *why && !interrupt_seen())
         output_error("could not read all of %s: %s. Fix the volume and try again, or add "
-                     "'--without %s' to ignore its files",
+                     "'--without %s' if it is lost for good",
                      name, why, name);
     return st;
 }

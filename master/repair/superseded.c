@@ -1,0 +1,117 @@
+/* Locks the key, confirms its current version, and deletes the file. See superseded.h. */
+#include "master/repair/superseded.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/base/log.h"
+#include "master/copies/fanout.h"
+#include "master/copies/surplus.h"
+#include "master/repair/locked_record.h"
+#include "master/shards/map/shards.h"
+#include "master/volumes/volumes.h"
+
+enum { TIMEOUT_MS = 10000 };
+
+struct removal {
+    struct locked_record entry;
+    struct replica_file file;
+    void (*done)(void *arg, enum status st);
+    void *arg;
+};
+
+static bool supersedes(const struct record *rec, const struct replica_file *file,
+                       uint64_t written_ms)
+{
+    return (rec->state == KEY_LIVE || rec->state == KEY_UNLINKED) && naming_is_null(rec->naming) &&
+           naming_is_null(file->naming) && file->generation < rec->generation && written_ms &&
+           written_ms <= rec->generation && !surplus_is_garbage(rec, file);
+}
+
+static void finish(struct removal *job, enum status st)
+{
+    locked_record_close(&job->entry);
+    job->done(job->arg, st);
+    free(job);
+}
+
+static void deleted(void *arg, const struct fanout_response *response, size_t count UNUSED)
+{
+    struct removal *job = arg;
+    enum status st = response->st;
+    if (!st && response->http != 204 && response->http != 404)
+        st = ST_PEER;
+    if (!st)
+        log_event(LOG_WARN, "audit", "event=superseded place=%s generation=%" PRIu64,
+                  job->file.location, job->file.generation);
+    finish(job, st);
+}
+
+static void replicas_checked(void *arg, const struct fanout_response *responses, size_t count)
+{
+    struct removal *job = arg;
+    const char *md5 = job->entry.rec.md5;
+    bool is_confirmed = false;
+    for (size_t i = 0; i < count; i++)
+        is_confirmed |= !responses[i].st && responses[i].http == 200 &&
+                        (!md5[0] || !responses[i].md5[0] || strcmp(md5, responses[i].md5) == 0);
+    const struct fanout_item item = {job->file.location, job->file.generation, job->file.naming,
+                                     NULL};
+    enum status st = ST_CONFLICT;
+    if (is_confirmed)
+        st = fanout_start(job->entry.worker, "audit", "DELETE", &job->entry.key, &item, 1,
+                          TIMEOUT_MS, deleted, job);
+    if (st)
+        finish(job, st);
+}
+
+static enum status check_replicas(struct removal *job)
+{
+    struct worker *worker = job->entry.worker;
+    const struct record *rec = &job->entry.rec;
+    struct fanout_item items[RECORD_REPLICAS_MAX];
+    size_t count = 0;
+    for (size_t i = 0; i < rec->location_count; i++)
+        if (!(rec->bad.corrupt & record_location_bit(rec, rec->locations[i])) &&
+            volume_readable(volumes_state(worker->master->volumes, rec->locations[i])))
+            items[count++] =
+                (struct fanout_item){rec->locations[i], rec->generation, rec->naming, NULL};
+    return fanout_start(worker, "audit", "HEAD", &job->entry.key, items, count, TIMEOUT_MS,
+                        replicas_checked, job);
+}
+
+/* Rules out most files without a lock. Nothing is removed while keys move between shards. */
+static bool is_candidate(const struct master *master, const struct key *key,
+                         const struct replica_file *file, uint64_t written_ms)
+{
+    struct record rec = {0};
+    bool found = volumes_kind(master->volumes, file->location) == VOLUME_LARDER &&
+                 volume_erasable(volumes_state(master->volumes, file->location)) &&
+                 shards_since_ms(master->shards) != UINT64_MAX &&
+                 !index_get_all(master->index, key, &rec) && supersedes(&rec, file, written_ms);
+    record_free(&rec);
+    return found;
+}
+
+enum status superseded_remove(struct worker *worker, const struct key *key,
+                              const struct replica_file *file, uint64_t written_ms,
+                              void (*done)(void *arg, enum status st), void *arg)
+{
+    if (!is_candidate(worker->master, key, file, written_ms))
+        return ST_CONFLICT;
+    struct removal *job = malloc(sizeof *job);
+    if (!job)
+        return ST_NO_MEMORY;
+    *job = (struct removal){{.worker = worker, .key = *key}, *file, done, arg};
+    enum status st = locked_record_open_version(&job->entry, file->generation, file->naming);
+    if (!st && job->entry.rec.term == INDEX_NO_TERM)
+        st = ST_NOT_LEADER;
+    if (!st)
+        st = supersedes(&job->entry.rec, file, written_ms) ? check_replicas(job) : ST_CONFLICT;
+    if (st) {
+        locked_record_close(&job->entry);
+        free(job);
+    }
+    return st;
+}
