@@ -100,7 +100,7 @@ class SkippedVolumes(HealingTest, BackupTest):
         c.settle()
         c.master.stop()
         self.restore_index(c, backup)
-        why = poll("the disk is judged", 20 * SLOW, lambda: c.admin("/admin/volumes")["volumes"][0].get("why"))
+        why = poll("the disk is judged", 20 * SLOW, lambda: c.admin("/admin/volumes")["volumes"][0]["why"])
         self.assertIn("usual after a restore", why)
         said = self.said(c, 1, *VERIFY, "--repair")
         self.assertIn("/a: in doubt; its files were already missing", said)
