@@ -88,8 +88,8 @@ def limit_for(b, limits, default=TOLERANCE):
 class CpuRow(Row):
     """A row that misses its target if any turn failed, regardless of the other turns."""
 
-    def __init__(self, name, what, limit):
-        super().__init__(name, what, "the earlier build", limit, "µs", "ratio most")
+    def __init__(self, name, what, limit, unit="µs"):
+        super().__init__(name, what, "the earlier build", limit, unit, "ratio most")
 
     def failed(self):
         return any("failed" in note for note in self.notes)

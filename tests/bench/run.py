@@ -24,6 +24,7 @@ import rows_downloads
 import rows_drain
 import rows_import
 import rows_index
+import rows_machines
 import rows_masters
 import rows_quota
 import rows_reads
@@ -95,6 +96,7 @@ def main(wanted):
         if bench.base:
             rows_base.all_rows(bench)
             rows_cpu.all_rows(bench)
+            rows_machines.cpu_rows(bench)
             rows_drain.all_rows(bench)
             rows_reads.all_rows(bench)
             rows_small_puts.all_rows(bench)
@@ -117,6 +119,7 @@ def main(wanted):
                            rows_repair):
                 bench.start_clock()
                 module.all_rows(bench)
+            rows_machines.link_rows(bench)
     except KeyboardInterrupt:
         interrupted = True
         print("interrupted: what there is, is written")

@@ -1,6 +1,7 @@
 """Compares larder with MinIO, Garage and SeaweedFS through S3. `make bench PEERS=DIR` runs this program.
 tests/bench/README.md describes the settings and the method."""
 import argparse
+import contextlib
 import json
 import os
 import shutil
@@ -14,11 +15,13 @@ from pathlib import Path
 import limits
 import load
 import stores
+import switch
 import workload
+from clusters import CLUSTERS, MACHINES
 from measure import measure_store, xfs
 from servers import MIB, Failure, run
 from stores import STORES
-from tables import SETUPS, Results, heading
+from tables import CLUSTER, SETUPS, Results, heading
 
 ROOT = Path(__file__).resolve().parents[3]
 REPORT = ROOT / "build/bench-peers.md"
@@ -43,12 +46,12 @@ def number(variable, kind, default):
     return value
 
 
-def find_programs(notes):
+def find_programs(known, notes):
     """Returns the directory of the programs for each chosen store that is installed."""
     default = ["larder", *(["base"] if os.environ.get("BENCH_BASE") else []), "minio", "garage", "weed"]
     variables = {"larder": "LARDER_BIN", "larder-nosync": "LARDER_BIN", "base": "BENCH_BASE"}
     found = {}
-    for name in names("STORES", STORES, default):
+    for name in names("STORES", known, [name for name in default if name in known]):
         kind, directory = STORES[name], os.environ.get(variables.get(name, "PEERS"))
         if directory and os.access(Path(directory, kind.program).expanduser(), os.X_OK):
             found[name] = Path(directory).expanduser().resolve()
@@ -70,14 +73,24 @@ class Comparison:
         self.time_limit = 60 * number("BENCH_MINUTES", float, 60)
         seconds = number("BENCH_SECONDS", float, 0.1 if quick else 1)
         keys, self.large, self.xfs_size = (100, 16 * MIB, 32 * MIB) if quick else (1000, 256 * MIB, 1 << 30)
-        rows = workload.small_rows(seconds, keys) + workload.large_rows(seconds, self.large)
-        xfs_rows = workload.xfs_rows(self.xfs_size)
+        setups = names("SETUPS", [*SETUPS, CLUSTER], SETUPS)
+        self.switch = None
+        if CLUSTER in setups:
+            if len(setups) > 1:
+                raise Failure(f"the setup '{CLUSTER}' has its own rows. Run it without the other setups.")
+            if reason := switch.missing():
+                raise Failure(reason)
+            self.switch = switch.Switch()
+            rows, xfs_rows = workload.cluster_rows(seconds, keys, self.large, MACHINES), []
+        else:
+            rows = workload.small_rows(seconds, keys) + workload.large_rows(seconds, self.large)
+            xfs_rows = workload.xfs_rows(self.xfs_size)
         for prefix in prefixes:
             if not workload.select(rows + xfs_rows, [prefix]):
                 known = ", ".join(row.name for row in rows + xfs_rows)
                 raise Failure(f"no row starts with '{prefix}'. The rows are: {known}.")
-        self.programs = find_programs(self.notes)
-        columns = [(name, setup) for setup in names("SETUPS", SETUPS, SETUPS) for name in self.programs]
+        self.programs = find_programs(CLUSTERS if self.switch else STORES, self.notes)
+        columns = [(name, setup) for setup in setups for name in self.programs]
         self.results = Results(columns, workload.select(rows, prefixes), workload.select(xfs_rows, prefixes))
 
     def describe(self, data):
@@ -89,12 +102,15 @@ class Comparison:
         self.notes += [f"Versions: {'; '.join(versions)}.",
                        f"The servers and the load generator share {len(os.sched_getaffinity(0))} cores and "
                        f"one {file_system} file system.",
+                       "Each machine uses TLS, and has two loop devices with XFS." if self.switch else
                        "larder runs with `--subvolumes 1`, as it does under `larder server`."]
 
     def measure(self, column, turn, rows, generator, parent):
         name, setup = column
         began = time.monotonic()
-        store = STORES[name](self.programs[name], parent / f"{name}-{setup}-{turn}", setup == "redundant")
+        programs, directory = self.programs[name], parent / f"{name}-{setup}-{turn}"
+        store = (CLUSTERS[name](programs, directory, self.switch) if self.switch
+                 else STORES[name](programs, directory, setup == "redundant"))
         results = measure_store(store, generator, rows, OUTPUT / "logs")
         if turn == "xfs" and "error" not in results["store"]:
             del results["store"]  # The memory target applies to the other rows.
@@ -104,9 +120,9 @@ class Comparison:
 
     def run_turns(self, data):
         columns, began = self.results.columns, time.monotonic()
-        with load.Load(OUTPUT / "s3load", self.large) as generator:
+        with self.switch or contextlib.nullcontext(), load.Load(OUTPUT / "s3load", self.large) as generator:
             for turn in range(1, self.turns + 1):
-                if any(row.name in limits.ROWS for row in self.results.rows):
+                if not self.switch and any(row.name in limits.ROWS for row in self.results.rows):
                     self.results.limits.append(limits.measure(data, self.large))
                 for column in columns if turn % 2 else reversed(columns):
                     self.measure(column, turn, self.results.rows, generator, data)

@@ -38,7 +38,8 @@ class Load:
 
     def run(self, store, job):
         """Runs a job and returns its result. s3load/main.go describes the fields of both."""
-        defaults = {"Port": store.port, "AccessKey": ACCESS_KEY, "SecretKey": SECRET_KEY, "Bucket": "bench",
+        defaults = {"Hosts": store.hosts, "Port": store.port, "CA": str(store.ca),
+                    "AccessKey": ACCESS_KEY, "SecretKey": SECRET_KEY, "Bucket": "bench",
                     "Clients": 1, "Min": 1, "Max": 10**6, "Timeout": JOB_TIMEOUT}
         print(json.dumps(defaults | job), file=self.process.stdin, flush=True)
         result = json.loads(self.process.stdout.readline() or '{"error": "the load generator has exited"}')

@@ -2,6 +2,7 @@
 import contextlib
 import os
 import shutil
+import time
 
 from servers import KIB, Failure, retry, run
 from workload import exactly
@@ -13,13 +14,23 @@ def start(store, load):
     store.check()
     if not store.creates_bucket:
         retry("the bucket", 40, lambda: load.run(store, {"Op": "bucket", "Max": 1, "Timeout": 10}))
+    retry("all disks", 60, lambda: store.require_all_disks(load), pause=1)
     for clients in (1, 8, 32):  # SeaweedFS responds to some of its first PUTs with 500.
         job = {"Op": "put", "Name": f"warm{clients}", "Size": 4 * KIB, "Clients": clients, "Timeout": 20}
         retry("the first PUTs", 40, lambda job=job, n=clients: load.run(store, job | exactly(n)))
     store.sync()
 
 
+def measure_idle(store, seconds):
+    time.sleep(seconds)  # The work that follows the start and the first writes does not count.
+    before = store.cpu_seconds()
+    time.sleep(seconds)
+    return {"cpu": store.cpu_seconds() - before, "seconds": seconds}
+
+
 def measure_row(store, load, row):
+    if row.job["Op"] == "idle":
+        return measure_idle(store, row.job["Seconds"])
     if row.before:
         load.run(store, row.before)
     if row.cold:
@@ -69,5 +80,6 @@ def xfs(directory):
     try:
         yield
     finally:
-        run("umount", directory, timeout=300)
+        # The children of a killed server keep their files open for a moment.
+        retry("the unmount", 30, lambda: run("umount", directory, timeout=300))
         image.unlink()

@@ -22,7 +22,7 @@ class Failure(Exception):
     """A step failed. The report shows the message."""
 
 
-def retry(what, seconds, attempt):
+def retry(what, seconds, attempt, pause=0.1):
     deadline = time.monotonic() + seconds
     while True:
         try:
@@ -30,7 +30,7 @@ def retry(what, seconds, attempt):
         except (Failure, OSError) as error:
             if time.monotonic() > deadline:
                 raise Failure(f"timed out waiting for {what}: {error}") from None
-            time.sleep(0.1)
+            time.sleep(pause)
 
 
 def run(*command, timeout=20, **options):
@@ -73,10 +73,32 @@ def tcp_addresses(pid):
                     yield getattr(address, "ipv4_mapped", None) or address
 
 
+def family(pid):
+    """Yields the IDs of a process and of its descendants."""
+    yield pid
+    with contextlib.suppress(OSError):  # A child may exit at any time.
+        for child in Path(f"/proc/{pid}/task/{pid}/children").read_text().split():
+            yield from family(int(child))
+
+
+def cpu_seconds_of(pid):
+    """Includes the threads and the children that have exited."""
+    children = Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()[13:15]
+    clock = ~pid << 3 | 2  # This is the ID that clock_getcpuclockid(3) returns.
+    return time.clock_gettime(clock) + sum(map(int, children)) / os.sysconf("SC_CLK_TCK")
+
+
+def peak_memory_of(pid):
+    lines = Path(f"/proc/{pid}/status").read_text().splitlines()
+    return sum(int(line.split()[1]) * KIB for line in lines if line.startswith("VmHWM"))
+
+
 class Store:
     """A store in its own directory. It serves S3 at `port`, and uses the following ports for the rest."""
 
     creates_bucket = False
+    hosts, ca = [HOST], ""  # With the path of a CA certificate, clients use TLS.
+    idle_share, idle_window = 0.15, 0.1  # An idle store uses less of a core during this many seconds.
 
     def __init__(self, programs, directory, redundant):
         self.programs, self.directory, self.redundant = programs, directory, redundant
@@ -94,11 +116,11 @@ class Store:
         (self.directory / name).chmod(0o600)
         return name
 
-    def spawn(self, name, program, *arguments, **env):
+    def spawn(self, name, program, *arguments, prefix=(), **env):
         with open(self.directory / f"{name}.log", "wb") as log:
             self.processes.append(subprocess.Popen(
-                [self.programs / program, *map(str, arguments)], cwd=self.directory, env=self.env | env,
-                stdin=subprocess.DEVNULL, stdout=log, stderr=log))
+                [*prefix, self.programs / program, *map(str, arguments)], cwd=self.directory,
+                env=self.env | env, stdin=subprocess.DEVNULL, stdout=log, stderr=log))
 
     def get(self, offset, path):
         with socket.create_connection((HOST, self.port + offset), 2) as connection:
@@ -112,7 +134,10 @@ class Store:
     def pids(self):
         if any(process.poll() is not None for process in self.processes):
             raise Failure("a server has exited; see its log")
-        return [process.pid for process in self.processes]
+        return [pid for process in self.processes for pid in family(process.pid)]
+
+    def require_all_disks(self, load):
+        """Fails while writes leave out a disk. Only a store whose start() cannot tell needs this."""
 
     def check(self):
         """Fails if the store did not run as it was configured."""
@@ -121,23 +146,25 @@ class Store:
                 if not address.is_loopback:
                     raise Failure(f"a server uses {address}, which is not a loopback address")
 
+    def total(self, figure):
+        """Adds up a figure of all processes, and starts over if a child exits meanwhile."""
+        return retry("the figures of the processes", 1, lambda: sum(map(figure, self.pids())), pause=0.001)
+
     def cpu_seconds(self):
-        # This is the clock ID that clock_getcpuclockid(3) returns. It includes threads that have exited.
-        return sum(time.clock_gettime(~pid << 3 | 2) for pid in self.pids())
+        return self.total(cpu_seconds_of)
 
     def peak_memory(self):
-        lines = [line for pid in self.pids() for line in Path(f"/proc/{pid}/status").read_text().splitlines()]
-        return sum(int(line.split()[1]) * KIB for line in lines if line.startswith("VmHWM"))
+        return self.total(peak_memory_of)
 
     def sync(self):
         run("sync", "-f", self.directory, timeout=300)
 
     def settle(self):
         """Waits up to 15 s for background work and syncs, so that the next row does not pay for either."""
-        for _ in range(150):
+        for _ in range(round(15 / self.idle_window)):
             before = self.cpu_seconds()
-            time.sleep(0.1)
-            if self.cpu_seconds() - before < 0.015:
+            time.sleep(self.idle_window)
+            if self.cpu_seconds() - before < self.idle_share * self.idle_window:
                 break
         self.sync()
 

@@ -7,6 +7,9 @@ from pathlib import Path
 
 from servers import ACCESS_KEY, CLUSTER_SECRET, HOST, SECRET_KEY, Failure, Store, retry, run
 
+MINIO_SETTINGS = {"MINIO_ROOT_USER": ACCESS_KEY, "MINIO_ROOT_PASSWORD": SECRET_KEY,
+                  "MINIO_UPDATE": "off", "MINIO_CALLHOME_ENABLE": "off", "MINIO_BROWSER": "off"}
+
 
 class Larder(Store):
     title, redundancy, synced = "larder", "3 copies", "files, directories, index"
@@ -49,8 +52,7 @@ class Minio(Store):
     def start(self):
         self.spawn("minio", "minio", "server", "--quiet", "--address", self.address(0),
                    "--certs-dir", "certs", self.directory / ("data{1...4}" if self.redundant else "data"),
-                   MINIO_ROOT_USER=ACCESS_KEY, MINIO_ROOT_PASSWORD=SECRET_KEY,
-                   MINIO_UPDATE="off", MINIO_CALLHOME_ENABLE="off", MINIO_BROWSER="off",
+                   **MINIO_SETTINGS,
                    MINIO_ROOTDRIVE_THRESHOLD_SIZE="1MiB")  # This allows drives on the root file system.
         retry("MinIO", 40, lambda: self.get(0, "/minio/health/cluster"))
 

@@ -1,11 +1,13 @@
 """Collects the results of the comparison and formats them as Markdown."""
 import statistics
 
+from clusters import MACHINES
 from servers import MIB
 from stores import STORES
 from workload import MEMORY_TARGET, MULTIPART_TARGET, PUT_CPU_TARGET, XFS_TARGET
 
 SETUPS = ("one", "redundant")
+CLUSTER = "cluster"  # This setup has its own rows, and no targets.
 
 
 def figure(number):
@@ -20,7 +22,8 @@ def table(headings, lines):
 
 
 def heading(store, setup):
-    return f"{STORES[store].title}, {STORES[store].redundancy if setup == 'redundant' else '1 copy'}"
+    layouts = {"one": "1 copy", "redundant": STORES[store].redundancy, CLUSTER: f"{MACHINES} machines"}
+    return f"{STORES[store].title}, {layouts[setup]}"
 
 
 class Results:
@@ -68,6 +71,8 @@ class Results:
         for row in self.rows:
             lines.append(line(f"**{row.title}** (`{row.name}`)", row.unit,
                               lambda c, row=row: self.rate_with_spread(c, row)))
+            if row.job["Op"] == "idle":
+                continue
             if row.job.get("Max") != 1:
                 lines.append(milliseconds(row, "p99, ms", lambda r: r["p99"]))
             if row.job["Op"] == "multipart":
@@ -84,7 +89,7 @@ class Results:
 
     def ratios(self, others):
         lines = [[f"`{row.name}`", *(figure(self.ratio(row, *column)) for column in others)]
-                 for row in self.rows]
+                 for row in self.rows if row.job["Op"] != "idle"]
         return table(["Row", *(heading(*column) for column in others)], lines)
 
     def limit_lines(self):
@@ -129,7 +134,8 @@ class Results:
         others = [c for c in self.columns if c[0] != "larder" and ("larder", c[1]) in self.columns]
         if self.rows and others:
             parts += ["## larder's rate divided by the other store's", self.ratios(others)]
-        targets = [line for c in self.columns if c[0] == "larder" for line in self.target_lines(c)]
+        targets = [line for c in self.columns if c[0] == "larder" and c[1] != CLUSTER
+                   for line in self.target_lines(c)]
         if targets:
             parts += ["## Targets", table(["Row", "Store", "Result", "Target", "Outcome"], targets)]
         if self.limits:

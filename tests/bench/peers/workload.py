@@ -22,6 +22,8 @@ class Row:
     check: dict = None  # A job that verifies the outcome and is not measured.
 
     def rate(self, result):
+        if self.job["Op"] == "idle":
+            return 100 * result["cpu"] / result["seconds"]
         amount = {"/s": 1, "MiB/s": self.job["Size"] / MIB, "keys/s": self.job["Keys"]}[self.unit]
         return result["ops"] * amount / result["seconds"]
 
@@ -62,8 +64,8 @@ def copy_row(name, size, source, title="CopyObject", **fields):
                check=large | {"Op": "get", "Range": 64 * KIB} | exactly(17), **fields)
 
 
-def large_rows(seconds, size):
-    large = {"Name": "large", "Size": size, "Keys": 1, "Max": 1}
+def large_rows(seconds, size, count=1):
+    large = {"Name": "large", "Size": size, "Keys": count} | exactly(count)
     label = f"{size // MIB} MiB"
     return [
         Row("put-large", f"PUT {label}", "MiB/s", large | {"Op": "put"}, targets=(1.2, 0.9)),
@@ -76,6 +78,13 @@ def large_rows(seconds, size):
         Row("multipart", f"{label} in 8 MiB parts", "MiB/s", large | {"Op": "multipart", "Name": "parts"},
             targets=(0.9, 0.7), check=large | {"Op": "get", "Name": "parts"}),
     ]
+
+
+def cluster_rows(seconds, keys, size, machines):
+    """The rows of the project's README. Each machine gets one of the large requests."""
+    idle = Row("idle", "CPU time while idle", "% of a core", {"Op": "idle", "Seconds": 5 * seconds})
+    return [idle, *select(small_rows(2 * seconds, keys) + large_rows(seconds, size, machines),
+                          ["put-4K", "get-4K", "list-keys", "get-large", "multipart"])]
 
 
 def xfs_rows(size):

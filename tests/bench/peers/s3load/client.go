@@ -1,4 +1,4 @@
-// This file is the S3 client: path-style requests to 127.0.0.1, signed with SigV4 and UNSIGNED-PAYLOAD.
+// This file is the S3 client: path-style requests, signed with SigV4 and UNSIGNED-PAYLOAD.
 
 package main
 
@@ -7,6 +7,7 @@ import (
 	"bytes"
 	"crypto/hmac"
 	"crypto/sha256"
+	"crypto/tls"
 	"encoding/hex"
 	"fmt"
 	"io"
@@ -19,11 +20,20 @@ import (
 
 const region = "us-east-1"
 
+// A connection that has been idle for longer is replaced, because the server may be about to close it.
+const idleLimit = 5 * time.Second
+
+type connection struct {
+	conn net.Conn
+	in   *bufio.Reader
+	used time.Time
+}
+
 type client struct {
 	*job
 	deadline time.Time
-	conn     net.Conn
-	in       *bufio.Reader
+	conns    []connection // One for each of the job's hosts.
+	host     int          // The index of the host that gets the next request.
 	day      string
 	signing  []byte
 	scratch  []byte
@@ -56,7 +66,7 @@ func (c *client) signedHeaders(r *request) []byte {
 	if r.key != "" {
 		path += "/" + r.key
 	}
-	headers := "host:127.0.0.1:" + strconv.Itoa(c.Port) + "\nx-amz-content-sha256:UNSIGNED-PAYLOAD\n"
+	headers := "host:" + c.address() + "\nx-amz-content-sha256:UNSIGNED-PAYLOAD\n"
 	names := "host;x-amz-content-sha256;x-amz-date"
 	if r.copySource != "" {
 		headers += "x-amz-copy-source:" + r.copySource + "\n"
@@ -78,11 +88,40 @@ func (c *client) signedHeaders(r *request) []byte {
 		", Signature=" + hex.EncodeToString(signature) + "\r\n\r\n")
 }
 
-func (c *client) close() {
+func (c *client) address() string { return c.Hosts[c.host] + ":" + strconv.Itoa(c.Port) }
+
+func (c *connection) close() {
 	if c.conn != nil {
 		c.conn.Close()
 		c.conn = nil
 	}
+}
+
+func (c *client) close() {
+	for i := range c.conns {
+		c.conns[i].close()
+	}
+}
+
+// connect returns an open connection to the current host.
+func (c *client) connect() (link *connection, err error) {
+	link = &c.conns[c.host]
+	if link.conn != nil && time.Since(link.used) < idleLimit {
+		return link, nil
+	}
+	link.close()
+	var conn net.Conn
+	dialer := &net.Dialer{Deadline: c.deadline}
+	if c.tls != nil {
+		conn, err = tls.DialWithDialer(dialer, "tcp", c.address(), c.tls)
+	} else {
+		conn, err = dialer.Dial("tcp", c.address())
+	}
+	if err != nil {
+		return nil, err
+	}
+	*link = connection{conn, bufio.NewReaderSize(conn, 16<<10), time.Now()}
+	return link, conn.SetDeadline(c.deadline)
 }
 
 // do sends a request and checks the response. It never retries, so any failure fails the job.
@@ -92,22 +131,20 @@ func (c *client) do(r *request) (res *http.Response, err error) {
 			err = fmt.Errorf("%s /%s?%s: %w", r.method, r.key, r.query, err)
 		}
 	}()
-	if c.conn == nil {
-		if c.conn, err = net.DialTimeout("tcp", "127.0.0.1:"+strconv.Itoa(c.Port), 5*time.Second); err != nil {
-			return nil, err
-		}
-		c.conn.SetDeadline(c.deadline)
-		c.in = bufio.NewReaderSize(c.conn, 16<<10)
-	}
-	out := net.Buffers{c.signedHeaders(r), r.body}
-	if _, err = out.WriteTo(c.conn); err != nil {
+	link, err := c.connect()
+	if err != nil {
 		return nil, err
 	}
-	if res, err = http.ReadResponse(c.in, &http.Request{Method: r.method}); err != nil {
+	defer func() { link.used = time.Now() }()
+	out := net.Buffers{c.signedHeaders(r), r.body}
+	if _, err = out.WriteTo(link.conn); err != nil {
+		return nil, err
+	}
+	if res, err = http.ReadResponse(link.in, &http.Request{Method: r.method}); err != nil {
 		return nil, err
 	}
 	if res.Close {
-		defer c.close()
+		defer link.close()
 	}
 	if res.StatusCode != r.status || r.expect == nil {
 		c.text.Reset()

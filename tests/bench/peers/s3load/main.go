@@ -1,11 +1,14 @@
 // s3load is an S3 load generator. It reads one JSON job per line from standard input, and writes one
-// result per line to standard output. Each client has its own connection.
+// result per line to standard output. Operations go to the job's hosts in turn, and each client has its
+// own connection to each host.
 //
 // It checks every status, length and number of listed keys. It compares the content of every large body,
 // and of one in 16 of the others.
 package main
 
 import (
+	"crypto/tls"
+	"crypto/x509"
 	"encoding/binary"
 	"encoding/json"
 	"fmt"
@@ -20,7 +23,9 @@ import (
 )
 
 type job struct {
+	Hosts                []string
 	Port                 int
+	CA                   string // The file with the certificate to trust, or empty for HTTP without TLS.
 	AccessKey, SecretKey string
 	Bucket, Op           string
 	Name                 string // The name of the set of keys.
@@ -32,6 +37,7 @@ type job struct {
 	Min, Max             int     // The limits on the number of operations.
 	Seconds              float64 // How long the job runs, within those limits.
 	Timeout              float64 // The job fails after this many seconds.
+	tls                  *tls.Config
 }
 
 // All times are in seconds.
@@ -44,24 +50,38 @@ type result struct {
 	Error    string  `json:"error,omitempty"`
 }
 
+func (j *job) newClients(deadline time.Time, count int) []*client {
+	clients := make([]*client, count)
+	for n := range clients {
+		clients[n] = &client{job: j, deadline: deadline, conns: make([]connection, len(j.Hosts)),
+			scratch: make([]byte, min(max(j.Size, 4096), 256<<10))}
+	}
+	return clients
+}
+
+func closeAll(clients []*client) {
+	for _, c := range clients {
+		c.close()
+	}
+}
+
 // run calls op(0), op(1) and so on from concurrent clients, and returns the latencies.
-func (j *job) run(deadline time.Time, clients, least, most int, seconds float64, op func(*client, int) error) ([]float64, error) {
+func run(clients []*client, least, most int, seconds float64, op func(*client, int) error) ([]float64, error) {
 	var next atomic.Int64
 	var failure atomic.Pointer[error]
 	var all sync.WaitGroup
-	times := make([][]float64, clients)
+	times := make([][]float64, len(clients))
 	began := time.Now()
-	for n := range clients {
+	for n, c := range clients {
 		all.Add(1)
 		go func() {
 			defer all.Done()
-			c := &client{job: j, deadline: deadline, scratch: make([]byte, min(max(j.Size, 4096), 256<<10))}
-			defer c.close()
 			for failure.Load() == nil {
 				i, at := int(next.Add(1))-1, time.Now()
 				if i >= most || (i >= least && at.Sub(began).Seconds() >= seconds) {
 					return
 				}
+				c.host = i % len(c.Hosts)
 				if err := op(c, i); err != nil {
 					failure.CompareAndSwap(nil, &err)
 					return
@@ -79,6 +99,34 @@ func (j *job) run(deadline time.Time, clients, least, most int, seconds float64,
 		return joined, *err
 	}
 	return joined, nil
+}
+
+// measure opens all connections first, because their handshakes would distort a short job.
+func (j *job) measure(res *result) error {
+	if j.CA != "" {
+		pem, err := os.ReadFile(j.CA)
+		if err != nil {
+			return err
+		}
+		j.tls = &tls.Config{RootCAs: x509.NewCertPool()}
+		j.tls.RootCAs.AppendCertsFromPEM(pem)
+	}
+	clients := j.newClients(time.Now().Add(time.Duration(j.Timeout*float64(time.Second))), j.Clients)
+	defer closeAll(clients)
+	for _, c := range clients {
+		for c.host = range j.Hosts {
+			if _, err := c.connect(); err != nil {
+				return err
+			}
+		}
+	}
+	began := time.Now()
+	times, err := run(clients, j.Min, j.Max, j.Seconds, func(c *client, i int) error { return c.operation(i, res) })
+	res.Ops, res.Seconds = len(times), time.Since(began).Seconds()
+	if sort.Float64s(times); len(times) > 0 {
+		res.P50, res.P99 = times[len(times)/2], times[len(times)*99/100]
+	}
+	return err
 }
 
 func main() {
@@ -100,14 +148,7 @@ func main() {
 		if in.Decode(&j) != nil {
 			return
 		}
-		began := time.Now()
-		times, err := j.run(began.Add(time.Duration(j.Timeout*float64(time.Second))), j.Clients, j.Min, j.Max, j.Seconds,
-			func(c *client, i int) error { return c.operation(i, &res) })
-		res.Ops, res.Seconds = len(times), time.Since(began).Seconds()
-		if sort.Float64s(times); len(times) > 0 {
-			res.P50, res.P99 = times[len(times)/2], times[len(times)*99/100]
-		}
-		if err != nil {
+		if err := j.measure(&res); err != nil {
 			res.Error = err.Error()
 		}
 		out.Encode(res)

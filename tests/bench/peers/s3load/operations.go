@@ -47,7 +47,9 @@ func (c *client) multipart(key string, res *result) error {
 	id, _, _ = strings.Cut(id, "<")
 	upload := "uploadId=" + url.QueryEscape(id)
 	tags := make([]string, (len(body)+partSize-1)/partSize)
-	_, err := c.run(c.deadline, 8, len(tags), len(tags), 0, func(c *client, i int) error {
+	senders := c.newClients(c.deadline, 8)
+	defer closeAll(senders)
+	_, err := run(senders, len(tags), len(tags), 0, func(c *client, i int) error {
 		got, err := c.do(&request{method: "PUT", key: key, query: fmt.Sprintf("partNumber=%d&%s", i+1, upload),
 			body: body[i*partSize : min((i+1)*partSize, len(body))], status: 200})
 		if err == nil {
@@ -58,7 +60,6 @@ func (c *client) multipart(key string, res *result) error {
 	if err != nil {
 		return err
 	}
-	c.close() // The server may have closed this idle connection.
 	began := time.Now()
 	err = c.expectCount(&request{method: "POST", key: key, query: upload, status: 200,
 		body: []byte("<CompleteMultipartUpload>" + strings.Join(tags, "") + "</CompleteMultipartUpload>")}, "</CompleteMultipartUploadResult>", 1)
@@ -75,6 +76,9 @@ func (c *client) operation(i int, res *result) (err error) {
 		_, err = c.do(&request{method: "PUT", key: key, body: content(key, c.Size), status: 200})
 	case "get", "head":
 		n, from := rand.IntN(c.Keys), c.Name
+		if c.Max == c.Keys { // Such a job reads each object once.
+			n = i
+		}
 		if c.From != "" {
 			from = c.From
 		}
