@@ -10,6 +10,7 @@
 #include "master/cluster/cluster.h"
 
 #include <inttypes.h>
+#include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -30,6 +31,7 @@
 
 enum {
     RETRY_MS = 20,       /* the delay before an append is retried; etcd may be electing a leader */
+    RELEASES_MS = 3000,  /* the longest wait in check_long_skip() */
     POLL_STALE_MS = 3000 /* how long a poll of the leader key is trusted */
 };
 
@@ -52,6 +54,25 @@ static bool may_try(void *arg, bool again)
            index_term(claim->cluster->master->index) == claim->term;
 }
 
+/* Returns ST_TOO_LARGE if a master could not decode a long skip. A leader that has only just
+ * started waits until it has read the others' releases. */
+static enum status check_long_skip(struct append_claim *claim)
+{
+    char old[CLUSTER_ADDRESS_MAX];
+    for (unsigned ms = 0; !cluster_old_master(claim->cluster, old); ms += RETRY_MS)
+        if (ms >= RELEASES_MS || !may_try(claim, true))
+            return ST_NOT_LEADER;
+    if (claim->cluster->all_know_long_skips)
+        return ST_OK;
+    static _Atomic uint64_t warned_term;
+    if (atomic_exchange(&warned_term, claim->term) != claim->term)
+        log_event(
+            LOG_WARN, "cluster",
+            "event=numbers-not-skipped error=\"a master is older than 1.2.0, so the sequencers "
+            "of webhook events may fall\" advice=\"upgrade all masters\"");
+    return ST_TOO_LARGE;
+}
+
 /* Appends a commit to the log. It blocks the index's committer thread, so only one append is in
  * progress at a time. */
 static enum status append(void *arg, uint64_t term, uint64_t first, uint32_t count,
@@ -62,12 +83,15 @@ static enum status append(void *arg, uint64_t term, uint64_t first, uint32_t cou
     struct oplog_claim claim = {.term = (int64_t)term, .may_try = may_try, .arg = &context};
     struct entry entry = {
         .first = first, .count = count, .ops = buf_text(ops), .ops_len = ops->len};
+    enum status st = entry_long_skip(&entry) ? check_long_skip(&context) : ST_OK;
     claim.lease = election_lease(cluster);
     if (!claim.lease || !may_try(&context, false))
         return ST_NOT_LEADER;
+    if (st)
+        return st;
     cluster->proposed = entry_last(&entry);
     uint64_t sent_ms = clock_boot_ms();
-    enum status st = oplog_append(&cluster->keys, cluster->etcd, &claim, &entry);
+    st = oplog_append(&cluster->keys, cluster->etcd, &claim, &entry);
     if (!st)
         election_extend_read_lease(cluster, sent_ms);
     if (st && st != ST_OUTCOME_UNKNOWN && st != ST_NOT_LEADER)

@@ -87,6 +87,7 @@ struct cluster {
     _Atomic bool parked;            /* see election_is_parked() */
     _Atomic bool read_lease_wanted; /* true once a request has asked for the next poll */
     _Atomic bool all_honor_read_leases; /* false if a master may run an older release */
+    _Atomic bool all_accept_deposits;   /* see cluster_accepts_deposits() */
     _Atomic bool must_trim; /* true while etcd is too full to keep entries for other masters */
     /* true while etcd has no log, and --cluster-join forbids creating it */
     _Atomic bool awaits_log;
@@ -114,8 +115,9 @@ struct cluster {
     uint64_t difference_ms;  /* when they began to differ */
     /* The masters that peer_check.c cannot reach, in CLUSTER_ADDRESS_MAX bytes each. */
     struct buf unreachable;
-    struct buf checkers; /* Likewise, the masters whose checks have arrived here. */
-    bool releases_known; /* true once `old_master` has been read from etcd */
+    struct buf checkers;              /* Likewise, the masters whose checks have arrived here. */
+    _Atomic bool all_know_long_skips; /* see entry_long_skip() */
+    bool releases_known;              /* true once `old_master` has been read from etcd */
     char old_master[CLUSTER_ADDRESS_MAX]; /* see cluster_old_master() */
 };
 

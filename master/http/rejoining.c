@@ -53,6 +53,9 @@ struct rejoining {
 
 static _Atomic enum replica_risk last_risk = RISK_UNKNOWN;
 static atomic_bool has_passed, is_absent, stands_in;
+/* Whether this follower searches in the place of machines that are gone, and whether such a search
+ * made it fail the probe. Only the job uses these. */
+static bool reports_for_others, fails_for_others;
 
 static const char *const risk_texts[] = {
     [RISK_NONE] = NULL,
@@ -147,9 +150,37 @@ static bool lacks_roster(struct rejoining *job)
 
 /* --- The replicas --- */
 
+static bool machine_runs_master(struct cluster *cluster, const char *address)
+{
+    struct cluster_master peer;
+    for (size_t i = 0; cluster_running_master(cluster, i, &peer); i++)
+        if (address_same_host(peer.address, address))
+            return true;
+    return false;
+}
+
+/* Returns true if two machines have a volume that is down, and no master to report it. A rolling
+ * restart causes only one. */
+static bool two_machines_are_gone(const struct master *master)
+{
+    struct volume_facts facts;
+    char first[sizeof facts.address] = "";
+    for (size_t i = 0; i < volumes_count(master->volumes); i++) {
+        const char *name = volumes_name(master->volumes, i);
+        if (volume_readable(volumes_state(master->volumes, name)) ||
+            !volumes_facts(master->volumes, name, &facts) || facts.removed ||
+            machine_runs_master(master->cluster, facts.address))
+            continue;
+        if (*first && !address_same_host(first, facts.address))
+            return true;
+        memcpy(first, facts.address, sizeof first);
+    }
+    return false;
+}
+
 static enum risk_scope current_scope(void)
 {
-    return last_risk == RISK_NONE ? RISKS_OWN : RISKS_ALL;
+    return last_risk == RISK_NONE && !reports_for_others ? RISKS_OWN : RISKS_ALL;
 }
 
 static void searched(enum risk_scope scope, enum replica_risk risk)
@@ -161,6 +192,7 @@ static void searched(enum risk_scope scope, enum replica_risk risk)
     else
         log_event(has_passed ? LOG_WARN : LOG_INFO, "cluster", "event=rejoining advice=\"%s\"",
                   risk_texts[risk]);
+    fails_for_others = last_risk == RISK_NONE && reports_for_others;
     last_risk = risk;
 }
 
@@ -264,6 +296,9 @@ static void tick(void *arg)
     track_absence(job, serves);
     if (!leads)
         job->led_ms = loop_now_ms();
+    reports_for_others = !leads && two_machines_are_gone(master);
+    if (leads && fails_for_others)
+        searched(RISKS_ALL, RISK_NONE);
     if (serves && !missing_part(master))
         check_replicas(job);
     if (serves && leads && last_risk != RISK_NONE)

@@ -1,37 +1,16 @@
 """`larder import` from another larder: what arrives, what a second run changes, and what it refuses."""
 
-import http.client
-import http.server
 import json
 import os
-import threading
 from unittest import mock
 
+from certificates import Authority
 from harness import free_port
 from importing import DEFAULT_RETENTION, HEADERS, LOCK, ODD_KEYS, WITH_LOCK, ImportTest, tagging
 from receivers import Receiver, targets_file
 from s3 import PART, endpoint_of, text, with_endpoint
 from s3_stores import ANN, READER, ROOT, S3Masters, ShardedS3Test, credentials
 from terminals import on_terminal
-
-
-class Relay(http.server.BaseHTTPRequestHandler):
-    """Passes reads on to the source, and their bodies through the server's `alter`."""
-
-    def do_GET(self):
-        connection = http.client.HTTPConnection(self.server.source)
-        connection.request(self.command, self.path, headers=dict(self.headers))
-        response = connection.getresponse()
-        body = self.server.alter(self.command + " " + self.path, response.read())
-        connection.close()
-        self.send_response_only(response.status)
-        for name, value in response.getheaders():
-            if name.lower() not in ("transfer-encoding", "connection"):
-                self.send_header(name, value)
-        self.end_headers()
-        self.wfile.write(body)
-
-    do_HEAD = do_GET
 
 
 class Import(ImportTest, ShardedS3Test):
@@ -46,13 +25,6 @@ class Import(ImportTest, ShardedS3Test):
         )
         self.s3, self.master_url = endpoint_of(store.master, account=account), store.url
         return store
-
-    def relay(self, alter):
-        server = self.enterContext(http.server.ThreadingHTTPServer(("127.0.0.1", 0), Relay))
-        server.source, server.alter = self.source.host, alter
-        threading.Thread(target=server.serve_forever, args=(0.01,)).start()
-        self.addCleanup(server.shutdown)
-        return "http://127.0.0.1:%d" % server.server_port
 
     def give_variety(self):
         keys = [
@@ -79,6 +51,21 @@ class Import(ImportTest, ShardedS3Test):
     def test_objects_arrive(self):
         self.destination(*credentials(self), account=ROOT)
         self.check_two_runs()
+
+    def test_a_source_with_tls(self):
+        self.destination()
+        self.give(self.b + "/small", b"x", HEADERS)
+        self.give_parts(self.b + "/parts", [PART, b"end"])
+        authority = Authority()
+        url = self.relay(lambda _, body: body, authority.issue())
+        for bundle, status in ("", 1), (Authority().cert, 1), (authority.dir + "/absent", 2):
+            with mock.patch.dict(os.environ, AWS_CA_BUNDLE=bundle):
+                self.assertIn("AWS_CA_BUNDLE", self.run_import(url=url, status=status))
+        with mock.patch.dict(os.environ, AWS_CA_BUNDLE=authority.cert):
+            misnamed = self.relay(lambda _, body: body, authority.issue("DNS:other.example"))
+            self.assertIn("certificate", self.run_import(url=misnamed, status=1))
+            self.run_import(url=url, copied=2)
+        self.assert_arrived(self.b + "/small", self.b + "/parts")
 
     def test_another_source_leaves_the_first_ones_objects_alone(self):
         self.destination()
