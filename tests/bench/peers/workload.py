@@ -83,8 +83,12 @@ def large_rows(seconds, size, count=1):
 def cluster_rows(seconds, keys, size, machines):
     """The rows of the project's README. Each machine gets one of the large requests."""
     idle = Row("idle", "CPU time while idle", "% of a core", {"Op": "idle", "Seconds": 5 * seconds})
-    return [idle, *select(small_rows(2 * seconds, keys) + large_rows(seconds, size, machines),
-                          ["put-4K", "get-4K", "list-keys", "get-large", "multipart"])]
+    small = select(small_rows(2 * seconds, keys), ["put-4K", "get-4K", "list-keys"])
+    for row in small:  # The servers open their TLS connections to each other on demand.
+        row.before = row.job | exactly(2 * machines * row.job.get("Clients", 1))
+        if row.job["Op"] == "put":
+            row.before["Name"] = "before-" + row.name
+    return [idle, *small, *select(large_rows(seconds, size, machines), ["get-large", "multipart"])]
 
 
 def xfs_rows(size):
