@@ -84,8 +84,10 @@ def cluster_rows(seconds, keys, size, machines):
     """The rows of the project's README. Each machine gets one of the large requests."""
     idle = Row("idle", "CPU time while idle", "% of a core", {"Op": "idle", "Seconds": 5 * seconds})
     small = select(small_rows(2 * seconds, keys), ["put-4K", "get-4K", "list-keys"])
-    for row in small:  # The servers open their TLS connections to each other on demand.
-        row.before = row.job | exactly(2 * machines * row.job.get("Clients", 1))
+    for row in small:
+        requests = 2 * machines * row.job.get("Clients", 1)
+        row.job.setdefault("Min", requests)
+        row.before = row.job | exactly(requests)  # The servers connect to each other on demand.
         if row.job["Op"] == "put":
             row.before["Name"] = "before-" + row.name
     return [idle, *small, *select(large_rows(seconds, size, machines), ["get-large", "multipart"])]
