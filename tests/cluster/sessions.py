@@ -1,9 +1,12 @@
 """Asks for temporary access keys, and signs requests with them."""
 import copy
+import hmac
 import json
+import re
 from urllib.parse import urlencode
 
-from s3 import S3, text
+from harness import Raw
+from s3 import S3, V4, b64, sha256, text
 
 FORM = {"Content-Type": "application/x-www-form-urlencoded"}
 
@@ -48,3 +51,29 @@ class Session(S3):
         else:
             fields["x-amz-security-token"] = self.token
         super()._sign(method, path, body, fields, query, expires)
+
+
+def forge(port, parent_secret, content, key="ASIA0123456789ABCDEF"):
+    """Makes a session without a master, as the holder of the parent's secret key can."""
+    token = b64(content.encode())
+    secret = hmac.digest(parent_secret.encode(), f"larder session\n{key}\n{token}".encode(), "sha256")
+    return Session(port, key, secret.hex()[:40], token)
+
+
+def put_in_signed_chunks(session, path, value, secret=None):
+    fields = {"x-amz-content-sha256": "STREAMING-AWS4-HMAC-SHA256-PAYLOAD", "content-encoding": "aws-chunked",
+              "x-amz-decoded-content-length": str(len(value))}
+    frame = b"%x;chunk-signature=%s\r\n%s\r\n"
+    head = session.request_head("PUT", path, b"".join(
+        frame % (len(chunk), bytes(64), chunk) for chunk in (value, b"")), fields)
+    date, scope, last = (re.search(pattern, head.decode())[1] for pattern in (
+        r"x-amz-date: (\w+)", r"Credential=\w+/([^,]+)", r"Signature=(\w+)"))
+    key, body = b"AWS4" + (secret or session.secret).encode(), b""
+    for step in scope.split("/"):
+        key = hmac.digest(key, step.encode(), "sha256")
+    for chunk in (value, b""):
+        signed = "\n".join([V4 + "-PAYLOAD", date, scope, last, sha256(b""), sha256(chunk)])
+        last = hmac.digest(key, signed.encode(), "sha256").hex()
+        body += frame % (len(chunk), last.encode(), chunk)
+    with Raw(session.port, 60) as connection:
+        return connection.send(head + body).answer("PUT")

@@ -11,6 +11,15 @@ PARTS = (DATA[:3 * MIB], DATA[3 * MIB:5 * MIB - 5], DATA[5 * MIB - 5:])
 JOINED = "0123456789abcdef0123456789abcdef-3 upload"
 
 
+def crc32c(data):
+    crc = 0xFFFFFFFF
+    for byte in data:
+        crc ^= byte
+        for _ in range(8):
+            crc = crc >> 1 ^ 0x82F63B78 * (crc & 1)
+    return crc ^ 0xFFFFFFFF
+
+
 class VolumeTest(ClusterTest):
     """Sends requests straight to a volume server, from the address of its master."""
 

@@ -4,18 +4,10 @@ import random
 import unittest
 
 from harness import ClusterTest, fetch, file_path, placement
+from volume_requests import crc32c
 
 MIB = 1024 * 1024
 LIMIT = 2 * MIB + 1
-
-
-def crc32c(data):
-    crc = 0xFFFFFFFF
-    for byte in data:
-        crc ^= byte
-        for _ in range(8):
-            crc = crc >> 1 ^ 0x82F63B78 * (crc & 1)
-    return crc ^ 0xFFFFFFFF
 
 
 class TrailerTest(ClusterTest):

@@ -4,7 +4,6 @@ import hmac
 import json
 import os
 import pathlib
-import re
 import shutil
 import subprocess
 import time
@@ -12,42 +11,16 @@ import time
 import access_logs
 from access import Secret, basic, file_with
 from clocks import Clock
-from harness import BIN, SLOW, Raw, curl, free_port, poll
+from harness import BIN, SLOW, curl, free_port, poll
 from masters import MastersTest
-from s3 import S3, V4, S3Test, b64, delete_document, endpoint_of, files_of, sha256, text, texts, with_endpoint
+from s3 import S3, S3Test, b64, delete_document, endpoint_of, files_of, sha256, text, texts, with_endpoint
 from s3_stores import ANN, READER, ROOT, Guarded, S3Masters
-from sessions import FORM, Session, ask, for_sts, policy, statement
+from sessions import FORM, Session, ask, for_sts, forge, policy, put_in_signed_chunks, statement
 from shards import ShardsTest
 
 ARN = "arn:aws:s3:::"
 CREDENTIALS = ("%s %s keys,metrics\n%s %s read,write /home/ann/\n%s %s read\nanonymous - read /public/\n"
                % (*ROOT, *ANN, *READER))
-
-
-def forge(port, parent_secret, content, key="ASIA0123456789ABCDEF"):
-    """Makes a session without a master, as the holder of the parent's secret key can."""
-    token = b64(content.encode())
-    secret = hmac.digest(parent_secret.encode(), f"larder session\n{key}\n{token}".encode(), "sha256")
-    return Session(port, key, secret.hex()[:40], token)
-
-
-def put_in_signed_chunks(session, path, value, secret=None):
-    fields = {"x-amz-content-sha256": "STREAMING-AWS4-HMAC-SHA256-PAYLOAD", "content-encoding": "aws-chunked",
-              "x-amz-decoded-content-length": str(len(value))}
-    frame = b"%x;chunk-signature=%s\r\n%s\r\n"
-    head = session.request_head("PUT", path, b"".join(
-        frame % (len(chunk), bytes(64), chunk) for chunk in (value, b"")), fields)
-    date, scope, last = (re.search(pattern, head.decode())[1] for pattern in (
-        r"x-amz-date: (\w+)", r"Credential=\w+/([^,]+)", r"Signature=(\w+)"))
-    key, body = b"AWS4" + (secret or session.secret).encode(), b""
-    for step in scope.split("/"):
-        key = hmac.digest(key, step.encode(), "sha256")
-    for chunk in (value, b""):
-        signed = "\n".join([V4 + "-PAYLOAD", date, scope, last, sha256(b""), sha256(chunk)])
-        last = hmac.digest(key, signed.encode(), "sha256").hex()
-        body += frame % (len(chunk), last.encode(), chunk)
-    with Raw(session.port, 60) as connection:
-        return connection.send(head + body).answer("PUT")
 
 
 def post_form(session, bucket, name):

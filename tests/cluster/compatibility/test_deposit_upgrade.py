@@ -1,0 +1,76 @@
+"""Servers of a release without deposits never take a receipt or an adoption for an empty object."""
+from depositing import BODY, DepositTest, count
+from harness import SLOW, build_release, from_release, poll, start_together
+from timing import no_stalls
+
+
+@no_stalls
+class MixedReleases(DepositTest):
+    def prepare(self):
+        earlier, c = build_release("48906a19"), self.new_masters(volumes=2, start=False)
+        self.new = {server: server.argv for server in c.masters + c.volumes}
+        self.old = {server: from_release(earlier, argv) for server, argv in self.new.items()}
+        return c
+
+    def start(self, c):
+        start_together(c.volumes)
+        c.start_master()
+        self.use(c)
+
+    def switch(self, server, release):
+        server.stop()
+        server.argv = release[server]
+        server.start()
+
+    def test_a_rolling_upgrade(self):
+        c, keys = self.prepare(), []
+        for server, argv in self.old.items():
+            server.argv = argv
+        self.start(c)
+        first, second = c.volumes
+        # First only the leader is old, and then only one volume server.
+        for steps in ([(first, self.new), (second, self.new), (self.follower, self.new)],
+                      [(second, self.old), (self.leader, self.new)]):
+            for server, release in steps:
+                self.switch(server, release)
+                c.settle()
+                self.use(c)
+                self.ok(self.s3.put(self.k, BODY))
+                keys.append(self.k)
+                self.assertEqual([count([first], end) for end in (None, "adopted", "discarded")], [0, 0, 0])
+        self.switch(second, self.new)
+        self.await_deposits()
+        for key in keys:
+            self.has(key, BODY)
+        self.verify()
+
+    def begin(self):
+        self.start(self.prepare())
+        self.await_deposits()
+        self.ok(self.s3.put(self.k, b"old"))
+
+    def fails_cleanly(self, response):
+        self.expect(response, 503)
+        self.c.settle()
+        self.has(self.k, b"old")
+        self.await_no_temporary_files()
+        self.ok(self.s3.put(self.k, BODY))
+        self.has(self.k, BODY)
+
+    def test_the_leader_is_downgraded_during_an_upload(self):
+        self.begin()
+        connection = self.held(self.k, BODY)
+        self.follower.pause()  # It would otherwise become the leader.
+        self.switch(self.leader, self.old)
+        poll("the old release leads", 30 * SLOW, lambda: self.c.state(self.leader)["role"] == "writer")
+        self.follower.resume()
+        self.c.settle()
+        self.fails_cleanly(self.finish(connection))
+
+    def test_the_volume_servers_are_downgraded_before_the_adoption(self):
+        self.begin()
+        connection = self.deposit_only(self.k)
+        for volume in self.c.volumes:
+            self.switch(volume, self.old)
+        self.leader.resume()
+        self.fails_cleanly(connection.answer())

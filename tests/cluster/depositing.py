@@ -1,0 +1,112 @@
+"""Stores whose followers deposit large uploads, and the volume servers' counts of those deposits."""
+import contextlib
+import glob
+import random
+
+import http11
+from access import Secret
+from harness import SLOW, poll
+from masters import MastersTest, base64_of
+from replicas import metric
+from s3 import S3Test, endpoint_of
+from s3_stores import S3Masters
+
+BODY = random.Random(3).randbytes(256 * 1024)  # This is the smallest body that a follower deposits.
+SECRET = Secret()
+
+
+def count(volumes, outcome=None):
+    """Returns the number of deposits that were adopted, discarded or expired, or by default are waiting."""
+    name = f"larder_volume_deposits_{outcome}_total" if outcome else "larder_volume_deposits"
+    return sum(metric(volume, name) for volume in volumes)
+
+
+def temporary_files(volumes):
+    return [path for volume in volumes for disk in ("", "/sv*")
+            for path in glob.glob(glob.escape(volume.dir) + disk + "/.larder/tmp/*")]
+
+
+class SecretMasters(S3Masters):
+    """A leader and a follower with a cluster secret, which also signs the test's native requests."""
+
+    def __init__(self, master_options=(), volume_options=(), **options):
+        super().__init__(master_options=[*SECRET.options, "--grace=100ms", *master_options],
+                         volume_options=[*SECRET.options, "--threads=1", *volume_options],
+                         **{"masters": 2, "etcds": 1, **options})
+
+    def plain_master(self, options, volumes):
+        master = super().plain_master(options, volumes)
+        http11.SIGNERS[master.port] = SECRET.sign
+        return master
+
+    def new_volume(self, **options):
+        volume = super().new_volume(**options)
+        http11.SIGNERS[volume.port] = SECRET.sign
+        return volume
+
+    def larder(self, *args, **options):
+        return super().larder(*args, *SECRET.options, **options)
+
+    def end_lease(self, master):
+        """Ends the lease of a master that was killed. A short lease could also end by accident."""
+        _, found = self.etcd("kv/range", key=base64_of(b"/larder/members/" + master.address.encode()))
+        for entry in found.get("kvs", ()):
+            self.etcd("lease/revoke", ID=entry["lease"])
+
+
+class DepositTest(S3Test, MastersTest):
+    """`s3` is a client of `follower` in the store `c`, and `k` is an unused key."""
+
+    cluster_class = SecretMasters
+
+    def use(self, c, **options):
+        self.c, self.leader, self.follower = c, c.writer(), c.followers()[0]
+        self.enter(self.follower, **options)
+        self.k = self.b + "/k"
+
+    def await_deposits(self):
+        """A follower forwards bodies until it knows that all servers accept deposits."""
+        def is_deposited():
+            before = count(self.c.volumes, "adopted")
+            self.patiently(lambda: self.s3.put(self.b + "/probe", BODY), 200)
+            return count(self.c.volumes, "adopted") == before + self.c.replicas
+        poll("the follower deposits uploads", 60 * SLOW, is_deposited, every=0.2)
+
+    @contextlib.contextmanager
+    def counting(self, adopted=0, discarded=0):
+        """The block must have this many uploads with each outcome, and leave no temporary file."""
+        def counts():
+            return [count(self.c.volumes, outcome) for outcome in ("adopted", "discarded", "expired")]
+        before = counts()
+        yield
+        self.await_no_temporary_files()
+        self.assertEqual([now - then for now, then in zip(counts(), before)],
+                         [adopted * self.c.replicas, discarded * self.c.replicas, 0])
+
+    def await_no_temporary_files(self, seconds=30):
+        poll("no temporary file is left", seconds * SLOW, lambda: not temporary_files(self.c.volumes), 0.05)
+
+    def finish(self, connection, body=BODY):
+        """Completes an upload that held() has begun, and returns the response."""
+        return connection.send(body[-1:]).answer()
+
+    def deposit_only(self, key, body=BODY):
+        """Returns the connection of an upload whose deposits are complete. The leader is left paused."""
+        def responses():
+            name = 'larder_volume_request_duration_seconds_count{kind="post"}'
+            return sum(metric(volume, name) for volume in self.c.volumes)
+        connection = self.held(key, body)
+        self.leader.pause()
+        waiting, responded = count(self.c.volumes) + self.c.replicas, responses() + self.c.replicas
+        connection.send(body[-1:])
+        poll("the volume servers have confirmed the deposits", 30 * SLOW,
+             lambda: count(self.c.volumes) >= waiting and responses() >= responded)
+        return connection
+
+    def at_leader(self):
+        return endpoint_of(self.leader, account=self.s3.account)
+
+    def verify(self):
+        self.c.settle()
+        done = self.c.larder("verify", "--deep")
+        self.assertEqual(done.returncode, 0, done.stdout + done.stderr)

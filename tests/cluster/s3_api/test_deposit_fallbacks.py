@@ -1,0 +1,76 @@
+"""A follower forwards the body to the leader whenever a deposit might fail or break a promise."""
+import http11
+from depositing import BODY, SECRET, DepositTest, SecretMasters, temporary_files
+from harness import SLOW, poll, start_together
+from s3_stores import S3Masters
+from shards import Joining
+from timing import no_stalls
+
+
+
+class SecretShards(Joining, SecretMasters):
+    def new_shard(self, options=None, via=None):
+        shard = super().new_shard(options, via)
+        http11.SIGNERS[shard.port] = SECRET.sign
+        return shard
+
+
+class Fallbacks(DepositTest):
+    def is_forwarded(self, key):
+        with self.counting():
+            self.ok(self.s3.put(key, BODY))
+        self.has(key, BODY)
+
+    def test_no_cluster_secret(self):
+        self.cluster_class = S3Masters
+        self.use(self.new_masters(volumes=1))
+        self.is_forwarded(self.k)
+
+    def test_a_shard_joins_during_an_upload(self):
+        self.cluster_class = SecretShards
+        self.use(self.new_masters(volumes=1))
+        self.await_deposits()
+        uploads = {key: self.held(key, BODY) for key in (f"{self.k}{number}" for number in range(8))}
+        shard = self.c.join()
+        moved = [key for key in uploads if self.c.owner(key) is shard]
+        self.assertTrue(0 < len(moved) < len(uploads))
+        for key, connection in uploads.items():
+            with self.counting(adopted=key not in moved, discarded=key in moved):
+                self.expect(self.finish(connection), 503 if key in moved else 200)
+            self.expect(self.s3.head(key), 404 if key in moved else 200)
+            self.is_forwarded(key)
+
+    @no_stalls
+    def test_the_retry_after_a_failed_deposit(self):
+        self.use(self.new_masters(volumes=1))
+        self.await_deposits()
+        connection, (volume,) = self.deposit_only(self.k), self.c.volumes
+        volume.stop()
+        self.assertEqual(temporary_files([volume]), [])
+        volume.start()
+        self.leader.resume()
+        self.c.catch_up()
+        self.expect(connection.answer(), 503)
+        self.refused(self.s3.get(self.k), 404, "NoSuchKey")
+        self.is_forwarded(self.k)
+
+    @no_stalls
+    def test_only_the_leader_reaches_a_zone(self):
+        c = self.new_masters(replicas=2, start=False)
+        for volume, zone in zip(c.volumes, "aab"):
+            volume.argv += ["--zone", zone]
+        c.masters[1].argv += ["--voltimeout=500ms"]
+        start_together(c.volumes)
+        c.start_master()
+        self.use(c)
+        self.await_deposits()
+        distant = c.volumes[2]
+        distant.pause()
+        poll("the follower has given up on the zone", 30 * SLOW, lambda: any(
+            (volume["name"], volume["state"]) == (distant.address, "down")
+            for volume in c.admin("/admin/volumes", self.follower)["volumes"]), every=0.1)
+        connection = self.held(self.k, BODY)
+        distant.resume()
+        with self.counting():
+            self.ok(self.finish(connection))
+        self.assertIn(distant.address, c.record(self.k)["volumes"])

@@ -1,0 +1,296 @@
+"""A follower sends a large upload straight to the volume servers, and clients notice no difference."""
+import hashlib
+import json
+import time
+import zlib
+
+from access import file_with
+from access_logs import await_line
+from depositing import BODY, SECRET, DepositTest, SecretMasters, count, temporary_files
+from harness import SLOW, Cluster, Raw, fetch, free_port, md5, poll, start_together
+from locks import EARLY, HOLD, MODE, UNTIL
+from receivers import Receiver, document, rule, targets_file
+from s3 import MIB, PART, S3, b64, endpoint_of, etag, files_of, sha256, text, texts
+from s3_stores import FIELDS, READER, ROOT
+from sessions import Session, forge, policy, put_in_signed_chunks, statement
+from timing import no_stalls
+
+CRC, SHA = "x-amz-checksum-crc32", "x-amz-checksum-sha256"
+WITH_LOCK = {"x-amz-bucket-object-lock-enabled": "true"}
+MAX_VALUE = 6 * MIB
+
+
+def crc32(data):
+    return b64(zlib.crc32(data).to_bytes(4, "big"))
+
+
+def digests(data):
+    """Returns each header that can describe a body, with the error for a body that differs."""
+    sha = b64(hashlib.sha256(data).digest())
+    return [({"Content-MD5": b64(hashlib.md5(data).digest())}, "BadDigest"),
+            ({"Content-Digest": f"sha-256=:{sha}:"}, "BadDigest"),
+            ({"x-amz-content-sha256": sha256(data)}, "XAmzContentSHA256Mismatch"),
+            ({CRC: crc32(data)}, "BadDigest"), ({SHA: sha}, "BadDigest")]
+
+
+def with_trailer(data, checksum):
+    """Returns an aws-chunked body and its headers."""
+    return (b"%x\r\n%s\r\n0\r\n%s:%s\r\n\r\n" % (len(data), data, CRC.encode(), checksum.encode()),
+            {"x-amz-content-sha256": "STREAMING-UNSIGNED-PAYLOAD-TRAILER", "content-encoding": "aws-chunked",
+             "x-amz-decoded-content-length": len(data), "x-amz-trailer": CRC})
+
+
+def in_http_chunks(data, fields):
+    return b"%x\r\n%s\r\n0\r\n\r\n" % (len(data), data), {**fields, "transfer-encoding": "chunked"}
+
+
+class Uploads(DepositTest):
+    """The store has the default of ten subvolumes."""
+
+    @classmethod
+    def setUpClass(cls):
+        accounts = file_with("%s %s admin\n%s %s read\nanonymous - write /public/\n" % (*ROOT, *READER))
+        c = cls.cluster = SecretMasters(["--credentials", accounts, f"--max-value={MAX_VALUE}",
+                                         "--s3-domain=s3.example"], start=False)
+        for master in c.masters:
+            master.argv += ["--access-log=changes", "--access-log-dir", c.path(master.name + ".access")]
+        start_together(c.volumes)
+        c.start_master()
+
+    def setUp(self):
+        self.use(self.cluster, account=ROOT)
+        self.await_deposits()
+
+    def checksum_of(self, key):
+        return self.ok(self.s3.head(key, {"x-amz-checksum-mode": "ENABLED"})).headers.get(CRC)
+
+    def set_quota(self, size):
+        def is_counted(master):
+            return self.c.admin("/admin/totals?quotas", master)["quotas"].get(self.b[1:]) is not None
+        self.ok(self.s3.put(self.b, b"<BucketQuota><Bytes>%d</Bytes></BucketQuota>" % size, quota=""))
+        poll("the leader knows the bucket's size", 30 * SLOW, lambda: is_counted(self.leader))
+
+    def test_objects(self):
+        for body in BODY, PART[:MIB - 10], PART:
+            with self.subTest(size=len(body)), self.counting(adopted=1):
+                self.assertEqual(self.ok(self.s3.put(self.k, body, FIELDS)).headers["etag"], etag(body))
+                self.has(self.k, body, {**FIELDS, "etag": etag(body)})
+                self.assertEqual(len(self.c.record(self.k)["volumes"]), 3)
+
+    def test_names(self):
+        for key in self.b + "/a b?%+é//", self.b + "/" + "long" * 250:
+            with self.counting(adopted=1):
+                self.ok(self.s3.put(key, BODY))
+            self.has(key, BODY)
+        with self.counting(adopted=1):
+            self.ok(S3(self.s3.port, ROOT, self.b[1:] + ".s3.example").put("/k", BODY))
+        self.has(self.k, BODY)
+
+    def test_parts(self):
+        upload = self.upload(self.k, (), {**FIELDS, "x-amz-checksum-algorithm": "CRC32",
+                                          "x-amz-checksum-type": "FULL_OBJECT"})
+        with self.counting(adopted=2):
+            first = self.s3.put(self.k, PART, {CRC: crc32(PART)}, uploadId=upload, partNumber=1)
+            last = self.s3.put(self.k, *with_trailer(BODY, crc32(BODY)), uploadId=upload, partNumber=2)
+            self.assertEqual([self.ok(r).headers[CRC] for r in (first, last)], [crc32(PART), crc32(BODY)])
+            self.ok(self.s3.complete(self.k, upload, [PART, BODY]))
+        self.has(self.k, PART + BODY, FIELDS)
+        self.assertEqual(self.checksum_of(self.k), crc32(PART + BODY))
+
+    def test_the_response_is_the_same_as_the_leaders(self):
+        for fields, _ in digests(BODY):
+            with self.subTest(fields), self.counting(adopted=1):
+                ours, theirs = ({name: value for name, value in self.ok(response).headers.items()
+                                 if name.startswith(("etag", "x-amz-checksum"))}
+                                for s3 in (self.s3, self.at_leader())
+                                for response in [s3.put(self.k, BODY, fields)])
+                self.assertEqual(ours, theirs)
+
+    def test_aws_chunked(self):
+        framed = with_trailer(BODY, crc32(BODY))
+        for key, request in (self.k + "1", framed), (self.k + "2", in_http_chunks(*framed)):
+            with self.counting(adopted=1):
+                self.assertEqual(self.ok(self.s3.put(key, *request)).headers[CRC], crc32(BODY))
+            self.has(key, BODY, {"content-encoding": None})
+            self.assertEqual(self.checksum_of(key), crc32(BODY))
+        with self.counting(adopted=1):
+            self.ok(put_in_signed_chunks(Session.of(self.s3), self.k, BODY))
+        self.has(self.k, BODY)
+
+    def test_conditions_that_hold(self):
+        with self.counting(adopted=2):
+            self.ok(self.s3.put(self.k, BODY, {"If-None-Match": "*"}))
+            self.ok(self.s3.put(self.k, BODY + b"2", {"If-Match": etag(BODY)}))
+        self.has(self.k, BODY + b"2")
+
+    def test_a_quota_with_space(self):
+        self.set_quota(100 * MIB)
+        self.await_deposits()
+
+    def test_over_an_unlinked_key(self):
+        self.ok(self.s3.put(self.k, b"hidden"))
+        self.soon(lambda: self.c.request("UNLINK", self.k), 204)
+        with self.counting(adopted=1):
+            self.ok(self.s3.put(self.k, BODY, {**FIELDS, CRC: crc32(BODY)}))
+        self.has(self.k, BODY, FIELDS)
+        self.assertEqual((self.c.record(self.k)["generation"], self.checksum_of(self.k)), (0, crc32(BODY)))
+
+    def test_the_access_logs_count_the_body(self):
+        with self.counting(adopted=1):
+            self.ok(self.s3.put(self.k, BODY))
+        for master in self.c.masters:
+            line = await_line(master.option("--access-log-dir"), "", bucket=self.b[1:], object="k")
+            self.assertEqual((line["operation"], line["access_key"], line["status"], line["bytes"]),
+                             ("PutObject", "root", 200, len(BODY)))
+
+    def test_other_bodies_are_forwarded(self):
+        form = (b'--B\r\nContent-Disposition: form-data; name="key"\r\n\r\nform\r\n--B\r\n'
+                b'Content-Disposition: form-data; name="file"; filename="f"\r\n\r\n%s\r\n--B--\r\n' % BODY)
+        self.ok(self.s3.put("/public"))
+        with self.counting():
+            self.ok(self.s3.put(self.b + "/small", BODY[:-1]))
+            self.ok(self.s3.put(self.k, *in_http_chunks(BODY, {"x-amz-content-sha256": sha256(BODY)})))
+            self.ok(self.s3.copy(self.k, self.b + "/copy"))
+            self.expect(endpoint_of(self.follower).post(
+                "/public", form, {"Content-Type": "multipart/form-data; boundary=B"}), 204)
+        self.has(self.b + "/small", BODY[:-1])
+        for key in self.k, self.b + "/copy", "/public/form":
+            self.has(key, BODY)
+
+    def test_refusals_before_the_body(self):
+        def refused(status, code, key=self.k, body=BODY, fields=None, s3=self.s3, **query):
+            with self.subTest(code), s3.begin("PUT", key, body, fields, **query) as connection:
+                self.refused(connection.answer(), status, code)
+        self.ok(self.s3.put(self.k, b"old"))
+        with self.counting():
+            refused(403, "AccessDenied", s3=endpoint_of(self.follower, account=READER))
+            refused(404, "NoSuchBucket", "/missing/k")
+            refused(404, "NoSuchUpload", uploadId="0" * 32, partNumber=1)
+            refused(400, "EntityTooLarge", body=bytes(MAX_VALUE + 1))
+            refused(412, "PreconditionFailed", fields={"If-None-Match": "*"})
+            refused(412, "PreconditionFailed", fields={"If-Match": etag(b"other")})
+            refused(404, "NoSuchKey", self.b + "/absent", fields={"If-Match": etag(b"old")})
+            self.set_quota(1000)
+            refused(403, "QuotaExceeded")
+        self.has(self.k, b"old")
+
+    def test_refusals_after_the_body(self):
+        def refused(status, code, meanwhile, fields=None, **query):
+            with self.subTest(code), self.counting(discarded=1):
+                connection = self.held(self.k, BODY, fields, **query)
+                meanwhile()
+                self.refused(self.finish(connection), status, code)
+        upload = self.upload(self.k)
+        deny = policy(statement("s3:PutObject", f"arn:aws:s3:::{self.b[1:]}/*", "Deny", Principal="*"))
+        refused(412, "PreconditionFailed", lambda: self.s3.put(self.k, b"first"), {"If-None-Match": "*"})
+        refused(404, "NoSuchUpload", lambda: self.s3.delete(self.k, uploadId=upload),
+                uploadId=upload, partNumber=1)
+        refused(403, "AccessDenied", lambda: self.s3.put(self.b, deny.encode(), policy=""))
+        self.expect(self.s3.delete(self.b, policy=""), 204)
+        refused(403, "QuotaExceeded", lambda: self.set_quota(1000))
+        self.has(self.k, b"first")
+
+    def test_bad_bodies(self):
+        """They leave nothing behind, and the next upload is deposited too."""
+        body = PART[:MIB]
+        with self.counting(adopted=1):
+            for fields, code in digests(b"other"):
+                self.refused(self.s3.put(self.k, body, fields), 400, code)
+            self.refused(self.s3.put(self.k, *with_trailer(body, crc32(b"other"))), 400, "BadDigest")
+            self.refused(put_in_signed_chunks(Session.of(self.s3), self.k, body, "another secret"),
+                         403, "SignatureDoesNotMatch")
+            self.await_no_temporary_files()
+            with self.held(self.k, body):
+                poll("the upload has begun", 30 * SLOW, lambda: len(temporary_files(self.c.volumes)) >= 3)
+            self.await_no_temporary_files()
+            self.ok(self.s3.put(self.b + "/next", BODY))
+        self.assertEqual((self.c.record(self.k), files_of(self.c, self.k)), (None, []))
+
+    def outlast(self, seconds):
+        """Returns the statuses of uploads whose signature, session or retention expires during the body."""
+        end = int(time.time()) + seconds
+        session = forge(self.s3.port, ROOT[1], f"1 {end} root\n")
+        lock = {MODE: "GOVERNANCE", UNTIL: time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(end))}
+        connections = [self.s3.begin("PUT", "/locked/url", BODY, expires=seconds),
+                       session.begin("PUT", "/locked/session", BODY),
+                       S3(self.s3.port, ROOT, skew=seconds - 900).begin("PUT", "/locked/date", BODY),
+                       self.s3.begin("PUT", "/locked/retention", BODY, lock)]
+        poll("all of them have expired", 2 * seconds + 10, lambda: time.time() > end + 2)
+        self.refused(session.put("/locked/session", BODY), 400, "ExpiredToken")
+        return [self.enterContext(connection).send(BODY).answer().status for connection in connections]
+
+    @no_stalls
+    def test_expiry_during_the_upload(self):
+        self.patiently(lambda: self.s3.put("/locked", None, WITH_LOCK), 200)
+        for seconds in 2, 10, 30:  # On a slow machine, they may expire before they have arrived.
+            before, statuses = count(self.c.volumes, "adopted"), self.outlast(seconds)
+            if statuses == [200] * 4:
+                break
+        self.assertEqual((statuses, count(self.c.volumes, "adopted") - before), ([200] * 4, 12))
+
+    def test_receipts_that_no_follower_sent(self):
+        def send(receipt, signed=True, method="PUT"):
+            path, headers = "/admin/deposited" + self.k, {"Larder-Receipt": receipt}
+            if signed:
+                headers.update(SECRET.sign(method, self.leader.address, path, headers))
+            wrapped = self.s3.request_head(method, self.k, BODY).decode().split("\r\n")[1:-2]
+            lines = [f"{method} {path} HTTP/1.1", "Host: " + self.leader.address, "Content-Length: 0",
+                     *map(": ".join, headers.items()), *("S3-" + line for line in wrapped), "", ""]
+            with Raw(self.leader.port, 60) as connection:
+                return connection.send("\r\n".join(lines).encode()).answer()
+        self.ok(self.s3.put(self.k, b"old"))
+        unknown = json.dumps({"id": "0" * 32, "age_ms": 0, "length": len(BODY),
+                              "locations": self.c.record(self.k)["volumes"]})
+        self.assertNotIn("x-amz-request-id", self.expect(send(unknown, signed=False), 401, 403, 404).headers)
+        self.assertIn("malformed", text(self.expect(send("{}"), 400), "Message"))
+        self.assertIn("only an upload", text(self.expect(send(unknown, method="DELETE"), 400), "Message"))
+        self.assertIn("HTTP 404", text(self.expect(send(unknown), 503), "Message"))
+        self.has(self.k, b"old")
+
+
+class Versions(DepositTest):
+    def shown(self, version):
+        response = self.ok(self.s3.get("/locked/k", {"x-amz-checksum-mode": "ENABLED"}, versionId=version))
+        tags = texts(self.s3.get("/locked/k", tagging="", versionId=version), "TagSet/Tag/Value")
+        return {"md5": md5(response.body), "tags": tags,
+                **{name: response.headers.get(name)
+                   for name in (*FIELDS, MODE, UNTIL, HOLD, CRC, "etag", "last-modified")}}
+
+    def rebuild(self):
+        """Replaces the masters with a single one, whose index comes from the volumes."""
+        c = self.c
+        self.follower.stop()
+        self.leader.stop()
+        done = c.larder("rebuild", "--db", c.path("index"), "--replicas=3", "--subvolumes=1",
+                        "--volumes", ",".join(c.names()), master=False)
+        self.assertEqual(done.returncode, 0, done.stdout + done.stderr)
+        master = Cluster.new_master(c, [*SECRET.options, "--s3", str(free_port())])
+        c.masters.append(master)
+        master.start()
+        poll("it is ready", 30 * SLOW, lambda: fetch("GET", master.url + "/admin/ready").status == 200)
+        self.s3 = endpoint_of(master)
+
+    def test_events_locks_and_a_rebuild(self):
+        receiver = Receiver(self)
+        self.use(self.new_masters(master_options=["--webhooks", targets_file(app=receiver)]))
+        self.await_deposits()
+        self.patiently(lambda: self.s3.put("/locked", None, WITH_LOCK), 200)
+        self.ok(self.s3.put("/locked", document(rule("app")), notification=""))
+        fields, versions, events = {**FIELDS, MODE: "COMPLIANCE", UNTIL: EARLY, HOLD: "ON"}, {}, []
+        # The second version's tags are too large for a file's attributes.
+        for body, tags in (BODY, ["small"]), (PART[:MIB + 1], ["v" * 256] * 10):
+            framed, framing = with_trailer(body, crc32(body))
+            tagging = "&".join(f"{number:0128}={value}" for number, value in enumerate(tags))
+            with self.counting(adopted=1):
+                response = self.s3.put("/locked/k", framed, {**fields, **framing, "x-amz-tagging": tagging})
+            version = self.ok(response).headers["x-amz-version-id"]
+            shown = versions[version] = self.shown(version)
+            self.assertEqual(shown, {**shown, **fields, "md5": md5(body), "tags": tags, CRC: crc32(body)})
+            events.append(("ObjectCreated:Put", version, len(body), md5(body)))
+        self.assertEqual([(event.name, event.version, event.object["size"], event.object["eTag"])
+                          for event in receiver.wait(2)], events)
+        self.verify()
+        self.rebuild()
+        for version, shown in versions.items():
+            self.assertEqual(self.shown(version), shown)
+            self.refused(self.s3.delete("/locked/k", versionId=version), 403, "AccessDenied")

@@ -1,0 +1,119 @@
+"""A master reads the replica on its own machine, unless that would keep the client waiting."""
+import os
+
+from harness import SLOW, file_path, poll, start_together
+from masters import MastersTest
+from replicas import metric
+from s3 import MIB, PART, S3Test, with_endpoint
+from s3_stores import S3Masters
+from stalling_relay import StallingRelay
+from timing import no_stalls, real_timeouts
+
+BODY = PART[:20000]  # It is too large for a batch, so its replica would otherwise be chosen at random.
+READS = 20
+
+
+def move(volume, host):
+    volume.argv += ["--listen", host]
+    volume.address = f"{host}:{volume.port}"
+    volume.url = "http://" + volume.address
+
+
+def reads_at(volumes):
+    return sum(metric(volume, 'larder_volume_operations_total{kind="get"}') for volume in volumes)
+
+
+class LocalReads(S3Test, MastersTest):
+    """Each loopback address stands for a machine. The masters and `local` are on 127.0.0.1."""
+
+    cluster_class = S3Masters
+
+    def new_single(self):
+        c = self.new_cluster(**with_endpoint(subvolumes=1, start=False))
+        c.master.argv += ["--advertise", c.master.address]
+        return c
+
+    def start(self, c, local_address=None):
+        self.c, (self.local, *self.remote) = c, c.volumes
+        for number, volume in enumerate(self.remote, 2):
+            move(volume, f"127.0.0.{number}")
+        names = ",".join([local_address or self.local.address, *c.names()[1:]])
+        for master in c.first_masters():
+            master.argv[master.argv.index("--volumes") + 1] = names
+        start_together(c.volumes)
+        c.start_master()
+        self.enter(c.first_masters()[-1])
+        self.k = self.b + "/k"
+        self.ok(self.s3.put(self.k, BODY))
+
+    def reads_only_from(self, volume):
+        others = [other for other in self.c.volumes if other is not volume]
+        before = reads_at(others)
+        for _ in range(READS):
+            self.has(self.k, BODY)
+            self.assertEqual(self.s3.get(self.k, {"Range": "bytes=5-9"}).body, BODY[5:10])
+        return reads_at(others) == before
+
+    def prefers(self, volume):
+        """This may take several rounds, because a late health check suspends the preference."""
+        poll(f"all reads go to {volume.name}", 30 * SLOW, lambda: self.reads_only_from(volume), every=0.2)
+
+    def test_a_follower(self):
+        self.start(self.new_masters(masters=2, start=False))
+        self.prefers(self.local)
+        redirects = (self.c.get_at(self.c.masters[1], self.k, follow=False) for _ in range(10000))
+        seen = set()
+        poll("native reads are redirected to every replica", 30 * SLOW, every=0.01, condition=lambda: (
+            seen.add(self.c.volume_of(next(redirects).headers["location"])) or len(seen) == 3))
+
+    def test_a_change_of_address(self):
+        self.start(c := self.new_single())
+        self.prefers(self.local)
+        for volume, host in (self.local, "127.0.0.4"), (self.remote[0], "127.0.0.1"):
+            volume.stop()
+            move(volume, host)
+            volume.argv += ["--master", c.master.address]
+            volume.start()
+        self.prefers(self.remote[0])
+
+    @real_timeouts
+    def test_a_frozen_or_missing_replica(self):
+        self.start(self.new_single())
+        self.c.settle()
+        self.prefers(self.local)
+        self.local.pause()
+        self.assertEqual(self.patiently(lambda: self.s3.get(self.k), 200).body, BODY)
+        self.local.resume()
+        self.prefers(self.local)
+        os.unlink(self.local.dir + file_path(self.k))
+        self.has(self.k, BODY)
+
+    def begin_downloads(self, key, size):
+        """Leaves eight downloads open, after reading `size` bytes of each."""
+        downloads = [self.enterContext(self.s3.begin("GET", key)) for _ in range(8)]
+        for download in downloads:
+            with download.sock.makefile("rb") as stream:
+                self.assertEqual(len(stream.read(size)), size)
+        return downloads
+
+    def test_slow_clients_do_not_make_a_volume_busy(self):
+        self.start(self.new_single())
+        self.ok(self.s3.put(self.b + "/large", PART * 3))
+        self.begin_downloads(self.b + "/large", 1000)
+        self.prefers(self.local)
+
+    @no_stalls
+    def test_a_busy_volume(self):
+        c, downloads = self.new_single(), []
+        relay = StallingRelay(c.volumes[0].port, MIB)
+        self.addCleanup(relay.close)
+        self.start(c, relay.url.removeprefix("http://"))
+        self.ok(self.s3.put(self.b + "/large", PART[:2 * MIB]))
+        before = reads_at(self.remote)
+        while reads_at(self.remote) == before:
+            self.assertLess(len(downloads), 40, "all reads wait for the local volume")
+            downloads += self.begin_downloads(self.b + "/large", MIB // 2)
+        relay.release()
+        for download in downloads:
+            download.close()
+        self.prefers(self.local)

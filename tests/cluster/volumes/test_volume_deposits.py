@@ -1,0 +1,97 @@
+"""A deposit becomes an object only if it is intact, and the owner of its disk adopts it."""
+import ctypes
+import os
+
+from depositing import count, temporary_files
+from harness import SLOW, md5, poll
+from volume_requests import DATA, VolumeTest, crc32c
+
+BLOCK = 32 * 1024
+BODY = DATA[:300000]
+
+
+class Hash128(ctypes.Structure):
+    _fields_ = (("low", ctypes.c_uint64), ("high", ctypes.c_uint64))
+
+
+def trailer(data):
+    xxhash = ctypes.CDLL("libxxhash.so.0")
+    xxhash.XXH3_64bits.restype, xxhash.XXH3_128bits.restype = ctypes.c_uint64, Hash128
+    blocks = (data[at:at + BLOCK] for at in range(0, len(data), BLOCK))
+    sums = b"".join(xxhash.XXH3_64bits(b, ctypes.c_size_t(len(b))).to_bytes(8, "big") for b in blocks)
+    digest = xxhash.XXH3_128bits(sums, ctypes.c_size_t(len(sums)))
+    fields = f"{md5(data)}{digest.high:016x}{digest.low:016x}".encode()
+    return fields + b"%08x" % crc32c(fields)
+
+
+class Deposits(VolumeTest):
+    OPTIONS = {"volumes": 1, "subvolumes": 1}
+
+    def setUp(self):
+        (self.volume,), self.file, self.name = self.cluster.volumes, self.path("k"), os.urandom(16).hex()
+
+    def epoch(self):
+        owner = self.cluster.admin("/admin/health?owners", self.volume)["subvolumes"][""]["owner"]
+        return " ".join(owner.split()[1:3])
+
+    def deposit(self, body=None, name=None):
+        return self.ask("POST", self.file, {"Larder-Deposit": name or self.name, "Larder-Trailer": "md5"},
+                        body or BODY + trailer(BODY))
+
+    def adopt(self, headers=None, disk=""):
+        return self.ask("POST", disk + self.file,
+                        {"Larder-Adopt": self.name, "Larder-Turn": self.epoch(), **(headers or {})}, b"")
+
+    def nothing_is_left(self):
+        self.expect(self.adopt(), 404)
+        self.expect(self.ask("GET", self.file), 404)
+        poll("no temporary file is left", 30 * SLOW, lambda: not temporary_files([self.volume]))
+        self.assertEqual(count([self.volume]), 0)
+
+    def test_adoption(self):
+        self.assertEqual(self.expect(self.deposit(), 200).headers["content-md5"], md5(BODY))
+        self.expect(self.ask("GET", self.file), 404)
+        self.expect(self.adopt({"Larder-Adopt": "0" * 32}), 404)
+        self.expect(self.adopt(disk="/sv01"), 404)
+        fields = {"content-type": "text/odd", "x-amz-meta-a": "b"}
+        self.expect(self.adopt({**fields, "Larder-Time": "1500000000000"}), 201)
+        self.expect(self.adopt(), 404)
+        self.expect(self.ask("POST", self.file, {"Larder-Discard": self.name}), 202)
+        headers = self.expect_content(self.file, BODY).headers
+        self.assertEqual(headers, {**headers, **fields, "content-md5": md5(BODY)})
+        self.assertEqual(os.stat(self.volume.dir + self.file).st_mtime, 1500000000)
+
+    def test_an_old_epoch(self):
+        old = self.epoch()
+        self.expect(self.deposit(), 200)
+        self.cluster.master.stop()
+        self.cluster.start_master()
+        self.expect(self.adopt({"Larder-Turn": old}), 503)
+        self.expect(self.ask("GET", self.file), 404)
+        self.expect(self.adopt(), 201)
+        self.expect_content(self.file, BODY)
+
+    def test_corruption_on_the_way(self):
+        self.expect(self.deposit(b"rot" + BODY[3:] + trailer(BODY)), 200)
+        self.expect(self.adopt(), 422)
+        self.nothing_is_left()
+
+    def test_malformed_deposits(self):
+        self.expect(self.deposit(BODY + b"0" * 72), 422)
+        self.expect(self.ask("POST", self.file, {"Larder-Deposit": self.name}, BODY), 400)
+        for name in self.name[1:], self.name + "0", "G" * 32:
+            self.expect(self.deposit(name=name), 400)
+        self.nothing_is_left()
+
+    def test_discarding(self):
+        self.expect(self.deposit(), 200)
+        self.expect(self.ask("POST", self.file, {"Larder-Discard": self.name}), 202)
+        self.nothing_is_left()
+
+    def test_restarts(self):
+        for end in self.volume.stop, self.volume.kill:
+            self.expect(self.deposit(), 200)
+            self.assertTrue(temporary_files([self.volume]))
+            end()
+            self.volume.start()
+            self.nothing_is_left()
