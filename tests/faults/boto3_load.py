@@ -14,6 +14,7 @@ import boto3
 import botocore.config
 
 PAUSE = 0.2
+LARGE = os.urandom(256 * 1024)  # A follower sends this straight to the volume servers.
 bucket, stopping, printing = sys.argv[1], threading.Event(), threading.Lock()
 
 
@@ -34,14 +35,20 @@ def writes(s3):
     def put():
         s3.put_object(Bucket=bucket, Key=key, Body=key.encode())
 
+    def put_large():
+        s3.put_object(Bucket=bucket, Key=key + ".large", Body=LARGE)
+
     def copy():
         s3.copy_object(Bucket=bucket, Key=key + ".copy", CopySource=bucket + "/fixed")
 
     def delete():
         s3.delete_object(Bucket=bucket, Key=key)
+
+    def delete_large():
+        s3.delete_object(Bucket=bucket, Key=key + ".large")
     while True:
         key = os.urandom(8).hex()
-        yield from (put, copy, delete)
+        yield from (put, put_large, copy, delete, delete_large)
 
 
 def run(endpoint, kind, calls):

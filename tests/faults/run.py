@@ -26,7 +26,7 @@ import timing  # noqa: E402
 ALONE = {"test_frozen"}  # Its readers give up on a request after a second.
 BENCH_ONLY = {"test_speed", "test_machine_speed"}
 # Those that take longest begin first, so that none of them goes on when all the others are over.
-LONG = ("test_machines", "test_sick_machines", "test_sick_history",
+LONG = ("test_machines", "test_sick_machines", "test_sick_history", "test_deposit_faults",
         "test_masters", "test_planted", "test_shards", "test_masters_disks", "test_versions",
         "test_bad_days", "test_kill", "test_space")
 FIXED_SEED = bool(os.environ.get("FAULTS_SEED"))

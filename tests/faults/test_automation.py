@@ -28,7 +28,7 @@ class Client:
         self.test, self.rng = test, random.Random(test.seed + number)
         self.names = (f"/load/{number}-{count}" for count in itertools.count())
         self.expected, self.complaints = {}, []
-        self.operations = self.acknowledged = 0
+        self.operations = self.acknowledged = self.large = 0
 
     def ask(self, method, key, body=None):
         self.operations += 1
@@ -44,6 +44,16 @@ class Client:
         if self.ask("PUT", key, body)[0] == 201:
             self.expected[key] = body
             self.acknowledged += 1
+
+    def put_large(self):
+        """A follower sends an S3 upload of this size straight to the volume servers."""
+        key, body = next(self.names), self.rng.randbytes(256 * 1024)
+        self.operations += 1
+        with contextlib.suppress(OSError):
+            if self.test.endpoints[self.rng.choice(self.test.in_service)].put(key, body).status == 200:
+                self.expected[key] = body
+                self.acknowledged += 1
+                self.large += 1
 
     def delete(self, key):
         del self.expected[key]
@@ -63,6 +73,8 @@ class Client:
     def run(self, stopping):
         while not stopping.wait(PAUSE):
             self.put()
+            if self.rng.random() < 0.25:
+                self.put_large()
             key = self.rng.choice(list(self.expected))
             self.check(key)
             if self.expected[key] and self.rng.random() < 0.3:
@@ -145,6 +157,7 @@ class Automation(OrchestratedTest):
             machine.more["master"] = ["--down-after=5s", "--grace=1s"]
         self.in_service = self.install(machines)
         self.headers = basic(":".join(machines[0].account()))
+        self.endpoints = {machine: machine.s3() for machine in machines}
         self.clients, stopping, plan = [Client(self, n) for n in range(2)], threading.Event(), self.plan()
         for client in self.clients * means.rounds(50, 1000):
             client.put()
@@ -169,6 +182,7 @@ class Automation(OrchestratedTest):
                       keys=sum(len(client.expected) for client in self.clients), seed=self.seed,
                       notes=", ".join(FAULTS))
         self.assertEqual(complaints[:20], [])
+        self.assertTrue(any(client.large for client in self.clients))
 
 
 if __name__ == "__main__":

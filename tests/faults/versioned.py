@@ -8,7 +8,7 @@ import time
 from xml.etree import ElementTree
 
 import means  # noqa: F401  first: it says where the harness is
-from harness import SLOW, free_port, poll, start_together
+from harness import SLOW, fetch, free_port, poll, start_together
 from layout import key_of_path
 from minikeyvalue import write_index
 from s3 import text
@@ -157,8 +157,14 @@ class Versioned:
 
     def left_over(self):
         """Returns complaints about temporary files that remain. An interrupted multipart upload leaves the
-        file of an early join for three seconds."""
+        file of an early join for three seconds, and the deposits of a failed follower stay until they
+        expire."""
+        def has_deposits(volume):
+            url = self.url.partition("//")[0] + "//" + volume.address + "/admin/metrics"
+            return b"\nlarder_volume_deposits 0\n" not in fetch("GET", url).body
         try:
+            poll("the deposits have expired", 240, every=0.5,
+                 condition=lambda: not copies.left_over(self) or not any(map(has_deposits, self.volumes)))
             poll("the early joins have ended", 20, lambda: not copies.left_over(self), every=0.1)
         except AssertionError:
             return copies.left_over(self)

@@ -1,0 +1,192 @@
+"""Servers die between the deposit of an upload and its commit, and disks fill up or lose power."""
+import json
+import os
+import random
+import time
+
+import means  # The import makes the harness available, so it comes first.
+from depositing import BODY, DepositTest
+from harness import SLOW, poll, start_together
+from histories import files_by_version
+from power import disks_for
+from s3 import MIB, PART
+from sdk_clients import HOLD_SECONDS
+
+OLD = b"the acknowledged object"
+
+
+class Kills(DepositTest):
+    """Each kill comes either before any volume has adopted its deposit, or after two of three have."""
+
+    def begin(self, **options):
+        self.use(self.new_masters(**options))
+        self.prepare()
+
+    def prepare(self):
+        self.c.settle()
+        self.use(self.c)
+        self.await_deposits()
+        self.ok(self.s3.put(self.k, OLD))
+
+    def adopt_partly(self):
+        """Returns the connection of an upload whose commit waits for the last volume, which is paused."""
+        connection = self.deposit_only(self.k)
+        self.c.volumes[-1].pause()
+        self.leader.resume()
+        poll("two volumes have the new file", 30 * SLOW,
+             lambda: len(files_by_version(self.c, self.k)["null"]) == 3 + 2)
+        return connection
+
+    def kill_master(self, master):
+        """A leader's lease always outlasts the second for which it still counts as the disks' owner."""
+        def has_active_owner(volume):
+            return self.c.admin("/admin/health?owners", volume)["subvolumes"][""]["heard"]
+        master.kill()
+        if master is self.leader:
+            poll("the disks are free", 30 * SLOW, every=0.1, condition=lambda: not any(
+                has_active_owner(volume) for volume in self.c.volumes if not volume.paused))
+        self.c.end_lease(master)
+
+    def recovers(self, victim, *allowed):
+        """The key must have one of the allowed objects, with all its replicas, on every master."""
+        victim.start()
+        self.verify()
+        body = self.ok(self.at_leader().get(self.k)).body
+        self.assertTrue(body in allowed, f"the object has {len(body)} bytes")
+        self.has(self.k, body)
+        self.assertEqual(len(self.c.record(self.k)["volumes"]), 3)
+
+    def test_the_follower(self):
+        self.begin()
+        self.adopt_partly()
+        self.kill_master(self.follower)
+        self.c.volumes[-1].resume()
+        self.recovers(self.follower, OLD, BODY)
+
+        self.prepare()
+        self.deposit_only(self.k)
+        self.kill_master(self.follower)
+        self.leader.resume()
+        self.recovers(self.follower, OLD, BODY)
+        self.follower.stop()
+        self.leader.stop()
+        self.await_no_temporary_files(240)  # The volume servers need no master to let deposits expire.
+
+    def test_the_leader(self):
+        self.begin(masters=3)
+        began, connection = time.monotonic(), self.deposit_only(self.k)
+        self.kill_master(self.leader)
+        response = connection.answer()
+        if time.monotonic() - began < HOLD_SECONDS:  # The follower waits no longer for a new leader.
+            self.ok(response)
+        self.recovers(self.leader, BODY, BODY if response.status == 200 else OLD)
+
+        self.prepare()
+        connection = self.adopt_partly()
+        self.kill_master(self.leader)
+        self.expect(connection.answer(), 503)
+        self.c.volumes[-1].resume()
+        self.recovers(self.leader, OLD)
+        self.await_no_temporary_files()
+
+    def test_the_follower_becomes_the_leader_during_the_body(self):
+        self.begin()
+        with self.counting(adopted=1):
+            connection = self.held(self.k, BODY)
+            self.kill_master(self.leader)
+            self.c.settle()
+            self.ok(self.finish(connection))
+        self.recovers(self.leader, BODY)
+
+    def test_a_volume_server(self):
+        self.use(self.new_masters())
+        victim = self.c.volumes[-1]
+        for interrupt in lambda: self.deposit_only(self.k), self.adopt_partly:
+            self.prepare()
+            connection = interrupt()
+            victim.kill()
+            self.leader.resume()
+            self.ok(connection.answer())
+            self.recovers(victim, BODY)
+            self.await_no_temporary_files()
+
+    def test_too_many_volume_servers(self):
+        self.begin()
+        connection, (_, first, second) = self.deposit_only(self.k), self.c.volumes
+        first.kill()
+        second.kill()
+        self.leader.resume()
+        self.expect(connection.answer(), 503)
+        first.start()
+        self.recovers(second, OLD)
+        self.await_no_temporary_files()
+
+
+class Delays(DepositTest):
+    def test_a_late_deposit_does_not_replace_a_newer_object(self):
+        self.use(self.new_masters(volumes=1, master_options=["--voltimeout=100s"]))
+        self.await_deposits()
+        with self.counting(discarded=1):
+            connection = self.held(self.k, BODY)
+            self.c.volumes[0].pause()
+            connection.send(BODY[-1:])
+            self.assertFalse(connection.closed(55))  # Clients give up after a minute.
+            self.follower.pause()
+            self.c.volumes[0].resume()
+            self.patiently(lambda: self.at_leader().put(self.k, b"newer"), 200)
+            self.follower.resume()
+            self.expect(connection.answer(), 503)
+        self.has(self.k, b"newer")
+
+
+class Disks(DepositTest):
+    def begin(self, kind, **options):
+        self.disks = disks_for(self, kind)
+        c = self.new_masters(volumes=2, start=False, **options)
+        for server in c.volumes + c.masters:
+            server.argv[server.argv.index(server.dir)] = server.dir = self.disks.place(server.name)
+        start_together(c.volumes)
+        c.start_master()
+        self.use(c)
+        self.await_deposits()
+
+    def lose_power(self, kind):
+        self.begin(kind)
+        servers = self.c.volumes + self.c.masters
+        for body in BODY, PART[:2 * MIB + 1]:  # Only the first goes through the page cache.
+            self.await_deposits()
+            with self.counting(adopted=1):
+                self.ok(self.s3.put(self.k, body, {"x-amz-meta-a": "b"}))
+            for server in servers:
+                server.asked = True  # Its end is not a crash.
+            self.disks.power_off(servers, random.Random(means.seed()))
+            for master in self.c.masters:
+                self.c.end_lease(master)
+            start_together(servers)
+            self.verify()
+            self.has(self.k, body, {"x-amz-meta-a": "b"})
+            self.use(self.c)
+
+    def test_power_loss_on_ext4(self):
+        self.lose_power("ext4")
+
+    def test_power_loss_on_xfs(self):
+        self.lose_power("xfs")
+
+    def test_a_deposit_fills_the_disk(self):
+        reserve = 40 * MIB
+        self.begin("ext4", volume_options=[f"--reserve={reserve}"])
+        full = self.c.volumes[0]
+        disk = os.statvfs(full.dir)
+        with open(os.path.dirname(full.dir) + "/filler", "wb") as filler:
+            # A disk is full if less than 1/32 of the reserve is left beyond the reserve.
+            os.posix_fallocate(filler.fileno(), 0,
+                               disk.f_bavail * disk.f_frsize - reserve - reserve // 64 - len(PART))
+        connection = self.held(self.k, PART)
+        poll("the leader sees a full disk", 30 * SLOW, every=0.1,
+             condition=lambda: '"full"' in json.dumps(self.c.admin("/admin/volumes")))
+        with self.counting(adopted=1):
+            self.ok(self.finish(connection, PART))
+        self.has(self.k, PART)
+        with self.counting():
+            self.expect(self.s3.put(self.b + "/more", PART), 507)
