@@ -9,6 +9,7 @@
 #include "common/http/http_request.h"
 
 #include <assert.h>
+#include <poll.h>
 #include <string.h>
 
 #include "common/format/address.h"
@@ -69,6 +70,12 @@ const char *http_request_peer(const struct http_request *req)
 const char *http_request_neighbor(const struct http_request *req)
 {
     return req->conn->peer;
+}
+
+bool http_request_has_hung_up(const struct http_request *req)
+{
+    struct pollfd socket = {.fd = req->conn->socket, .events = POLLRDHUP};
+    return socket.fd < 0 || poll(&socket, 1, 0) > 0;
 }
 
 struct http_trace *http_request_trace(struct http_request *req)

@@ -48,6 +48,8 @@ const struct http_head *http_request_head(const struct http_request *req);
 const char *http_request_id(const struct http_request *req);
 /* Returns "address:port", or only the address that a trusted proxy has named (http_proxies.h). */
 const char *http_request_peer(const struct http_request *req);
+/* Returns true if the client has closed the connection, or at least its own direction. */
+bool http_request_has_hung_up(const struct http_request *req) MUST_CHECK;
 /* Returns whether the request came over TLS or from a loopback address, so that it cannot have been
  * read on the network. */
 bool http_request_is_private(const struct http_request *req);

@@ -123,6 +123,7 @@ struct read_index_wait {
     struct loop *loop;
     void (*done)(void *arg, enum status st);
     void *arg;
+    uint64_t waited_ms; /* handover_await() holds the write for this much less. */
     /* Private to read_index.c and handover.c: */
     uint64_t sequence, until_ms;
     uint64_t arrived_ms; /* when a write arrived, by clock_boot_ms() */

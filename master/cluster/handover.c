@@ -38,7 +38,7 @@ bool handover_may_skip(struct cluster *cluster)
 void handover_await(struct cluster *cluster, struct read_index_wait *wait)
 {
     wait->arrived_ms = clock_boot_ms();
-    wait->until_ms = loop_now_ms() + CLUSTER_HOLD_MS;
+    wait->until_ms = loop_now_ms() - wait->waited_ms + CLUSTER_HOLD_MS;
     (void)pthread_mutex_lock(&cluster->lock);
     bool first = !cluster->awaiting_leader;
     wait->next = cluster->awaiting_leader;

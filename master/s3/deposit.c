@@ -36,8 +36,7 @@ enum {
     /* After a failure on the servers' side, this master forwards bodies for this long. Retries here
      * then succeed even if only deposits fail, as when the leader cannot reach a candidate. */
     PAUSE_MS = 30000,
-    /* If the volumes take longer than this after the body, the client may be about to give up. A
-     * deposit holds no lock, so it could then replace what that client writes next. */
+    HANG_UP_MS = 1000, /* See may_be_abandoned(). */
     LATE_MS = 45000,
     DISCARD_MS = 10000
 };
@@ -183,6 +182,15 @@ static void fail(struct deposit *deposit, enum status st)
     buf_free(&why);
 }
 
+/* A deposit holds no lock, so one that the volumes have delayed could replace what its client wrote
+ * after giving up. A prompt one continues, because some clients close their direction after the
+ * body. A very late one never does, because a proxy can hide that the client is gone. */
+static bool may_be_abandoned(const struct deposit *deposit)
+{
+    uint64_t delay_ms = loop_now_ms() - deposit->body_ended_ms;
+    return delay_ms > (http_request_has_hung_up(deposit->s3->req) ? HANG_UP_MS : LATE_MS);
+}
+
 static void deposited(void *arg, enum status st)
 {
     struct deposit *deposit = arg;
@@ -197,7 +205,7 @@ static void deposited(void *arg, enum status st)
         fail(deposit, st);
         return;
     }
-    if (loop_now_ms() - deposit->body_ended_ms > LATE_MS) {
+    if (may_be_abandoned(deposit)) {
         s3_fail(deposit->s3, ST_UNAVAILABLE,
                 "the volumes took too long to receive the object. Try again");
         return;

@@ -188,6 +188,8 @@ void s3_forward_to_leader(struct s3 *s3)
     forward->deposited_ms = s3->deposit ? loop_now_ms() : 0;
     s3->wait =
         (struct read_index_wait){.loop = s3->worker->loop, .done = leader_awaited, .arg = forward};
+    if (!s3->deposit)
+        s3->wait.waited_ms = loop_now_ms() - http_request_started_ms(s3->req);
     handover_await(s3->worker->master->cluster, &s3->wait);
 }
 

@@ -138,6 +138,20 @@ class Delays(DepositTest):
             self.expect(connection.answer(), 503)
         self.has(self.k, b"newer")
 
+    def test_a_client_that_gives_up_leaves_nothing(self):
+        self.use(self.new_masters(volumes=1, master_options=["--voltimeout=100s"]))
+        self.await_deposits()
+        self.ok(self.s3.put(self.k, OLD))
+        with self.counting(discarded=1):
+            connection = self.held(self.k, BODY)
+            self.c.volumes[0].pause()
+            connection.send(BODY[-1:])
+            self.assertFalse(connection.closed(8))
+            connection.close()
+            self.c.volumes[0].resume()
+            self.await_no_temporary_files()
+        self.has(self.k, OLD)
+
 
 class Disks(DepositTest):
     def begin(self, kind, **options):
