@@ -21,6 +21,7 @@
 #include <stdlib.h>
 #include <time.h>
 
+#include "common/base/beat.h"
 #include "common/base/log.h"
 #include "common/base/loop.h"
 #include "common/base/pool.h"
@@ -100,7 +101,7 @@ struct server {
 static void tick_owners(void *arg)
 {
     struct server *server = arg;
-    loop_timer_set(server->owner_timer, OWNERS_TICK_MS);
+    loop_timer_set(server->owner_timer, beat_delay_ms(OWNERS_TICK_MS));
     owners_tick(server->service.disks);
 }
 
@@ -123,7 +124,7 @@ static void start_check(void *arg)
     struct server *server = arg;
     struct check *next = NULL;
     uint64_t now = loop_now_ms();
-    loop_timer_set(server->check_timer, CHECK_EVERY_MS);
+    loop_timer_set(server->check_timer, beat_delay_ms(CHECK_EVERY_MS));
     deposits_expire(server->service.deposits, now);
     for (struct check *check = server->checks; check < server->checks + CHECKS; check++) {
         uint64_t since = atomic_load(&check->since);

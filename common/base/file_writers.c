@@ -39,6 +39,7 @@ enum { OF_FILE, OF_DIRECTORY, SOURCES };
 struct tracked {
     char path[PATH_MAX];
     struct source sources[SOURCES];
+    struct stat aimed; /* The file at which the sources were last aimed. */
 };
 
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER; /* Protects the variables below. */
@@ -97,13 +98,23 @@ static void aim(struct source *source, const char *path, const char *name)
         (void)inotify_rm_watch(inotify, old);
 }
 
+/* Returns whether the path leads to another file than last time, or that may have been moved. */
+static bool has_changed(struct tracked *file)
+{
+    const struct stat old = file->aimed, *now = &file->aimed;
+    return stat(file->path, &file->aimed) || now->st_dev != old.st_dev ||
+           now->st_ino != old.st_ino || now->st_ctim.tv_sec != old.st_ctim.tv_sec ||
+           now->st_ctim.tv_nsec != old.st_ctim.tv_nsec;
+}
+
 /* While the file is missing, its former directory stays watched. */
 static void update(struct tracked *file)
 {
     char real[PATH_MAX], name[NAME_MAX + 1];
     if (inotify < 0 && (inotify = inotify_init1(IN_NONBLOCK | IN_CLOEXEC)) < 0)
         return;
-    if (realpath(file->path, real)) {
+    bool is_watched = file->sources[OF_FILE].watch && file->sources[OF_DIRECTORY].watch;
+    if ((has_changed(file) || !is_watched) && realpath(file->path, real)) {
         aim(&file->sources[OF_FILE], real, "");
         (void)snprintf(name, sizeof name, "%s", strrchr(real, '/') + 1);
         aim(&file->sources[OF_DIRECTORY], dirname(real), name);

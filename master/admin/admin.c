@@ -24,6 +24,7 @@
 #include "common/format/name.h"
 #include "common/http/http_server.h"
 #include "common/http/http_text.h"
+#include "common/http/http_tls.h"
 #include "master/cluster/peer_check.h"
 #include "master/context.h"
 #include "master/http/input.h"
@@ -40,6 +41,8 @@
 #include "master/shards/view.h"
 #include "master/volumes/volumes.h"
 #include "master/webhooks/webhooks.h"
+#include <inttypes.h>
+#include <stdio.h>
 
 enum { BROADCAST_MS = 4000 };
 
@@ -50,8 +53,12 @@ void admin_health(struct worker *worker, struct http_request *req)
     if (checker && worker->master->cluster &&
         (!secret_is_set() || secret_has_signed(http_request_head(req))))
         peer_check_note(worker->master->cluster, checker);
-    if (padding)
+    if (padding) {
+        char generation[24];
+        (void)snprintf(generation, sizeof generation, "%" PRIu64, http_tls_generation());
+        http_reply_header(req, CERTIFICATE_HEADER, generation);
         http_reply_header(req, PADDING_HEADER, padding);
+    }
     http_reply_status(req, ST_OK, NULL);
 }
 

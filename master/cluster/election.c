@@ -5,7 +5,7 @@
  *
  * The thread repeats these steps:
  * 1. Obtain or renew the lease.
- * 2. Read the leader key and the head of the log.
+ * 2. Read the leader key and the head of the log, unless the renewal has shown no change.
  * 3. If there is no leader and the index has the complete log, try to create the key.
  * 4. If this master holds the key, begin the term.
  * 5. If this master is sick and another is not, end the term (step_down.h).
@@ -38,8 +38,10 @@
 #include "master/volumes/volumes.h"
 
 enum {
-    POLL_MS = 750,  /* the interval between polls of the leader key */
-    RETRY_MS = 250, /* the interval after a request has failed */
+    POLL_MS = 750,    /* the interval between polls of the leader key */
+    RETRY_MS = 250,   /* the interval after a request has failed */
+    REREAD_MS = 2000, /* how long keepalives may stand in for polls */
+    PROMPT_MS = 50,   /* the age at which a keepalive no longer does */
     READ_LEASE_MS = 250,
     SUCCESSION_MS = 300,  /* longer than READ_LEASE_MS, because clocks run at different speeds */
     VACANT_MS = 100,      /* the interval while there is no leader */
@@ -53,11 +55,13 @@ enum {
 struct election {
     struct cluster *cluster;
     struct etcd *etcd;
-    unsigned ttl_ms;     /* the requested lease time; etcd may grant more, but never less */
-    uint64_t renewed_ms; /* when the last keepalive was sent */
-    int64_t term;        /* the leader key's create revision if this master holds it; otherwise 0 */
-    int64_t begun;       /* the term that this thread has begun and not yet ended, or 0 */
-    uint64_t won_ms;     /* when a poll first showed `term` */
+    unsigned ttl_ms;       /* the requested lease time; etcd may grant more, but never less */
+    uint64_t renewed_ms;   /* when the last keepalive was sent */
+    uint64_t confirmed_ms; /* when the last keepalive that showed the revision of `view` was sent */
+    uint64_t read_ms;      /* when the last read of the leader key was sent */
+    int64_t term;    /* the leader key's create revision if this master holds it; otherwise 0 */
+    int64_t begun;   /* the term that this thread has begun and not yet ended, or 0 */
+    uint64_t won_ms; /* when a poll first showed `term` */
     struct oplog_view view;
     struct step_down step_down;
 };
@@ -161,6 +165,8 @@ static void renew_lease(struct election *election)
     enum status st =
         etcd_command(election->etcd, ETCD_KEEP_ALIVE, cluster->lease,
                      lapsed ? election->ttl_ms : (unsigned)(cluster->lease_until_ms - now));
+    if (!st && response->revision == election->view.revision)
+        election->confirmed_ms = now;
     if (!st)
         set_lease(election, cluster->lease, now, response->ttl);
     else if (st == ST_NOT_FOUND)
@@ -230,6 +236,16 @@ static void publish_view(struct cluster *cluster, const struct oplog_view *view)
     follower_note_head(cluster, view->head);
 }
 
+/* Returns true if a keepalive has just shown that nothing in etcd has changed. That is the word of
+ * one member, which may lag, so it gives no read lease, and does not do for long. */
+static bool may_skip_read(const struct election *election)
+{
+    uint64_t now = loop_now_ms();
+    return election->view.revision && election->view.leader[0] &&
+           election->term == election->begun && !election->cluster->read_lease_wanted &&
+           now - election->confirmed_ms < PROMPT_MS && now - election->read_ms < REREAD_MS;
+}
+
 /* Reads the leader key and the head of the log, and acts on them. It runs even without a lease,
  * because redirects need the leader's address and reads need the head. */
 static void poll_leader(struct election *election)
@@ -242,8 +258,13 @@ static void poll_leader(struct election *election)
     uint64_t applied = index_sequence(index);
     bool following = cluster->state == FOLLOWER_ACTIVE;
     uint64_t sent_ms = clock_boot_ms();
-    enum status st =
-        oplog_update_view(&cluster->keys, election->etcd, election->ttl_ms / 2, &election->view);
+    bool reads = view->head != applied || !may_skip_read(election);
+    election->confirmed_ms = 0;
+    if (reads)
+        election->read_ms = loop_now_ms();
+    enum status st = !reads ? ST_OK
+                            : oplog_update_view(&cluster->keys, election->etcd,
+                                                election->ttl_ms / 2, &election->view);
     cluster->revision = view->revision;
     /* ST_CORRUPT means that the log has no head. That is normal until the log is created. But if
      * this master was already following the log, etcd has lost it. */
@@ -268,9 +289,9 @@ static void poll_leader(struct election *election)
     if (term != election->term)
         election->won_ms = loop_now_ms();
     election->term = term;
-    if (term)
+    if (reads && term)
         election_extend_read_lease(cluster, sent_ms);
-    if (atomic_exchange(&cluster->read_lease_wanted, false) && term)
+    if (reads && atomic_exchange(&cluster->read_lease_wanted, false) && term)
         thread_wake(&cluster->threads[HANDOVER]);
     bool may_begin = term && loop_now_ms() - election->won_ms >= SUCCESSION_MS;
     /* A master that lacks entries does not campaign. If it won, all writes would wait until it had

@@ -4,7 +4,7 @@
  *
  * A probe asks for the member's status, which the member serves from memory, even if its disk
  * hangs. It then makes a linearizable read, for which the member needs a quorum, and must have
- * stored and applied all changes.
+ * stored and applied all changes. Most probes of a healthy member need only the read.
  *
  * A member with a slow disk passes that test, but delays every request that it handles, and all
  * requests if it is etcd's leader. The master on the same host reports such a disk (sickness.h).
@@ -13,6 +13,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/beat.h"
 #include "common/base/json.h"
 #include "common/base/json_writer.h"
 #include "common/base/log.h"
@@ -25,10 +26,15 @@
 /* A healthy member is probed less often, because every master probes every member. */
 enum { HEALTHY_MS = 4000, UNHEALTHY_MS = 1000, TIMEOUT_MS = 1500, MOVE_MS = 5000 };
 
+/* The status is fetched at least this often, because a quick restart can change the version. */
+enum { STATUS_MS = 30000 };
+
 struct etcd_probe {
     struct cluster *cluster;
     struct etcd *etcd; /* NULL if the thread was not started */
     struct thread thread;
+    uint64_t status_ms; /* when the status was last fetched */
+    char term[24];      /* etcd's term at that time */
     /* The cluster's lock protects these members. */
     struct cluster_etcd member;
     char id[24];
@@ -79,6 +85,28 @@ static bool has_slow_disk(const struct etcd_probe *probe)
     return shares_own_slow_disk(probe);
 }
 
+/* Returns whether the read has succeeded. Sets *same_term to whether etcd still has the leader of
+ * the last status. */
+static bool read_key(struct etcd_probe *probe, bool *same_term)
+{
+    struct json *response = etcd_call(probe->etcd, "kv/range", "{\"key\":\"AA==\"}", TIMEOUT_MS);
+    bool succeeded = response != NULL;
+    const char *term = string_member(json_member(response, "header"), "raft_term");
+    *same_term = *term && strcmp(term, probe->term) == 0;
+    json_free(response);
+    return succeeded;
+}
+
+/* All members have the same alarms, so the first one reports them while it is healthy. */
+static bool needs_status(const struct etcd_probe *probe)
+{
+    struct cluster *cluster = probe->cluster;
+    struct cluster_etcd first;
+    return probe == cluster->probes || !cluster_etcd_member(cluster, 0, &first) || !first.healthy ||
+           !probe->member.healthy || cluster->space_alarm || has_slow_disk(probe) ||
+           loop_now_ms() - probe->status_ms >= STATUS_MS;
+}
+
 /* Returns whether the member is healthy. */
 static bool probe_once(struct etcd_probe *probe)
 {
@@ -86,10 +114,21 @@ static bool probe_once(struct etcd_probe *probe)
     _Atomic uint64_t *unanswered_ms = &cluster->unanswered_ms[probe - cluster->probes];
     if (!*unanswered_ms)
         *unanswered_ms = loop_now_ms();
+    bool same_term = false;
+    if (!needs_status(probe) && !read_key(probe, &same_term)) {
+        (void)pthread_mutex_lock(&cluster->lock);
+        probe->member.healthy = false;
+        (void)pthread_mutex_unlock(&cluster->lock);
+    }
+    if (same_term) {
+        *unanswered_ms = 0;
+        return true;
+    }
     struct json *status = etcd_call(probe->etcd, "maintenance/status", "{}", TIMEOUT_MS);
     const char *leader = string_member(status, "leader");
-    bool healthy = *leader && strcmp(leader, "0") != 0 &&
-                   etcd_succeeds(probe->etcd, "kv/range", "{\"key\":\"AA==\"}", TIMEOUT_MS);
+    bool healthy = *leader && strcmp(leader, "0") != 0 && read_key(probe, &same_term);
+    probe->status_ms = loop_now_ms();
+    (void)snprintf(probe->term, sizeof probe->term, "%s", string_member(status, "raftTerm"));
     const char *id = string_member(json_member(status, "header"), "member_id");
     if (healthy && !has_slow_disk(probe))
         *unanswered_ms = 0; /* Otherwise the clients avoid this member. */
@@ -110,7 +149,8 @@ static bool probe_once(struct etcd_probe *probe)
 static void *probe_run(void *arg)
 {
     struct etcd_probe *probe = arg;
-    while (!thread_pause(&probe->thread, probe_once(probe) ? HEALTHY_MS : UNHEALTHY_MS))
+    while (
+        !thread_pause(&probe->thread, probe_once(probe) ? beat_delay_ms(HEALTHY_MS) : UNHEALTHY_MS))
         continue;
     return NULL;
 }

@@ -500,7 +500,8 @@ void *follower_run(void *arg)
         } else {
             if (state == FOLLOWER_ACTIVE)
                 note_caught_up(cluster);
-            pause_for(&follower, IDLE_MS);
+            pause_for(&follower,
+                      cluster->caught_up && !cluster->config->stale_reads ? QUIET_MS : IDLE_MS);
         }
     }
     return NULL;

@@ -1,9 +1,12 @@
 /*
  * Sends a request to every other running master; see peer_check.h.
  *
- * Each request has a new connection, because a firewall may admit the established ones, and because
- * a certificate is checked only then. It is padded in both directions, because a link may drop only
- * large frames.
+ * Each check makes a new connection, because a firewall may admit the established ones. Its request
+ * is padded in both directions, because a link may drop only large frames.
+ *
+ * A *full* check sends the request on the new connection, which also tests the certificate. TLS
+ * handshakes are expensive, so while nothing has changed since a recent full check, a check only
+ * knocks (knock.h), and then sends the request on an established connection.
  */
 #include "master/cluster/peer_check.h"
 
@@ -11,16 +14,22 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/beat.h"
 #include "common/base/log.h"
 #include "common/base/loop.h"
+#include "common/base/text.h"
+#include "common/format/scheme.h"
 #include "common/format/url.h"
 #include "common/http/http_client.h"
+#include "common/http/http_tls.h"
+#include "master/cluster/knock.h"
 #include "master/cluster/member.h"
 #include "master/timed_job.h"
 
 enum {
     TICK_MS = 500,
     PERIOD_MS = 2000, /* the interval between checks of a master that responds */
+    FULL_MS = 120000, /* the longest interval between full checks */
     TIMEOUT_MS = 1500,
     FAILURES = 3,  /* This master may itself have been frozen during one or two of them. */
     PADDING = 9000 /* fills a jumbo frame */
@@ -30,11 +39,16 @@ struct peer {
     struct peer *next;
     struct peer_check *check;
     char address[CLUSTER_ADDRESS_MAX];
+    struct knock *knock;
     struct http_call *call;
-    uint64_t listed_ms;  /* when it was last on the list of running masters */
-    uint64_t sent_ms;    /* when the last check began */
-    uint64_t failing_ms; /* when the first of `failures` began */
-    unsigned failures;   /* the checks in a row that have failed */
+    bool is_full;            /* the kind of the last request */
+    uint64_t full_wall_ms;   /* when the last full check began */
+    uint64_t own_generation; /* http_tls_generation() at that time */
+    uint64_t generation;     /* the peer's, from its last response; 0 for an older release */
+    uint64_t listed_ms;      /* when it was last on the list of running masters */
+    uint64_t sent_ms;        /* when the last check began */
+    uint64_t failing_ms;     /* when the first of `failures` began */
+    unsigned failures;       /* the checks in a row that have failed */
     bool is_unreachable;
 };
 
@@ -103,12 +117,9 @@ bool peer_check_all_arrived(struct cluster *cluster)
     return lists_self;
 }
 
-/* Any response counts, because even a master that is overloaded has been reached. */
-static void check_done(void *arg, struct http_call *call, enum status st)
+static void record(struct peer *peer, enum status st, const char *why)
 {
-    struct peer *peer = arg;
     bool was_unreachable = peer->is_unreachable;
-    peer->call = NULL;
     peer->failures = st ? peer->failures + 1 : 0;
     if (peer->failures == 1)
         peer->failing_ms = peer->sent_ms;
@@ -119,7 +130,7 @@ static void check_done(void *arg, struct http_call *call, enum status st)
         return;
     if (st)
         log_event(LOG_WARN, "cluster", "master=%s event=master-unreachable error=\"%s\"",
-                  peer->address, *http_call_why(call) ? http_call_why(call) : "no response");
+                  peer->address, *why ? why : "no response");
     else
         log_event(LOG_INFO, "cluster", "master=%s event=master-reachable", peer->address);
     share_results(peer->check);
@@ -127,27 +138,81 @@ static void check_done(void *arg, struct http_call *call, enum status st)
 
 /* --- The checks --- */
 
+static void send_request(struct peer *peer, bool is_full);
+
+/* Any response counts, because even a master that is overloaded has been reached. A changed
+ * certificate needs a full check that begins after the change. */
+static void check_done(void *arg, struct http_call *call, enum status st)
+{
+    struct peer *peer = arg;
+    const char *text = st ? NULL : http_call_header(call, CERTIFICATE_HEADER);
+    uint64_t before = peer->generation;
+    peer->call = NULL;
+    if (!text || !decimal_parse(text, &peer->generation))
+        peer->generation = 0;
+    record(peer, st, http_call_why(call));
+    if (st || peer->generation == before)
+        return;
+    peer->full_wall_ms = 0;
+    if (!peer->is_full)
+        send_request(peer, true);
+}
+
 /* If memory runs out, a later tick tries again. */
-static void send_check(struct peer *peer)
+static void send_request(struct peer *peer, bool is_full)
 {
     char checker[sizeof CHECKER_HEADER ": " + CLUSTER_ADDRESS_MAX];
     (void)snprintf(checker, sizeof checker, CHECKER_HEADER ": %s",
                    cluster_address(peer->check->cluster));
-    const char *const headers[] = {"Connection: close", checker, peer->check->padding, NULL};
+    const char *const headers[] = {checker, peer->check->padding,
+                                   is_full ? "Connection: close" : NULL, NULL};
     struct buf url = BUF_INIT;
     url_begin(&url, peer->address, "/admin/health");
     const struct http_call_spec spec = {.method = "GET",
                                         .url = buf_text(&url),
                                         .headers = headers,
-                                        .new_connection = true,
+                                        .new_connection = is_full,
                                         .done = check_done,
                                         .arg = peer,
                                         .name_timeout_ms = TIMEOUT_MS,
                                         .connect_timeout_ms = TIMEOUT_MS,
                                         .timeout_ms = TIMEOUT_MS};
-    peer->sent_ms = loop_now_ms();
+    peer->is_full = is_full;
+    if (is_full) {
+        peer->full_wall_ms = loop_wall_ms();
+        peer->own_generation = http_tls_generation();
+    }
     peer->call = buf_ok(&url) ? http_call_start(peer->check->timed.worker->client, &spec) : NULL;
     buf_free(&url);
+}
+
+static void knocked(void *arg, bool accepted)
+{
+    struct peer *peer = arg;
+    peer->knock = NULL;
+    if (accepted)
+        send_request(peer, false);
+    else
+        record(peer, ST_UNAVAILABLE, "");
+}
+
+/* This uses the wall clock, because a jump in either direction can invalidate a certificate. */
+static bool needs_full_check(const struct peer *peer)
+{
+    uint64_t now = loop_wall_ms();
+    return !url_scheme_is_tls() || peer->failures || !peer->generation ||
+           peer->own_generation != http_tls_generation() || now < peer->full_wall_ms ||
+           now - peer->full_wall_ms >= FULL_MS;
+}
+
+static void send_check(struct peer *peer)
+{
+    peer->sent_ms = loop_now_ms();
+    if (!needs_full_check(peer))
+        peer->knock =
+            knock_start(peer->check->timed.worker->loop, peer->address, TIMEOUT_MS, knocked, peer);
+    if (!peer->knock)
+        send_request(peer, true);
 }
 
 static struct peer *find_or_add(struct peer_check *check, const char address[CLUSTER_ADDRESS_MAX])
@@ -169,6 +234,7 @@ static void forget(struct peer **link)
 {
     struct peer *peer = *link;
     *link = peer->next;
+    knock_cancel(peer->knock);
     if (peer->call)
         http_call_cancel(peer->call);
     free(peer);
@@ -198,11 +264,12 @@ static void tick(void *arg)
         if (!peer)
             continue;
         peer->listed_ms = now;
-        if (!peer->call && (peer->failures || now - peer->sent_ms >= PERIOD_MS))
+        if (!peer->call && !peer->knock &&
+            (peer->failures || now - peer->sent_ms >= PERIOD_MS - TICK_MS / 2))
             send_check(peer);
     }
     forget_stopped(check, now);
-    loop_timer_set(check->timed.timer, TICK_MS);
+    loop_timer_set(check->timed.timer, beat_delay_ms(TICK_MS));
 }
 
 struct peer_check *peer_check_new(struct worker *worker)

@@ -20,6 +20,8 @@ struct worker;
 #define PADDING_HEADER "Larder-Padding"
 /* In this header, a check names the master that sends it. */
 #define CHECKER_HEADER "Larder-Checker"
+/* This header of the response has http_tls_generation(). */
+#define CERTIFICATE_HEADER "Larder-Certificate"
 
 /* Returns NULL if memory runs out. The job does nothing in a master without a cluster. */
 struct peer_check *peer_check_new(struct worker *worker) MUST_CHECK;

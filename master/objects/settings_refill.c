@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "common/base/beat.h"
 #include "common/base/log.h"
 #include "common/format/index_keys.h"
 #include "master/buckets/table.h"
@@ -14,7 +15,7 @@
 #include "master/shards/settings_copies.h"
 #include "master/timed_job.h"
 
-enum { TICK_MS = 100, LOG_MS = 10000 };
+enum { TICK_MS = 100, IDLE_MS = 250, LOG_MS = 10000 };
 
 struct settings_refill {
     struct timed_job timed;
@@ -97,7 +98,8 @@ static void tick(void *arg)
         next = bucket_settings_next(master, next->bucket);
     if (!next) {
         refill->bucket[0] = '\0';
-        loop_timer_set(refill->timed.timer, TICK_MS);
+        loop_timer_set(refill->timed.timer,
+                       master->buckets->list->outdated ? TICK_MS : beat_delay_ms(IDLE_MS));
         return;
     }
     struct key *key = &refill->object.key;

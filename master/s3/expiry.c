@@ -18,6 +18,7 @@
 #include <pthread.h>
 #include <string.h>
 
+#include "common/base/beat.h"
 #include "master/config.h"
 #include "master/context.h"
 #include "master/index/clock.h"
@@ -165,7 +166,7 @@ static void tick(void *arg)
     struct expiry *expiry = arg;
     const struct master *master = expiry->timed.worker->master;
     unsigned max_age_ms = master->config->abandon_after_ms;
-    loop_timer_set(expiry->timed.timer, TICK_MS);
+    loop_timer_set(expiry->timed.timer, beat_delay_ms(TICK_MS));
     if (expiry->timed.running || (!master->config->s3 && !shards_active(master->shards)) ||
         !master_may_write(master) || !trust_may_maintain(master))
         return;

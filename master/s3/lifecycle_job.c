@@ -16,6 +16,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/beat.h"
 #include "common/base/log.h"
 #include "common/base/log_notice.h"
 #include "master/buckets/table.h"
@@ -263,7 +264,7 @@ static void tick(void *arg)
         if (job->in_pass)
             end_pass(job, "pass");
     }
-    loop_timer_set(job->timed.timer, TICK_MS);
+    loop_timer_set(job->timed.timer, beat_delay_ms(TICK_MS));
 }
 
 struct lifecycle_job *lifecycle_job_new(struct worker *worker)

@@ -19,6 +19,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "common/base/beat.h"
 #include "common/base/json.h"
 #include "common/base/log.h"
 #include "common/base/pool.h"
@@ -362,7 +363,7 @@ static void tick(void *arg)
     struct heartbeat *heartbeat = arg;
     bool active = shards_active(heartbeat->shards);
     uint64_t now = loop_now_ms();
-    loop_timer_set(heartbeat->timed.timer, active ? TICK_MS : PERIOD_MS / 2);
+    loop_timer_set(heartbeat->timed.timer, active ? TICK_MS : beat_delay_ms(PERIOD_MS / 2));
     if (!active)
         return;
     announce_changes(heartbeat);

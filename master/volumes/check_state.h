@@ -39,7 +39,8 @@ struct health_check {
     struct loop_timer *timer;
     struct check **checks; /* One for each entry of the volume table. */
     size_t count;
-    unsigned periods;
+    unsigned periods; /* The ticks since all volumes were checked. */
+    uint64_t beat;    /* The beat_number() of the last tick. */
     struct votes *votes;
     struct member_list *members;
     struct disk_saver saver;

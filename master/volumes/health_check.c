@@ -11,6 +11,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/beat.h"
 #include "common/base/loop.h"
 #include "common/http/http_client.h"
 #include "master/volumes/check_state.h"
@@ -129,7 +130,11 @@ static void health_tick(void *arg)
     member_list_update(health->members);
     for (size_t i = 0; i < health->count; i++)
         report_completion(health->checks[i]);
-    bool all = health->periods++ % UP_PERIODS == 0;
+    uint64_t beat = beat_number(UP_PERIODS * PERIOD_MS);
+    bool all = beat != health->beat || ++health->periods >= UP_PERIODS;
+    health->beat = beat;
+    if (all)
+        health->periods = 0;
     struct volumes *volumes = health->worker->master->volumes;
     for (size_t i = 0; i < health->count; i++) {
         struct check *check = health->checks[i];
@@ -146,7 +151,7 @@ static void health_tick(void *arg)
         else if ((all || !up || check->needs_repeat) && plain_owner_is_due(check->plain))
             send_check(check);
     }
-    loop_timer_set(health->timer, PERIOD_MS);
+    loop_timer_set(health->timer, beat_delay_ms(PERIOD_MS));
 }
 
 struct health_check *health_check_new(struct worker *worker)

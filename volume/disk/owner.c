@@ -806,7 +806,7 @@ static unsigned find_departed(struct disk_owner *owners, owners_has_left *has_le
 /* Failures are ignored, because the next call tries again. */
 void owners_remove_departed(struct subvolumes *disks, owners_has_left *has_left, void *arg)
 {
-    for (unsigned i = 0; i < PATH_SUBVOLUMES; i++) {
+    for (unsigned i = 0; i < subvolumes_end(disks); i++) {
         struct subvolume *sub = subvolumes_find(disks, i);
         struct owner next;
         enum status st;

@@ -43,6 +43,7 @@ struct subvolumes {
     pthread_mutex_t lock; /* held while a subvolume is added to the table */
     /* Entries are never removed, so event loops can read the table without a lock. */
     _Atomic(struct subvolume *) table[PATH_SUBVOLUMES];
+    atomic_uint end; /* see subvolumes_end() */
 };
 
 /* Stores a formatted message in *error, and returns `st`. */
@@ -164,10 +165,17 @@ static enum status check_writable(const struct subvolumes *disks, char **error)
     return ST_OK;
 }
 
+unsigned subvolumes_end(const struct subvolumes *disks)
+{
+    return disks->end;
+}
+
 /* Adds a subvolume to the table. Returns NULL if memory runs out. */
 static struct subvolume *add(struct subvolumes *disks, unsigned index, const char *id)
 {
     struct subvolume *sub = subvolume_new(&disks->home, index, id);
+    if (index >= disks->end)
+        disks->end = index + 1;
     atomic_store(&disks->table[index], sub);
     return sub;
 }
@@ -350,7 +358,7 @@ void subvolumes_check(struct subvolumes *disks)
 {
     if (subvolume_check(subvolumes_find(disks, 0), false))
         discover(disks);
-    for (unsigned i = 1; i < PATH_SUBVOLUMES; i++) {
+    for (unsigned i = 1; i < disks->end; i++) {
         struct subvolume *sub = subvolumes_find(disks, i);
         if (sub)
             (void)subvolume_check(sub, false);
@@ -360,7 +368,7 @@ void subvolumes_check(struct subvolumes *disks)
 void subvolumes_each(struct subvolumes *disks, void (*fn)(void *arg, struct subvolume *sub),
                      void *arg)
 {
-    for (unsigned i = 0; i < PATH_SUBVOLUMES; i++) {
+    for (unsigned i = 0; i < disks->end; i++) {
         struct subvolume *sub = subvolumes_find(disks, i);
         if (sub)
             fn(arg, sub);

@@ -67,5 +67,7 @@ void subvolumes_check(struct subvolumes *disks);
 /* Calls `fn` on the caller's thread for each known subvolume, in the order of their indexes. */
 void subvolumes_each(struct subvolumes *disks, void (*fn)(void *arg, struct subvolume *sub),
                      void *arg);
+/* Returns one more than the highest number of a subvolume. */
+unsigned subvolumes_end(const struct subvolumes *disks);
 
 #endif

@@ -15,6 +15,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/beat.h"
 #include "common/base/buf.h"
 #include "common/base/log.h"
 #include "common/base/loop.h"
@@ -104,7 +105,7 @@ static void registration_due(void *arg)
     bool for_shards = reg == &reg->registrar->list[reg->registrar->count - 1];
     if (reg->registered && !reg->redirect && loop_now_ms() < reg->registered_ms + RENEW_MS &&
         !checks_stopped(reg)) {
-        loop_timer_set(reg->timer, POLL_MS);
+        loop_timer_set(reg->timer, beat_delay_ms(POLL_MS));
         return;
     }
     if (for_shards && !reg->redirect && !choose_shard(reg)) {

@@ -151,11 +151,13 @@ static bool is_counted(struct health_check *health, dev_t device)
  * the next boot. A master uses the ID to count shared space only once. */
 static uint64_t device_id(dev_t device)
 {
-    char text[64] = "";
-    int fd = open("/proc/sys/kernel/random/boot_id", O_RDONLY | O_CLOEXEC);
-    ssize_t len = fd >= 0 ? read(fd, text, 36) : 0;
-    if (fd >= 0)
+    static _Thread_local char text[36];
+    static _Thread_local ssize_t len;
+    int fd = len > 0 ? -1 : open("/proc/sys/kernel/random/boot_id", O_RDONLY | O_CLOEXEC);
+    if (fd >= 0) {
+        len = read(fd, text, sizeof text);
         (void)close(fd);
+    }
     return hash_bytes((uint64_t)device, text, len > 0 ? (size_t)len : 0);
 }
 
@@ -257,7 +259,7 @@ static void add_shards(struct service *service, const struct http_request *req, 
 {
     struct epoch_set epochs = {.count = 0};
     struct buf list = BUF_INIT;
-    for (unsigned i = 0; i < PATH_SUBVOLUMES; i++)
+    for (unsigned i = 0; i < subvolumes_end(service->disks); i++)
         owners_each(service->disks, i, collect_epoch, &epochs);
     json_put_uint(text, "shard", flow_shard(req));
     json_open_array(text, "shards");

@@ -837,7 +837,7 @@ static struct scrub_disk *choose(const struct lane *lane)
 {
     struct scrub_disk *best = NULL;
     int highest = 0;
-    for (unsigned i = 0; i < PATH_SUBVOLUMES; i++) {
+    for (unsigned i = 0; i < subvolumes_end(lane->scrub->options.disks); i++) {
         struct scrub_disk *disk = lane->scrub->disks[i];
         int urgent = disk ? urgency(lane, disk) : 0;
         best = urgent > highest ? disk : best;

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/beat.h"
 #include "common/base/buf.h"
 #include "common/base/loop.h"
 #include "common/base/thread.h"
@@ -85,7 +86,7 @@ static void announce(void *arg)
         for (size_t at = 0; at < urls->len; at += strlen(urls->data + at) + 1)
             deliver(announcer, urls->data + at);
     (void)pthread_mutex_unlock(&announcer->lock);
-    loop_timer_set(announcer->timer, ANNOUNCE_EVERY_MS);
+    loop_timer_set(announcer->timer, beat_delay_ms(ANNOUNCE_EVERY_MS));
 }
 
 static void *run(void *arg)

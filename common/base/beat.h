@@ -1,0 +1,27 @@
+/*
+ * Lets periodic jobs run at the same moments, because waking up costs an idle process more than its
+ * jobs do. The beats follow the wall clock, so the checks from several machines arrive together
+ * too.
+ */
+#ifndef LARDER_COMMON_BEAT_H
+#define LARDER_COMMON_BEAT_H
+
+#include "common/base/loop.h"
+
+/* Timers use a coarse clock, so they can fire this much before their beat. */
+enum { BEAT_EARLY_MS = 10 };
+
+/* Returns a number that changes with every beat. */
+static inline uint64_t beat_number(unsigned period_ms)
+{
+    return (loop_wall_ms() + BEAT_EARLY_MS) / period_ms;
+}
+
+/* Returns the time until the next beat, which is at most one period, whatever the clock does. */
+static inline unsigned beat_delay_ms(unsigned period_ms)
+{
+    unsigned late_ms = (unsigned)((loop_wall_ms() + BEAT_EARLY_MS) % period_ms);
+    return late_ms > BEAT_EARLY_MS ? period_ms + BEAT_EARLY_MS - late_ms : period_ms;
+}
+
+#endif

@@ -1,0 +1,63 @@
+"""What idle masters ask of etcd and of each other. The renewals of their leases serve as the clock."""
+import collections
+import os
+import pathlib
+import re
+import unittest
+
+from certificates import Authority
+from harness import SLOW, fetch, poll
+from masters import MastersTest
+from timing import no_stalls, real_timeouts
+
+RENEWALS = 18  # Two masters need almost seven seconds for these.
+
+
+def log_of(master):
+    return pathlib.Path(master.log).read_text()
+
+
+def count_work(c):
+    """Returns the number of etcd's requests of each kind, and of the masters' TLS handshakes."""
+    metrics = fetch("GET", c.etcds[0].url + "/metrics").body.decode()
+    counts = collections.Counter({method: int(count) for method, count in re.findall(
+        r'(?m)^grpc_server_started_total{grpc_method="(\w+)".* (\d+)$', metrics)})
+    counts["handshakes"] = sum(log_of(master).count(" kernel=") for master in c.masters)
+    return counts
+
+
+@real_timeouts
+@no_stalls
+class IdleMastersTest(MastersTest):
+    def setUp(self):
+        super().setUp()
+        self.authority = Authority()
+        self.tls = self.authority.options()
+        self.c = self.new_masters(masters=2, volumes=1, volume_options=self.authority.options(),
+                                  master_options=[*self.tls, "--log-level", "debug"])
+
+    def await_period(self, what, is_quiet):
+        """One quiet period is enough, because starts and timeouts cause more work."""
+        samples = []
+
+        def has_passed():
+            samples.append(count_work(self.c))
+            periods = (samples[-1] - earlier for earlier in samples)
+            return any(work["LeaseKeepAlive"] >= RENEWALS and is_quiet(work) for work in periods)
+        poll(what, 60 * SLOW, has_passed, every=0.5)
+
+    def test_most_requests_to_etcd_renew_a_lease(self):
+        self.await_period("etcd gets no more other requests than renewals",
+                          lambda work: work.total() - work["handshakes"] <= 2 * work["LeaseKeepAlive"])
+
+    def test_only_a_new_certificate_needs_a_handshake(self):
+        self.await_period("the masters make no handshakes", lambda work: not work["handshakes"])
+        for path, option in zip(self.authority.issue("DNS:other.invalid"), ("--tls-cert", "--tls-key")):
+            os.replace(path, self.tls[self.tls.index(option) + 1])
+        for master in self.c.masters:
+            poll(f"{master.name} rejects the certificate", 60 * SLOW,
+                 lambda m=master: re.search("master-unreachable.*not for this address", log_of(m)))
+
+
+if __name__ == "__main__":
+    unittest.main()
