@@ -32,6 +32,7 @@
 #include "common/base/loop.h"
 #include "common/http/http_fetch.h"
 #include "master/cluster/etcd.h"
+#include "master/cluster/etcd_health.h"
 #include "master/cluster/member.h"
 #include "master/cluster/step_down.h"
 #include "master/index/clock.h"
@@ -165,7 +166,9 @@ static void renew_lease(struct election *election)
     enum status st =
         etcd_command(election->etcd, ETCD_KEEP_ALIVE, cluster->lease,
                      lapsed ? election->ttl_ms : (unsigned)(cluster->lease_until_ms - now));
-    if (!st && response->revision == election->view.revision)
+    /* etcd's leader renews leases by itself, so its response does not show that it has a quorum. */
+    if (!st && response->revision == election->view.revision &&
+        !etcd_health_leads_others(cluster, etcd_selected(election->etcd)))
         election->confirmed_ms = now;
     if (!st)
         set_lease(election, cluster->lease, now, response->ttl);

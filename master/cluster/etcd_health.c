@@ -20,6 +20,7 @@
 #include "common/base/loop.h"
 #include "common/format/address.h"
 #include "master/cluster/etcd.h"
+#include "master/cluster/etcd_health.h"
 #include "master/cluster/member.h"
 #include "master/cluster/self_check.h"
 
@@ -227,6 +228,14 @@ void etcd_health_free(struct cluster *cluster)
         thread_release(&cluster->probes[i].thread);
     }
     free(cluster->probes);
+}
+
+bool etcd_health_leads_others(struct cluster *cluster, size_t i)
+{
+    (void)pthread_mutex_lock(&cluster->lock);
+    bool leads = probe_count(cluster) > 1 && cluster->probes[i].leads;
+    (void)pthread_mutex_unlock(&cluster->lock);
+    return leads;
 }
 
 bool cluster_etcd_member(struct cluster *cluster, size_t i, struct cluster_etcd *member)

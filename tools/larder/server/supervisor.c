@@ -13,7 +13,6 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "common/base/beat.h"
 #include "common/base/json.h"
 #include "common/base/loop.h"
 #include "common/base/notify.h"
@@ -385,7 +384,7 @@ static bool keep_running(struct supervisor *supervisor)
             spread_objects(supervisor, &seen);
             check_ms = loop_now_ms() + (is_changing_mode(supervisor->machine->members->roster)
                                             ? CHANGING_CHECK_MS
-                                            : beat_delay_ms(CHECK_MS));
+                                            : CHECK_MS);
         }
     }
     if (supervisor->parts->is_covered)
