@@ -5,7 +5,7 @@ import random
 import time
 
 import means  # The import makes the harness available, so it comes first.
-from depositing import BODY, DepositTest
+from depositing import BODY, DepositTest, count
 from harness import SLOW, poll, start_together
 from histories import files_by_version
 from power import disks_for
@@ -149,7 +149,7 @@ class Delays(DepositTest):
             self.assertFalse(connection.closed(8))
             connection.close()
             self.c.volumes[0].resume()
-            self.await_no_temporary_files()
+            poll("the deposit is discarded", 30 * SLOW, lambda: count(self.c.volumes, "discarded"))
         self.has(self.k, OLD)
 
 
