@@ -36,6 +36,7 @@
 
 #include "common/format/address.h"
 #include "common/http/http_call.h"
+#include "common/http/http_congestion.h"
 #include "common/http/http_sockets.h"
 #include "common/http/http_tls.h"
 
@@ -59,6 +60,7 @@ enum {
     LONG_RESPONSE = 1024 * 1024,
     IDLE_SECONDS = 50, /* This is below the idle timeout of larder's servers and of nginx. */
     RESOLVE_POLL_MS = 10,
+    CONGESTION_POLL_MS = 100,
     RESOLVE_TIMEOUT_MS = 10 * 1000, /* This allows for a DNS retry, which comes after 5 s. */
     CONNECT_TIMEOUT_MS = 1000,
     SETUP_TIMEOUT_MS = 10 * 1000, /* The timeout for a TLS handshake or a proxy. */
@@ -80,7 +82,9 @@ struct progress {
     enum stage stage;
     enum status failure; /* The result, if this module has decided to end the transfer. */
     uint64_t resolve_deadline_ms, connect_deadline_ms;
-    uint64_t active_ms; /* When the stage began or data last moved. */
+    uint64_t active_ms;  /* When the stage began or data last moved. */
+    uint64_t sampled_ms; /* When the call began, or was last sampled for congestion. */
+    bool only_reads;     /* The method is GET or HEAD. */
     char addresses[HTTP_NAMES_ADDRESSES];
     const char *address, *next_address; /* These point into `addresses`, or are NULL. */
     int fd;                             /* The socket that libcurl last used, or -1. */
@@ -407,6 +411,38 @@ static bool has_unseen_progress(const struct http_transfer *transfer)
            poll(&socket, 1, 0) > 0;
 }
 
+/* A quick call cannot have met congestion, so it is spared the system call. */
+static void sample_congestion(struct http_transfer *transfer)
+{
+    struct progress *now = &transfer->now;
+    uint64_t now_ms = loop_coarse_ms();
+    if (now_ms < now->sampled_ms + HTTP_CONGESTED_RTT_MS || !has_socket(transfer))
+        return;
+    now->sampled_ms = now_ms;
+    http_congestion_sample(transfer->host, now->fd);
+}
+
+bool http_call_check_congestion(struct http_call *call)
+{
+    if (!call->transfer)
+        return false;
+    sample_congestion(call->transfer);
+    return http_host_is_congested(call->transfer->host);
+}
+
+/* Returns whether a timeout that expired at `due` is extended. A request that changes something
+ * keeps its overall deadline, because a lease or a claim may depend on it. */
+static bool waits_for_congestion(const struct http_transfer *transfer, uint64_t due)
+{
+    const struct progress *now = &transfer->now;
+    uint64_t limit = due + HTTP_CONGESTION_GRACE_MS;
+    if (!now->only_reads)
+        limit = earlier_deadline(limit, transfer->call->deadline_ms);
+    bool may_wait = now->stage == CONNECTING ? !now->next_address : now->only_reads;
+    return may_wait && loop_now_ms() + CONGESTION_POLL_MS <= limit &&
+           http_host_is_congested(transfer->host);
+}
+
 static void resolve(struct http_transfer *transfer);
 
 static void timer_fired(void *arg)
@@ -432,6 +468,8 @@ static void timer_fired(void *arg)
     if (!due || loop_now_ms() < due ||
         (has_unseen_progress(transfer) && now->extensions++ < EXTENSIONS_MAX))
         set_timer(transfer);
+    else if (waits_for_congestion(transfer, due))
+        loop_timer_set(transfer->timer, CONGESTION_POLL_MS);
     else
         handle_result(transfer, CURLE_OPERATION_TIMEDOUT);
 }
@@ -511,6 +549,7 @@ static int on_connected(void *arg, char *address, char *local_address UNUSED, in
         http_names_prefer(transfer->host, address);
     now->connect_deadline_ms = 0;
     now->attempts++;
+    sample_congestion(transfer);
     enter(transfer, EXCHANGING);
     return CURL_PREREQFUNC_OK;
 }
@@ -555,6 +594,7 @@ static size_t on_header(char *line, size_t size, size_t count, void *arg)
 {
     struct http_transfer *transfer = arg;
     transfer->now.active_ms = loop_coarse_ms();
+    sample_congestion(transfer);
     if (!http_response_add_line(&transfer->call->response, line, size * count))
         return 0;
     if (limits_receive_buffers && size * count <= 2) /* The empty line ends the headers. */
@@ -578,6 +618,7 @@ static size_t on_write(char *data, size_t size, size_t count, void *arg)
     struct buf *received = &transfer->received;
     size_t len = size * count;
     now->active_ms = loop_coarse_ms();
+    sample_congestion(transfer);
     if (!len || now->failure)
         return 0;
     /* `limit` must be at least the size of libcurl's receive buffer. libcurl 8 may read a full
@@ -908,6 +949,7 @@ static bool set_request(struct http_transfer *transfer)
     const struct http_call_spec *spec = &transfer->call->spec;
     char *rest = transfer->call->request.data;
     const char *method = strsep(&rest, " "), *target = strsep(&rest, " ");
+    transfer->now.only_reads = !strcmp(method, "GET") || !strcmp(method, "HEAD");
     transfer->now.buffer_size = download_buffer_size(transfer);
     bool fresh = spec->new_connection || (is_forwarded(transfer) && !transfer->call->repeatable);
     return SET(FRESH_CONNECT, (long)fresh) && set_target(transfer, target) &&
@@ -971,6 +1013,7 @@ bool http_transfer_start(struct http_call *call)
     transfer->now = (struct progress){
         .resolve_deadline_ms =
             loop_now_ms() + (spec->name_timeout_ms ? spec->name_timeout_ms : RESOLVE_TIMEOUT_MS),
+        .sampled_ms = loop_coarse_ms(),
         .fd = -1,
         .unread = (uint64_t)spec->body_length};
     call->transfer = transfer;

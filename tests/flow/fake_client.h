@@ -3,6 +3,7 @@
 #define LARDER_TESTS_FLOW_FAKE_CLIENT_H
 
 #include "common/http/http_client.h"
+#include "common/http/http_congestion.h"
 #include "tests/flow/fake_base.h"
 
 struct http_call {
@@ -73,6 +74,11 @@ void http_call_cancel(struct http_call *call)
 void http_call_resume(struct http_call *call)
 {
     call->resumed++;
+}
+
+bool http_call_check_congestion(struct http_call *call UNUSED)
+{
+    return false;
 }
 
 const char *http_call_why(const struct http_call *call UNUSED)

@@ -1,0 +1,33 @@
+/*
+ * Tells a congested link from a host that has failed. On a full link, a round trip can take half a
+ * second and packets get lost, so short timeouts would expire although the server is well. Each one
+ * would also cost a new connection, which needs three round trips instead of one.
+ *
+ * A host counts as congested if one of this process's connections has just received a packet from
+ * it, and the kernel measures a long round-trip time on that connection. A slow server does not
+ * raise that time, and a dead host sends no packets.
+ *
+ * While a host is congested, the HTTP client extends the timeout for connecting to it, and the
+ * timeouts of a GET or HEAD, by up to HTTP_CONGESTION_GRACE_MS.
+ */
+#ifndef LARDER_COMMON_HTTP_CONGESTION_H
+#define LARDER_COMMON_HTTP_CONGESTION_H
+
+#include <stdbool.h>
+
+struct http_call;
+
+enum {
+    HTTP_CONGESTED_RTT_MS = 50, /* This is above the 40 ms by which Linux may delay an ACK. */
+    HTTP_CONGESTION_GRACE_MS = 5000
+};
+
+/* Records what the kernel knows about a connection to the host. Any thread may call these two. */
+void http_congestion_sample(const char *host, int fd);
+bool http_host_is_congested(const char *host);
+
+/* Samples the call's connection, and returns whether its host is congested. This is for callers
+ * that have timeouts of their own. */
+bool http_call_check_congestion(struct http_call *call);
+
+#endif
