@@ -21,9 +21,11 @@
 #include "common/base/log.h"
 #include "common/base/loop.h"
 #include "common/format/address.h"
+#include "common/http/http_congestion.h"
 #include "common/http/http_fetch.h"
 #include "common/http/http_tls.h"
 #include "master/cluster/etcd.h"
+#include "master/cluster/lease_keeper.h"
 #include "master/cluster/member.h"
 #include "master/cluster/own_address.h"
 #include "master/index/clock.h"
@@ -197,7 +199,7 @@ enum status cluster_start(struct cluster *cluster, uint16_t port)
         (void)address_format(cluster->former_address, size, config->listen, port);
     if (len <= 0 || (size_t)len >= size)
         return ST_BAD_REQUEST;
-    if (etcd_health_start(cluster))
+    if (etcd_health_start(cluster) || lease_keepers_start(cluster))
         return ST_NO_MEMORY;
     /* If etcd responds, an index that does not belong to this store makes the start fail. Otherwise
      * the follower thread detects the problem later, and the master serves nothing. */
@@ -228,6 +230,7 @@ void cluster_stop(struct cluster *cluster)
         (void)pthread_mutex_unlock(&thread->lock);
         thread_stop(thread);
     }
+    lease_keepers_stop(cluster);
     etcd_health_stop(cluster);
     read_index_end(cluster);
 }
@@ -299,8 +302,24 @@ bool cluster_has_epoch(struct cluster *cluster)
 bool cluster_reaches_etcd(struct cluster *cluster)
 {
     /* This is read before the clock, because another thread may set it to a later time. */
-    uint64_t polled_ms = cluster->polled_ms;
-    return polled_ms && loop_now_ms() - polled_ms < POLL_STALE_MS;
+    uint64_t polled_ms = cluster->polled_ms, age_ms = loop_now_ms() - polled_ms;
+    return polled_ms &&
+           (age_ms < POLL_STALE_MS ||
+            (age_ms < POLL_STALE_MS + HTTP_CONGESTION_GRACE_MS && cluster_is_congested(cluster)));
+}
+
+bool cluster_is_congested(const struct cluster *cluster)
+{
+    const struct config *config = cluster->config;
+    for (size_t i = 0; i < config->cluster.count; i++) {
+        const char *url = config->cluster.items[i];
+        struct address address;
+        if (!address_parse(&address, url, strlen(url),
+                           ADDRESS_ANY_SCHEME | ADDRESS_EXTRAS | ADDRESS_PATH) &&
+            http_host_is_congested(address.host))
+            return true;
+    }
+    return false;
 }
 
 bool cluster_is_behind(struct cluster *cluster)

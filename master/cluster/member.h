@@ -66,6 +66,7 @@ struct cluster {
     struct thread threads[THREAD_COUNT];
     struct etcd *etcds[THREAD_COUNT]; /* each thread's client; NULL if it was not started */
     struct etcd_probe *probes;        /* one for each URL in --cluster */
+    struct lease_keeper *keepers;     /* likewise; see lease_keeper.h */
     /* The clients with which the HANDOVER and READ_INDEX threads ask the leader. */
     struct http_fetcher *handover_fetcher, *head_fetcher;
 
@@ -189,5 +190,8 @@ void roll_call_update(struct cluster *cluster, const struct etcd_response *membe
 /* Records that an entry of size `bytes` was applied. `last` is the sequence number of its last
  * change. */
 void log_gc_count(struct cluster *cluster, uint64_t last, size_t bytes);
+
+/* Returns true if the link to any member of etcd is congested (http_congestion.h). */
+bool cluster_is_congested(const struct cluster *cluster);
 
 #endif

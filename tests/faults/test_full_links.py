@@ -11,9 +11,9 @@ from http11 import Raw
 
 from machines import MachinesTest, volumes_of
 
-UPLOADS, SIZE = 12, 512 * 1024
+UPLOADS, SIZE = 40, 80 * 1024
 # The queue holds more than a second of traffic, which is the timeout for health checks and for connecting.
-QUEUE = "tbf rate 4mbit burst 16k latency 1200ms"
+QUEUE = "tbf rate 2mbit burst 16k latency 1500ms"
 
 
 class FullLinks(MachinesTest):
