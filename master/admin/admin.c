@@ -11,6 +11,8 @@
  */
 #include "master/admin/admin.h"
 
+#include <inttypes.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -41,8 +43,6 @@
 #include "master/shards/view.h"
 #include "master/volumes/volumes.h"
 #include "master/webhooks/webhooks.h"
-#include <inttypes.h>
-#include <stdio.h>
 
 enum { BROADCAST_MS = 4000 };
 

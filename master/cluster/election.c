@@ -32,7 +32,6 @@
 #include "common/base/loop.h"
 #include "common/http/http_fetch.h"
 #include "master/cluster/etcd.h"
-#include "master/cluster/etcd_health.h"
 #include "master/cluster/member.h"
 #include "master/cluster/step_down.h"
 #include "master/index/clock.h"
@@ -52,7 +51,7 @@ enum {
 };
 
 /* The private state of the election thread. Only this thread writes the lease and the leader in
- * struct cluster. */
+ * struct cluster, except that lease_keeper.c may extend the lease. */
 struct election {
     struct cluster *cluster;
     struct etcd *etcd;
@@ -108,7 +107,10 @@ bool election_has_read_lease(struct cluster *cluster)
  * different speed. */
 static void set_lease(struct election *election, int64_t lease, uint64_t sent_ms, int64_t ttl_s)
 {
-    election->cluster->lease_until_ms = sent_ms + (uint64_t)ttl_s * 900;
+    uint64_t until_ms = sent_ms + (uint64_t)ttl_s * 900;
+    /* A lease keeper may have renewed the lease more recently. */
+    if (lease != election->cluster->lease || until_ms > election->cluster->lease_until_ms)
+        election->cluster->lease_until_ms = until_ms;
     election->cluster->lease = lease;
     election->renewed_ms = sent_ms;
 }

@@ -20,7 +20,6 @@
 #include "common/base/loop.h"
 #include "common/format/address.h"
 #include "master/cluster/etcd.h"
-#include "master/cluster/etcd_health.h"
 #include "master/cluster/member.h"
 #include "master/cluster/self_check.h"
 

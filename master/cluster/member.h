@@ -4,8 +4,8 @@
  *
  * election.c, member_keys.c, log_gc.c, read_index.c, follower.c, handover.c and maintenance.c each
  * run a thread. In addition, the index's committer thread appends to the log (cluster.c). The
- * threads block on etcd, so each has its own client. etcd_health.c runs one more thread for each
- * member of etcd.
+ * threads block on etcd, so each has its own client. etcd_health.c and lease_keeper.c each run one
+ * more thread for each member of etcd.
  */
 #ifndef LARDER_MASTER_MEMBER_H
 #define LARDER_MASTER_MEMBER_H
@@ -177,6 +177,8 @@ void etcd_health_wake(struct cluster *cluster);
 /* If this master's disk is slow and etcd's leader is on the same host, asks it to hand over to
  * another member. Returns true if it has done so. */
 bool etcd_health_move_leader(struct cluster *cluster, struct etcd *etcd);
+/* Returns true if etcd has several endpoints, and endpoint `i` was its leader at the last probe. */
+bool etcd_health_leads_others(struct cluster *cluster, size_t i);
 void etcd_health_stop(struct cluster *cluster);
 void etcd_health_free(struct cluster *cluster);
 /* Adds the member "etcd" to an open JSON object. */
