@@ -4,8 +4,8 @@
  * would also cost a new connection, which needs three round trips instead of one.
  *
  * A host counts as congested if one of this process's connections has just received a packet from
- * it, and the kernel measures a long round-trip time on that connection. A slow server does not
- * raise that time, and a dead host sends no packets.
+ * it, and that connection's round-trip time is well above the shortest one to that host. Neither
+ * distance nor a slow server causes that, and a dead host sends no packets.
  *
  * While a host is congested, the HTTP client extends the timeout for connecting to it, and the
  * timeouts of a GET or HEAD, by up to HTTP_CONGESTION_GRACE_MS.
