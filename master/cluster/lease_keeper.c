@@ -18,8 +18,9 @@ enum {
     REQUEST_MS = 5000,  /* longer than the lease, because a timeout costs the connection */
     /* A connection is used this often, because there is no time to open one once it is needed. */
     KEEP_OPEN_MS = 30000,
-    /* A leader whose polls have failed for this long gets no more help, as it may be stuck. */
-    STUCK_MS = 20000
+    /* A leader whose polls have failed for this long gets no more help, as it may be stuck. Its
+     * default lease then ends within the 20 seconds that are promised for a sick leader. */
+    STUCK_MS = 15000
 };
 
 struct lease_keeper {

@@ -10,6 +10,7 @@ struct http_call {
     struct http_call_spec spec;
     char method[16], url[2048], fields[512];
     unsigned resumed;
+    bool congested;
     bool ending; /* inside of `done`: must not be cancelled */
     /* what was read of the request's body */
     char *got;
@@ -76,9 +77,9 @@ void http_call_resume(struct http_call *call)
     call->resumed++;
 }
 
-bool http_call_check_congestion(struct http_call *call UNUSED)
+bool http_call_check_congestion(struct http_call *call)
 {
-    return false;
+    return call->congested;
 }
 
 const char *http_call_why(const struct http_call *call UNUSED)

@@ -230,6 +230,22 @@ START_TEST(a_replica_that_stands_still_is_dropped)
 }
 END_TEST
 
+/* The wait ends after a minute, or when the congestion does. */
+START_TEST(a_replica_on_a_congested_link_gets_longer)
+{
+    start_big();
+    call_to("v2:1")->congested = true;
+    (void)replicate_data(rep, big, WINDOW + 1);
+    (void)takes_all("v1:1");
+    (void)takes_all("v3:1");
+    time_passes(_i ? 59900 : 9900);
+    ck_trace("");
+    call_to("v2:1")->congested = _i;
+    time_passes(600);
+    ck_trace("cancel:v2:1 PUT:v4:1 ");
+}
+END_TEST
+
 /* Two of three stand still: they go on after a minute, or never. */
 START_TEST(replicas_that_are_needed_are_waited_for)
 {
@@ -335,6 +351,7 @@ int main(void)
                                    {too_few_candidates, 1},
                                    {calls_cannot_be_started, 1},
                                    {a_replica_that_stands_still_is_dropped, 1},
+                                   {a_replica_on_a_congested_link_gets_longer, 2},
                                    {replicas_that_are_needed_are_waited_for, 2},
                                    {who_can_try_again_does_not_wait, 1},
                                    {who_waits_for_the_client_is_not_to_blame, 1},
