@@ -155,7 +155,7 @@ static void add_deposits(struct buf *text, struct deposit_counts counts)
     add_metric(text, "deposits_adopted_total", "counter", "Deposits that the leader asked for.",
                counts.adopted);
     add_metric(text, "deposits_discarded_total", "counter",
-               "Deposits of failed or refused uploads.", counts.discarded);
+               "Complete deposits whose upload then failed.", counts.discarded);
     add_metric(text, "deposits_expired_total", "counter",
                "Deposits that no master asked for in time.", counts.expired);
 }
