@@ -14,6 +14,7 @@
 #include <fcntl.h>
 #include <leveldb/c.h>
 #include <pthread.h>
+#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -225,6 +226,19 @@ static enum status lock(struct ldb *db, const char *path, char **error)
     return st;
 }
 
+/* LevelDB may start its compaction thread here, which never ends. That thread must not take the
+ * signals that the process blocks later, or SIGTERM would kill it without a shutdown. */
+static enum status open_without_signals(struct ldb *db, char **error)
+{
+    char *text = NULL;
+    sigset_t all, before;
+    (void)sigfillset(&all);
+    (void)pthread_sigmask(SIG_SETMASK, &all, &before);
+    db->db = leveldb_open(db->options, db->path, &text);
+    (void)pthread_sigmask(SIG_SETMASK, &before, NULL);
+    return convert_error(text, error);
+}
+
 enum status ldb_open(struct ldb **to, const char *path, const struct ldb_options *options,
                      char **error)
 {
@@ -244,11 +258,8 @@ enum status ldb_open(struct ldb **to, const char *path, const struct ldb_options
      * together with any records that it has dropped. */
     if (!st)
         st = ldb_log_check(path, error);
-    if (!st) {
-        char *text = NULL;
-        db->db = leveldb_open(db->options, path, &text);
-        st = convert_error(text, error);
-    }
+    if (!st)
+        st = open_without_signals(db, error);
     if (st) {
         ldb_close(db);
         return st;

@@ -3,6 +3,7 @@
 
 #include <dirent.h>
 #include <fcntl.h>
+#include <signal.h>
 #include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -354,6 +355,22 @@ START_TEST(free_of_null_is_safe)
 }
 END_TEST
 
+/* Each opening makes a table of the log, and the fourth table starts a compaction. */
+START_TEST(the_compaction_thread_takes_no_signal)
+{
+    for (int i = 0; i < 8; i++) {
+        struct ldb *db = open_db();
+        put(db, "key", "value");
+        ldb_close(db);
+    }
+    sigset_t signals;
+    ck_assert(!sigemptyset(&signals) && !sigaddset(&signals, SIGUSR1));
+    ck_assert_int_eq(sigprocmask(SIG_BLOCK, &signals, NULL), 0);
+    ck_assert_int_eq(kill(getpid(), SIGUSR1), 0);
+    ck_assert_int_eq(sigwaitinfo(&signals, NULL), SIGUSR1);
+}
+END_TEST
+
 int main(void)
 {
     const TTest *const tests[] = {values_come_back,
@@ -369,6 +386,7 @@ int main(void)
                                   what_an_open_table_loses_is_an_error,
                                   all_tables_stay_open,
                                   free_of_null_is_safe,
+                                  the_compaction_thread_takes_no_signal,
                                   NULL};
     Suite *suite = suite_create("ldb");
     tcase_add_checked_fixture(suite_case(suite, "ldb", tests), make_dir, remove_dir);
