@@ -395,8 +395,11 @@ static bool check_disks(struct claims *claims, const char *name, struct volume_r
             continue;
         }
         /* The master learns that a disk has objects only when a claim fails with 409. A WebDAV
-         * server cannot check whether it is empty, so the master assumes that it has objects. */
-        bool has_objects = owned == OWNERSHIP_EMPTY && (plain || (claim && claim->refused == 409));
+         * server cannot check whether it is empty, so the master assumes that it has objects. A
+         * volume that was foreign at the last check stays so until a claim succeeds. */
+        bool was_foreign = is_root && claims->vote == VOTE_OTHER_STORE;
+        bool has_objects =
+            owned == OWNERSHIP_EMPTY && (plain || was_foreign || (claim && claim->refused == 409));
         if (owned == OWNERSHIP_EMPTY && !has_objects)
             why[0] = '\0';
         if (why[0] && !report->why[0]) {

@@ -64,6 +64,21 @@ class WrongIndexTest(BackupTest):
         self.assertEqual(fetch("GET", used.url + "/admin/owner").body, owner)
         self.assertEqual(len(c.places_with("/b/k")), 1)
 
+    def test_a_volume_stays_foreign_when_its_master_stops(self):
+        """The other master then tries to claim it, which succeeds only if it is empty."""
+        owner, other = (self.new_cluster(volumes=1, replicas=1) for _ in range(2))
+        self.expect(owner.put("/k", "x"), 201)
+        used = owner.volumes[0].address
+        self.lose_index(other)
+        other.master = other.new_master(volumes=[used])
+        other.start_master(ready=False)
+        log = pathlib.Path(other.master.log)
+        poll("the volume is foreign", 10 * SLOW, lambda: "to=foreign" in log.read_text())
+        owner.client.close()
+        owner.master.stop()
+        poll("the claim is refused", 30 * SLOW, lambda: "volume=%s disk= event=not-claimed" % used in log.read_text())
+        self.assertNotIn("from=foreign", log.read_text())
+
     def test_a_new_store_has_no_keys(self):
         c = self.new_cluster(volumes=1, start=False)
         c.volumes[0].start()
