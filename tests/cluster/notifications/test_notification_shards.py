@@ -168,7 +168,8 @@ class SeveralMasters(SequencerTest):
         self.c.wait_connected()
         # A rebuilt shard asks clients to retry until it has the settings of the buckets again.
         absent = self.c.key_of(shard, "/photos/absent")
-        poll("the shard has the settings", 30 * SLOW, lambda: self.c.at(shard, "DELETE", absent).status == 404)
+        poll("the shard has the settings", 30 * SLOW,
+             lambda: self.c.at(shard, "DELETE", absent).status == 404)
         self.write()
         self.c.remove(shard)
         self.write()

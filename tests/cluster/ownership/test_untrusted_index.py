@@ -76,7 +76,8 @@ class WrongIndexTest(BackupTest):
         poll("the volume is foreign", 10 * SLOW, lambda: "to=foreign" in log.read_text())
         owner.client.close()
         owner.master.stop()
-        poll("the claim is refused", 30 * SLOW, lambda: "volume=%s disk= event=not-claimed" % used in log.read_text())
+        poll("the claim is refused", 30 * SLOW,
+             lambda: "volume=%s disk= event=not-claimed" % used in log.read_text())
         self.assertNotIn("from=foreign", log.read_text())
 
     def test_a_new_store_has_no_keys(self):
