@@ -178,6 +178,14 @@ static enum follower_state refuse(const char *why, const char *advice)
     return FOLLOWER_REFUSED;
 }
 
+static bool is_same_store(struct index *index, const struct json *store)
+{
+    const char *id = json_text(json_member(store, "id"));
+    char ours[IDENTITY_SIZE + 1];
+    index_id(index, ours);
+    return id && strcmp(id, ours) == 0;
+}
+
 /* Compares the index with the log, and returns the follower's new state. The index must belong to
  * this store, must have followed the log without interruption, and must not be ahead of the log. */
 static enum follower_state check_index(const struct cluster *cluster, const struct json *store,
@@ -185,9 +193,7 @@ static enum follower_state check_index(const struct cluster *cluster, const stru
 {
     struct index *index = cluster->master->index;
     const char *id = json_text(json_member(store, "id"));
-    char ours[IDENTITY_SIZE + 1];
-    index_id(index, ours);
-    bool same = id && strcmp(id, ours) == 0;
+    bool same = is_same_store(index, store);
     /* An empty index can be replaced without loss. If the store also began with an empty index, the
      * log describes its entire history, so this index can adopt the store's ID and follow the log
      * from the start. */
@@ -241,7 +247,8 @@ static enum status check_history(struct cluster *cluster, struct etcd *etcd,
  *
  * Under `larder server`, a second store with the same secret may run its etcd at the other
  * machines' addresses. Only the first endpoint, which is on this machine, can therefore show that a
- * log is gone, and a master stays with the etcd cluster in which it has found its log. */
+ * log is gone or belongs to another store. A master stays with the etcd cluster in which it has
+ * found its log, beginning with the very next request. */
 enum status follower_attach(struct cluster *cluster, struct etcd *etcd, enum follower_state *state)
 {
     struct index *index = cluster->master->index;
@@ -253,31 +260,34 @@ enum status follower_attach(struct cluster *cluster, struct etcd *etcd, enum fol
         uint64_t head = index_sequence(index);
         st = etcd_range(etcd, &range, REQUEST_MS);
         const struct etcd_kv *kv = etcd_response_find(etcd_last(etcd), keys->store);
+        struct json *store = !st && kv ? json_parse(kv->value, kv->value_len, NULL) : NULL;
         if (!st && !kv && cluster->config->cluster_join) {
             if (!atomic_exchange(&cluster->awaits_log, true))
                 log_event(LOG_INFO, "cluster",
                           "event=waiting-for-log advice=\"start the master that has the index%s\"",
                           cluster->config->cluster_maintain ? "" : ", without --cluster-join");
             st = ST_UNAVAILABLE;
-        } else if (!st && !kv && is_managed && index_follows_log(index) && etcd_selected(etcd)) {
+        } else if (!st && is_managed && index_follows_log(index) && etcd_selected(etcd) &&
+                   !is_same_store(index, store)) {
             etcd_select(etcd, 0);
             st = ST_UNAVAILABLE;
         } else if (!st && !kv) {
             *state = FOLLOWER_ACTIVE;
             st = publish(index, keys, etcd);
+            if (!st && is_managed)
+                etcd_pin_cluster(etcd);
         } else if (!st) {
-            struct json *store = json_parse(kv->value, kv->value_len, NULL);
+            if (is_managed)
+                etcd_pin_cluster(etcd);
             st = oplog_head(keys, etcd, 0, REQUEST_MS, &head);
             if (!st)
                 *state = check_index(cluster, store, head);
             if (!st && *state == FOLLOWER_ACTIVE)
                 st = check_history(cluster, etcd, state);
-            json_free(store);
         }
+        json_free(store);
         cluster->head = head;
     }
-    if (!st && is_managed && *state != FOLLOWER_REFUSED)
-        etcd_pin_cluster(etcd);
     return st == ST_CONFLICT ? ST_UNAVAILABLE : st;
 }
 

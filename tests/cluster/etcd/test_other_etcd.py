@@ -1,8 +1,20 @@
 """A master of `larder server` does not use another store's etcd that runs at one of its endpoints."""
+import http.server
 import json
+import threading
 
 from harness import SLOW, fetch, poll
 from masters import MastersTest, base64_of
+
+
+class FailingEtcd(http.server.BaseHTTPRequestHandler):
+    """Passes the master's first request, for the store's ID, to `server.target`, and fails all others."""
+
+    def do_POST(self):
+        body = self.rfile.read(int(self.headers["Content-Length"]))
+        if base64_of(b"/larder/store").encode() in body:
+            response = fetch("POST", self.server.target + self.path, body)
+            self.wfile.write(b"HTTP/1.0 200 OK\r\n\r\n" + response.body)
 
 
 class OtherEtcd(MastersTest):
@@ -31,6 +43,25 @@ class OtherEtcd(MastersTest):
         self.assertEqual(keys(), before)
         ours.start_etcds()
         poll("the store is back", 30 * SLOW, lambda: ours.get_at(ours.master, "/ours").status == 200)
+
+    def test_a_master_waits_for_its_own_etcd(self):
+        ours, _ = self.two_stores()
+        ours.etcds[0].kill()
+        ours.master.start()
+        ours.start_etcds()
+        poll("the store is back", 30 * SLOW, lambda: ours.get_at(ours.master, "/ours").status == 200)
+
+    def test_its_own_etcd_fails_while_the_index_is_compared_with_the_log(self):
+        ours, other = self.two_stores()
+        failing = self.enterContext(http.server.ThreadingHTTPServer(("127.0.0.1", 0), FailingEtcd))
+        failing.target = ours.etcds[0].url
+        threading.Thread(target=failing.serve_forever, daemon=True).start()
+        self.addCleanup(failing.shutdown)
+        endpoints = f"http://127.0.0.1:{failing.server_port}", other.etcds[0].url, failing.target
+        ours.master.argv[ours.master.argv.index("--cluster") + 1] = ",".join(endpoints)
+        ours.start_master()
+        self.expect(ours.get_at(ours.master, "/ours"), 200)
+        self.expect(ours.get_at(ours.master, "/other/29", follow=False), 404)
 
     def test_no_log_is_begun_there(self):
         ours, other = self.two_stores("--cluster-prefix", "/ours")
