@@ -52,6 +52,15 @@ class Probe(OrchestratedTest):
         self.pods[0].settle()
         return stored
 
+    def await_first_repair(self):
+        """A new store requests a repair, which starts late, and would restore what a test removes."""
+        def has_ended(machine):
+            if "needs_rebalance" in machine.record():
+                return False
+            page = status(machine)
+            return page and page["repair"]["rounds"] and not page["sweep"]["running"]
+        poll("the leader has run the repair", 90 * SLOW, lambda: any(map(has_ended, self.pods)), every=0.2)
+
     def assert_held_up(self, machine):
         def is_held_up():
             code, text = probe(machine)
@@ -153,12 +162,15 @@ class Probe(OrchestratedTest):
         """Each machine waits for an object that only another one has, and no disk has space for it."""
         first, second, third = self.install(self.new_pods(3))
         stored = self.store_everywhere({"/on-first": b"1", "/on-second": b"2"})
+        self.await_first_repair()
         remove_replicas("/on-first", second, third)
         remove_replicas("/on-second", first, third)
         first.larder("verify", status=1)
         for machine in self.pods:
             machine.stop()
             machine.more["volume"] = FULL
+        self.assertEqual([pod.holds("a", stored) for pod in self.pods],
+                         [{"/on-first"}, {"/on-second"}, set()])
         began = time.monotonic()
         self.launch(*self.pods)
         ready = poll("a machine passes", 90 * SLOW, lambda: next(filter(passes, self.pods), None), every=0.2)
