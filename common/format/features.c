@@ -13,7 +13,7 @@ static const struct {
     {FEATURE_TRAILERS, "trailers"}, {FEATURE_COPIES, "copies"},
     {FEATURE_LATE_MD5, "late-md5"}, {FEATURE_BATCHED_HEAD, "batched-head"},
     {FEATURE_VERSIONS, "versions"}, {FEATURE_LATE_CHECKSUM, "late-checksum"},
-    {FEATURE_DEPOSITS, "deposits"},
+    {FEATURE_DEPOSITS, "deposits"}, {FEATURE_FRAGMENTS, "fragments"},
 };
 enum { NAMES = sizeof names / sizeof *names };
 

@@ -20,7 +20,8 @@ enum feature {
     FEATURE_BATCHED_HEAD = 8,   /* A batch may contain HEAD requests. */
     FEATURE_VERSIONS = 16,      /* The files and tombstones of object versions are understood. */
     FEATURE_LATE_CHECKSUM = 32, /* The object's S3 checksum may follow the trailer of a PUT. */
-    FEATURE_DEPOSITS = 64 /* An upload can wait in a temporary file until the leader adopts it. */
+    FEATURE_DEPOSITS = 64,  /* An upload can wait in a temporary file until the leader adopts it. */
+    FEATURE_FRAGMENTS = 128 /* Fragments can be stored, computed and gathered. */
 };
 
 /* The headers that belong to these features. */
@@ -28,6 +29,7 @@ enum feature {
 #define HEADER_COPY_HEADERS "Larder-Copy-Headers"
 #define HEADER_COPY_RANGE   "Larder-Copy-Range"
 #define HEADER_DIGEST       "Larder-Digest"
+#define HEADER_MANIFEST     "Larder-Manifest"
 #define HEADER_MD5          "Larder-MD5"
 
 /* Each of these has the ID of a deposit, in lower-case hex digits. */

@@ -33,7 +33,7 @@ enum {
 struct code {
     uint8_t data, parity;
 };
-#define NO_CODE ((struct code){0}) /* Stands for replicas. */
+#define NO_CODE ((struct code){0, 0}) /* Stands for replicas. */
 
 static inline bool code_equal(struct code a, struct code b)
 {
@@ -56,7 +56,7 @@ struct label {
     struct code code;
     uint8_t number; /* From 1 to K for data, and from K+1 to K+M for parity. */
 };
-#define REPLICA_LABEL ((struct label){0})
+#define REPLICA_LABEL ((struct label){{0, 0}, 0})
 
 static inline bool label_is_fragment(struct label label)
 {

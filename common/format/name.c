@@ -26,7 +26,8 @@ enum {
     BASE64_MAX = BASE64_LENGTH(KEY_CAPACITY),
     /* parse_mkv() does not look for lost slashes in a name with more slashes than this. */
     GUESS_MAX = 40,
-    SUFFIX_MAX = 22 /* The length of a '.', a 20-digit generation and a letter. */
+    GENERATION_MAX = 22, /* The length of a '.', a 20-digit generation and a letter. */
+    SUFFIX_MAX = GENERATION_MAX + LABEL_TEXT
 };
 
 static const struct {
@@ -93,16 +94,16 @@ enum status name_dirs(const struct key *key, unsigned char dirs[2])
 }
 
 enum status name_path(struct buf *out, const struct key *key, uint64_t generation,
-                      enum naming naming)
+                      enum naming naming, struct label label)
 {
     unsigned char dirs[2];
     enum status st = dirs_for(key, naming, dirs);
-    return st ? st : name_path_in(out, dirs, key, generation, naming);
+    return st ? st : name_path_in(out, dirs, key, generation, naming, label);
 }
 
 /* Only '/' is replaced, and not '+', so that as many names as possible match minikeyvalue's. */
 enum status name_path_in(struct buf *out, const unsigned char dirs[2], const struct key *key,
-                         uint64_t generation, enum naming naming)
+                         uint64_t generation, enum naming naming, struct label label)
 {
     static const char digits[] = "0123456789abcdef";
     char name[BASE64_MAX + SUFFIX_MAX + 1];
@@ -111,12 +112,18 @@ enum status name_path_in(struct buf *out, const unsigned char dirs[2], const str
                          '/'};
     struct version_parts named = named_part(key, naming);
     size_t len = base64_encode(name, named.key, named.len);
+    if (naming == NAMING_MKV && label_is_fragment(label))
+        naming = NAMING_LARDER;
     if (naming != NAMING_MKV)
         for (char *slash = name; (slash = memchr(slash, '/', len - (size_t)(slash - name)));)
             *slash = '_';
     if (generation)
-        len += (size_t)snprintf(name + len, SUFFIX_MAX + 1, ".%llu%s",
+        len += (size_t)snprintf(name + len, GENERATION_MAX + 1, ".%llu%s",
                                 (unsigned long long)generation, namings[naming].letter);
+    if (label_is_fragment(label)) {
+        name[len++] = '.';
+        len += strlen(label_text(label, name + len));
+    }
     buf_add(out, head, sizeof head);
     if (naming != NAMING_MKV)
         add_segments(out, name, len);
@@ -241,6 +248,17 @@ static size_t join_segments(char *text, const char *name, size_t len)
     return n;
 }
 
+/* Returns the label that ends the name, and removes it from *len. */
+static struct label split_label(const char *text, size_t *len)
+{
+    struct label label;
+    const char *dot = memrchr(text, '.', *len);
+    if (!dot || !label_parse(dot + 1, (size_t)(text + *len - (dot + 1)), &label))
+        return REPLICA_LABEL;
+    *len = (size_t)(dot - text);
+    return label;
+}
+
 /* Parses the optional suffix ".GENERATION[LETTER]", and removes it from *len. Returns false if
  * name_path() could not have written the suffix. */
 static bool split_generation(const char *text, size_t *len, uint64_t *generation,
@@ -270,17 +288,18 @@ static bool parse_dir(const char *text, unsigned char *byte)
 
 /* Returns whether `path` is exactly the path that name_path() gives this file. */
 static bool is_canonical(const char *path, size_t len, const unsigned char dirs[2],
-                         const struct key *key, uint64_t generation, enum naming naming)
+                         const struct key *key, uint64_t generation, enum naming naming,
+                         struct label label)
 {
     struct buf canonical = BUF_INIT;
-    bool same = name_path_in(&canonical, dirs, key, generation, naming) == ST_OK &&
+    bool same = name_path_in(&canonical, dirs, key, generation, naming, label) == ST_OK &&
                 canonical.len == len + 1 && memcmp(canonical.data + 1, path, len) == 0;
     buf_free(&canonical);
     return same;
 }
 
 enum status name_parse(const char *path, size_t len, struct key *key, uint64_t *generation,
-                       enum naming *naming)
+                       enum naming *naming, struct label *label)
 {
     if (len && *path == '/') {
         path++;
@@ -297,14 +316,16 @@ enum status name_parse(const char *path, size_t len, struct key *key, uint64_t *
     char text[2 * BASE64_MAX] = "";
     size_t n = join_segments(text, name, name_len);
     enum status st = ST_NOT_FOUND;
+    *label = split_label(text, &n);
     if (n && split_generation(text, &n, generation, naming))
         st = decode_key(text, n, dirs, key);
     if (st && st != ST_NOT_FOUND)
         return st;
-    if (!st && is_canonical(path, len, dirs, key, *generation, *naming))
+    if (!st && is_canonical(path, len, dirs, key, *generation, *naming, *label))
         return ST_OK;
     *generation = 0;
     *naming = NAMING_MKV;
+    *label = REPLICA_LABEL;
     /* The name is not in larder's naming, so try minikeyvalue's. */
     return parse_mkv(name, name_len, dirs, key);
 }

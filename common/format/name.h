@@ -2,7 +2,7 @@
  * These functions map keys to the names of their files on a volume, and back. See 'Names' in
  * larder-files(5). A path has this form:
  *
- *   /aa/bb/NAME[.GENERATION[LETTER]]
+ *   /aa/bb/NAME[.GENERATION[LETTER]][.LABEL]
  *
  * aa and bb are the first two bytes of the key's MD5, in hex. NAME is the key in standard base64
  * (RFC 4648, section 4). These are the namings:
@@ -14,6 +14,9 @@
  *   name.
  * - The other three are NAMING_LARDER with a letter after the generation, which is never 0. They
  *   are used in buckets with versioning (version.h). Delete markers are empty files.
+ *
+ * Only a fragment has a label (fragment.h). It never has minikeyvalue's name, so for a fragment,
+ * NAMING_MKV means NAMING_LARDER.
  *
  * A version's file keeps its name when its record moves to a version key, so the functions below
  * derive the name from the object's key. A sidecar is named after its own key. So is the tombstone
@@ -28,6 +31,7 @@
 
 #include "common/base/attr.h"
 #include "common/base/status.h"
+#include "common/format/fragment.h"
 #include "common/format/key.h"
 
 enum naming {
@@ -58,13 +62,13 @@ bool naming_parse(const char *word, enum naming *naming) MUST_CHECK;
  * "/aa/". Generation 0 has no suffix. The path is not percent-encoded, and may contain '+' and '='.
  * Returns ST_NO_MEMORY, or ST_INTERNAL if the MD5 could not be computed. */
 enum status name_path(struct buf *out, const struct key *key, uint64_t generation,
-                      enum naming naming) MUST_CHECK;
+                      enum naming naming, struct label label) MUST_CHECK;
 
 /* These are the two steps of name_path(), for callers that reuse the MD5. name_dirs() computes aa
  * and bb, and name_path_in() appends the path. They cannot name the tombstone of a version. */
 enum status name_dirs(const struct key *key, unsigned char dirs[2]) MUST_CHECK;
 enum status name_path_in(struct buf *out, const unsigned char dirs[2], const struct key *key,
-                         uint64_t generation, enum naming naming) MUST_CHECK;
+                         uint64_t generation, enum naming naming, struct label label) MUST_CHECK;
 
 /* Chooses the naming for a new version of an object. Generation 0 gets minikeyvalue's name, so that
  * a minikeyvalue master can find the files too. The exception is a name that would not work
@@ -76,9 +80,9 @@ enum naming name_choose_naming(const struct key *key, uint64_t generation);
 bool name_is_same_in_both(const struct key *key);
 
 /*
- * Recovers the key, the generation and the naming from a path. `path` is relative to a disk, and
- * has the form "aa/bb/NAME" with an optional leading '/'. A minikeyvalue name can contain two
- * slashes in a row, which a web server such as nginx reduces to one. This function restores the
+ * Recovers the key, the generation, the naming and the label from a path. `path` is relative to a
+ * disk, and has the form "aa/bb/NAME" with an optional leading '/'. A minikeyvalue name can contain
+ * two slashes in a row, which a web server such as nginx reduces to one. This function restores the
  * missing slash. For the file of a version, `key` is the object's key and not the version key.
  *
  * Returns ST_NOT_FOUND for a stray file, whose name does not encode a key or does not match aa and
@@ -86,6 +90,6 @@ bool name_is_same_in_both(const struct key *key);
  * to a key.
  */
 enum status name_parse(const char *path, size_t len, struct key *key, uint64_t *generation,
-                       enum naming *naming) MUST_CHECK;
+                       enum naming *naming, struct label *label) MUST_CHECK;
 
 #endif

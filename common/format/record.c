@@ -66,6 +66,7 @@ void record_free(struct record *rec)
     for (size_t i = 0; i < rec->garbage.count; i++)
         free(rec->garbage.list[i].location);
     free(rec->garbage.list);
+    free(rec->manifests);
     record_init(rec);
 }
 
@@ -107,52 +108,131 @@ static void drop_string(char **list, size_t *count, const char *text)
         }
 }
 
+bool object_file_equal(struct object_file a, struct object_file b)
+{
+    return label_equal(a.label, b.label) && strcmp(a.location, b.location) == 0;
+}
+
 /* The new list is built first, so that the old one survives a failure. */
-enum status record_set_locations(struct record *rec, const char *const *locations, size_t count)
+enum status record_set_files(struct record *rec, const struct object_file *files, size_t count)
 {
     char **list = NULL;
     size_t n = 0;
+    if (count > RECORD_REPLICAS_MAX)
+        return ST_TOO_LARGE;
     for (size_t i = 0; i < count; i++)
-        if (add_string(&list, &n, locations[i])) {
+        if (add_string(&list, &n, files[i].location)) {
             free_strings(list, n);
             return ST_NO_MEMORY;
         }
     free_strings(rec->locations, rec->location_count);
     rec->locations = list;
     rec->location_count = n;
+    for (size_t i = 0; i < count; i++)
+        rec->labels[i] = files[i].label;
     rec->bad = (struct bad_replicas){0};
     return ST_OK;
 }
 
-enum status record_add_location(struct record *rec, const char *location)
+enum status record_set_replicas(struct record *rec, const char *const *locations, size_t count)
 {
-    return add_string(&rec->locations, &rec->location_count, location);
+    struct object_file files[RECORD_REPLICAS_MAX];
+    for (size_t i = 0; i < count && i < RECORD_REPLICAS_MAX; i++)
+        files[i] = replica_at(locations[i]);
+    enum status st = record_set_files(rec, count ? files : NULL, count);
+    if (!st)
+        rec->manifest_count = 0;
+    return st;
+}
+
+enum status record_copy_files(struct record *to, const struct record *from)
+{
+    assert(to != from);
+    enum status st =
+        record_set_replicas(to, (const char *const *)from->locations, from->location_count);
+    if (!st)
+        memcpy(to->labels, from->labels, from->location_count * sizeof *to->labels);
+    for (size_t i = 0; i < from->manifest_count && !st; i++)
+        st = record_set_manifest(to, &from->manifests[i]);
+    return st;
+}
+
+enum status record_add_file(struct record *rec, struct object_file file)
+{
+    if (rec->location_count == RECORD_REPLICAS_MAX)
+        return ST_TOO_LARGE;
+    rec->labels[rec->location_count] = file.label;
+    return add_string(&rec->locations, &rec->location_count, file.location);
+}
+
+static struct manifest *find_manifest(const struct record *rec, struct code code)
+{
+    for (size_t i = 0; i < rec->manifest_count; i++)
+        if (code_equal(rec->manifests[i].code, code))
+            return &rec->manifests[i];
+    return NULL;
+}
+
+const struct manifest *record_manifest(const struct record *rec, struct code code)
+{
+    return find_manifest(rec, code);
+}
+
+enum status record_set_manifest(struct record *rec, const struct manifest *manifest)
+{
+    assert(manifest->code.data);
+    struct manifest *slot = find_manifest(rec, manifest->code);
+    if (!slot) {
+        struct manifest *grown = realloc(rec->manifests, (rec->manifest_count + 1) * sizeof *grown);
+        if (!grown)
+            return ST_NO_MEMORY;
+        rec->manifests = grown;
+        slot = &grown[rec->manifest_count++];
+    }
+    *slot = *manifest;
+    return ST_OK;
+}
+
+const char *record_file_md5(const struct record *rec, struct label label)
+{
+    if (!label_is_fragment(label))
+        return rec->md5;
+    const struct manifest *manifest = find_manifest(rec, label.code);
+    return manifest ? manifest->fragments[label.number - 1] : "";
+}
+
+bool record_names_file(const struct record *rec, const struct key *key, uint64_t generation,
+                       enum naming naming, struct label label)
+{
+    return generation == rec->generation &&
+           (naming == rec->naming ||
+            (!generation && (label_is_fragment(label) || name_is_same_in_both(key))));
 }
 
 /* Returns the garbage entry for a file, or NULL. The list has at most one. */
 static struct garbage_entry *find_garbage(const struct record *rec, uint64_t generation,
-                                          enum naming naming, const char *location)
+                                          enum naming naming, struct object_file file)
 {
     for (size_t i = 0; i < rec->garbage.count; i++) {
         struct garbage_entry *copy = &rec->garbage.list[i];
         if (copy->generation == generation && copy->naming == naming &&
-            strcmp(copy->location, location) == 0)
+            object_file_equal(garbage_file(copy), file))
             return copy;
     }
     return NULL;
 }
 
 enum status record_add_garbage(struct record *rec, uint64_t generation, enum naming naming,
-                               const char *location)
+                               struct object_file file)
 {
-    return record_add_late_garbage(rec, generation, naming, location, 0);
+    return record_add_late_garbage(rec, generation, naming, file, 0);
 }
 
 enum status record_add_late_garbage(struct record *rec, uint64_t generation, enum naming naming,
-                                    const char *location, uint64_t due)
+                                    struct object_file file, uint64_t due)
 {
     struct garbage_list *garbage = &rec->garbage;
-    struct garbage_entry *listed = find_garbage(rec, generation, naming, location);
+    struct garbage_entry *listed = find_garbage(rec, generation, naming, file);
     if (listed) {
         listed->due = due > listed->due ? due : listed->due;
         return ST_OK;
@@ -160,12 +240,12 @@ enum status record_add_late_garbage(struct record *rec, uint64_t generation, enu
     struct garbage_entry *grown = realloc(garbage->list, (garbage->count + 1) * sizeof *grown);
     if (grown)
         garbage->list = grown;
-    char *copy = strdup(location);
+    char *copy = strdup(file.location);
     if (!grown || !copy) {
         free(copy);
         return ST_NO_MEMORY;
     }
-    grown[garbage->count++] = (struct garbage_entry){generation, naming, copy, due};
+    grown[garbage->count++] = (struct garbage_entry){generation, naming, file.label, copy, due};
     return ST_OK;
 }
 
@@ -224,7 +304,8 @@ static enum status demote_holders(struct record *rec)
 void record_drop_file(struct record *rec, const struct garbage_entry *file)
 {
     struct garbage_list *garbage = &rec->garbage;
-    struct garbage_entry *copy = find_garbage(rec, file->generation, file->naming, file->location);
+    struct garbage_entry *copy =
+        find_garbage(rec, file->generation, file->naming, garbage_file(file));
     if (!copy)
         return;
     free(copy->location);
@@ -232,17 +313,17 @@ void record_drop_file(struct record *rec, const struct garbage_entry *file)
     memmove(copy, copy + 1, (size_t)(garbage->list + garbage->count - copy) * sizeof *copy);
 }
 
-/* Nothing is freed until all entries have been compared, because `location` may belong to one. */
-void record_drop_garbage(struct record *rec, uint64_t generation, const char *location)
+/* Nothing is freed until all entries have been compared, because `file` may belong to one. */
+void record_drop_garbage(struct record *rec, uint64_t generation, struct object_file file)
 {
     struct garbage_entry *list = rec->garbage.list;
     size_t kept = 0;
     for (size_t i = 0; i < rec->garbage.count; i++) {
-        struct garbage_entry file = list[i];
-        if (file.generation == generation && strcmp(file.location, location) == 0)
+        struct garbage_entry entry = list[i];
+        if (entry.generation == generation && object_file_equal(garbage_file(&entry), file))
             continue;
         list[i] = list[kept];
-        list[kept++] = file;
+        list[kept++] = entry;
     }
     while (rec->garbage.count > kept)
         free(list[--rec->garbage.count].location);
@@ -258,9 +339,11 @@ enum status record_fingerprint(const struct record *rec, char hex[MD5_HEX + 1])
 {
     struct buf text = BUF_INIT;
     unsigned char digest[MD5_SIZE];
+    char label[LABEL_TEXT];
     buf_addf(&text, "%s\n", rec->md5);
     for (size_t i = 0; i < rec->location_count; i++)
-        buf_addf(&text, "%s\n", rec->locations[i]);
+        buf_addf(&text, "%s%s\n", rec->locations[i],
+                 label_is_fragment(rec->labels[i]) ? label_text(rec->labels[i], label) : "");
     enum status st = buf_ok(&text) ? md5_pair(text.data, text.len, NULL, 0, digest) : ST_NO_MEMORY;
     if (!st)
         md5_hex(digest, hex);
@@ -268,10 +351,10 @@ enum status record_fingerprint(const struct record *rec, char hex[MD5_HEX + 1])
     return st;
 }
 
-uint64_t record_location_bit(const struct record *rec, const char *location)
+uint64_t record_file_bit(const struct record *rec, struct object_file file)
 {
     for (size_t i = 0; i < rec->location_count && i < RECORD_REPLICAS_MAX; i++)
-        if (strcmp(rec->locations[i], location) == 0)
+        if (object_file_equal(record_file(rec, i), file))
             return UINT64_C(1) << i;
     return 0;
 }
@@ -283,10 +366,8 @@ uint64_t record_bad_bits(const struct record *rec)
 
 bool record_is_lost(const struct record *rec)
 {
-    for (size_t i = 0; i < rec->location_count; i++)
-        if (!(record_bad_bits(rec) >> i & 1))
-            return false;
-    return rec->location_count > 0;
+    return rec->location_count &&
+           !form_is_readable(rec->labels, rec->location_count, ~record_bad_bits(rec));
 }
 
 uint64_t record_suspect_since(const struct record *rec)
@@ -299,11 +380,6 @@ uint64_t record_suspect_since(const struct record *rec)
 bool bad_replicas_equal(struct bad_replicas a, struct bad_replicas b)
 {
     return a.missing == b.missing && a.corrupt == b.corrupt;
-}
-
-bool record_has_location(const struct record *rec, const char *location)
-{
-    return has_string(rec->locations, rec->location_count, location);
 }
 
 /* Tombstone files from an earlier deletion name an older generation, so they would not cover this
@@ -321,11 +397,11 @@ enum status record_mark_deleted(struct record *rec)
 {
     enum status st = ST_OK;
     for (size_t i = 0; i < rec->location_count && !st; i++)
-        st = record_add_garbage(rec, rec->generation, rec->naming, rec->locations[i]);
+        st = record_add_garbage(rec, rec->generation, rec->naming, record_file(rec, i));
     for (size_t i = 0; i < rec->garbage.count && !st; i++)
         st = record_entomb(rec, rec->garbage.list[i].generation);
     if (!st)
-        st = record_set_locations(rec, NULL, 0);
+        st = record_set_replicas(rec, NULL, 0);
     record_move(rec, KEY_DELETED);
     rec->generation = 0;
     rec->md5[0] = 0;
@@ -360,8 +436,21 @@ static bool lists_current_replica_as_garbage(const struct record *rec, const str
 {
     for (size_t i = 0; i < rec->garbage.count; i++) {
         const struct garbage_entry *copy = &rec->garbage.list[i];
-        if (copy->generation == rec->generation && record_has_location(rec, copy->location) &&
-            (copy->naming == rec->naming || (!rec->generation && name_is_same_in_both(key))))
+        if (record_names_file(rec, key, copy->generation, copy->naming, copy->label) &&
+            record_has_file(rec, garbage_file(copy)))
+            return true;
+    }
+    return false;
+}
+
+static bool has_wrong_manifest(const struct record *rec)
+{
+    for (size_t i = 0; i < rec->manifest_count; i++) {
+        const struct manifest *manifest = &rec->manifests[i];
+        bool is_right = rec->md5[0] && strcmp(manifest->md5, rec->md5) == 0;
+        for (size_t n = 0; n < code_fragments(manifest->code); n++)
+            is_right &= strlen(manifest->fragments[n]) == MD5_HEX;
+        if (!is_right && form_files(rec->labels, rec->location_count, manifest->code))
             return true;
     }
     return false;
@@ -380,6 +469,8 @@ unsigned record_violations(const struct record *rec, const struct key *key)
     if (rec->has_tombstone && rec->tombstone >= rec->generation &&
         (naming_is_null(rec->naming) || version_key_split(key->bytes, key->len, &parts)))
         violations |= 1U << 4;
+    if (has_wrong_manifest(rec))
+        violations |= 1U << 5;
     return violations;
 }
 
@@ -389,7 +480,8 @@ bool record_check(const struct record *rec, const struct key *key)
         [1] = "the object has no replicas, or too many",
         [2] = "the key has replicas but no object",
         [3] = "a replica of the current version is on the garbage list",
-        [4] = "a tombstone covers the current version"};
+        [4] = "a tombstone covers the current version",
+        [5] = "a manifest is incomplete, or describes another object"};
     unsigned violations = record_violations(rec, key) & ~rec->inherited;
     if (!violations)
         return true;

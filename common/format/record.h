@@ -3,10 +3,11 @@
  * (larder-files(5), 'Records'). KEY stands for the key itself, such as "/a.jpg".
  *
  * - The entry KEY describes the current version of the object. It uses minikeyvalue's format (the
- *   first line below) if possible, and otherwise larder's own:
+ *   first line below) if possible, and otherwise larder's own. L2 is for objects with fragments:
  *
  *     [DELETED][HASH<32 hex digits>]location,location,...
  *     L1 STATE GENERATION NAMING MD5 location,location,...
+ *     L2 STATE GENERATION NAMING MD5 LABEL@location,... [MANIFEST]...
  *
  * - The entry "!w" KEY, such as "!w/a.jpg", describes the key's "work": garbage to remove, a
  *   tombstone, replicas to repair, or an MD5 to compute. It exists only while there is work, so the
@@ -29,11 +30,12 @@
 #include "common/base/attr.h"
 #include "common/base/md5.h"
 #include "common/base/status.h"
+#include "common/format/form.h"
 #include "common/format/key.h"
 #include "common/format/name.h"
 #include "common/format/placement.h"
 
-/* The most replicas of one version. A record with more is corrupt. */
+/* The most replicas and fragments of one version. A record with more is corrupt. */
 enum { RECORD_REPLICAS_MAX = 64 };
 
 /* The MD5 of an object that is smaller than this is never pending. */
@@ -46,7 +48,8 @@ enum { LATE_MD5_SIZE_MIN = 8 * 1024 * 1024 };
 enum key_state { KEY_ABSENT, KEY_PENDING, KEY_LIVE, KEY_UNLINKED, KEY_DELETED };
 
 /*
- * The invariants of a record. "Current" refers to the version of a LIVE or UNLINKED record.
+ * The invariants of a record. "Current" refers to the version of a LIVE or UNLINKED record, and
+ * "replicas" include fragments.
  *
  * 1. A LIVE or UNLINKED record has between 1 and RECORD_REPLICAS_MAX replicas. Otherwise its text
  *    could not be parsed again.
@@ -57,22 +60,43 @@ enum key_state { KEY_ABSENT, KEY_PENDING, KEY_LIVE, KEY_UNLINKED, KEY_DELETED };
  *    name.
  * 4. No tombstone covers the current generation. Otherwise a rebuild would treat the object as
  *    deleted. The tombstone of an object's own key covers only null versions (version.h).
+ * 5. The manifest of a current fragment has the record's MD5, and one for each fragment. Otherwise
+ *    readers would be sent another object.
  *
  * index_change_record() refuses a change that introduces a violation. A stored record can still
  * violate 3 or 4, because minikeyvalue replaces a key's version without updating its work. Such a
  * violation is tolerated (see `inherited`), so that the key can be overwritten and repaired.
  */
-enum { RECORD_INVARIANTS = 4 };
+enum { RECORD_INVARIANTS = 5 };
 
-/* Identifies the file of one replica, which may or may not exist. */
+/* Identifies a file among those of one version. A location can hold a replica and fragments. */
+struct object_file {
+    const char *location;
+    struct label label;
+};
+
+static inline struct object_file replica_at(const char *location)
+{
+    return (struct object_file){location, REPLICA_LABEL};
+}
+
+bool object_file_equal(struct object_file a, struct object_file b) MUST_CHECK;
+
+/* Identifies a file of any version, which may or may not exist. */
 struct garbage_entry {
     uint64_t generation;
     enum naming naming;
+    struct label label;
     char *location; /* The location, as "host:port[/path][/svXX]". */
     /* The file must be kept until this time, in Unix milliseconds, because a client may still need
      * it. 0 means that it can be removed at once. */
     uint64_t due;
 };
+
+static inline struct object_file garbage_file(const struct garbage_entry *entry)
+{
+    return (struct object_file){entry->location, entry->label};
+}
 
 struct garbage_list {
     struct garbage_entry *list;
@@ -80,7 +104,7 @@ struct garbage_list {
 };
 
 /*
- * Replicas that are known to be bad. Bit N stands for the record's location N.
+ * Replicas that are known to be bad. Bit N stands for the record's file N.
  *
  * A replica is marked when the janitor cannot replace it, or when `larder verify` reports it. Every
  * master can therefore tell when an object has no good replica left. A report from `larder verify`
@@ -100,8 +124,11 @@ struct record {
     uint64_t generation;   /* The generation of the current version. */
     enum naming naming;    /* How the current version's files are named. */
     char md5[MD5_HEX + 1]; /* The object's MD5, or "" if unknown (--no-md5sum, old data). */
-    char **locations;      /* The locations of the current replicas, best first. */
+    char **locations;      /* The locations of the current files, best first. */
     size_t location_count;
+    struct label labels[RECORD_REPLICAS_MAX]; /* The label of the file at each location. */
+    struct manifest *manifests;               /* See record_manifest(). */
+    size_t manifest_count;
     struct bad_replicas bad;
     struct garbage_list
         garbage;        /* Files to remove: old versions, and unfinished or failed writes. */
@@ -116,7 +143,7 @@ struct record {
     bool under_replicated; /* The object is under-replicated and needs repair. */
     /* The number of replicas that an under-replicated key has left, as read from its work entry. It
      * lets the janitor rank keys without reading the entry KEY. Setting it has no effect, because
-     * record_encode_work() writes location_count. */
+     * record_encode_work() writes the form_strength() of all files. */
     unsigned replicas_left;
     bool suspect; /* A replica may be missing or corrupt, so all must be checked. */
     /* When the key became under-replicated or suspect, in Unix milliseconds, or 0 if unknown. */
@@ -130,6 +157,16 @@ struct record {
     /* The record_violations() of the record when it was read from the index. Not stored. */
     unsigned inherited;
 };
+
+static inline struct object_file record_file(const struct record *rec, size_t i)
+{
+    return (struct object_file){rec->locations[i], rec->labels[i]};
+}
+
+static inline bool record_has_fragments(const struct record *rec)
+{
+    return form_has_fragments(rec->labels, rec->location_count);
+}
 
 /* Initializes an empty record in the state KEY_ABSENT. */
 void record_init(struct record *rec);
@@ -146,7 +183,7 @@ void record_free(struct record *rec);
 enum status record_decode(struct record *rec, const char *value, size_t value_len, const char *work,
                           size_t work_len) MUST_CHECK;
 
-/* A read-only view of a key's current version, which needs no allocation. */
+/* A read-only view of a key's current version, without its manifests. It needs no allocation. */
 struct record_view {
     enum key_state state;
     uint64_t generation;
@@ -155,6 +192,7 @@ struct record_view {
     unsigned char dirs[2]; /* The result of name_dirs() for the key. */
     char md5[MD5_HEX + 1];
     const char *locations[RECORD_REPLICAS_MAX]; /* Pointers into the decoded text. */
+    struct label labels[RECORD_REPLICAS_MAX];
     size_t location_count;
 };
 
@@ -195,21 +233,38 @@ enum status record_entomb(struct record *rec, uint64_t generation) MUST_CHECK;
  * not be repeated. */
 uint64_t record_next_generation(const struct record *rec, uint64_t now_ms);
 
-/* Replaces the replica locations with copies of the given strings, and clears `bad`. */
-enum status record_set_locations(struct record *rec, const char *const *locations,
-                                 size_t count) MUST_CHECK;
+/* Replaces the current files with copies of `files`, and clears `bad`. The manifests stay. */
+enum status record_set_files(struct record *rec, const struct object_file *files,
+                             size_t count) MUST_CHECK;
+/* Replaces the current files with replicas at `locations`. Clears `bad` and the manifests. */
+enum status record_set_replicas(struct record *rec, const char *const *locations,
+                                size_t count) MUST_CHECK;
+/* Replaces the current files and the manifests with those of another record, and clears `bad`. */
+enum status record_copy_files(struct record *to, const struct record *from) MUST_CHECK;
 
-/* Appends a copy of `location` to the replica locations, without checking for duplicates. On
- * ST_NO_MEMORY the list is unchanged. */
-enum status record_add_location(struct record *rec, const char *location) MUST_CHECK;
+/* Appends a copy of `file` to the current files, without checking for duplicates. After
+ * ST_NO_MEMORY or ST_TOO_LARGE, the list is unchanged. */
+enum status record_add_file(struct record *rec, struct object_file file) MUST_CHECK;
+
+/* Returns the manifest for a code, or NULL. Fragments lack one only if a rebuild found all of them
+ * without their attributes. */
+const struct manifest *record_manifest(const struct record *rec, struct code code) MUST_CHECK;
+/* Sets the manifest for its code. It is stored only while a current file has that code. */
+enum status record_set_manifest(struct record *rec, const struct manifest *manifest) MUST_CHECK;
+/* Returns the MD5 that the current version's file with this label must have, or "" if unknown. */
+const char *record_file_md5(const struct record *rec, struct label label) MUST_CHECK;
+/* Returns true if this is the name that the current version gives to a file with that label. */
+bool record_names_file(const struct record *rec, const struct key *key, uint64_t generation,
+                       enum naming naming, struct label label) MUST_CHECK;
+
 /* Adds a file to the garbage list, for immediate removal. Does nothing if the list already has this
  * file. One location can have generation 0 under two namings. */
 enum status record_add_garbage(struct record *rec, uint64_t generation, enum naming naming,
-                               const char *location) MUST_CHECK;
+                               struct object_file file) MUST_CHECK;
 /* Adds a file to the garbage list, to be kept until `due`. If the list already has this file, the
  * later of the two times applies. */
 enum status record_add_late_garbage(struct record *rec, uint64_t generation, enum naming naming,
-                                    const char *location, uint64_t due) MUST_CHECK;
+                                    struct object_file file, uint64_t due) MUST_CHECK;
 /* Returns true if the file may be removed at `now`, in Unix milliseconds. No file has to be kept
  * for more than a day or so. A time that is further away was set by a clock that was ahead, and
  * counts as past. The exception is UINT64_MAX, which is never due. */
@@ -227,8 +282,8 @@ bool record_has_due(const struct record *rec, uint64_t now) MUST_CHECK;
 /* Records that a location has an up-to-date tombstone file, and removes it from the maybes. */
 enum status record_add_holder(struct record *rec, const char *location) MUST_CHECK;
 
-/* Removes a generation at a location from the garbage list, whatever its naming. */
-void record_drop_garbage(struct record *rec, uint64_t generation, const char *location);
+/* Removes a file from the garbage list, whatever its naming. */
+void record_drop_garbage(struct record *rec, uint64_t generation, struct object_file file);
 /* Removes one file from the garbage list, if it is listed. `file` may be an entry of that list. */
 void record_drop_file(struct record *rec, const struct garbage_entry *file);
 /* Removes a location from both the holders and the maybes. */
@@ -237,21 +292,21 @@ void record_drop_holder(struct record *rec, const char *location);
  * maybe. */
 enum status record_add_maybe(struct record *rec, const char *location) MUST_CHECK;
 
-/* Returns the bit that stands for `location` in struct bad_replicas, or 0 if the record has no
- * replica there. */
-uint64_t record_location_bit(const struct record *rec, const char *location);
+/* Returns the bit that stands for a current file in struct bad_replicas, or 0 for any other. */
+uint64_t record_file_bit(const struct record *rec, struct object_file file);
 /* Returns the bits of all replicas that are missing or corrupt. */
 uint64_t record_bad_bits(const struct record *rec);
-/* Returns true if the record has a version, and all its replicas are missing or corrupt. */
+/* Returns true if the record has a version, which cannot be read without missing or corrupt files.
+ */
 bool record_is_lost(const struct record *rec) MUST_CHECK;
 /* Returns when the key became suspect, in Unix milliseconds. Returns 0 if it is not suspect, and 1
  * if it is suspect but the time is unknown. */
 uint64_t record_suspect_since(const struct record *rec);
 bool bad_replicas_equal(struct bad_replicas a, struct bad_replicas b);
 /* Computes a fingerprint of the current replicas: the MD5 of `md5` and of all `locations`, each
- * followed by a newline. The bits in struct bad_replicas are positions in `locations`, so they are
- * valid only as long as the fingerprint stays the same. Returns ST_OK, ST_NO_MEMORY or
- * ST_INTERNAL. */
+ * followed by a fragment's label and a newline. The bits in struct bad_replicas are positions in
+ * `locations`, so they are valid only as long as the fingerprint stays the same. Returns ST_OK,
+ * ST_NO_MEMORY or ST_INTERNAL. */
 enum status record_fingerprint(const struct record *rec, char hex[MD5_HEX + 1]) MUST_CHECK;
 
 /* Returns true if the object's MD5 is not known yet, but will be. */
@@ -260,8 +315,10 @@ static inline bool record_awaits_md5(const struct record *rec)
     return rec->md5_pending && rec->location_count && !rec->md5[0];
 }
 
-/* Returns true if the current version has a replica at `location`. */
-bool record_has_location(const struct record *rec, const char *location);
+static inline bool record_has_file(const struct record *rec, struct object_file file)
+{
+    return record_file_bit(rec, file);
+}
 
 /* Returns the state's name as it appears in JSON, such as "pending" (larder-protocol(7)). */
 const char *key_state_text(enum key_state state);

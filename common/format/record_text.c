@@ -42,6 +42,27 @@ static bool is_valid_location(const char *location)
     return at > location && !*at && at - location <= LOCATION_MAX;
 }
 
+/* Parses "LABEL@location" if `has_label` is set, and otherwise the location of a replica. */
+static bool parse_file(const char *text, bool has_label, struct object_file *file)
+{
+    *file = replica_at(text);
+    if (has_label) {
+        const char *at = strchr(text, '@');
+        if (!at || !label_parse(text, (size_t)(at - text), &file->label))
+            return false;
+        file->location = at + 1;
+    }
+    return is_valid_location(file->location);
+}
+
+static void add_file(struct buf *out, struct object_file file, bool has_label)
+{
+    char label[LABEL_TEXT];
+    if (has_label)
+        buf_addf(out, "%s@", label_text(file.label, label));
+    buf_adds(out, file.location);
+}
+
 /* --- The current version --- */
 
 /* Decodes the "[DELETED][HASH<32 hex digits>]" prefix, and advances *text to the locations. */
@@ -61,8 +82,8 @@ static enum status decode_mkv(struct record_view *view, char **text)
     return ST_OK;
 }
 
-/* Decodes "STATE GENERATION NAMING MD5 ", which follows "L1 ", and advances *text to the list of
- * locations. */
+/* Decodes "STATE GENERATION NAMING MD5 ", which follows "L1 " or "L2 ", and advances *text to the
+ * list of locations. */
 static enum status decode_v1(struct record_view *view, char **text)
 {
     const char *word[4];
@@ -80,36 +101,63 @@ static enum status decode_v1(struct record_view *view, char **text)
     return valid ? ST_OK : ST_CORRUPT;
 }
 
-/* This is on the hot path of a GET, and must not allocate. A version without replicas is
- * corrupt. */
-enum status record_view_decode(struct record_view *view, char *value, size_t len)
+/* This is on the hot path of a GET, and must not allocate. A version without files is corrupt.
+ * *manifests receives the text that follows the files, or NULL. */
+static enum status decode_view(struct record_view *view, char *value, size_t len, char **manifests)
 {
-    /* The large `locations` array needs no clearing. */
+    /* The large arrays need no clearing. */
     memset(view, 0, offsetof(struct record_view, locations));
     view->location_count = 0;
+    *manifests = NULL;
     if (memchr(value, 0, len))
         return ST_CORRUPT;
     value[len] = 0;
-    bool is_v1 = strncmp(value, "L1 ", 3) == 0;
-    char *text = is_v1 ? value + 3 : value;
-    enum status st = is_v1 ? decode_v1(view, &text) : decode_mkv(view, &text);
+    bool has_labels = strncmp(value, "L2 ", 3) == 0;
+    bool is_mkv = !has_labels && strncmp(value, "L1 ", 3) != 0;
+    char *text = is_mkv ? value : value + 3;
+    enum status st = is_mkv ? decode_mkv(view, &text) : decode_v1(view, &text);
+    if (!st && has_labels) {
+        *manifests = text;
+        text = strsep(manifests, " ");
+    }
     while (!st && text && *text) {
-        const char *location = text;
+        const char *item = text;
+        struct object_file file;
         if ((text = strchr(text, ',')))
             *text++ = 0;
-        if (view->location_count == RECORD_REPLICAS_MAX || !is_valid_location(location))
+        if (view->location_count == RECORD_REPLICAS_MAX || !parse_file(item, has_labels, &file))
             return ST_CORRUPT;
-        view->locations[view->location_count++] = location;
+        view->labels[view->location_count] = file.label;
+        view->locations[view->location_count++] = file.location;
     }
     return st || view->location_count ? st : ST_CORRUPT;
 }
 
-static void add_list(struct buf *out, char *const *list, size_t count)
+enum status record_view_decode(struct record_view *view, char *value, size_t len)
 {
-    for (size_t i = 0; i < count; i++) {
-        if (i)
-            buf_addc(out, ',');
-        buf_adds(out, list[i]);
+    char *manifests;
+    return decode_view(view, value, len, &manifests);
+}
+
+static enum status decode_manifest(struct record *rec, const char *text)
+{
+    struct manifest manifest;
+    bool valid = manifest_parse(text, strlen(text), &manifest) &&
+                 !record_manifest(rec, manifest.code) &&
+                 form_files(rec->labels, rec->location_count, manifest.code) &&
+                 strcmp(manifest.md5, rec->md5) == 0;
+    return valid ? record_set_manifest(rec, &manifest) : ST_CORRUPT;
+}
+
+static void add_manifests(struct buf *out, const struct record *rec)
+{
+    struct code code;
+    for (uint64_t files = ALL_FILES; form_next(rec->labels, rec->location_count, &files, &code);) {
+        const struct manifest *manifest = record_manifest(rec, code);
+        if (manifest) {
+            buf_addc(out, ' ');
+            manifest_encode(out, manifest);
+        }
     }
 }
 
@@ -128,45 +176,53 @@ bool record_encode(const struct record *rec, const struct key *key, struct buf *
     if (rec->state != KEY_LIVE && rec->state != KEY_UNLINKED)
         return false;
     bool unlinked = rec->state == KEY_UNLINKED;
-    if (fits_mkv(rec, key)) {
+    bool has_labels = record_has_fragments(rec);
+    if (!has_labels && fits_mkv(rec, key)) {
         buf_adds(out, unlinked ? "DELETED" : "");
         if (rec->md5[0])
             buf_addf(out, "HASH%s", rec->md5);
     } else {
-        buf_addf(out, "L1 %s %llu %s %s ", unlinked ? "unlinked" : "live",
+        buf_addf(out, "%s %s %llu %s %s ", has_labels ? "L2" : "L1", unlinked ? "unlinked" : "live",
                  (unsigned long long)rec->generation, naming_text(rec->naming),
                  rec->md5[0] ? rec->md5 : "-");
     }
-    add_list(out, rec->locations, rec->location_count);
+    for (size_t i = 0; i < rec->location_count; i++) {
+        if (i)
+            buf_addc(out, ',');
+        add_file(out, record_file(rec, i), has_labels);
+    }
+    if (has_labels)
+        add_manifests(out, rec);
     return true;
 }
 
 /* --- Work --- */
 
-/* Decodes "GENERATION NAMING PLACE", which follows "garbage ". */
-static enum status decode_garbage(struct record *rec, char *text, uint64_t due)
+/* Decodes "GENERATION NAMING FILE", which follows "garbage ". */
+static enum status decode_garbage(struct record *rec, char *text, bool has_label, uint64_t due)
 {
+    struct object_file file;
     uint64_t number;
     enum naming naming;
     const char *generation = strsep(&text, " ");
     const char *word = text ? strsep(&text, " ") : "";
     if (!text || !decimal_parse(generation, &number) || !naming_parse(word, &naming) ||
-        !is_valid_location(text))
+        !parse_file(text, has_label, &file))
         return ST_CORRUPT;
-    return record_add_late_garbage(rec, number, naming, text, due);
+    return record_add_late_garbage(rec, number, naming, file, due);
 }
 
 /* Decodes one line of work. *due is the value of the last "due" line, which applies to the garbage
  * after it. An unknown line is an error even if a later release wrote it, because the next write
  * would drop that line. */
-static enum status decode_work_line(struct record *rec, char *rest, uint64_t *due)
+static enum status decode_work_line(struct record *rec, char *rest, bool has_labels, uint64_t *due)
 {
     char *word = strsep(&rest, " ");
     uint64_t left = 0;
     bool valid = false;
     rest = rest ? rest : strchr(word, 0);
     if (strcmp(word, "garbage") == 0)
-        return decode_garbage(rec, rest, *due);
+        return decode_garbage(rec, rest, has_labels, *due);
     if (strcmp(word, "holder") == 0 && is_valid_location(rest))
         return record_add_holder(rec, rest);
     if (strcmp(word, "maybe") == 0 && is_valid_location(rest))
@@ -202,13 +258,16 @@ bool record_encode_work(const struct record *rec, struct buf *out)
     if (!pending && !rec->has_tombstone && !repair && !rec->garbage.count && !rec->holder_count &&
         !rec->maybe_count && !record_bad_bits(rec) && !rec->md5_pending)
         return false;
-    buf_adds(out, "W1\n");
+    bool has_labels = false;
+    for (size_t i = 0; i < rec->garbage.count; i++)
+        has_labels |= label_is_fragment(rec->garbage.list[i].label);
+    buf_adds(out, has_labels ? "W2\n" : "W1\n");
     if (rec->has_tombstone)
         buf_addf(out, "tombstone %llu\n", (unsigned long long)rec->tombstone);
     /* The work includes the number of replicas, so that the janitor can find the most urgent keys
      * without reading their versions. */
     if (rec->under_replicated)
-        buf_addf(out, "few %zu\n", rec->location_count);
+        buf_addf(out, "few %u\n", form_strength(rec->labels, rec->location_count, ALL_FILES));
     if (rec->suspect)
         buf_adds(out, "suspect\n");
     if (rec->bad.missing)
@@ -225,8 +284,10 @@ bool record_encode_work(const struct record *rec, struct buf *out)
         if (copy->due != due)
             buf_addf(out, "due %llu\n", (unsigned long long)copy->due);
         due = copy->due;
-        buf_addf(out, "garbage %llu %s %s\n", (unsigned long long)copy->generation,
-                 naming_text(copy->naming), copy->location);
+        buf_addf(out, "garbage %llu %s ", (unsigned long long)copy->generation,
+                 naming_text(copy->naming));
+        add_file(out, garbage_file(copy), has_labels);
+        buf_addc(out, '\n');
     }
     for (size_t i = 0; i < rec->holder_count; i++)
         buf_addf(out, "holder %s\n", rec->holders[i]);
@@ -240,16 +301,20 @@ bool record_encode_work(const struct record *rec, struct buf *out)
 static enum status decode_version(struct record *rec, char *value, size_t len)
 {
     struct record_view view;
-    enum status st = record_view_decode(&view, value, len);
+    char *manifests;
+    enum status st = decode_view(&view, value, len, &manifests);
     if (!st)
-        st = record_set_locations(rec, view.locations, view.location_count);
+        st = record_set_replicas(rec, view.locations, view.location_count);
     if (st)
         return st;
     rec->state = view.state;
     rec->generation = view.generation;
     rec->naming = view.naming;
     memcpy(rec->md5, view.md5, sizeof view.md5);
-    return ST_OK;
+    memcpy(rec->labels, view.labels, view.location_count * sizeof *view.labels);
+    while (!st && manifests)
+        st = decode_manifest(rec, strsep(&manifests, " "));
+    return st;
 }
 
 static enum status decode_work(struct record *rec, char *text, size_t len)
@@ -257,10 +322,12 @@ static enum status decode_work(struct record *rec, char *text, size_t len)
     uint64_t due = 0;
     enum status st = memchr(text, 0, len) ? ST_CORRUPT : ST_OK;
     text[len] = 0;
-    if (strcmp(strsep(&text, "\n"), "W1") != 0)
+    const char *format = strsep(&text, "\n");
+    bool has_labels = strcmp(format, "W2") == 0;
+    if (!has_labels && strcmp(format, "W1") != 0)
         return ST_CORRUPT;
     while (!st && text && *text)
-        st = decode_work_line(rec, strsep(&text, "\n"), &due);
+        st = decode_work_line(rec, strsep(&text, "\n"), has_labels, &due);
     return st;
 }
 

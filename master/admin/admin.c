@@ -231,7 +231,7 @@ static void damage_read(struct worker *worker, struct http_request *req, enum st
         st = ST_NO_MEMORY;
     else if (st == ST_TOO_LARGE ||
              (!st && (!path || name_parse(path, strlen(path), &damage->key, &damage->generation,
-                                          &damage->naming))))
+                                          &damage->naming, &REPLICA_LABEL))))
         st = ST_BAD_REQUEST;
     json_free(json);
     if (st) {

@@ -46,7 +46,8 @@ struct replica {
 
 static bool is_recorded(const struct replica *replica, const struct record *rec)
 {
-    return rec->generation == replica->generation && record_has_location(rec, replica->location) &&
+    return rec->generation == replica->generation &&
+           record_has_file(rec, replica_at(replica->location)) &&
            (rec->naming == replica->naming ||
             (!rec->generation && name_is_same_in_both(&replica->key)));
 }
@@ -120,7 +121,8 @@ static enum status parse(struct replica *replica, struct volumes *volumes, const
     const char *disk = json_text(json_member(json, "place"));
     const char *path = json_text(json_member(json, "path"));
     if (!id || !id[0] || !disk || strlen(disk) > DISK_MAX || !path ||
-        name_parse(path, strlen(path), &replica->key, &replica->generation, &replica->naming))
+        name_parse(path, strlen(path), &replica->key, &replica->generation, &replica->naming,
+                   &REPLICA_LABEL))
         return ST_BAD_REQUEST;
     if (!volumes_with_id(volumes, id, name))
         return ST_UNAVAILABLE;

@@ -132,9 +132,10 @@ static enum status write_location(struct buf *text, const struct found *found,
     buf_adds(text, url_scheme());
     buf_add(text, found->locations->data + replica->offset, replica->len);
     const struct record_view *view = &found->view;
-    enum status st = view->has_dirs
-                         ? name_path_in(text, view->dirs, key, view->generation, view->naming)
-                         : name_path(text, key, view->generation, view->naming);
+    enum status st =
+        view->has_dirs
+            ? name_path_in(text, view->dirs, key, view->generation, view->naming, REPLICA_LABEL)
+            : name_path(text, key, view->generation, view->naming, REPLICA_LABEL);
     if (found->avoid[0])
         url_put_text(text, "avoid", found->avoid);
     if (!view->generation && view->md5[0] && replica->is_larder)
@@ -238,7 +239,7 @@ static uint64_t doubtful_replicas(struct master *master, const struct key *key,
     /* The record may have changed since it was first read, so replicas are matched by name. */
     for (size_t i = 0; i < found->view.location_count; i++) {
         const char *location = found->view.locations[i];
-        if ((record_bad_bits(&rec) & record_location_bit(&rec, location)) ||
+        if ((record_bad_bits(&rec) & record_file_bit(&rec, replica_at(location))) ||
             (rec.suspect &&
              volumes_in_doubt(master->volumes, location, record_suspect_since(&rec))))
             bits |= (uint64_t)1 << i;

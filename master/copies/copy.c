@@ -348,8 +348,8 @@ static enum status start_fetch(struct copy_job *job)
     if (spec->meta)
         buf_addf(&from, "\n" HEADER_TIME ": %" PRIu64, spec->meta->time_ms);
     for (size_t i = 0; items && i < spec->target_count; i++)
-        items[i] =
-            (struct fanout_item){spec->targets[i], spec->generation, spec->naming, buf_text(&from)};
+        items[i] = (struct fanout_item){spec->targets[i], spec->generation, spec->naming,
+                                        REPLICA_LABEL, buf_text(&from)};
     enum status st = ST_NO_MEMORY;
     if (items && buf_ok(&from))
         st = fanout_start(spec->worker, spec->request, "PUT", spec->key, items, spec->target_count,
@@ -390,7 +390,8 @@ enum status copy_start(const struct copy_spec *spec)
     job->spec = *spec;
     job->st = ST_PEER;
     job->stored = calloc(spec->target_count + 1, sizeof *job->stored);
-    enum status st = name_path(&job->path, spec->key, spec->generation, spec->naming);
+    enum status st =
+        name_path(&job->path, spec->key, spec->generation, spec->naming, REPLICA_LABEL);
     if (!st && !job->stored)
         st = ST_NO_MEMORY;
     if (!st)

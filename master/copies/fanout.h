@@ -22,6 +22,7 @@ struct fanout_item {
     const char *location;
     uint64_t generation;
     enum naming naming;
+    struct label label;
     /* Up to three extra "Name: value" headers with newlines between them, or NULL. */
     const char *header;
 };

@@ -89,8 +89,8 @@ static void add_location(struct place_copies *job, const char *location, bool wa
     struct candidate *loc = &job->locations[job->count++];
     (void)snprintf(loc->location, sizeof loc->location, "%s", location);
     loc->wanted = wanted;
-    uint64_t bit = record_location_bit(job->rec, location);
-    loc->recorded = record_has_location(job->rec, location);
+    uint64_t bit = record_file_bit(job->rec, replica_at(location));
+    loc->recorded = record_has_file(job->rec, replica_at(location));
     loc->missing = job->rec->bad.missing & bit;
     loc->corrupt = job->rec->bad.corrupt & bit;
     loc->keeps = volumes_keeps(job->volumes, location);
@@ -107,7 +107,7 @@ static bool has_location(const struct place_copies *job, const char *location)
 static enum spread_fit has_or_accepts_replica(const void *rec, const struct ranked *location)
 {
     bool fits = volume_writable(location->state) ||
-                (location->keeps && record_has_location(rec, location->location));
+                (location->keeps && record_has_file(rec, replica_at(location->location)));
     return fits ? SPREAD_FIT : SPREAD_UNFIT;
 }
 
@@ -183,7 +183,7 @@ static enum status check_replicas(struct place_copies *job)
             loc->checked = reads && (check_all || loc->keeps) && loc != job->presumed;
             if (loc->checked)
                 items[count++] = (struct fanout_item){loc->location, job->rec->generation,
-                                                      job->rec->naming, NULL};
+                                                      job->rec->naming, REPLICA_LABEL, NULL};
         }
         if (count || check_all || job->presumed)
             break;
@@ -199,7 +199,7 @@ static void update_bad_replicas(struct place_copies *job)
     rec->bad = (struct bad_replicas){0};
     for (size_t i = 0; i < job->count; i++) {
         const struct candidate *loc = &job->locations[i];
-        uint64_t bit = loc->stored ? 0 : record_location_bit(rec, loc->location);
+        uint64_t bit = loc->stored ? 0 : record_file_bit(rec, replica_at(loc->location));
         rec->bad.missing |= loc->missing ? bit : 0;
         rec->bad.corrupt |= loc->corrupt ? bit : 0;
     }
@@ -268,7 +268,8 @@ static enum status save_intent(struct place_copies *job)
     /* A location that is already in the record needs no intent, and must not become garbage. */
     for (size_t i = 0; i < job->count && !st; i++)
         if (job->locations[i].target && !job->locations[i].recorded)
-            st = record_add_garbage(rec, rec->generation, rec->naming, job->locations[i].location);
+            st = record_add_garbage(rec, rec->generation, rec->naming,
+                                    replica_at(job->locations[i].location));
     if (st)
         return st;
     index_change_begin(&job->change, job->worker->loop, place_copies_intent_saved, job);
@@ -295,12 +296,13 @@ static enum status move_locations(struct record *rec, const char *const *list, s
         for (size_t j = 0; j < count && !listed; j++)
             listed = strcmp(list[j], rec->locations[i]) == 0;
         if (!listed)
-            st = record_add_late_garbage(rec, rec->generation, rec->naming, rec->locations[i], due);
+            st = record_add_late_garbage(rec, rec->generation, rec->naming, record_file(rec, i),
+                                         due);
     }
     if (!st && count)
-        st = record_set_locations(rec, list, count);
+        st = record_set_replicas(rec, list, count);
     for (size_t i = 0; i < rec->location_count; i++)
-        record_drop_garbage(rec, rec->generation, rec->locations[i]);
+        record_drop_garbage(rec, rec->generation, record_file(rec, i));
     return st;
 }
 
@@ -477,8 +479,8 @@ static void place_copies_copied(void *arg, enum status st, const bool *stored, u
         job->copied += loc->stored;
         job->moved += loc->stored ? bytes : 0;
         if (loc->stored && job->rec->state == KEY_UNLINKED)
-            items[count++] =
-                (struct fanout_item){loc->location, job->rec->generation, job->rec->naming, NULL};
+            items[count++] = (struct fanout_item){loc->location, job->rec->generation,
+                                                  job->rec->naming, REPLICA_LABEL, NULL};
     }
     if (st == ST_CORRUPT)
         update_bad_replicas(job);
@@ -565,7 +567,8 @@ bool place_copies_would_help(struct worker *worker, const struct key *key, const
      * zone that was to get a replica no longer accepts one. */
     bool helps = rec->location_count >= worker->master->config->replicas;
     for (size_t i = 0; i < count && !helps; i++)
-        helps = volume_writable(ranked[i].state) && !record_has_location(rec, ranked[i].location);
+        helps = volume_writable(ranked[i].state) &&
+                !record_has_file(rec, replica_at(ranked[i].location));
     free(ranked);
     return helps;
 }

@@ -98,8 +98,8 @@ static enum status send_deletes(struct purge *purge, const char *header,
         return ST_NO_MEMORY;
     for (size_t i = 0; i < purge->count; i++) {
         const struct replica_file *target = &purge->targets[i];
-        items[i] =
-            (struct fanout_item){target->location, target->generation, target->naming, header};
+        items[i] = (struct fanout_item){target->location, target->generation, target->naming,
+                                        REPLICA_LABEL, header};
     }
     enum status st = fanout_start(purge->worker, purge->request, "DELETE", purge->key, items,
                                   purge->count, TIMEOUT_MS, done, purge);
@@ -247,7 +247,8 @@ static void purge_erased(void *arg, const struct fanout_response *responses, siz
     struct record *rec = purge->rec;
     for (size_t i = 0; i < count; i++) {
         struct replica_file *target = &purge->targets[i];
-        const struct garbage_entry file = {target->generation, target->naming, target->location, 0};
+        const struct garbage_entry file = {target->generation, target->naming, REPLICA_LABEL,
+                                           target->location, 0};
         if (is_gone(&responses[i]) &&
             (responses[i].http != 404 ||
              volumes_settled(purge->worker->master->volumes, target->location)))

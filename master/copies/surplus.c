@@ -74,8 +74,8 @@ static enum status ask_replicas(struct surplus *job, const char *method,
     size_t count = 0;
     for (size_t i = 0; i < rec->location_count; i++)
         if (job->asked & bit(i))
-            items[count++] =
-                (struct fanout_item){rec->locations[i], rec->generation, rec->naming, NULL};
+            items[count++] = (struct fanout_item){rec->locations[i], rec->generation, rec->naming,
+                                                  rec->labels[i], NULL};
     return fanout_start(job->worker, job->request, method, job->key, items, count, TIMEOUT_MS, done,
                         job);
 }
@@ -152,11 +152,12 @@ static void mark_replicas(struct surplus *job)
 static void take_back(struct surplus *job, const struct replica_file *file)
 {
     struct record *rec = job->rec;
-    if (record_has_location(rec, file->location) || rec->location_count == RECORD_REPLICAS_MAX ||
-        record_add_location(rec, file->location))
+    if (record_has_file(rec, replica_at(file->location)) ||
+        rec->location_count == RECORD_REPLICAS_MAX ||
+        record_add_file(rec, replica_at(file->location)))
         return;
     job->confirmed |= bit(rec->location_count - 1);
-    record_drop_garbage(rec, rec->generation, file->location);
+    record_drop_garbage(rec, rec->generation, replica_at(file->location));
     make_suspect(rec);
     log_event(LOG_WARN, "surplus", "request=%s event=taken-back place=%s", job->request,
               file->location);
@@ -196,7 +197,8 @@ static void check_files(struct surplus *job)
     struct fanout_item items[SURPLUS_FILES_MAX];
     for (size_t i = 0; i < job->count; i++) {
         const struct replica_file *file = &job->files[i];
-        items[i] = (struct fanout_item){file->location, file->generation, file->naming, NULL};
+        items[i] = (struct fanout_item){file->location, file->generation, file->naming,
+                                        REPLICA_LABEL, NULL};
     }
     if (fanout_start(job->worker, job->request, "HEAD", job->key, items, job->count, TIMEOUT_MS,
                      files_checked, job))
@@ -226,8 +228,8 @@ static void choose_removable(struct surplus *job)
         const struct replica_file *file = &job->files[i];
         bool could_be_replica = has_replica_name(job, file);
         /* minikeyvalue can leave a replica on the garbage list; see record.h. */
-        if (could_be_replica && record_has_location(job->rec, file->location))
-            record_drop_garbage(job->rec, file->generation, file->location);
+        if (could_be_replica && record_has_file(job->rec, replica_at(file->location)))
+            record_drop_garbage(job->rec, file->generation, replica_at(file->location));
         else if (safe >= (could_be_replica ? job->worker->master->config->replicas : 1))
             job->removable |= bit(i);
     }

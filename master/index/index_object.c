@@ -8,13 +8,14 @@
 
 #include "master/index/index_state.h"
 
+/* The view comes from the cache, so it has only replicas. */
 static enum status copy_view(struct record *rec, const struct record_view *view)
 {
     rec->state = view->state;
     rec->generation = view->generation;
     rec->naming = view->naming;
     memcpy(rec->md5, view->md5, sizeof rec->md5);
-    return record_set_locations(rec, view->locations, view->location_count);
+    return record_set_replicas(rec, view->locations, view->location_count);
 }
 
 static void view_record(struct record_view *view, const struct record *rec)
@@ -27,6 +28,7 @@ static void view_record(struct record_view *view, const struct record *rec)
     view->location_count = rec->location_count;
     for (size_t i = 0; i < rec->location_count; i++)
         view->locations[i] = rec->locations[i];
+    memcpy(view->labels, rec->labels, rec->location_count * sizeof *rec->labels);
 }
 
 enum status index_get_object(struct index *index, const struct key *key, struct record *rec,

@@ -275,6 +275,7 @@ static const char *read_entry(const struct entry *entry, const struct intern *lo
         uint16_t number;
         memcpy(&number, at + i * sizeof number, sizeof number);
         view->locations[i] = intern_text(locations, number);
+        view->labels[i] = REPLICA_LABEL;
     }
     return entry->has_meta ? at + entry->location_count * sizeof(uint16_t) : NULL;
 }
@@ -339,7 +340,9 @@ void record_cache_put_object(struct record_cache *cache, const struct key *key,
                              const struct record_cache_ticket *ticket)
 {
     union draft draft;
-    if (!write_entry(cache, &draft, key, view, meta, ticket->stamp))
+    /* A coded object is large, so reading its record from LevelDB adds little to a download. */
+    if (form_has_fragments(view->labels, view->location_count) ||
+        !write_entry(cache, &draft, key, view, meta, ticket->stamp))
         return;
     struct lookup lookup = lock_and_find(cache, key->bytes, key->len);
     if (!lookup.shard->changing && lookup.shard->changed <= ticket->time) {

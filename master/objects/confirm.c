@@ -135,7 +135,8 @@ static void read_entry(struct confirmation *check, const struct json *entry)
         check->path.data[check->path.len - 1] == '-' &&
         strcmp(check->path.data, check->current.data) > 0)
         check->changed = true;
-    if (name_parse(buf_text(&check->path), check->path.len, &key, &generation, &naming) ||
+    if (name_parse(buf_text(&check->path), check->path.len, &key, &generation, &naming,
+                   &REPLICA_LABEL) ||
         strcmp(key.bytes, check->file_key.bytes) != 0)
         return;
     if (generation < object->rec.generation && naming_is_null(naming) &&
@@ -164,7 +165,8 @@ static bool covers_object(struct confirmation *check, const struct json *tombsto
     enum naming naming;
     buf_clear(&check->path);
     buf_addf(&check->path, "/%s", path ? path : "");
-    return !name_parse(buf_text(&check->path), check->path.len, &key, &generation, &naming) &&
+    return !name_parse(buf_text(&check->path), check->path.len, &key, &generation, &naming,
+                       &REPLICA_LABEL) &&
            strcmp(key.bytes, check->tombstone_key.bytes) == 0 &&
            (uint64_t)json_int(json_member(tombstone, "generation"), 0) >=
                check->object.rec.generation;
@@ -307,9 +309,10 @@ static enum status name_files(struct confirmation *check)
     if (check->history == VERSION_SIDECAR)
         check->file_key = *key;
     check->tombstone_key = check->file_key;
-    enum status st = name_path(&check->current, key, rec->generation, rec->naming);
+    enum status st = name_path(&check->current, key, rec->generation, rec->naming, REPLICA_LABEL);
     if (!st)
-        st = name_path(&check->newer, &check->file_key, loop_wall_ms(), NAMING_LARDER);
+        st = name_path(&check->newer, &check->file_key, loop_wall_ms(), NAMING_LARDER,
+                       REPLICA_LABEL);
     if (!st && !naming_is_null(rec->naming))
         st = version_key(&check->tombstone_key, &check->file_key,
                          version_id_of(rec->generation, rec->naming));

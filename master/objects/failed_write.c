@@ -224,7 +224,7 @@ static enum status find_files(struct settling *settling)
         const struct garbage_entry *file = &garbage->list[i];
         if (is_failed(settling, file))
             st = record_add_garbage(&settling->failed, file->generation, file->naming,
-                                    file->location);
+                                    garbage_file(file));
     }
     return st;
 }

@@ -172,7 +172,7 @@ static void settle(struct record *rec)
 /* Leaves only the record's garbage and tombstone. */
 static enum status clear_version(struct record *rec)
 {
-    enum status st = record_set_locations(rec, NULL, 0);
+    enum status st = record_set_replicas(rec, NULL, 0);
     rec->generation = rec->md5_pending = rec->since = 0;
     rec->naming = NAMING_LARDER;
     rec->md5[0] = 0;
@@ -187,7 +187,7 @@ static enum status move_garbage(struct record *to, struct record *from, uint64_t
     for (size_t i = from->garbage.count; i-- > 0 && !st;) {
         const struct garbage_entry *file = &from->garbage.list[i];
         if (file->generation == generation &&
-            !(st = record_add_late_garbage(to, file->generation, file->naming, file->location,
+            !(st = record_add_late_garbage(to, file->generation, file->naming, garbage_file(file),
                                            file->due)))
             record_drop_file(from, file);
     }
@@ -216,8 +216,7 @@ static enum status move_version(const struct edit *edit, struct record *to, stru
 {
     if (to->location_count || !from->location_count) /* The index violates invariant 1. */
         return ST_CORRUPT;
-    enum status st =
-        record_set_locations(to, (const char *const *)from->locations, from->location_count);
+    enum status st = record_copy_files(to, from);
     if (st || (st = move_garbage(to, from, from->generation)))
         return st;
     to->state = from->state;
@@ -258,8 +257,8 @@ static enum status discard_null(struct edit *edit, struct record *from, uint64_t
 {
     enum status st = from == &edit->rec ? ST_OK : move_garbage(&edit->rec, from, from->generation);
     for (size_t i = 0; i < from->location_count && !st; i++)
-        st = record_add_late_garbage(&edit->rec, from->generation, from->naming, from->locations[i],
-                                     due);
+        st = record_add_late_garbage(&edit->rec, from->generation, from->naming,
+                                     record_file(from, i), due);
     return st ? st : clear_version(from);
 }
 

@@ -57,7 +57,7 @@ enum status put_start_replicas(struct put *put)
     bool may_complete_early = put->op.unverified && put->edit.op.exclusive;
     struct buf *path = &put->edit.worker->scratch[0]; /* This scratch buffer saves an allocation. */
     buf_clear(path);
-    enum status st = name_path(path, &put->edit.key, put->generation, put->naming);
+    enum status st = name_path(path, &put->edit.key, put->generation, put->naming, REPLICA_LABEL);
     const struct replicate_spec spec = {
         .worker = put->edit.worker,
         .request = put->edit.op.request_id,

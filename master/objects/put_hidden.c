@@ -124,9 +124,9 @@ static enum status describe_staged(struct put *put)
     for (size_t i = 0; i < put->candidate_count && !st; i++) {
         put->staged_ends[i] = put_result_of(put, i);
         if (put->staged_ends[i] == REPLICA_STORED)
-            st = record_add_location(rec, put->candidates[i]);
+            st = record_add_file(rec, replica_at(put->candidates[i]));
         else if (put->staged_ends[i] == REPLICA_UNUSED)
-            record_drop_garbage(&put->edit.rec, put->generation, put->candidates[i]);
+            record_drop_garbage(&put->edit.rec, put->generation, replica_at(put->candidates[i]));
     }
     return st;
 }

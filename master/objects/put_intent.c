@@ -37,7 +37,7 @@ static enum spread_fit can_store(const void *arg, const struct ranked *volume)
     bool has_space = put->op.adopts && volume->state == VOLUME_FULL && volume->keeps;
     if (!(has_space || volume_writable(volume->state)) ||
         (put->op.parts && (volume->kind != VOLUME_LARDER ||
-                           !record_has_location(put->op.parts_at, volume->location))))
+                           !record_has_file(put->op.parts_at, replica_at(volume->location)))))
         return SPREAD_UNFIT;
     return volume->state == VOLUME_SLOW ? SPREAD_LAST_RESORT : SPREAD_FIT;
 }
@@ -80,7 +80,8 @@ enum status put_add_intent(struct put *put, uint64_t generation)
     put->naming = put_is_versioned(put) ? put_versioned_naming(put)
                                         : name_choose_naming(&put->edit.key, generation);
     for (size_t i = 0; i < put->candidate_count && !st; i++)
-        st = record_add_garbage(&put->edit.rec, generation, put->naming, put->candidates[i]);
+        st = record_add_garbage(&put->edit.rec, generation, put->naming,
+                                replica_at(put->candidates[i]));
     return st;
 }
 

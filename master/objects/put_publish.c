@@ -29,7 +29,7 @@ static enum status retire_old_version(struct put *put)
         return ST_OK;
     uint64_t due = loop_wall_ms() + put->edit.worker->master->config->grace_ms;
     for (size_t i = 0; i < rec->location_count && !st; i++)
-        st = record_add_late_garbage(rec, rec->generation, rec->naming, rec->locations[i], due);
+        st = record_add_late_garbage(rec, rec->generation, rec->naming, record_file(rec, i), due);
     return st;
 }
 
@@ -63,9 +63,9 @@ static enum status update_record(struct put *put)
         /* A candidate that failed stays listed as garbage, because it may have a file or may still
          * create one. */
         if (end != REPLICA_FAILED)
-            record_drop_garbage(rec, put->generation, location);
+            record_drop_garbage(rec, put->generation, replica_at(location));
     }
-    st = record_set_locations(rec, stored, count);
+    st = record_set_replicas(rec, stored, count);
     record_move(rec, KEY_LIVE);
     rec->generation = put->generation;
     rec->naming = put->naming;

@@ -117,10 +117,11 @@ void put_relocked(struct put *put)
 void put_to_next_generation(struct put *put)
 {
     buf_addf(&put->part, "%s ", replicate_md5(put->rep));
-    enum status st = name_path(&put->part, &put->edit.key, put->generation, put->naming);
+    enum status st =
+        name_path(&put->part, &put->edit.key, put->generation, put->naming, REPLICA_LABEL);
     for (size_t i = 0; i < put->candidate_count && !st; i++)
         if (replicate_result(put->rep, i) == REPLICA_STORED)
-            st = record_add_location(&put->part_at, put->candidates[i]);
+            st = record_add_file(&put->part_at, replica_at(put->candidates[i]));
     replicate_free(put->rep);
     free(put->ranked);
     put->rep = NULL;

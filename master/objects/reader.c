@@ -240,7 +240,7 @@ static bool follow_move(struct reader *reader)
                    now->meta.time_ms == old->meta.time_ms;
     bool has_moved = false;
     for (size_t i = 0; is_same && i < now->rec.location_count; i++)
-        has_moved |= !record_has_location(&old->rec, now->rec.locations[i]);
+        has_moved |= !record_has_file(&old->rec, record_file(&now->rec, i));
     free_object(has_moved ? reader->moved : now);
     if (has_moved) {
         reader->spec.object = reader->moved = now;

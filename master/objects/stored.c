@@ -205,7 +205,7 @@ struct http_call *stored_call(struct worker *worker, const struct stored *object
 {
     struct buf path = BUF_INIT;
     struct http_call *call = NULL;
-    if (!name_path(&path, &object->key, object->rec.generation, object->rec.naming))
+    if (!name_path(&path, &object->key, object->rec.generation, object->rec.naming, REPLICA_LABEL))
         call = reach_call(worker, location, buf_text(&path), spec);
     buf_free(&path);
     return call;

@@ -78,8 +78,8 @@ static void unlink_recorded(void *arg, enum status st)
     for (size_t i = 0; i < rec->location_count; i++)
         if (volume_erasable(volumes_state(volumes, rec->locations[i])) &&
             volumes_kind(volumes, rec->locations[i]) == VOLUME_LARDER)
-            items[count++] =
-                (struct fanout_item){rec->locations[i], rec->generation, rec->naming, NULL};
+            items[count++] = (struct fanout_item){rec->locations[i], rec->generation, rec->naming,
+                                                  rec->labels[i], NULL};
     if (!st)
         st = fanout_start(edit->worker, edit->op.request_id, "UNLINK", &edit->key, items, count,
                           TIMEOUT_MS, unlink_marked, edit);

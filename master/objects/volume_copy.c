@@ -127,8 +127,8 @@ static enum status add_source_header(const struct volume_copy_spec *spec, const 
         buf_adds(line, url_scheme());
         volumes_add_address(spec->worker->master->volumes, source, line);
     }
-    enum status st =
-        name_path(line, &original->key, original->rec.generation, original->rec.naming);
+    enum status st = name_path(line, &original->key, original->rec.generation, original->rec.naming,
+                               REPLICA_LABEL);
     return st || buf_ok(line) ? st : ST_NO_MEMORY;
 }
 

@@ -136,7 +136,7 @@ static bool update_record(struct job *job)
     const struct bad_replicas before = rec->bad;
     bool unreached = false;
     for (size_t i = 0; i < job->rec.location_count; i++) {
-        uint64_t bit = record_location_bit(rec, job->rec.locations[i]);
+        uint64_t bit = record_file_bit(rec, record_file(&job->rec, i));
         rec->bad.missing |= job->bad.missing >> i & 1 ? bit & ~rec->bad.corrupt : 0;
         rec->bad.corrupt |= job->bad.corrupt >> i & 1 ? bit & ~rec->bad.missing : 0;
         unreached = unreached || (bit && job->unreached >> i & 1);
@@ -250,7 +250,7 @@ static bool ask(struct job *job, bool sets)
                                         .timeout_ms = sets ? SET_MS : job->compute_ms};
     struct buf path = BUF_INIT;
     job->sets = sets;
-    if (!name_path(&path, &job->entry.key, job->rec.generation, job->rec.naming))
+    if (!name_path(&path, &job->entry.key, job->rec.generation, job->rec.naming, REPLICA_LABEL))
         job->call = reach_call(job->entry.worker, job->rec.locations[current_replica(job)],
                                buf_text(&path), &spec);
     buf_free(&path);

@@ -116,7 +116,7 @@ static bool find_key(const struct lister *lister, const char *file)
     enum status st = ST_NO_MEMORY;
     if (buf_ok(&path))
         st = name_parse(below + sub, path.len - sub, &orphans->file.key, &orphans->found.generation,
-                        &orphans->found.naming);
+                        &orphans->found.naming, &REPLICA_LABEL);
     orphans->counts.skipped += st && st != ST_NOT_FOUND;
     (void)snprintf(orphans->found.location, sizeof orphans->found.location, "%s%.*s",
                    lister->branch.volume, (int)sub, below);

@@ -89,7 +89,7 @@ static void written(void *arg, enum status st)
     for (size_t i = 0; i < rewrite->count && !st; i++) {
         if (replicate_result(rewrite->rep, i) != REPLICA_STORED)
             continue;
-        uint64_t bit = record_location_bit(rec, rewrite->targets[i]);
+        uint64_t bit = record_file_bit(rec, replica_at(rewrite->targets[i]));
         rec->bad.missing &= ~bit;
         rec->bad.corrupt &= ~bit;
     }
@@ -161,12 +161,12 @@ static bool add_location(struct volumes *volumes, const struct key *key, struct 
     if (rec->location_count == RECORD_REPLICAS_MAX || volumes_rank(volumes, key, &ranked, &count))
         return false;
     while (best < count && (!ranked[best].keeps || !accepts_replica(ranked[best].state) ||
-                            record_has_location(rec, ranked[best].location)))
+                            record_has_file(rec, replica_at(ranked[best].location))))
         best++;
-    bool added = best < count && !record_add_location(rec, ranked[best].location);
+    bool added = best < count && !record_add_file(rec, replica_at(ranked[best].location));
     if (added) {
-        record_drop_garbage(rec, rec->generation, ranked[best].location);
-        rec->bad.missing |= record_location_bit(rec, ranked[best].location);
+        record_drop_garbage(rec, rec->generation, replica_at(ranked[best].location));
+        rec->bad.missing |= record_file_bit(rec, replica_at(ranked[best].location));
         rec->suspect = true;
     }
     free(ranked);
@@ -179,7 +179,7 @@ static bool begin(struct rewrite *rewrite, const struct key *key)
     struct record *rec = rewrite->rec;
     read_content(master, key, rec, &rewrite->body);
     if (!has_md5(&rewrite->body, rec->md5) ||
-        name_path(&rewrite->path, key, rec->generation, rec->naming))
+        name_path(&rewrite->path, key, rec->generation, rec->naming, REPLICA_LABEL))
         return false;
     if (choose_targets(rewrite))
         return start_writing(rewrite);

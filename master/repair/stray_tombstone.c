@@ -64,7 +64,8 @@ enum status stray_tombstone_drop(struct worker *worker, const struct key *key, c
     if (!st && !key_is_internal(key->bytes, key->len) &&
         !(st = version_key(&drop->null.key, key, (struct version_id){VERSION_NULL, 0})))
         st = lock_if_unneeded(&drop->null);
-    const struct fanout_item item = {location, 0, NAMING_LARDER, "Larder-Tombstone: drop"};
+    const struct fanout_item item = {location, 0, NAMING_LARDER, REPLICA_LABEL,
+                                     "Larder-Tombstone: drop"};
     if (!st)
         st = fanout_start(worker, "verify", "DELETE", &drop->own.key, &item, 1, TIMEOUT_MS, dropped,
                           drop);

@@ -57,7 +57,7 @@ static void replicas_checked(void *arg, const struct fanout_response *responses,
         is_confirmed |= !responses[i].st && responses[i].http == 200 &&
                         (!md5[0] || !responses[i].md5[0] || strcmp(md5, responses[i].md5) == 0);
     const struct fanout_item item = {job->file.location, job->file.generation, job->file.naming,
-                                     NULL};
+                                     REPLICA_LABEL, NULL};
     enum status st = ST_CONFLICT;
     if (is_confirmed)
         st = fanout_start(job->entry.worker, "audit", "DELETE", &job->entry.key, &item, 1,
@@ -73,10 +73,10 @@ static enum status check_replicas(struct removal *job)
     struct fanout_item items[RECORD_REPLICAS_MAX];
     size_t count = 0;
     for (size_t i = 0; i < rec->location_count; i++)
-        if (!(rec->bad.corrupt & record_location_bit(rec, rec->locations[i])) &&
+        if (!(rec->bad.corrupt & record_file_bit(rec, record_file(rec, i))) &&
             volume_readable(volumes_state(worker->master->volumes, rec->locations[i])))
-            items[count++] =
-                (struct fanout_item){rec->locations[i], rec->generation, rec->naming, NULL};
+            items[count++] = (struct fanout_item){rec->locations[i], rec->generation, rec->naming,
+                                                  rec->labels[i], NULL};
     return fanout_start(worker, "audit", "HEAD", &job->entry.key, items, count, TIMEOUT_MS,
                         replicas_checked, job);
 }

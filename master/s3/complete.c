@@ -335,12 +335,12 @@ static void locate(void *arg)
         const char *common[RECORD_REPLICAS_MAX];
         size_t count = 0;
         for (size_t k = 0; k < rec->location_count; k++)
-            if (!i || record_has_location(&complete->locations, rec->locations[k]))
+            if (!i || record_has_file(&complete->locations, record_file(rec, k)))
                 common[count++] = rec->locations[k];
         buf_addf(&complete->list, "%s%s ", i ? "\n" : "", rec->md5);
-        if ((complete->st =
-                 name_path(&complete->list, &complete->part.key, rec->generation, rec->naming)) ||
-            (complete->st = record_set_locations(&complete->locations, common, count)))
+        if ((complete->st = name_path(&complete->list, &complete->part.key, rec->generation,
+                                      rec->naming, REPLICA_LABEL)) ||
+            (complete->st = record_set_replicas(&complete->locations, common, count)))
             break;
     }
     if (!complete->st && complete->request.value.algorithm)

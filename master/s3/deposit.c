@@ -198,7 +198,7 @@ static void deposited(void *arg, enum status st)
     for (size_t i = 0; i < deposit->candidate_count; i++) {
         deposit->ends[i] = replicate_result(deposit->rep, i);
         if (deposit->ends[i] == REPLICA_STORED &&
-            record_add_location(&deposit->receipt.at, deposit->candidates[i]))
+            record_add_file(&deposit->receipt.at, replica_at(deposit->candidates[i])))
             st = ST_NO_MEMORY;
     }
     if (st) {
@@ -222,7 +222,7 @@ static bool start_replicas(struct deposit *deposit, const struct key *key)
     struct s3 *s3 = deposit->s3;
     const struct config *config = s3->worker->master->config;
     if (!choose_candidates(deposit) || !names_new_id(loop_wall_ms(), deposit->receipt.id) ||
-        name_path(&deposit->path, key, 0, NAMING_LARDER))
+        name_path(&deposit->path, key, 0, NAMING_LARDER, REPLICA_LABEL))
         return false;
     const struct replicate_spec spec = {.worker = s3->worker,
                                         .request = http_request_id(s3->req),

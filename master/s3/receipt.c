@@ -36,7 +36,7 @@ static bool read_members(struct receipt *receipt, const struct json *json)
     const struct json *locations = json_member(json, "locations");
     for (size_t i = 0; i < json_count(locations); i++) {
         const char *location = json_text(json_item(locations, i));
-        if (!location || record_add_location(&receipt->at, location))
+        if (!location || record_add_file(&receipt->at, replica_at(location)))
             return false;
     }
     receipt->age_ms = json_unsigned(json, "age_ms");

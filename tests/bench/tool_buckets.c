@@ -67,7 +67,7 @@ static enum status add_record(struct plan *plan, struct newindex *index, uint64_
         plan->on_first += volume == 0;
         (void)snprintf(location, sizeof location, "%s/sv%02" PRIX64, plan->volumes[volume],
                        random / plan->volume_count % plan->disks);
-        st = record_add_location(&record, location);
+        st = record_add_file(&record, replica_at(location));
     }
     if (!st)
         st = newindex_add(index, &key, &record);

@@ -91,7 +91,7 @@ static enum status encode_record(const struct filling *filling, const struct key
     enum status st = placement_rank(key, filling->volumes, filling->volume_count,
                                     filling->subvolumes, locations);
     for (size_t i = 0; !st && i < filling->volume_count && i < COPIES; i++)
-        st = record_add_location(&record, locations[i].name);
+        st = record_add_file(&record, replica_at(locations[i].name));
     if (!st && !record_encode(&record, key, value))
         st = ST_INTERNAL;
     record_free(&record);
@@ -198,7 +198,7 @@ static bool add_file(const char *dir, const struct key *key)
 {
     struct buf path = BUF_INIT;
     char whole[2048];
-    bool good = name_path(&path, key, 0, NAMING_LARDER) == ST_OK &&
+    bool good = name_path(&path, key, 0, NAMING_LARDER, REPLICA_LABEL) == ST_OK &&
                 make_parents(dir, buf_text(&path)) &&
                 snprintf(whole, sizeof whole, "%s%s", dir, buf_text(&path)) < (int)sizeof whole &&
                 write_value(whole);

@@ -24,7 +24,7 @@ static void burial_ends(const char *left, const char *holder)
     ck_assert(!burial.careful); /* what was acknowledged is deleted everywhere, at once */
     for (size_t i = 0; i < 3; i++)
         if (!left || strcmp(left, locations[i]) != 0)
-            record_drop_garbage(rec, 0, locations[i]);
+            record_drop_garbage(rec, 0, replica_at(locations[i]));
     if (holder)
         ck_assert_int_eq(record_add_holder(rec, holder), ST_OK);
     if (rec->garbage.count == 0 && rec->holder_count == 0)

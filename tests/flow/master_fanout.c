@@ -7,9 +7,9 @@
 
 #define MD5 "0123456789abcdef0123456789abcdef"
 
-static const struct fanout_item items[] = {{"v1:1", 0, NAMING_LARDER, NULL},
-                                           {"v2:1/sv01", 7, NAMING_LARDER, "X-Word: one"},
-                                           {"v3:1", 0, NAMING_MKV, NULL}};
+static const struct fanout_item items[] = {{"v1:1", 0, NAMING_LARDER, .header = NULL},
+                                           {"v2:1/sv01", 7, NAMING_LARDER, .header = "X-Word: one"},
+                                           {"v3:1", 0, NAMING_MKV, .header = NULL}};
 static unsigned ends;
 static struct fanout_response got[3];
 static size_t got_count;

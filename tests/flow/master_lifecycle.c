@@ -151,7 +151,7 @@ static void change_tags(uint64_t sidecar_generation)
     struct key key;
     struct record rec = {.state = KEY_LIVE, .generation = sidecar_generation};
     ck_assert(!version_sidecar_key(&key, &fake_key, job.entries[job.count - 1].generation));
-    ck_assert_int_eq(record_add_location(&rec, "v1:1"), ST_OK);
+    ck_assert_int_eq(record_add_file(&rec, replica_at("v1:1")), ST_OK);
     store_record(&key, &rec);
 }
 

@@ -84,7 +84,7 @@ START_TEST(a_few_dozen_at_a_time)
 {
     record_is("W1;garbage 1 larder v1:1;");
     for (unsigned i = 2; i <= 70; i++)
-        ck_assert_int_eq(record_add_garbage(&rec, i, NAMING_LARDER, "v1:1"), ST_OK);
+        ck_assert_int_eq(record_add_garbage(&rec, i, NAMING_LARDER, replica_at("v1:1")), ST_OK);
     bury(_i);
     ck_assert_uint_eq(questions.items, _i ? 64 : 70);
     char answers[70 * 4 + 1] = "";

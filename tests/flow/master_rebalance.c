@@ -454,9 +454,9 @@ static void play_spread_without_memory(unsigned k)
     memory.left = 0;
     ck_assert_uint_eq(spreads, st == ST_OK);
     for (size_t i = 0; i < rec.garbage.count; i++)
-        ck_assert(!record_has_location(&rec, rec.garbage.list[i].location));
+        ck_assert(!record_has_file(&rec, replica_at(rec.garbage.list[i].location)));
     ck_assert_uint_eq(rec.location_count, 3);
-    ck_assert(st || place_copies_status || record_has_location(&rec, "v1:1"));
+    ck_assert(st || place_copies_status || record_has_file(&rec, replica_at("v1:1")));
     if (copying.targets && place_copies_status)
         ck_assert_uint_eq(rec.garbage.count, 2); /* what was copied already */
     record_free(&rec);

@@ -122,8 +122,8 @@ START_TEST(a_put_that_failed_is_cleared_away)
     index_holds("", "W1;garbage 0 larder v1:1;garbage 0 larder v2:1;");
     tend();
     ck_trace("lock bury ");
-    record_drop_garbage(burial.rec, 0, "v1:1");
-    record_drop_garbage(burial.rec, 0, "v2:1");
+    record_drop_garbage(burial.rec, 0, replica_at("v1:1"));
+    record_drop_garbage(burial.rec, 0, replica_at("v2:1"));
     burial_ends();
     ck_trace("commit-lazy ");
     index_commits();
@@ -164,7 +164,7 @@ START_TEST(a_volume_is_away)
     ck_ended(REPAIR_KEY_LATER);
     ck_trace("lock bury unlock ");
     tend();
-    record_drop_garbage(burial.rec, 0, "v1:1");
+    record_drop_garbage(burial.rec, 0, replica_at("v1:1"));
     burial_ends();
     index_commits();
     ck_ended(REPAIR_KEY_MORE);
@@ -176,7 +176,7 @@ START_TEST(a_tombstone_is_settled)
 {
     index_holds("", "W1;tombstone 3;garbage 3 larder v1:1;holder v2:1;");
     tend();
-    record_drop_garbage(burial.rec, 3, "v1:1");
+    record_drop_garbage(burial.rec, 3, replica_at("v1:1"));
     record_drop_holder(burial.rec, "v2:1");
     burial.rec->has_tombstone = false;
     burial_ends();
@@ -195,7 +195,7 @@ START_TEST(what_is_not_due_is_left_alone)
     time_passes(5000);
     tend();
     ck_trace("lock bury ");
-    record_drop_garbage(burial.rec, 0, "v3:1");
+    record_drop_garbage(burial.rec, 0, replica_at("v3:1"));
     burial_ends();
     index_commits();
     ck_index(VALUE, ""); /* the value itself stays */
@@ -236,7 +236,7 @@ START_TEST(too_few_copies_are_filled_up)
     index_holds(VALUE, "W1;few;");
     tend();
     ck_trace("lock spread "); /* there is no garbage */
-    ck_assert_int_eq(record_add_location(spreading.rec, "v3:1"), ST_OK);
+    ck_assert_int_eq(record_add_file(spreading.rec, replica_at("v3:1")), ST_OK);
     spreading.rec->under_replicated = false;
     spreading_ends(ST_OK, 100);
     ck_trace("commit "); /* synced: copies elsewhere may be deleted on the strength of it */
@@ -250,7 +250,7 @@ START_TEST(copying_an_empty_object_is_progress)
 {
     index_holds(VALUE, "W1;few;");
     tend();
-    ck_assert_int_eq(record_add_location(spreading.rec, "v3:1"), ST_OK);
+    ck_assert_int_eq(record_add_file(spreading.rec, replica_at("v3:1")), ST_OK);
     spreading.rec = NULL;
     spreading.spread(spreading.arg, ST_OK, 1, 0);
     index_commits();
@@ -279,8 +279,8 @@ START_TEST(other_work_than_before_is_written)
     index_holds(VALUE, "W1;few;");
     tend();
     spreading.rec->under_replicated = false;
-    ck_assert_int_eq(record_set_locations(spreading.rec, (const char *[]){"v1:1"}, 1), ST_OK);
-    ck_assert_int_eq(record_add_garbage(spreading.rec, 0, NAMING_MKV, "v2:1"), ST_OK);
+    ck_assert_int_eq(record_set_replicas(spreading.rec, (const char *[]){"v1:1"}, 1), ST_OK);
+    ck_assert_int_eq(record_add_garbage(spreading.rec, 0, NAMING_MKV, replica_at("v2:1")), ST_OK);
     spreading_ends(ST_OK, 0);
     index_commits();
     ck_index("HASH00000000000000000000000000000001v1:1", "W1;garbage 0 mkv v2:1;");
@@ -294,7 +294,7 @@ START_TEST(the_end_cannot_be_saved)
     fake_index.fail_at = 1;
     fake_index.fail_with = ST_NO_SPACE;
     tend();
-    record_drop_garbage(burial.rec, 0, "v1:1");
+    record_drop_garbage(burial.rec, 0, replica_at("v1:1"));
     burial_ends();
     index_commits();
     ck_ended(REPAIR_KEY_LATER);
@@ -318,7 +318,7 @@ START_TEST(copies_are_filled_up_before_garbage_is_due)
     index_holds(VALUE, "W1;few;due 1700005000;garbage 0 larder v4:1;");
     tend();
     ck_trace("lock spread ");
-    ck_assert_int_eq(record_add_location(spreading.rec, "v3:1"), ST_OK);
+    ck_assert_int_eq(record_add_file(spreading.rec, replica_at("v3:1")), ST_OK);
     spreading.rec->under_replicated = false;
     spreading_ends(ST_OK, 100);
     index_commits();
@@ -333,7 +333,7 @@ START_TEST(garbage_is_removed_where_nothing_is_to_be_repaired_now)
     index_holds(VALUE, "W1;suspect;garbage 0 larder v4:1;");
     copies = _i != 0;
     tend();
-    record_drop_garbage(burial.rec, 0, "v4:1");
+    record_drop_garbage(burial.rec, 0, replica_at("v4:1"));
     burial_ends();
     if (_i)
         spreading_ends(ST_NOT_FOUND, 0);
@@ -380,7 +380,7 @@ static void play_without_memory(unsigned k)
         repair_key_start(&fake_worker, fake_worker.loop, &fake_key, copies, has_tended, &ends);
     loop_turns();
     if (burial.rec) {
-        record_drop_garbage(burial.rec, 0, "v3:1");
+        record_drop_garbage(burial.rec, 0, replica_at("v3:1"));
         burial_ends();
     }
     if (spreading.rec)

@@ -51,7 +51,7 @@ static void expect(enum outcome outcome)
     volumes_all_answer("204");
     ck_assert_uint_eq(ends, 1);
     ck_assert_uint_eq(rec.garbage.count, outcome == KEPT);
-    ck_assert(record_has_location(&rec, "v3:1") == (outcome == TAKEN_BACK));
+    ck_assert(record_has_file(&rec, replica_at("v3:1")) == (outcome == TAKEN_BACK));
     ck_assert_uint_eq(record_violations(&rec, &fake_key), 0);
 }
 

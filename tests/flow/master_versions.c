@@ -111,7 +111,7 @@ END_TEST
 START_TEST(a_hidden_object_does_not_become_a_version)
 {
     struct record rec = {.state = KEY_UNLINKED};
-    ck_assert_int_eq(record_add_location(&rec, "v1:1"), ST_OK);
+    ck_assert_int_eq(record_add_file(&rec, replica_at("v1:1")), ST_OK);
     store_record(&fake_key, &rec);
     ck_assert(is_current(add(&put_flow, VERSIONING_ENABLED)));
     ck_assert(!in_history(null_id));
@@ -215,7 +215,7 @@ START_TEST(a_stalled_put_notices_a_marker_that_overtook_it)
     time_passes(1000);
     finish_commit();
     ck_assert_uint_eq(keylock_count(fake_master.locks), 0);
-    ck_assert_int_eq(record_add_location(&rec, "v1:1"), ST_OK);
+    ck_assert_int_eq(record_add_file(&rec, replica_at("v1:1")), ST_OK);
     store_record(&key, &rec);
     sink->end(sink_arg, ST_OK);
     finish_upload();

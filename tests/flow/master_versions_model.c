@@ -166,7 +166,7 @@ static void add_sidecar(struct version *version)
     struct key key;
     struct record rec = {.state = KEY_LIVE};
     ck_assert_int_eq(version_sidecar_key(&key, &fake_key, version->generation), ST_OK);
-    ck_assert_int_eq(record_add_location(&rec, "v1:1"), ST_OK);
+    ck_assert_int_eq(record_add_file(&rec, replica_at("v1:1")), ST_OK);
     store_record(&key, &rec);
     version->has_sidecar = true;
 }

@@ -110,7 +110,7 @@ static UNUSED char *fake_url(const char *location, const char *key_text, uint64_
     struct buf path = BUF_INIT;
     struct buf url = BUF_INIT;
     ck_assert_int_eq(key_from_bytes(&key, key_text, strlen(key_text)), ST_OK);
-    ck_assert_int_eq(name_path(&path, &key, generation, naming), ST_OK);
+    ck_assert_int_eq(name_path(&path, &key, generation, naming, REPLICA_LABEL), ST_OK);
     buf_addf(&url, "http://%s", location);
     key_encode(&url, path.data, path.len);
     buf_free(&path);

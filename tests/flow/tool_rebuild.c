@@ -178,7 +178,7 @@ START_TEST(a_deleted_key_stays_deleted)
     struct buf path = BUF_INIT;
     char tombstones[300];
     ck_assert_int_eq(key_from_bytes(&key, "/dead", 5), ST_OK);
-    ck_assert_int_eq(name_path(&path, &key, 0, NAMING_LARDER), ST_OK);
+    ck_assert_int_eq(name_path(&path, &key, 0, NAMING_LARDER, REPLICA_LABEL), ST_OK);
     (void)snprintf(tombstones, sizeof tombstones,
                    "{\"tombstones\": [\n{\"path\": \"a}\\\"{\", \"generation\": 1},"
                    "{\"path\":\"b\\\\\", \"more\":{\"x\":{}}},"

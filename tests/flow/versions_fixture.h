@@ -303,7 +303,7 @@ static inline size_t file_at(const struct key *key, uint64_t generation, enum na
     size_t i = 0;
     memory.left = 0;
     buf_adds(&path, location);
-    ck_assert_int_eq(name_path(&path, key, generation, naming), ST_OK);
+    ck_assert_int_eq(name_path(&path, key, generation, naming, REPLICA_LABEL), ST_OK);
     while (i < world.file_count && strcmp(world.files[i], path.data) != 0)
         i++;
     buf_free(&path);
@@ -321,7 +321,7 @@ static inline void purge(const struct key *key, struct record *rec, uint64_t now
         size_t at = file_at(key, file->generation, file->naming, file->location);
         if (at < world.file_count)
             memmove(world.files[at], world.files[--world.file_count], NAME_SIZE);
-        record_drop_garbage(rec, file->generation, file->location);
+        record_drop_garbage(rec, file->generation, replica_at(file->location));
     }
     if (!rec->garbage.count) {
         record_drop_holder(rec, "v1:1");

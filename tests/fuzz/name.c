@@ -34,10 +34,11 @@ static void check_path(const struct key *key, uint64_t generation, enum naming n
     struct version_id id = version_key_object(&again, key);
     if (id.kind != VERSION_NONE && id.kind != VERSION_SIDECAR)
         return; /* The files of a version key are named after its object's key. */
-    check(name_path(&path, key, generation, naming) == ST_OK, "every key has a path");
+    check(name_path(&path, key, generation, naming, REPLICA_LABEL) == ST_OK,
+          "every key has a path");
     check(naming == NAMING_MKV || can_exist(buf_text(&path)), "no component is too long");
     if (can_exist(buf_text(&path)) && !strstr(buf_text(&path), "//")) {
-        check(name_parse(buf_text(&path), path.len, &again, &parsed, &as) == ST_OK,
+        check(name_parse(buf_text(&path), path.len, &again, &parsed, &as, &REPLICA_LABEL) == ST_OK,
               "a path is a name");
         check(same_key(key, &again) && parsed == generation, "a name tells its key");
         check(as == naming || (generation == 0 && name_is_same_in_both(key)), "and its naming");
@@ -79,7 +80,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
     if (!copy)
         return 0;
     memcpy(copy, bytes, len);
-    if (name_parse(copy, len, &key, &generation, &naming) == ST_OK)
+    if (name_parse(copy, len, &key, &generation, &naming, &REPLICA_LABEL) == ST_OK)
         check_path(&key, generation, naming);
     free(copy);
     return 0;

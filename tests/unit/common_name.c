@@ -34,7 +34,7 @@ static void check_path(struct key key, uint64_t generation, enum naming naming,
                        const char *expected)
 {
     struct buf out = BUF_INIT;
-    ck_assert_int_eq(name_path(&out, &key, generation, naming), ST_OK);
+    ck_assert_int_eq(name_path(&out, &key, generation, naming, REPLICA_LABEL), ST_OK);
     ck_assert_str_eq(buf_text(&out), expected);
     buf_free(&out);
 }
@@ -74,7 +74,7 @@ START_TEST(path_is_appended)
     struct key key = text_key("/hello");
     struct buf out = BUF_INIT;
     buf_adds(&out, "http://host:1/sv00");
-    ck_assert_int_eq(name_path(&out, &key, 0, NAMING_LARDER), ST_OK);
+    ck_assert_int_eq(name_path(&out, &key, 0, NAMING_LARDER, REPLICA_LABEL), ST_OK);
     ck_assert_str_eq(buf_text(&out), "http://host:1/sv00/3e/d1/L2hlbGxv");
     buf_free(&out);
 }
@@ -84,7 +84,7 @@ END_TEST
 static char *name_of(struct key key, uint64_t generation)
 {
     struct buf out = BUF_INIT;
-    ck_assert_int_eq(name_path(&out, &key, generation, NAMING_LARDER), ST_OK);
+    ck_assert_int_eq(name_path(&out, &key, generation, NAMING_LARDER, REPLICA_LABEL), ST_OK);
     char *name = strdup(buf_text(&out) + strlen("/aa/bb/"));
     ck_assert_ptr_nonnull(name);
     buf_free(&out);
@@ -140,14 +140,14 @@ END_TEST
 static void check_round_trip(struct key key, uint64_t generation, enum naming naming)
 {
     struct buf path = BUF_INIT;
-    ck_assert_int_eq(name_path(&path, &key, generation, naming), ST_OK);
+    ck_assert_int_eq(name_path(&path, &key, generation, naming, REPLICA_LABEL), ST_OK);
     for (size_t skip = 0; skip < 2; skip++) { /* with the leading '/' and without */
         struct key found;
         uint64_t found_generation = 99;
         enum naming found_naming = NAMING_MKV;
-        ck_assert_int_eq(
-            name_parse(path.data + skip, path.len - skip, &found, &found_generation, &found_naming),
-            ST_OK);
+        ck_assert_int_eq(name_parse(path.data + skip, path.len - skip, &found, &found_generation,
+                                    &found_naming, &REPLICA_LABEL),
+                         ST_OK);
         ck_assert_uint_eq(found.len, key.len);
         ck_assert_mem_eq(found.bytes, key.bytes, key.len);
         ck_assert_uint_eq(found_generation, generation);
@@ -189,7 +189,7 @@ END_TEST
 static void check_merged(struct key key)
 {
     struct buf path = BUF_INIT;
-    ck_assert_int_eq(name_path(&path, &key, 0, NAMING_MKV), ST_OK);
+    ck_assert_int_eq(name_path(&path, &key, 0, NAMING_MKV, REPLICA_LABEL), ST_OK);
     char merged[3 * KEY_MAX];
     size_t len = 0;
     for (size_t i = 0; i < path.len; i++)
@@ -199,7 +199,7 @@ static void check_merged(struct key key)
     struct key found;
     uint64_t generation;
     enum naming naming;
-    ck_assert_int_eq(name_parse(merged, len, &found, &generation, &naming), ST_OK);
+    ck_assert_int_eq(name_parse(merged, len, &found, &generation, &naming, &REPLICA_LABEL), ST_OK);
     ck_assert_uint_eq(found.len, key.len);
     ck_assert_mem_eq(found.bytes, key.bytes, key.len);
     ck_assert_int_eq(naming, NAMING_MKV);
@@ -251,8 +251,8 @@ START_TEST(stray_files_are_no_names)
         struct key key;
         uint64_t generation;
         enum naming naming;
-        ck_assert_msg(name_parse(bad[i], strlen(bad[i]), &key, &generation, &naming) ==
-                          ST_NOT_FOUND,
+        ck_assert_msg(name_parse(bad[i], strlen(bad[i]), &key, &generation, &naming,
+                                 &REPLICA_LABEL) == ST_NOT_FOUND,
                       "took '%s' for a name", bad[i]);
     }
 }
@@ -271,7 +271,7 @@ START_TEST(random_names_do_no_harm)
         struct key key;
         uint64_t generation;
         enum naming naming;
-        if (name_parse(path, len, &key, &generation, &naming) == ST_OK)
+        if (name_parse(path, len, &key, &generation, &naming, &REPLICA_LABEL) == ST_OK)
             ck_assert_int_eq(key.bytes[0], '/');
     }
 }

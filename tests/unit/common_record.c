@@ -117,17 +117,19 @@ START_TEST(garbage_is_due_copy_by_copy)
     struct record rec;
     record_init(&rec);
     rec.state = KEY_LIVE;
-    ck_assert_int_eq(record_add_late_garbage(&rec, 1, NAMING_LARDER, "h:1", 100), ST_OK);
-    ck_assert_int_eq(record_add_late_garbage(&rec, 2, NAMING_LARDER, "h:1", 200), ST_OK);
+    ck_assert_int_eq(record_add_late_garbage(&rec, 1, NAMING_LARDER, replica_at("h:1"), 100),
+                     ST_OK);
+    ck_assert_int_eq(record_add_late_garbage(&rec, 2, NAMING_LARDER, replica_at("h:1"), 200),
+                     ST_OK);
     ck_assert(!record_has_due(&rec, 99));
     ck_assert(record_has_due(&rec, 100));
-    ck_assert_int_eq(record_add_late_garbage(&rec, 1, NAMING_LARDER, "h:1", 50), ST_OK);
+    ck_assert_int_eq(record_add_late_garbage(&rec, 1, NAMING_LARDER, replica_at("h:1"), 50), ST_OK);
     ck_assert(!record_has_due(&rec, 99)); /* the later time counts */
-    ck_assert_int_eq(record_add_garbage(&rec, 3, NAMING_LARDER, "h:1"), ST_OK);
+    ck_assert_int_eq(record_add_garbage(&rec, 3, NAMING_LARDER, replica_at("h:1")), ST_OK);
     ck_assert(record_has_due(&rec, 1));
-    record_drop_garbage(&rec, 3, "h:1");
-    record_drop_garbage(&rec, 1, "h:1");
-    record_drop_garbage(&rec, 2, "h:1");
+    record_drop_garbage(&rec, 3, replica_at("h:1"));
+    record_drop_garbage(&rec, 1, replica_at("h:1"));
+    record_drop_garbage(&rec, 2, replica_at("h:1"));
     rec.suspect = true;
     ck_assert(!record_has_due(&rec, 1000)); /* to be repaired, not removed */
     rec.has_tombstone = true;
@@ -182,7 +184,7 @@ START_TEST(the_older_form_where_it_is_true)
         rec.generation = rows[i].generation;
         rec.naming = rows[i].naming;
         strcpy(rec.md5, HEX32);
-        ck_assert_int_eq(record_add_location(&rec, "h:1"), ST_OK);
+        ck_assert_int_eq(record_add_file(&rec, replica_at("h:1")), ST_OK);
         struct key key = text_key(rows[i].key);
         struct buf out = BUF_INIT;
         ck_assert(record_encode(&rec, &key, &out));
@@ -332,7 +334,7 @@ START_TEST(generations_only_grow)
     rec.has_tombstone = true;
     rec.tombstone = 7000;
     ck_assert_uint_eq(record_next_generation(&rec, 1000), 7001);
-    ck_assert_int_eq(record_add_garbage(&rec, 9000, NAMING_LARDER, "h:1"), ST_OK);
+    ck_assert_int_eq(record_add_garbage(&rec, 9000, NAMING_LARDER, replica_at("h:1")), ST_OK);
     ck_assert_uint_eq(record_next_generation(&rec, 1000), 9001);
     ck_assert_uint_eq(record_next_generation(&rec, 9500), 9500);
     record_free(&rec);
@@ -344,12 +346,12 @@ START_TEST(lists_of_locations)
     struct record rec;
     record_init(&rec);
     const char *const locations[] = {"h:1", "h:2", "h:3"};
-    ck_assert_int_eq(record_set_locations(&rec, locations, 3), ST_OK);
-    ck_assert(record_has_location(&rec, "h:2"));
-    ck_assert(!record_has_location(&rec, "h:4"));
-    ck_assert_int_eq(record_add_location(&rec, "h:4"), ST_OK);
+    ck_assert_int_eq(record_set_replicas(&rec, locations, 3), ST_OK);
+    ck_assert(record_has_file(&rec, replica_at("h:2")));
+    ck_assert(!record_has_file(&rec, replica_at("h:4")));
+    ck_assert_int_eq(record_add_file(&rec, replica_at("h:4")), ST_OK);
     ck_assert_str_eq(rec.locations[3], "h:4");
-    ck_assert_int_eq(record_set_locations(&rec, locations, 1), ST_OK);
+    ck_assert_int_eq(record_set_replicas(&rec, locations, 1), ST_OK);
     ck_assert_uint_eq(rec.location_count, 1);
     record_free(&rec);
     record_free(&rec); /* twice does no harm */
@@ -360,12 +362,12 @@ START_TEST(lists_of_garbage_and_holders)
 {
     struct record rec;
     record_init(&rec);
-    ck_assert_int_eq(record_add_garbage(&rec, 1, NAMING_LARDER, "h:1"), ST_OK);
-    ck_assert_int_eq(record_add_garbage(&rec, 2, NAMING_LARDER, "h:1"), ST_OK);
-    ck_assert_int_eq(record_add_garbage(&rec, 1, NAMING_MKV, "h:2"), ST_OK);
+    ck_assert_int_eq(record_add_garbage(&rec, 1, NAMING_LARDER, replica_at("h:1")), ST_OK);
+    ck_assert_int_eq(record_add_garbage(&rec, 2, NAMING_LARDER, replica_at("h:1")), ST_OK);
+    ck_assert_int_eq(record_add_garbage(&rec, 1, NAMING_MKV, replica_at("h:2")), ST_OK);
     ck_assert_uint_eq(rec.garbage.count, 3);
-    record_drop_garbage(&rec, 1, "h:1");
-    record_drop_garbage(&rec, 1, "h:1");
+    record_drop_garbage(&rec, 1, replica_at("h:1"));
+    record_drop_garbage(&rec, 1, replica_at("h:1"));
     ck_assert_uint_eq(rec.garbage.count, 2);
     ck_assert_uint_eq(rec.garbage.list[0].generation, 2);
     ck_assert_str_eq(rec.garbage.list[1].location, "h:2");
@@ -394,7 +396,7 @@ START_TEST(holders_and_maybes)
     ck_assert_int_eq(record_add_maybe(&rec, "h:1"), ST_OK);
     ck_assert_uint_eq(rec.maybe_count, 1);
     rec.state = KEY_LIVE;
-    ck_assert_int_eq(record_add_late_garbage(&rec, 1, NAMING_LARDER, "h:3", 99), ST_OK);
+    ck_assert_int_eq(record_add_late_garbage(&rec, 1, NAMING_LARDER, replica_at("h:3"), 99), ST_OK);
     ck_assert_int_eq(record_mark_deleted(&rec), ST_OK);
     ck_assert(record_has_due(&rec, 1));
     ck_assert_uint_eq(rec.holder_count, 0);

@@ -35,7 +35,7 @@ static struct key random_key(void)
 static char *path_of(const struct key *key, uint64_t generation, enum naming naming)
 {
     struct buf path = BUF_INIT;
-    ck_assert_int_eq(name_path(&path, key, generation, naming), ST_OK);
+    ck_assert_int_eq(name_path(&path, key, generation, naming, REPLICA_LABEL), ST_OK);
     return path.data;
 }
 
@@ -47,7 +47,8 @@ static void check_name(const struct key *key, uint64_t generation, enum naming n
     struct key parsed;
     uint64_t parsed_generation;
     enum naming parsed_naming;
-    ck_assert(!name_parse(path, strlen(path), &parsed, &parsed_generation, &parsed_naming));
+    ck_assert(!name_parse(path, strlen(path), &parsed, &parsed_generation, &parsed_naming,
+                          &REPLICA_LABEL));
     ck_assert_str_eq(parsed.bytes, owner->bytes);
     ck_assert(parsed_generation == generation && parsed_naming == naming);
     free(path);

@@ -42,17 +42,17 @@ static unsigned violate(struct record *rec, int how)
 {
     switch (how) {
     case 0:
-        ck_assert_int_eq(record_set_locations(rec, NULL, 0), ST_OK);
+        ck_assert_int_eq(record_set_replicas(rec, NULL, 0), ST_OK);
         return 1;
     case 1:
         while (rec->location_count <= RECORD_REPLICAS_MAX)
-            ck_assert_int_eq(record_add_location(rec, "b:1"), ST_OK);
+            ck_assert_int_eq(record_add_file(rec, replica_at("b:1")), ST_OK);
         return 1;
     case 2:
         record_move(rec, KEY_DELETED);
         return 2;
     case 3:
-        ck_assert_int_eq(record_add_garbage(rec, 5, NAMING_LARDER, "a:1"), ST_OK);
+        ck_assert_int_eq(record_add_garbage(rec, 5, NAMING_LARDER, replica_at("a:1")), ST_OK);
         return 3;
     default:
         record_move(rec, KEY_UNLINKED);
@@ -130,9 +130,10 @@ START_TEST(an_inherited_violation_does_not_block_changes)
 
     read_record(&rec);
     ck_assert_uint_eq(rec.inherited, 1U << 3 | 1U << 4);
-    ck_assert_int_eq(record_add_garbage(&rec, 9, NAMING_LARDER, "a:1"), ST_OK); /* An intent. */
+    ck_assert_int_eq(record_add_garbage(&rec, 9, NAMING_LARDER, replica_at("a:1")),
+                     ST_OK); /* An intent. */
     ck_assert_int_eq(commit_record(&rec), ST_OK);
-    ck_assert_int_eq(record_set_locations(&rec, NULL, 0), ST_OK);
+    ck_assert_int_eq(record_set_replicas(&rec, NULL, 0), ST_OK);
     ck_assert_int_eq(commit_record(&rec), ST_INTERNAL);
     record_free(&rec);
     read_record(&rec);
@@ -157,11 +158,12 @@ START_TEST(accepted_records_are_read_back_intact)
         rec.naming = name_choose_naming(&key, rec.generation);
         rec.has_tombstone = rand_r(&seed) % 2;
         rec.tombstone = (uint64_t)rand_r(&seed) % 3;
-        ck_assert_int_eq(record_set_locations(&rec, locations, (size_t)rand_r(&seed) % 3), ST_OK);
+        ck_assert_int_eq(record_set_replicas(&rec, locations, (size_t)rand_r(&seed) % 3), ST_OK);
         for (int n = rand_r(&seed) % 3; n > 0; n--) {
             uint64_t generation = (uint64_t)rand_r(&seed) % 3;
             const char *location = locations[rand_r(&seed) % 3];
-            ck_assert_int_eq(record_add_garbage(&rec, generation, NAMING_LARDER, location), ST_OK);
+            ck_assert_int_eq(
+                record_add_garbage(&rec, generation, NAMING_LARDER, replica_at(location)), ST_OK);
         }
         enum status st = commit_record(&rec);
         ck_assert_int_eq(st, record_violations(&rec, &key) ? ST_INTERNAL : ST_OK);

@@ -82,7 +82,7 @@ static enum status commit_record(const char *name, struct record *rec, const cha
         record_move(rec, KEY_PENDING);
         record_move(rec, KEY_LIVE);
     }
-    ck_assert_int_eq(record_set_locations(rec, &location, 1), ST_OK);
+    ck_assert_int_eq(record_set_replicas(rec, &location, 1), ST_OK);
     begin_change(&commit);
     index_change_record(&commit.change, &key, rec);
     return commit_alone(&commit);

@@ -21,7 +21,7 @@ static void fill_at_random(struct receipt *receipt, unsigned *seed)
         char location[64];
         (void)snprintf(location, sizeof location, "[fd00::%d]:3001/a%cb/sv00", i,
                        '!' + rand_r(seed) % 94);
-        ck_assert_int_eq(record_add_location(&receipt->at, location), ST_OK);
+        ck_assert_int_eq(record_add_file(&receipt->at, replica_at(location)), ST_OK);
     }
 }
 

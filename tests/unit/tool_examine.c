@@ -40,7 +40,7 @@ static void setup_key(const char *key, uint64_t generation)
     info.record.generation = generation;
     memcpy(info.record.md5, MD5_A, sizeof MD5_A);
     for (size_t i = 0; i < 2; i++) {
-        ck_assert_int_eq(record_add_location(&info.record, names[i]), ST_OK);
+        ck_assert_int_eq(record_add_file(&info.record, replica_at(names[i])), ST_OK);
         add_file(i, generation);
         memcpy(group.files.items[i].md5, MD5_A, sizeof MD5_A);
     }
@@ -125,7 +125,8 @@ START_TEST(an_old_version_is_extra_unless_it_is_to_be_removed)
     add_file(1, 3);
     expect(PROBLEM_EXTRA, names[1]);
     ck_assert_uint_eq(findings.list[0].generation, 3);
-    ck_assert_int_eq(record_add_garbage(&info.record, 3, NAMING_LARDER, names[1]), ST_OK);
+    ck_assert_int_eq(record_add_garbage(&info.record, 3, NAMING_LARDER, replica_at(names[1])),
+                     ST_OK);
     expect_nothing();
 }
 END_TEST
@@ -143,7 +144,8 @@ START_TEST(a_put_under_way_is_no_problem)
     info.record.state = KEY_PENDING;
     info.record.location_count = 0;
     for (size_t i = 0; i < 2; i++)
-        ck_assert_int_eq(record_add_garbage(&info.record, 5, NAMING_LARDER, names[i]), ST_OK);
+        ck_assert_int_eq(record_add_garbage(&info.record, 5, NAMING_LARDER, replica_at(names[i])),
+                         ST_OK);
     expect_nothing();
     info.record.location_count = 2; /* for teardown */
 }

@@ -175,7 +175,7 @@ START_TEST(it_was_moved)
     add_copy(1, 5, MD5_A);
     add_copy(2, 5, MD5_A);
     reconciles_to(RESOLVE_MOVED, KEY_LIVE, 5, 2, 0);
-    ck_assert(record_has_location(&got.record, "c:1"));
+    ck_assert(record_has_file(&got.record, replica_at("c:1")));
 }
 END_TEST
 
@@ -207,7 +207,7 @@ START_TEST(what_a_client_was_told_decides)
     add_copy(2, 5, MD5_A);
     reconciles_to(RESOLVE_MOVED, KEY_LIVE, 5, 1, 2);
     ck_assert_str_eq(got.record.md5, MD5_A);
-    ck_assert(record_has_location(&got.record, "c:1"));
+    ck_assert(record_has_file(&got.record, replica_at("c:1")));
 }
 END_TEST
 

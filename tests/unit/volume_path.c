@@ -114,7 +114,7 @@ START_TEST(test_keys)
     struct buf raw = BUF_INIT;
     ck_assert_int_eq(key_from_bytes(&key, "/some key", 9), ST_OK);
     buf_adds(&raw, "/base/sv00");
-    ck_assert_int_eq(name_path(&raw, &key, 17, NAMING_LARDER), ST_OK);
+    ck_assert_int_eq(name_path(&raw, &key, 17, NAMING_LARDER, REPLICA_LABEL), ST_OK);
     ck_assert_int_eq(parse(&path, buf_text(&raw)), ST_OK);
     ck_assert_int_eq(path_key(&path, &found, &prefix), ST_OK);
     ck_assert_str_eq(found.bytes, "/some key");

@@ -55,7 +55,7 @@ static int64_t listed(const struct key *key)
     unsigned pieces;
     struct buf name = BUF_INIT;
     int64_t found = -1;
-    ck_assert_int_eq(name_path(&name, key, 0, NAMING_LARDER), ST_OK);
+    ck_assert_int_eq(name_path(&name, key, 0, NAMING_LARDER, REPLICA_LABEL), ST_OK);
     struct json *json = walk(&pieces);
     const struct json *list = json_member(json, "tombstones");
     for (size_t i = 0; i < json_count(list); i++) {
@@ -136,7 +136,7 @@ START_TEST(test_damaged)
     struct buf file = BUF_INIT;
     ck_assert_int_eq(tombstone_put(&where, &key, 7), ST_OK);
     buf_adds(&file, "sv00/.larder/tombstones");
-    ck_assert_int_eq(name_path(&file, &key, 0, NAMING_LARDER), ST_OK);
+    ck_assert_int_eq(name_path(&file, &key, 0, NAMING_LARDER, REPLICA_LABEL), ST_OK);
     write_file(buf_text(&file), "rubbish");
     ck_assert_int_eq(listed(&key), 0); /* something was deleted, at least */
     ck_assert_int_eq(tombstone_put(&where, &key, 3), ST_OK);

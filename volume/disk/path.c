@@ -109,7 +109,7 @@ enum status path_key(const struct path *path, struct key *key, size_t *prefix)
         uint64_t generation;
         enum naming naming;
         if (rest > 7 && at[3] == '/' && at[6] == '/' &&
-            !name_parse(at, rest, key, &generation, &naming)) {
+            !name_parse(at, rest, key, &generation, &naming, &REPLICA_LABEL)) {
             *prefix = (size_t)(at - path->text);
             return ST_OK;
         }

@@ -238,7 +238,7 @@ void lookup_run(struct lookups *lookups, struct lookup *lookup)
     uint64_t generation;
     enum naming naming;
     size_t len;
-    if (name_parse(op->file, strlen(op->file), &key, &generation, &naming))
+    if (name_parse(op->file, strlen(op->file), &key, &generation, &naming, &REPLICA_LABEL))
         return;
     json_begin(&body);
     json_put_text(&body, "id", subvolumes_id(op->disks));

@@ -39,7 +39,7 @@ bool store_may_use_reserve(const struct store_op *op)
     struct key key;
     uint64_t generation;
     enum naming naming;
-    return !name_parse(op->file, strlen(op->file), &key, &generation, &naming) &&
+    return !name_parse(op->file, strlen(op->file), &key, &generation, &naming, &REPLICA_LABEL) &&
            reserve_is_open_to(&key, naming);
 }
 

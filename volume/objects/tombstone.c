@@ -158,7 +158,7 @@ static enum status update_tombstone(const struct store_op *op, const struct key 
     struct buf path = BUF_INIT;
     struct tombstone tomb = {.op = op, .root = -1, .generation = generation};
     buf_adds(&path, TOMBSTONES);
-    enum status st = name_path(&path, key, 0, NAMING_LARDER);
+    enum status st = name_path(&path, key, 0, NAMING_LARDER, REPLICA_LABEL);
     if (!st && !buf_ok(&path))
         st = ST_NO_MEMORY;
     tomb.path = buf_text(&path);

@@ -269,7 +269,8 @@ static bool is_sidecar(const char *file)
     struct key key;
     uint64_t generation;
     enum naming naming;
-    return !name_parse(file, strlen(file), &key, &generation, &naming) && key_is_sidecar(&key);
+    return !name_parse(file, strlen(file), &key, &generation, &naming, &REPLICA_LABEL) &&
+           key_is_sidecar(&key);
 }
 
 /* Returns true if the object must not be stored without its headers. It cannot be decoded without

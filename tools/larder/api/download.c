@@ -270,7 +270,7 @@ static bool is_lost(struct get *get)
     bool lost =
         info_fetch_quietly(get->client, &get->key, &info, &st) && record->location_count > 0;
     for (size_t i = 0; lost && i < record->location_count; i++)
-        lost = record_bad_bits(record) & record_location_bit(record, record->locations[i]);
+        lost = record_bad_bits(record) & record_file_bit(record, record_file(record, i));
     info_free(&info);
     return lost;
 }

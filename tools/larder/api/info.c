@@ -62,7 +62,12 @@ static enum naming parse_naming(const struct json *json)
     return text && naming_parse(text, &naming) ? naming : NAMING_LARDER;
 }
 
-/* Passes each replica location in `list` to `add`, such as record_add_location(), which copies the
+static enum status add_replica(struct record *record, const char *location)
+{
+    return record_add_file(record, replica_at(location));
+}
+
+/* Passes each replica location in `list` to `add`, such as add_replica(), which copies the
  * string. */
 static enum status parse_locations(const struct json *list, struct record *record,
                                    enum status (*add)(struct record *record, const char *location))
@@ -80,7 +85,7 @@ static uint64_t parse_bits(const struct json *locations, const struct record *re
     uint64_t bits = 0;
     for (size_t i = 0; i < json_count(locations); i++) {
         const char *location = json_text(json_item(locations, i));
-        bits |= location ? record_location_bit(record, location) : 0;
+        bits |= location ? record_file_bit(record, replica_at(location)) : 0;
     }
     return bits;
 }
@@ -94,8 +99,9 @@ static enum status parse_garbage(const struct json *list, struct record *record)
         const struct json *copy = json_item(list, i);
         const char *location = json_text(json_member(copy, "volume"));
         uint64_t generation = (uint64_t)json_int(json_member(copy, "generation"), 0);
-        st = location ? record_add_garbage(record, generation, parse_naming(copy), location)
-                      : ST_CORRUPT;
+        st = location
+                 ? record_add_garbage(record, generation, parse_naming(copy), replica_at(location))
+                 : ST_CORRUPT;
     }
     return st;
 }
@@ -139,7 +145,7 @@ static enum status parse_info(const struct json *json, struct info *info)
     record->has_tombstone = json_int(json_member(json, "tombstone"), -1) >= 0;
     record->tombstone = json_unsigned(json, "tombstone");
     if (!st)
-        st = parse_locations(json_member(json, "volumes"), record, record_add_location);
+        st = parse_locations(json_member(json, "volumes"), record, add_replica);
     record->bad.missing = parse_bits(json_member(json, "missing"), record);
     record->bad.corrupt = parse_bits(json_member(json, "corrupt"), record);
     if (!st)

@@ -392,7 +392,7 @@ static enum status replica_url(struct buf *url, const char *location, const stru
                                uint64_t generation, enum naming naming)
 {
     struct buf path = BUF_INIT;
-    enum status st = name_path(&path, key, generation, naming);
+    enum status st = name_path(&path, key, generation, naming, REPLICA_LABEL);
     if (!st) {
         url_begin(url, location, "");
         key_encode(url, path.data, path.len);

@@ -55,7 +55,7 @@ static void probe_replica(struct http_fetcher *fetcher, const struct inventory *
 {
     const struct record *record = &info->record;
     replica->location = location;
-    replica->corrupt = record->bad.corrupt & record_location_bit(record, location);
+    replica->corrupt = record->bad.corrupt & record_file_bit(record, replica_at(location));
     inventory_address(volumes, location, replica->address);
     replica->responded =
         volume_head_promptly(fetcher, replica->address, &info->key, record->generation,

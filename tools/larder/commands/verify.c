@@ -129,7 +129,7 @@ static void add_line(struct buf *out, const struct key *key, const struct findin
     buf_addf(out, ": %s", finding->detail);
     if (finding->problem == PROBLEM_EXTRA) {
         struct buf path = BUF_INIT;
-        if (name_path(&path, key, finding->generation, finding->naming) == ST_OK)
+        if (name_path(&path, key, finding->generation, finding->naming, REPLICA_LABEL) == ST_OK)
             buf_addf(out, ", in %s", buf_text(&path) + 1);
         buf_free(&path);
     } else if (lost) {
@@ -178,7 +178,7 @@ static enum status report_path(struct verify *verify, const struct key *key,
                                const struct findings *findings)
 {
     struct buf path = BUF_INIT;
-    enum status st = name_path(&path, key, findings->generation, findings->naming);
+    enum status st = name_path(&path, key, findings->generation, findings->naming, REPLICA_LABEL);
     (void)pthread_mutex_lock(&verify->lock);
     if (!st)
         say("%s\n", buf_text(&path) + 1);

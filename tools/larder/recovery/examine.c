@@ -171,7 +171,7 @@ static void check_replicas(struct comparison *comparison)
     }
     for (size_t i = 0; i < record->location_count; i++) {
         const char *location = record->locations[i];
-        uint64_t bit = record_location_bit(record, location);
+        uint64_t bit = record_file_bit(record, replica_at(location));
         struct bad_replicas *bad = &comparison->findings->bad;
         if (inventory_excludes(comparison->inventory, location)) {
             bad->missing |= record->bad.missing & bit;
@@ -232,7 +232,7 @@ static bool is_accounted_for(const struct key *key, const struct record *record,
                              const struct scan_file *file)
 {
     if (info_is_visible(record) && is_version(key, file, record->generation, record->naming) &&
-        record_has_location(record, file->location))
+        record_has_file(record, replica_at(file->location)))
         return true;
     for (size_t i = 0; record && i < record->garbage.count; i++) {
         const struct garbage_entry *copy = &record->garbage.list[i];
@@ -388,9 +388,10 @@ static enum status refresh_files(struct examiner *examiner, const struct record 
     for (size_t i = 0; i < fresh->files.count && !st; i++) {
         struct scan_file file = fresh->files.items[i];
         bool is_replica = is_version(&fresh->key, &file, record->generation, record->naming) &&
-                          record_has_location(record, file.location);
+                          record_has_file(record, replica_at(file.location));
         bool exists = false;
-        bool reads = deep || (record->bad.corrupt & record_location_bit(record, file.location));
+        bool reads =
+            deep || (record->bad.corrupt & record_file_bit(record, replica_at(file.location)));
         st = refresh_file(examiner, &file, is_replica && reads, &exists);
         if (exists)
             fresh->files.items[kept++] = file;

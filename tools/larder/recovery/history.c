@@ -101,8 +101,7 @@ static struct record earlier_record(const struct key *home, struct version_recor
  * The tombstone and all other garbage stay behind. */
 static enum status move_version(struct record *to, struct record *from)
 {
-    enum status st =
-        record_set_locations(to, (const char *const *)from->locations, from->location_count);
+    enum status st = record_copy_files(to, from);
     to->state = from->state;
     to->generation = from->generation;
     to->naming = from->naming;
@@ -114,13 +113,13 @@ static enum status move_version(struct record *to, struct record *from)
     for (size_t i = from->garbage.count; i-- > 0 && !st;) {
         const struct garbage_entry *file = &from->garbage.list[i];
         if (file->generation == to->generation &&
-            !(st = record_add_garbage(to, file->generation, file->naming, file->location)))
+            !(st = record_add_garbage(to, file->generation, file->naming, garbage_file(file))))
             record_drop_file(from, file);
     }
     from->under_replicated = from->suspect = false;
     from->md5_pending = 0;
     from->state = from->has_tombstone ? KEY_DELETED : KEY_ABSENT;
-    return st ? st : record_set_locations(from, NULL, 0);
+    return st ? st : record_set_replicas(from, NULL, 0);
 }
 
 static enum status store(const struct history *history, struct history_entry entry)

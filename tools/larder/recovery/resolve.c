@@ -254,7 +254,7 @@ static bool expects_file(const struct resolver *resolver)
         const char *location = known->locations[i];
         const struct inventory_volume *volume =
             inventory_find(resolver->options.inventory, location);
-        bool was_bad = record_bad_bits(known) & record_location_bit(known, location);
+        bool was_bad = record_bad_bits(known) & record_file_bit(known, replica_at(location));
         if (!was_bad && !is_excluded(resolver, location) && volume && !volume->unswept &&
             strcmp(volume->state, "draining") != 0)
             return true;
@@ -533,9 +533,10 @@ static enum status assign_files(const struct resolver *resolver, const struct sc
             last = file->volume;
         }
         if (is_location && record->location_count < RECORD_REPLICAS_MAX)
-            st = record_add_location(record, file->location);
+            st = record_add_file(record, replica_at(file->location));
         else if (!none_is_sound || is_obsolete(resolver, file->generation))
-            st = record_add_garbage(record, file->generation, file->naming, file->location);
+            st = record_add_garbage(record, file->generation, file->naming,
+                                    replica_at(file->location));
     }
     record->under_replicated = chosen && (none_is_sound || volumes < resolver->options.replicas);
     return st;
@@ -620,11 +621,11 @@ static enum status add_excluded_garbage(const struct resolver *resolver, const s
         const char *location = resolver->ranked[i].name;
         if (!is_excluded(resolver, location))
             continue;
-        st = record_add_garbage(record, record->tombstone, naming, location);
+        st = record_add_garbage(record, record->tombstone, naming, replica_at(location));
         /* The volume may also have a file with a minikeyvalue name, which only generation 0 can
          * have. */
         if (!st && !is_history && !name_is_same_in_both(key))
-            st = record_add_garbage(record, 0, NAMING_MKV, location);
+            st = record_add_garbage(record, 0, NAMING_MKV, replica_at(location));
     }
     return st;
 }
@@ -650,16 +651,16 @@ static enum status keep_excluded(const struct resolver *resolver, const struct k
         if (!is_excluded(resolver, location))
             continue;
         if (!visible || record->generation != known->generation)
-            st = record_add_garbage(record, known->generation, known->naming, location);
-        else if (!record_has_location(record, location))
-            st = record_add_location(record, location);
+            st = record_add_garbage(record, known->generation, known->naming, replica_at(location));
+        else if (!record_has_file(record, replica_at(location)))
+            st = record_add_file(record, replica_at(location));
     }
     for (size_t i = 0; i < known->garbage.count && !st; i++) {
         const struct garbage_entry *copy = &known->garbage.list[i];
         if (is_excluded(resolver, copy->location) &&
             (is_internal || naming_is_null(copy->naming)) &&
             !(visible && copy->generation == record->generation))
-            st = record_add_garbage(record, copy->generation, copy->naming, copy->location);
+            st = record_add_garbage(record, copy->generation, copy->naming, garbage_file(copy));
     }
     for (size_t i = 0; i < known->holder_count + known->maybe_count && !st; i++) {
         const char *location =
@@ -794,7 +795,7 @@ static bool same_locations(const struct record *a, const struct record *b)
     if (a->location_count != b->location_count)
         return false;
     for (size_t i = 0; i < a->location_count; i++)
-        if (!record_has_location(b, a->locations[i]))
+        if (!record_has_file(b, record_file(a, i)))
             return false;
     return true;
 }
@@ -925,8 +926,8 @@ static enum status record_loss(const struct resolver *resolver, const struct sca
     struct record *record = &resolution->record;
     enum status st = ST_OK;
     for (size_t i = 0; i < record->location_count && !st; i++)
-        st = record_add_garbage(record, record->generation, record->naming, record->locations[i]);
-    if (st || (st = record_set_locations(record, NULL, 0)))
+        st = record_add_garbage(record, record->generation, record->naming, record_file(record, i));
+    if (st || (st = record_set_replicas(record, NULL, 0)))
         return st;
     if (resolution->quarantined) {
         record->generation = list->items[list->count - 1].generation;
@@ -934,15 +935,14 @@ static enum status record_loss(const struct resolver *resolver, const struct sca
         for (size_t i = 0; i < list->count && record->location_count < RECORD_REPLICAS_MAX && !st;
              i++)
             if (list->items[i].generation == record->generation)
-                st = record_add_location(record, list->items[i].location);
+                st = record_add_file(record, replica_at(list->items[i].location));
     } else { /* It may have been changed before it vanished. */
         record->generation = known->generation + 1;
         record->naming = NAMING_LARDER;
-        st = record_set_locations(record, (const char *const *)known->locations,
-                                  known->location_count);
+        st = record_copy_files(record, known);
     }
     for (size_t i = 0; i < record->location_count; i++) {
-        record_drop_garbage(record, record->generation, record->locations[i]);
+        record_drop_garbage(record, record->generation, record_file(record, i));
         record->bad.missing |= UINT64_C(1) << i;
     }
     bool is_same = info_is_visible(known) && known->generation == record->generation;

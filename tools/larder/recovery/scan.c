@@ -487,7 +487,7 @@ enum status scan_each_replica(struct scan_reader *reader, const struct key *key,
         enum status st = read_file(reader, entry + len - TAIL, TAIL, &file);
         if (st)
             return check_read(st);
-        if (file.naming == record->naming && record_has_location(record, file.location))
+        if (file.naming == record->naming && record_has_file(record, replica_at(file.location)))
             visit(arg, &file);
     }
     return check_read(ldb_iter_status(reader->iter));

@@ -65,7 +65,7 @@ static void parse_item(struct parser *parser)
     parser->bad = !item;
     enum status st = ST_NOT_FOUND;
     if (path && generation >= 0)
-        st = name_parse(path, strlen(path), &key, &name_generation, &naming);
+        st = name_parse(path, strlen(path), &key, &name_generation, &naming, &REPLICA_LABEL);
     if (st != ST_NOT_FOUND)
         parser->st = st ? st : parser->visit(parser->arg, &key, (uint64_t)generation);
     json_free(item);

@@ -166,7 +166,8 @@ static bool add_file(struct walker *walker, const char *directory, const struct 
                              .unlinked = item->unlinked};
     if (len < 0 || (size_t)len >= sizeof path)
         return false;
-    enum status parsed = name_parse(path, (size_t)len, &key, &file.generation, &file.naming);
+    enum status parsed =
+        name_parse(path, (size_t)len, &key, &file.generation, &file.naming, &REPLICA_LABEL);
     if (parsed == ST_NOT_FOUND)
         return false;
     if (parsed) {
@@ -315,7 +316,7 @@ static enum status add_quarantined(const struct walker *walker, const struct jso
         struct scan_file file = {0};
         if (!path)
             continue;
-        st = name_parse(path, strlen(path), &key, &file.generation, &file.naming);
+        st = name_parse(path, strlen(path), &key, &file.generation, &file.naming, &REPLICA_LABEL);
         if (!st && key_is_sidecar(&key))
             file.modified = last_quarantined(list, path);
         if (st == ST_NOT_FOUND)
