@@ -1,0 +1,96 @@
+/*
+ * This module asks volume servers to create, prove and seal the files of a coded object. Each call
+ * is one request, and no data passes through the master.
+ *
+ * The caller holds the key's lock, and has committed an intent for any file that it creates. After
+ * a call has failed or was cancelled, its file may exist or still appear.
+ */
+#ifndef LARDER_MASTER_FRAGMENT_CALLS_H
+#define LARDER_MASTER_FRAGMENT_CALLS_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include "common/base/attr.h"
+#include "common/base/status.h"
+#include "common/format/fragment.h"
+#include "common/format/name.h"
+
+struct fragment_call;
+struct key;
+struct meta;
+struct worker;
+
+/* CUT, ENCODE and DECODE may be abandoned at any time, because they never replace a different file.
+ * They succeed if an earlier attempt has left the same one. */
+enum fragment_task {
+    FRAGMENT_CUT,    /* Store an unsealed data fragment. The only source is a replica. */
+    FRAGMENT_ENCODE, /* Store an unsealed parity fragment. The sources are the data fragments. */
+    /* Read the object from the sources alone, and compare its MD5 with the manifest's. */
+    FRAGMENT_PROVE,
+    FRAGMENT_SEAL, /* Give a fragment its manifest, durably. There are no sources. */
+    /* Store a sealed fragment if it matches the manifest, and replace any file with its name. It is
+     * copied if a source has the same number, and otherwise computed. */
+    FRAGMENT_RESTORE,
+    FRAGMENT_DECODE /* Store a replica if it has the object's MD5. */
+};
+
+enum fragment_outcome {
+    FRAGMENT_DONE,
+    FRAGMENT_WRONG,       /* The bytes do not have the expected MD5. */
+    FRAGMENT_UNREACHABLE, /* The volume server cannot reach another one. */
+    FRAGMENT_NO_SOURCE,   /* The sources are missing, corrupt or stalled. */
+    FRAGMENT_NO_ROOM,     /* The file system cannot store the headers and the manifest. */
+    FRAGMENT_FULL,
+    FRAGMENT_OCCUPIED, /* A different file has the name, until the janitor removes it. */
+    FRAGMENT_FAILED    /* Anything else, such as a volume that is down, or an old epoch. */
+};
+
+struct fragment_result {
+    enum fragment_outcome outcome;
+    enum status st;        /* The nearest status, which is ST_OK only for FRAGMENT_DONE. */
+    char md5[MD5_HEX + 1]; /* After success, the MD5 of the file, or of the proven object. */
+    const char *why;       /* After a failure, which has been logged, the location and the cause. */
+};
+
+struct fragment_source {
+    const char *location;
+    unsigned number; /* The fragment's number, or 0 for a replica. */
+};
+
+struct fragment_call_spec {
+    enum fragment_task task;
+    struct worker *worker;
+    const char *request; /* The request ID, for the log. */
+    const struct key *key;
+    uint64_t generation; /* The generation and the naming are the record's. */
+    enum naming naming;
+    /* The time and the headers for a new file. If this is NULL, RESTORE and DECODE take them from a
+     * source. */
+    const struct meta *meta;
+    bool unlinked; /* The new file gets the mark of an unlinked key. */
+    /* For CUT and ENCODE, the MD5s of fragments that are not sources may be "". */
+    const struct manifest *manifest;
+    const char *location; /* Where the file is to be, or whose volume server does the proof. */
+    unsigned number;      /* The fragment to store or seal, or 0 for PROVE and DECODE. */
+    const struct fragment_source *sources; /* In order of preference. */
+    size_t source_count;
+    /* Called once, from the event loop. The call and the result are freed when it returns. */
+    void (*done)(void *arg, const struct fragment_result *result);
+    void *arg;
+};
+
+/* Starts a call, and stores it in *call unless that is NULL. Nothing in `spec` need outlive this
+ * function. The deadline grows with the object's size, but a call ends early if its volume stops
+ * responding. After an error, such as ST_NOT_LEADER, `done` is not called. */
+enum status fragment_call_start(const struct fragment_call_spec *spec,
+                                struct fragment_call **call) MUST_CHECK;
+
+/* Frees a call whose `done` has not been called, and never will be. Accepts NULL. */
+void fragment_call_cancel(struct fragment_call *call);
+
+/* Returns whether the object's headers leave room for a manifest among a file's attributes. */
+bool fragment_headers_fit(const struct meta *meta, struct code code) MUST_CHECK;
+
+#endif
