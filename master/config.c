@@ -16,11 +16,14 @@
 #include "common/access/secret.h"
 #include "common/base/text.h"
 #include "common/format/address.h"
+#include "common/format/code_option.h"
 #include "common/format/origin.h"
 #include "common/format/placement.h"
 #include "common/http/http_proxies.h"
 
 enum { DAY_MS = 86400000, ABANDON_AFTER_MS = 7 * DAY_MS };
+/* With any code, an object above this size has no empty fragment. */
+enum { ERASURE_ABOVE_MIN = CODE_DATA_MAX * CODE_DATA_MAX };
 
 /* The option table needs constant addresses, so options are parsed into this static struct and then
  * copied to the caller's. */
@@ -58,6 +61,12 @@ static const struct option_spec specs[] = {
      "replicas of each object (default: 3)"},
     {"min-replicas", 0, OPTION_UNSIGNED, &parsed.min_replicas, 0, 16, NULL, "N",
      "durable replicas needed for a PUT (default: a majority)"},
+    {"erasure", 0, OPTION_TEXT, &parsed.erasure_text, 0, 0, NULL, "K+M|off",
+     "erasure code for objects above 1MiB (default: convert nothing)"},
+    {"erasure-above", 0, OPTION_SIZE, &parsed.erasure_above, ERASURE_ABOVE_MIN, INT64_MAX, NULL,
+     "SIZE", "convert objects above this size, for tests (default: 1MiB)"},
+    {"erasure-pause", 0, OPTION_DURATION, &parsed.erasure_pause_ms, 0, DAY_MS, NULL, "TIME",
+     "pause before each conversion pass, for tests (default: 10s)"},
     {"subvolumes", 's', OPTION_UNSIGNED, &parsed.subvolumes, 1, PLACEMENT_SUBVOLUMES_MAX, NULL, "N",
      "disks per volume, named sv00, sv01, ... (default: 10)"},
     {"cache", 0, OPTION_SIZE, &parsed.cache_bytes, 0, 0, NULL, "SIZE",
@@ -168,6 +177,8 @@ static const struct option_program program = {
 static const struct config defaults = {
     .port = 3000,
     .replicas = 3,
+    .erasure_above = 1 << 20,
+    .erasure_pause_ms = 10000,
     .subvolumes = 10,
     .md5sum = true,
     .voltimeout_ms = 1000,
@@ -340,6 +351,17 @@ static char *drop_if_empty(char **option)
     return *option;
 }
 
+static bool read_erasure(struct config *config)
+{
+    const char *text = drop_if_empty(&config->erasure_text);
+    const char *why = text ? code_option_parse(text, &config->erasure) : NULL;
+    if (why)
+        (void)fprintf(stderr, "larder-master: --erasure: '%s' is not a valid code: %s. %s.\n", text,
+                      why, CODE_OPTION_ADVICE);
+    config->converts = text != NULL;
+    return !why;
+}
+
 static bool finish_settings(struct config *config)
 {
     config->overwrite = overwrite == OPTION_ON;
@@ -348,7 +370,7 @@ static bool finish_settings(struct config *config)
         config->min_replicas = config->replicas / 2 + 1;
     if (config->min_replicas > config->replicas)
         return usage_error("--min-replicas cannot be greater than --replicas");
-    return read_fallback(config);
+    return read_erasure(config) && read_fallback(config);
 }
 
 static bool check_access_log(struct config *config)
@@ -428,6 +450,9 @@ enum options_result config_read(struct config *config, int argc, char **argv, in
 void config_settings(const struct config *config, char *text, size_t size)
 {
     char minimum[32] = "", max_value[40] = "", abandon[40] = "", day[40] = "";
+    char erasure[32] = "", code[CODE_TEXT];
+    if (config->converts)
+        (void)snprintf(erasure, sizeof erasure, " --erasure=%s", code_text(config->erasure, code));
     if (config->min_replicas != config->replicas / 2 + 1)
         (void)snprintf(minimum, sizeof minimum, " --min-replicas=%u", config->min_replicas);
     if (config->max_value)
@@ -437,8 +462,8 @@ void config_settings(const struct config *config, char *text, size_t size)
     if (config->lifecycle_day_ms != DAY_MS)
         (void)snprintf(day, sizeof day, " --lifecycle-day=%ums", config->lifecycle_day_ms);
     (void)snprintf(
-        text, size, "--replicas=%u --subvolumes=%u%s%s%s%s%s%s%s%s%s%s%s", config->replicas,
-        config->subvolumes, minimum, max_value, abandon, day,
+        text, size, "--replicas=%u --subvolumes=%u%s%s%s%s%s%s%s%s%s%s%s%s", config->replicas,
+        config->subvolumes, erasure, minimum, max_value, abandon, day,
         config->overwrite ? " --overwrite" : "", config->s3_overwrite ? "" : " --overwrite=false",
         config->protect ? " --protect" : "", config->md5sum ? "" : " --md5sum=false",
         config->credentials ? " --credentials" : "", config->fallback ? " --fallback=" : "",
@@ -448,8 +473,8 @@ void config_settings(const struct config *config, char *text, size_t size)
 bool config_adopt(struct config *config, const char *settings)
 {
     static const char *const names[] = {
-        "replicas", "subvolumes", "min-replicas", "max-value",     "overwrite",
-        "protect",  "md5sum",     "fallback",     "abandon-after", "lifecycle-day"};
+        "replicas", "subvolumes", "min-replicas",  "max-value",     "overwrite", "protect",
+        "md5sum",   "fallback",   "abandon-after", "lifecycle-day", "erasure"};
     bool ok = true;
     if (!options_was_set(&program, "min-replicas"))
         parsed.min_replicas = 0;

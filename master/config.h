@@ -7,6 +7,7 @@
 #include "common/base/attr.h"
 #include "common/base/options.h"
 #include "common/format/address.h"
+#include "common/format/fragment.h"
 #include "common/http/http_tls.h"
 
 struct config {
@@ -74,6 +75,12 @@ struct config {
     char *webhooks; /* The path of the file of webhook targets, or NULL. */
     unsigned webhook_backlog, webhook_max_age_ms; /* The limits of each target's queue. */
     unsigned log_level;                           /* An enum log_level. */
+
+    char *erasure_text;  /* --erasure as it was typed, or NULL. */
+    bool converts;       /* --erasure was given. Otherwise, objects keep the form that they have. */
+    struct code erasure; /* The code of large objects. It is NO_CODE if off or not given. */
+    unsigned long long erasure_above; /* Objects up to this size keep their replicas. */
+    unsigned erasure_pause_ms;        /* The shortest pause before a walk of the conversion job. */
 };
 
 /* Parses the command line, and prints any error to standard error. Sets *rest to the index of the

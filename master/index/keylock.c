@@ -20,6 +20,7 @@ enum { BUCKETS = 4096 };
 struct held {
     struct held *next;
     bool background; /* The holder is background work, not a client's request. */
+    bool wanted;     /* An edit has failed to get this lock. */
     size_t len;
     char bytes[];
 };
@@ -93,6 +94,8 @@ static bool try_lock(struct keylock *locks, const struct key *key, bool backgrou
     if (taken) {
         *link = held;
         locks->count++;
+    } else if (*link && !background) {
+        (*link)->wanted = true;
     }
     (void)pthread_mutex_unlock(&locks->lock);
     if (!taken)
@@ -121,6 +124,14 @@ bool keylock_held_by_client(struct keylock *locks, const struct key *key)
     bool by_client = held && !held->background;
     (void)pthread_mutex_unlock(&locks->lock);
     return by_client;
+}
+
+bool keylock_is_contended(struct keylock *locks, const struct key *key)
+{
+    const struct held *held = *lock_and_find(locks, key);
+    bool wanted = held && held->wanted;
+    (void)pthread_mutex_unlock(&locks->lock);
+    return wanted || (locks->closed && locks->closed(locks->closed_arg, key));
 }
 
 void keylock_release(struct keylock *locks, const struct key *key)

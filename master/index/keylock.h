@@ -32,6 +32,9 @@ bool keylock_try_background(struct keylock *locks, const struct key *key) MUST_C
 bool keylock_try_nested(struct keylock *locks, const struct key *key) MUST_CHECK;
 /* Returns true if the key is locked, and not by background work. */
 bool keylock_held_by_client(struct keylock *locks, const struct key *key);
+/* Returns true if background work that holds the key should give it up, because an edit has tried
+ * to lock it since, or the guard now refuses it. */
+bool keylock_is_contended(struct keylock *locks, const struct key *key) MUST_CHECK;
 /* Releases a lock that the caller holds. Any thread may do this. */
 void keylock_release(struct keylock *locks, const struct key *key);
 /* Calls fn for each locked key. fn must not call into this module. */

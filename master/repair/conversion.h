@@ -1,0 +1,69 @@
+/*
+ * The state of conversion as a whole: whether the store allows it, and how it has gone on this
+ * master. *Conversion* gives an object the form that --erasure asks for. conversion_need.h selects
+ * the objects, convert_key.h converts one, and conversion_job.h does so in the background.
+ *
+ * These functions are thread-safe.
+ */
+#ifndef LARDER_MASTER_CONVERSION_H
+#define LARDER_MASTER_CONVERSION_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "common/base/attr.h"
+
+struct conversion;
+struct key;
+struct master;
+
+/* The size of an explanation, which is one line without a final period. */
+enum { CONVERSION_TEXT = 1024 };
+
+enum conversion_outcome {
+    CONVERSION_DONE, /* The object does not await conversion, or no longer does. */
+    /* Other work on the key comes first, and another attempt should soon succeed. */
+    CONVERSION_YIELDED,
+    CONVERSION_WAITS, /* The store does not allow it now. */
+    /* The remaining outcomes are failures. */
+    CONVERSION_FAILED,
+    CONVERSION_UNREACHABLE, /* One volume server could not reach another. */
+    CONVERSION_WRONG_PROOF  /* The new fragments did not give the object back. */
+};
+
+struct conversion_result {
+    enum conversion_outcome outcome;
+    uint64_t bytes;            /* The size of the new files that were committed. */
+    char why[CONVERSION_TEXT]; /* It is "" for CONVERSION_DONE. */
+};
+
+struct conversion_report {
+    char waiting[CONVERSION_TEXT]; /* Why nothing can be converted now, or "". */
+    bool yields_to_repair;         /* The job has paused until repairs end. */
+    /* The last failure with its key, or "". It is cleared when that key is converted, and after a
+     * walk without failures. */
+    char failure[CONVERSION_TEXT];
+    enum conversion_outcome failure_kind;
+    /* Totals since this master started. `failures` includes `failed_proofs`. */
+    uint64_t converted, written_bytes, failures, failed_proofs;
+};
+
+struct conversion *conversion_new(void) MUST_CHECK;
+void conversion_free(struct conversion *conversion);
+
+/* Returns true if the masters and volumes allow the form that --erasure asks for. Otherwise, `why`
+ * gets the cause. */
+bool conversion_is_possible(const struct master *master, char why[CONVERSION_TEXT]) MUST_CHECK;
+void conversion_report(const struct master *master, struct conversion_report *report);
+
+/* These update the report. conversion_note() also logs the result. */
+void conversion_note(struct conversion *conversion, const struct key *key,
+                     const struct conversion_result *result);
+void conversion_note_repair(struct conversion *conversion, bool yields);
+void conversion_clear_failure(struct conversion *conversion);
+
+/* Makes all conversions yield from now on, because the master is stopping. */
+void conversion_stop(struct conversion *conversion);
+bool conversion_is_stopped(const struct conversion *conversion) MUST_CHECK;
+
+#endif
