@@ -18,7 +18,9 @@
 enum {
     MAGIC_SIZE = 8,
     VERSION = 1,
-    VERSION_WITH_VERSIONS = 2,   /* The layout is the same, but older releases refuse it. */
+    /* These are added to VERSION. The layout is the same, but older releases refuse it. */
+    WITH_VERSIONS = 1,
+    WITH_FRAGMENTS = 2,
     START_SIZE = MAGIC_SIZE + 4, /* The magic string and the version. */
     FRAME_SIZE = 1 + 4,          /* A block's type and length. */
     HEAD_SIZE = 2 * IDENTITY_SIZE + 8 + 8,
@@ -92,9 +94,11 @@ enum status checkpoint_begin(struct buf *out, const struct checkpoint_header *he
 {
     unsigned char payload[HEAD_SIZE];
     memset(point, 0, sizeof *point);
-    point->chain[0] = head->has_versions; /* The digests thus cover the choice of version. */
+    unsigned char added =
+        (head->has_versions ? WITH_VERSIONS : 0) | (head->has_fragments ? WITH_FRAGMENTS : 0);
+    point->chain[0] = added; /* The digests thus cover the choice of version. */
     buf_add(out, magic, MAGIC_SIZE);
-    add_number(out, 4, head->has_versions ? VERSION_WITH_VERSIONS : VERSION);
+    add_number(out, 4, VERSION + (uint64_t)added);
     memcpy(payload, head->id, IDENTITY_SIZE);
     memcpy(payload + IDENTITY_SIZE, head->store, IDENTITY_SIZE);
     put_number(payload + (size_t)2 * IDENTITY_SIZE, 8, head->sequence);
@@ -168,9 +172,11 @@ static enum status check_start(struct checkpoint_reader *reader, const char *byt
     uint64_t version = big_endian_decode(bytes + MAGIC_SIZE, 4);
     if (memcmp(bytes, magic, MAGIC_SIZE) != 0)
         return fault(reader, 0, "this is not a larder checkpoint");
-    reader->head.has_versions = version == VERSION_WITH_VERSIONS;
-    reader->point.chain[0] = reader->head.has_versions;
-    if (version == VERSION || version == VERSION_WITH_VERSIONS)
+    uint64_t added = version - VERSION;
+    reader->head.has_versions = added & WITH_VERSIONS;
+    reader->head.has_fragments = added & WITH_FRAGMENTS;
+    reader->point.chain[0] = (unsigned char)added;
+    if (added <= WITH_VERSIONS + WITH_FRAGMENTS)
         return ST_OK;
     (void)fault(reader, MAGIC_SIZE, "format version %" PRIu64 " is not supported", version);
     return ST_NOT_IMPLEMENTED;

@@ -62,6 +62,7 @@ struct checkpoint_header {
     uint64_t sequence;             /* The sequence number of the last change that is included. */
     uint64_t made_ms;              /* When the checkpoint was taken, in Unix milliseconds. */
     bool has_versions;             /* The index has used versioning (INDEX_ID_VERSIONS). */
+    bool has_fragments;            /* It has used erasure coding (INDEX_ID_FRAGMENTS). */
 };
 
 /* A position at the end of a block. Together with the last key, it is enough to resume the

@@ -89,6 +89,15 @@ bool entry_op_uses_versions(const struct entry_op *op)
     return op->value_len && op->value[0] == 'L' && contains(op->value, op->value_len, " version ");
 }
 
+bool entry_op_uses_fragments(const struct entry_op *op)
+{
+    if (!op->value || op->value_len < 3 || op->key_len < 2)
+        return false;
+    if (op->key[0] == '/')
+        return memcmp(op->value, "L2 ", 3) == 0;
+    return memcmp(op->key, INDEX_WORK, 2) == 0 && memcmp(op->value, "W2\n", 3) == 0;
+}
+
 /* --- Entries --- */
 
 uint64_t entry_long_skip(const struct entry *entry)
@@ -108,10 +117,13 @@ static char format_of(const struct entry *entry)
         return '3';
     const char *at = entry->ops;
     struct entry_op op;
-    while (entry->ops_len && entry_next_op(&at, entry->ops + entry->ops_len, &op))
-        if (entry_op_uses_versions(&op))
-            return '2';
-    return '1';
+    bool has_versions = false;
+    while (entry->ops_len && entry_next_op(&at, entry->ops + entry->ops_len, &op)) {
+        if (entry_op_uses_fragments(&op))
+            return '4';
+        has_versions = has_versions || entry_op_uses_versions(&op);
+    }
+    return has_versions ? '2' : '1';
 }
 
 enum status entry_encode(struct buf *out, const struct entry *entry)

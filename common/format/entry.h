@@ -62,5 +62,7 @@ bool entry_next_op(const char **at, const char *end, struct entry_op *op);
 /* Returns true if the operation enables versioning for a bucket, or stores a version that a release
  * without versioning does not know. Such releases cannot decode an entry that has one. */
 bool entry_op_uses_versions(const struct entry_op *op);
+/* Likewise, returns true if the operation stores a record or work that has a fragment. */
+bool entry_op_uses_fragments(const struct entry_op *op);
 
 #endif

@@ -116,6 +116,8 @@
  * also refuse its backups and its cluster's log. In a restored index, the value is only this suffix
  * until a master has chosen an ID. */
 #define INDEX_ID_VERSIONS " versions"
+/* Likewise, this ends the value once a record has had a fragment. */
+#define INDEX_ID_FRAGMENTS " fragments"
 
 /*
  * INDEX_RESTORED has one of four values:

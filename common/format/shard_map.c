@@ -228,6 +228,7 @@ void peer_status_from_report(struct peer_status *news, const struct shard_report
                                  .sent_all = !report->stale && report->map->state == SHARD_NORMAL &&
                                              shard_map_sent_all(report->map)};
     news->knows_versions = report->knows_versions;
+    news->knows_fragments = report->knows_fragments;
     news->has_events = report->has_events;
     memcpy(news->old_master, report->old_master, SHARD_ADDRESS);
     memcpy(news->sent, report->map->sent, SHARD_POSITION);

@@ -73,6 +73,8 @@ void shard_report_write(const struct shard_report *report, struct buf *out)
     json_put_bool(out, "astray", report->stale);
     json_put_bool(out, "ready", report->ready);
     json_put_bool(out, "versions", report->knows_versions);
+    if (report->knows_fragments)
+        json_put_bool(out, "fragments", true);
     if (report->has_events)
         json_put_bool(out, "events", true);
     if (report->old_master[0])
@@ -181,6 +183,7 @@ bool shard_report_read(struct shard_report *report, const struct json *json)
     read_text(&parser, "address", ADDRESS, report->address, SHARD_ADDRESS);
     read_text(&parser, "settings", NULL, report->settings, SHARD_SETTINGS);
     report->knows_versions = json_bool(json_member(json, "versions"), false);
+    report->knows_fragments = json_bool(json_member(json, "fragments"), false);
     report->has_events = json_bool(json_member(json, "events"), false);
     if (json_member(json, "old_master"))
         read_text(&parser, "old_master", ADDRESS, report->old_master, SHARD_ADDRESS);

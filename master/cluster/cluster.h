@@ -86,6 +86,8 @@ bool cluster_has_other_masters(struct cluster *cluster);
 bool cluster_old_master(struct cluster *cluster, char address[CLUSTER_ADDRESS_MAX]);
 /* Returns true if every other master, running or not, has announced that it accepts deposits. */
 bool cluster_accepts_deposits(struct cluster *cluster);
+/* Likewise, returns true if all understand fragments. Accepts NULL. */
+bool cluster_knows_fragments(struct cluster *cluster);
 
 /* A member of etcd, as it was at most about 3 seconds ago. */
 struct cluster_etcd {

@@ -27,7 +27,9 @@ enum {
 #define KNOWS_SKIPS " skips"
 /* This says that it accepts a receipt instead of a body (master/s3/deposit.h). */
 #define ACCEPTS_DEPOSITS " deposits"
-#define ABILITIES        KNOWS_VERSIONS HONORS_LEASES KNOWS_SKIPS ACCEPTS_DEPOSITS
+/* This says that it understands records with fragments. */
+#define KNOWS_FRAGMENTS " fragments"
+#define ABILITIES       KNOWS_VERSIONS HONORS_LEASES KNOWS_SKIPS ACCEPTS_DEPOSITS KNOWS_FRAGMENTS
 
 struct publisher {
     struct cluster *cluster;
@@ -108,7 +110,7 @@ static int64_t read_releases(struct publisher *publisher)
         return 0;
     const struct etcd_response *response = etcd_last(publisher->etcd);
     const char *old = "";
-    bool all_honor = true, all_skip = true, all_accept = true;
+    bool all_honor = true, all_skip = true, all_accept = true, all_code = true;
     size_t own = response->count;
     for (size_t i = 0; i < response->count; i++) {
         const struct etcd_kv *kv = &response->kvs[i];
@@ -122,6 +124,7 @@ static int64_t read_releases(struct publisher *publisher)
         all_honor = all_honor && strstr(kv->value, HONORS_LEASES);
         all_skip = all_skip && strstr(kv->value, KNOWS_SKIPS);
         all_accept = all_accept && strstr(kv->value, ACCEPTS_DEPOSITS);
+        all_code = all_code && strstr(kv->value, KNOWS_FRAGMENTS);
     }
     if (own == response->count) /* the leader has dropped this master's position */
         publisher->published_lease = 0;
@@ -129,6 +132,7 @@ static int64_t read_releases(struct publisher *publisher)
     cluster->all_honor_read_leases = all_honor;
     cluster->all_know_long_skips = all_skip;
     cluster->all_accept_deposits = all_accept;
+    cluster->all_know_fragments = all_code;
     (void)pthread_mutex_lock(&cluster->lock);
     (void)snprintf(cluster->old_master, sizeof cluster->old_master, "%s", old);
     cluster->releases_known = true;
@@ -139,6 +143,11 @@ static int64_t read_releases(struct publisher *publisher)
 bool cluster_accepts_deposits(struct cluster *cluster)
 {
     return cluster->all_accept_deposits;
+}
+
+bool cluster_knows_fragments(struct cluster *cluster)
+{
+    return !cluster || cluster->all_know_fragments;
 }
 
 bool cluster_old_master(struct cluster *cluster, char address[CLUSTER_ADDRESS_MAX])

@@ -120,6 +120,8 @@ enum status index_get_roster(struct index *index, struct buf *text) MUST_CHECK;
 /* Returns true once the index has received a version, or a bucket's versioning setting. Releases
  * without versioning cannot open it from then on. Thread-safe, and reads only memory. */
 bool index_has_versions(const struct index *index);
+/* Likewise, returns true once a record has had a fragment, even if only as an intent. */
+bool index_has_fragments(const struct index *index);
 /* Returns false only if the key certainly has no history keys (version.h). Reads only memory. */
 bool index_may_have_history(const struct index *index, const struct key *key);
 /* Finds the newest of the key's version keys that is older than `generation`, without considering

@@ -258,7 +258,9 @@ void index_fill_batch(struct index *index, const char *ops, size_t len)
         if (!is_key && apply_internal(index, &op))
             continue;
         if (!index->has_versions && entry_op_uses_versions(&op))
-            index->has_versions = true;
+            index->has_versions = index->id_lacks_suffix = true;
+        if (!index->has_fragments && entry_op_uses_fragments(&op))
+            index->has_fragments = index->id_lacks_suffix = true;
         note_bucket(index, &op, is_key ? KEY_SETTINGS : INDEX_BUCKET);
         if (is_key && op.value && index->key_filter)
             key_filter_add(index->key_filter, op.key, op.key_len);
@@ -389,7 +391,7 @@ enum status index_write_changes(struct index *index, bool sync, uint64_t sequenc
 {
     struct changes *changes = index->options.changes;
     index_put_number(index, INDEX_SEQUENCE, sequence);
-    if (index->has_versions && !index->id_marked)
+    if (index->id_lacks_suffix)
         index_put_id(index, index->id);
     index_apply_usage(index);
     enum status st = index_write(index, sync);
@@ -402,7 +404,7 @@ enum status index_write_changes(struct index *index, bool sync, uint64_t sequenc
     if (st)
         ledger_forget(index->options.ledger);
     if (!st)
-        index->id_marked = index->has_versions;
+        index->id_lacks_suffix = false;
     if (index->suspects_next)
         index->suspicions++;
     index->suspects_next = false;

@@ -43,10 +43,21 @@ void index_put_number(struct index *index, const char *key, uint64_t number)
 
 void index_put_id(struct index *index, const char *id)
 {
-    char text[IDENTITY_SIZE + sizeof INDEX_ID_VERSIONS];
-    (void)snprintf(text, sizeof text, "%.*s%s", IDENTITY_SIZE, id,
-                   index->has_versions ? INDEX_ID_VERSIONS : "");
+    char text[IDENTITY_SIZE + sizeof INDEX_ID_VERSIONS INDEX_ID_FRAGMENTS];
+    (void)snprintf(text, sizeof text, "%.*s%s%s", IDENTITY_SIZE, id,
+                   index->has_versions ? INDEX_ID_VERSIONS : "",
+                   index->has_fragments ? INDEX_ID_FRAGMENTS : "");
     index_put_text(index, INDEX_ID, text);
+}
+
+/* Removes `suffix` from the end of `text`. Returns false if it is not there. */
+static bool cut_suffix(struct buf *text, const char *suffix)
+{
+    size_t len = strlen(suffix);
+    if (text->len < len || memcmp(text->data + text->len - len, suffix, len) != 0)
+        return false;
+    buf_truncate(text, text->len - len);
+    return true;
 }
 
 static void remove_value(struct index *index, const char *key)
@@ -168,13 +179,10 @@ static enum status load_identity(struct index *index, struct buf *text)
         index_put_number(index, INDEX_BORN, index->born_ms);
     }
     bool exists = load_text(index, INDEX_ID, text, &st);
-    const char *suffix = strchr(buf_text(text), ' ');
-    index->id_marked = suffix && strcmp(suffix, INDEX_ID_VERSIONS) == 0;
-    index->has_versions = index->id_marked;
-    if (index->id_marked) {
-        buf_truncate(text, (size_t)(suffix - text->data));
+    index->has_fragments = cut_suffix(text, INDEX_ID_FRAGMENTS);
+    index->has_versions = cut_suffix(text, INDEX_ID_VERSIONS);
+    if (index->has_versions || index->has_fragments)
         exists = text->len > 0;
-    }
     if (exists) {
         if (text->len != IDENTITY_SIZE)
             return ST_CORRUPT;
@@ -333,6 +341,11 @@ uint64_t index_owning_ms(const struct index *index)
 {
     uint64_t owning = index->owning_ms;
     return owning > index->born_ms ? owning : index->born_ms;
+}
+
+bool index_has_fragments(const struct index *index)
+{
+    return index->has_fragments;
 }
 
 bool index_has_versions(const struct index *index)

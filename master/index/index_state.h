@@ -34,7 +34,8 @@ struct index {
     _Atomic uint64_t owning_ms;
     _Atomic uint64_t restored_made_ms; /* When the restored backup was made, or 0 if unknown. */
     _Atomic enum index_mark mark;
-    _Atomic bool has_versions; /* See index_has_versions(). */
+    _Atomic bool has_versions;  /* See index_has_versions(). */
+    _Atomic bool has_fragments; /* See index_has_fragments(). */
 
     /* `suspicions` is incremented when the database is opened, and after a write that makes a key
      * suspect or marks a replica as bad. A scan that finds no such key copies `suspicions` to
@@ -99,7 +100,7 @@ struct index {
     bool reopened;           /* The database was reopened, and watchers have not been reset yet. */
     bool shards_changed;     /* options.shards needs to be called. */
     bool buckets_stale;      /* options.buckets needs to be called for all buckets. */
-    bool id_marked;          /* The stored INDEX_ID ends with INDEX_ID_VERSIONS. */
+    bool id_lacks_suffix;    /* The stored INDEX_ID must be written again. */
     bool notifications_next; /* Writing the batch must increment `notifications_stamp`. */
     bool suspects_next;      /* Writing the batch must increment `suspicions`. */
     enum index_mark mark_next; /* The value that `mark` has once the batch is written. */
@@ -140,7 +141,7 @@ enum status index_open_db(struct index *index) MUST_CHECK;
 /* These two functions add an internal entry to the batch. */
 void index_put_text(struct index *index, const char *key, const char *text);
 void index_put_number(struct index *index, const char *key, uint64_t number);
-/* Adds INDEX_ID to the batch, with INDEX_ID_VERSIONS if the index has versions. */
+/* Adds INDEX_ID to the batch, with the suffixes that keep earlier releases away. */
 void index_put_id(struct index *index, const char *id);
 /* Reads the entries that describe the index, and durably creates any that are missing. On a single
  * master, also starts a new epoch. */

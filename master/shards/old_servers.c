@@ -85,3 +85,33 @@ enum status old_servers_check(struct master *master, char why[OLD_SERVERS_WHY])
         st = check_cluster(master->cluster, why);
     return st ? st : check_shards(master->shards, why);
 }
+
+/* Returns the name of another shard that has not announced fragments, or 0. */
+static unsigned shard_without_fragments(struct shards *shards)
+{
+    unsigned name = 0;
+    if (!shards_active(shards))
+        return 0;
+    const struct shard_map *map = shards_hold(shards);
+    for (size_t i = 0; i < map->count && !name; i++)
+        if (map->shards[i].name != map->self && !shards->peers[i].status.knows_fragments)
+            name = map->shards[i].name;
+    shards_release(shards);
+    return name;
+}
+
+bool old_servers_allow_fragments(struct master *master, char why[OLD_SERVERS_WHY])
+{
+    char where[32] = "this cluster";
+    unsigned shard = shard_without_fragments(master->shards);
+    if (shard)
+        (void)snprintf(where, sizeof where, "shard %u", shard);
+    else if (cluster_knows_fragments(master->cluster))
+        return true;
+    (void)snprintf(why, OLD_SERVERS_WHY,
+                   "not every master of %s has announced that it understands fragments: run "
+                   "release 1.3.0 or later on all of them. If one is gone for good, see "
+                   "larder-services(7), 'A retired master prevents versioning'",
+                   where);
+    return false;
+}

@@ -1,9 +1,11 @@
 /*
- * Finds servers that are too old for object versions. An old volume server cannot report a corrupt
- * version, and an old master would delete noncurrent versions as orphans.
+ * Finds servers that are too old for object versions or fragments. An old volume server cannot
+ * report a corrupt version, and an old master would delete noncurrent versions as orphans.
  */
 #ifndef LARDER_MASTER_OLD_SERVERS_H
 #define LARDER_MASTER_OLD_SERVERS_H
+
+#include <stdbool.h>
 
 #include "common/base/attr.h"
 #include "common/base/status.h"
@@ -18,5 +20,9 @@ enum { OLD_SERVERS_WHY = 1024 };
  * is unknown. `why` then names the server and says what to do. Any thread may call this function.
  */
 enum status old_servers_check(struct master *master, char why[OLD_SERVERS_WHY]) MUST_CHECK;
+
+/* Returns true if every master of the store has announced that it understands fragments. Otherwise
+ * `why` says what to do. Any thread may call this function. */
+bool old_servers_allow_fragments(struct master *master, char why[OLD_SERVERS_WHY]) MUST_CHECK;
 
 #endif

@@ -10,6 +10,8 @@
  * In a report, `versions` is true if the sender's release supports object versions, and
  * `old_master` names a master of its cluster whose release does not. While any bucket has
  * versioning, a master without `versions` cannot join, and no keys move if a shard lacks it.
+ * `fragments` is true if all masters of the shard understand fragments. No keys move from an index
+ * that has had fragments while a shard lacks it.
  *
  * If the first shard receives an outdated digest of the volume list, it includes the list in its
  * response. `buckets` is the digest of all bucket settings. A new or rebuilt shard serves no bucket
@@ -73,6 +75,7 @@ void report_write(struct shards *shards, const struct shard_report *requester, s
                                   .volumes_digest = shards->volumes_digest,
                                   .owning_ms = index_owning_ms(master->index)};
     report.knows_versions = true;
+    report.knows_fragments = cluster_knows_fragments(master->cluster);
     report.buckets_digest = master->buckets->list->digest;
     (void)cluster_old_master(master->cluster, report.old_master);
     index_store(master->index, report.store);
@@ -322,8 +325,10 @@ static void report_merged(void *arg, enum status st UNUSED)
     const struct shard_report *report = &incoming->report;
     struct shards *shards = incoming->change.shards;
     bool trusted = report->is_leader && is_same_store(shards, report);
-    /* No keys move while a shard is not ready, so one that is too old receives no versions. */
-    if (!report->knows_versions && any_bucket_is_versioned(shards->master))
+    /* No keys move while a shard is not ready, so one that is too old receives no versions or
+     * fragments. */
+    if ((!report->knows_versions && any_bucket_is_versioned(shards->master)) ||
+        (!report->knows_fragments && index_has_fragments(shards->master->index)))
         incoming->report.ready = false;
     (void)pthread_rwlock_wrlock(&shards->lock);
     trusted = trusted && is_trusted(shards->map, report);
