@@ -8,7 +8,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "master/volumes/redundancy.h"
+#include "master/volumes/forms.h"
 
 struct record;
 struct volumes;
@@ -21,15 +21,35 @@ struct replica_counts {
     uint64_t candidates;
 };
 
-/* Counts the replicas at the `count` locations in `locations`. `work` is the key's record, of which
- * only the members `suspect`, `since` and `bad` are read. Sends no requests, and may be called from
- * any thread. */
+/* Counts the files at `locations`, without regard to their labels. `work` is the key's record, of
+ * which only the members `suspect`, `since` and `bad` are read. Sends no requests, and may be
+ * called from any thread. */
 struct replica_counts count_replicas(struct volumes *volumes, const char *const *locations,
                                      size_t count, const struct record *work);
+
+/* Returns true if one of the candidates is assumed to be missing. */
+static inline bool replica_counts_hide_loss(const struct replica_counts *counts)
+{
+    return (size_t)__builtin_popcountll(counts->candidates) > counts->intact;
+}
 
 /* Returns the redundancy of the intact replicas among `locations`, for which `counts` was computed.
  */
 struct redundancy redundancy_of_replicas(struct volumes *volumes, const char *const *locations,
                                          size_t count, const struct replica_counts *counts);
+
+/* What the intact files of a key amount to. */
+struct object_count {
+    struct code code;   /* The best form's. */
+    unsigned available; /* The form_strength(), which is 0 if the object cannot be read. */
+    bool lacking;       /* The object is under-replicated. */
+    bool doubtful;      /* A file was lost or corrupted on a working disk. */
+    bool crowded;       /* The files span fewer zones than they should. */
+    struct redundancy redundancy;
+};
+
+/* `work` is as for count_replicas(), and `wanted` is --replicas. */
+struct object_count count_object(struct volumes *volumes, struct file_list files,
+                                 const struct record *work, unsigned wanted);
 
 #endif

@@ -7,6 +7,7 @@
 
 #include "common/base/table.h"
 #include "common/format/record.h"
+#include "master/volumes/code_fit.h"
 #include "master/volumes/disks.h"
 #include "master/volumes/layout.h"
 #include "master/volumes/volumes_state.h"
@@ -53,12 +54,10 @@ static bool on_same_disk(const struct position *a, const struct position *b)
 
 /* --- Stored objects --- */
 
-struct redundancy redundancy_of_locations(struct volumes *volumes, const char *const *locations,
-                                          size_t count, uint64_t chosen)
+void redundancy_find_domains(struct volumes *volumes, const char *const *locations, size_t count,
+                             uint64_t chosen, struct domains *domains)
 {
     struct position seen[RECORD_REPLICAS_MAX];
-    struct redundancy found = {0};
-    size_t seen_count = 0;
     assert(count <= RECORD_REPLICAS_MAX);
     (void)pthread_rwlock_rdlock(&volumes->lock);
     bool zoned = all_have_zones(volumes);
@@ -66,21 +65,35 @@ struct redundancy redundancy_of_locations(struct volumes *volumes, const char *c
         const char *disk;
         const struct volume *volume =
             chosen >> i & 1 ? volumes_by_location(volumes, locations[i], &disk) : NULL;
-        if (!volume)
-            continue;
-        struct position here = position_of(volume, disk, zoned);
-        bool new_volume = true, new_disk = true, new_zone = true;
-        for (size_t j = 0; j < seen_count; j++) {
-            new_volume = new_volume && seen[j].volume != volume;
-            new_disk = new_disk && !on_same_disk(&seen[j], &here);
-            new_zone = new_zone && seen[j].zone != here.zone;
+        seen[i] = volume ? position_of(volume, disk, zoned) : (struct position){0};
+        domains[i] = (struct domains){{0}};
+        /* A domain gets the bit of its first location. */
+        for (size_t j = i + 1; volume && j-- > 0;) {
+            if (!seen[j].volume)
+                continue;
+            const bool shares[] = {[DOMAIN_VOLUME] = seen[j].volume == volume,
+                                   [DOMAIN_DISK] = on_same_disk(&seen[j], &seen[i]),
+                                   [DOMAIN_ZONE] = seen[j].zone == seen[i].zone,
+                                   [DOMAIN_PLACEMENT_ZONE] = seen[j].volume->zone == volume->zone};
+            for (size_t kind = 0; kind < DOMAIN_KINDS; kind++)
+                if (shares[kind])
+                    domains[i].bits[kind] = UINT64_C(1) << j;
         }
-        seen[seen_count++] = here;
-        found.volumes += new_volume;
-        found.disks += new_disk;
-        found.zones += new_zone;
     }
     (void)pthread_rwlock_unlock(&volumes->lock);
+}
+
+struct redundancy redundancy_of_locations(struct volumes *volumes, const char *const *locations,
+                                          size_t count, uint64_t chosen)
+{
+    struct domains domains[RECORD_REPLICAS_MAX];
+    struct redundancy found = {0};
+    redundancy_find_domains(volumes, locations, count, chosen, domains);
+    for (size_t i = 0; i < count; i++) {
+        found.volumes += domains[i].bits[DOMAIN_VOLUME] >> i & 1;
+        found.disks += domains[i].bits[DOMAIN_DISK] >> i & 1;
+        found.zones += domains[i].bits[DOMAIN_ZONE] >> i & 1;
+    }
     return found;
 }
 
@@ -171,6 +184,12 @@ static bool zones_share_disk(const struct volumes *volumes)
 
 /* Placement uses as many zones as it can, but does not know which volumes share a disk. In the
  * worst case, it therefore picks those that do. */
+static unsigned fewest_disks(const struct volumes *volumes, bool zoned, struct redundancy found)
+{
+    unsigned most = most_on_one_disk(volumes, zoned), disks = (found.volumes + most - 1) / most;
+    return disks < found.zones && !zones_share_disk(volumes) ? found.zones : disks;
+}
+
 static struct redundancy redundancy_of_new_objects(const struct volumes *volumes, bool zoned,
                                                    unsigned replicas, unsigned min_replicas)
 {
@@ -185,11 +204,25 @@ static struct redundancy redundancy_of_new_objects(const struct volumes *volumes
     if (some < min_replicas)
         return (struct redundancy){0};
     struct redundancy found = {.volumes = all < min_replicas ? min_replicas : lower(all, replicas)};
-    unsigned most = most_on_one_disk(volumes, zoned);
     found.zones = zones ? lower(zones, found.volumes) : 1;
-    found.disks = (found.volumes + most - 1) / most;
-    if (found.disks < found.zones && !zones_share_disk(volumes))
-        found.disks = found.zones;
+    found.disks = fewest_disks(volumes, zoned, found);
+    return found;
+}
+
+struct redundancy redundancy_of_code(struct volumes *volumes, const struct code *code)
+{
+    struct zone_sizes all = code_fit_zones(volumes, FRAGMENT_MEMBERS);
+    struct zone_sizes accepting = code_fit_zones(volumes, FRAGMENT_ACCEPTING);
+    const struct zone_sizes *used = zone_sizes_accept(&accepting, &all, *code) ? &accepting : &all;
+    unsigned fatal = code->parity + 1U;
+    struct redundancy found = {fatal, fatal, fatal};
+    if (!zone_sizes_accept(used, &all, *code))
+        return found;
+    (void)pthread_rwlock_rdlock(&volumes->lock);
+    bool zoned = all_have_zones(volumes);
+    found.zones = zoned ? zone_sizes_redundancy(used, *code) : 1;
+    found.disks = fewest_disks(volumes, zoned, found);
+    (void)pthread_rwlock_unlock(&volumes->lock);
     return found;
 }
 

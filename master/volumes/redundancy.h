@@ -12,9 +12,11 @@
 #include <stddef.h>
 #include <stdint.h>
 
+struct code;
 struct volumes;
 
-/* The numbers of different volumes, disks and zones that hold a replica. */
+/* The fewest volumes, disks and zones whose failure makes an object unreadable. For replicas, those
+ * are all that hold one. */
 struct redundancy {
     unsigned volumes, disks, zones;
 };
@@ -23,6 +25,18 @@ struct redundancy {
  * `chosen`. */
 struct redundancy redundancy_of_locations(struct volumes *volumes, const char *const *locations,
                                           size_t count, uint64_t chosen);
+
+/* A "domain" fails as a whole. For placement, a volume without a zone is a zone of its own. */
+enum domain_kind { DOMAIN_VOLUME, DOMAIN_DISK, DOMAIN_ZONE, DOMAIN_PLACEMENT_ZONE, DOMAIN_KINDS };
+
+struct domains {
+    uint64_t bits[DOMAIN_KINDS]; /* One bit each, which the locations of one domain share. */
+};
+
+/* Fills in one item of `domains` for each location. It is all 0 if the location is not `chosen`, or
+ * if its volume is not in the table. */
+void redundancy_find_domains(struct volumes *volumes, const char *const *locations, size_t count,
+                             uint64_t chosen, struct domains *domains);
 
 /* Returns the lower of the two numbers for each member. */
 struct redundancy redundancy_min(struct redundancy a, struct redundancy b);
@@ -42,6 +56,10 @@ struct redundancy_outlook {
 /* `replicas` and `min_replicas` are the master's options of those names. */
 struct redundancy_outlook redundancy_get_outlook(struct volumes *volumes, unsigned replicas,
                                                  unsigned min_replicas);
+
+/* Returns the lowest redundancy that an object can get from a conversion to `code`. If the volumes
+ * cannot hold the code, only its parity limits the result. */
+struct redundancy redundancy_of_code(struct volumes *volumes, const struct code *code);
 
 /* Returns a number that changes if a volume's zone or file systems do. */
 uint64_t redundancy_stamp(struct volumes *volumes);

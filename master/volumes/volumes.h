@@ -391,6 +391,9 @@ bool volumes_lookup(struct volumes *volumes, const struct key *key, size_t wante
                     const char *const *locations, size_t count, struct buf *text,
                     struct replica_status *replicas, uint64_t *stamp);
 
+/* Returns replica_status.lagging for one location. */
+bool volumes_lagging(struct volumes *volumes, const char *location);
+
 /* Returns a bit for each location that is now on the host of `address`, and is readable, prompt and
  * not in doubt. Returns 0 if all locations are on that host, because none is then nearer. */
 uint64_t volumes_nearest(struct volumes *volumes, const char *address, const char *const *locations,

@@ -4,6 +4,7 @@
 #define LARDER_TESTS_FLOW_FAKE_VOLUMES_H
 
 #include "common/base/buf.h"
+#include "master/volumes/code_fit.h"
 #include "master/volumes/redundancy.h"
 #include "master/volumes/volumes.h"
 #include "tests/flow/fake_base.h"
@@ -146,6 +147,22 @@ struct redundancy redundancy_of_locations(struct volumes *volumes UNUSED,
     return (struct redundancy){.volumes = replicas, .disks = replicas, .zones = replicas > 0};
 }
 
+void redundancy_find_domains(struct volumes *volumes UNUSED, const char *const *locations,
+                             size_t count, uint64_t chosen, struct domains *domains)
+{
+    for (size_t i = 0; i < count; i++) {
+        uint64_t zone = chosen >> i & 1, own = zone << (volume_at(locations[i]) - fake_volumes);
+        domains[i] = (struct domains){{own, own, zone, zone}};
+    }
+}
+
+struct zone_sizes code_fit_zones(struct volumes *volumes UNUSED, enum fragment_volumes which UNUSED)
+{
+    struct zone_sizes sizes = {0};
+    zone_sizes_add(&sizes, (unsigned)fake_volume_count);
+    return sizes;
+}
+
 struct redundancy redundancy_min(struct redundancy a, struct redundancy b)
 {
     return a.volumes < b.volumes ? a : b;
@@ -224,6 +241,11 @@ bool volumes_lookup(struct volumes *volumes, const struct key *key, size_t most,
         same = strcmp(ranked[i].location, locations[i]) == 0;
     free(ranked);
     return same;
+}
+
+bool volumes_lagging(struct volumes *volumes UNUSED, const char *location)
+{
+    return volume_at(location)->hesitates;
 }
 
 bool volumes_settling(struct volumes *volumes UNUSED, unsigned enough UNUSED)

@@ -1,0 +1,47 @@
+/*
+ * This module judges the forms of an object (common/format/form.h) by where their files are.
+ *
+ * A form is *complete* with --replicas replicas, or with all K+M fragments, on different volumes.
+ * No zone may have more than M fragments if the store's volumes allow that, including those that
+ * are down or draining. A form's *margin* is the number of volumes, disks or zones that it can
+ * lose. An object has the margin of its best form.
+ *
+ * The caller decides which files count: bit N of `usable` stands for file N. `replicas` is the
+ * option of that name. The functions allocate nothing, and may be called from any thread.
+ */
+#ifndef LARDER_MASTER_FORMS_H
+#define LARDER_MASTER_FORMS_H
+
+#include "common/format/fragment.h"
+#include "master/volumes/redundancy.h"
+
+struct file_list {
+    const char *const *locations;
+    const struct label *labels;
+    size_t count;
+};
+/* `rec` points to a struct record or a struct record_view. */
+#define FILES_OF(rec)                                                                              \
+    ((struct file_list){(const char *const *)(rec)->locations, (rec)->labels,                      \
+                        (rec)->location_count})
+
+struct form_state {
+    struct code code; /* NO_CODE for the replicas. */
+    uint64_t files;   /* The usable files of this form. */
+    unsigned pieces;  /* The number of replicas, or of different fragments, among them. */
+    bool readable, complete;
+    bool crowded; /* It has all fragments, but depends on one zone although it need not. */
+    struct redundancy redundancy; /* The margin plus one, or 0 if the form is not readable. */
+};
+
+/* Judges the form with this code, which need not have any files. */
+struct form_state forms_assess(struct volumes *volumes, struct file_list files, uint64_t usable,
+                               struct code code, unsigned replicas);
+
+/* Returns the best of the forms that `files` lists. A complete form is better than any other, so
+ * the result also says whether there is one. Next comes the widest margin, and then the replicas.
+ * If no form is readable, the best one has the most pieces. */
+struct form_state forms_best(struct volumes *volumes, struct file_list files, uint64_t usable,
+                             unsigned replicas);
+
+#endif
