@@ -273,8 +273,11 @@ static enum status put_restore_entries(struct checkpoint_load *load)
         snprintf(text, sizeof text, "%" PRIu64 " %" PRIu64, load->head.made_ms, load->head.made_ms);
     if (!st && load->head.made_ms)
         st = put(load, INDEX_CLOCK, strlen(INDEX_CLOCK), text, (size_t)len);
-    if (!st && load->head.has_versions)
-        st = put(load, INDEX_ID, strlen(INDEX_ID), INDEX_ID_VERSIONS, strlen(INDEX_ID_VERSIONS));
+    char id[sizeof INDEX_ID_VERSIONS INDEX_ID_FRAGMENTS];
+    (void)snprintf(id, sizeof id, "%s%s", load->head.has_versions ? INDEX_ID_VERSIONS : "",
+                   load->head.has_fragments ? INDEX_ID_FRAGMENTS : "");
+    if (!st && id[0])
+        st = put(load, INDEX_ID, strlen(INDEX_ID), id, strlen(id));
     return st ? st : mark_restored(load);
 }
 
