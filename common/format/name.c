@@ -23,6 +23,8 @@
 enum {
     COMPONENT_MAX = 255, /* The maximum length of a file name on common file systems. */
     SEGMENT_LEN = 250,   /* The bytes of a long name that go into each directory name. */
+    /* A fragment's directory names are shorter, so that its suffix is never split. */
+    FRAGMENT_SEGMENT_LEN = 200,
     BASE64_MAX = BASE64_LENGTH(KEY_CAPACITY),
     /* parse_mkv() does not look for lost slashes in a name with more slashes than this. */
     GUESS_MAX = 40,
@@ -67,13 +69,13 @@ static struct version_parts named_part(const struct key *key, enum naming naming
 /* Appends a name, and splits it into directories if it is too long for one path component. Each
  * directory name ends in '-', which does not occur in base64, so it cannot collide with another
  * key's file. */
-static void add_segments(struct buf *out, const char *name, size_t len)
+static void add_segments(struct buf *out, const char *name, size_t len, size_t segment_len)
 {
     while (len > COMPONENT_MAX) {
-        buf_add(out, name, SEGMENT_LEN);
+        buf_add(out, name, segment_len);
         buf_adds(out, "-/");
-        name += SEGMENT_LEN;
-        len -= SEGMENT_LEN;
+        name += segment_len;
+        len -= segment_len;
     }
     buf_add(out, name, len);
 }
@@ -126,7 +128,7 @@ enum status name_path_in(struct buf *out, const unsigned char dirs[2], const str
     }
     buf_add(out, head, sizeof head);
     if (naming != NAMING_MKV)
-        add_segments(out, name, len);
+        add_segments(out, name, len, label_is_fragment(label) ? FRAGMENT_SEGMENT_LEN : SEGMENT_LEN);
     else
         buf_add(out, name, len);
     return buf_ok(out) ? ST_OK : ST_NO_MEMORY;
@@ -235,8 +237,8 @@ static size_t join_segments(char *text, const char *name, size_t len)
     size_t n = 0;
     for (size_t i = 0; i < len; i++) {
         if (name[i] == '-') {
-            /* A '-' may appear only at the end of a full segment. */
-            if (i + 1 >= len || name[i + 1] != '/' || n == 0 || n % SEGMENT_LEN)
+            /* A '-' may appear only at the end of a directory name. */
+            if (i + 1 >= len || name[i + 1] != '/')
                 return 0;
             i++;
         } else if (name[i] == '/') {

@@ -16,7 +16,7 @@
  *   are used in buckets with versioning (version.h). Delete markers are empty files.
  *
  * Only a fragment has a label (fragment.h). It never has minikeyvalue's name, so for a fragment,
- * NAMING_MKV means NAMING_LARDER.
+ * NAMING_MKV means NAMING_LARDER. Its directory names take 200 bytes instead of 250.
  *
  * A version's file keeps its name when its record moves to a version key, so the functions below
  * derive the name from the object's key. A sidecar is named after its own key. So is the tombstone

@@ -25,23 +25,25 @@ static bool can_exist(const char *path)
 }
 
 /* The path of a version is parsed into just that version. */
-static void check_path(const struct key *key, uint64_t generation, enum naming naming)
+static void check_path(const struct key *key, uint64_t generation, enum naming naming,
+                       struct label label)
 {
     struct buf path = BUF_INIT;
     struct key again;
     uint64_t parsed;
     enum naming as;
+    struct label found;
     struct version_id id = version_key_object(&again, key);
     if (id.kind != VERSION_NONE && id.kind != VERSION_SIDECAR)
         return; /* The files of a version key are named after its object's key. */
-    check(name_path(&path, key, generation, naming, REPLICA_LABEL) == ST_OK,
-          "every key has a path");
+    check(name_path(&path, key, generation, naming, label) == ST_OK, "every key has a path");
     check(naming == NAMING_MKV || can_exist(buf_text(&path)), "no component is too long");
     if (can_exist(buf_text(&path)) && !strstr(buf_text(&path), "//")) {
-        check(name_parse(buf_text(&path), path.len, &again, &parsed, &as, &REPLICA_LABEL) == ST_OK,
+        check(name_parse(buf_text(&path), path.len, &again, &parsed, &as, &found) == ST_OK,
               "a path is a name");
         check(same_key(key, &again) && parsed == generation, "a name tells its key");
         check(as == naming || (generation == 0 && name_is_same_in_both(key)), "and its naming");
+        check(label_equal(label, found), "and its label");
     }
     buf_free(&path);
 }
@@ -64,24 +66,26 @@ int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
     struct key key;
     uint64_t generation = 0;
     enum naming naming;
+    struct label label = {{8, 4}, 12};
     if (len < 8)
         return 0;
     memcpy(&generation, bytes, 8);
     generation &= UINT64_MAX >> (generation & 63);
     if (key_from_bytes(&key, bytes + 8, len - 8) == ST_OK) {
-        check_path(&key, 0, NAMING_LARDER);
-        check_path(&key, generation, NAMING_LARDER);
-        check_path(&key, 0, NAMING_MKV);
+        check_path(&key, 0, NAMING_LARDER, REPLICA_LABEL);
+        check_path(&key, generation, NAMING_LARDER, REPLICA_LABEL);
+        check_path(&key, generation, NAMING_LARDER, label);
+        check_path(&key, 0, NAMING_MKV, REPLICA_LABEL);
         for (naming = NAMING_VERSION; generation && naming <= NAMING_NULL_MARKER; naming++)
-            check_path(&key, generation, naming);
+            check_path(&key, generation, naming, REPLICA_LABEL);
         check_version(&key);
     }
     char *copy = malloc(len);
     if (!copy)
         return 0;
     memcpy(copy, bytes, len);
-    if (name_parse(copy, len, &key, &generation, &naming, &REPLICA_LABEL) == ST_OK)
-        check_path(&key, generation, naming);
+    if (name_parse(copy, len, &key, &generation, &naming, &label) == ST_OK)
+        check_path(&key, generation, naming, label);
     free(copy);
     return 0;
 }
