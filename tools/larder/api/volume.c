@@ -18,6 +18,7 @@
 #include "common/base/buf.h"
 #include "common/base/json.h"
 #include "common/base/text.h"
+#include "common/format/features.h"
 #include "common/format/key.h"
 #include "common/format/scheme.h"
 #include "common/format/url.h"
@@ -157,8 +158,8 @@ static enum status parse_listing(struct http_fetcher *fetcher, const char *url,
 }
 
 /* "?meta" asks larder-volume to include the files' attributes, and "&below" asks for the listings
- * of subdirectories. "&unsorted" lets it read the inodes in the order that suits its disk. A WebDAV
- * volume ignores the query. */
+ * of subdirectories. "&unsorted" lets it read the inodes in the order that suits its disk. Without
+ * "&fragments", a volume that has stored fragments refuses. A WebDAV volume ignores the query. */
 enum status volume_list(struct http_fetcher *fetcher, const char *base, const char *directory,
                         unsigned extras, struct listing **listing, char *why)
 {
@@ -167,6 +168,7 @@ enum status volume_list(struct http_fetcher *fetcher, const char *base, const ch
     url_begin(&url, base, "/");
     key_encode(&url, directory, strlen(directory));
     url_put_flag(&url, "meta");
+    url_put_flag(&url, "fragments");
     if (extras & LIST_BELOW)
         url_put_flag(&url, "below");
     if (extras & LIST_HEADERS)
@@ -239,6 +241,7 @@ static void parse_attributes(const struct json *entry, struct listing_item *item
     const char *md5 = json_text(json_member(entry, "md5"));
     if (md5 && md5_parse(md5, item->md5))
         item->md5[0] = 0;
+    item->manifest = json_text(json_member(entry, "manifest"));
     item->has_expected = json_int(json_member(entry, "expected"), -1) >= 0;
     item->expected = json_unsigned(entry, "expected");
     item->unlinked = json_bool(json_member(entry, "unlinked"), false);
@@ -384,17 +387,16 @@ enum status volume_stream(struct http_fetcher *fetcher, const char *volume, cons
     return st;
 }
 
-/* --- Single replicas --- */
+/* --- Single replicas and fragments --- */
 
-/* Builds a replica's URL. The file name contains the key in base64, and may therefore contain `+`.
+/* Builds a file's URL. The file name contains the key in base64, and may therefore contain `+`.
  * The name is percent-encoded, so that no server decodes the `+` as a space. */
-static enum status replica_url(struct buf *url, const char *location, const struct key *key,
-                               uint64_t generation, enum naming naming)
+static enum status file_url(struct buf *url, const struct volume_file *file)
 {
     struct buf path = BUF_INIT;
-    enum status st = name_path(&path, key, generation, naming, REPLICA_LABEL);
+    enum status st = name_path(&path, file->key, file->generation, file->naming, file->label);
     if (!st) {
-        url_begin(url, location, "");
+        url_begin(url, file->address, "");
         key_encode(url, path.data, path.len);
         st = buf_ok(url) ? ST_OK : ST_NO_MEMORY;
     }
@@ -402,51 +404,43 @@ static enum status replica_url(struct buf *url, const char *location, const stru
     return st;
 }
 
-/* Sends a HEAD request for a replica. After a 404, *replica is all zeros. The MD5 is the one that
- * the server has stored, and is not computed from the data. */
-static enum status head(struct http_fetcher *fetcher, const char *location, const struct key *key,
-                        uint64_t generation, enum naming naming, unsigned timeout_ms,
-                        struct volume_copy *replica, char *why)
+static bool is_unsealed(struct http_fetcher *fetcher, const struct volume_file *file)
 {
-    memset(replica, 0, sizeof *replica);
+    return label_is_fragment(file->label) && http_fetch_header(fetcher, "Content-MD5") &&
+           !http_fetch_header(fetcher, HEADER_MANIFEST);
+}
+
+/* After a 404, *copy is all zeros. The MD5 is the one that the server has stored, and is not
+ * computed from the data. */
+enum status volume_file_head(struct http_fetcher *fetcher, const struct volume_file *file,
+                             bool promptly, struct volume_copy *copy, char *why)
+{
+    memset(copy, 0, sizeof *copy);
     struct buf url = BUF_INIT;
-    enum status st = replica_url(&url, location, key, generation, naming);
+    enum status st = file_url(&url, file);
     struct http_call_spec spec = request("HEAD", &url);
-    spec.timeout_ms = timeout_ms;
+    spec.timeout_ms = promptly ? PROMPT_MS : RESPONSE_MS;
     int http = 0;
     st = st ? explain(&spec, st, why)
             : fetch_definite(fetcher, &spec, NULL, TRIES_QUICK, &http, why);
     if (!st && http == 200) {
         const char *md5 = http_fetch_header(fetcher, "Content-MD5");
-        replica->exists = true;
-        if (!decimal_parse(http_fetch_header(fetcher, "Content-Length"), &replica->size))
-            replica->size = 0;
-        if (!md5 || md5_parse(md5, replica->md5))
-            replica->md5[0] = 0;
+        copy->exists = true;
+        copy->is_unsealed = is_unsealed(fetcher, file);
+        if (!decimal_parse(http_fetch_header(fetcher, "Content-Length"), &copy->size))
+            copy->size = 0;
+        if (!md5 || md5_parse(md5, copy->md5))
+            copy->md5[0] = 0;
     }
     buf_free(&url);
     return st;
 }
 
-enum status volume_head(struct http_fetcher *fetcher, const char *location, const struct key *key,
-                        uint64_t generation, enum naming naming, struct volume_copy *replica,
-                        char *why)
-{
-    return head(fetcher, location, key, generation, naming, RESPONSE_MS, replica, why);
-}
-
-enum status volume_head_promptly(struct http_fetcher *fetcher, const char *location,
-                                 const struct key *key, uint64_t generation, enum naming naming,
-                                 struct volume_copy *replica, char *why)
-{
-    return head(fetcher, location, key, generation, naming, PROMPT_MS, replica, why);
-}
-
-enum status volume_get(struct http_fetcher *fetcher, const char *location, const struct key *key,
-                       uint64_t generation, enum naming naming, struct buf *body, char *why)
+enum status volume_file_get(struct http_fetcher *fetcher, const struct volume_file *file,
+                            struct buf *body, char *why)
 {
     struct buf url = BUF_INIT;
-    enum status st = replica_url(&url, location, key, generation, naming);
+    enum status st = file_url(&url, file);
     const struct http_call_spec spec = request("GET", &url);
     int http = 0;
     st = st ? explain(&spec, st, why)
@@ -464,7 +458,7 @@ enum status volume_get(struct http_fetcher *fetcher, const char *location, const
     return st;
 }
 
-/* The state of volume_read() while the data arrives. */
+/* The state of volume_file_read() while the data arrives. */
 struct reading {
     struct md5 *md5;
     uint64_t size;
@@ -495,18 +489,19 @@ static bool read_piece(void *arg, const char *data, size_t len)
     return !interrupt_seen();
 }
 
-enum status volume_read(struct http_fetcher *fetcher, const char *location, const struct key *key,
-                        uint64_t generation, enum naming naming, struct volume_copy *replica,
-                        void (*on_read)(void *arg, size_t bytes), void *arg, char *why)
+enum status volume_file_read(struct http_fetcher *fetcher, const struct volume_file *file,
+                             struct volume_copy *copy, void (*on_read)(void *arg, size_t bytes),
+                             void *arg, char *why)
 {
     struct buf url = BUF_INIT;
     struct reading reading = {NULL, 0, on_read, arg};
     const struct volume_sink sink = {restart_reading, read_piece, &reading};
     int http = 0;
-    memset(replica, 0, sizeof *replica);
-    enum status st = replica_url(&url, location, key, generation, naming);
+    memset(copy, 0, sizeof *copy);
+    enum status st = file_url(&url, file);
     if (st)
-        (void)snprintf(why, VOLUME_WHY, "GET of the replica at %s: %s", location, status_text(st));
+        (void)snprintf(why, VOLUME_WHY, "GET of the file at %s: %s", file->address,
+                       status_text(st));
     else if (interrupt_seen())
         st = ST_CLOSED;
     else
@@ -515,8 +510,9 @@ enum status volume_read(struct http_fetcher *fetcher, const char *location, cons
     if (!st && http == 200)
         st = reading.md5 ? md5_finish(reading.md5, digest) : ST_NO_MEMORY;
     if (!st && http == 200) {
-        *replica = (struct volume_copy){.exists = true, .size = reading.size};
-        md5_hex(digest, replica->md5);
+        *copy = (struct volume_copy){
+            .exists = true, .is_unsealed = is_unsealed(fetcher, file), .size = reading.size};
+        md5_hex(digest, copy->md5);
     }
     md5_free(reading.md5);
     buf_free(&url);

@@ -43,6 +43,7 @@ struct listing_item {
     uint64_t created;
     uint64_t modified; /* The file's modification time in Unix milliseconds, or 0. */
     char md5[MD5_HEX + 1];
+    const char *manifest; /* The text of a sealed fragment's manifest, or NULL. */
     /* The Content-Type and the stored headers as percent-encoded lines, or NULL if the server did
      * not report them. Owned by the listing. */
     const char *headers;
@@ -116,34 +117,47 @@ enum status volume_scrub(struct http_fetcher *fetcher, const char *volume, bool 
 struct json *volume_scrub_within(struct http_fetcher *fetcher, const char *volume,
                                  unsigned ms) MUST_CHECK;
 
-/* --- Single replicas --- */
+/* --- Single replicas and fragments --- */
+
+struct volume_file {
+    const char *address; /* The address of its location. */
+    const struct key *key;
+    uint64_t generation;
+    enum naming naming;
+    struct label label;
+};
 
 struct volume_copy {
     bool exists;
+    bool is_unsealed; /* The file is a fragment for which the server has an MD5, but no manifest. */
     uint64_t size;
-    char md5[MD5_HEX + 1]; /* The MD5 in hex, or "" if the server did not report one. */
+    char md5[MD5_HEX + 1]; /* The file's MD5 in hex, or "" if the server did not report one. */
 };
 
-/* Sends a HEAD request for the replica at `location`. A missing replica is not an error; `exists`
- * is then false. */
-enum status volume_head(struct http_fetcher *fetcher, const char *location, const struct key *key,
-                        uint64_t generation, enum naming naming, struct volume_copy *replica,
-                        char *why) MUST_CHECK;
-/* Like volume_head(), but gives up if the server does not respond within ten seconds. */
-enum status volume_head_promptly(struct http_fetcher *fetcher, const char *location,
-                                 const struct key *key, uint64_t generation, enum naming naming,
-                                 struct volume_copy *replica, char *why) MUST_CHECK;
+/* Sends a HEAD request for a file. A missing file is not an error; `exists` is then false. If
+ * `promptly` is set, the server has only ten seconds to respond. */
+enum status volume_file_head(struct http_fetcher *fetcher, const struct volume_file *file,
+                             bool promptly, struct volume_copy *copy, char *why) MUST_CHECK;
 
-/* Reads a small replica into `body`. Returns ST_NOT_FOUND if it is missing or corrupt. */
-enum status volume_get(struct http_fetcher *fetcher, const char *location, const struct key *key,
-                       uint64_t generation, enum naming naming, struct buf *body,
-                       char *why) MUST_CHECK;
+/* Reads a small file into `body`. Returns ST_NOT_FOUND if it is missing or corrupt. */
+enum status volume_file_get(struct http_fetcher *fetcher, const struct volume_file *file,
+                            struct buf *body, char *why) MUST_CHECK;
 
-/* Like volume_head(), but reads the entire replica, and computes the size and MD5 from the data.
+/* Like volume_file_head(), but reads the entire file, and computes the size and MD5 from the data.
  * `on_read`, which may be NULL, is called for each part that arrives, and may sleep to limit the
  * rate. Returns ST_CLOSED after a signal. */
-enum status volume_read(struct http_fetcher *fetcher, const char *location, const struct key *key,
-                        uint64_t generation, enum naming naming, struct volume_copy *replica,
-                        void (*on_read)(void *arg, size_t bytes), void *arg, char *why) MUST_CHECK;
+enum status volume_file_read(struct http_fetcher *fetcher, const struct volume_file *file,
+                             struct volume_copy *copy, void (*on_read)(void *arg, size_t bytes),
+                             void *arg, char *why) MUST_CHECK;
+
+/* The same, for replicas. */
+#define volume_head_promptly(fetcher, address, key, generation, naming, ...)                       \
+    volume_file_head(fetcher,                                                                      \
+                     &(struct volume_file){address, key, generation, naming, REPLICA_LABEL}, true, \
+                     __VA_ARGS__)
+#define volume_read(fetcher, address, key, generation, naming, ...)                                \
+    volume_file_read(fetcher,                                                                      \
+                     &(struct volume_file){address, key, generation, naming, REPLICA_LABEL},       \
+                     __VA_ARGS__)
 
 #endif

@@ -340,11 +340,10 @@ static enum status refresh_file(struct examiner *examiner, struct scan_file *fil
     char address[INVENTORY_LOCATION];
     const struct key *key = &examiner->fresh.key;
     inventory_address(examiner->options.inventory, file->location, address);
-    enum status st =
-        deep ? volume_read(examiner->fetcher, address, key, file->generation, file->naming, &copy,
-                           throttle_read, examiner->options.throttle, why)
-             : volume_head(examiner->fetcher, address, key, file->generation, file->naming, &copy,
-                           why);
+    const struct volume_file stored = {address, key, file->generation, file->naming, REPLICA_LABEL};
+    enum status st = deep ? volume_file_read(examiner->fetcher, &stored, &copy, throttle_read,
+                                             examiner->options.throttle, why)
+                          : volume_file_head(examiner->fetcher, &stored, false, &copy, why);
     if (st && !interrupt_seen())
         output_error("could not check a replica: %s", why);
     if (st)

@@ -57,7 +57,9 @@ static struct json *read_replica(struct stored_settings *settings, const struct 
     char address[INVENTORY_LOCATION], why[VOLUME_WHY], hex[MD5_HEX + 1];
     unsigned char digest[MD5_SIZE];
     inventory_address(settings->inventory, file->location, address);
-    if (volume_get(settings->fetcher, address, key, file->generation, file->naming, text, why) ||
+    const struct volume_file replica = {address, key, file->generation, file->naming,
+                                        REPLICA_LABEL};
+    if (volume_file_get(settings->fetcher, &replica, text, why) ||
         md5_pair(buf_text(text), text->len, "", 0, digest))
         return NULL;
     md5_hex(digest, hex);
