@@ -26,6 +26,7 @@
 #include "common/base/loop.h"
 #include "common/base/pool.h"
 #include "common/base/thread.h"
+#include "common/http/http_client.h"
 #include "common/http/http_latency.h"
 #include "common/http/http_server.h"
 #include "volume/config.h"
@@ -33,6 +34,7 @@
 #include "volume/disk/disk_queue.h"
 #include "volume/disk/owner.h"
 #include "volume/disk/subvolumes.h"
+#include "volume/gather/peers.h"
 #include "volume/masters/access_list.h"
 #include "volume/masters/lookup.h"
 #include "volume/masters/register.h"
@@ -61,7 +63,8 @@ enum {
     CHECK_FIRST_MS = 10000, /* how long startup waits for a hung disk */
     CHECK_STOP_MS = 2000,
     ADMIN_RESERVE = 16,
-    JOBS_PER_THREAD = 64, /* limit on a disk's waiting jobs, per I/O thread */
+    IDLE_CONNECTIONS = 64, /* connections to other volume servers that a lane keeps open */
+    JOBS_PER_THREAD = 64,  /* limit on a disk's waiting jobs, per I/O thread */
     MEMORY_BUDGET_BYTES = 64 * 1024 * 1024
 };
 
@@ -206,7 +209,8 @@ static enum status make_lanes(struct server *server)
         if (!lane->shared.loop || !lane->shared.latency)
             return ST_NO_MEMORY;
         lane->idle_timer = loop_timer_new(lane->shared.loop, stop_if_idle, lane);
-        if (!lane->idle_timer)
+        lane->shared.client = http_client_new(lane->shared.loop, IDLE_CONNECTIONS);
+        if (!lane->idle_timer || !lane->shared.client)
             return ST_NO_MEMORY;
         /* With --port 0, the other lanes must use the port that the first one got. */
         enum status st =
@@ -305,6 +309,7 @@ static enum status make_service(struct service *service)
     service->masters = access_list_new(&service->config->masters, meta_fd);
     service->shards = shard_list_new(service->disks, service->masters);
     service->lookups = lookups_new(service->masters);
+    service->peers = peers_new(meta_fd);
     service->verified = verified_cache_new();
     service->budget = memory_budget_new(MEMORY_BUDGET_BYTES);
     service->chunks = put_chunks_new();
@@ -315,7 +320,7 @@ static enum status make_service(struct service *service)
     bool ok = service->name && service->pulls && service->masters && service->shards &&
               service->lookups && service->verified && service->budget && service->chunks &&
               service->huge_chunks && service->backfills && service->early_joins &&
-              service->deposits;
+              service->deposits && service->peers;
     return ok ? ST_OK : ST_NO_MEMORY;
 }
 
@@ -388,6 +393,7 @@ static void drain_lane(void *arg)
         registrar_free(server->registrar);
         server->registrar = NULL;
     }
+    lane->shared.is_stopping = true;
     http_server_drain(lane->shared.http);
     stop_if_idle(lane);
 }
@@ -443,6 +449,7 @@ void server_free(struct server *server)
     for (unsigned i = 0; i < server->lanes; i++) {
         struct lane *lane = &server->lane[i];
         http_server_free(lane->shared.http);
+        http_client_free(lane->shared.client);
         loop_timer_free(lane->idle_timer);
         loop_free(lane->shared.loop);
         free(lane->shared.latency);
@@ -450,6 +457,7 @@ void server_free(struct server *server)
     scrub_free(server->service.scrub);
     shard_list_free(server->service.shards);
     access_list_free(server->service.masters);
+    peers_free(server->service.peers);
     verified_cache_free(server->service.verified);
     backfills_free(server->service.backfills);
     memory_budget_free(server->service.budget);

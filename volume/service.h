@@ -7,6 +7,7 @@
 #define LARDER_VOLUME_SERVICE_H
 
 #include <stdatomic.h>
+#include <stdbool.h>
 #include <stdint.h>
 
 #include "volume/fence.h"
@@ -21,6 +22,8 @@ struct service_counters {
     atomic_uint_least64_t reads_verified; /* reads compared with an MD5 or block checksums */
     atomic_uint_least64_t lookups_failed; /* reads for which no master supplied the MD5 in time */
     atomic_uint_least64_t reads_corrupt;  /* reads of a corrupt or unreadable replica */
+    atomic_uint_least64_t gathers, gathers_failed; /* requests that read from fragments */
+    atomic_uint_least64_t bytes_computed; /* bytes of fragments computed from other fragments */
 };
 
 /* An event loop and its HTTP server. Use them only on the loop's thread. The exceptions are the
@@ -29,6 +32,8 @@ struct service_lane {
     struct loop *loop;
     struct http_server *http;
     struct http_latency *latency;
+    struct http_client *client; /* fetches fragments */
+    bool is_stopping;
     const struct service_lane *next; /* NULL for the last lane */
 };
 
@@ -41,6 +46,7 @@ struct service {
     struct pulls *pulls;         /* copies from other volumes, and joins of parts (pull.c) */
     struct access_list *masters; /* the masters' addresses */
     struct lookups *lookups;     /* asks masters about files without an MD5 attribute */
+    struct peers *peers;         /* the addresses of the store's volumes */
     struct shard_list *shards;
     struct scrub *scrub;
     struct verified_cache *verified;  /* objects that were verified recently */

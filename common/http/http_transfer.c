@@ -597,7 +597,8 @@ static size_t on_header(char *line, size_t size, size_t count, void *arg)
     sample_congestion(transfer);
     if (!http_response_add_line(&transfer->call->response, line, size * count))
         return 0;
-    if (limits_receive_buffers && size * count <= 2) /* The empty line ends the headers. */
+    bool is_limited = limits_receive_buffers || transfer->call->spec.pause_after_write;
+    if (is_limited && size * count <= 2) /* The empty line ends the headers. */
         limit_if_long(transfer);
     return size * count;
 }

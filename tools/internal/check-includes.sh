@@ -2,7 +2,7 @@
 # Checks that each third-party header is used in exactly one .c file, and that includes only point
 # to lower layers.
 bad=0
-for header in $(grep -rhoE '#include <(curl|event2|leveldb|jansson|expat|zlib|xxh|argon2|zip)[^>]*>' common master volume tools |
+for header in $(grep -rhoE '#include <(curl|event2|leveldb|jansson|expat|zlib|xxh|argon2|zip|isa-l)[^>]*>' common master volume tools |
     sed 's/.*<\(.*\)>/\1/' | sort -u); do
     users=$(grep -rlF "#include <$header>" common master volume tools)
     if [ "$(echo "$users" | wc -l)" -ne 1 ]; then
@@ -45,7 +45,7 @@ layers()
 }
 found=$(
     layers master "s3,admin,api http objects health accounts shards cluster webhooks repair copies volumes buckets shards/map buckets index access_log"
-    layers volume "requests scrub masters objects disk"
+    layers volume "requests gather,scrub masters objects disk"
     layers tools/larder "commands console,import,server,status diagnosis recovery bench api http terminal files"
     layers common "checkpoint access http format base"
 )

@@ -1,6 +1,6 @@
 /*
  * Handles /admin/members, the list of all volume servers in the store. The master saves the list
- * here. The volume server stores it in DIR/.larder/members without interpreting it.
+ * here. The volume server stores it in DIR/.larder/members, and takes its peers from it.
  */
 #include <pthread.h>
 
@@ -10,17 +10,16 @@
 #include "common/http/http_text.h"
 #include "volume/disk/owner.h"
 #include "volume/disk/subvolumes.h"
+#include "volume/gather/peers.h"
 #include "volume/requests/flow.h"
 #include "volume/service.h"
-
-#define FILE_NAME "members"
 
 enum { LIST_MAX = 512 * 1024 }; /* The largest list, in bytes. */
 
 static void read_file(void *arg)
 {
     struct flow *flow = arg;
-    flow->result = durable_read(subvolumes_meta_fd(flow->service->disks), FILE_NAME, &flow->body);
+    flow->result = durable_read(subvolumes_meta_fd(flow->service->disks), PEERS_FILE, &flow->body);
 }
 
 static void write_file(void *arg)
@@ -30,8 +29,11 @@ static void write_file(void *arg)
     static pthread_mutex_t writing = PTHREAD_MUTEX_INITIALIZER;
     struct flow *flow = arg;
     (void)pthread_mutex_lock(&writing);
-    flow->result = durable_write(subvolumes_meta_fd(flow->service->disks), FILE_NAME,
-                                 buf_text(&flow->body), flow->body.len);
+    /* The peers come first, so that a full or read-only disk can still gather. */
+    flow->result = peers_set(flow->service->peers, &flow->body);
+    if (!flow->result)
+        flow->result = durable_write(subvolumes_meta_fd(flow->service->disks), PEERS_FILE,
+                                     buf_text(&flow->body), flow->body.len);
     (void)pthread_mutex_unlock(&writing);
 }
 

@@ -78,6 +78,13 @@ static void add_requests(struct buf *text, const struct service_counters *counte
                counters->lookups_failed);
     add_metric(text, "reads_damaged_total", "counter",
                "Reads that found a corrupt or unreadable replica.", counters->reads_corrupt);
+    add_metric(text, "gathers_total", "counter", "Requests that read an object from its fragments.",
+               counters->gathers);
+    add_metric(text, "gathers_failed_total", "counter",
+               "Requests that could not read enough fragments.", counters->gathers_failed);
+    add_metric(text, "computed_bytes_total", "counter",
+               "Bytes of fragments that were computed from other fragments.",
+               counters->bytes_computed);
 }
 
 static void add_http(struct buf *text, const struct service_lane *lanes)

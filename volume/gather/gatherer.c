@@ -1,0 +1,469 @@
+/*
+ * Chooses the sources for a read, and combines their bytes (gatherer.h).
+ *
+ * The range is divided into *pieces*, one for each fragment that it overlaps. A piece's *inputs*
+ * are either one stream of its own fragment, or streams of K other fragments. All streams of a
+ * piece are at the piece's offset.
+ *
+ * If an input stalls, further streams are opened, and the first set of inputs that has bytes wins.
+ * The stalled stream stays open until then, because it may be the only way to continue.
+ *
+ * The inputs of all pieces are opened before the first byte is delivered, so the read survives the
+ * removal of the files. If the memory budget does not allow that, each piece is opened when its
+ * turn comes, and is closed again while the receiver stalls.
+ *
+ * A set of sources has a bit for each position in the plan.
+ */
+#include "volume/gather/gatherer.h"
+
+#include <assert.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/access/secret.h"
+#include "common/base/loop.h"
+#include "volume/disk/path.h"
+#include "volume/gather/parity.h"
+#include "volume/gather/peers.h"
+#include "volume/gather/stream.h"
+#include "volume/objects/memory_budget.h"
+#include "volume/service.h"
+
+enum {
+    STREAM_BYTES = 256 * 1024, /* The memory of a stream on a busy server, including libcurl's. */
+    DECODE_MAX = 256 * 1024,
+    CHECK_MS = 125, /* How often the streams are checked for stalls. */
+    RECEIVER_STALL_MS = 1000
+};
+
+struct piece {
+    unsigned number;
+    uint64_t offset, end; /* The part of the fragment that has yet to be delivered. */
+    struct stream *streams[GATHER_SOURCES_MAX];
+    unsigned open;   /* The sources that have a stream. */
+    unsigned funded; /* Those of them for which the budget had memory. */
+    unsigned failed; /* The sources that have failed at this offset. */
+    struct parity parity;
+    unsigned parity_inputs; /* The sources for which `parity` was prepared. */
+};
+
+enum phase { OPENING, DELIVERING, PAUSED };
+
+struct gatherer {
+    struct stream_context context;
+    struct service *service;
+    struct loop *loop;
+    struct loop_later step;
+    struct loop_timer *timer;
+    const struct gatherer_sink *sink;
+    void *arg;
+    enum phase phase;
+    unsigned allowed; /* The sources that may be used. */
+    unsigned doubted; /* The sources that have failed or stalled, and are tried last. */
+    bool opens_ahead;
+    struct piece pieces[CODE_DATA_MAX];
+    size_t current, count;
+    struct buf decoded;
+};
+
+/* --- Sets of sources --- */
+
+static size_t first_of(unsigned sources)
+{
+    return (size_t)__builtin_ctz(sources);
+}
+
+static unsigned number_of(const struct gatherer *gatherer, size_t source)
+{
+    return gatherer->context.plan.sources[source].number;
+}
+
+static unsigned sources_of(const struct gatherer *gatherer, unsigned number)
+{
+    unsigned sources = 0;
+    for (size_t i = 0; i < gatherer->context.plan.count; i++)
+        if (number_of(gatherer, i) == number)
+            sources |= 1U << i;
+    return sources;
+}
+
+static unsigned in_state(const struct piece *piece, enum stream_state state)
+{
+    unsigned sources = 0;
+    for (unsigned rest = piece->open; rest; rest &= rest - 1)
+        if (stream_state(piece->streams[first_of(rest)]) == state)
+            sources |= 1U << first_of(rest);
+    return sources;
+}
+
+/* Goes through the sets in order, until it has found inputs for the piece. Returns 0 if there are
+ * too few. */
+static unsigned choose(const struct gatherer *gatherer, const struct piece *piece,
+                       const unsigned *sets, size_t count)
+{
+    unsigned inputs = 0, numbers = 0;
+    for (size_t i = 0; i < count; i++)
+        for (unsigned rest = sets[i]; rest; rest &= rest - 1) {
+            unsigned source = 1U << first_of(rest), number = number_of(gatherer, first_of(rest));
+            if (number == piece->number)
+                return source;
+            if (!(numbers & 1U << number))
+                inputs |= source;
+            numbers |= 1U << number;
+            if (__builtin_popcount(inputs) == gatherer->context.plan.manifest.code.data)
+                return inputs;
+        }
+    return 0;
+}
+
+/* Returns inputs that all have bytes, or 0. */
+static unsigned ready_inputs(const struct gatherer *gatherer, const struct piece *piece)
+{
+    unsigned ready = in_state(piece, STREAM_READY);
+    const unsigned sets[] = {ready & sources_of(gatherer, piece->number), ready};
+    return choose(gatherer, piece, sets, sizeof sets / sizeof *sets);
+}
+
+/* --- Opening and closing streams --- */
+
+static void close_streams(struct gatherer *gatherer, struct piece *piece, unsigned sources)
+{
+    for (unsigned rest = sources & piece->open; rest; rest &= rest - 1) {
+        size_t source = first_of(rest);
+        stream_close(piece->streams[source]);
+        piece->streams[source] = NULL;
+        if (piece->funded & 1U << source)
+            memory_budget_release(gatherer->service->budget, STREAM_BYTES);
+    }
+    piece->open &= ~sources;
+    piece->funded &= ~sources;
+}
+
+static void close_pieces(struct gatherer *gatherer, size_t first)
+{
+    for (size_t i = first; i < gatherer->count; i++)
+        close_streams(gatherer, &gatherer->pieces[i], ~0U);
+}
+
+static enum status open_streams(struct gatherer *gatherer, struct piece *piece, unsigned sources)
+{
+    for (unsigned rest = sources & ~piece->open; rest; rest &= rest - 1) {
+        size_t source = first_of(rest);
+        piece->streams[source] = stream_open(&gatherer->context, source, piece->offset, piece->end);
+        if (!piece->streams[source])
+            return ST_NO_MEMORY;
+        piece->open |= 1U << source;
+        if (memory_budget_take(gatherer->service->budget, STREAM_BYTES))
+            piece->funded |= 1U << source;
+    }
+    return ST_OK;
+}
+
+/* Replaces the streams that have ended or stalled. A source that has yielded bytes is simply asked
+ * again, because it may only have timed out on a slow receiver. */
+static enum status supply(struct gatherer *gatherer, struct piece *piece)
+{
+    unsigned failed = in_state(piece, STREAM_FAILED), stalled = in_state(piece, STREAM_STALLED);
+    close_streams(gatherer, piece, failed | in_state(piece, STREAM_ENDED));
+    piece->failed |= failed;
+    gatherer->doubted |= failed | stalled;
+    unsigned untried = gatherer->allowed & ~piece->open & ~piece->failed;
+    unsigned trusted = untried & ~gatherer->doubted;
+    /* A fragment that is wanted for itself is copied if possible, wherever the plan lists it. */
+    unsigned copies =
+        gatherer->context.plan.goal == GATHER_FRAGMENT ? sources_of(gatherer, piece->number) : 0;
+    const unsigned sets[] = {piece->open & ~stalled, trusted & copies, trusted, untried, stalled};
+    unsigned inputs = choose(gatherer, piece, sets, sizeof sets / sizeof *sets);
+    return inputs ? open_streams(gatherer, piece, inputs) : ST_UNAVAILABLE;
+}
+
+/* --- Delivering --- */
+
+static void schedule(void *arg)
+{
+    struct gatherer *gatherer = arg;
+    loop_later(gatherer->loop, &gatherer->step);
+}
+
+static void deliver(struct gatherer *gatherer, struct piece *piece, const void *data, size_t len)
+{
+    assert(len && len <= piece->end - piece->offset);
+    piece->offset += len;
+    piece->failed = 0;
+    if (!gatherer->sink->data(gatherer->arg, data, len)) {
+        gatherer->phase = PAUSED;
+        loop_timer_set(gatherer->timer, RECEIVER_STALL_MS);
+    }
+}
+
+/* While nothing has to be decoded, bytes go straight from the HTTP client to the receiver. */
+static bool deliver_at_once(void *arg, const struct stream *stream, const char *data, size_t len)
+{
+    struct gatherer *gatherer = arg;
+    struct piece *piece = &gatherer->pieces[gatherer->current];
+    if (gatherer->phase != DELIVERING || gatherer->current == gatherer->count ||
+        __builtin_popcount(piece->open) != 1)
+        return false;
+    size_t source = first_of(piece->open);
+    if (piece->streams[source] != stream || number_of(gatherer, source) != piece->number)
+        return false;
+    deliver(gatherer, piece, data, len);
+    return true;
+}
+
+/* Delivers as many bytes as all of the piece's streams have. */
+static enum status deliver_unread(struct gatherer *gatherer, struct piece *piece)
+{
+    unsigned char *inputs[CODE_DATA_MAX] = {NULL};
+    unsigned numbers[CODE_DATA_MAX] = {0};
+    struct code code = gatherer->context.plan.manifest.code;
+    size_t len = DECODE_MAX, count = 0;
+    for (unsigned rest = piece->open; rest; rest &= rest - 1) {
+        numbers[count] = number_of(gatherer, first_of(rest));
+        inputs[count++] = stream_peek(piece->streams[first_of(rest)], piece->offset, &len);
+    }
+    unsigned char *bytes = inputs[0];
+    if (numbers[0] != piece->number) {
+        assert(count == code.data);
+        if (piece->parity_inputs != piece->open &&
+            !parity_prepare(&piece->parity, code, numbers, piece->number))
+            return ST_INTERNAL;
+        piece->parity_inputs = piece->open;
+        buf_clear(&gatherer->decoded);
+        bytes = (unsigned char *)buf_extend(&gatherer->decoded, len);
+        if (!bytes)
+            return ST_NO_MEMORY;
+        parity_compute(&piece->parity, inputs, bytes, len);
+        atomic_fetch_add(&gatherer->service->counters.bytes_computed, len);
+    }
+    deliver(gatherer, piece, bytes, len);
+    for (unsigned rest = piece->open; rest; rest &= rest - 1)
+        stream_consume(piece->streams[first_of(rest)], len);
+    return ST_OK;
+}
+
+/* --- Steps --- */
+
+static void stop(struct gatherer *gatherer)
+{
+    close_pieces(gatherer, 0);
+    loop_later_clear(gatherer->loop, &gatherer->step);
+    loop_timer_clear(gatherer->timer);
+}
+
+static void end(struct gatherer *gatherer, enum status st)
+{
+    stop(gatherer);
+    if (st)
+        atomic_fetch_add(&gatherer->service->counters.gathers_failed, 1);
+    gatherer->sink->ended(gatherer->arg, st);
+}
+
+/* If the piece has inputs with bytes, closes its other streams and returns true. */
+static bool settle(struct gatherer *gatherer, struct piece *piece)
+{
+    unsigned inputs = ready_inputs(gatherer, piece);
+    if (inputs)
+        close_streams(gatherer, piece, ~inputs);
+    return inputs;
+}
+
+static void step_opening(struct gatherer *gatherer)
+{
+    bool is_open = true;
+    for (size_t i = 0; i < gatherer->count && (i == 0 || gatherer->opens_ahead); i++) {
+        struct piece *piece = &gatherer->pieces[i];
+        if (settle(gatherer, piece))
+            continue;
+        is_open = false;
+        enum status st = supply(gatherer, piece);
+        if (st) {
+            end(gatherer, st);
+            return;
+        }
+        if (gatherer->opens_ahead && piece->funded != piece->open) {
+            gatherer->opens_ahead = false;
+            close_pieces(gatherer, 1);
+            schedule(gatherer);
+        }
+    }
+    if (is_open) {
+        gatherer->phase = DELIVERING;
+        schedule(gatherer);
+        gatherer->sink->opened(gatherer->arg);
+    }
+}
+
+static void step_delivering(struct gatherer *gatherer)
+{
+    enum status st = ST_OK;
+    while (!st && gatherer->current < gatherer->count) {
+        struct piece *piece = &gatherer->pieces[gatherer->current];
+        if (gatherer->phase == PAUSED)
+            return;
+        if (piece->offset == piece->end) {
+            if (in_state(piece, STREAM_WAITING)) /* Cancelling would cost the connection. */
+                return;
+            close_streams(gatherer, piece, ~0U);
+            gatherer->current++;
+        } else if (settle(gatherer, piece)) {
+            st = deliver_unread(gatherer, piece);
+        } else if (!(st = supply(gatherer, piece))) {
+            return;
+        }
+    }
+    end(gatherer, st);
+}
+
+static void step(void *arg)
+{
+    struct gatherer *gatherer = arg;
+    if (gatherer->phase == OPENING)
+        step_opening(gatherer);
+    else
+        step_delivering(gatherer);
+}
+
+static void timer_fired(void *arg)
+{
+    struct gatherer *gatherer = arg;
+    if (gatherer->phase == PAUSED) {
+        struct piece *piece = &gatherer->pieces[gatherer->current];
+        close_streams(gatherer, piece, ~piece->funded);
+        buf_free(&gatherer->decoded);
+    } else {
+        loop_timer_set(gatherer->timer, CHECK_MS);
+        schedule(gatherer);
+    }
+}
+
+/* --- The interface --- */
+
+static void allow_sources(struct gatherer *gatherer)
+{
+    struct stream_context *context = &gatherer->context;
+    const struct gather_plan *plan = &context->plan;
+    for (size_t i = 0; i < plan->count; i++) {
+        if (plan->goal == GATHER_PROOF && plan->sources[i].number <= plan->manifest.code.parity)
+            continue;
+        /* With a secret, the plan is covered by the request's signature or ticket. */
+        if (secret_is_set() || peers_include(gatherer->service->peers, plan->sources[i].address))
+            gatherer->allowed |= 1U << i;
+        else
+            (void)snprintf(context->failures[i], sizeof *context->failures,
+                           "its server is not in this volume's member list");
+    }
+}
+
+static enum status identify_object(struct stream_context *context, const struct path *path)
+{
+    const struct gather_plan *plan = &context->plan;
+    struct label label;
+    size_t prefix;
+    if (path->directory || path_key(path, &context->key, &prefix) ||
+        name_parse(path->text + prefix, path->len - prefix, &context->key, &context->generation,
+                   &context->naming, &label) ||
+        label_is_fragment(label) || naming_is_marker(context->naming))
+        return ST_BAD_REQUEST;
+    if (plan->goal == GATHER_FRAGMENT)
+        label = (struct label){plan->manifest.code, (uint8_t)plan->fragment};
+    else
+        memcpy(context->object.attributes.md5, plan->manifest.md5, sizeof plan->manifest.md5);
+    context->object.size = label_file_size(label, plan->manifest.size);
+    context->object.fd = -1;
+    return ST_OK;
+}
+
+enum status gatherer_new(struct gatherer **gatherer, struct service *service,
+                         const struct service_lane *lane, const struct path *path,
+                         const struct gather_plan *plan)
+{
+    struct gatherer *new = calloc(1, sizeof *new);
+    if (!new)
+        return ST_NO_MEMORY;
+    new->service = service;
+    new->loop = lane->loop;
+    new->step = (struct loop_later){.fn = step, .arg = new};
+    new->context.plan = *plan;
+    new->context.client = lane->client;
+    new->context.offer = deliver_at_once;
+    new->context.changed = schedule;
+    new->context.arg = new;
+    enum status st = identify_object(&new->context, path);
+    if (st || !(new->timer = loop_timer_new(lane->loop, timer_fired, new))) {
+        free(new);
+        return st ? st : ST_NO_MEMORY;
+    }
+    allow_sources(new);
+    atomic_fetch_add(&service->counters.gathers, 1);
+    *gatherer = new;
+    return ST_OK;
+}
+
+void gatherer_free(struct gatherer *gatherer)
+{
+    if (!gatherer)
+        return;
+    stop(gatherer);
+    loop_timer_free(gatherer->timer);
+    buf_free(&gatherer->decoded);
+    free(gatherer);
+}
+
+const struct store_object *gatherer_object(const struct gatherer *gatherer)
+{
+    return &gatherer->context.object;
+}
+
+void gatherer_read(struct gatherer *gatherer, uint64_t offset, uint64_t length,
+                   const struct gatherer_sink *sink, void *arg)
+{
+    const struct gather_plan *plan = &gatherer->context.plan;
+    uint64_t width = fragment_width(plan->manifest.code, plan->manifest.size);
+    unsigned first = plan->goal == GATHER_FRAGMENT ? plan->fragment : 1;
+    assert(offset + length <= gatherer->context.object.size);
+    stop(gatherer);
+    gatherer->current = gatherer->count = 0;
+    while (length) {
+        uint64_t from = offset % width, len = length < width - from ? length : width - from;
+        gatherer->pieces[gatherer->count++] = (struct piece){
+            .number = first + (unsigned)(offset / width), .offset = from, .end = from + len};
+        offset += len;
+        length -= len;
+    }
+    gatherer->sink = sink;
+    gatherer->arg = arg;
+    gatherer->phase = OPENING;
+    gatherer->opens_ahead = plan->goal == GATHER_OBJECT;
+    timer_fired(gatherer);
+}
+
+void gatherer_resume(struct gatherer *gatherer)
+{
+    assert(gatherer->phase == PAUSED);
+    gatherer->phase = DELIVERING;
+    timer_fired(gatherer);
+}
+
+void gatherer_explain(const struct gatherer *gatherer, enum status st, struct buf *out)
+{
+    const struct stream_context *context = &gatherer->context;
+    if (st != ST_UNAVAILABLE) {
+        buf_adds(out, status_text(st));
+        return;
+    }
+    buf_addf(out, "fewer than %u fragments of the object can be read",
+             context->plan.manifest.code.data);
+    for (size_t i = 0; i < context->plan.count; i++)
+        if (context->failures[i][0])
+            buf_addf(out, "; fragment %u at %s: %s", number_of(gatherer, i),
+                     context->plan.sources[i].address, context->failures[i]);
+    buf_adds(out, context->unreachable ? ". Check that the volume servers can reach each other"
+                                       : ". See 'larder status'");
+}
+
+const char *gatherer_unreachable(const struct gatherer *gatherer)
+{
+    return gatherer->context.unreachable;
+}

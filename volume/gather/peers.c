@@ -1,0 +1,83 @@
+/* Keeps the addresses from the member list in memory (peers.h). */
+#include "volume/gather/peers.h"
+
+#include <pthread.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/base/buf.h"
+#include "common/base/durable.h"
+#include "common/base/json.h"
+#include "volume/disk/path.h"
+
+struct peers {
+    pthread_mutex_t lock;
+    struct buf addresses; /* Each is followed by a NUL. */
+};
+
+struct peers *peers_new(int meta_fd)
+{
+    struct buf list = BUF_INIT;
+    struct peers *peers = malloc(sizeof *peers);
+    if (!peers)
+        return NULL;
+    *peers = (struct peers){.lock = PTHREAD_MUTEX_INITIALIZER};
+    if (!durable_read(meta_fd, PEERS_FILE, &list) && peers_set(peers, &list)) {
+        peers_free(peers);
+        peers = NULL;
+    }
+    buf_free(&list);
+    return peers;
+}
+
+void peers_free(struct peers *peers)
+{
+    if (!peers)
+        return;
+    (void)pthread_mutex_destroy(&peers->lock);
+    buf_free(&peers->addresses);
+    free(peers);
+}
+
+enum status peers_set(struct peers *peers, const struct buf *list)
+{
+    struct buf addresses = BUF_INIT;
+    struct json *json = json_parse(buf_text(list), list->len, NULL);
+    const struct json *volumes = json_member(json, "volumes");
+    for (size_t i = 0; i < json_count(volumes); i++) {
+        const char *address = string_member(json_item(volumes, i), "address");
+        buf_add(&addresses, address, strlen(address) + 1);
+    }
+    json_free(json);
+    if (!buf_ok(&addresses)) {
+        buf_free(&addresses);
+        return ST_NO_MEMORY;
+    }
+    (void)pthread_mutex_lock(&peers->lock);
+    buf_free(&peers->addresses);
+    peers->addresses = addresses;
+    (void)pthread_mutex_unlock(&peers->lock);
+    return ST_OK;
+}
+
+static bool is_at(const char *location, const char *address, size_t len)
+{
+    if (!len || strncmp(location, address, len) != 0)
+        return false;
+    const char *rest = location + len;
+    return !rest[0] || (rest[0] == '/' && path_subvolume(rest + 1, strlen(rest + 1)));
+}
+
+bool peers_include(struct peers *peers, const char *location)
+{
+    bool found = false;
+    (void)pthread_mutex_lock(&peers->lock);
+    for (size_t at = 0; at < peers->addresses.len && !found;) {
+        const char *address = peers->addresses.data + at;
+        size_t len = strlen(address);
+        found = is_at(location, address, len);
+        at += len + 1;
+    }
+    (void)pthread_mutex_unlock(&peers->lock);
+    return found;
+}

@@ -1,0 +1,29 @@
+/*
+ * The peers are the volume servers in the member list, which the master saves on each volume.
+ * Without a cluster secret, any client can write a plan, so a gatherer connects only to its peers.
+ * The functions may be called on any thread.
+ */
+#ifndef LARDER_VOLUME_PEERS_H
+#define LARDER_VOLUME_PEERS_H
+
+#include <stdbool.h>
+
+#include "common/base/attr.h"
+#include "common/base/status.h"
+
+#define PEERS_FILE "members" /* The member list, in DIR/.larder. */
+
+struct buf;
+struct peers;
+
+/* Reads the saved list, which blocks. Returns NULL if there is no memory. */
+struct peers *peers_new(int meta_fd) MUST_CHECK;
+void peers_free(struct peers *peers); /* Accepts NULL. */
+
+/* Replaces the peers with those in a member list. A malformed list has none. */
+enum status peers_set(struct peers *peers, const struct buf *list) MUST_CHECK;
+
+/* Returns true if `location` is the address of a peer, optionally followed by a disk. */
+bool peers_include(struct peers *peers, const char *location) MUST_CHECK;
+
+#endif

@@ -1,0 +1,268 @@
+/* Fetches a range of a fragment, and checks that the response is what the plan names (stream.h). */
+#include "volume/gather/stream.h"
+
+#include <assert.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/format/features.h"
+#include "common/format/url.h"
+#include "common/http/http_client.h"
+#include "common/http/last_modified.h"
+#include "volume/objects/checksums.h"
+
+enum {
+    STALL_MS = 1000,
+    CONNECT_TIMEOUT_MS = 5000,
+    TIMEOUT_MS = 12000, /* A source that sends nothing for this long has failed. */
+    ENOUGH = 16 * 1024  /* Receiving pauses while this many bytes are unread. */
+};
+
+struct stream {
+    struct stream_context *context;
+    size_t source;
+    struct label label;
+    struct http_call *call; /* NULL once the request has ended. */
+    uint64_t offset;        /* The position in the fragment of the first unread byte. */
+    uint64_t expected;      /* The bytes that the source has yet to send. */
+    size_t padding;         /* The zeros that follow those. */
+    struct buf bytes;
+    size_t read;      /* The bytes at the start of `bytes` that have been read. */
+    uint64_t read_ms; /* The loop_coarse_ms() at which the stream was opened or last read. */
+    bool has_yielded;
+};
+
+static size_t unread(const struct stream *stream)
+{
+    return stream->bytes.len - stream->read;
+}
+
+static const char *fragment_md5(const struct stream *stream)
+{
+    return stream->context->plan.manifest.fragments[stream->label.number - 1];
+}
+
+static uint64_t fragment_size(const struct stream *stream)
+{
+    return label_file_size(stream->label, stream->context->plan.manifest.size);
+}
+
+/* Records why the source failed, and returns false. */
+static bool fail(const struct stream *stream, const char *why)
+{
+    struct stream_context *context = stream->context;
+    (void)snprintf(context->failures[stream->source], sizeof *context->failures, "%s", why);
+    return false;
+}
+
+/* --- The response --- */
+
+static bool header_is(const struct stream *stream, const char *name, const char *value)
+{
+    const char *found = http_call_header(stream->call, name);
+    return found && !strcmp(found, value);
+}
+
+/* Two objects that had the same name can have an equal fragment, but with different headers. */
+static bool is_sealed_for_another(const struct stream *stream)
+{
+    const struct manifest *wanted = &stream->context->plan.manifest;
+    const char *text = http_call_header(stream->call, HEADER_MANIFEST);
+    struct manifest found;
+    return text && manifest_parse(text, strlen(text), &found) &&
+           (found.size != wanted->size || strcmp(found.md5, wanted->md5) != 0);
+}
+
+/* A source that does not know a file's MD5 sends it unverified, but with another kind of ETag. */
+static bool check_response(const struct stream *stream)
+{
+    char etag[MD5_HEX + 3], range[80];
+    int status = http_call_status(stream->call);
+    (void)snprintf(etag, sizeof etag, "\"%s\"", fragment_md5(stream));
+    (void)snprintf(range, sizeof range, "bytes %" PRIu64 "-%" PRIu64 "/%" PRIu64, stream->offset,
+                   stream->offset + stream->expected - 1, fragment_size(stream));
+    if (status == 404)
+        return fail(stream, "it is missing or corrupt");
+    if (status != 206)
+        return fail(stream, status == 200 ? "its server ignored the range" : status_reason(status));
+    if (!header_is(stream, "ETag", etag) || (fragment_size(stream) > CHECKSUMS_ABOVE &&
+                                             !header_is(stream, "Larder-Verified", "blocks")))
+        return fail(stream, "its server cannot verify it");
+    if (!header_is(stream, "Content-Range", range))
+        return fail(stream, "it has the wrong size");
+    return !is_sealed_for_another(stream) || fail(stream, "it belongs to another object");
+}
+
+static bool take_metadata(const struct stream *stream)
+{
+    struct stream_context *context = stream->context;
+    struct store_object *object = &context->object;
+    struct buf headers = BUF_INIT;
+    if (context->has_metadata)
+        return true;
+    const char *type = http_call_header(stream->call, "Content-Type");
+    http_call_each_header(stream->call, stored_headers_collect, &headers);
+    (void)snprintf(object->headers, sizeof object->headers, "%s", buf_text(&headers));
+    (void)snprintf(object->attributes.type, sizeof object->attributes.type, "%s", type ? type : "");
+    object->modified = (time_t)(last_modified_ms(stream->call) / 1000);
+    context->has_metadata = buf_ok(&headers);
+    buf_free(&headers);
+    return context->has_metadata || fail(stream, status_text(ST_NO_MEMORY));
+}
+
+static bool keep(struct stream *stream, const char *data, size_t len)
+{
+    if (stream->read) {
+        memmove(stream->bytes.data, stream->bytes.data + stream->read, unread(stream));
+        buf_truncate(&stream->bytes, unread(stream));
+        stream->read = 0;
+    }
+    buf_add(&stream->bytes, data, len);
+    stream->context->changed(stream->context->arg);
+    return buf_ok(&stream->bytes) || fail(stream, status_text(ST_NO_MEMORY));
+}
+
+static bool add_padding(struct stream *stream)
+{
+    static const char zeros[CODE_DATA_MAX];
+    assert(stream->padding <= sizeof zeros);
+    return !stream->padding || keep(stream, zeros, stream->padding);
+}
+
+static void advance(struct stream *stream, size_t len)
+{
+    stream->offset += len;
+    stream->read_ms = loop_coarse_ms();
+    stream->has_yielded = true;
+}
+
+static void resume_if_short(const struct stream *stream)
+{
+    if (stream->call && (unread(stream) < ENOUGH || !stream->expected))
+        http_call_resume(stream->call);
+}
+
+static bool source_data(void *arg, const char *data, size_t len)
+{
+    struct stream *stream = arg;
+    struct stream_context *context = stream->context;
+    bool is_first = !stream->has_yielded && !unread(stream);
+    if (is_first && !(check_response(stream) && take_metadata(stream)))
+        return false;
+    if (len > stream->expected)
+        return fail(stream, "its server sent too many bytes");
+    context->failures[stream->source][0] = '\0';
+    if (!unread(stream) && context->offer(context->arg, stream, data, len))
+        advance(stream, len);
+    else if (!keep(stream, data, len))
+        return false;
+    stream->expected -= len;
+    resume_if_short(stream);
+    return stream->expected || add_padding(stream);
+}
+
+static void source_ended(void *arg, struct http_call *call, enum status st)
+{
+    struct stream *stream = arg;
+    struct stream_context *context = stream->context;
+    if (st == ST_UNAVAILABLE) {
+        const char *why = http_call_why(call);
+        (void)fail(stream, why[0] ? why : "its server cannot be reached");
+        context->unreachable = context->plan.sources[stream->source].address;
+    } else if (!st && http_call_status(call) != 206) {
+        (void)check_response(stream);
+    } else if (st != ST_CLOSED && stream->expected) {
+        (void)fail(stream, status_text(st ? st : ST_PEER));
+    }
+    stream->call = NULL;
+    context->changed(context->arg);
+}
+
+/* --- The interface --- */
+
+static bool request(struct stream *stream)
+{
+    const struct stream_context *context = stream->context;
+    struct buf url = BUF_INIT;
+    char range[64];
+    (void)snprintf(range, sizeof range, "Range: bytes=%" PRIu64 "-%" PRIu64, stream->offset,
+                   stream->offset + stream->expected - 1);
+    url_begin(&url, context->plan.sources[stream->source].address, "");
+    enum status st =
+        name_path(&url, &context->key, context->generation, context->naming, stream->label);
+    url_put_text(&url, "md5", fragment_md5(stream));
+    const char *const headers[] = {"Larder-Internal: 1", range, NULL};
+    const struct http_call_spec spec = {.method = "GET",
+                                        .url = buf_text(&url),
+                                        .headers = headers,
+                                        .write = source_data,
+                                        .pause_after_write = true,
+                                        .done = source_ended,
+                                        .arg = stream,
+                                        .connect_timeout_ms = CONNECT_TIMEOUT_MS,
+                                        .stall_ms = TIMEOUT_MS};
+    if (!st && buf_ok(&url))
+        stream->call = http_call_start(context->client, &spec);
+    buf_free(&url);
+    return stream->call;
+}
+
+struct stream *stream_open(struct stream_context *context, size_t source, uint64_t offset,
+                           uint64_t end)
+{
+    const struct gather_plan *plan = &context->plan;
+    assert(source < plan->count && offset < end);
+    struct stream *stream = malloc(sizeof *stream);
+    if (!stream)
+        return NULL;
+    *stream = (struct stream){.context = context,
+                              .source = source,
+                              .label = {plan->manifest.code, (uint8_t)plan->sources[source].number},
+                              .offset = offset,
+                              .read_ms = loop_coarse_ms()};
+    uint64_t size = fragment_size(stream);
+    if (offset < size)
+        stream->expected = (end < size ? end : size) - offset;
+    stream->padding = (size_t)(end - offset - stream->expected);
+    if (stream->expected ? request(stream) : add_padding(stream))
+        return stream;
+    stream_close(stream);
+    return NULL;
+}
+
+void stream_close(struct stream *stream)
+{
+    if (!stream)
+        return;
+    if (stream->call)
+        http_call_cancel(stream->call);
+    buf_free(&stream->bytes);
+    free(stream);
+}
+
+enum stream_state stream_state(const struct stream *stream)
+{
+    if (unread(stream))
+        return STREAM_READY;
+    if (!stream->call)
+        return stream->has_yielded ? STREAM_ENDED : STREAM_FAILED;
+    return loop_coarse_ms() - stream->read_ms < STALL_MS ? STREAM_WAITING : STREAM_STALLED;
+}
+
+unsigned char *stream_peek(const struct stream *stream, uint64_t offset, size_t *len)
+{
+    assert(unread(stream) && stream->offset == offset);
+    if (*len > unread(stream))
+        *len = unread(stream);
+    return (unsigned char *)stream->bytes.data + stream->read;
+}
+
+void stream_consume(struct stream *stream, size_t len)
+{
+    assert(len && len <= unread(stream));
+    stream->read += len;
+    advance(stream, len);
+    resume_if_short(stream);
+}

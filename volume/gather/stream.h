@@ -1,0 +1,62 @@
+/*
+ * A stream fetches a range of one fragment from one source of a plan. It yields only bytes that the
+ * source has verified, of a file with the plan's MD5. It stops receiving while it has enough unread
+ * bytes, and the source then keeps the file open. A stream belongs to one event loop.
+ */
+#ifndef LARDER_VOLUME_STREAM_H
+#define LARDER_VOLUME_STREAM_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include "common/base/attr.h"
+#include "common/base/buf.h"
+#include "common/format/gather_plan.h"
+#include "common/format/name.h"
+#include "volume/objects/store.h"
+
+struct stream;
+
+/* What all streams of one object share. */
+struct stream_context {
+    struct gather_plan plan;
+    struct key key;
+    uint64_t generation;
+    enum naming naming;
+    struct http_client *client;
+    /* Offers new bytes of a stream that has no unread ones. If it returns true, they count as read,
+     * and are not copied. Neither callback may close a stream. */
+    bool (*offer)(void *arg, const struct stream *stream, const char *data, size_t len);
+    void (*changed)(void *arg); /* A stream has more unread bytes, or has ended. */
+    void *arg;
+    /* The first usable response supplies the object's time, type and stored headers. */
+    struct store_object object;
+    bool has_metadata;
+    /* The last failure of each source, or "". */
+    char failures[GATHER_SOURCES_MAX][160];
+    const char *unreachable; /* The address of a source that accepted no connection, or NULL. */
+};
+
+enum stream_state {
+    STREAM_READY, /* It has unread bytes. */
+    STREAM_WAITING,
+    STREAM_STALLED, /* It has been waiting for a second, but may still continue. */
+    STREAM_ENDED,   /* It has yielded some or all of its bytes, and will yield no more. */
+    STREAM_FAILED   /* It has ended without yielding any. */
+};
+
+/* Requests the bytes from `offset` up to `end`, from the source with this position in the plan. A
+ * short data fragment is padded with zeros. Returns NULL if there is no memory. */
+struct stream *stream_open(struct stream_context *context, size_t source, uint64_t offset,
+                           uint64_t end) MUST_CHECK;
+void stream_close(struct stream *stream); /* Accepts NULL. */
+
+enum stream_state stream_state(const struct stream *stream);
+/* Returns the unread bytes of a ready stream, and reduces *len to their number. They must begin at
+ * `offset` in the fragment. */
+unsigned char *stream_peek(const struct stream *stream, uint64_t offset, size_t *len);
+/* Marks `len` of those bytes as read. */
+void stream_consume(struct stream *stream, size_t len);
+
+#endif

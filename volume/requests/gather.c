@@ -1,0 +1,262 @@
+/*
+ * Handles a GET or HEAD whose query is a plan (common/format/gather_plan.h). A gatherer supplies
+ * the bytes, which are either sent to the client, or hashed for a proof.
+ *
+ * The request uses no disk of its own, and fetches even local fragments over HTTP. A request for a
+ * fragment's file never gathers, so servers cannot wait for each other in a circle.
+ */
+#include "volume/requests/gather.h"
+
+#include "common/base/log.h"
+#include "common/format/gather_plan.h"
+#include "common/http/http_server.h"
+#include "volume/gather/gatherer.h"
+#include "volume/requests/flow.h"
+#include "volume/requests/response.h"
+#include "volume/service.h"
+
+enum { HEARTBEAT_MS = 1000 };
+
+struct gather {
+    struct flow flow;
+    const struct service_lane *lane;
+    struct gatherer *gatherer;
+    enum gather_goal goal;
+    bool started;      /* True once the response headers have been sent. */
+    struct buf unsent; /* The bytes that the socket has not accepted, or a proof's last line. */
+    /* For an object or a fragment: */
+    uint64_t offset, length; /* The range that is being read. */
+    size_t sent;             /* The bytes at the start of `unsent` that have been sent since. */
+    /* For a proof: */
+    struct md5 *md5;
+    struct loop_timer *heartbeat;
+    bool is_sending; /* A line is on its way to the socket. */
+};
+
+static void gather_free(struct gather *gather)
+{
+    gatherer_free(gather->gatherer);
+    buf_free(&gather->unsent);
+    md5_free(gather->md5);
+    loop_timer_free(gather->heartbeat);
+    flow_free(&gather->flow);
+}
+
+/* Ends a response that has started. */
+static void finish(void *arg, bool complete)
+{
+    struct gather *gather = arg;
+    http_reply_end(gather->flow.req, complete);
+    gather_free(gather);
+}
+
+static void explain_and_log(const struct gather *gather, enum status st, struct buf *why)
+{
+    gatherer_explain(gather->gatherer, st, why);
+    log_event(LOG_WARN, "gather", "request=%s path=\"%s\" error=\"%s\"",
+              http_request_id(gather->flow.req), gather->flow.path->text, buf_text(why));
+}
+
+static void fail(struct gather *gather, enum status st)
+{
+    struct http_request *req = gather->flow.req;
+    const char *unreachable = gatherer_unreachable(gather->gatherer);
+    struct buf why = BUF_INIT;
+    explain_and_log(gather, st, &why);
+    if (gather->started) {
+        http_reply_end(req, false);
+    } else if (gather->goal != GATHER_OBJECT || !redirect_to_replica(&gather->flow)) {
+        if (unreachable)
+            http_reply_header(req, HEADER_UNREACHABLE, unreachable);
+        http_reply_status(req, st, buf_ok(&why) ? buf_text(&why) : NULL);
+    }
+    buf_free(&why);
+    gather_free(gather);
+}
+
+/* --- Sending an object or a fragment --- */
+
+static void send_opened(void *arg);
+static bool send_data(void *arg, const char *data, size_t len);
+static void send_ended(void *arg, enum status st);
+
+/* Only the fragments have the object's time, on which the request's conditions may depend. The
+ * first range is therefore a guess. A response without a body reads one byte, for the metadata. */
+static void send_start(struct gather *gather)
+{
+    static const struct gatherer_sink sink = {send_opened, send_data, send_ended};
+    const struct store_object *object = gatherer_object(gather->gatherer);
+    struct response_plan plan;
+    plan_response(&plan, gather->flow.req, object);
+    gather->offset = plan.sends ? plan.offset : 0;
+    gather->length = plan.sends ? plan.length : object->size > 0;
+    gatherer_read(gather->gatherer, gather->offset, gather->length, &sink, gather);
+}
+
+static void send_opened(void *arg)
+{
+    struct gather *gather = arg;
+    struct http_request *req = gather->flow.req;
+    const struct store_object *object = gatherer_object(gather->gatherer);
+    struct response_plan plan;
+    plan_response(&plan, req, object);
+    if (plan.sends && (plan.offset != gather->offset || plan.length != gather->length)) {
+        send_start(gather);
+        return;
+    }
+    response_headers(&plan, req, object);
+    if (plan.sends) {
+        http_reply_header(req, "Larder-Verified", "blocks");
+        http_reply_start_length(req, plan.status, plan.length);
+        gather->started = true;
+        return;
+    }
+    if (plan.status / 100 == 2) {
+        http_reply_start_length(req, plan.status, plan.length);
+        http_reply_end(req, true);
+    } else if (plan.status == 416) {
+        http_reply_status(req, ST_RANGE, NULL);
+    } else {
+        http_reply(req, plan.status, NULL, 0);
+    }
+    gather_free(gather);
+}
+
+static void send_rest(void *arg, bool alive)
+{
+    struct gather *gather = arg;
+    const struct buf *unsent = &gather->unsent;
+    if (!alive || !buf_ok(unsent)) {
+        finish(gather, false);
+        return;
+    }
+    gather->sent += http_reply_piece_now(gather->flow.req, unsent->data + gather->sent,
+                                         unsent->len - gather->sent, send_rest, gather);
+    if (gather->sent == unsent->len)
+        gatherer_resume(gather->gatherer);
+}
+
+static bool send_data(void *arg, const char *data, size_t len)
+{
+    struct gather *gather = arg;
+    size_t sent = http_reply_piece_now(gather->flow.req, data, len, send_rest, gather);
+    if (sent == len)
+        return true;
+    buf_clear(&gather->unsent);
+    buf_add(&gather->unsent, data + sent, len - sent);
+    gather->sent = 0;
+    return false;
+}
+
+static void send_ended(void *arg, enum status st)
+{
+    if (st)
+        fail(arg, st);
+    else
+        finish(arg, true);
+}
+
+/* --- The proof --- */
+
+/* Runs whenever the socket is free for another line. Without a gatherer, the result is known. */
+static void proof_continue(void *arg, bool alive)
+{
+    struct gather *gather = arg;
+    gather->is_sending = false;
+    if (!alive || gather->lane->is_stopping || !buf_ok(&gather->unsent))
+        finish(gather, false);
+    else if (gather->gatherer)
+        loop_timer_set(gather->heartbeat, HEARTBEAT_MS);
+    else
+        http_reply_piece(gather->flow.req, gather->unsent.data, gather->unsent.len, finish, gather);
+}
+
+/* The empty line also reveals whether the caller has left. */
+static void proof_heartbeat(void *arg)
+{
+    struct gather *gather = arg;
+    gather->is_sending = true;
+    http_reply_piece(gather->flow.req, "\n", 1, proof_continue, gather);
+}
+
+static void proof_opened(void *arg)
+{
+    struct gather *gather = arg;
+    http_reply_header(gather->flow.req, "Content-Type", "text/plain");
+    http_reply_start(gather->flow.req, 200);
+    gather->started = true;
+    proof_continue(gather, true);
+}
+
+static bool proof_data(void *arg, const char *data, size_t len)
+{
+    struct gather *gather = arg;
+    md5_update(gather->md5, data, len);
+    return true;
+}
+
+static void proof_ended(void *arg, enum status st)
+{
+    struct gather *gather = arg;
+    char md5[MD5_HEX + 1];
+    if (!gather->started) {
+        fail(gather, st);
+        return;
+    }
+    if (!st)
+        st = md5_finish_hex(gather->md5, md5);
+    if (st)
+        explain_and_log(gather, st, &gather->unsent);
+    else
+        buf_adds(&gather->unsent, md5);
+    buf_addc(&gather->unsent, '\n');
+    gatherer_free(gather->gatherer);
+    gather->gatherer = NULL;
+    loop_timer_clear(gather->heartbeat);
+    if (!gather->is_sending)
+        proof_continue(gather, true);
+}
+
+static void proof_start(struct gather *gather)
+{
+    static const struct gatherer_sink sink = {proof_opened, proof_data, proof_ended};
+    gather->md5 = md5_new();
+    gather->heartbeat = loop_timer_new(gather->lane->loop, proof_heartbeat, gather);
+    if (gather->md5 && gather->heartbeat)
+        gatherer_read(gather->gatherer, 0, gatherer_object(gather->gatherer)->size, &sink, gather);
+    else
+        fail(gather, ST_NO_MEMORY);
+}
+
+/* --- The request --- */
+
+void gather_start(struct service *service, struct http_request *req, struct path *path)
+{
+    struct gather_plan plan;
+    size_t len;
+    const char *query = http_request_query(req, &len);
+    struct gather *gather = flow_new(sizeof *gather, service, req, path);
+    if (!gather)
+        return;
+    gather->lane = service->lanes;
+    while (gather->lane->loop != http_request_loop(req))
+        gather->lane = gather->lane->next;
+    enum status st = ST_BAD_REQUEST;
+    if (gather_plan_parse(query, len, &plan) &&
+        (plan.goal != GATHER_PROOF || http_request_method(req) == HTTP_GET))
+        st = gatherer_new(&gather->gatherer, service, gather->lane, path, &plan);
+    if (st) {
+        http_reply_status(req, st,
+                          st == ST_BAD_REQUEST
+                              ? "this is not a valid request to gather fragments; ask the master "
+                                "again, and follow its redirect unchanged"
+                              : NULL);
+        gather_free(gather);
+        return;
+    }
+    gather->goal = plan.goal;
+    if (plan.goal == GATHER_PROOF)
+        proof_start(gather);
+    else
+        send_start(gather);
+}
