@@ -239,7 +239,7 @@ START_TEST(damaged_work_is_refused)
 {
     static const char *const bad[] = {
         "",
-        "W2\n",
+        "W3\n",
         "W1\nwhat\n",
         "W1\n\n",
         "W1\ndue\n",
