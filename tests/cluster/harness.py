@@ -84,8 +84,14 @@ PATIENT = {"larder-master": ["--voltimeout=60s", "--session-ttl=60s"], "larder-v
 QUIET = {"larder-master": ["--audit-days=0"], "larder-volume": ["--scrub-days=0"]}
 
 
+def coding_options(program):
+    """With TEST_CODED=1, masters convert every object above 64 bytes to 2+1 at once."""
+    is_coded = os.environ.get("TEST_CODED") and program == "larder-master"
+    return ["--erasure=2+1", "--erasure-pause=0", "--erasure-above=64"] if is_coded else []
+
+
 def default_options(program):
-    return QUIET[program] + ([] if timing.wants_real_timeouts() else PATIENT[program])
+    return QUIET[program] + coding_options(program) + ([] if timing.wants_real_timeouts() else PATIENT[program])
 
 
 def server_command(program, *options):

@@ -5,6 +5,7 @@ import os
 import means  # noqa: F401  first: it says where the harness is
 from layout import key_of_path
 
+import fragments
 from history import FOUND, GET
 from values import judge
 
@@ -26,12 +27,11 @@ def complaints_about(store, listed):
     for volume in store.volumes:
         for path in store.files(volume):
             start = store.history.now()
-            key, generation = _key_of(path)
+            key, generation = _key_of(fragments.without_label(path))
             if key is None:
                 complaints.append("%s holds %s: %s" % (volume.name, path, generation))
                 continue
-            with open(os.path.join(volume.dir, path), "rb") as f:
-                verdict, text = judge(key, f.read())
+            verdict, text = judge(key, fragments.object_in(store, volume, path))
             found.setdefault(key, []).append((volume.name, generation))
             if verdict == "good":
                 store.history.add("the disk of " + volume.name, key, GET, text, start, FOUND,

@@ -13,6 +13,7 @@ from harness import Cluster, Server, fetch, free_port, poll, start_together
 
 import checker
 import copies
+import fragments
 import secure
 import table
 from history import History
@@ -169,6 +170,7 @@ class Store(Cluster):
         complaints = []
         try:
             self.settle()
+            fragments.await_conversion(self)
             listed = self.read_back()
             complaints += self.verify()
             complaints += copies.complaints_about(self, listed)

@@ -2,7 +2,6 @@
 the other, versioning is suspended from time to time."""
 import collections
 import datetime
-import os
 import shutil
 import time
 from xml.etree import ElementTree
@@ -14,6 +13,7 @@ from minikeyvalue import write_index
 from s3 import text
 
 import copies
+import fragments
 import ledger
 import table
 from null_versions import NullVersion, Request
@@ -41,7 +41,7 @@ VOLATILE_HEADERS = {"date", "larder-request-id", "x-amz-request-id", "x-amz-id-2
 
 def name_of(path):
     """Returns the key and the version ID of a file on a volume."""
-    name, _, suffix = path.partition(".")
+    name, _, suffix = fragments.without_label(path).partition(".")
     return key_of_path(name)[0].decode(), suffix if suffix.endswith(("v", "d")) else "null"
 
 
@@ -151,6 +151,7 @@ class Versioned:
         """Waits until the store is idle, and returns its versions and everything else that S3 shows."""
         poll("the lifecycle rule has deleted what it may", 60, self.has_expired_all, every=0.1)
         self.settle()
+        fragments.await_conversion(self)
         return ([self.inspect(*row) for bucket in (BUCKET, SUSPENDING) for row in self.listed(bucket + "/")],
                 [self.ask("GET", BUCKET, **{name: ""}).body for name in SETTINGS]
                 + [self.ask("GET", SUSPENDING, versioning="").body, *self.shown()])
@@ -177,8 +178,7 @@ class Versioned:
             for path in self.files(volume):
                 key, version = name_of(path)
                 if key.startswith((BUCKET + "/", SUSPENDING + "/")):
-                    with open(os.path.join(volume.dir, path), "rb") as file:
-                        data = file.read()
+                    data = fragments.object_in(self, volume, path)
                     files[key, version].append(judge(key, data)[1] if data else None)
         wanted = {(found.key, found.id): [found.value] * self.replicas for found in state}
         for values in files.values():
