@@ -17,6 +17,7 @@
 #include "common/base/log.h"
 #include "common/base/loop.h"
 #include "common/http/http_client.h"
+#include "common/http/last_modified.h"
 #include "master/context.h"
 #include "master/volumes/reach.h"
 #include "master/volumes/volumes.h"
@@ -35,7 +36,7 @@ struct fanout {
     struct worker *worker;
     char request[32]; /* The request ID, for the log. */
     bool fetches;     /* The requests make volumes fetch a replica, which may take long. */
-    void (*done)(void *arg, const struct fanout_response *responses, size_t count);
+    fanout_done *done;
     void *arg;
     /* Watches the volumes during fetches and deletes, and finishes a fanout in which no request
      * was started. */
@@ -63,6 +64,10 @@ static void read_response(struct fanout_response *response, const struct http_ca
     response->length = length ? strtoll(length, NULL, 10) : -1;
     if (!md5 || md5_parse(md5, response->md5))
         response->md5[0] = 0;
+    const char *seal = http_call_header(call, HEADER_MANIFEST);
+    response->is_sealed = seal && manifest_parse(seal, strlen(seal), &response->manifest);
+    if (response->is_sealed)
+        response->time_ms = last_modified_ms(call);
 }
 
 /* Logs a failed request with the first line of the response, in which the volume explains the cause
@@ -159,11 +164,9 @@ static enum status launch(struct fanout_call *slot, const char *method, const st
     return st;
 }
 
-enum status
-fanout_start(struct worker *worker, const char *request, const char *method, const struct key *key,
-             const struct fanout_item *items, size_t count, unsigned timeout_ms,
-             void (*done)(void *arg, const struct fanout_response *responses, size_t count),
-             void *arg)
+enum status fanout_start(struct worker *worker, const char *request, const char *method,
+                         const struct key *key, const struct fanout_item *items, size_t count,
+                         unsigned timeout_ms, fanout_done *done, void *arg)
 {
     struct fanout *fanout = calloc(1, sizeof *fanout + count * sizeof fanout->calls[0]);
     if (!fanout)

@@ -31,8 +31,14 @@ struct fanout_response {
     enum status st; /* ST_OK if there was a response, with any HTTP status. */
     int http;
     int64_t length;        /* The Content-Length, or -1 if there is none. */
-    char md5[MD5_HEX + 1]; /* The object's MD5 in hex, or "" if none was reported. */
+    char md5[MD5_HEX + 1]; /* The file's MD5 in hex, or "" if none was reported. */
+    /* Only the response for a sealed fragment has the last two members. */
+    bool is_sealed;
+    struct manifest manifest;
+    uint64_t time_ms; /* The Last-Modified header, or 0. */
 };
+
+typedef void fanout_done(void *arg, const struct fanout_response *responses, size_t count);
 
 /*
  * Starts a request for each item. The items need not outlive this call. `done` is called once, even
@@ -46,10 +52,8 @@ struct fanout_response {
  *
  * Returns ST_NO_MEMORY if nothing was started; `done` is then not called.
  */
-enum status
-fanout_start(struct worker *worker, const char *request, const char *method, const struct key *key,
-             const struct fanout_item *items, size_t count, unsigned timeout_ms,
-             void (*done)(void *arg, const struct fanout_response *responses, size_t count),
-             void *arg) MUST_CHECK;
+enum status fanout_start(struct worker *worker, const char *request, const char *method,
+                         const struct key *key, const struct fanout_item *items, size_t count,
+                         unsigned timeout_ms, fanout_done *done, void *arg) MUST_CHECK;
 
 #endif

@@ -126,6 +126,7 @@ struct janitor {
     uint64_t soonest_ms; /* The earliest time for a requested round, from loop_now_ms(). */
     uint64_t repair_pause_ms; /* The delay before failed repairs are retried. */
     uint64_t repair_due_ms;
+    uint64_t progress_ms; /* When a repair last made progress, or 0. */
     size_t next_worker;
     size_t small_repairs; /* The repairs of small objects that are in progress. */
     struct repair_pace pace;
@@ -149,8 +150,9 @@ struct janitor {
 /* --- reading the queue, on the thread pool --- */
 
 /* Returns the number of the pass that handles a key. Pass N handles the under-replicated keys that
- * have N replicas left. All other keys belong to the last pass, whose number is --replicas. A round
- * starts at pass `round.first`, which also handles the keys of any earlier pass. */
+ * have N replicas left, or fragments with the same margin. All other keys belong to the last pass,
+ * whose number is --replicas. A round starts at pass `round.first`, which also handles the keys of
+ * any earlier pass. */
 static unsigned pass_of(const struct janitor *janitor, const struct record *work)
 {
     unsigned last = janitor->worker->master->config->replicas;
@@ -270,6 +272,8 @@ static void key_repaired(void *arg, enum repair_key_result end)
     bool progressed = end == REPAIR_KEY_DONE || end == REPAIR_KEY_MORE;
     repair_pace_end(&janitor->pace, loop_now_ms() - repair->began_ms, repair->small, progressed);
     atomic_fetch_add(&janitor->repaired, progressed);
+    if (progressed)
+        janitor->progress_ms = loop_now_ms();
     janitor->small_repairs -= repair->small;
     free(repair);
     set_concurrency(janitor);
@@ -668,6 +672,12 @@ void janitor_request_audit(struct janitor *janitor)
 {
     audit_request(janitor->audit);
     janitor_wake(janitor);
+}
+
+bool janitor_is_repairing(const struct janitor *janitor)
+{
+    return (!janitor->pausing && janitor->round.repaired.done) ||
+           (janitor->progress_ms && loop_now_ms() - janitor->progress_ms < REPAIR_MS);
 }
 
 void janitor_counters(struct janitor *janitor, uint64_t *waiting, uint64_t *settled)

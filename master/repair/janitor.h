@@ -27,6 +27,10 @@ bool janitor_idle(const void *job);
  * posted must have been delivered. Accepts NULL. */
 void janitor_free(void *job);
 
+/* Returns true if the current round, or one that has just ended, has made progress with a repair.
+ * Call it on the janitor's event loop. */
+bool janitor_is_repairing(const struct janitor *janitor) MUST_CHECK;
+
 /* Ends the pause between rounds. Call it after adding work, from any thread. Does nothing if
  * `janitor` is NULL. */
 void janitor_wake(struct janitor *janitor);

@@ -30,6 +30,7 @@
 #include "common/format/record.h"
 #include "master/config.h"
 #include "master/context.h"
+#include "master/copies/fragment_layout.h"
 #include "master/repair/flag.h"
 #include "master/repair/flush_loops.h"
 #include "master/repair/janitor.h"
@@ -80,11 +81,18 @@ struct sweep {
     _Atomic uint64_t finished_ms; /* The wall-clock time at which the last sweep ended, or 0. */
 };
 
-static bool can_spread(const struct sweep *sweep, const struct index_cursor *entry,
-                       const struct record_view *view)
+static bool lacks_files(const struct sweep *sweep, const struct index_cursor *entry,
+                        const struct record_view *view)
 {
     const struct master *master = sweep->worker->master;
     struct key key;
+    if (form_has_fragments(view->labels, view->location_count))
+        return fragments_need_repair(master->volumes, FILES_OF(view));
+    size_t kept = 0;
+    for (size_t i = 0; i < view->location_count; i++)
+        kept += volumes_keeps(master->volumes, view->locations[i]);
+    if (kept < view->location_count || kept < sweep->wanted)
+        return true;
     return key_from_bytes(&key, entry->key, entry->key_len) == ST_OK &&
            volumes_can_spread(master->volumes, &key, view->locations, view->location_count,
                               master->config->replicas);
@@ -96,17 +104,13 @@ static unsigned needs_repair(void *arg, const struct index_cursor *entry)
 {
     struct sweep *sweep = arg;
     struct record_view view;
-    size_t kept = 0;
     bool doubt = false;
     atomic_fetch_add(&sweep->scanned, 1);
     if (record_view_decode(&view, entry->value, entry->value_len))
         return KEY_WALK_CORRUPT;
-    for (size_t i = 0; i < view.location_count; i++) {
-        kept += volumes_keeps(sweep->worker->master->volumes, view.locations[i]);
-        doubt = doubt || volumes_in_doubt(sweep->worker->master->volumes, view.locations[i], 0);
-    }
-    if (!doubt && kept == view.location_count && kept >= sweep->wanted &&
-        !can_spread(sweep, entry, &view))
+    for (size_t i = 0; i < view.location_count && !doubt; i++)
+        doubt = volumes_in_doubt(sweep->worker->master->volumes, view.locations[i], 0);
+    if (!doubt && !lacks_files(sweep, entry, &view))
         return KEY_WALK_SKIP;
     atomic_fetch_add(&sweep->flagged, 1);
     return doubt ? IN_DOUBT : FEW;

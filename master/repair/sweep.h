@@ -2,7 +2,7 @@
  * The sweep scans the whole index and flags keys for the janitor to repair. It flags a key that has
  * a replica on a replaced disk, or on a volume that no longer counts because it is lost, drained or
  * removed. It also flags a key that has too few replicas, or whose replicas can be spread over the
- * zones more evenly.
+ * zones more evenly, and a coded key unless its files are exactly one complete form (forms.h).
  *
  * A sweep runs when such a change occurs, or when an operator requests one. Call these functions on
  * the worker's event loop unless stated otherwise.

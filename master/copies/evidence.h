@@ -1,0 +1,42 @@
+/*
+ * This module asks the volumes about the files of a record's version, and says what each response
+ * shows. In a set of files, bit N stands for the record's file N.
+ */
+#ifndef LARDER_MASTER_EVIDENCE_H
+#define LARDER_MASTER_EVIDENCE_H
+
+#include "common/format/record.h"
+#include "master/copies/fanout.h"
+#include "master/volumes/volumes.h"
+
+static inline uint64_t file_bit(size_t i)
+{
+    return (uint64_t)1 << i;
+}
+
+/* Returns the files whose disks pass a test such as volume_readable(). */
+uint64_t evidence_files_on(struct volumes *volumes, const struct record *rec,
+                           bool (*test)(enum volume_state state)) MUST_CHECK;
+
+/* Works like fanout_start(), with one request for each of `files`, in the record's order. */
+enum status evidence_ask(struct worker *worker, const char *request, const char *method,
+                         const struct key *key, const struct record *rec, uint64_t files,
+                         unsigned timeout_ms, fanout_done *done, void *arg) MUST_CHECK;
+
+enum evidence {
+    EVIDENCE_NONE, /* An error or a timeout proves nothing. */
+    EVIDENCE_ABSENT,
+    EVIDENCE_DIFFERENT, /* The file has another MD5 or manifest, or is an unsealed fragment. */
+    EVIDENCE_PLAUSIBLE, /* The record or the replica lacks an MD5. */
+    EVIDENCE_PROVEN
+};
+
+/* Judges the response to a HEAD of a file with this label, which the record need not list. */
+enum evidence evidence_of(const struct record *rec, struct label label,
+                          const struct fanout_response *response) MUST_CHECK;
+
+/* Returns true if readers can rely on the record's file `i`. A HEAD cannot refute a report of
+ * corruption, and a fragment cannot be gathered unless the record has its manifest. */
+bool evidence_confirms(const struct record *rec, size_t i, enum evidence found) MUST_CHECK;
+
+#endif

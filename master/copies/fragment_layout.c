@@ -1,0 +1,228 @@
+/* Chooses the locations of fragments, and matches them with existing files. See the header. */
+#include "master/copies/fragment_layout.h"
+
+#include <assert.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "master/copies/evidence.h"
+#include "master/volumes/spread.h"
+
+/* `replicas` does not matter to a form of fragments. */
+static bool is_complete(struct volumes *volumes, struct file_list files, uint64_t usable)
+{
+    return forms_assess(volumes, files, usable, files.labels[0].code, 0).complete;
+}
+
+/* --- Choosing locations --- */
+
+struct choice {
+    struct volumes *volumes;
+    struct code code;
+    enum spread_fit if_full;
+    const struct record *rec;
+    uint64_t may_stay;
+    struct spread spread;
+    uint64_t taken;    /* The positions in `spread.chosen` that have been given a fragment. */
+    uint64_t assigned; /* Bit N is set if fragment N has been given a location. */
+};
+
+static uint64_t files_at(const struct record *rec, uint64_t files, const char *location)
+{
+    uint64_t found = 0;
+    for (size_t i = 0; files && i < rec->location_count; i++)
+        if (files & file_bit(i) && strcmp(rec->locations[i], location) == 0)
+            found |= file_bit(i);
+    return found;
+}
+
+static enum spread_fit fit_for_writing(const struct choice *choice, const struct ranked *location)
+{
+    if (!location->keeps ||
+        !volumes_support(choice->volumes, location->location, FEATURE_FRAGMENTS))
+        return SPREAD_UNFIT;
+    if (location->state == VOLUME_FULL)
+        return choice->if_full;
+    return volume_writable(location->state) ? SPREAD_FIT : SPREAD_UNFIT;
+}
+
+static enum spread_fit has_or_accepts_fragment(const void *arg, const struct ranked *location)
+{
+    const struct choice *choice = arg;
+    bool has = location->keeps && files_at(choice->rec, choice->may_stay, location->location);
+    return has ? SPREAD_FIT : fit_for_writing(choice, location);
+}
+
+static void choose(struct choice *choice, const struct ranked *ranked, size_t count)
+{
+    choice->spread = (struct spread){
+        .ranked = ranked, .ranked_count = count, .fit = has_or_accepts_fragment, .arg = choice};
+    choice->taken = choice->assigned = 0;
+    spread_choose(&choice->spread, code_fragments(choice->code));
+}
+
+/* --- A new form --- */
+
+static bool would_be_complete(const struct choice *choice)
+{
+    const char *locations[FRAGMENTS_MAX];
+    struct label labels[FRAGMENTS_MAX];
+    size_t count = choice->spread.count;
+    for (size_t i = 0; i < count; i++) {
+        locations[i] = choice->spread.chosen[i]->location;
+        labels[i] = (struct label){choice->code, (uint8_t)(i + 1)};
+    }
+    return count &&
+           is_complete(choice->volumes, (struct file_list){locations, labels, count}, ALL_FILES);
+}
+
+enum status fragment_locations(struct volumes *volumes, const struct key *key, struct code code,
+                               struct ranked chosen[FRAGMENTS_MAX])
+{
+    struct choice choice = {.volumes = volumes, .code = code, .if_full = SPREAD_LAST_RESORT};
+    struct ranked *ranked;
+    size_t count;
+    enum status st = volumes_rank(volumes, key, &ranked, &count);
+    if (st)
+        return st;
+    choose(&choice, ranked, count);
+    if (!would_be_complete(&choice)) { /* Avoiding the full disks may have crowded a zone. */
+        choice.if_full = SPREAD_FIT;
+        choose(&choice, ranked, count);
+        st = would_be_complete(&choice) ? ST_OK : ST_UNAVAILABLE;
+    }
+    for (size_t i = 0; i < choice.spread.count; i++)
+        chosen[i] = *choice.spread.chosen[i];
+    free(ranked);
+    return st;
+}
+
+/* --- An existing form --- */
+
+static bool assign(struct choice *choice, size_t position, unsigned number)
+{
+    if (choice->taken & file_bit(position) || choice->assigned & file_bit(number))
+        return false;
+    choice->taken |= file_bit(position);
+    choice->assigned |= file_bit(number);
+    return true;
+}
+
+/* Lets each chosen location keep one of its fragments, and returns those files. Locations that have
+ * fewer to choose from go first. */
+static uint64_t keep_in_place(struct choice *choice)
+{
+    const struct record *rec = choice->rec;
+    uint64_t held[FRAGMENTS_MAX], staying = 0;
+    size_t count = choice->spread.count;
+    for (size_t at = 0; at < count; at++)
+        held[at] = files_at(rec, choice->may_stay, choice->spread.chosen[at]->location);
+    for (int options = 1; options <= FRAGMENTS_MAX; options++)
+        for (size_t at = 0; at < count; at++)
+            for (size_t i = 0; i < rec->location_count; i++)
+                if (held[at] & file_bit(i) && __builtin_popcountll(held[at]) == options &&
+                    assign(choice, at, rec->labels[i].number))
+                    staying |= file_bit(i);
+    return staying;
+}
+
+/* A location is of no use if it has only duplicates, and accepts nothing else. Returns true if such
+ * a location was chosen, and keeps it from being chosen again. */
+static bool rule_out_useless(struct choice *choice)
+{
+    uint64_t useless = 0;
+    for (size_t at = 0; at < choice->spread.count; at++) {
+        const struct ranked *location = choice->spread.chosen[at];
+        if (!(choice->taken & file_bit(at)) && fit_for_writing(choice, location) != SPREAD_FIT)
+            useless |= files_at(choice->rec, choice->may_stay, location->location);
+    }
+    choice->may_stay &= ~useless;
+    return useless;
+}
+
+/* A fragment preferably replaces its own bad file, or else goes where a conversion would put it,
+ * because an unlisted file may be there. Neither leaves a file behind. */
+enum preference { OWN_FILE, OWN_POSITION, ANYWHERE };
+
+/* Gives the free locations to the fragments whose bits are set in `numbers`. */
+static void add_targets(struct choice *choice, uint64_t numbers, enum preference preference,
+                        struct fragment_layout *layout)
+{
+    for (unsigned number = 1; number <= code_fragments(choice->code); number++)
+        for (size_t at = 0; at < choice->spread.count && numbers & file_bit(number); at++) {
+            const struct object_file file = {choice->spread.chosen[at]->location,
+                                             {choice->code, (uint8_t)number}};
+            bool suits = preference == OWN_FILE ? record_has_file(choice->rec, file)
+                                                : preference == ANYWHERE || at + 1 == number;
+            if (!suits || !assign(choice, at, number))
+                continue;
+            struct fragment_target *target = &layout->targets[layout->target_count++];
+            memcpy(target->location, file.location, sizeof target->location);
+            target->label = file.label;
+        }
+}
+
+enum status fragment_layout_choose(struct volumes *volumes, const struct key *key,
+                                   const struct record *rec, struct code code, uint64_t existing,
+                                   struct fragment_layout *layout)
+{
+    existing &= form_files(rec->labels, rec->location_count, code);
+    struct choice choice = {.volumes = volumes,
+                            .code = code,
+                            .if_full = SPREAD_UNFIT,
+                            .rec = rec,
+                            .may_stay = existing};
+    struct ranked *ranked;
+    size_t count;
+    enum status st = volumes_rank(volumes, key, &ranked, &count);
+    if (st)
+        return st;
+    do {
+        choose(&choice, ranked, count);
+        layout->staying = keep_in_place(&choice);
+    } while (rule_out_useless(&choice));
+    uint64_t present = 0;
+    for (size_t i = 0; i < rec->location_count; i++)
+        if (existing & file_bit(i))
+            present |= file_bit(rec->labels[i].number);
+    layout->target_count = 0;
+    for (enum preference preference = OWN_FILE; preference <= ANYWHERE; preference++)
+        add_targets(&choice, ~present, preference, layout);
+    for (enum preference preference = OWN_FILE; preference <= ANYWHERE; preference++)
+        add_targets(&choice, present, preference, layout);
+    assert((size_t)__builtin_popcountll(layout->staying) + layout->target_count ==
+           choice.spread.count);
+    free(ranked);
+    return ST_OK;
+}
+
+/* --- Judging a record --- */
+
+uint64_t fragments_kept(struct volumes *volumes, struct file_list files)
+{
+    uint64_t kept = 0;
+    for (size_t i = 0; i < files.count; i++)
+        if (volumes_keeps(volumes, files.locations[i]))
+            kept |= file_bit(i);
+    return kept;
+}
+
+bool fragments_need_repair(struct volumes *volumes, struct file_list files)
+{
+    assert(form_has_fragments(files.labels, files.count));
+    return files.count != code_fragments(files.labels[0].code) ||
+           !is_complete(volumes, files, fragments_kept(volumes, files));
+}
+
+bool fragments_are_placed(struct volumes *volumes, const struct key *key, const struct record *rec)
+{
+    struct ranked *wanted;
+    size_t count, found = 0;
+    if (fragments_need_repair(volumes, FILES_OF(rec)) ||
+        volumes_wanted(volumes, key, rec->location_count, &wanted, &count))
+        return false;
+    for (size_t i = 0; i < count; i++)
+        found += files_at(rec, ALL_FILES, wanted[i].location) != 0;
+    free(wanted);
+    return found == rec->location_count;
+}
