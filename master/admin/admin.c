@@ -182,9 +182,9 @@ void admin_digest(struct worker *worker, struct http_request *req)
 /*
  * --- POST /admin/damaged ---
  *
- * A volume server reports a corrupt replica that it has quarantined. The version is derived from
+ * A volume server reports a corrupt file that it has quarantined. The version is derived from
  * the file's name, its record is flagged as suspect, and the janitor later checks all of its
- * replicas.
+ * replicas and fragments.
  *
  * A report only triggers that check. It can therefore do no harm, whoever sends it, and it need not
  * name the replica's location. The response is sent when the flag is durable. The volume server
@@ -227,11 +227,12 @@ static void damage_read(struct worker *worker, struct http_request *req, enum st
     struct damage *damage = malloc(sizeof *damage);
     struct json *json = st ? NULL : json_parse(buf_text(text), text->len, NULL);
     const char *path = json_text(json_member(json, "path"));
+    struct label label; /* It does not matter, because the repair checks every file. */
     if (!damage)
         st = ST_NO_MEMORY;
     else if (st == ST_TOO_LARGE ||
              (!st && (!path || name_parse(path, strlen(path), &damage->key, &damage->generation,
-                                          &damage->naming, &REPLICA_LABEL))))
+                                          &damage->naming, &label))))
         st = ST_BAD_REQUEST;
     json_free(json);
     if (st) {

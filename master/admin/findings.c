@@ -13,7 +13,7 @@
  * With the query key=K&tombstone=LOCATION, `larder verify --repair` asks the master to remove a
  * tombstone file (stray_tombstone.h). The response is 204 once it is gone, and 409 if it is needed.
  * The query key=K&extra=LOCATION&generation=N&written=MS does the same for a file in larder's
- * naming that may be superseded (superseded.h).
+ * naming that may be superseded (superseded.h). For a fragment, it also has label=LABEL.
  */
 #include <stdio.h>
 
@@ -61,6 +61,14 @@ static void findings_drop(struct worker *worker, struct http_request *req, const
     buf_free(&location);
 }
 
+static bool read_label(struct http_request *req, struct label *label)
+{
+    struct buf text = BUF_INIT;
+    bool valid = !input_text(req, "label", &text) && label_parse(buf_text(&text), text.len, label);
+    buf_free(&text);
+    return valid;
+}
+
 static void findings_remove(struct worker *worker, struct http_request *req, const struct key *key)
 {
     struct volumes *volumes = worker->master->volumes;
@@ -77,6 +85,8 @@ static void findings_remove(struct worker *worker, struct http_request *req, con
     else if (!input_number(req, "generation", &file.generation) ||
              !input_number(req, "written", &written_ms))
         http_reply_status(req, ST_BAD_REQUEST, "generation and written must be numbers");
+    else if (http_request_has(req, "label") && !read_label(req, &file.label))
+        http_reply_status(req, ST_BAD_REQUEST, "label= must name a fragment, as in 2of4%2B2");
     else if ((st = superseded_remove(worker, key, &file, written_ms, http_reply_outcome, req)))
         http_reply_status(req, st, NULL);
 }

@@ -67,7 +67,7 @@ static void purge_fail(struct purge *purge, enum status st)
     purge_finish(purge);
 }
 
-static enum status add_target(struct purge *purge, const char *location, uint64_t generation,
+static enum status add_target(struct purge *purge, struct object_file file, uint64_t generation,
                               enum naming naming)
 {
     struct replica_file *more = realloc(purge->targets, (purge->count + 1) * sizeof *more);
@@ -75,7 +75,8 @@ static enum status add_target(struct purge *purge, const char *location, uint64_
         return ST_NO_MEMORY;
     purge->targets = more;
     struct replica_file *target = &more[purge->count++];
-    (void)snprintf(target->location, sizeof target->location, "%s", location);
+    (void)snprintf(target->location, sizeof target->location, "%s", file.location);
+    target->label = file.label;
     target->generation = generation;
     target->naming = naming;
     return ST_OK;
@@ -90,8 +91,7 @@ static bool is_gone(const struct fanout_response *response)
 
 /* Sends a DELETE for each target. `header` is NULL to delete replicas, or a Larder-Tombstone header
  * to write or remove tombstones. */
-static enum status send_deletes(struct purge *purge, const char *header,
-                                void (*done)(void *, const struct fanout_response *, size_t))
+static enum status send_deletes(struct purge *purge, const char *header, fanout_done *done)
 {
     struct fanout_item *items = calloc(purge->count + 1, sizeof *items);
     if (!items)
@@ -99,7 +99,7 @@ static enum status send_deletes(struct purge *purge, const char *header,
     for (size_t i = 0; i < purge->count; i++) {
         const struct replica_file *target = &purge->targets[i];
         items[i] = (struct fanout_item){target->location, target->generation, target->naming,
-                                        REPLICA_LABEL, header};
+                                        target->label, header};
     }
     enum status st = fanout_start(purge->worker, purge->request, "DELETE", purge->key, items,
                                   purge->count, TIMEOUT_MS, done, purge);
@@ -149,7 +149,7 @@ static enum status add_due(struct purge *purge, bool surplus)
             continue;
         bool must_wait = purge->careful && !volumes_settled(volumes, copy->location);
         if (!must_wait)
-            st = add_target(purge, copy->location, copy->generation, copy->naming);
+            st = add_target(purge, garbage_file(copy), copy->generation, copy->naming);
     }
     return st;
 }
@@ -207,7 +207,7 @@ static enum status mark(struct purge *purge)
     struct spread spread = {.ranked = ranked, .ranked_count = count, .fit = accepts_tombstone};
     spread_choose(&spread, purge->worker->master->config->replicas);
     for (size_t i = 0; i < spread.count && !st; i++) {
-        st = add_target(purge, spread.chosen[i]->location, 0, NAMING_LARDER);
+        st = add_target(purge, replica_at(spread.chosen[i]->location), 0, NAMING_LARDER);
         if (!st)
             st = record_add_maybe(rec, spread.chosen[i]->location);
     }
@@ -233,7 +233,7 @@ static enum status unmark(struct purge *purge)
         const char *location =
             i < rec->holder_count ? rec->holders[i] : rec->maybes[i - rec->holder_count];
         if (volume_erasable(volumes_state(purge->worker->master->volumes, location)))
-            st = add_target(purge, location, 0, NAMING_LARDER);
+            st = add_target(purge, replica_at(location), 0, NAMING_LARDER);
     }
     return st ? st : send_deletes(purge, "Larder-Tombstone: drop", purge_unmarked);
 }
@@ -247,7 +247,7 @@ static void purge_erased(void *arg, const struct fanout_response *responses, siz
     struct record *rec = purge->rec;
     for (size_t i = 0; i < count; i++) {
         struct replica_file *target = &purge->targets[i];
-        const struct garbage_entry file = {target->generation, target->naming, REPLICA_LABEL,
+        const struct garbage_entry file = {target->generation, target->naming, target->label,
                                            target->location, 0};
         if (is_gone(&responses[i]) &&
             (responses[i].http != 404 ||

@@ -1,10 +1,10 @@
 /*
  * Decides whether surplus files may be removed. See surplus.h. The steps are:
  *
- * 1. surplus_check() sends a HEAD for each recorded replica, and replicas_checked() counts them.
- * 2. If there are too few, files_checked() finds out which surplus files exist. If no replica is
- *    left, it takes back those that hold the object.
- * 3. If the key is unlinked, mark_replicas() marks what remains. A surplus file may have the only
+ * 1. surplus_check() sends a HEAD for each recorded file, and recorded_checked() judges the forms.
+ * 2. If none is complete, files_checked() finds out what the surplus files are, and takes back
+ *    those that the object may need.
+ * 3. If the key is unlinked, mark_recorded() marks what remains. A surplus file may have the only
  *    mark, without which a rebuild would make the key visible.
  *
  * After any failure, no file is removable.
@@ -22,9 +22,9 @@
 #include "common/format/meta.h"
 #include "master/config.h"
 #include "master/context.h"
-#include "master/copies/fanout.h"
+#include "master/copies/evidence.h"
 #include "master/index/index.h"
-#include "master/volumes/redundancy.h"
+#include "master/volumes/forms.h"
 #include "master/volumes/volumes.h"
 
 enum { TIMEOUT_MS = 5000 };
@@ -37,24 +37,20 @@ struct surplus {
     struct record *rec;
     const struct replica_file *files;
     size_t count;
-    /* These three have a bit for each of the record's locations. */
+    /* These three have a bit for each of the record's files. */
     uint64_t asked, confirmed;
-    uint64_t unknown; /* The replica may still exist, but its volume has not said so. */
+    uint64_t unknown;       /* The file may still exist, but its volume has not said so. */
+    struct form_state safe; /* See best_safe_form(). */
     uint64_t removable;
     surplus_done *done;
     void *arg;
 };
 
-static uint64_t bit(size_t i)
-{
-    return (uint64_t)1 << i;
-}
-
 bool surplus_is_garbage(const struct record *rec, const struct replica_file *file)
 {
     for (size_t i = 0; i < rec->garbage.count; i++)
         if (rec->garbage.list[i].generation == file->generation &&
-            strcmp(rec->garbage.list[i].location, file->location) == 0)
+            object_file_equal(garbage_file(&rec->garbage.list[i]), surplus_file(file)))
             return true;
     return false;
 }
@@ -65,53 +61,43 @@ static void finish(struct surplus *job, uint64_t removable)
     free(job);
 }
 
-/* Sends a request for each replica in `asked`. */
-static enum status ask_replicas(struct surplus *job, const char *method,
-                                void (*done)(void *, const struct fanout_response *, size_t))
+static enum status ask_recorded(struct surplus *job, const char *method, fanout_done *done)
 {
-    const struct record *rec = job->rec;
-    struct fanout_item items[RECORD_REPLICAS_MAX];
-    size_t count = 0;
-    for (size_t i = 0; i < rec->location_count; i++)
-        if (job->asked & bit(i))
-            items[count++] = (struct fanout_item){rec->locations[i], rec->generation, rec->naming,
-                                                  rec->labels[i], NULL};
-    return fanout_start(job->worker, job->request, method, job->key, items, count, TIMEOUT_MS, done,
-                        job);
+    return evidence_ask(job->worker, job->request, method, job->key, job->rec, job->asked,
+                        TIMEOUT_MS, done, job);
 }
 
 /* --- What a response shows --- */
 
-enum evidence {
-    NO_RESPONSE,
-    ABSENT,
-    DIFFERENT, /* The file has the wrong MD5 or size. */
-    PLAUSIBLE, /* The record or the file lacks an MD5. */
-    PROVEN
-};
-
-static enum evidence evidence_of(const struct surplus *job, const struct fanout_response *response)
+/* If there are no MD5s to compare, the object's size must match. An older index may lack the MD5 of
+ * an object that has since been converted, so a fragment is then recognized by its time. */
+static enum evidence examine(const struct surplus *job, struct label label,
+                             const struct fanout_response *response)
 {
-    if (response->st || (response->http != 200 && response->http != 404))
-        return NO_RESPONSE;
-    if (response->http == 404)
-        return ABSENT;
-    if (job->rec->md5[0] && response->md5[0])
-        return strcmp(job->rec->md5, response->md5) == 0 ? PROVEN : DIFFERENT;
+    enum evidence found = evidence_of(job->rec, label, response);
     struct buf text = BUF_INIT;
     struct meta meta;
-    bool differs = response->length >= 0 &&
-                   !index_get_meta(job->worker->master->index, job->key, job->rec, &text, &meta) &&
-                   meta.size != (uint64_t)response->length;
+    if (found == EVIDENCE_PLAUSIBLE && response->length >= 0 &&
+        !index_get_meta(job->worker->master->index, job->key, job->rec, &text, &meta)) {
+        bool is_fragment = label_is_fragment(label);
+        if (meta.size != (is_fragment ? response->manifest.size : (uint64_t)response->length))
+            found = EVIDENCE_DIFFERENT;
+        else if (is_fragment && meta.time_ms / 1000 == response->time_ms / 1000)
+            found = EVIDENCE_PROVEN;
+    }
     buf_free(&text);
-    return differs ? DIFFERENT : PLAUSIBLE;
+    return found;
 }
 
-/* A record has one naming for all replicas, so a file with another name cannot become one. */
-static bool has_replica_name(const struct surplus *job, const struct replica_file *file)
+/* A record has one naming for all files, so it cannot list a file with another name. */
+static bool can_be_listed(const struct surplus *job, const struct replica_file *file)
 {
-    return file->naming == job->rec->naming ||
-           (!file->generation && name_is_same_in_both(job->key));
+    return record_names_file(job->rec, job->key, file->generation, file->naming, file->label);
+}
+
+static bool is_listed(const struct surplus *job, const struct replica_file *file)
+{
+    return can_be_listed(job, file) && record_has_file(job->rec, surplus_file(file));
 }
 
 static void make_suspect(struct record *rec)
@@ -123,7 +109,7 @@ static void make_suspect(struct record *rec)
 /* --- Step 3 --- */
 
 /* One mark is enough. A volume without extended attributes responds with 501. */
-static void replicas_marked(void *arg, const struct fanout_response *responses, size_t count)
+static void recorded_marked(void *arg, const struct fanout_response *responses, size_t count)
 {
     struct surplus *job = arg;
     bool marked = false, markable = false;
@@ -134,33 +120,36 @@ static void replicas_marked(void *arg, const struct fanout_response *responses, 
     finish(job, marked || !markable ? job->removable : 0);
 }
 
-static void mark_replicas(struct surplus *job)
+static void mark_recorded(struct surplus *job)
 {
     const struct record *rec = job->rec;
     job->asked = 0;
     for (size_t i = 0; i < rec->location_count && rec->state == KEY_UNLINKED; i++)
         if (volumes_kind(job->volumes, rec->locations[i]) == VOLUME_LARDER)
-            job->asked |= job->confirmed & bit(i);
+            job->asked |= job->confirmed & file_bit(i);
     if (!job->asked)
         finish(job, job->removable);
-    else if (ask_replicas(job, "UNLINK", replicas_marked))
+    else if (ask_recorded(job, "UNLINK", recorded_marked))
         finish(job, 0);
 }
 
 /* --- Step 2 --- */
 
-static void take_back(struct surplus *job, const struct replica_file *file)
+/* A record without an MD5 can have no manifest. It gets both from the repair that follows. */
+static void take_back(struct surplus *job, const struct replica_file *file,
+                      const struct fanout_response *response)
 {
     struct record *rec = job->rec;
-    if (record_has_file(rec, replica_at(file->location)) ||
-        rec->location_count == RECORD_REPLICAS_MAX ||
-        record_add_file(rec, replica_at(file->location)))
+    char label[LABEL_TEXT];
+    bool has_manifest = label_is_fragment(file->label) && rec->md5[0];
+    if ((has_manifest && record_set_manifest(rec, &response->manifest)) ||
+        record_add_file(rec, surplus_file(file)))
         return;
-    job->confirmed |= bit(rec->location_count - 1);
-    record_drop_garbage(rec, rec->generation, replica_at(file->location));
+    job->confirmed |= file_bit(rec->location_count - 1);
+    record_drop_garbage(rec, rec->generation, surplus_file(file));
     make_suspect(rec);
-    log_event(LOG_WARN, "surplus", "request=%s event=taken-back place=%s", job->request,
-              file->location);
+    log_event(LOG_WARN, "surplus", "request=%s event=taken-back place=%s file=%s", job->request,
+              file->location, label_text(file->label, label));
 }
 
 /* Without an MD5, a file is taken back only if no recorded replica is expected to return. Names of
@@ -171,25 +160,34 @@ static enum evidence evidence_needed(const struct surplus *job, const struct rep
     bool is_checked_later =
         job->rec->md5[0] && volumes_kind(job->volumes, file->location) == VOLUME_LARDER;
     bool is_this_object = file->generation || surplus_is_garbage(job->rec, file);
-    return !job->unknown && (is_this_object || is_checked_later) ? PLAUSIBLE : PROVEN;
+    return !job->unknown && (is_this_object || is_checked_later) ? EVIDENCE_PLAUSIBLE
+                                                                 : EVIDENCE_PROVEN;
 }
 
 static void files_checked(void *arg, const struct fanout_response *responses, size_t count)
 {
     struct surplus *job = arg;
-    bool is_readable = job->confirmed;
+    const struct record *rec = job->rec;
+    size_t listed = rec->location_count;
+    bool is_readable = form_is_readable(rec->labels, listed, job->confirmed);
     for (size_t i = 0; i < count; i++) {
         const struct replica_file *file = &job->files[i];
-        enum evidence found = evidence_of(job, &responses[i]);
-        if (found == ABSENT)
-            job->removable |= bit(i);
-        else if (!is_readable && found >= evidence_needed(job, file) && has_replica_name(job, file))
-            take_back(job, file);
+        if (is_listed(job, file))
+            continue;
+        bool is_coded = label_is_fragment(file->label) || record_has_fragments(rec);
+        enum evidence found = examine(job, file->label, &responses[i]);
+        bool is_needed = is_readable ? is_coded && found == EVIDENCE_PROVEN
+                                     : found >= evidence_needed(job, file);
+        if (found == EVIDENCE_ABSENT ||
+            (found == EVIDENCE_DIFFERENT && is_coded && job->safe.readable))
+            job->removable |= file_bit(i);
+        else if (is_needed && can_be_listed(job, file))
+            take_back(job, file, &responses[i]);
     }
-    if (is_readable && !job->removable)
+    if (rec->location_count == listed && !job->removable)
         finish(job, 0);
     else
-        mark_replicas(job);
+        mark_recorded(job);
 }
 
 static void check_files(struct surplus *job)
@@ -197,8 +195,8 @@ static void check_files(struct surplus *job)
     struct fanout_item items[SURPLUS_FILES_MAX];
     for (size_t i = 0; i < job->count; i++) {
         const struct replica_file *file = &job->files[i];
-        items[i] = (struct fanout_item){file->location, file->generation, file->naming,
-                                        REPLICA_LABEL, NULL};
+        items[i] =
+            (struct fanout_item){file->location, file->generation, file->naming, file->label, NULL};
     }
     if (fanout_start(job->worker, job->request, "HEAD", job->key, items, job->count, TIMEOUT_MS,
                      files_checked, job))
@@ -207,55 +205,49 @@ static void check_files(struct surplus *job)
 
 /* --- Step 1 --- */
 
-/* Counts the volumes with a confirmed replica on a disk that this master has claimed. From any
- * other disk, a deposed leader may still be deleting that replica. */
-static unsigned count_safe_volumes(const struct surplus *job)
+/* Considers only confirmed files on disks that this master has claimed. From any other disk, a
+ * deposed leader may still be deleting them. */
+static struct form_state best_safe_form(const struct surplus *job)
 {
-    const struct record *rec = job->rec;
-    uint64_t safe = 0;
-    for (size_t i = 0; i < rec->location_count; i++)
-        if (volume_erasable(volumes_state(job->volumes, rec->locations[i])))
-            safe |= job->confirmed & bit(i);
-    return redundancy_of_locations(job->volumes, (const char *const *)rec->locations,
-                                   rec->location_count, safe)
-        .volumes;
+    uint64_t safe = job->confirmed & evidence_files_on(job->volumes, job->rec, volume_erasable);
+    return forms_best(job->volumes, FILES_OF(job->rec), safe,
+                      job->worker->master->config->replicas);
 }
 
 static void choose_removable(struct surplus *job)
 {
-    unsigned safe = count_safe_volumes(job);
+    job->safe = best_safe_form(job);
     for (size_t i = 0; i < job->count; i++) {
         const struct replica_file *file = &job->files[i];
-        bool could_be_replica = has_replica_name(job, file);
         /* minikeyvalue can leave a replica on the garbage list; see record.h. */
-        if (could_be_replica && record_has_file(job->rec, replica_at(file->location)))
-            record_drop_garbage(job->rec, file->generation, replica_at(file->location));
-        else if (safe >= (could_be_replica ? job->worker->master->config->replicas : 1))
-            job->removable |= bit(i);
+        if (is_listed(job, file))
+            record_drop_garbage(job->rec, file->generation, surplus_file(file));
+        else if (can_be_listed(job, file) ? job->safe.complete : job->safe.readable)
+            job->removable |= file_bit(i);
     }
 }
 
-static void replicas_checked(void *arg, const struct fanout_response *response, size_t count UNUSED)
+static void recorded_checked(void *arg, const struct fanout_response *response, size_t count UNUSED)
 {
     struct surplus *job = arg;
     struct record *rec = job->rec;
     for (size_t i = 0; i < rec->location_count; i++) {
-        bool was_asked = job->asked & bit(i);
-        enum evidence found = was_asked ? evidence_of(job, response++) : NO_RESPONSE;
-        if (rec->bad.corrupt & bit(i)) /* A HEAD cannot refute that. */
+        bool was_asked = job->asked & file_bit(i);
+        enum evidence found = was_asked ? examine(job, rec->labels[i], response++) : EVIDENCE_NONE;
+        if (rec->bad.corrupt & file_bit(i)) /* A HEAD cannot refute that. */
             continue;
-        if (found >= PLAUSIBLE)
-            job->confirmed |= bit(i);
-        else if (found != NO_RESPONSE)
+        if (evidence_confirms(rec, i, found))
+            job->confirmed |= file_bit(i);
+        else if (found != EVIDENCE_NONE)
             make_suspect(rec);
         else if (was_asked || volumes_keeps(job->volumes, rec->locations[i]))
-            job->unknown |= bit(i);
+            job->unknown |= file_bit(i);
     }
     choose_removable(job);
     if (planted("skip-removal-rule"))
         finish(job, UINT64_MAX);
     else if (job->removable)
-        mark_replicas(job);
+        mark_recorded(job);
     else
         check_files(job);
 }
@@ -277,10 +269,8 @@ enum status surplus_check(struct worker *worker, const char *request, const stru
                             .count = count,
                             .done = done,
                             .arg = arg};
-    for (size_t i = 0; i < rec->location_count; i++)
-        if (volume_readable(volumes_state(job->volumes, rec->locations[i])))
-            job->asked |= bit(i);
-    enum status st = ask_replicas(job, "HEAD", replicas_checked);
+    job->asked = evidence_files_on(job->volumes, rec, volume_readable);
+    enum status st = ask_recorded(job, "HEAD", recorded_checked);
     if (st)
         free(job);
     return st;

@@ -1,7 +1,7 @@
 /*
  * This module applies the removal rule (larder-design(7), 'Invariants'). A *surplus file* belongs
- * to the live or unlinked version of a record, but is not among its replicas. It may be garbage or
- * an orphan. The recorded replicas may have been lost since it became surplus, so nothing may
+ * to the live or unlinked version of a record, but is not among its files. It may be garbage or
+ * an orphan. The recorded files may have been lost since it became surplus, so nothing may
  * remove it without this check.
  */
 #ifndef LARDER_MASTER_SURPLUS_H
@@ -25,11 +25,18 @@ static inline bool surplus_applies(const struct record *rec, uint64_t generation
     return (rec->state == KEY_LIVE || rec->state == KEY_UNLINKED) && rec->generation == generation;
 }
 
+/* A replica or a fragment. */
 struct replica_file {
     char location[VOLUME_NAME_MAX + 16];
     uint64_t generation;
     enum naming naming;
+    struct label label;
 };
+
+static inline struct object_file surplus_file(const struct replica_file *file)
+{
+    return (struct object_file){file->location, file->label};
+}
 
 /* Returns true if the record lists the file as garbage, under any naming. */
 bool surplus_is_garbage(const struct record *rec, const struct replica_file *file) MUST_CHECK;
@@ -38,16 +45,18 @@ bool surplus_is_garbage(const struct record *rec, const struct replica_file *fil
 typedef void surplus_done(void *arg, uint64_t removable);
 
 /*
- * Asks the volumes for the recorded replicas, and decides about the files:
+ * Asks the volumes for the recorded files, and decides about the surplus ones:
  *
- * - If --replicas volumes confirm a replica, the files may be removed.
- * - If fewer do, the files stay until a repair has made up the number. A fresh copy is verified,
- *   whereas a file may have become surplus because it is corrupt.
- * - If none does, the files that hold the object are *taken back*: they become replicas again.
+ * - If a complete form (forms.h) is confirmed, they may be removed.
+ * - Otherwise, the object's replicas and sealed fragments are *taken back* into the record. Other
+ *   files may be removed if the object is readable without them.
+ * - If no fragment is involved and a replica is confirmed, a file simply stays until a repair has
+ *   made up the number. A fresh copy is verified, whereas a file may have become surplus because it
+ *   is corrupt.
  *
- * The key becomes suspect if a replica is missing or a file is taken back. The caller holds the
- * key's lock, and commits `rec` afterwards. All arguments must stay valid until `done` is called.
- * If this function returns an error, `done` is not called.
+ * The key becomes suspect if a recorded file is missing or a file is taken back. The caller holds
+ * the key's lock, and commits `rec` afterwards. All arguments must stay valid until `done` is
+ * called. If this function returns an error, `done` is not called.
  */
 enum status surplus_check(struct worker *worker, const char *request, const struct key *key,
                           struct record *rec, const struct replica_file *files, size_t count,

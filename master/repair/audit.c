@@ -20,7 +20,6 @@
 #include <inttypes.h>
 #include <stdatomic.h>
 #include <stdlib.h>
-#include <string.h>
 
 #include "common/base/buf.h"
 #include "common/base/json_writer.h"
@@ -29,7 +28,7 @@
 #include "common/format/record.h"
 #include "master/config.h"
 #include "master/context.h"
-#include "master/copies/fanout.h"
+#include "master/copies/evidence.h"
 #include "master/index/index.h"
 #include "master/repair/audit_pace.h"
 #include "master/repair/audit_position.h"
@@ -53,6 +52,7 @@ struct key_check {
     struct audit *audit;
     struct key key;
     struct record rec;
+    uint64_t asked; /* The files that were sent a HEAD. */
 };
 
 struct audit {
@@ -190,23 +190,18 @@ static void key_flagged(void *arg, enum status st UNUSED)
     key_done(arg); /* If the flag was not written, the next pass finds the key again. */
 }
 
-/* Returns true if the replica is missing or has the wrong MD5. An error or a timeout proves
- * nothing, so it does not count. */
-static bool is_bad(const struct record *rec, const struct fanout_response *response)
-{
-    if (response->st || (response->http != 200 && response->http != 404))
-        return false;
-    return response->http == 404 ||
-           (rec->md5[0] && response->md5[0] && strcmp(rec->md5, response->md5) != 0);
-}
-
-static void replicas_checked(void *arg, const struct fanout_response *responses, size_t count)
+static void replicas_checked(void *arg, const struct fanout_response *response, size_t count UNUSED)
 {
     struct key_check *check = arg;
     struct audit *audit = check->audit;
+    const struct record *rec = &check->rec;
     bool bad = false;
-    for (size_t i = 0; i < count; i++)
-        bad = bad || is_bad(&check->rec, &responses[i]);
+    for (size_t i = 0; i < rec->location_count; i++) {
+        if (!(check->asked & file_bit(i)))
+            continue;
+        enum evidence found = evidence_of(rec, rec->labels[i], response++);
+        bad |= found != EVIDENCE_NONE && !evidence_confirms(rec, i, found);
+    }
     atomic_store(&audit->keys, ++audit->position.keys);
     atomic_store(&audit->suspects, audit->position.suspects += bad);
     bool flagging = bad && flag_start(audit->worker, &check->key, FLAG_SUSPECT, key_flagged, audit);
@@ -215,30 +210,27 @@ static void replicas_checked(void *arg, const struct fanout_response *responses,
         key_done(audit);
 }
 
-/* Sends a HEAD request for each of the key's replicas that is on a readable volume. */
+static bool is_known_readable(enum volume_state state)
+{
+    return state != VOLUME_UNKNOWN && volume_readable(state);
+}
+
+/* Sends a HEAD request for each of the key's files that is on a readable volume. */
 static bool begin_key(void *arg, const struct key *key, unsigned reason UNUSED)
 {
     struct audit *audit = arg;
     struct master *master = audit->worker->master;
-    struct fanout_item items[RECORD_REPLICAS_MAX];
-    size_t count = 0;
     struct key_check *check = calloc(1, sizeof *check);
     if (!check)
         return false;
     check->audit = audit;
     check->key = audit->position.after = *key;
     enum status st = index_get(master->index, key, &check->rec);
-    const struct record *rec = &check->rec;
-    for (size_t i = 0; !st && i < rec->location_count; i++) {
-        enum volume_state state = volumes_state(master->volumes, rec->locations[i]);
-        if (state != VOLUME_UNKNOWN && volume_readable(state))
-            items[count++] = (struct fanout_item){.location = rec->locations[i],
-                                                  .generation = rec->generation,
-                                                  .naming = rec->naming};
-    }
-    if (!st)
-        st = fanout_start(audit->worker, "audit", "HEAD", key, items, count, FANOUT_MS,
+    if (!st) {
+        check->asked = evidence_files_on(master->volumes, &check->rec, is_known_readable);
+        st = evidence_ask(audit->worker, "audit", "HEAD", key, &check->rec, check->asked, FANOUT_MS,
                           replicas_checked, check);
+    }
     if (st)
         key_check_free(check);
     else

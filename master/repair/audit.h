@@ -3,7 +3,7 @@
  * pace that finishes each pass within --audit-days, and runs at full speed when an operator
  * requests it with `larder scrub`. A pass resumes after a restart. It does two things at once:
  *
- * 1. It sends a HEAD request for every replica. If a replica is missing or has the wrong MD5, it
+ * 1. It sends a HEAD request for every file. If one is missing, unsealed or has the wrong MD5, it
  *    flags the key as suspect, and the janitor repairs the key.
  * 2. It lists the directories of every volume, and deletes the files that no record refers to and
  *    that are older than --orphan-after (orphans.h).

@@ -105,7 +105,7 @@ static size_t disk_length(const char *path)
 }
 
 /* Parses the path of a file in the current directory, such as "/sv01/aa/bb/NAME", into its replica
- * location, key, generation and naming. Returns false if the file is not a replica. */
+ * location, key, generation, naming and label. Returns false if the file belongs to no key. */
 static bool find_key(const struct lister *lister, const char *file)
 {
     struct orphans *orphans = lister->orphans;
@@ -116,7 +116,7 @@ static bool find_key(const struct lister *lister, const char *file)
     enum status st = ST_NO_MEMORY;
     if (buf_ok(&path))
         st = name_parse(below + sub, path.len - sub, &orphans->file.key, &orphans->found.generation,
-                        &orphans->found.naming, &REPLICA_LABEL);
+                        &orphans->found.naming, &orphans->found.label);
     orphans->counts.skipped += st && st != ST_NOT_FOUND;
     (void)snprintf(orphans->found.location, sizeof orphans->found.location, "%s%.*s",
                    lister->branch.volume, (int)sub, below);
@@ -194,7 +194,8 @@ static bool start_delete(struct orphans *orphans)
 {
     const struct fanout_item item = {.location = orphans->found.location,
                                      .generation = orphans->found.generation,
-                                     .naming = orphans->found.naming};
+                                     .naming = orphans->found.naming,
+                                     .label = orphans->found.label};
     if (fanout_start(orphans->worker, "audit", "DELETE", &orphans->file.key, &item, 1, FILE_MS,
                      file_done, orphans))
         return false;
@@ -387,7 +388,8 @@ static bool listing_data(void *arg, const char *data, size_t len)
     return buf_ok(&lister->text);
 }
 
-/* Requests the listing of the current directory. "?meta" adds the creation time of each file. */
+/* Requests the listing of the current directory. "?meta" adds the creation time of each file. A
+ * volume that has fragments refuses callers that do not know of them. */
 static void list_directory(struct lister *lister)
 {
     static const char *const headers[] = {"Larder-Internal: 1", NULL};
@@ -397,7 +399,7 @@ static void list_directory(struct lister *lister)
     buf_adds(&url, url_scheme());
     volumes_add_address(worker->master->volumes, lister->branch.volume, &url);
     key_encode(&url, buf_text(&lister->path), lister->path.len);
-    buf_adds(&url, "?meta&unsorted");
+    buf_adds(&url, "?meta&unsorted&fragments");
     buf_clear(&lister->text);
     const struct http_call_spec spec = {
         .method = "GET",

@@ -1,11 +1,11 @@
 /*
- * Scans the directories of all volumes and deletes orphans. An orphan is a replica file that no
- * record refers to. Orphans are left by uploads that complete after the master has given up on
+ * Scans the directories of all volumes and deletes orphans. An orphan is a replica or fragment that
+ * no record refers to. Orphans are left by uploads that complete after the master has given up on
  * them, and by volumes that were offline for a long time.
  *
  * The scan keeps files that are younger than --orphan-after, files whose names do not belong to any
- * key, and files of objects that are short of replicas. If an object has no other replica, its file
- * is taken back (unlisted.h). A file that a later write has replaced goes at any age
+ * key, and files of objects that are short of replicas. A file that its object needs is
+ * taken back (unlisted.h). A file that a later write has replaced goes at any age
  * (superseded.h).
  *
  * The scan has ORPHANS_SLICES slices. Slice 0 consists of the directory 00/ of every disk, slice 1

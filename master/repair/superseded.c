@@ -3,10 +3,9 @@
 
 #include <inttypes.h>
 #include <stdlib.h>
-#include <string.h>
 
 #include "common/base/log.h"
-#include "master/copies/fanout.h"
+#include "master/copies/evidence.h"
 #include "master/copies/surplus.h"
 #include "master/repair/locked_record.h"
 #include "master/shards/map/shards.h"
@@ -17,6 +16,7 @@ enum { TIMEOUT_MS = 10000 };
 struct removal {
     struct locked_record entry;
     struct replica_file file;
+    uint64_t asked; /* The recorded files that were sent a HEAD. */
     void (*done)(void *arg, enum status st);
     void *arg;
 };
@@ -48,18 +48,19 @@ static void deleted(void *arg, const struct fanout_response *response, size_t co
     finish(job, st);
 }
 
-static void replicas_checked(void *arg, const struct fanout_response *responses, size_t count)
+static void replicas_checked(void *arg, const struct fanout_response *response, size_t count UNUSED)
 {
     struct removal *job = arg;
-    const char *md5 = job->entry.rec.md5;
-    bool is_confirmed = false;
-    for (size_t i = 0; i < count; i++)
-        is_confirmed |= !responses[i].st && responses[i].http == 200 &&
-                        (!md5[0] || !responses[i].md5[0] || strcmp(md5, responses[i].md5) == 0);
+    const struct record *rec = &job->entry.rec;
+    uint64_t confirmed = 0;
+    for (size_t i = 0; i < rec->location_count; i++)
+        if (job->asked & file_bit(i) &&
+            evidence_confirms(rec, i, evidence_of(rec, rec->labels[i], response++)))
+            confirmed |= file_bit(i);
     const struct fanout_item item = {job->file.location, job->file.generation, job->file.naming,
-                                     REPLICA_LABEL, NULL};
+                                     job->file.label, NULL};
     enum status st = ST_CONFLICT;
-    if (is_confirmed)
+    if (form_is_readable(rec->labels, rec->location_count, confirmed))
         st = fanout_start(job->entry.worker, "audit", "DELETE", &job->entry.key, &item, 1,
                           TIMEOUT_MS, deleted, job);
     if (st)
@@ -70,14 +71,9 @@ static enum status check_replicas(struct removal *job)
 {
     struct worker *worker = job->entry.worker;
     const struct record *rec = &job->entry.rec;
-    struct fanout_item items[RECORD_REPLICAS_MAX];
-    size_t count = 0;
-    for (size_t i = 0; i < rec->location_count; i++)
-        if (!(rec->bad.corrupt & record_file_bit(rec, record_file(rec, i))) &&
-            volume_readable(volumes_state(worker->master->volumes, rec->locations[i])))
-            items[count++] = (struct fanout_item){rec->locations[i], rec->generation, rec->naming,
-                                                  rec->labels[i], NULL};
-    return fanout_start(worker, "audit", "HEAD", &job->entry.key, items, count, TIMEOUT_MS,
+    job->asked =
+        evidence_files_on(worker->master->volumes, rec, volume_readable) & ~rec->bad.corrupt;
+    return evidence_ask(worker, "audit", "HEAD", &job->entry.key, rec, job->asked, TIMEOUT_MS,
                         replicas_checked, job);
 }
 
@@ -103,7 +99,7 @@ enum status superseded_remove(struct worker *worker, const struct key *key,
     struct removal *job = malloc(sizeof *job);
     if (!job)
         return ST_NO_MEMORY;
-    *job = (struct removal){{.worker = worker, .key = *key}, *file, done, arg};
+    *job = (struct removal){{.worker = worker, .key = *key}, *file, 0, done, arg};
     enum status st = locked_record_open_version(&job->entry, file->generation, file->naming);
     if (!st && job->entry.rec.term == INDEX_NO_TERM)
         st = ST_NOT_LEADER;

@@ -7,7 +7,7 @@
  * - The file and the key's current version are both null versions (version.h).
  * - The current generation, which is a time, is above the file's generation and not before the
  *   file's times. A later file may be from after a deletion, when generations start again.
- * - A volume confirms a replica of the current version.
+ * - The volumes confirm a replica of the current version, or enough of its fragments.
  *
  * A file that a recovery has spared fails these tests until a client overwrites the key.
  */

@@ -6,8 +6,8 @@ enum { TRIES = 200, PAUSE_MS = 50 };
 
 bool unlisted_is_known(const struct record *rec, const struct replica_file *file)
 {
-    return surplus_is_garbage(rec, file) || (surplus_applies(rec, file->generation) &&
-                                             record_has_file(rec, replica_at(file->location)));
+    return surplus_is_garbage(rec, file) ||
+           (surplus_applies(rec, file->generation) && record_has_file(rec, surplus_file(file)));
 }
 
 static bool is_unlisted(const struct record *rec, const struct replica_file *file)

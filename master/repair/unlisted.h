@@ -26,7 +26,7 @@ struct unlisted {
     struct loop_message retry;
 };
 
-/* Returns true if the record lists the file as a replica or as garbage. The naming (name.h) is not
+/* Returns true if the record lists the file as current or as garbage. The naming (name.h) is not
  * compared. Generation 0 may have two files, and keeping both is safer than deleting the wrong
  * one. */
 bool unlisted_is_known(const struct record *rec, const struct replica_file *file) MUST_CHECK;
