@@ -39,7 +39,7 @@ static const struct {
     {"larder restore", "c/onfig"},
     {"larder rm", "c/onfig|no/-raw|r/aw|s/ecret"},
     {"larder scrub", "c/onfig|p/atience|s/ecret"},
-    {"larder server", "a/dvertise|m/aster-config|no-s/etup-only|p/ort|w/ithout"},
+    {"larder server", "a/dvertise|e/ncrypted-disks|m/aster-config|no-s/etup-only|p/ort|w/ithout"},
     {"larder stat", "c/onfig|n/o-raw|s/ecret"},
     {"larder status", "c/onfig|n/o-json|s/ecret"},
     {"larder sync", "s/ecret"},

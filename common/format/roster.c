@@ -28,6 +28,7 @@ const char *const roster_option_names[ROSTER_OPTIONS] = {
     [SHARED_LIFECYCLE_DAY] = "lifecycle-day",
     [SHARED_DOWN_AFTER] = "down-after",
     [SHARED_REPAIR_SHARE] = "repair-share",
+    [SHARED_ERASURE] = "erasure",
 };
 
 static const char *const mode_names[] = {[ROSTER_SINGLE] = "single",

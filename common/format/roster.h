@@ -64,6 +64,7 @@ enum roster_option {
     SHARED_LIFECYCLE_DAY,
     SHARED_DOWN_AFTER,
     SHARED_REPAIR_SHARE,
+    SHARED_ERASURE,
     ROSTER_OPTIONS
 };
 extern const char *const roster_option_names[ROSTER_OPTIONS];

@@ -12,6 +12,7 @@
 #include "tools/larder/server/addresses.h"
 #include "tools/larder/server/banner.h"
 #include "tools/larder/server/directories.h"
+#include "tools/larder/server/erasure_option.h"
 #include "tools/larder/server/files.h"
 #include "tools/larder/server/founding.h"
 #include "tools/larder/server/join.h"
@@ -115,7 +116,7 @@ static int run_machine(struct machine *machine)
 {
     if (!directories_load(machine) || !state_file_check(machine) || !check_rebuild(machine))
         return EXIT_FAILED;
-    if (!shared_options_read(machine) || !parse_settings(machine))
+    if (!shared_options_read(machine) || !erasure_option_check(machine) || !parse_settings(machine))
         return EXIT_TROUBLE;
     if (machine->is_new && machine->options->peers.count && !machine->options->token) {
         static const int exits[] = {[FOUNDING_STOPPED] = EXIT_OK,
@@ -147,6 +148,7 @@ static int run_machine(struct machine *machine)
         return EXIT_FAILED;
     state_file_create(machine);
     founding_warn(machine);
+    erasure_option_choose(machine);
     if (machine->options->setup_only) {
         shared_options_postpone(machine);
         if (!directories_save(machine))
@@ -305,6 +307,8 @@ int server_run(int argc, char **argv)
          "create this file with the store, and no new store while it exists"},
         {"replicas", 'r', OPTION_TEXT, &replicas, 0, 0, NULL, "N|auto",
          "replicas of each object (default: auto, one per disk up to 3)"},
+        {"erasure", 0, OPTION_TEXT, &o.erasure, 0, 0, NULL, "K+M|off",
+         "erasure code for large objects, such as 4+2; see larder-erasure(7)"},
         {"zone", 0, OPTION_TEXT, &settings[SETTING_ZONE], 0, 0, NULL, "NAME",
          "zone of this machine's disks (default: the host name)"},
         {"failover", 0, OPTION_SWITCH, &o.failover, 0, 0, NULL, NULL,

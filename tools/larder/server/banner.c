@@ -9,6 +9,7 @@
 #include "common/format/scheme.h"
 #include "tools/larder/server/addresses.h"
 #include "tools/larder/server/directories.h"
+#include "tools/larder/server/erasure_option.h"
 #include "tools/larder/server/master_client.h"
 #include "tools/larder/server/own_address.h"
 #include "tools/larder/server/programs.h"
@@ -68,6 +69,21 @@ static void say_state(const struct machine *machine, const struct json *status, 
     if (replicas == 1)
         say("With one replica, a disk failure loses data.%s\n",
             members->fixed_replicas ? "" : " Add directories on other disks to keep more.");
+}
+
+static void say_erasure(const struct json *status)
+{
+    const struct json *erasure = json_member(status, "erasure");
+    const char *code = string_member(erasure, "code"), *waiting = string_member(erasure, "waiting");
+    const char *warning = string_member(erasure, "warning");
+    if (strcmp(code, "off") == 0)
+        say("Erasure coding is off, so any coded objects are turned back into replicas.\n");
+    else if (*code && *waiting)
+        say("WARNING: No object is converted to the erasure code %s for now: %s.\n", code, waiting);
+    else if (*code)
+        say("Objects above 1 MiB are converted to the erasure code %s in the background.\n", code);
+    if (*warning)
+        say("WARNING: %s\n", warning);
 }
 
 static void say_missing(const struct membership *members)
@@ -154,6 +170,8 @@ static void say_examples(const struct machine *machine)
 void banner_print(const struct machine *machine, const struct json *status, bool disks_up)
 {
     say_state(machine, status, disks_up);
+    say_erasure(status);
+    erasure_option_advise(machine);
     say_missing(machine->members);
     own_address_advise(machine);
     say("\n  Native API  %s%s\n", url_scheme(), machine->master);
@@ -173,6 +191,7 @@ void banner_print_setup(const struct machine *machine)
 {
     say("The directories are ready. Start the store without --setup-only.%s\n\n",
         machine->provisions.buckets.len ? " That start creates the buckets." : "");
+    erasure_option_advise(machine);
     say_disks(machine);
     if (!machine->members->joined)
         say_security(machine);

@@ -54,7 +54,7 @@ struct server_options {
     unsigned s3_port, console_port; /* 0 means that the service is turned off. */
     unsigned replicas;
     bool automatic_replicas; /* --replicas auto was given. */
-    char *s3_url;
+    char *erasure, *s3_url;
     char *root_user, *root_password_file;
     char *variables[VARIABLES];
     char *name, *trusted_proxies, *buckets; /* Lists, separated by commas. */

@@ -151,6 +151,13 @@ static bool read_failover(const struct json *json, struct membership *m)
            json_copy_text(seat, "peers", m->seat.peers, sizeof m->seat.peers);
 }
 
+static bool read_erasure(const struct json *json, struct membership *m)
+{
+    m->has_new_erasure = read_flag(json, "new_erasure");
+    return json_copy_text(json, "erasure", m->erasure, sizeof m->erasure) &&
+           json_copy_text(json, "given_erasure", m->given_erasure, sizeof m->given_erasure);
+}
+
 static bool read_record(const struct json *json, struct membership *m)
 {
     const struct json *disks = json_member(json, "disks");
@@ -167,7 +174,7 @@ static bool read_record(const struct json *json, struct membership *m)
     m->needs_rebalance = read_flag(json, "needs_rebalance");
     m->takes_over = read_flag(json, "takes_over");
     m->awaits_cluster = read_flag(json, "awaits_cluster");
-    bool ok = revision >= 0 && read_failover(json, m) &&
+    bool ok = revision >= 0 && read_failover(json, m) && read_erasure(json, m) &&
               roster_read_id(json_member(json, "store"), m->store) &&
               roster_read_id(json_member(json, "machine"), m->machine) &&
               read_number(json, "replicas", 1, PLACEMENT_BEST_MAX, &m->replicas) &&
@@ -246,6 +253,15 @@ static void add_failover(const struct membership *m, struct buf *out)
     json_close_object(out);
 }
 
+static void add_erasure(const struct membership *m, struct buf *out)
+{
+    if (m->erasure[0])
+        json_put_text(out, "erasure", m->erasure);
+    if (m->given_erasure[0])
+        json_put_text(out, "given_erasure", m->given_erasure);
+    add_flag(out, "new_erasure", m->has_new_erasure);
+}
+
 void membership_format(const struct membership *membership, const char *self, struct buf *out)
 {
     const struct membership *m = membership;
@@ -271,6 +287,7 @@ void membership_format(const struct membership *membership, const char *self, st
     add_flag(out, "needs_rebalance", m->needs_rebalance);
     add_flag(out, "takes_over", m->takes_over);
     add_flag(out, "awaits_cluster", m->awaits_cluster);
+    add_erasure(m, out);
     json_break(out);
     json_open_object(out, "settings");
     for (size_t i = 0; i < SETTINGS; i++)

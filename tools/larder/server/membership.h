@@ -13,6 +13,7 @@
 
 #include "common/base/attr.h"
 #include "common/base/durable.h"
+#include "common/format/fragment.h"
 #include "common/format/placement.h"
 #include "common/format/roster.h"
 
@@ -109,8 +110,13 @@ struct membership {
     /* --machines has created the store, which accepts no writes until its cluster has formed. */
     bool awaits_cluster;
 
-    /* The choices of --replicas, --name and --failover that the roster has yet to receive. */
+    /* The store's --erasure, and the one that the last start was given, or "" (erasure_option.h).
+     */
+    char erasure[CODE_TEXT], given_erasure[CODE_TEXT];
+
+    /* The operator's choices that the roster has yet to receive. */
     bool has_new_replicas;
+    bool has_new_erasure;
     bool has_new_name;
     char new_name[DISK_PATH_SIZE];
     enum roster_failover new_failover;

@@ -60,8 +60,8 @@ static void replace_volume(struct rejoin *rejoin, struct disk *disk, bool is_sup
         directories_save(machine);
         output_error("%s/volume %s, so it was renamed to %s, and an empty volume is being filled "
                      "from the others. %s %s; see larder-recovery(7), 'A disk returns too late'. "
-                     "That directory may also have the last replica of an object, so keep it at "
-                     "least until 'larder repair --wait' has succeeded",
+                     "That directory may also have an object's last replica, or fragments that it "
+                     "needs, so keep it at least until 'larder repair --wait' has succeeded",
                      disk->path, cause, name,
                      is_superseded ? "Its outdated files take up space until you delete"
                                    : "Writes that were acknowledged apart from the store are not "
@@ -258,7 +258,7 @@ static bool is_superseded(const struct machine *machine, const struct disk *disk
     return has_successor && !is_member;
 }
 
-/* Returns the number of visible keys that have no available replica, or -1 if that is not known. */
+/* Returns the number of visible keys that cannot be read, or -1 if that is not known. */
 static int64_t count_unreadable(struct machine *machine)
 {
     struct json *status = ask_leader(machine, "/admin/status", MASTER_GET_MS);
@@ -291,7 +291,7 @@ static int64_t count_dependent(struct rejoin *rejoin, const struct disk *disk)
         began_ms + (loop_now_ms() - began_ms) * SCAN_PAUSE_FACTOR;
     if (count < 0 && !rejoin->has_failed_scan)
         output_error("%s/volume was replaced, but is left as it is until the master has counted "
-                     "the objects that have no other replica. If that lasts, see "
+                     "the objects that depend on it. If that lasts, see "
                      "larder-recovery(7), 'A disk returns too late'",
                      disk->path);
     rejoin->has_failed_scan |= count < 0;
@@ -319,7 +319,7 @@ static void settle_superseded(struct rejoin *rejoin, struct disk *disk)
             "returns too late'",
             disk->path,
             unreadable ? " It is left as it is, because some objects have no other "
-                         "available replica."
+                         "available replica, or too few fragments."
                        : "");
     }
 }

@@ -7,6 +7,7 @@
 #include <string.h>
 #include <sys/stat.h>
 
+#include "tools/larder/server/erasure_option.h"
 #include "tools/larder/server/role.h"
 #include "tools/larder/terminal/output.h"
 
@@ -107,6 +108,7 @@ bool shared_options_read(struct machine *machine)
     if (take(machine, SHARED_OVERWRITE, &(struct typed){.flag = options->overwrite}) &&
         take(machine, SHARED_RELAY, &(struct typed){.flag = options->relay}) &&
         take(machine, SHARED_S3_URL, &(struct typed){.text = options->s3_url}) &&
+        take(machine, SHARED_ERASURE, &(struct typed){.text = options->erasure}) &&
         take(machine, SHARED_TRUSTED_PROXY, &(struct typed){.text = options->trusted_proxies}))
         return true;
     output_error("out of memory");
@@ -132,6 +134,8 @@ const char *shared_options_value(const struct machine *machine, enum roster_opti
     const struct membership *members = machine->members;
     const struct roster *roster = members->roster;
     const char *given = machine->given[option];
+    if (option == SHARED_ERASURE)
+        return members->erasure[0] ? members->erasure : NULL;
     if (option == SHARED_NAME && members->has_new_name)
         return members->new_name;
     if (option == SHARED_NAME)
@@ -153,7 +157,7 @@ bool shared_options_propose(const struct machine *machine, bool is_accepted, str
     if (machine->members->new_failover != FAILOVER_UNSET)
         next->failover = machine->members->new_failover;
     for (enum roster_option i = 0; i < ROSTER_OPTIONS && ok; i++)
-        if (is_accepted || i == SHARED_NAME)
+        if (is_accepted || i == SHARED_NAME || i == SHARED_ERASURE)
             ok = roster_set_option(next, i, shared_options_value(machine, i));
     if (is_accepted && decides_replicas(machine)) {
         next->replicas = machine->members->replicas;
@@ -166,6 +170,7 @@ void shared_options_note_published(struct machine *machine, bool is_accepted)
 {
     machine->members->new_failover = FAILOVER_UNSET;
     machine->members->has_new_name = false;
+    machine->members->has_new_erasure = false;
     machine->members->has_new_replicas &= !is_accepted;
     machine->has_new_options &= !is_accepted;
 }
@@ -173,6 +178,7 @@ void shared_options_note_published(struct machine *machine, bool is_accepted)
 void shared_options_follow(struct machine *machine)
 {
     struct membership *members = machine->members;
+    erasure_option_follow(members);
     if (!members->roster || decides_replicas(machine))
         return;
     members->needs_rebalance |=

@@ -4,7 +4,7 @@
  * An option that the operator gives to a machine, on its command line or in --master-config, first
  * applies to that machine's own master. It enters the roster only after that master has accepted
  * it, so a mistyped value cannot stop the other masters. From then on, the roster's value counts,
- * so the machine that was started last has the last word.
+ * so the machine that was started last has the last word. For --erasure, see erasure_option.h.
  */
 #ifndef LARDER_TOOLS_SHARED_OPTIONS_H
 #define LARDER_TOOLS_SHARED_OPTIONS_H
@@ -27,7 +27,7 @@ bool shared_options_propose(const struct machine *machine, bool is_accepted,
                             struct roster *next) MUST_CHECK;
 /* Notes that the roster has received what shared_options_propose() put into it. */
 void shared_options_note_published(struct machine *machine, bool is_accepted);
-/* Copies the roster's number of replicas to the record, unless this machine decides on it. */
+/* Copies the roster's --replicas and --erasure to the record, unless this machine decides them. */
 void shared_options_follow(struct machine *machine);
 void shared_options_free(struct machine *machine);
 

@@ -111,9 +111,15 @@ bool sole_master_check_index(const struct machine *machine, const struct roster 
     return !st;
 }
 
-static void warn(enum index_kind kind)
+/* With --erasure off, some objects may not have been decoded yet. */
+static void warn(const struct membership *members, enum index_kind kind)
 {
     say("This machine now runs the store's only master.\n");
+    if (members->erasure[0])
+        say("WARNING: This store has used erasure coding. One of three machines has too few\n"
+            "fragments to read any coded object. Do not erase or give up the other machines' "
+            "disks\n"
+            "while 'larder verify' reports lost objects; see larder-erasure(7), 'Failures'.\n");
     if (kind == INDEX_MARKED)
         say("Its index may lack the latest writes, so the store is read-only for now. Once it "
             "runs:\n"
@@ -182,6 +188,6 @@ bool sole_master_begin(struct machine *machine)
         return false;
     security_refresh(machine);
     client_conf_write(machine);
-    warn(kind);
+    warn(members, kind);
     return true;
 }

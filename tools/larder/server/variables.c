@@ -77,7 +77,7 @@ static const char *advice_for(const char *name)
         {"MINIO_KMS_*",
          "larder does NOT encrypt objects. See larder-security(7), 'Encryption at rest'"},
         {"MINIO_IDENTITY_*", "only access keys can sign in. See larder-key(1)"},
-        {"MINIO_STORAGE_CLASS_*", "larder keeps replicas instead of parity. See larder-sizing(7)"},
+        {"MINIO_STORAGE_CLASS_*", "use --erasure; see larder-erasure(7)"},
         {"MINIO_PROMETHEUS_*", "see larder-metrics(7)"},
         {"MINIO_AUDIT_*", "see larder-access-log(7)"},
     };
