@@ -47,6 +47,12 @@ def templates():
         assert extra in rendered, rendered
     assert "kind: Secret" not in render("existingSecret=a,tls.existingSecret=b").stdout
     assert "helm.sh/hook" not in render("pods=3").stdout
+    assert "--erasure" not in rendered
+    for value, option in ("2+1", "2+1"), ("off", "off"), ("false", "off"):
+        coded = render("erasure=" + value).stdout
+        assert f"- --erasure={option}\n" in coded and "maxUnavailable: 1\n" in coded, coded
+    for value in "2+3", "4", "true":
+        expect_refusal("erasure=" + value, "erasure")
     expect_refusal("pods=2", "pods cannot be 2")
     expect_refusal("replicas=5", "replicas")
     expect_refusal("ingress.enabled=true", "ingress.host")

@@ -5,6 +5,10 @@ pods: 3
 # To lower `pods`, first retire the last ones, and then repeat the new number here.
 shrinkTo: 0
 
+# An erasure code for large objects, such as "2+1"; read larder-erasure(7) first. K+M needs that many
+# pods, with at most M on a node. "off" brings the replicas back, and "" keeps the store's choice.
+erasure: ""
+
 image:
   # Build tools/package/Containerfile, and push the image to your registry.
   repository: larder

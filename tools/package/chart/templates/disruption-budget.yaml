@@ -7,6 +7,7 @@ metadata:
   namespace: {{ .Release.Namespace | quote }}
   labels: {{- include "larder.labels" . | nindent 4 }}
 spec:
+  # etcd tolerates only one missing pod, whatever the number of replicas or parity fragments.
   maxUnavailable: 1
   selector:
     matchLabels: {{- include "larder.selector" . | nindent 6 }}

@@ -65,6 +65,9 @@ spec:
             {{- else }}
             - --no-tls
             {{- end }}
+            {{- if or .Values.erasure (kindIs "bool" .Values.erasure) }}
+            - --erasure={{ .Values.erasure | default "off" }}
+            {{- end }}
             {{- with .Values.buckets }}
             - {{ print "--buckets=" (join "," .) | quote }}
             {{- end }}
