@@ -7,6 +7,8 @@
  * The request changes nothing. It is a PUT so that it reaches the leader: a follower may still have
  * the record of an earlier object with the same file name.
  *
+ * For a fragment, the MD5 and the size are its own, and Larder-Manifest has its seal.
+ *
  * The response is 204 if the index has no MD5 for the key, or if the record does not name this
  * replica and generation. It is 503 if the index may be outdated, the identity is unknown, or the
  * shard or its leader is unavailable.
@@ -41,27 +43,30 @@ struct replica {
     struct key key;
     uint64_t generation;
     enum naming naming;
+    struct label label;
     char location[VOLUME_NAME_MAX + DISK_MAX + 1];
 };
 
 static bool is_recorded(const struct replica *replica, const struct record *rec)
 {
-    return rec->generation == replica->generation &&
-           record_has_file(rec, replica_at(replica->location)) &&
-           (rec->naming == replica->naming ||
-            (!rec->generation && name_is_same_in_both(&replica->key)));
+    return record_has_file(rec, (struct object_file){replica->location, replica->label}) &&
+           record_names_file(rec, &replica->key, replica->generation, replica->naming,
+                             replica->label);
 }
 
 /* Appends the MD5 and, if the index has it, the metadata. */
 static enum status add_description(struct buf *out, struct index *index, const struct key *key,
-                                   const struct record *rec)
+                                   const struct record *rec, struct label label)
 {
+    const char *md5 = record_file_md5(rec, label);
     struct buf text = BUF_INIT;
     struct meta meta;
     enum status st = index_get_meta(index, key, rec, &text, &meta);
-    buf_addf(out, "%s\n", rec->md5);
-    if (!st)
-        meta_encode(out, &meta, rec->generation, rec->md5);
+    buf_addf(out, "%s\n", md5);
+    if (!st) {
+        meta.size = label_file_size(label, meta.size);
+        meta_encode(out, &meta, rec->generation, md5);
+    }
     buf_free(&text);
     return st == ST_NOT_FOUND ? ST_OK : st;
 }
@@ -71,7 +76,7 @@ static void describe(const struct replica *replica)
     const struct master *master = replica->worker->master;
     const struct key *key = &replica->key;
     struct http_request *req = replica->req;
-    struct buf text = BUF_INIT;
+    struct buf text = BUF_INIT, manifest = BUF_INIT;
     struct record rec;
     if (trust_miss(master) != ST_NOT_FOUND || !shards_has_history(master->shards, key)) {
         http_reply_status(req, ST_UNAVAILABLE, "the index may be outdated. Try again later");
@@ -83,13 +88,19 @@ static void describe(const struct replica *replica)
         locked_record_locate(master->index, &holder, replica->generation, replica->naming);
     if (!st)
         st = index_get(master->index, &holder, &rec);
-    if (!st && rec.md5[0] && is_recorded(replica, &rec))
-        st = add_description(&text, master->index, &holder, &rec);
+    if (!st && record_file_md5(&rec, replica->label)[0] && is_recorded(replica, &rec))
+        st = add_description(&text, master->index, &holder, &rec, replica->label);
     else if (!st)
         st = ST_NOT_FOUND;
+    if (!st && label_is_fragment(replica->label))
+        manifest_encode(&manifest, record_manifest(&rec, replica->label.code));
+    if (!buf_ok(&manifest))
+        st = ST_NO_MEMORY;
     bool is_unlinked = !st && rec.state == KEY_UNLINKED;
     record_free(&rec);
     if (!route_if_gone(replica->worker, req, key)) {
+        if (!st && manifest.len)
+            http_reply_header(req, HEADER_MANIFEST, buf_text(&manifest));
         if (is_unlinked)
             http_reply_header(req, HEADER_UNLINKED, "1");
         if (st == ST_NOT_FOUND)
@@ -99,6 +110,7 @@ static void describe(const struct replica *replica)
         else
             http_text_reply(req, 200, "text/plain", &text);
     }
+    buf_free(&manifest);
     buf_free(&text);
 }
 
@@ -122,7 +134,7 @@ static enum status parse(struct replica *replica, struct volumes *volumes, const
     const char *path = json_text(json_member(json, "path"));
     if (!id || !id[0] || !disk || strlen(disk) > DISK_MAX || !path ||
         name_parse(path, strlen(path), &replica->key, &replica->generation, &replica->naming,
-                   &REPLICA_LABEL))
+                   &replica->label))
         return ST_BAD_REQUEST;
     if (!volumes_with_id(volumes, id, name))
         return ST_UNAVAILABLE;

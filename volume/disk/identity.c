@@ -21,18 +21,50 @@
 #include "volume/disk/path.h"
 #include "volume/disk/subvolume.h"
 
-enum status identity_read(int dir_fd, const char *file, char id[IDENTITY_SIZE + 1])
+#define FRAGMENT_MARK "\nfragments"
+
+static enum status read_id(int dir_fd, const char *file, char id[IDENTITY_SIZE + 1], bool *marked)
 {
     struct buf text = BUF_INIT;
     enum status st = durable_read(dir_fd, file, &text);
     size_t len = strspn(buf_text(&text), "0123456789abcdef");
-    if (!st && (len != IDENTITY_SIZE || strspn(buf_text(&text) + len, "\r\n ") + len != text.len))
+    *marked = !strncmp(buf_text(&text) + len, FRAGMENT_MARK, strlen(FRAGMENT_MARK));
+    size_t end = *marked ? len + strlen(FRAGMENT_MARK) : len;
+    if (!st && (len != IDENTITY_SIZE || strspn(buf_text(&text) + end, "\r\n ") + end != text.len))
         st = ST_CORRUPT;
     if (!st) {
         memcpy(id, text.data, IDENTITY_SIZE);
         id[IDENTITY_SIZE] = '\0';
     }
     buf_free(&text);
+    return st;
+}
+
+enum status identity_read(int dir_fd, const char *file, char id[IDENTITY_SIZE + 1])
+{
+    bool marked;
+    return read_id(dir_fd, file, id, &marked);
+}
+
+bool identity_has_fragment_mark(int fd)
+{
+    char id[IDENTITY_SIZE + 1];
+    bool marked;
+    return !read_id(fd, ".larder/id", id, &marked) && marked;
+}
+
+enum status identity_mark_fragments(int fd)
+{
+    static const char mark[] = FRAGMENT_MARK "\n";
+    char text[IDENTITY_SIZE + sizeof mark];
+    int meta = openat(fd, ".larder", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (meta < 0)
+        return status_of_errno(errno);
+    enum status st = identity_read(meta, "id", text);
+    memcpy(text + IDENTITY_SIZE, mark, sizeof mark);
+    if (!st)
+        st = durable_write(meta, "id", text, sizeof text - 1);
+    (void)close(meta);
     return st;
 }
 

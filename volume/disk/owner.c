@@ -542,7 +542,7 @@ static enum status check_unowned(int root, const char *file)
 }
 
 /* Decides whether the change is allowed. Returns ST_NOT_FOUND if its epoch does not own this disk.
- * The caller holds `changes` for reading. */
+ * The caller holds `changes`. */
 static enum status check_change(const struct owners_change *change, struct disk_owner *owners)
 {
     (void)pthread_mutex_lock(&owners->lock);
@@ -569,7 +569,10 @@ enum status owners_begin_change(const struct owners_change *change)
     struct disk_owner *owners = subvolume_owner(sub);
     enum status st = ST_OK;
     for (int tries = 0; !st; tries++) {
-        (void)pthread_rwlock_rdlock(&owners->changes);
+        if (change->exclusive)
+            (void)pthread_rwlock_wrlock(&owners->changes);
+        else
+            (void)pthread_rwlock_rdlock(&owners->changes);
         st = subvolume_is_at(sub, change->root) ? check_change(change, owners) : ST_UNAVAILABLE;
         if (!st)
             return ST_OK;

@@ -55,6 +55,7 @@ struct owners_change {
     int root; /* the open directory of the subvolume */
     const struct epoch *epoch;
     const char *file, *request;
+    bool exclusive; /* no other change may run at the same time */
 };
 /*
  * Makes the final ownership check before a rename, an unlink or a similar change. Blocks.

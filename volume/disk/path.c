@@ -100,6 +100,13 @@ unsigned path_subvolume(const char *name, size_t len)
     return number + 1;
 }
 
+struct label path_label(const char *file)
+{
+    const char *dot = strrchr(file, '.');
+    struct label label;
+    return dot && label_parse(dot + 1, strlen(dot + 1), &label) ? label : REPLICA_LABEL;
+}
+
 enum status path_key(const struct path *path, struct key *key, size_t *prefix)
 {
     /* The volume's URL may have a path, so "aa/bb/NAME" can start at any component. name_parse()
@@ -108,8 +115,9 @@ enum status path_key(const struct path *path, struct key *key, size_t *prefix)
         size_t rest = path->len - (size_t)(at - path->text);
         uint64_t generation;
         enum naming naming;
+        struct label label;
         if (rest > 7 && at[3] == '/' && at[6] == '/' &&
-            !name_parse(at, rest, key, &generation, &naming, &REPLICA_LABEL)) {
+            !name_parse(at, rest, key, &generation, &naming, &label)) {
             *prefix = (size_t)(at - path->text);
             return ST_OK;
         }

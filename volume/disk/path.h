@@ -11,6 +11,7 @@
 
 #include "common/base/attr.h"
 #include "common/base/status.h"
+#include "common/format/fragment.h"
 #include "common/format/placement.h"
 
 struct key;
@@ -47,5 +48,9 @@ unsigned path_subvolume(const char *name, size_t len) MUST_CHECK;
  * path->text. Returns ST_NOT_FOUND if the name is not that of an object. It may compute several
  * MD5s. */
 enum status path_key(const struct path *path, struct key *key, size_t *prefix) MUST_CHECK;
+
+/* Returns the label with which a file's name or path ends, or REPLICA_LABEL. This is cheap, because
+ * it does not check the rest of the name. */
+struct label path_label(const char *file) MUST_CHECK;
 
 #endif

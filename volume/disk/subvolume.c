@@ -61,6 +61,7 @@ struct subvolume {
     atomic_uint_least64_t temps;        /* counter for the names of temporary files */
     struct disk exact_calls;            /* replaces the home's table while `ignores_case` is set */
     atomic_bool ignores_case;
+    atomic_bool has_fragment_mark; /* changes only with `check_lock` held */
     pthread_mutex_t small_files;
     pthread_mutex_t check_lock; /* guards the next two members */
     bool xattrs_logged;         /* The lack of extended attributes has been logged. */
@@ -325,6 +326,15 @@ static uint64_t last_reserve_of(const struct subvolume *sub)
     return half < max ? half : max;
 }
 
+/* Returns the bytes that a write must leave free. A conversion needs space before it frees any, so
+ * without a part of the reserve, a full store could not shrink. */
+static uint64_t reserve_for(const struct subvolume *sub, enum subvolume_use use)
+{
+    if (use == SUBVOLUME_WRITE_RESERVE)
+        return last_reserve_of(sub);
+    return reserve_of(sub) - (use == SUBVOLUME_CONVERT ? reserve_of(sub) / 4 : 0);
+}
+
 /* Returns true if the free space is less than the reserve plus 1/32 of it. A disk that is already
  * full needs the reserve plus 1/16, so that its state does not flip with every object. The caller
  * holds the lock. */
@@ -380,7 +390,7 @@ static enum status admit(struct subvolume *sub, enum subvolume_use use, uint64_t
     bool absent = state == SUBVOLUME_MISSING && !sub->id[0] && !sub->was_present && !sub->refused;
     /* The announced size of the object must fit without using the reserve. */
     uint64_t space = sub->free + sub->reclaimable;
-    uint64_t keep = use == SUBVOLUME_WRITE_RESERVE ? last_reserve_of(sub) : reserve_of(sub);
+    uint64_t keep = reserve_for(sub, use);
     bool fits = absent || (bytes <= space && space - bytes >= keep);
     (void)pthread_mutex_unlock(&sub->lock);
     if (state == SUBVOLUME_MISSING && !absent)
@@ -712,6 +722,7 @@ static void check_disk(struct subvolume *sub)
         check.first = check.directory.st_dev != sub->device || check.directory.st_ino != sub->inode;
         if (check.first) {
             clear_temp(sub, fd);
+            sub->has_fragment_mark = identity_has_fragment_mark(fd);
             check.quarantined = count_quarantined(fd, 0);
             /* A process that crashed may have renamed files without syncing their directories. */
             if (sub->home->sync && syncfs(fd))
@@ -1017,6 +1028,48 @@ int subvolume_enter(struct subvolume *sub, enum subvolume_use use, const char *r
         }
     }
     return -1;
+}
+
+bool subvolume_has_fragment_mark(const struct subvolume *sub)
+{
+    return sub->has_fragment_mark;
+}
+
+/* The caller holds check_lock. */
+static enum status write_fragment_mark(struct subvolume *sub, int root, const char *request)
+{
+    if (!subvolume_is_at(sub, root))
+        return ST_UNAVAILABLE;
+    if (sub->has_fragment_mark)
+        return ST_OK;
+    struct disk_queue *queue = subvolume_queue(sub);
+    uint64_t began = disk_queue_wait_begin(queue);
+    enum status st = identity_mark_fragments(root);
+    disk_queue_wait_end(queue, began);
+    sub->has_fragment_mark = !st;
+    log_event(
+        st ? LOG_ERROR : LOG_INFO, "subvolume",
+        "request=%s subvolume=\"%s\" doing=\"mark .larder/id, because earlier releases cannot "
+        "use a disk with fragments\" result=\"%s\"",
+        request, sub->name, status_text(st));
+    return st;
+}
+
+enum status subvolume_mark_fragments(struct subvolume *sub, const char *request)
+{
+    enum status st;
+    if (sub->has_fragment_mark)
+        return ST_OK;
+    int root = subvolume_enter(sub, SUBVOLUME_DELETE, request, &st);
+    if (root < 0)
+        return st;
+    st = ensure_identity(sub, root, request);
+    (void)pthread_mutex_lock(&sub->check_lock);
+    if (!st)
+        st = write_fragment_mark(sub, root, request);
+    (void)pthread_mutex_unlock(&sub->check_lock);
+    (void)sub->home->disk->close(root);
+    return st;
 }
 
 int subvolume_open_cached(struct subvolume *sub, const char *file, int flags)

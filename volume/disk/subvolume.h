@@ -39,7 +39,8 @@ enum subvolume_use {
     SUBVOLUME_READ,
     SUBVOLUME_DELETE,       /* changes the disk, but needs no free space */
     SUBVOLUME_WRITE,        /* creates the directory and its identity if necessary */
-    SUBVOLUME_WRITE_RESERVE /* the same, but may use a part of the reserve */
+    SUBVOLUME_CONVERT,      /* the same, but may use a quarter of the reserve */
+    SUBVOLUME_WRITE_RESERVE /* the same, but may use half of the reserve or more */
 };
 
 /* A consistent snapshot of a subvolume's state. */
@@ -176,6 +177,10 @@ void subvolume_note_written(struct subvolume *sub, uint64_t bytes);
 void subvolume_add_reclaimable(struct subvolume *sub, int64_t bytes);
 /* Returns true if the disk is up, and has `bytes` of free space in addition to the reserve. */
 bool subvolume_has_spare_space(struct subvolume *sub, uint64_t bytes) MUST_CHECK;
+
+/* Gives the disk the mark of fragments (identity.h), unless it has it. Blocks. */
+enum status subvolume_mark_fragments(struct subvolume *sub, const char *request) MUST_CHECK;
+bool subvolume_has_fragment_mark(const struct subvolume *sub) MUST_CHECK;
 
 /* Counts one more quarantined replica. */
 void subvolume_add_quarantined(struct subvolume *sub);

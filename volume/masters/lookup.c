@@ -230,6 +230,19 @@ static void parse_response(struct lookup *lookup, const char *text, uint64_t gen
     lookup->found = true;
 }
 
+/* Takes a fragment's manifest, which also has its size. Returns false if there is none, because the
+ * fragment must not get its MD5 back without its seal. */
+static bool take_manifest(struct lookup *lookup, const char *text, struct label label)
+{
+    struct manifest manifest;
+    if (!text || !manifest_parse(text, strlen(text), &manifest))
+        return false;
+    (void)snprintf(lookup->object->attributes.manifest, MANIFEST_TEXT, "%s", text);
+    lookup->has_size = true;
+    lookup->other_size = label_file_size(label, manifest.size) != lookup->object->size;
+    return true;
+}
+
 void lookup_run(struct lookups *lookups, struct lookup *lookup)
 {
     const struct store_op *op = lookup->op;
@@ -237,8 +250,9 @@ void lookup_run(struct lookups *lookups, struct lookup *lookup)
     struct key key;
     uint64_t generation;
     enum naming naming;
+    struct label label;
     size_t len;
-    if (name_parse(op->file, strlen(op->file), &key, &generation, &naming, &REPLICA_LABEL))
+    if (name_parse(op->file, strlen(op->file), &key, &generation, &naming, &label))
         return;
     json_begin(&body);
     json_put_text(&body, "id", subvolumes_id(op->disks));
@@ -247,10 +261,14 @@ void lookup_run(struct lookups *lookups, struct lookup *lookup)
     json_break(&body);
     struct http_fetcher *fetcher = take_fetcher(lookups);
     int status = fetcher && buf_ok(&body) ? send_request(lookups, fetcher, &body) : 0;
-    if (status == 200)
+    if (status == 200 &&
+        (!label_is_fragment(label) ||
+         take_manifest(lookup, http_fetch_header(fetcher, HEADER_MANIFEST), label)))
         parse_response(lookup, http_fetch_body(fetcher, &len), generation);
     else if (status == 204)
         skip(lookups, hash_file(lookup->object), SKIP_FILE_MS, status);
+    if (!lookup->found)
+        lookup->object->attributes.manifest[0] = '\0';
     if (lookup->found && http_fetch_header(fetcher, HEADER_UNLINKED))
         lookup->object->attributes.unlinked = true;
     lookup->failed = !lookup->found && status != 204 && status / 100 != 4;

@@ -32,15 +32,20 @@
 #include "volume/fence.h"
 #include "volume/objects/attribute_fields.h"
 #include "volume/objects/checksum_file.h"
+#include "volume/objects/fragment_file.h"
 #include "volume/objects/verified_cache.h"
 
-bool store_may_use_reserve(const struct store_op *op)
+enum subvolume_use store_use_of_reserve(const struct store_op *op)
 {
     struct key key;
     uint64_t generation;
     enum naming naming;
-    return !name_parse(op->file, strlen(op->file), &key, &generation, &naming, &REPLICA_LABEL) &&
-           reserve_is_open_to(&key, naming);
+    struct label label;
+    if (name_parse(op->file, strlen(op->file), &key, &generation, &naming, &label))
+        return SUBVOLUME_WRITE;
+    if (label_is_fragment(label))
+        return op->converts ? SUBVOLUME_CONVERT : SUBVOLUME_WRITE;
+    return reserve_is_open_to(&key, naming) ? SUBVOLUME_WRITE_RESERVE : SUBVOLUME_WRITE;
 }
 
 int store_enter(const struct store_op *op, int use, struct subvolume **sub, enum status *st)
@@ -51,8 +56,8 @@ int store_enter(const struct store_op *op, int use, struct subvolume **sub, enum
         return -1;
     }
     int root = subvolume_enter(*sub, (enum subvolume_use)use, op->request, st);
-    if (root < 0 && *st == ST_NO_SPACE && use == SUBVOLUME_WRITE && store_may_use_reserve(op))
-        root = subvolume_enter(*sub, SUBVOLUME_WRITE_RESERVE, op->request, st);
+    if (root < 0 && *st == ST_NO_SPACE && use == SUBVOLUME_WRITE)
+        root = subvolume_enter(*sub, store_use_of_reserve(op), op->request, st);
     return root;
 }
 
@@ -65,7 +70,8 @@ enum status store_begin_change(const struct store_op *op, int root)
                                          .root = root,
                                          .epoch = &op->epoch,
                                          .file = op->file,
-                                         .request = op->request};
+                                         .request = op->request,
+                                         .exclusive = op->converts};
     if (op->fence && !fence_allows(op->fence, op->term, loop_now_ms()))
         return ST_NOT_LEADER;
     return owners_begin_change(&change);
@@ -110,6 +116,12 @@ static enum status read_attribute(const struct source *file, const char *name, c
     enum status st = read_bytes(file, name, to, max - 1, &len);
     to[len] = '\0';
     return st;
+}
+
+enum status store_read_attribute(struct subvolume *sub, int fd, const struct store_op *op,
+                                 const char *name, char *to, size_t max)
+{
+    return read_attribute(&(struct source){.sub = sub, .fd = fd, .op = op}, name, to, max);
 }
 
 static enum status read_compact_attribute(const struct source *file,
@@ -191,7 +203,7 @@ enum status store_read_attributes(struct subvolume *sub, int fd, const struct st
     memset(attributes, 0, sizeof *attributes);
     file.names_len = subvolume_disk(sub)->list_attributes(fd, file.names, sizeof file.names);
     if ((st = read_compact_attribute(&file, &compact)) ||
-        (st = read_attribute(&file, "user.larder.unlinked", unlinked, sizeof unlinked)))
+        (st = read_attribute(&file, STORE_UNLINKED_ATTRIBUTE, unlinked, sizeof unlinked)))
         return st;
     attributes->unlinked = unlinked[0] == '1';
     if (compact.packed || compact.text[0])
@@ -280,6 +292,25 @@ struct verified_file store_identify_file(const struct stat *file)
     };
 }
 
+static enum status describe(struct subvolume *sub, const struct stat *info,
+                            const struct store_op *op, struct store_object *object)
+{
+    struct store_attributes *attributes = &object->attributes;
+    copy_stat(object, info);
+    enum status st = store_read_attributes(sub, object->fd, op, attributes, object->headers);
+    return st ? st : fragment_file_read_seal(sub, object->fd, op, path_label(op->file), attributes);
+}
+
+enum status store_describe(struct subvolume *sub, int fd, const struct store_op *op,
+                           struct store_object *object)
+{
+    struct stat info;
+    *object = (struct store_object){.fd = fd};
+    if (subvolume_disk(sub)->stat(fd, &info))
+        return subvolume_error(sub, op->request, "stat", op->file, errno);
+    return describe(sub, &info, op, object);
+}
+
 enum status store_open(const struct store_op *op, struct store_object *object)
 {
     struct subvolume *sub;
@@ -293,8 +324,7 @@ enum status store_open(const struct store_op *op, struct store_object *object)
     (void)subvolume_disk(sub)->close(root);
     if (object->fd < 0)
         return st;
-    copy_stat(object, &info);
-    st = store_read_attributes(sub, object->fd, op, &object->attributes, object->headers);
+    st = describe(sub, &info, op, object);
     object->corrupt = !st && !has_right_size(op, object);
     if (object->corrupt)
         st = ST_NOT_FOUND;
@@ -327,6 +357,9 @@ bool store_open_cached(const struct store_op *op, struct verified_cache *cache,
     struct subvolume *sub = subvolumes_find(op->disks, op->subvolume);
     const int flags = O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_NOCTTY;
     object->corrupt = false;
+    if (label_is_fragment(path_label(op->file))) /* The cache has no room for a manifest. */
+        return false;
+    object->attributes.manifest[0] = '\0';
     object->fd = sub && op->file[0] ? subvolume_open_cached(sub, op->file, flags) : -1;
     if (object->fd < 0)
         return false;
@@ -342,6 +375,18 @@ bool store_open_cached(const struct store_op *op, struct verified_cache *cache,
 static bool write_attribute(const struct disk *disk, int fd, const char *name, const char *text)
 {
     return !text[0] || disk->set_attribute(fd, name, text, strlen(text)) == 0;
+}
+
+enum status store_add_attribute(struct subvolume *sub, int fd, const struct store_op *op,
+                                const char *name, const char *text)
+{
+    if (subvolume_disk(sub)->set_attribute(fd, name, text, strlen(text)) == 0)
+        return ST_OK;
+    if (errno == EOPNOTSUPP || errno == ENOSYS)
+        return ST_NOT_IMPLEMENTED;
+    if (errno == ENOSPC || errno == E2BIG || errno == ERANGE)
+        return ST_METADATA_TOO_LARGE;
+    return subvolume_error(sub, op->request, "set attribute", op->file, errno);
 }
 
 enum status store_write_md5(struct subvolume *sub, int fd, const struct store_op *op,
@@ -386,8 +431,10 @@ void store_restore_attributes(const struct store_op *op, const struct store_obje
     const struct verified_file now = store_identify_file(&info);
     (void)snprintf(size, sizeof size, "%" PRIu64, object->size);
     if (!memcmp(&now, &verified, sizeof now) &&
-        write_attribute(disk, fd, "user.larder.unlinked", object->attributes.unlinked ? "1" : "") &&
+        write_attribute(disk, fd, STORE_UNLINKED_ATTRIBUTE,
+                        object->attributes.unlinked ? "1" : "") &&
         write_attribute(disk, fd, "user.larder.size", size) &&
+        write_attribute(disk, fd, MANIFEST_ATTRIBUTE, object->attributes.manifest) &&
         write_attribute(disk, fd, "user.larder.type", object->attributes.type) &&
         write_attribute(disk, fd, "user.larder.fields", object->headers)) {
         /* A file that was copied without its attributes usually has the time of the copy. */
@@ -478,22 +525,11 @@ enum status store_delete(const struct store_op *op)
     return st;
 }
 
-/* Sets the `unlinked` attribute and syncs the file. */
-static enum status mark_unlinked(struct subvolume *sub, int fd, const struct store_op *op)
-{
-    const struct disk *disk = subvolume_disk(sub);
-    if (disk->set_attribute(fd, "user.larder.unlinked", "1", 1))
-        return errno == EOPNOTSUPP
-                   ? ST_NOT_IMPLEMENTED
-                   : subvolume_error(sub, op->request, "set attribute", op->file, errno);
-    if (disk->sync(fd))
-        return subvolume_sync_error(sub, op->request, "fsync", op->file, errno);
-    return ST_OK;
-}
+/* --- Changing an attribute --- */
 
 /* This function also fails if an earlier fsync on the disk has failed, because later syncs can then
  * report success for data that was lost (see subvolume_failed()). */
-enum status store_unlink(const struct store_op *op)
+enum status store_update(const struct store_op *op, store_updater *update, const char *value)
 {
     struct subvolume *sub;
     struct stat info;
@@ -506,7 +542,9 @@ enum status store_unlink(const struct store_op *op)
     if (fd >= 0) {
         st = store_begin_change(op, root);
         if (!st) {
-            st = mark_unlinked(sub, fd, op);
+            st = update(sub, fd, op, value);
+            if (!st && disk->sync(fd))
+                st = subvolume_sync_error(sub, op->request, "fsync", op->file, errno);
             owners_end_change(sub);
         }
         (void)disk->close(fd);
@@ -515,4 +553,19 @@ enum status store_unlink(const struct store_op *op)
     if (!st && subvolume_failed(sub))
         st = ST_IO;
     return st;
+}
+
+static enum status mark_unlinked(struct subvolume *sub, int fd, const struct store_op *op,
+                                 const char *value)
+{
+    if (write_attribute(subvolume_disk(sub), fd, STORE_UNLINKED_ATTRIBUTE, value))
+        return ST_OK;
+    return errno == EOPNOTSUPP
+               ? ST_NOT_IMPLEMENTED
+               : subvolume_error(sub, op->request, "set attribute", op->file, errno);
+}
+
+enum status store_unlink(const struct store_op *op)
+{
+    return store_update(op, mark_unlinked, "1");
 }

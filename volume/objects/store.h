@@ -17,14 +17,15 @@
 #include "common/base/block_digest.h"
 #include "common/base/md5.h"
 #include "common/base/status.h"
+#include "common/format/fragment.h"
 #include "common/format/meta.h"
 #include "common/format/owner.h"
 #include "common/format/stored_headers.h"
+#include "volume/disk/subvolume.h"
 
 struct fence;
 struct subvolumes;
 struct stat;
-struct subvolume;
 struct verified_cache;
 
 /* Describes an operation: which file it affects, and which request and master it comes from. The
@@ -37,11 +38,12 @@ struct store_op {
     const struct fence *fence; /* The fence to check before a change, or NULL to skip that check. */
     uint64_t term;             /* The master's term; see volume/fence.h. */
     struct epoch epoch;        /* The master's epoch; see volume/disk/owner.h. */
+    bool converts; /* The write is part of a conversion; see common/format/fragment_pull.h. */
 };
 
-/* Returns true if the file may be written to a full disk (common/format/reserve.h). This computes
+/* Returns the kind of write that gives the file as much of the reserve as it may use. This computes
  * an MD5, so it is asked only after an ordinary write has been refused. */
-bool store_may_use_reserve(const struct store_op *op) MUST_CHECK;
+enum subvolume_use store_use_of_reserve(const struct store_op *op) MUST_CHECK;
 
 /* The extended attributes of an object; see larder-files(5), 'Attributes'. */
 struct store_attributes {
@@ -58,10 +60,13 @@ struct store_attributes {
     bool malformed;
     /* The block digest if the object's MD5 is pending, or "". */
     char digest[BLOCK_DIGEST_HEX + 1];
+    char manifest[MANIFEST_TEXT]; /* The seal of a fragment (fragment_file.h), or "". */
 };
 
 /* The attribute that holds the block digest of an object that was joined without an MD5. */
 #define STORE_DIGEST_ATTRIBUTE "user.larder.digest"
+/* The attribute that is "1" after UNLINK. */
+#define STORE_UNLINKED_ATTRIBUTE "user.larder.unlinked"
 
 /* Returns the hash that the object is verified against: its MD5, or its block digest while the MD5
  * is pending. Returns "" if there is neither. */
@@ -127,6 +132,20 @@ enum status store_begin_change(const struct store_op *op, int root) MUST_CHECK;
 enum status store_read_attributes(struct subvolume *sub, int fd, const struct store_op *op,
                                   struct store_attributes *attributes, char *headers) MUST_CHECK;
 
+/* Reads one attribute as a string, which is "" if the attribute is unavailable. */
+enum status store_read_attribute(struct subvolume *sub, int fd, const struct store_op *op,
+                                 const char *name, char *to, size_t max) MUST_CHECK;
+
+/*
+ * Sets an attribute that may be too large. Returns ST_METADATA_TOO_LARGE in that case, and
+ * ST_NOT_IMPLEMENTED if the file system has no extended attributes.
+ *
+ * ext4 allows at most 4 KiB for all attributes of a file, and reports ENOSPC beyond that. Here,
+ * ENOSPC therefore does not mean that the disk is full. If it is, the next write detects that.
+ */
+enum status store_add_attribute(struct subvolume *sub, int fd, const struct store_op *op,
+                                const char *name, const char *text) MUST_CHECK;
+
 /* Reads the block digest if `attributes` has no MD5. An invalid digest sets `malformed`. */
 enum status store_read_digest(struct subvolume *sub, int fd, const struct store_op *op,
                               struct store_attributes *attributes) MUST_CHECK;
@@ -152,6 +171,10 @@ bool store_is_header_value(const char *text) MUST_CHECK;
  */
 enum status store_open(const struct store_op *op, struct store_object *object) MUST_CHECK;
 
+/* Fills in `object` for the operation's file, which is open as `fd`. Does not check its size. */
+enum status store_describe(struct subvolume *sub, int fd, const struct store_op *op,
+                           struct store_object *object) MUST_CHECK;
+
 /* Opens an object without waiting for the disk, so it may be called on an event loop. This works
  * only if `cache` has the object and its attributes. Otherwise it returns false and leaves nothing
  * open. */
@@ -173,6 +196,13 @@ enum status store_delete(const struct store_op *op) MUST_CHECK;
  * combines their syncs if possible. It stores the status of each in `results`. */
 enum { STORE_DELETE_MANY = 64 };
 void store_delete_many(const struct store_op *const *ops, enum status *results, unsigned count);
+
+/* Opens an existing file, lets `update` give one of its attributes the `value`, and syncs it.
+ * Returns ST_NOT_FOUND if there is no such file. See store_begin_change() for further errors. */
+typedef enum status store_updater(struct subvolume *sub, int fd, const struct store_op *op,
+                                  const char *value);
+enum status store_update(const struct store_op *op, store_updater *update,
+                         const char *value) MUST_CHECK;
 
 /* Marks an object as unlinked, durably. The file stays, and the mark is used when an index is
  * rebuilt from the volume servers. Returns ST_NOT_FOUND if there is no such object, or

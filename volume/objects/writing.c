@@ -42,6 +42,7 @@
 #include "volume/disk/subvolumes.h"
 #include "volume/objects/checksum_file.h"
 #include "volume/objects/checksums.h"
+#include "volume/objects/fragment_file.h"
 
 /* Writeback is started after every WRITEBACK_BYTES, so that the final fsync of a large object is
  * quick. */
@@ -97,7 +98,9 @@ enum status writing_begin(struct writing **writing, const struct store_op *op)
         w->has_temp = w->fd >= 0;
         st = w->has_temp ? ST_OK : failed(w, "create a temp file", errno);
     }
-    if (w->has_temp)
+    if (w->has_temp && label_is_fragment(path_label(op->file)))
+        st = fragment_file_prepare(w->sub, op);
+    if (w->has_temp && !st)
         *writing = w;
     else
         writing_abort(w);
@@ -269,7 +272,8 @@ static bool is_sidecar(const char *file)
     struct key key;
     uint64_t generation;
     enum naming naming;
-    return !name_parse(file, strlen(file), &key, &generation, &naming, &REPLICA_LABEL) &&
+    struct label label;
+    return !name_parse(file, strlen(file), &key, &generation, &naming, &label) &&
            key_is_sidecar(&key);
 }
 
@@ -285,29 +289,12 @@ static bool needs_headers(const struct writing *w, const char *headers)
     return strstr(headers, "Content-Encoding: ") || (has_properties && !is_sidecar(w->op->file));
 }
 
-/*
- * Saves the stored headers. If they do not fit, the write fails, because clients would otherwise
- * get back different metadata from what they stored.
- *
- * ext4 allows at most 4 KiB for all attributes of a file, and reports ENOSPC beyond that. Here,
- * ENOSPC is therefore taken to mean that the headers are too large. If the disk really is full, the
- * next write detects that.
- */
+/* Saves the stored headers. If they do not fit, the write fails, because clients would otherwise
+ * get back different metadata from what they stored. */
 static enum status set_headers(struct writing *w, const char *headers)
 {
-    if (w->disk->set_attribute(w->fd, "user.larder.fields", headers, strlen(headers)) == 0)
-        return ST_OK;
-    switch (errno) {
-    case EOPNOTSUPP: /* The file system has no extended attributes. */
-    case ENOSYS:
-        return needs_headers(w, headers) ? ST_NOT_IMPLEMENTED : ST_OK;
-    case ENOSPC:
-    case E2BIG:
-    case ERANGE:
-        return ST_METADATA_TOO_LARGE;
-    default:
-        return failed(w, "set attribute", errno);
-    }
+    enum status st = store_add_attribute(w->sub, w->fd, w->op, "user.larder.fields", headers);
+    return st == ST_NOT_IMPLEMENTED && !needs_headers(w, headers) ? ST_OK : st;
 }
 
 /*
@@ -368,6 +355,19 @@ static enum status set_attributes(struct writing *w, const struct writing_end *e
     if (type[0])
         st = set_attribute(w, "user.larder.type", type, &supported);
     return st || !end->headers ? st : set_headers(w, end->headers);
+}
+
+/* Adds what other files get later, from a seal or an UNLINK. */
+static enum status set_marks(struct writing *w, const struct writing_end *end)
+{
+    enum status st = ST_OK;
+    if (end->manifest)
+        st = fragment_file_matches(end->manifest, path_label(w->op->file), end->md5, w->written)
+                 ? store_add_attribute(w->sub, w->fd, w->op, MANIFEST_ATTRIBUTE, end->manifest)
+                 : ST_DIGEST;
+    if (!st && end->unlinked)
+        st = store_add_attribute(w->sub, w->fd, w->op, STORE_UNLINKED_ATTRIBUTE, "1");
+    return st;
 }
 
 /* A file system that lets nobody set times, such as FAT mounted for another user, keeps its own. */
@@ -431,16 +431,52 @@ static void sync_files(struct writing_item *list, unsigned count)
     }
 }
 
+/*
+ * Checks the file that a conversion has found under its name, whose status is `info`. Returns
+ * ST_CONFLICT unless it has the same bytes and time, because the pull may be a late one, and the
+ * file may belong to a newer object.
+ *
+ * A fragment is kept, because it may be sealed at any moment, and the proof will read it. Nothing
+ * would read a replica before the fragments are removed, so that is replaced.
+ */
+static enum status check_leftover(struct writing *w, const struct stat *info,
+                                  const struct writing_end *end, bool *keep)
+{
+    struct store_object old;
+    if (!S_ISREG(info->st_mode) || info->st_mtim.tv_sec != w->info.st_mtim.tv_sec ||
+        info->st_mtim.tv_nsec != w->info.st_mtim.tv_nsec)
+        return ST_CONFLICT;
+    int fd = w->disk->open(w->root, w->op->file, O_RDONLY | O_NOFOLLOW | O_NONBLOCK, 0);
+    if (fd < 0)
+        return failed(w, "open", errno);
+    enum status st = store_describe(w->sub, fd, w->op, &old);
+    (void)w->disk->close(fd);
+    if (st)
+        return st;
+    if (strcmp(old.attributes.md5, end->md5) != 0 || (old.attributes.unlinked && !end->unlinked))
+        return ST_CONFLICT;
+    *keep = label_is_fragment(path_label(w->op->file));
+    bool is_complete = old.size == w->written && old.attributes.unlinked == end->unlinked &&
+                       !strcmp(old.attributes.type, type_to_store(end->type)) &&
+                       !strcmp(old.headers, end->headers ? end->headers : "") &&
+                       (!end->manifest || !strcmp(old.attributes.manifest, end->manifest));
+    return *keep && !is_complete ? ST_CONFLICT : ST_OK;
+}
+
 /* Renames the temporary file into the open directory. */
-static enum status rename_into(struct writing *w, const struct parents *p, bool *replaced)
+static enum status rename_into(struct writing *w, const struct parents *p, struct writing_end *end)
 {
     const char *name = parents_name(w->op->file);
     struct stat info;
-    *replaced = false;
+    end->replaced = false;
     if (w->disk->stat_at(p->fd, name, &info) == 0) {
         if (S_ISDIR(info.st_mode))
             return ST_CONFLICT;
-        *replaced = true;
+        end->replaced = true;
+        bool keep = false;
+        enum status st = w->op->converts ? check_leftover(w, &info, end, &keep) : ST_OK;
+        if (st || keep)
+            return st;
     } else if (errno != ENOENT) {
         return failed(w, "stat", errno);
     }
@@ -478,7 +514,7 @@ static enum status publish(struct writing *w, struct writing_end *end)
     if (!st)
         st = store_begin_change(w->op, w->root);
     if (!st) {
-        st = rename_into(w, &w->parents, &end->replaced);
+        st = rename_into(w, &w->parents, end);
         owners_end_change(w->sub);
     }
     if (!st)
@@ -565,6 +601,8 @@ void writing_finish_many(struct writing_item *list, unsigned count)
         item->result = check_digest(item->writing, item->end);
         if (!item->result)
             item->result = set_attributes(item->writing, item->end);
+        if (!item->result)
+            item->result = set_marks(item->writing, item->end);
         if (!item->result)
             item->result = set_time(item->writing, item->end->time_ms);
     }

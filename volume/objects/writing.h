@@ -68,6 +68,8 @@ struct writing_end {
     const char *headers;  /* Input: the stored headers (common/format/stored_headers.h), or NULL. */
     const char *expected; /* Input: the expected MD5 in hexadecimal, or NULL. */
     uint64_t time_ms;     /* Input: the file's modification time, or 0 for the present. */
+    const char *manifest; /* Input: the seal of a fragment (fragment_file.h), or NULL. */
+    bool unlinked;        /* Input: true if the file gets the mark of UNLINK. */
     /* Input after writing_skip_md5(): the MD5 in lower-case hexadecimal, which the sender has
      * computed from the same bytes as `expected_digest`. */
     const char *given_md5;
@@ -84,8 +86,9 @@ struct writing_end {
  * Gives the object its final name and makes it durable. Frees `writing`, whatever the result. The
  * errors include:
  *
- * - ST_DIGEST if the MD5 or the block digest is not the expected one.
+ * - ST_DIGEST if the MD5 or the block digest is not the expected one, or not the manifest's.
  * - ST_CONFLICT if the path is a directory, or one of its parents is a file.
+ * - ST_CONFLICT also if a conversion would replace a different file.
  * - ST_NOT_IMPLEMENTED if the file system cannot store a Content-Encoding, lock, tags or ACL.
  * - ST_METADATA_TOO_LARGE if the stored headers do not fit.
  *

@@ -344,7 +344,7 @@ static void add_health(void *arg, struct subvolume *sub)
 /* The features that this volume server has. */
 enum {
     FEATURES = FEATURE_BATCHED_HEAD | FEATURE_TRAILERS | FEATURE_COPIES | FEATURE_LATE_MD5 |
-               FEATURE_VERSIONS | FEATURE_LATE_CHECKSUM | FEATURE_DEPOSITS
+               FEATURE_VERSIONS | FEATURE_LATE_CHECKSUM | FEATURE_DEPOSITS | FEATURE_FRAGMENTS
 };
 
 /* Appends "batch_base", which announces support for batches. Its value is the part of this

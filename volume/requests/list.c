@@ -3,6 +3,7 @@
  * /admin/quarantine. For a directory, `?meta` adds the attributes of each file, and `?meta&below`
  * also adds the contents of subdirectories. `&headers` adds each file's stored headers, and
  * replaces `mtime` with `time` (listing.c). `&unsorted` gives up the order of the names.
+ * A volume that has ever had a fragment responds with 412 unless the query has `fragments`.
  *
  *   list_fill      (on the pool) produces the next piece
  *   list_filled    sends the piece
@@ -31,7 +32,7 @@ struct list {
     struct flow flow;
     enum list_kind kind;
     enum listing_form form; /* Used only for LIST_DIRECTORY. */
-    bool with_headers, unsorted;
+    bool with_headers, unsorted, allows_fragments;
     /* Only one of the next three members is used, depending on `kind`. The first call of
      * list_fill() creates it. */
     struct listing *listing;
@@ -61,6 +62,7 @@ static void begin(struct service *service, struct http_request *req, struct path
                                                   : LISTING_META;
     list->with_headers = http_request_has(req, "headers");
     list->unsorted = http_request_has(req, "unsorted");
+    list->allows_fragments = http_request_has(req, "fragments");
     atomic_fetch_add(&service->counters.lists, 1);
     flow_run(&list->flow, flow_admit(&list->flow, SUBVOLUME_READ, 0), list_fill, list_filled);
 }
@@ -113,6 +115,8 @@ static void list_fill(void *arg)
             st = listing_begin(&list->listing, op, list->form);
         if (!st && list->with_headers)
             listing_include_headers(list->listing);
+        if (!st && list->allows_fragments)
+            listing_allow_fragments(list->listing);
         if (!st && list->unsorted)
             listing_use_inode_order(list->listing);
         if (!st)
@@ -176,6 +180,10 @@ static void list_finish(void *arg)
     struct list *list = arg;
     if (list->started)
         http_reply_end(list->flow.req, list->flow.result == ST_OK);
+    else if (list->flow.result == ST_CONDITION)
+        http_reply_status(list->flow.req, ST_CONDITION,
+                          "this volume has erasure-coded fragments, which the client may not "
+                          "understand; use larder 1.3.0 or later, or add ?fragments to the URL");
     else
         flow_refuse(list->flow.req, list->flow.result);
     buf_free(&list->piece);

@@ -14,6 +14,7 @@
  * An entry's `type` is "file", "directory" or "other". Each byte of a name that is not valid UTF-8
  * is written as \udcXX. A file that the server may not open is marked `unreadable`, and has only
  * its size and time. A file whose MD5 is pending has "pending":true and `digest` instead of `md5`.
+ * A sealed fragment has `manifest`.
  */
 #include "volume/requests/listing.h"
 
@@ -35,6 +36,8 @@
 #include "common/http/conditions.h"
 #include "volume/disk/disk.h"
 #include "volume/disk/subvolume.h"
+#include "volume/disk/subvolumes.h"
+#include "volume/objects/fragment_file.h"
 
 enum {
     RUN_ENTRIES = 8192,      /* The number of entries read and sorted at once. */
@@ -68,7 +71,8 @@ struct listing {
     const struct store_op *op; /* Owned by the caller. */
     struct subvolume *sub;
     enum listing_form form;
-    bool with_headers, by_inode;
+    bool with_headers, by_inode, allows_fragments;
+    bool has_fragments;                   /* True once a fragment has been found. */
     char headers[STORED_HEADERS_MAX + 1]; /* The stored headers of the current file. */
     struct level outer, inner; /* The requested directory, and the subdirectory being listed. */
     bool begun;                /* True once the opening bracket has been written. */
@@ -149,6 +153,11 @@ enum status listing_begin(struct listing **listing, const struct store_op *op,
 void listing_include_headers(struct listing *l)
 {
     l->with_headers = l->form != LISTING_PLAIN;
+}
+
+void listing_allow_fragments(struct listing *l)
+{
+    l->allows_fragments = true;
 }
 
 void listing_use_inode_order(struct listing *l)
@@ -289,6 +298,8 @@ static enum status read_attributes(struct listing *l, int dir, const char *name,
     if (fd >= 0) {
         enum status st = store_read_attributes(l->sub, fd, l->op, &details->attributes,
                                                l->with_headers ? l->headers : NULL);
+        if (!st)
+            st = fragment_file_read_seal(l->sub, fd, l->op, path_label(name), &details->attributes);
         (void)disk->close(fd);
         return st;
     }
@@ -316,6 +327,8 @@ static void add_meta(const struct details *details, struct buf *out)
         buf_addf(out, ", \"md5\":\"%s\"", attributes->md5);
     if (attributes->digest[0])
         buf_addf(out, ", \"pending\":true, \"digest\":\"%s\"", attributes->digest);
+    if (attributes->manifest[0])
+        buf_addf(out, ", \"manifest\":\"%s\"", attributes->manifest);
     if (attributes->created)
         buf_addf(out, ", \"created\":%" PRIu64, attributes->created);
     if (attributes->no_epoch)
@@ -409,6 +422,20 @@ static void add_details(struct listing *l, struct level *level, const char *name
     l->entries++;
 }
 
+/* A fragment may have been copied in by hand. The listing from which a master learns of it
+ * therefore marks the volume. That may fail, as on a read-only disk, which must still be listed. */
+static void note_fragment(struct listing *l)
+{
+    l->has_fragments = true;
+    enum status ignored UNUSED = fragment_file_mark_volume(l->op);
+}
+
+static bool is_refused(const struct listing *l)
+{
+    return !l->allows_fragments && (l->has_fragments || subvolume_has_fragment_mark(l->sub) ||
+                                    subvolume_has_fragment_mark(subvolumes_find(l->op->disks, 0)));
+}
+
 /* Writes one entry, unless it has been removed in the meantime. */
 static enum status add_text(struct listing *l, struct level *level, const struct entry *entry,
                             struct buf *out)
@@ -425,6 +452,8 @@ static enum status add_text(struct listing *l, struct level *level, const struct
         st = read_attributes(l, dir, name, &details);
     if (st)
         return st == ST_NOT_FOUND ? ST_OK : st;
+    if (!l->has_fragments && S_ISREG(details.info.st_mode) && label_is_fragment(path_label(name)))
+        note_fragment(l);
     add_details(l, level, name, &details, out);
     if (S_ISDIR(details.info.st_mode) && may_show_below(l, level))
         begin_below(l, name, out);
@@ -454,6 +483,8 @@ enum status listing_next(struct listing *l, struct buf *out, bool *more)
             level_close(level);
         }
     }
+    if (is_refused(l))
+        return ST_CONDITION;
     if (!st && !*more)
         buf_adds(out, l->outer.has_output ? "\r\n]" : "]");
     return st ? st : buf_ok(out) ? ST_OK : ST_NO_MEMORY;

@@ -28,6 +28,10 @@ enum status listing_begin(struct listing **listing, const struct store_op *op,
 /* Adds the exact time and the stored headers to the attributes of each file. */
 void listing_include_headers(struct listing *listing);
 
+/* Says that the client understands fragments. Any other client would take them for stray files, and
+ * their objects for lost, so listing_next() returns ST_CONDITION if the volume has any. */
+void listing_allow_fragments(struct listing *listing);
+
 /* Lists the entries in the order of their inode numbers instead of their names, so that a hard disk
  * reads the inodes in one sweep. Call it before listing_next(). */
 void listing_use_inode_order(struct listing *listing);

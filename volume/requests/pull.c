@@ -28,6 +28,8 @@
  * The response to a join has the block digest in Larder-Digest, and no Content-MD5 if the MD5 is
  * left pending. `Larder-MD5: later` has no effect on a single part, on an object of up to 1 MiB, or
  * on a disk without extended attributes. A server that is too old to join parts returns 405.
+ *
+ * common/format/fragment_pull.h describes what erasure coding adds.
  */
 #include <inttypes.h>
 #include <pthread.h>
@@ -41,6 +43,8 @@
 #include "common/base/md5.h"
 #include "common/base/text.h"
 #include "common/format/features.h"
+#include "common/format/fragment_pull.h"
+#include "common/format/gather_plan.h"
 #include "common/format/key.h"
 #include "common/format/scheme.h"
 #include "common/format/stored_headers.h"
@@ -113,6 +117,7 @@ struct pull {
     bool has_range;
     uint64_t first, last; /* The first and last byte of the range. */
     bool authorized;      /* If false, pull_work() must still check that the sender is a master. */
+    struct loop_timer *watch; /* Notices that the master has abandoned a conversion. */
     /* These members are used by the pull's thread. */
     struct fetcher *fetcher;
     uint64_t deadline_ms; /* The loop_now_ms() by which the transfer must have ended. */
@@ -123,6 +128,7 @@ struct pull {
     char type[META_TYPE_MAX + 1];
     struct buf headers; /* The stored headers. */
     struct writing_end end;
+    char unreachable[GATHER_ADDRESS_SIZE]; /* The server that could not be reached, or "". */
 };
 
 static enum status pull_check_headers(struct pull *pull);
@@ -205,6 +211,15 @@ bool pull_cancel(const struct flow *flow)
     return cancelled;
 }
 
+static void watch_master(void *arg)
+{
+    struct pull *pull = arg;
+    if (http_request_has_hung_up(pull->flow.req))
+        (void)advance(pull, PULL_CANCELLED);
+    else
+        loop_timer_set(pull->watch, CHECK_MS);
+}
+
 /* --- Checking the request --- */
 
 static bool header_is(const struct pull *pull, const char *name, const char *value)
@@ -267,22 +282,30 @@ void pull_start(struct service *service, struct http_request *req, struct path *
 }
 
 /* Returns the path of the URL, or NULL if the URL is not acceptable. White space is rejected,
- * because the path goes into an outgoing request. A query is rejected too. parse_copy_from() checks
- * only that the path ends in the object's name, so a URL such as /other?/aa/bb/NAME would pass that
- * check but fetch a different resource. */
+ * because the path goes into an outgoing request. So is any query but a plan. parse_copy_from()
+ * checks only that the path ends in the object's name, so a URL such as /other?/aa/bb/NAME would
+ * pass that check but fetch a different resource. */
 static const char *target_of(const char *url)
 {
     size_t scheme = url_scheme_length(url);
-    if (!scheme || strpbrk(url, "@?# \t"))
+    const char *query = strchr(url, '?');
+    struct gather_plan plan;
+    if (!scheme || strpbrk(url, "@# \t") ||
+        (query && !gather_plan_parse(query + 1, strlen(query + 1), &plan)))
         return NULL;
-    const char *host = url + scheme;
-    return *host == '/' ? NULL : strchr(host, '/');
+    const char *host = url + scheme, *path = host + strcspn(host, "/?");
+    return path > host && *path == '/' ? path : NULL;
+}
+
+static bool source_gathers(const struct pull *pull)
+{
+    return pull->url[0] != '/' && strchr(pull->url, '?');
 }
 
 /* Parses `Larder-Copy-From: MD5 URL`. All replicas of an object have the same file name. The source
  * and destination paths may therefore differ only in the part before the object's name, such as the
  * disk. That does not apply to a copy that gets its headers from the request, as a local one always
- * does. */
+ * does, or to a source that gathers. */
 static enum status parse_copy_from(struct pull *pull)
 {
     const char *header = http_request_header(pull->flow.req, HEADER_COPY_FROM);
@@ -294,22 +317,24 @@ static enum status parse_copy_from(struct pull *pull)
         pull->own_headers = true;
         return ST_OK;
     }
-    if (strcspn(header, " ") != MD5_HEX || header[MD5_HEX] != ' ')
+    size_t md5_len = strcspn(header, " ");
+    bool has_md5 = md5_len == MD5_HEX && header[MD5_HEX] == ' ';
+    if (!has_md5 && strncmp(header, "- ", 2) != 0)
         return ST_BAD_REQUEST;
-    memcpy(md5, header, MD5_HEX);
-    pull->url = header + MD5_HEX + 1;
-    bool local = pull->url[0] == '/';
+    memcpy(md5, header, md5_len);
+    pull->url = header + md5_len + 1;
+    bool local = pull->url[0] == '/', gathers = source_gathers(pull);
     pull->own_headers = local || header_is(pull, HEADER_COPY_HEADERS, "request");
     const char *target = local ? pull->url : target_of(pull->url);
-    if (!target || md5_parse(md5, pull->expected))
+    if (!target || (has_md5 ? md5_parse(md5, pull->expected) != ST_OK : !gathers))
         return ST_BAD_REQUEST;
     struct path *source = malloc(sizeof *source);
     if (!source)
         return ST_NO_MEMORY;
-    enum status st = path_parse(source, target, strlen(target));
+    enum status st = path_parse(source, target, gathers ? strcspn(target, "?") : strlen(target));
     if (!st && !local && path_key(source, &key, &source_prefix))
         st = ST_BAD_REQUEST;
-    if (!st && !pull->own_headers &&
+    if (!st && !pull->own_headers && !gathers &&
         (path_key(pull->flow.path, &key, &prefix) ||
          strcmp(pull->flow.path->text + prefix, source->text + source_prefix) != 0))
         st = ST_BAD_REQUEST;
@@ -340,6 +365,20 @@ static enum status parse_timeout(struct pull *pull)
     return ST_OK;
 }
 
+static enum status parse_erasure_headers(struct pull *pull)
+{
+    pull->end.manifest = http_request_header(pull->flow.req, HEADER_MANIFEST);
+    pull->end.unlinked = header_is(pull, HEADER_UNLINKED, "1");
+    pull->flow.op.converts = header_is(pull, HEADER_CONVERTING, "1");
+    if (!pull->flow.op.converts)
+        return ST_OK;
+    pull->watch = loop_timer_new(http_request_loop(pull->flow.req), watch_master, pull);
+    if (!pull->watch)
+        return ST_NO_MEMORY;
+    watch_master(pull);
+    return ST_OK;
+}
+
 static enum status pull_check_headers(struct pull *pull)
 {
     struct http_request *req = pull->flow.req;
@@ -357,6 +396,8 @@ static enum status pull_check_headers(struct pull *pull)
         st = parse_range(pull);
     if (!st)
         st = parse_timeout(pull);
+    if (!st)
+        st = parse_erasure_headers(pull);
     if (!st)
         st = take_time(pull);
     if (!st && pull->own_headers)
@@ -411,15 +452,20 @@ static enum status check_range_response(const struct pull *pull, const struct ht
     return etag && strstr(etag, pull->expected) ? ST_OK : ST_DIGEST;
 }
 
+/* To compute a fragment, its source has to receive K others. */
 static void set_deadline(struct pull *pull)
 {
-    pull->deadline_ms =
-        loop_now_ms() + DEADLINE_MS + pull->timeout_ms + pull->length / BYTES_PER_MS;
+    struct label label = path_label(pull->flow.op.file);
+    uint64_t bytes = pull->length * (label_is_fragment(label) ? label.code.data : 1);
+    pull->deadline_ms = loop_now_ms() + DEADLINE_MS + pull->timeout_ms + bytes / BYTES_PER_MS;
 }
 
 /* Checks the source's response headers and creates the temporary file. */
 static enum status begin_object(struct pull *pull, const struct http_call *source)
 {
+    const char *unreachable = http_call_header(source, HEADER_UNREACHABLE);
+    if (unreachable && store_is_header_value(unreachable))
+        (void)snprintf(pull->unreachable, sizeof pull->unreachable, "%s", unreachable);
     if (!decimal_parse(http_call_header(source, "Content-Length"), &pull->length) ||
         (!pull->has_range && http_call_status(source) != 200))
         return ST_PEER;
@@ -432,7 +478,7 @@ static enum status begin_object(struct pull *pull, const struct http_call *sourc
         if (!pull->end.time_ms)
             pull->end.time_ms = last_modified_ms(source);
     }
-    pull->end.expected = pull->has_range ? NULL : pull->expected;
+    pull->end.expected = pull->has_range || !pull->expected[0] ? NULL : pull->expected;
     set_deadline(pull);
     return buf_ok(&pull->headers) ? begin_writing(pull, pull->length) : ST_NO_MEMORY;
 }
@@ -468,6 +514,11 @@ static bool source_data(void *arg, const char *data, size_t len)
 static void source_ended(void *arg, struct http_call *source, enum status st)
 {
     struct pull *pull = arg;
+    if (st == ST_UNAVAILABLE) {
+        const char *host = pull->url + url_scheme_length(pull->url);
+        (void)snprintf(pull->unreachable, sizeof pull->unreachable, "%.*s", (int)strcspn(host, "/"),
+                       host);
+    }
     if (!pull->flow.result && st)
         pull->flow.result = st == ST_PEER_TIMEOUT || st == ST_NO_MEMORY ? st : ST_PEER;
     else if (!pull->flow.result && !pull->writing)
@@ -515,14 +566,15 @@ static struct fetcher *take_fetcher(struct pulls *pulls)
 }
 
 /* Downloads the object into the temporary file. The MD5 of a whole object is checked on this side,
- * so the request then turns off verification at the source. */
+ * so the request then turns off verification at the source. The source of a fragment still verifies
+ * it, because nothing else would report that it is corrupt. */
 static void fetch(struct pull *pull)
 {
     char range[64];
     (void)snprintf(range, sizeof range, "Range: bytes=%" PRIu64 "-%" PRIu64, pull->first,
                    pull->last);
-    const char *const headers[] = {"Larder-Internal: 1",
-                                   pull->has_range ? range : "Larder-Check: none", NULL};
+    const char *check = pull->end.manifest || source_gathers(pull) ? NULL : "Larder-Check: none";
+    const char *const headers[] = {"Larder-Internal: 1", pull->has_range ? range : check, NULL};
     const struct http_call_spec spec = {
         .method = "GET",
         .url = pull->url,
@@ -688,6 +740,17 @@ static void pull_work(void *arg)
 
 /* --- The response --- */
 
+static void refuse(const struct pull *pull)
+{
+    struct http_request *req = pull->flow.req;
+    if (pull->unreachable[0])
+        http_reply_header(req, HEADER_UNREACHABLE, pull->unreachable);
+    if (pull->flow.result == ST_CONFLICT && pull->flow.op.converts)
+        http_reply_status(req, ST_CONFLICT, "a different file has this name");
+    else
+        flow_refuse(req, pull->flow.result);
+}
+
 static void pull_finish(void *arg)
 {
     struct pull *pull = arg;
@@ -704,7 +767,7 @@ static void pull_finish(void *arg)
         log_event(LOG_WARN, "pull", "request=%s path=\"%s\" source=\"%s\" error=\"%s\"",
                   http_request_id(req), pull->flow.path->text, pull->url ? pull->url : "parts",
                   status_text(pull->flow.result));
-        flow_refuse(req, pull->flow.result);
+        refuse(pull);
     } else {
         atomic_fetch_add(&service->counters.bytes_written, pull->length);
         if (pull->end.md5[0])
@@ -717,6 +780,7 @@ static void pull_finish(void *arg)
         link = &(*link)->next;
     *link = pull->next;
     (void)pthread_mutex_unlock(&service->pulls->lock);
+    loop_timer_free(pull->watch);
     buf_free(&pull->headers);
     free(pull->chunk);
     flow_free(&pull->flow);

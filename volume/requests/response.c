@@ -80,6 +80,8 @@ void response_headers(const struct response_plan *plan, struct http_request *req
     http_reply_header(req, "Accept-Ranges", "bytes");
     if (attributes->md5[0] && plan->status == 200) /* The MD5 of a range is not known. */
         http_reply_header(req, "Content-MD5", attributes->md5);
+    if (attributes->manifest[0])
+        http_reply_header(req, HEADER_MANIFEST, attributes->manifest);
     if (attributes->digest[0]) {
         http_reply_header(req, HEADER_MD5, "pending");
         http_reply_header(req, HEADER_DIGEST, attributes->digest);
@@ -131,7 +133,7 @@ bool redirect_to_replica(struct flow *flow)
     /* A result below -1 means that `avoid` is too long or malformed, so it did not come from a
      * master. */
     if (avoid_len < -1 || (internal && !strcmp(internal, "1")) || !host || !host[0] ||
-        path_key(flow->path, &key, &prefix) ||
+        label_is_fragment(path_label(flow->path->file)) || path_key(flow->path, &key, &prefix) ||
         !access_list_live_master(flow->service->masters, master))
         return false;
 
