@@ -69,7 +69,7 @@ struct fragment_call_spec {
     /* The time and the headers for a new file. If this is NULL, RESTORE and DECODE take them from a
      * source. */
     const struct meta *meta;
-    bool unlinked; /* The new file gets the mark of an unlinked key. */
+    bool unlinked; /* RESTORE and DECODE give the new file the mark of an unlinked key. */
     /* For CUT and ENCODE, the MD5s of fragments that are not sources may be "". */
     const struct manifest *manifest;
     const char *location; /* Where the file is to be, or whose volume server does the proof. */

@@ -1,0 +1,379 @@
+/*
+ * Builds the requests of fragment_calls.h, and interprets their responses. A file is created by a
+ * pull (common/format/fragment_pull.h). If it must be computed, its server pulls it from itself, so
+ * that the bytes cross the network only once.
+ */
+#include "master/copies/fragment_calls.h"
+
+#include <assert.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/base/buf.h"
+#include "common/base/log.h"
+#include "common/base/loop.h"
+#include "common/format/features.h"
+#include "common/format/fragment_pull.h"
+#include "common/format/gather_plan.h"
+#include "common/format/meta.h"
+#include "common/format/scheme.h"
+#include "common/http/http_client.h"
+#include "master/copies/copy_timeout.h"
+#include "master/volumes/reach.h"
+
+enum {
+    WATCH_MS = 250,
+    /* A call may take this long in addition to its transfer. A pull gives up sooner, so that its
+     * server has time to respond. */
+    RESPONSE_MS = 60000,
+    DEADLINE_MAX_MS = 1 << 30,
+    BYTES_PER_MS = 1024, /* The slowest rates at which a server transfers and verifies a file. */
+    VERIFY_BYTES_PER_MS = 16 * 1024,
+    FAILOVER_MS = 15000, /* A server that gathers may first wait for several stalled sources. */
+    /* The bytes that headers and a manifest may take, of the 4 KiB that ext4 has for attributes.
+     * The rest is for the names, the other attributes and a later UNLINK. */
+    ATTRIBUTE_BYTES = 3600,
+    OWN_HEADERS_MAX = 6, /* The most lines that a request has in addition to the object's. */
+    WHY_SIZE = 1024
+};
+_Static_assert(OWN_HEADERS_MAX + STORED_LINES_MAX <= REACH_CALLER_HEADERS,
+               "no header may be dropped");
+
+static const struct {
+    const char *method, *verb;
+} tasks[] = {[FRAGMENT_CUT] = {"PUT", "store a data fragment"},
+             [FRAGMENT_ENCODE] = {"PUT", "store a parity fragment"},
+             [FRAGMENT_PROVE] = {"GET", "read the object from its fragments"},
+             [FRAGMENT_SEAL] = {"POST", "seal a fragment"},
+             [FRAGMENT_RESTORE] = {"PUT", "restore a fragment"},
+             [FRAGMENT_DECODE] = {"PUT", "store a decoded replica"}};
+
+struct fragment_call {
+    enum fragment_task task;
+    struct volumes *volumes;
+    struct http_call *http; /* NULL once the request has ended. */
+    struct loop_timer *watch;
+    char request[32], location[GATHER_ADDRESS_SIZE];
+    char expected[MD5_HEX + 1]; /* The MD5 of the result, or "" if that is not known yet. */
+    void (*done)(void *arg, const struct fragment_result *result);
+    void *arg;
+};
+
+void fragment_call_cancel(struct fragment_call *call)
+{
+    if (!call)
+        return;
+    if (call->http)
+        http_call_cancel(call->http);
+    loop_timer_free(call->watch);
+    free(call);
+}
+
+bool fragment_headers_fit(const struct meta *meta, struct code code)
+{
+    size_t len = strlen(meta->headers), lines = 0;
+    size_t manifest = MANIFEST_TEXT - (FRAGMENTS_MAX - code_fragments(code)) * (1 + MD5_HEX);
+    for (size_t i = 0; i < len; i++)
+        lines += meta->headers[i] == '\n';
+    return lines <= STORED_LINES_MAX && len <= STORED_HEADERS_MAX &&
+           len + manifest <= ATTRIBUTE_BYTES;
+}
+
+/* --- The response --- */
+
+static void finish(struct fragment_call *call, const struct fragment_result *result)
+{
+    call->done(call->arg, result);
+    fragment_call_cancel(call);
+}
+
+/* Only the first line of `cause` that is not empty is used. */
+static void fail(struct fragment_call *call, enum fragment_outcome outcome, enum status st,
+                 const char *cause)
+{
+    char why[WHY_SIZE];
+    cause += strspn(cause, "\n");
+    (void)snprintf(why, sizeof why, "%s cannot %s: %s%.*s", call->location, tasks[call->task].verb,
+                   outcome == FRAGMENT_UNREACHABLE ? "it cannot reach " : "",
+                   (int)strcspn(cause, "\n"), cause);
+    log_event(outcome == FRAGMENT_WRONG ? LOG_ERROR : LOG_WARN, "fragments",
+              "request=%s error=\"%s\"", call->request, why);
+    finish(call, &(struct fragment_result){.outcome = outcome, .st = st, .why = why});
+}
+
+static void refused(struct fragment_call *call, int status, const char *body)
+{
+    static const struct {
+        enum status st;
+        enum fragment_outcome outcome;
+        const char *cause; /* NULL if the response explains it. */
+    } refusals[] = {
+        {ST_DIGEST, FRAGMENT_WRONG, "the data does not have the expected MD5"},
+        {ST_PEER, FRAGMENT_NO_SOURCE, "a source is missing or corrupt"},
+        {ST_RANGE, FRAGMENT_NO_SOURCE, "the replica is too short"},
+        {ST_PEER_TIMEOUT, FRAGMENT_NO_SOURCE, "a source did not respond in time"},
+        {ST_METADATA_TOO_LARGE, FRAGMENT_NO_ROOM, "the file's attributes would be too large"},
+        {ST_NOT_IMPLEMENTED, FRAGMENT_NO_ROOM, "its disk has no extended attributes"},
+        {ST_NO_SPACE, FRAGMENT_FULL, "its disk is full"},
+        {ST_CONFLICT, FRAGMENT_OCCUPIED, NULL},
+        {ST_UNAVAILABLE, FRAGMENT_FAILED, NULL},
+    };
+    for (size_t i = 0; i < sizeof refusals / sizeof *refusals; i++)
+        if (status == status_http(refusals[i].st)) {
+            fail(call, refusals[i].outcome, refusals[i].st,
+                 refusals[i].cause ? refusals[i].cause : body);
+            return;
+        }
+    fail(call, FRAGMENT_FAILED, ST_PEER, body[0] ? body : status_reason(status));
+}
+
+/* Returns true if the response reports success, and then copies the MD5 that it vouches for. */
+static bool read_md5(const struct fragment_call *call, const struct http_call *http,
+                     char md5[MD5_HEX + 1])
+{
+    size_t len;
+    const char *body = http_call_body(http, &len);
+    int status = http_call_status(http);
+    if (call->task == FRAGMENT_PROVE)
+        return status == 200 && gather_proof_parse(body, len, md5);
+    const char *text =
+        call->task == FRAGMENT_SEAL ? call->expected : http_call_header(http, "Content-MD5");
+    return (status == 201 || status == 204) && text && !md5_parse(text, md5);
+}
+
+static void responded(struct fragment_call *call, const struct http_call *http)
+{
+    struct fragment_result result = {.outcome = FRAGMENT_DONE, .why = ""};
+    size_t len;
+    const char *body = http_call_body(http, &len);
+    const char *unreachable = http_call_header(http, HEADER_UNREACHABLE);
+    int status = http_call_status(http);
+    bool has_md5 = read_md5(call, http, result.md5);
+    if (has_md5 && call->expected[0] && strcmp(result.md5, call->expected) != 0)
+        refused(call, status_http(ST_DIGEST), "");
+    else if (has_md5)
+        finish(call, &result);
+    else if (unreachable)
+        fail(call, FRAGMENT_UNREACHABLE, ST_PEER, unreachable);
+    else if (call->task == FRAGMENT_PROVE && (status == 200 || status == 503))
+        fail(call, FRAGMENT_NO_SOURCE, ST_PEER, body);
+    else
+        refused(call, status, body);
+}
+
+/* A timeout does not mark the volume as down, because a source may be at fault. */
+static void call_ended(void *arg, struct http_call *http, enum status st)
+{
+    struct fragment_call *call = arg;
+    call->http = NULL;
+    if (st == ST_UNAVAILABLE)
+        volumes_failed(call->volumes, call->location);
+    if (st)
+        fail(call, FRAGMENT_FAILED, st, st == ST_UNAVAILABLE ? "it is down" : status_text(st));
+    else
+        responded(call, http);
+}
+
+static void watch_volume(void *arg)
+{
+    struct fragment_call *call = arg;
+    if (volumes_unresponsive(call->volumes, call->location))
+        fail(call, FRAGMENT_FAILED, ST_UNAVAILABLE, "it has stopped responding");
+    else
+        loop_timer_set(call->watch, WATCH_MS);
+}
+
+/* --- The request --- */
+
+static struct label label_of(const struct fragment_call_spec *spec, unsigned number)
+{
+    return number ? (struct label){spec->manifest->code, (uint8_t)number} : REPLICA_LABEL;
+}
+
+static const char *md5_of(const struct fragment_call_spec *spec, unsigned number)
+{
+    return number ? spec->manifest->fragments[number - 1] : spec->manifest->md5;
+}
+
+static bool makes_unsealed_fragment(const struct fragment_call_spec *spec)
+{
+    return spec->task == FRAGMENT_CUT || spec->task == FRAGMENT_ENCODE;
+}
+
+/* A source without block checksums reads its whole file before it responds. */
+static unsigned stall_ms(const struct fragment_call_spec *spec)
+{
+    uint64_t ms =
+        copy_timeout_ms(spec->worker) + FAILOVER_MS + spec->manifest->size / VERIFY_BYTES_PER_MS;
+    return ms < COPY_TIMEOUT_MAX_MS ? (unsigned)ms : COPY_TIMEOUT_MAX_MS;
+}
+
+static unsigned deadline_ms(const struct fragment_call_spec *spec)
+{
+    uint64_t ms = RESPONSE_MS;
+    if (spec->task != FRAGMENT_SEAL)
+        ms += stall_ms(spec) + spec->manifest->size / BYTES_PER_MS;
+    return ms < DEADLINE_MAX_MS ? (unsigned)ms : DEADLINE_MAX_MS;
+}
+
+static void add_path(struct buf *out, const struct fragment_call_spec *spec, unsigned number)
+{
+    if (name_path(out, spec->key, spec->generation, spec->naming, label_of(spec, number)))
+        out->failed = true;
+}
+
+static void add_plan(struct buf *url, const struct fragment_call_spec *spec, enum gather_goal goal)
+{
+    struct gather_plan plan = {.manifest = *spec->manifest, .goal = goal, .fragment = spec->number};
+    for (size_t i = 0; i < spec->source_count; i++) {
+        struct buf address = BUF_INIT;
+        volumes_add_address(spec->worker->master->volumes, spec->sources[i].location, &address);
+        if (buf_ok(&address))
+            gather_plan_add(&plan, spec->sources[i].number, buf_text(&address), address.len);
+        else
+            url->failed = true;
+        buf_free(&address);
+    }
+    if (buf_ok(url))
+        gather_plan_put(url, &plan);
+}
+
+/* Returns the source that has the bytes of the new file, or NULL if they must be computed. */
+static const struct fragment_source *source_to_copy(const struct fragment_call_spec *spec)
+{
+    for (size_t i = 0; i < spec->source_count; i++)
+        if (spec->task == FRAGMENT_CUT || spec->sources[i].number == spec->number)
+            return &spec->sources[i];
+    return NULL;
+}
+
+static void add_source(struct buf *lines, const struct fragment_call_spec *spec)
+{
+    const struct fragment_source *source = source_to_copy(spec);
+    const char *md5 = md5_of(spec, source ? source->number : spec->number);
+    struct buf url = BUF_INIT;
+    buf_adds(&url, url_scheme());
+    volumes_add_address(spec->worker->master->volumes, source ? source->location : spec->location,
+                        &url);
+    add_path(&url, spec, source ? source->number : 0);
+    if (!source)
+        add_plan(&url, spec, spec->number ? GATHER_FRAGMENT : GATHER_OBJECT);
+    buf_addf(lines, HEADER_COPY_FROM ": %s %s\n", spec->task == FRAGMENT_ENCODE ? "-" : md5,
+             buf_text(&url));
+    buf_addf(lines, HEADER_COPY_TIMEOUT ": %u\n", stall_ms(spec));
+    lines->failed |= !buf_ok(&url);
+    buf_free(&url);
+}
+
+static void add_range(struct buf *lines, const struct fragment_call_spec *spec)
+{
+    const struct manifest *manifest = spec->manifest;
+    uint64_t first = (spec->number - 1) * fragment_width(manifest->code, manifest->size);
+    uint64_t size = label_file_size(label_of(spec, spec->number), manifest->size);
+    buf_addf(lines, HEADER_COPY_RANGE ": %" PRIu64 "-%" PRIu64 "\n", first, first + size - 1);
+}
+
+static bool index_headers_fit(const struct fragment_call_spec *spec)
+{
+    return spec->meta && fragment_headers_fit(spec->meta, spec->manifest->code);
+}
+
+/* If the index's headers have grown too large since the conversion, the file gets those of its
+ * source. Only properties can grow, and the sidecar has those. */
+static void add_attributes(struct buf *lines, const struct fragment_call_spec *spec)
+{
+    if (spec->unlinked)
+        buf_adds(lines, HEADER_UNLINKED ": 1\n");
+    if (spec->meta)
+        buf_addf(lines, HEADER_TIME ": %" PRIu64 "\n", spec->meta->time_ms);
+    if (index_headers_fit(spec))
+        buf_addf(lines, HEADER_COPY_HEADERS ": request\n%s", spec->meta->headers);
+}
+
+static void add_headers(struct buf *lines, const struct fragment_call_spec *spec)
+{
+    if (spec->task == FRAGMENT_SEAL || spec->task == FRAGMENT_RESTORE) {
+        buf_adds(lines, HEADER_MANIFEST ": ");
+        manifest_encode(lines, spec->manifest);
+        buf_addc(lines, '\n');
+    } else {
+        buf_adds(lines, HEADER_CONVERTING ": 1\n");
+    }
+    if (spec->task == FRAGMENT_SEAL)
+        return;
+    add_source(lines, spec);
+    if (spec->task == FRAGMENT_CUT)
+        add_range(lines, spec);
+    add_attributes(lines, spec);
+}
+
+static void send_request(struct fragment_call *call, const struct fragment_call_spec *spec)
+{
+    struct buf path = BUF_INIT, lines = BUF_INIT;
+    const char *headers[REACH_CALLER_HEADERS + 1] = {NULL};
+    bool proves = spec->task == FRAGMENT_PROVE;
+    add_path(&path, spec, spec->number);
+    if (proves)
+        add_plan(&path, spec, GATHER_PROOF);
+    else
+        add_headers(&lines, spec);
+    char *rest = buf_ok(&lines) ? lines.data : NULL;
+    for (size_t i = 0; rest && *rest && i < REACH_CALLER_HEADERS; i++)
+        headers[i] = strsep(&rest, "\n");
+    const struct http_call_spec request = {.method = tasks[spec->task].method,
+                                           .headers = headers,
+                                           .repeatable = true,
+                                           .done = call_ended,
+                                           .arg = call,
+                                           .timeout_ms = deadline_ms(spec),
+                                           .stall_ms = proves ? stall_ms(spec) : 0};
+    if (buf_ok(&path) && buf_ok(&lines))
+        call->http = reach_call(spec->worker, spec->location, buf_text(&path), &request);
+    buf_free(&path);
+    buf_free(&lines);
+}
+
+/* An earlier volume server would ignore the headers that make a pull safe. */
+static enum status check_spec(const struct fragment_call_spec *spec)
+{
+    assert(spec->number <= code_fragments(spec->manifest->code));
+    assert(!spec->number == (spec->task == FRAGMENT_PROVE || spec->task == FRAGMENT_DECODE));
+    assert(makes_unsealed_fragment(spec) ? !spec->unlinked : md5_of(spec, spec->number)[0]);
+    if (!master_may_write(spec->worker->master))
+        return ST_NOT_LEADER;
+    if (!volumes_support(spec->worker->master->volumes, spec->location, FEATURE_FRAGMENTS))
+        return ST_NOT_IMPLEMENTED;
+    return makes_unsealed_fragment(spec) && !index_headers_fit(spec) ? ST_METADATA_TOO_LARGE
+                                                                     : ST_OK;
+}
+
+enum status fragment_call_start(const struct fragment_call_spec *spec, struct fragment_call **call)
+{
+    enum status st = check_spec(spec);
+    if (st)
+        return st;
+    struct fragment_call *new = malloc(sizeof *new);
+    if (!new)
+        return ST_NO_MEMORY;
+    *new = (struct fragment_call){.task = spec->task,
+                                  .volumes = spec->worker->master->volumes,
+                                  .watch = loop_timer_new(spec->worker->loop, watch_volume, new),
+                                  .done = spec->done,
+                                  .arg = spec->arg};
+    (void)snprintf(new->request, sizeof new->request, "%s", spec->request);
+    (void)snprintf(new->location, sizeof new->location, "%s", spec->location);
+    if (!makes_unsealed_fragment(spec))
+        memcpy(new->expected, md5_of(spec, spec->number), sizeof new->expected);
+    if (new->watch)
+        send_request(new, spec);
+    if (!new->http) {
+        fragment_call_cancel(new);
+        return ST_NO_MEMORY;
+    }
+    loop_timer_set(new->watch, WATCH_MS);
+    if (call)
+        *call = new;
+    return ST_OK;
+}
