@@ -58,6 +58,10 @@ static void edited(void *arg, enum status st, const char *why, const char *md5 U
     }
     if (request->rebalance.under_replicated)
         http_reply_header(request->req, "Larder-Under-Replicated", "1");
+    if (request->rebalance.unconverted)
+        http_reply_header(request->req, "Larder-Unconverted", request->rebalance.unconverted);
+    if (request->rebalance.may_retry)
+        http_reply_header(request->req, "Retry-After", "1");
     edit_request_add_version(request->req, request->version);
     edit_request_reply(request->worker, request->req, &request->key, st, why, 204);
     free(request);

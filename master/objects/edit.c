@@ -302,6 +302,9 @@ static void edit_lock(struct edit *edit)
  * replica is enough. The client may also have read the object through the master, which computes
  * the ETag from the index, so a match with that ETag is enough too.
  *
+ * A fragment has the object's time, but an ETag of its own. For a coded object, the index alone
+ * therefore decides about ETags.
+ *
  * The key is locked, so a condition that holds now still holds when the change is committed.
  * If-Modified-Since is ignored. An unlinked key counts as having no object, and so does a delete
  * marker.
@@ -338,18 +341,19 @@ static enum status send_heads(struct edit *edit)
     const struct record *rec = subject_record(edit);
     struct volumes *volumes = edit->worker->master->volumes;
     struct fanout_item items[2 * RECORD_REPLICAS_MAX];
-    const char *locations[RECORD_REPLICAS_MAX];
+    struct object_file files[RECORD_REPLICAS_MAX];
     size_t replicas = 0;
     size_t count = 0;
     for (size_t i = 0; i < rec->location_count; i++)
         if (volume_readable(volumes_state(volumes, rec->locations[i])))
-            locations[replicas++] = rec->locations[i];
+            files[replicas++] = record_file(rec, i);
     if (!replicas)
         return ST_UNAVAILABLE;
     const char *end = edit->conditions.data + edit->conditions.len;
     for (const char *header = edit->conditions.data; header < end; header += strlen(header) + 1)
         for (size_t i = 0; i < replicas; i++)
-            items[count++] = (struct fanout_item){.location = locations[i],
+            items[count++] = (struct fanout_item){.location = files[i].location,
+                                                  .label = files[i].label,
                                                   .generation = rec->generation,
                                                   .naming = rec->naming,
                                                   .header = header};
@@ -369,7 +373,10 @@ static bool index_has_tag(const struct edit *edit, const char *tags, bool weak)
     if (known)
         meta_etag(&meta, rec->md5, etag);
     buf_free(&text);
-    return known && conditions_match(tags, etag, weak);
+    if (known && conditions_match(tags, etag, weak))
+        return true;
+    (void)snprintf(etag, sizeof etag, "\"%s\"", rec->md5); /* A gathered object has this ETag. */
+    return record_has_fragments(rec) && conditions_match(tags, etag, weak);
 }
 
 static void edit_check_conditions(struct edit *edit)
@@ -383,12 +390,18 @@ static void edit_check_conditions(struct edit *edit)
     if (fails && !exists && trust_miss(edit->worker->master) == ST_LAGGING)
         st = ST_LAGGING;
     if (!st && exists) {
+        bool is_coded = record_has_fragments(rec);
+        bool unmatched = match && !index_has_tag(edit, match, false);
         if (!match)
             add_condition(edit, "If-Unmodified-Since", edit->op.unmodified);
-        else if (!index_has_tag(edit, match, false))
+        else if (unmatched)
             add_condition(edit, "If-Match", match);
-        add_condition(edit, "If-None-Match", none_match);
-        st = buf_ok(&edit->conditions) ? ST_OK : ST_NO_MEMORY;
+        if (!is_coded)
+            add_condition(edit, "If-None-Match", none_match);
+        if (is_coded && unmatched)
+            st = ST_CONDITION;
+        else if (!buf_ok(&edit->conditions))
+            st = ST_NO_MEMORY;
     }
     if (!st && edit->conditions.len) {
         st = send_heads(edit);
@@ -530,6 +543,11 @@ void edit_yield(struct edit *edit)
     if (!edit->has_yielded)
         atomic_fetch_add(yield_count(&edit->key), 1);
     edit->has_yielded = true;
+    edit_release(edit);
+}
+
+void edit_release(struct edit *edit)
+{
     unlock(edit);
     forget_named(edit);
     buf_clear(&edit->conditions);

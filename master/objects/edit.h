@@ -38,9 +38,12 @@ typedef void edit_done(void *arg, enum status st, const char *why, const char *m
 /* The outcome of rebalance_flow. The caller zeroes it beforehand. */
 struct rebalance_result {
     bool committed;        /* The replicas have been placed, and the new record is durable. */
-    bool under_replicated; /* Fewer than --replicas are available after the edit. */
+    bool under_replicated; /* No complete form is available after the edit. */
     size_t replicas;       /* the number of replicas written */
-    uint64_t bytes;        /* their total size */
+    uint64_t bytes;        /* their total size, and that of the files from a conversion */
+    /* Why the object still awaits conversion, or NULL. It is valid only during `done`. */
+    const char *unconverted;
+    bool may_retry; /* Another rebalance should soon be able to convert it. */
 };
 
 /* The version that a successful put, delete or unlink has created or destroyed. */
@@ -192,6 +195,8 @@ void edit_publish(struct edit *edit, enum changes_event event, const struct meta
  * until its `begin` has been called again. */
 void edit_yield(struct edit *edit);
 void edit_restart(struct edit *edit);
+/* Works like edit_yield(), for an edit that has written no file, and so does not count below. */
+void edit_release(struct edit *edit);
 /* Returns false if no unfinished edit of this key has yielded it. It may rarely return true
  * although none has. */
 bool edit_may_have_yielded(const struct key *key) MUST_CHECK;

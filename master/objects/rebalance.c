@@ -6,13 +6,26 @@
  * 2. rebalance_placed() commits the record, which lists the surplus replicas as garbage. The
  *    janitor removes them after the grace period.
  * 3. rebalance_committed() reports the result.
+ *
+ * An object that awaits conversion is converted first. The edit unlocks the key for that, and then
+ * starts over. If the conversion has failed, the files are still placed, so that a drain or a
+ * repair does not depend on it.
  */
 #include "master/config.h"
 #include "master/context.h"
 #include "master/copies/place_copies.h"
 #include "master/objects/edit.h"
 #include "master/objects/stored.h"
+#include "master/repair/conversion_need.h"
+#include "master/repair/convert_key.h"
+#include "master/volumes/forms.h"
 #include "master/volumes/volumes.h"
+
+struct rebalance {
+    struct edit edit;
+    bool tried_conversion;
+    struct conversion_result conversion;
+};
 
 static void rebalance_placed(void *arg, enum status st, size_t replicas, uint64_t bytes);
 static void rebalance_committed(void *arg, enum status st);
@@ -24,19 +37,40 @@ static enum status rebalance_check(void *arg)
     return exists ? ST_OK : ST_NOT_FOUND;
 }
 
+static void rebalance_converted(void *arg, const struct conversion_result *result)
+{
+    struct rebalance *rebalance = arg;
+    rebalance->tried_conversion = true;
+    rebalance->conversion = *result;
+    rebalance->edit.op.rebalance->bytes = result->bytes;
+    /* If the edit took the lock back at once, the client to which it has yielded would get a 409.
+     */
+    if (result->is_contended)
+        edit_end(&rebalance->edit, ST_CONFLICT, NULL);
+    else
+        edit_restart(&rebalance->edit);
+}
+
 static void rebalance_begin(void *arg)
 {
-    struct edit *edit = arg;
+    struct rebalance *rebalance = arg;
+    struct edit *edit = &rebalance->edit;
+    if (!rebalance->tried_conversion &&
+        conversion_wants(edit->worker->master, &edit->key, &edit->rec)) {
+        edit_release(edit);
+        if (!convert_key_start(edit->worker, edit->op.request_id, &edit->key, rebalance_converted,
+                               rebalance))
+            edit_end(edit, ST_NO_MEMORY, NULL);
+        return;
+    }
     enum status st = place_copies_start(edit->worker, edit->op.request_id, &edit->key, &edit->rec,
                                         rebalance_placed, edit);
     if (st)
         edit_end(edit, st, NULL);
 }
 
-const struct edit_flow rebalance_flow = {.size = sizeof(struct edit),
-
-                                         .check = rebalance_check,
-                                         .begin = rebalance_begin};
+const struct edit_flow rebalance_flow = {
+    .size = sizeof(struct rebalance), .check = rebalance_check, .begin = rebalance_begin};
 
 /* After a failure, any files that were written are covered by the intent, so the janitor removes
  * them. */
@@ -44,7 +78,7 @@ static void rebalance_placed(void *arg, enum status st, size_t replicas, uint64_
 {
     struct edit *edit = arg;
     edit->op.rebalance->replicas = replicas;
-    edit->op.rebalance->bytes = bytes;
+    edit->op.rebalance->bytes += bytes;
     /* If no replica could be copied from, report ST_UNAVAILABLE rather than a 404, because the key
      * exists. A corrupt replica causes ST_NOT_FOUND if its own volume detects the corruption, and
      * ST_CORRUPT if the destination does. Both are reported as ST_UNAVAILABLE. */
@@ -61,11 +95,24 @@ static void rebalance_placed(void *arg, enum status st, size_t replicas, uint64_
 static bool is_under_replicated(const struct edit *edit)
 {
     const struct master *master = edit->worker->master;
-    size_t available = 0;
+    uint64_t available = 0;
     for (size_t i = 0; i < edit->rec.location_count; i++)
-        available += volume_readable(volumes_state(master->volumes, edit->rec.locations[i])) &&
-                     !(record_bad_bits(&edit->rec) >> i & 1);
-    return available < master->config->replicas;
+        if (volume_readable(volumes_state(master->volumes, edit->rec.locations[i])))
+            available |= 1ULL << i;
+    available &= ~record_bad_bits(&edit->rec);
+    return !forms_best(master->volumes, FILES_OF(&edit->rec), available, master->config->replicas)
+                .complete;
+}
+
+static void report_conversion(const struct rebalance *rebalance)
+{
+    const struct edit *edit = &rebalance->edit;
+    enum conversion_outcome outcome = rebalance->conversion.outcome;
+    if (!conversion_wants(edit->worker->master, &edit->key, &edit->rec))
+        return;
+    edit->op.rebalance->unconverted =
+        outcome ? rebalance->conversion.why : "the object changed meanwhile";
+    edit->op.rebalance->may_retry = outcome <= CONVERSION_YIELDED || outcome == CONVERSION_NO_SPACE;
 }
 
 static void rebalance_committed(void *arg, enum status st)
@@ -73,5 +120,7 @@ static void rebalance_committed(void *arg, enum status st)
     struct edit *edit = arg;
     edit->op.rebalance->committed = !st;
     edit->op.rebalance->under_replicated = !st && is_under_replicated(edit);
+    if (!st)
+        report_conversion(arg);
     edit_end(edit, st, NULL);
 }

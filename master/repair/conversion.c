@@ -10,19 +10,25 @@
 #include "master/config.h"
 #include "master/context.h"
 #include "master/index/trust.h"
+#include "master/volumes/code_fit.h"
 
 struct conversion {
+    struct master *master;
+    conversion_masters_check *masters_allow;
     atomic_bool stopped;
     pthread_mutex_t lock; /* Protects the members below. */
     struct conversion_report report;
     struct key failed_key; /* The key of `report.failure`. */
 };
 
-struct conversion *conversion_new(void)
+struct conversion *conversion_new(struct master *master, conversion_masters_check *masters_allow)
 {
     struct conversion *conversion = calloc(1, sizeof *conversion);
-    if (conversion)
-        (void)pthread_mutex_init(&conversion->lock, NULL);
+    if (!conversion)
+        return NULL;
+    conversion->master = master;
+    conversion->masters_allow = masters_allow;
+    (void)pthread_mutex_init(&conversion->lock, NULL);
     return conversion;
 }
 
@@ -33,18 +39,19 @@ void conversion_free(struct conversion *conversion)
     free(conversion);
 }
 
-static bool refuse(char why[CONVERSION_TEXT], const char *cause)
-{
-    (void)snprintf(why, CONVERSION_TEXT, "%s", cause);
-    return false;
-}
-
 bool conversion_is_possible(const struct master *master, char why[CONVERSION_TEXT])
 {
+    const struct config *config = master->config;
+    const struct conversion *conversion = master->conversion;
     why[0] = 0;
-    if (!trust_may_maintain(master))
-        return refuse(why, "the index may be out of date");
-    return true;
+    if (!trust_may_maintain(master)) {
+        (void)snprintf(why, CONVERSION_TEXT, "the index may be out of date");
+        return false;
+    }
+    if (!config->erasure.data)
+        return true;
+    return code_fit_check(master->volumes, config->erasure, config->replicas, why) &&
+           conversion->masters_allow(conversion->master, why);
 }
 
 void conversion_report(const struct master *master, struct conversion_report *report)
@@ -89,7 +96,7 @@ void conversion_note(struct conversion *conversion, const struct key *key,
         report->failures++;
         report->failed_proofs += result->outcome == CONVERSION_WRONG_PROOF;
         conversion->failed_key = *key;
-    } else if (result->outcome == CONVERSION_WAITS) {
+    } else if (result->outcome >= CONVERSION_WAITS) {
         memcpy(report->waiting, result->why, sizeof result->why);
     } else if (result->outcome == CONVERSION_DONE && result->bytes) {
         report->converted++;

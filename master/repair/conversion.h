@@ -20,11 +20,14 @@ struct master;
 /* The size of an explanation, which is one line without a final period. */
 enum { CONVERSION_TEXT = 1024 };
 
+/* These are ordered by how serious they are. */
 enum conversion_outcome {
     CONVERSION_DONE, /* The object does not await conversion, or no longer does. */
     /* Other work on the key comes first, and another attempt should soon succeed. */
     CONVERSION_YIELDED,
-    CONVERSION_WAITS, /* The store does not allow it now. */
+    CONVERSION_BLOCKED,  /* conversion_is_possible() is false. */
+    CONVERSION_WAITS,    /* The disks that this object needs are down or nearly full. */
+    CONVERSION_NO_SPACE, /* A disk refused a file. Earlier conversions may yet free some space. */
     /* The remaining outcomes are failures. */
     CONVERSION_FAILED,
     CONVERSION_UNREACHABLE, /* One volume server could not reach another. */
@@ -33,22 +36,27 @@ enum conversion_outcome {
 
 struct conversion_result {
     enum conversion_outcome outcome;
+    bool is_contended;         /* An edit or a shard move was waiting for the key at the end. */
     uint64_t bytes;            /* The size of the new files that were committed. */
     char why[CONVERSION_TEXT]; /* It is "" for CONVERSION_DONE. */
 };
 
 struct conversion_report {
-    char waiting[CONVERSION_TEXT]; /* Why nothing can be converted now, or "". */
+    char waiting[CONVERSION_TEXT]; /* Why objects cannot be converted now, or "". */
     bool yields_to_repair;         /* The job has paused until repairs end. */
     /* The last failure with its key, or "". It is cleared when that key is converted, and after a
-     * walk without failures. */
+     * pass that leaves nothing to convert. */
     char failure[CONVERSION_TEXT];
     enum conversion_outcome failure_kind;
     /* Totals since this master started. `failures` includes `failed_proofs`. */
     uint64_t converted, written_bytes, failures, failed_proofs;
 };
 
-struct conversion *conversion_new(void) MUST_CHECK;
+/* Returns true if all masters understand fragments, and otherwise writes the cause. */
+typedef bool conversion_masters_check(struct master *master, char why[CONVERSION_TEXT]);
+
+struct conversion *conversion_new(struct master *master,
+                                  conversion_masters_check *masters_allow) MUST_CHECK;
 void conversion_free(struct conversion *conversion);
 
 /* Returns true if the masters and volumes allow the form that --erasure asks for. Otherwise, `why`
@@ -56,7 +64,7 @@ void conversion_free(struct conversion *conversion);
 bool conversion_is_possible(const struct master *master, char why[CONVERSION_TEXT]) MUST_CHECK;
 void conversion_report(const struct master *master, struct conversion_report *report);
 
-/* These update the report. conversion_note() also logs the result. */
+/* These update the report. conversion_note() also logs a failure. */
 void conversion_note(struct conversion *conversion, const struct key *key,
                      const struct conversion_result *result);
 void conversion_note_repair(struct conversion *conversion, bool yields);

@@ -6,6 +6,7 @@
 #include "common/format/version.h"
 #include "master/config.h"
 #include "master/context.h"
+#include "master/copies/fragment_calls.h"
 #include "master/index/index.h"
 
 /* Noncurrent versions are clients' objects, although their keys are internal. */
@@ -30,7 +31,7 @@ bool conversion_wants_view(const struct config *config, const char *key, size_t 
     }
     return has_replica && config->erasure.data && view->state == KEY_LIVE && view->md5[0] && meta &&
            meta->size > config->erasure_above && !naming_is_marker(view->naming) &&
-           is_client_object(key, key_len);
+           is_client_object(key, key_len) && fragment_headers_fit(meta, config->erasure);
 }
 
 bool conversion_wants(const struct master *master, const struct key *key, const struct record *rec)

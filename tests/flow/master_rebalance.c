@@ -7,6 +7,8 @@
 #include "master/copies/copy.h"
 #include "master/copies/place_copies.h"
 #include "master/objects/edit.h"
+#include "master/repair/conversion_need.h"
+#include "master/repair/convert_key.h"
 #include "tests/flow/fake_fanout.h"
 #include "tests/flow/fake_health.h"
 #include "tests/flow/fake_history.h"
@@ -20,6 +22,21 @@
 
 #define MD5   "00000000000000000000000000000001"
 #define OTHER "00000000000000000000000000000002"
+
+/* --- This store has no code. The cluster tests cover conversion. --- */
+
+bool conversion_wants(const struct master *master UNUSED, const struct key *key UNUSED,
+                      const struct record *rec UNUSED)
+{
+    return false;
+}
+
+bool convert_key_start(struct worker *worker UNUSED, const char *request UNUSED,
+                       const struct key *key UNUSED, convert_key_done *done UNUSED,
+                       void *arg UNUSED)
+{
+    ck_abort_msg("an object is converted without need");
+}
 
 /* --- copying, as far as the flow sees it --- */
 

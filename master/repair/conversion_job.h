@@ -1,0 +1,17 @@
+/* The background job that converts objects on the leader (conversion.h). It is a timed job
+ * (timed_job.h), and must run on the janitor's event loop. */
+#ifndef LARDER_MASTER_CONVERSION_JOB_H
+#define LARDER_MASTER_CONVERSION_JOB_H
+
+#include "common/base/attr.h"
+
+struct conversion_job;
+struct worker;
+
+/* Returns NULL if out of memory. Without --erasure, the job never runs. */
+struct conversion_job *conversion_job_new(struct worker *worker) MUST_CHECK;
+/* Also ends the conversions that REBALANCE has started. */
+void conversion_job_stop(void *arg);
+void conversion_job_free(void *arg);
+
+#endif
