@@ -67,7 +67,7 @@ struct rebuild {
 
     /* The counts for the summary. rebuild_report() describes each of them. */
     uint64_t live, unlinked, deleted, noncurrent, markers, internal;
-    uint64_t under_replicated, garbage, corrupt;
+    uint64_t under_replicated, garbage, corrupt, lacking_fragments, unproven;
     uint64_t conflicts, fell_back, lost, quarantined, unreadable_settings;
     bool lacks_objects; /* A client's object is in quarantine, or may be in a spared file. */
     struct buf notes;   /* Lines about the keys that need attention. */
@@ -285,6 +285,8 @@ static void count_problems(struct rebuild *rebuild, const struct key *key,
                            const struct resolution *resolution)
 {
     rebuild->corrupt += resolution->corrupt;
+    rebuild->lacking_fragments += resolution->lacks_fragments;
+    rebuild->unproven += resolution->unproven;
     rebuild->conflicts += resolution->conflict;
     rebuild->fell_back += resolution->fell_back;
     rebuild->lost += resolution->none_intact;
@@ -437,6 +439,9 @@ static void rebuild_report(const struct rebuild *rebuild)
     progress_row(16, "older version", rebuild->fell_back,
                  "keys whose newest version has no intact replica");
     progress_row(16, "lost", rebuild->lost, "keys without an intact replica");
+    progress_row(16, "lost objects", rebuild->lacking_fragments,
+                 "keys with too few intact fragments; records kept");
+    progress_row(16, "no manifest", rebuild->unproven, "fragments that have lost their attributes");
     progress_row(16, "settings lost", rebuild->unreadable_settings,
                  "buckets whose settings cannot be read");
     progress_row(16, "strays", rebuild->found.strays, "files that are not replicas");
@@ -461,7 +466,8 @@ static void rebuild_report(const struct rebuild *rebuild)
 static bool is_complete(const struct rebuild *rebuild)
 {
     return !rebuild->found.unreadable && !rebuild->lost && !rebuild->lacks_objects &&
-           !rebuild->unreadable_settings && !metadata_any_lost(rebuild->metadata);
+           !rebuild->lacking_fragments && !rebuild->unreadable_settings &&
+           !metadata_any_lost(rebuild->metadata);
 }
 
 /* --- The command --- */

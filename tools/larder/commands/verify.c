@@ -96,7 +96,7 @@ struct checker {
  * bytes. */
 static void add_json(struct buf *out, const struct key *key, const struct finding *finding)
 {
-    char version[VERSION_ID_TEXT];
+    char version[VERSION_ID_TEXT], label[LABEL_TEXT];
     struct buf name = BUF_INIT;
     history_name(&name, key, version);
     json_begin(out);
@@ -105,6 +105,8 @@ static void add_json(struct buf *out, const struct key *key, const struct findin
         json_put_text(out, "version", version);
     json_put_text(out, "problem", problem_name(finding->problem));
     json_put_text(out, "volume", finding->location);
+    if (label_is_fragment(finding->label))
+        json_put_text(out, "label", label_text(finding->label, label));
     json_put_uint(out, "generation", finding->generation);
     json_put_text(out, "detail", finding->detail);
     json_close_object(out);
@@ -115,9 +117,9 @@ static void add_json(struct buf *out, const struct key *key, const struct findin
 /* Appends a finding as a line of text. The problem comes first, so that the lines are easy to sort
  * and search. */
 static void add_line(struct buf *out, const struct key *key, const struct finding *finding,
-                     bool lost)
+                     const char *loss)
 {
-    char version[VERSION_ID_TEXT];
+    char version[VERSION_ID_TEXT], label[LABEL_TEXT];
     buf_addf(out, "%-9s ", problem_name(finding->problem));
     history_name(out, key, version);
     if (finding->location[0])
@@ -126,26 +128,30 @@ static void add_line(struct buf *out, const struct key *key, const struct findin
         buf_addf(out, ", version %s", version);
     else if (finding->generation)
         buf_addf(out, ", generation %" PRIu64, finding->generation);
+    if (label_is_fragment(finding->label))
+        buf_addf(out, ", fragment %s", label_text(finding->label, label));
     buf_addf(out, ": %s", finding->detail);
     if (finding->problem == PROBLEM_EXTRA) {
         struct buf path = BUF_INIT;
-        if (name_path(&path, key, finding->generation, finding->naming, REPLICA_LABEL) == ST_OK)
+        if (name_path(&path, key, finding->generation, finding->naming, finding->label) == ST_OK)
             buf_addf(out, ", in %s", buf_text(&path) + 1);
         buf_free(&path);
-    } else if (lost) {
-        buf_adds(out, "; no intact replica");
+    } else {
+        buf_adds(out, loss);
     }
     buf_addc(out, '\n');
 }
 
-/* Returns whether no volume can have an intact file of the version, not even an extra one. */
-static bool is_lost(const struct verify *verify, const struct findings *findings)
+/* Returns a remark if no volumes can give the version, not even with extra files, or "". */
+static const char *describe_loss(const struct verify *verify, const struct findings *findings)
 {
     for (size_t i = 0; i < findings->count; i++)
         if (findings->list[i].problem == PROBLEM_EXTRA &&
             findings->list[i].generation == findings->generation)
-            return false;
-    return findings->unreadable && !inventory_has_exclusions(verify->inventory);
+            return "";
+    if (!findings->unreadable || inventory_has_exclusions(verify->inventory))
+        return "";
+    return findings->has_fragments ? "; too few intact fragments" : "; no intact replica";
 }
 
 /* Prints all findings of one key together. They are printed immediately, so that an interrupted run
@@ -161,7 +167,7 @@ static void report_key(struct verify *verify, const struct key *key,
             buf_adds(&text, verify->problems ? ",\n" : "\n");
             add_json(&text, key, finding);
         } else {
-            add_line(&text, key, finding, is_lost(verify, findings));
+            add_line(&text, key, finding, describe_loss(verify, findings));
         }
         verify->problems++;
         verify->by_problem[finding->problem]++;
@@ -173,15 +179,21 @@ static void report_key(struct verify *verify, const struct key *key,
     buf_free(&text);
 }
 
-/* Prints the path that a replica of the version has on any disk. */
-static enum status report_path(struct verify *verify, const struct key *key,
-                               const struct findings *findings)
+/* Prints the paths that a replica and the lacking fragments of the version have on any disk. */
+static enum status report_paths(struct verify *verify, const struct key *key,
+                                const struct findings *findings)
 {
     struct buf path = BUF_INIT;
-    enum status st = name_path(&path, key, findings->generation, findings->naming, REPLICA_LABEL);
+    struct label_set lacking = findings->lacking;
+    struct label label = REPLICA_LABEL;
+    enum status st;
     (void)pthread_mutex_lock(&verify->lock);
-    if (!st)
-        say("%s\n", buf_text(&path) + 1);
+    do {
+        buf_clear(&path);
+        st = name_path(&path, key, findings->generation, findings->naming, label);
+        if (!st)
+            say("%s\n", buf_text(&path) + 1);
+    } while (!st && label_set_take(&lacking, &label));
     verify->problems++;
     (void)pthread_mutex_unlock(&verify->lock);
     buf_free(&path);
@@ -192,7 +204,7 @@ static enum status report_path(struct verify *verify, const struct key *key,
 static void finish_paths(const struct verify *verify, bool complete)
 {
     struct buf text = BUF_INIT;
-    progress_counts(&text, "# key~ without an intact replica", &verify->problems);
+    progress_counts(&text, "# key~ that cannot be read", &verify->problems);
     output_error("%s%s%s", buf_text(&text), complete ? "" : " (the check is not complete)",
                  verify->problems ? "; see larder-recovery(7), 'Recover objects from an old disk'"
                                   : "");
@@ -456,7 +468,7 @@ static void check_readable(void *state, void *item)
     struct checker *checker = state;
     struct verify *verify = checker->verify;
     if (check_key(checker, item) && checker->findings.unreadable)
-        (void)record_failure(verify, report_path(verify, item, &checker->findings));
+        (void)record_failure(verify, report_paths(verify, item, &checker->findings));
     progress_add(verify->progress, 1);
     free(item);
 }
@@ -687,17 +699,17 @@ static const char summary[] =
     "--adopt to reconcile again, for example if a volume was missing. See larder-recovery(7).\n\n"
     "Prints PROBLEM KEY on VOLUME: DETAIL for each problem, and then the totals. KEY is\n"
     "percent-encoded, and PROBLEM is one of the following:\n"
-    "  missing    a replica that the index lists does not exist\n"
+    "  missing    a replica or fragment that the index lists does not exist\n"
     "  extra      the index does not refer to this file\n"
     "  size       a replica has the wrong size, or the replicas' sizes differ\n"
     "  md5        a replica's MD5 differs from the index (only --deep computes it)\n"
     "  few        the object is under-replicated\n"
     "  tombstone  a volume records an existing object as deleted\n\n"
-    "With --missing-files, prints only one path for each object without an intact replica,\n"
+    "With --missing-files, prints only the paths of the files that unreadable objects need,\n"
     "for 'rsync --files-from'; see larder-recovery(7), 'Recover objects from an old disk'.\n\n"
     "With --json, prints one JSON document with the following members:\n"
     "  findings   a list with the key, problem, volume, generation and detail of each problem,\n"
-    "             and the version if the object has a version ID\n"
+    "             the version if the object has a version ID, and the label of a fragment\n"
     "  problems   the count for each PROBLEM\n"
     "  ok         true if the check is complete and found no problems\n"
     "It also has the counts keys, files, bytes, strays, unchecked and repaired, and the\n"

@@ -13,9 +13,9 @@ struct inventory;
 struct record;
 struct scan_group;
 
-/* If `known` has generation 0 and its files have no attributes, reads them until one matches its
- * MD5. Their creation times are then cleared, so that resolve() does not treat them as a new
- * object. The same is done if none can be read. `known` may be NULL. */
+/* If `known` has generation 0 and its files have no attributes, reads them until a replica or K
+ * fragments match its MD5s. Their creation times are then cleared, so that resolve() does not treat
+ * them as a new object. The same is done if none is found to differ. `known` may be NULL. */
 void copied_files_recognize(struct http_fetcher *fetcher, const struct inventory *inventory,
                             const struct record *known, struct scan_group *group);
 

@@ -3,7 +3,8 @@
  *
  * examine_compare() makes three checks:
  *
- * 1. Each replica in the record must exist, be intact, and match the others.
+ * 1. Each replica in the record must exist, be intact, and match the others. A fragment must be
+ *    sealed, and match the manifest.
  * 2. No tombstone may cover the current version, that is, record its generation or a later one as
  *    deleted.
  * 3. Each file must be either a replica or on the record's garbage list. The garbage list accounts
@@ -45,21 +46,23 @@ const char *problem_name(enum problem problem)
 
 /* Returns whether the file belongs to the version with this generation and naming scheme. A file is
  * named by either larder's scheme or minikeyvalue's (common/format/name.h). For some keys, both
- * schemes give generation 0 the same path, so the file matches either scheme. */
+ * schemes give generation 0 the same path, so the file matches either scheme. So does a
+ * fragment. */
 static bool is_version(const struct key *key, const struct scan_file *file, uint64_t generation,
                        enum naming naming)
 {
     return file->generation == generation &&
-           (file->naming == naming || (generation == 0 && name_is_same_in_both(key)));
+           (file->naming == naming ||
+            (generation == 0 && (label_is_fragment(file->label) || name_is_same_in_both(key))));
 }
 
-/* Returns the file that holds the record's version at `location`, or NULL if there is none. */
-static struct scan_file *find_replica(const struct scan_group *group, const struct record *record,
-                                      const char *location)
+/* Returns the record's file with this position, or NULL if the group lacks it. */
+static struct scan_file *find_file(const struct scan_group *group, const struct record *record,
+                                   size_t position)
 {
     for (size_t i = 0; i < group->files.count; i++) {
         struct scan_file *file = &group->files.items[i];
-        if (strcmp(file->location, location) == 0 &&
+        if (object_file_equal(scan_object_file(file), record_file(record, position)) &&
             is_version(&group->key, file, record->generation, record->naming))
             return file;
     }
@@ -78,8 +81,8 @@ struct comparison {
 };
 
 PRINTF_LIKE(5, 6)
-static void add_finding(struct comparison *comparison, enum problem problem, const char *location,
-                        uint64_t generation, const char *format, ...)
+static void add_finding(struct comparison *comparison, enum problem problem,
+                        struct object_file file, uint64_t generation, const char *format, ...)
 {
     struct findings *findings = comparison->findings;
     struct finding *list =
@@ -90,8 +93,8 @@ static void add_finding(struct comparison *comparison, enum problem problem, con
     }
     findings->list = list;
     struct finding *finding = &list[findings->count++];
-    *finding = (struct finding){.problem = problem, .generation = generation};
-    (void)snprintf(finding->location, sizeof finding->location, "%s", location);
+    *finding = (struct finding){.problem = problem, .generation = generation, .label = file.label};
+    (void)snprintf(finding->location, sizeof finding->location, "%s", file.location);
     va_list args;
     va_start(args, format);
     (void)vsnprintf(finding->detail, sizeof finding->detail, format, args);
@@ -99,25 +102,29 @@ static void add_finding(struct comparison *comparison, enum problem problem, con
 }
 
 /*
- * Returns true if a replica appears intact. Adds a finding and returns false in these cases:
+ * Returns true if a file appears intact. Adds a finding and returns false in these cases:
  *
- * - The file's size differs from the size in its extended attribute.
+ * - The file's size differs from the size in its extended attribute, or in the manifest.
  * - The file is empty, its attribute is not known, and the index does not have the MD5 of an empty
  *   object for this key.
  * - The file's MD5 differs from the one in the index, and both are known.
  */
-static bool check_replica(struct comparison *comparison, const struct scan_file *file)
+static bool check_file(struct comparison *comparison, const struct scan_file *file)
 {
-    const char *md5 = comparison->record->md5;
-    if (file->has_expected && file->expected != file->size)
-        add_finding(comparison, PROBLEM_SIZE, file->location, file->generation,
-                    "%" PRIu64 " bytes, but should have %" PRIu64, file->size, file->expected);
+    const char *md5 = record_file_md5(comparison->record, file->label);
+    const struct manifest *manifest = record_manifest(comparison->record, file->label.code);
+    uint64_t expected = file->has_expected ? file->expected : file->size;
+    if (manifest && expected == file->size)
+        expected = label_file_size(file->label, manifest->size);
+    if (expected != file->size)
+        add_finding(comparison, PROBLEM_SIZE, scan_object_file(file), file->generation,
+                    "%" PRIu64 " bytes, but should have %" PRIu64, file->size, expected);
     else if (file->size == 0 && !file->has_expected && !naming_is_marker(file->naming) &&
              strcmp(md5, MD5_OF_EMPTY) != 0)
-        add_finding(comparison, PROBLEM_SIZE, file->location, file->generation,
+        add_finding(comparison, PROBLEM_SIZE, scan_object_file(file), file->generation,
                     "empty, but the object is not");
     else if (md5[0] && file->md5[0] && strcmp(md5, file->md5) != 0)
-        add_finding(comparison, PROBLEM_MD5, file->location, file->generation,
+        add_finding(comparison, PROBLEM_MD5, scan_object_file(file), file->generation,
                     "its MD5 is %s, but the index has %s", file->md5, md5);
     else
         return true;
@@ -129,11 +136,11 @@ static void check_against(struct comparison *comparison, const struct scan_file 
                           const struct scan_file *other)
 {
     if (file->size != other->size)
-        add_finding(comparison, PROBLEM_SIZE, file->location, file->generation,
+        add_finding(comparison, PROBLEM_SIZE, scan_object_file(file), file->generation,
                     "%" PRIu64 " bytes, but the replica on %s has %" PRIu64, file->size,
                     other->location, other->size);
     else if (file->md5[0] && other->md5[0] && strcmp(file->md5, other->md5) != 0)
-        add_finding(comparison, PROBLEM_MD5, file->location, file->generation,
+        add_finding(comparison, PROBLEM_MD5, scan_object_file(file), file->generation,
                     "its MD5 is %s, but the replica on %s has %s", file->md5, other->location,
                     other->md5);
 }
@@ -157,36 +164,84 @@ static const struct scan_file *most_common(const struct scan_file *const *files,
     return best;
 }
 
-/* Checks each replica in the record, and fills in the report for the master. A replica at an
+/* Returns why the record's file with this label counts as missing, or NULL if it does not. */
+static const char *why_missing(const struct record *record, struct label label,
+                               const struct scan_file *file)
+{
+    if (!label_is_fragment(label))
+        return file ? NULL : "the replica does not exist";
+    if (!file)
+        return "the fragment does not exist";
+    if (!record_manifest(record, label.code))
+        return "the index has no manifest for the fragment";
+    return file->is_unsealed ? "the fragment has no manifest" : NULL;
+}
+
+/* An old disk may have the object in a form that the record does not list. */
+static void find_lacking(struct comparison *comparison)
+{
+    const struct record *record = comparison->record;
+    const struct scan_group *group = comparison->group;
+    struct findings *findings = comparison->findings;
+    findings->lacking = group->store_labels;
+    for (size_t i = 0; i < record->location_count; i++)
+        label_set_add_code(&findings->lacking, record->labels[i].code);
+    for (size_t i = 0; i < group->files.count; i++) {
+        const struct scan_file *file = &group->files.items[i];
+        uint64_t bit = record_file_bit(record, scan_object_file(file));
+        bool is_useful = bit ? !(findings->bad.corrupt & bit)
+                             : file->has_manifest && strcmp(file->manifest.md5, record->md5) == 0;
+        if (file->generation == record->generation && is_useful)
+            label_set_remove(&findings->lacking, file->label);
+    }
+}
+
+static void check_count(struct comparison *comparison)
+{
+    const struct record *record = comparison->record;
+    if (record->under_replicated ||
+        !form_is_readable(record->labels, record->location_count, ALL_FILES))
+        add_finding(comparison, PROBLEM_UNDER_REPLICATED, replica_at(""), record->generation,
+                    record_has_fragments(record)
+                        ? "too few fragments on different volumes (%zu in all)"
+                        : "too few replicas (%zu)",
+                    record->location_count);
+}
+
+/* Checks each file in the record, and fills in the report for the master. A replica at an
  * excluded location keeps the state that the record gives it. */
-static void check_replicas(struct comparison *comparison)
+static void check_files(struct comparison *comparison)
 {
     const struct record *record = comparison->record;
     const struct scan_file **intact =
         calloc(record->location_count + 1, sizeof(struct scan_file *));
     size_t intact_count = 0;
+    uint64_t usable = 0;
     if (!intact) {
         comparison->st = ST_NO_MEMORY;
         return;
     }
     for (size_t i = 0; i < record->location_count; i++) {
         const char *location = record->locations[i];
-        uint64_t bit = record_file_bit(record, replica_at(location));
+        uint64_t bit = record_file_bit(record, record_file(record, i));
         struct bad_replicas *bad = &comparison->findings->bad;
         if (inventory_excludes(comparison->inventory, location)) {
             bad->missing |= record->bad.missing & bit;
             bad->corrupt |= record->bad.corrupt & bit;
             continue;
         }
-        const struct scan_file *file = find_replica(comparison->group, record, location);
-        if (!file) {
-            add_finding(comparison, PROBLEM_MISSING, location, record->generation,
-                        "the replica does not exist");
+        const struct scan_file *file = find_file(comparison->group, record, i);
+        const char *why = why_missing(record, record->labels[i], file);
+        if (why) {
+            add_finding(comparison, PROBLEM_MISSING, record_file(record, i), record->generation,
+                        "%s", why);
             bad->missing |= bit;
-        } else if (!check_replica(comparison, file)) {
+        } else if (!check_file(comparison, file)) {
             bad->corrupt |= bit;
         } else {
-            intact[intact_count++] = file;
+            usable |= bit;
+            if (!label_is_fragment(file->label))
+                intact[intact_count++] = file;
             comparison->findings->without_attributes +=
                 record->md5[0] && !file->md5[0] && !file->has_expected && !file->unreadable &&
                 inventory_volume(comparison->inventory, file->volume)->is_larder;
@@ -198,16 +253,17 @@ static void check_replicas(struct comparison *comparison)
     for (size_t i = 0; i < intact_count; i++)
         check_against(comparison, intact[i], reference);
     free(intact);
-    comparison->findings->unreadable = !intact_count;
+    comparison->findings->unreadable =
+        !form_is_readable(record->labels, record->location_count, usable);
+    comparison->findings->has_fragments = record_has_fragments(record);
     comparison->findings->naming = record->naming;
     comparison->findings->generation = record->generation;
     if (record_fingerprint(record, comparison->findings->fingerprint))
         comparison->findings->fingerprint[0] = '\0'; /* The master will refuse the report. */
     comparison->findings->differs_from_record =
         !bad_replicas_equal(comparison->findings->bad, record->bad);
-    if (record->under_replicated)
-        add_finding(comparison, PROBLEM_UNDER_REPLICATED, "", record->generation,
-                    "too few replicas (%zu)", record->location_count);
+    if (comparison->findings->unreadable)
+        find_lacking(comparison);
 }
 
 /* Adds a finding for each tombstone that covers the record's version. The master always gives a new
@@ -219,7 +275,7 @@ static void check_tombstones(struct comparison *comparison)
     const struct scan_list *list = &comparison->group->tombstones;
     for (size_t i = 0; i < list->count; i++)
         if (list->items[i].generation >= comparison->record->generation)
-            add_finding(comparison, PROBLEM_TOMBSTONE, list->items[i].location,
+            add_finding(comparison, PROBLEM_TOMBSTONE, scan_object_file(&list->items[i]),
                         comparison->record->generation,
                         "its tombstone covers generation %" PRIu64
                         ", so a rebuild would lose the object",
@@ -232,11 +288,11 @@ static bool is_accounted_for(const struct key *key, const struct record *record,
                              const struct scan_file *file)
 {
     if (info_is_visible(record) && is_version(key, file, record->generation, record->naming) &&
-        record_has_file(record, replica_at(file->location)))
+        record_has_file(record, scan_object_file(file)))
         return true;
     for (size_t i = 0; record && i < record->garbage.count; i++) {
         const struct garbage_entry *copy = &record->garbage.list[i];
-        if (strcmp(copy->location, file->location) == 0 &&
+        if (object_file_equal(garbage_file(copy), scan_object_file(file)) &&
             is_version(key, file, copy->generation, copy->naming))
             return true;
     }
@@ -245,7 +301,7 @@ static bool is_accounted_for(const struct key *key, const struct record *record,
 
 static void add_extra(struct comparison *comparison, const struct scan_file *file)
 {
-    add_finding(comparison, PROBLEM_EXTRA, file->location, file->generation,
+    add_finding(comparison, PROBLEM_EXTRA, scan_object_file(file), file->generation,
                 "%" PRIu64 " bytes that the index does not refer to", file->size);
     if (comparison->st)
         return;
@@ -263,7 +319,8 @@ enum status examine_compare(const struct inventory *inventory, struct version_re
     *findings = (struct findings){.list = findings->list, .capacity = findings->capacity};
     if (comparison.record) {
         findings->at_alternate = comparison.record != records.home;
-        check_replicas(&comparison);
+        check_files(&comparison);
+        check_count(&comparison);
         check_tombstones(&comparison);
     }
     for (size_t i = 0; i < group->files.count; i++) {
@@ -340,7 +397,7 @@ static enum status refresh_file(struct examiner *examiner, struct scan_file *fil
     char address[INVENTORY_LOCATION];
     const struct key *key = &examiner->fresh.key;
     inventory_address(examiner->options.inventory, file->location, address);
-    const struct volume_file stored = {address, key, file->generation, file->naming, REPLICA_LABEL};
+    const struct volume_file stored = {address, key, file->generation, file->naming, file->label};
     enum status st = deep ? volume_file_read(examiner->fetcher, &stored, &copy, throttle_read,
                                              examiner->options.throttle, why)
                           : volume_file_head(examiner->fetcher, &stored, false, &copy, why);
@@ -351,6 +408,7 @@ static enum status refresh_file(struct examiner *examiner, struct scan_file *fil
     *exists = copy.exists || (file->has_expected && file->expected != file->size);
     if (copy.exists) {
         file->size = copy.size;
+        file->is_unsealed = copy.is_unsealed;
         /* If the size still matches the attribute, that proves an empty file to be intact. */
         file->has_expected = file->has_expected && file->expected == copy.size;
         memcpy(file->md5, copy.md5, sizeof file->md5);
@@ -375,22 +433,24 @@ static enum status refresh_files(struct examiner *examiner, const struct record 
     size_t kept = 0;
     enum status st = ST_OK;
     fresh->files.count = 0;
+    fresh->store_labels = examiner->scanned.store_labels;
     for (size_t i = 0; i < examiner->scanned.files.count && !st; i++)
         st = scan_list_add(&fresh->files, &examiner->scanned.files.items[i]);
     for (size_t i = 0; i < record->location_count && !st; i++) {
         const struct scan_file copy = {.location = record->locations[i],
                                        .generation = record->generation,
-                                       .naming = record->naming};
-        if (may_check(examiner, copy.location) && !find_replica(fresh, record, copy.location))
+                                       .naming = record->naming,
+                                       .label = record->labels[i]};
+        if (may_check(examiner, copy.location) && !find_file(fresh, record, i))
             st = scan_list_add(&fresh->files, &copy);
     }
     for (size_t i = 0; i < fresh->files.count && !st; i++) {
         struct scan_file file = fresh->files.items[i];
         bool is_replica = is_version(&fresh->key, &file, record->generation, record->naming) &&
-                          record_has_file(record, replica_at(file.location));
+                          record_has_file(record, scan_object_file(&file));
         bool exists = false;
         bool reads =
-            deep || (record->bad.corrupt & record_file_bit(record, replica_at(file.location)));
+            deep || (record->bad.corrupt & record_file_bit(record, scan_object_file(&file)));
         st = refresh_file(examiner, &file, is_replica && reads, &exists);
         if (exists)
             fresh->files.items[kept++] = file;
@@ -405,7 +465,8 @@ static bool needs_reading(const struct scan_group *group, const struct record *r
 {
     const struct scan_file *previous = NULL;
     for (size_t i = 0; i < record->location_count && record->md5[0]; i++) {
-        const struct scan_file *file = find_replica(group, record, record->locations[i]);
+        const struct scan_file *file =
+            label_is_fragment(record->labels[i]) ? NULL : find_file(group, record, i);
         if (file && previous && file->size != previous->size)
             return true;
         previous = file ? file : previous;
@@ -599,6 +660,9 @@ bool examiner_drop_superseded(struct examiner *examiner, const struct key *key,
         struct buf path = BUF_INIT;
         buf_adds(&path, "/admin/findings");
         url_put_text(&path, "extra", file->location);
+        char label[LABEL_TEXT];
+        if (label_is_fragment(file->label))
+            url_put_text(&path, "label", label_text(file->label, label));
         url_put_uint(&path, "generation", file->generation);
         url_put_uint(&path, "written", file->written_ms);
         url_put_bytes(&path, "key", key->bytes, key->len);

@@ -18,6 +18,7 @@
 #include "common/format/placement.h"
 #include "common/format/record.h"
 #include "tools/larder/recovery/history.h"
+#include "tools/larder/recovery/label_set.h"
 
 struct examiner;
 struct inventory;
@@ -44,6 +45,7 @@ struct finding {
     uint64_t generation; /* The generation of the affected file. */
     /* The file's location, or "" if the problem affects the whole key. */
     char location[VOLUME_NAME_MAX + 16];
+    struct label label;
     /* An extra file's naming scheme, and the later of its times, or 0 if they are unknown. */
     enum naming naming;
     uint64_t written_ms;
@@ -63,8 +65,11 @@ struct findings {
     /* The number of replicas without attributes, which a scrub can restore from the record. */
     unsigned without_attributes;
     bool at_alternate;  /* Whether the examined record is under the alternate key. */
-    bool unreadable;    /* Whether the record has a version of which no intact replica was found. */
+    bool unreadable;    /* Whether the record has a version whose intact files cannot give it. */
     enum naming naming; /* The naming scheme of that version's files. */
+    bool has_fragments; /* Whether the record lists any. */
+    /* If the version is unreadable, the fragments that would help, and that no volume has. */
+    struct label_set lacking;
 };
 
 /* Replaces `findings` with the differences between the records and the files in `group`.

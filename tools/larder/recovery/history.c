@@ -19,6 +19,8 @@
 #include "tools/larder/recovery/scan.h"
 #include "tools/larder/terminal/output.h"
 
+enum { UNREADABLE_SHOWN = 20 };
+
 static const struct version_id null_id = {VERSION_NULL, 0};
 
 bool history_alternate_key(struct key *alternate, const struct key *home)
@@ -282,6 +284,18 @@ static void name_hidden(const struct key *home)
     buf_free(&name);
 }
 
+static void name_unreadable(const struct key *home, const struct resolution *resolution)
+{
+    struct buf name = BUF_INIT;
+    history_full_name(&name, home);
+    output_error("%s: cannot be read, because %s", buf_text(&name),
+                 resolution->unproven ? "its fragments lack their extended attributes; copy them "
+                                        "again with 'rsync -aX', or see larder-erasure(7)"
+                                      : "too few of its fragments were found; see "
+                                        "larder-recovery(7), 'Recover objects from an old disk'");
+    buf_free(&name);
+}
+
 enum status history_add(struct history *history, struct scan_group *group,
                         const struct version_records *earlier, struct resolution *resolution)
 {
@@ -303,6 +317,8 @@ enum status history_add(struct history *history, struct scan_group *group,
     record_init(&resolution->record);
     if (!st && resolution->may_hide_newer)
         name_hidden(&group->key);
+    if (!st && resolution->lacks_fragments && ++history->unreadable_count <= UNREADABLE_SHOWN)
+        name_unreadable(&group->key, resolution);
     if (!st && resolution->change == RESOLVE_KEPT)
         version.changed = resolution->may_hide_newer;
     if (!st && key_order(parts.key, parts.len, history->object.bytes, history->object.len) != 0) {

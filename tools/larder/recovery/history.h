@@ -87,12 +87,14 @@ struct history {
     struct key sidecar_key;
     struct held_record sidecar;
     bool sidecar_is_lost;
-    uint64_t lost_count; /* The number of lost sidecars and settings that matter. */
+    uint64_t lost_count;       /* The number of lost sidecars and settings that matter. */
+    uint64_t unreadable_count; /* The number of versions that lack fragments. */
 };
 
 /* Resolves the version in `group`. Groups must arrive in the order of a scan. `earlier` holds the
  * records of the earlier index, and is NULL for a rebuild. `resolution` gets the result of
- * resolve(), but without the record. Prints the key if it `may_hide_newer`. */
+ * resolve(), but without the record. Prints the key if it `may_hide_newer`, or is among the first
+ * that lack fragments. */
 enum status history_add(struct history *history, struct scan_group *group,
                         const struct version_records *earlier,
                         struct resolution *resolution) MUST_CHECK;

@@ -29,6 +29,7 @@ struct metadata {
     struct scan_reader *reader;
     struct stored_settings *settings;
     /* These members describe the current version. */
+    const struct record *record;
     bool is_empty; /* The version is known to be empty. */
     struct meta_votes votes;
     struct evidence evidence;
@@ -67,11 +68,15 @@ void metadata_free(struct metadata *metadata)
 }
 
 /* A truncated file gets no vote, and neither does an empty one without a size attribute, which a
- * crash may have left. */
+ * crash may have left. A fragment needs a manifest, which has the object's size. */
 static void add_vote(void *arg, const struct scan_file *file)
 {
     struct metadata *metadata = arg;
-    const struct meta meta = {file->size, file->modified, file->headers ? file->headers : ""};
+    const struct manifest *manifest = record_manifest(metadata->record, file->label.code);
+    if (label_is_fragment(file->label) && !manifest)
+        return;
+    const struct meta meta = {manifest ? manifest->size : file->size, file->modified,
+                              file->headers ? file->headers : ""};
     bool has_attributes = file->md5[0] || file->has_expected || meta.headers[0];
     if (file->has_expected ? file->expected != file->size : !file->size && !metadata->is_empty)
         return;
@@ -140,6 +145,7 @@ enum status metadata_find(struct metadata *metadata, const struct key *key,
     *meta = NULL;
     meta_votes_free(&metadata->votes);
     metadata->evidence = (struct evidence){0};
+    metadata->record = record;
     metadata->is_empty = strcmp(record->md5, MD5_OF_EMPTY) == 0;
     enum status st = scan_each_replica(metadata->reader, key, record, add_vote, metadata);
     if (!st)

@@ -5,6 +5,7 @@
  */
 #include "tools/larder/recovery/missing_volumes.h"
 
+#include <ctype.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -157,7 +158,9 @@ static bool has_no_files(struct http_fetcher *fetcher, const char *address, cons
     for (size_t i = 0; i < listing_count(listing) && empty; i++) {
         struct listing_item item;
         struct buf path = BUF_INIT;
-        if (!listing_item(listing, i, &item) || item.name[0] == '.' ||
+        /* The name of a long key's file can be split just before ".GENERATION". */
+        if (!listing_item(listing, i, &item) ||
+            (item.name[0] == '.' && !isdigit((unsigned char)item.name[1])) ||
             strcmp(item.name, "lost+found") == 0)
             continue;
         buf_addf(&path, "%s%s/", directory, item.name);

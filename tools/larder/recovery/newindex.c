@@ -62,8 +62,9 @@ struct newindex {
     bool fresh;      /* DIR holds no index, at most a lock file and info logs. */
     /* A backup is being restored. An old index must have no keys, and is not kept. */
     bool restores;
-    bool in_place;     /* The new index has been moved to DIR. */
-    bool has_versions; /* A record has been added that needs support for versioning. */
+    bool in_place;      /* The new index has been moved to DIR. */
+    bool has_versions;  /* A record has been added that needs support for versioning. */
+    bool has_fragments; /* The same, for erasure coding. */
     struct checkpoint_load *load;
     char id[IDENTITY_SIZE + 1];
     uint64_t now_ms;   /* The start time, in Unix milliseconds. */
@@ -482,8 +483,11 @@ enum status newindex_add(struct newindex *index, const struct key *key, const st
         st = put(index, "", key->bytes, key->len, &value);
     const struct entry_op op = {key->bytes, key->len, buf_text(&value), value.len};
     index->has_versions |= entry_op_uses_versions(&op);
-    for (size_t i = 0; i < record->garbage.count; i++)
+    index->has_fragments |= record_has_fragments(record);
+    for (size_t i = 0; i < record->garbage.count; i++) {
         index->has_versions |= record->garbage.list[i].naming == NAMING_NULL_MARKER;
+        index->has_fragments |= label_is_fragment(record->garbage.list[i].label);
+    }
     buf_clear(&value);
     if (!st && record_encode_work(record, &value))
         st = put(index, INDEX_WORK, key->bytes, key->len, &value);
@@ -648,8 +652,9 @@ static enum status swap(struct newindex *index, char **old)
  * decide. For a restore, checkpoint_load.c takes care of this. */
 static enum status add_identity(struct newindex *index)
 {
-    char id[IDENTITY_SIZE + sizeof INDEX_ID_VERSIONS];
-    (void)snprintf(id, sizeof id, "%s%s", index->id, index->has_versions ? INDEX_ID_VERSIONS : "");
+    char id[IDENTITY_SIZE + sizeof INDEX_ID_VERSIONS + sizeof INDEX_ID_FRAGMENTS];
+    (void)snprintf(id, sizeof id, "%s%s%s", index->id, index->has_versions ? INDEX_ID_VERSIONS : "",
+                   index->has_fragments ? INDEX_ID_FRAGMENTS : "");
     enum status st = put_text(index, INDEX_ID, "", id);
     uint64_t by_clock = index->now_ms * 1000 + 1;
     uint64_t by_disks = index->reported + SEQUENCE_UNREPORTED_MAX;

@@ -75,7 +75,7 @@ struct reconciler {
 
     struct buf batch; /* The unsent records, as comma-separated JSON objects. */
     uint64_t counts[RESOLVE_CHANGES];
-    uint64_t corrupt, conflicts, quarantined, lost, may_be_old, hidden;
+    uint64_t corrupt, conflicts, quarantined, lost, may_be_old, hidden, unreadable, unproven;
     uint64_t stranded;   /* The objects that only a lost disk may have. */
     bool has_dropped;    /* Whether name_dropped() has printed a key. */
     bool may_be_deleted; /* Whether a key is in doubt only because of --without. */
@@ -460,6 +460,8 @@ static enum status visit(void *arg, struct version_records records, struct scan_
         name_dropped(reconciler, &group->key);
     reconciler->hidden += resolution.may_hide_newer;
     reconciler->corrupt += resolution.corrupt;
+    reconciler->unreadable += resolution.lacks_fragments;
+    reconciler->unproven += resolution.unproven;
     reconciler->conflicts += resolution.conflict;
     if (st)
         return st;
@@ -503,6 +505,10 @@ static void report(const struct reconciler *reconciler, bool writes)
                  "keys whose last replicas are corrupt and in quarantine; records kept");
     progress_row(12, "lost", reconciler->lost,
                  "bucket settings, or tags and locks, without a replica; see larder-recovery(7)");
+    progress_row(12, "lost objects", reconciler->unreadable,
+                 "keys with too few intact fragments; records kept");
+    progress_row(12, "no manifest", reconciler->unproven,
+                 "fragments that have lost their attributes");
     progress_row(12, "uncertain", reconciler->may_be_old,
                  "keys that were kept, but may be outdated");
     progress_row(12, "corrupt", reconciler->corrupt, "replicas with the wrong size or MD5");
@@ -589,7 +595,7 @@ enum status reconcile_run(struct reconciler *reconciler, struct scan *scan, uint
         st = repair(reconciler, &reconciler->targets[i], scan);
     progress_free(reconciler->progress);
     *healthy = !reconciler->quarantined && !reconciler->lost && !reconciler->may_be_old &&
-               !reconciler->stranded && !reconciler->hidden;
+               !reconciler->stranded && !reconciler->hidden && !reconciler->unreadable;
     for (size_t i = 0; i < reconciler->count && !st && writes; i++)
         writes = wait_for_writes(reconciler->targets[i].client);
     if (!st)

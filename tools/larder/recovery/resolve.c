@@ -25,7 +25,9 @@
 #include "common/format/shares.h"
 #include "common/format/version.h"
 #include "tools/larder/api/info.h"
+#include "tools/larder/recovery/content.h"
 #include "tools/larder/recovery/inventory.h"
+#include "tools/larder/recovery/resolve_forms.h"
 #include "tools/larder/recovery/scan.h"
 
 struct resolver {
@@ -40,12 +42,6 @@ struct resolver {
     const struct record *known;
     const struct scan_group *group;
     bool recreated; /* Whether generation 0 was written after the earlier index was saved. */
-};
-
-/* The files of one generation, in placement order. They are a slice of the group's files. */
-struct version {
-    const struct scan_file *files;
-    size_t count;
 };
 
 /* Computes the same effective weights as the master. Returns false if memory runs out. */
@@ -120,19 +116,12 @@ static int compare_files(const void *a, const void *b, void *arg)
     int order = (strcmp(x->location, wanted) != 0) - (strcmp(y->location, wanted) != 0);
     if (order == 0)
         order = strcmp(x->location, y->location);
+    if (order == 0)
+        order = memcmp(&x->label, &y->label, sizeof x->label);
     return order ? order : (int)x->naming - (int)y->naming;
 }
 
-/* --- Choosing the content --- */
-
-/* Returns whether a file is intact, judging only by its size. `larder verify --deep` checks the
- * content. */
-static bool is_intact(const struct scan_file *file)
-{
-    if (naming_is_marker(file->naming) || file->is_empty_object)
-        return file->size == 0;
-    return file->has_expected ? file->expected == file->size : file->size > 0;
-}
+/* --- Empty objects --- */
 
 static bool is_marker_key(const struct key *key)
 {
@@ -168,74 +157,8 @@ static void recognize_empty_objects(const struct resolver *resolver, struct scan
     for (size_t i = 0; i < files->count; i++) {
         struct scan_file *file = &files->items[i];
         file->is_empty_object = !file->size && !file->has_expected && !file->unreadable &&
-                                is_empty_object(resolver, file);
+                                !label_is_fragment(file->label) && is_empty_object(resolver, file);
     }
-}
-
-/* The evidence that a replica's content is the correct one. The members are in order of importance.
- */
-struct votes {
-    /* Whether the earlier index has this MD5, which means that the write was acknowledged. */
-    bool is_known;
-    bool has_md5;    /* Whether there is an MD5. WebDAV volumes report only the size. */
-    size_t replicas; /* The number of replicas with this content. */
-    /* The newest creation time of those replicas. A stale replica on a volume that was offline is
-     * older. */
-    uint64_t newest;
-};
-
-static bool is_better(const struct votes *a, const struct votes *b)
-{
-    if (a->is_known != b->is_known)
-        return a->is_known;
-    if (a->has_md5 != b->has_md5)
-        return a->has_md5;
-    if (a->replicas != b->replicas)
-        return a->replicas > b->replicas;
-    return a->newest > b->newest;
-}
-
-/* Returns the replica with the winning content. The version must have an intact replica. `known` is
- * the version's MD5 in the earlier index, or "". In a tie, the first replica in placement order
- * wins. */
-static const struct scan_file *vote(const struct version *version, const char *known)
-{
-    const struct scan_file *best = NULL;
-    struct votes most = {0};
-    for (size_t i = 0; i < version->count; i++) {
-        const struct scan_file *file = &version->files[i];
-        struct votes votes = {.has_md5 = file->md5[0],
-                              .is_known = file->md5[0] && strcmp(file->md5, known) == 0};
-        if (!is_intact(file))
-            continue;
-        for (size_t j = 0; j < version->count; j++) {
-            const struct scan_file *other = &version->files[j];
-            if (!is_intact(other) || !scan_files_match(other, file))
-                continue;
-            votes.replicas++;
-            votes.newest = other->created > votes.newest ? other->created : votes.newest;
-        }
-        if (!best || is_better(&votes, &most)) {
-            best = file;
-            most = votes;
-        }
-    }
-    return best;
-}
-
-/* Returns whether `file` is intact and has the same content as `chosen`. If either has no MD5, only
- * the sizes are compared. */
-static bool matches(const struct scan_file *file, const struct scan_file *chosen)
-{
-    return is_intact(file) && file->size == chosen->size &&
-           (!chosen->md5[0] || !file->md5[0] || strcmp(file->md5, chosen->md5) == 0);
-}
-
-/* Returns whether `file` is intact but has different content from `chosen`. A file without an MD5
- * cannot contradict one that has an MD5. */
-static bool contradicts(const struct scan_file *file, const struct scan_file *chosen)
-{
-    return is_intact(file) && !matches(file, chosen) && (file->md5[0] || !chosen->md5[0]);
 }
 
 /* --- What a missing file shows --- */
@@ -254,7 +177,7 @@ static bool expects_file(const struct resolver *resolver)
         const char *location = known->locations[i];
         const struct inventory_volume *volume =
             inventory_find(resolver->options.inventory, location);
-        bool was_bad = record_bad_bits(known) & record_file_bit(known, replica_at(location));
+        bool was_bad = record_bad_bits(known) & record_file_bit(known, record_file(known, i));
         if (!was_bad && !is_excluded(resolver, location) && volume && !volume->unswept &&
             strcmp(volume->state, "draining") != 0)
             return true;
@@ -306,12 +229,14 @@ static bool was_recreated(const struct resolver *resolver, const struct scan_gro
     return false;
 }
 
-/* Returns whether every replica has an MD5 that differs from `md5`. */
+/* Returns whether every file shows an object whose MD5 differs from `md5`. */
 static bool has_other_content(const struct version *version, const char *md5)
 {
-    for (size_t i = 0; i < version->count; i++)
-        if (!md5[0] || !version->files[i].md5[0] || strcmp(version->files[i].md5, md5) == 0)
+    for (size_t i = 0; i < version->count; i++) {
+        const char *shown = scan_object_md5(&version->files[i]);
+        if (!md5[0] || !shown[0] || strcmp(shown, md5) == 0)
             return false;
+    }
     return true;
 }
 
@@ -420,8 +345,9 @@ static bool is_obsolete(const struct resolver *resolver, uint64_t generation)
 }
 
 /*
- * Returns the newest version that is not obsolete and has an intact replica. If there is none,
- * returns the newest version that is not obsolete. If all are obsolete, the result's count is 0.
+ * Returns the newest version that is not obsolete and has an intact replica or any fragment. If
+ * there is none, returns the newest version that is not obsolete. If all are obsolete, the result's
+ * count is 0.
  *
  * Skipping a newer version that has no intact replica normally loses no acknowledged write. A PUT
  * is acknowledged only after its replicas are synced, so the skipped version was never
@@ -437,10 +363,10 @@ static struct version choose_version(const struct resolver *resolver, const stru
         version = (struct version){files->items + start, 0};
         while (start + version.count < files->count &&
                version.files[version.count].generation == version.files[0].generation)
-            any_intact = is_intact(&version.files[version.count++]) || any_intact;
+            any_intact = content_is_intact(&version.files[version.count++]) || any_intact;
         if (is_obsolete(resolver, version.files[0].generation))
             continue;
-        if (any_intact) {
+        if (any_intact || resolve_forms_apply_to(&version)) {
             resolution->fell_back = newest.count > 0;
             return version;
         }
@@ -457,14 +383,37 @@ static uint64_t md5_pending_since(const struct version *version)
 {
     for (size_t i = 0; i < version->count; i++) {
         const struct scan_file *file = &version->files[i];
-        if (file->has_expected && file->expected >= LATE_MD5_SIZE_MIN && !file->md5[0])
+        if (file->has_expected && file->expected >= LATE_MD5_SIZE_MIN && !file->md5[0] &&
+            !label_is_fragment(file->label))
             return file->created ? file->created : 1;
     }
     return 0;
 }
 
+/* Returns the naming that most replicas have. Fragments do not show whether the replicas had
+ * minikeyvalue's names, which matters if an old disk brings one back. */
+static enum naming choose_naming(const struct resolver *resolver, const struct version *version,
+                                 const struct scan_file *chosen)
+{
+    const struct record *known = resolver->known;
+    size_t mkv_names = 0, larder_names = 0;
+    for (size_t i = 0; i < version->count; i++) {
+        const struct scan_file *file = &version->files[i];
+        bool counts = !label_is_fragment(file->label) && content_matches(file, chosen);
+        mkv_names += counts && file->naming == NAMING_MKV;
+        larder_names += counts && file->naming == NAMING_LARDER;
+    }
+    if (mkv_names + larder_names)
+        return mkv_names > larder_names ? NAMING_MKV : NAMING_LARDER;
+    if (chosen->generation || !label_is_fragment(chosen->label))
+        return chosen->naming;
+    return info_is_visible(known) && !known->generation
+               ? known->naming
+               : name_choose_naming(&resolver->group->key, 0);
+}
+
 /* Sets the record's state, generation, naming scheme and MD5 from the version, and returns the
- * replica that all others must match. The key is unlinked if even one replica is marked as
+ * file that all others must match. The key is unlinked if even one replica is marked as
  * unlinked, because a volume that was down during the UNLINK lacks the mark. */
 static const struct scan_file *apply_version(const struct resolver *resolver,
                                              const struct version *version,
@@ -472,10 +421,8 @@ static const struct scan_file *apply_version(const struct resolver *resolver,
 {
     struct record *record = &resolution->record;
     const struct record *known = is_known(resolver, version) ? resolver->known : NULL;
-    const struct scan_file *chosen = version->files;
-    size_t mkv_names = 0, larder_names = 0;
-    if (!resolution->none_intact)
-        chosen = vote(version, known ? known->md5 : "");
+    const struct scan_file *chosen =
+        content_vote(version, known ? known->md5 : "", may_be_elsewhere(resolver));
     bool is_unlinked = known && known->state == KEY_UNLINKED;
     /* An UNLINK would have marked a replica, so the same content may have been stored again. */
     resolution->may_hide_newer = is_unlinked && chosen->generation == 0;
@@ -483,27 +430,23 @@ static const struct scan_file *apply_version(const struct resolver *resolver,
         const struct scan_file *file = &version->files[i];
         is_unlinked = is_unlinked || file->unlinked;
         resolution->may_hide_newer &= file->md5[0] && !file->unlinked;
-        resolution->conflict = resolution->conflict || contradicts(file, chosen);
-        mkv_names += matches(file, chosen) && file->naming == NAMING_MKV;
-        larder_names += matches(file, chosen) && file->naming == NAMING_LARDER;
+        resolution->conflict = resolution->conflict || content_contradicts(file, chosen);
     }
     record->state = is_unlinked ? KEY_UNLINKED : KEY_LIVE;
     record->generation = chosen->generation;
-    record->naming = chosen->naming;
-    if (!resolution->none_intact && mkv_names + larder_names)
-        record->naming = mkv_names > larder_names ? NAMING_MKV : NAMING_LARDER;
+    record->naming = choose_naming(resolver, version, chosen);
     /* A key that was deleted and written again can have the same generation and MD5 as before, but
      * different stored headers. So the headers must be read again, unless some replica is older
      * than the earlier index. */
     resolution->reread = chosen->md5[0] && info_is_visible(resolver->known);
     for (size_t i = 0; i < version->count; i++)
         resolution->reread &= is_newer(&version->files[i], resolver->options.index_ms);
-    const char *md5 = chosen->md5[0] || !known ? chosen->md5 : known->md5;
+    const char *md5 = scan_object_md5(chosen)[0] || !known ? scan_object_md5(chosen) : known->md5;
     if (naming_is_marker(record->naming) || chosen->is_empty_object)
         md5 = MD5_OF_EMPTY; /* The file may have no attributes. */
     memcpy(record->md5, md5, strlen(md5) + 1);
-    record->md5_pending =
-        known && known->md5_pending ? known->md5_pending : md5_pending_since(version);
+    bool was_pending = known && known->md5_pending && !resolve_forms_apply_to(version);
+    record->md5_pending = was_pending ? known->md5_pending : md5_pending_since(version);
     return chosen;
 }
 
@@ -525,7 +468,7 @@ static enum status assign_files(const struct resolver *resolver, const struct sc
     for (size_t i = 0; i < files->count && !st; i++) {
         const struct scan_file *file = &files->items[i];
         bool is_replica = chosen && file->generation == chosen->generation;
-        bool is_good = is_replica && (none_is_sound || matches(file, chosen));
+        bool is_good = is_replica && (none_is_sound || content_matches(file, chosen));
         resolution->corrupt += is_replica && (none_is_sound || !is_good);
         bool is_location = is_good && file->naming == record->naming;
         if (is_location) {
@@ -533,12 +476,28 @@ static enum status assign_files(const struct resolver *resolver, const struct sc
             last = file->volume;
         }
         if (is_location && record->location_count < RECORD_REPLICAS_MAX)
-            st = record_add_file(record, replica_at(file->location));
+            st = record_add_file(record, scan_object_file(file));
         else if (!none_is_sound || is_obsolete(resolver, file->generation))
-            st = record_add_garbage(record, file->generation, file->naming,
-                                    replica_at(file->location));
+            st = record_add_garbage(record, file->generation, file->naming, scan_object_file(file));
     }
     record->under_replicated = chosen && (none_is_sound || volumes < resolver->options.replicas);
+    return st;
+}
+
+/* Replaces assign_files() for a version with fragments. */
+static enum status assign_forms(const struct resolver *resolver, const struct version *version,
+                                const struct scan_file *chosen, struct resolution *resolution)
+{
+    const struct scan_list *files = &resolver->group->files;
+    enum status st = resolve_forms_assign(version, chosen, resolver->known,
+                                          resolver->options.replicas, resolution);
+    for (size_t i = 0; i < files->count && !st; i++) {
+        const struct scan_file *file = &files->items[i];
+        if (file->generation != chosen->generation &&
+            (!resolution->lacks_fragments || is_obsolete(resolver, file->generation)))
+            st = record_add_garbage(&resolution->record, file->generation, file->naming,
+                                    scan_object_file(file));
+    }
     return st;
 }
 
@@ -604,8 +563,8 @@ static bool is_quarantined(const struct scan_group *group, const struct record *
 /* --- Locations excluded by --without --- */
 
 /* If the key has a tombstone, adds garbage for each excluded location at which placement would put
- * the key. A replica may remain there, and it would bring the deleted object back at the next
- * rebuild. */
+ * the key. A replica or fragment may remain there, and it would bring the deleted object back at
+ * the next rebuild. */
 static enum status add_excluded_garbage(const struct resolver *resolver, const struct key *key,
                                         struct record *record)
 {
@@ -626,6 +585,10 @@ static enum status add_excluded_garbage(const struct resolver *resolver, const s
          * have. */
         if (!st && !is_history && !name_is_same_in_both(key))
             st = record_add_garbage(record, 0, NAMING_MKV, replica_at(location));
+        struct label_set labels = resolver->group->store_labels;
+        struct object_file fragment = {.location = location};
+        while (!st && !naming_is_marker(naming) && label_set_take(&labels, &fragment.label))
+            st = record_add_garbage(record, record->tombstone, naming, fragment);
     }
     return st;
 }
@@ -647,13 +610,13 @@ static enum status keep_excluded(const struct resolver *resolver, const struct k
     enum status st = ST_OK;
     bool visible = info_is_visible(record);
     for (size_t i = 0; i < known->location_count && info_is_visible(known) && !st; i++) {
-        const char *location = known->locations[i];
-        if (!is_excluded(resolver, location))
+        if (!is_excluded(resolver, known->locations[i]))
             continue;
         if (!visible || record->generation != known->generation)
-            st = record_add_garbage(record, known->generation, known->naming, replica_at(location));
-        else if (!record_has_file(record, replica_at(location)))
-            st = record_add_file(record, replica_at(location));
+            st =
+                record_add_garbage(record, known->generation, known->naming, record_file(known, i));
+        else
+            st = resolve_forms_keep(record, known, i);
     }
     for (size_t i = 0; i < known->garbage.count && !st; i++) {
         const struct garbage_entry *copy = &known->garbage.list[i];
@@ -689,7 +652,7 @@ static bool may_be_newest(const struct resolver *resolver, const struct scan_fil
                           const struct scan_file *chosen)
 {
     const struct record *known = resolver->known;
-    if (!is_intact(file) || is_deleted(resolver->group, file->generation))
+    if (!content_is_intact(file) || is_deleted(resolver->group, file->generation))
         return false;
     /* The higher generation may be a deleted object, on an older copy of a disk. */
     if (chosen && file->generation <= chosen->generation)
@@ -788,14 +751,15 @@ static void spare_files(const struct resolver *resolver, const struct scan_file 
 
 /* --- Comparing with the earlier index --- */
 
-/* Returns whether two records have the same replica locations. Their order is ignored, because
- * placement can change without any replica moving. */
-static bool same_locations(const struct record *a, const struct record *b)
+/* Returns whether two records have the same files, with the same MD5s. Their order is ignored,
+ * because placement can change without any replica moving. */
+static bool same_files(const struct record *a, const struct record *b)
 {
     if (a->location_count != b->location_count)
         return false;
     for (size_t i = 0; i < a->location_count; i++)
-        if (!record_has_file(b, record_file(a, i)))
+        if (!record_has_file(b, record_file(a, i)) ||
+            strcmp(record_file_md5(a, a->labels[i]), record_file_md5(b, a->labels[i])) != 0)
             return false;
     return true;
 }
@@ -815,7 +779,7 @@ static enum resolve_change classify_change(const struct key *key, const struct r
         return RESOLVE_OVERWRITTEN;
     if (record->state == KEY_UNLINKED && known->state == KEY_LIVE)
         return RESOLVE_UNLINKED;
-    if (!same_locations(known, record) || !same_names || strcmp(record->md5, known->md5) != 0)
+    if (!same_files(known, record) || !same_names || strcmp(record->md5, known->md5) != 0)
         return RESOLVE_MOVED;
     return has_work(known) || has_work(record) || known->state != record->state ? RESOLVE_WORK
                                                                                 : RESOLVE_SAME;
@@ -963,12 +927,14 @@ enum status resolve(struct resolver *resolver, struct scan_group *group, const s
     record_init(record);
     resolver->known = known;
     resolver->group = group;
-    resolver->recreated = was_recreated(resolver, group);
     enum status st = rank_volumes(resolver, &group->key);
     if (!st)
         st = apply_tombstones(resolver, &group->tombstones, record);
+    if (!st)
+        st = resolve_forms_drop_unsealed(&group->files, known, record);
     if (st)
         return st;
+    resolver->recreated = was_recreated(resolver, group);
     if (group->files.count)
         qsort_r(group->files.items, group->files.count, sizeof *group->files.items, compare_files,
                 resolver);
@@ -976,7 +942,10 @@ enum status resolve(struct resolver *resolver, struct scan_group *group, const s
     struct version version = choose_version(resolver, &group->files, resolution);
     if (version.count)
         chosen = apply_version(resolver, &version, resolution);
-    st = assign_files(resolver, &group->files, chosen, resolution);
+    if (chosen && resolve_forms_apply_to(&version))
+        st = assign_forms(resolver, &version, chosen, resolution);
+    else
+        st = assign_files(resolver, &group->files, chosen, resolution);
     if (chosen && was_passed(known, chosen->generation)) {
         forget_earlier_tombstone(&group->tombstones, record);
         resolution->may_be_old = !is_dated_later(resolver, chosen->generation);

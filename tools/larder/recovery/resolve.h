@@ -22,6 +22,8 @@
  * 6. The record keeps the tombstone and the locations that hold it. The master's janitor removes
  *    the tombstone later.
  *
+ * resolve_forms.h has the rules for a version with fragments.
+ *
  * In a bucket with versioning, these rules apply to each version separately, under its home key
  * (history.h). A delete marker is intact if it is empty.
  *
@@ -113,7 +115,9 @@ struct resolution {
     bool fell_back; /* Whether a newer version was skipped because all its replicas are corrupt. */
     /* Whether the version may be one that the earlier index had overwritten or deleted. */
     bool may_be_old;
-    bool none_intact; /* Whether even the chosen version has no intact replica. */
+    bool none_intact;     /* Whether even the chosen version has no intact replica. */
+    bool lacks_fragments; /* Whether the version has fragments, but no readable form was found. */
+    unsigned unproven;    /* The number of its fragments that have lost their attributes. */
     /* Whether the key's newest version is in quarantine. The key may have been deleted since, but
      * there is no evidence of that. */
     bool quarantined;
@@ -131,10 +135,10 @@ struct resolution {
 struct resolver *resolver_new(const struct resolve_options *options) MUST_CHECK;
 void resolver_free(struct resolver *resolver);
 
-/* Computes the record for `group`, and reorders the group's files. `known` is the key's record in
- * the earlier index. Pass an absent record if that index lacks the key, or NULL if there is no
- * earlier index. Fails with ST_NO_MEMORY or ST_INTERNAL. The caller must call record_free() on
- * `resolution->record`, even after a failure. */
+/* Computes the record for `group`. Reorders its files, and drops unsealed ones. `known` is the
+ * key's record in the earlier index. Pass an absent record if that index lacks the key, or NULL if
+ * there is no earlier index. Fails with ST_NO_MEMORY or ST_INTERNAL. The caller must call
+ * record_free() on `resolution->record`, even after a failure. */
 enum status resolve(struct resolver *resolver, struct scan_group *group, const struct record *known,
                     struct resolution *resolution) MUST_CHECK;
 

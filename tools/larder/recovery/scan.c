@@ -29,7 +29,8 @@ enum {
     BATCH_ENTRIES = 1000, /* The number of entries in one write, which is a few hundred KiB. */
     /* The size of LevelDB's memtable. A large one leaves fewer tables to merge. */
     BUFFER_BYTES = 32 * 1024 * 1024,
-    TAIL = 1 + 8 + 4 + 1, /* The number of bytes that follow GROUP in an entry's key. */
+    FILE_ID = 4 + 1 + sizeof(struct label), /* The size of PLACE, NAMING and LABEL. */
+    TAIL = 1 + 8 + FILE_ID, /* The number of bytes that follow GROUP in an entry's key. */
     ENTRY_MAX = KEY_CAPACITY + 1 + TAIL,
     HISTORY = 0xff, /* The byte that precedes a history key's tail in GROUP. */
     RECORD = 'r'
@@ -43,8 +44,9 @@ struct scan {
     char *path;
     const struct location *locations;
     size_t location_count;
-    uint64_t round;       /* Records of earlier rounds are ignored. */
-    pthread_mutex_t lock; /* Protects the members below. */
+    uint64_t round;          /* Records of earlier rounds are ignored. */
+    pthread_mutex_t lock;    /* Protects the members below. */
+    struct label_set labels; /* It no longer changes after the walk, so readers need no lock. */
     struct ldb_batch *batch;
     size_t entries; /* The number of entries in `batch`. */
     bool failed;    /* Set after a write has failed, so that the error is printed only once. */
@@ -225,7 +227,7 @@ static size_t write_group(unsigned char entry[ENTRY_MAX], const struct key *key)
 /* Writes an entry's key, and returns its length. Numbers are big-endian so that they sort
  * correctly. */
 static size_t write_entry(unsigned char entry[ENTRY_MAX], const struct key *key, int kind,
-                          uint64_t generation, uint32_t location, int naming)
+                          uint64_t generation, uint32_t location, int naming, struct label label)
 {
     size_t len = write_group(entry, key);
     generation = htobe64(generation);
@@ -234,10 +236,16 @@ static size_t write_entry(unsigned char entry[ENTRY_MAX], const struct key *key,
     memcpy(entry + len + 1, &generation, sizeof generation);
     memcpy(entry + len + 9, &location, sizeof location);
     entry[len + 13] = (unsigned char)naming;
+    memcpy(entry + len + 14, &label, sizeof label);
     return len + TAIL;
 }
 
-/* Key, generation, location and naming scheme determine a file's path, so different files always
+static size_t stored_size(bool has_manifest)
+{
+    return has_manifest ? sizeof(struct scan_file) : offsetof(struct scan_file, manifest);
+}
+
+/* Key, generation, location, naming and label determine a file's path, so different files always
  * get different entries. */
 enum status scan_add(struct scan *scan, enum scan_kind kind, const struct key *key,
                      uint32_t location, const struct scan_file *file)
@@ -247,15 +255,22 @@ enum status scan_add(struct scan *scan, enum scan_kind kind, const struct key *k
     if (!naming_is_null(file->naming) &&
         !version_key(&home, key, version_id_of(file->generation, file->naming)))
         key = &home;
-    size_t len = write_entry(entry, key, (int)kind, file->generation, location, (int)file->naming);
+    size_t len = write_entry(entry, key, (int)kind, file->generation, location, (int)file->naming,
+                             file->label);
     char value[sizeof *file + SCAN_HEADERS_MAX + 1];
     size_t headers_size = file->headers ? strlen(file->headers) + 1 : 0;
     if (headers_size > SCAN_HEADERS_MAX + 1)
         return ST_INTERNAL;
-    memcpy(value, file, sizeof *file);
+    if (label_is_fragment(file->label)) {
+        (void)pthread_mutex_lock(&scan->lock);
+        label_set_add_code(&scan->labels, file->label.code);
+        (void)pthread_mutex_unlock(&scan->lock);
+    }
+    size_t size = stored_size(file->has_manifest);
+    memcpy(value, file, size);
     if (file->headers)
-        memcpy(value + sizeof *file, file->headers, headers_size);
-    return put(scan, entry, len, value, sizeof *file + headers_size);
+        memcpy(value + size, file->headers, headers_size);
+    return put(scan, entry, len, value, size + headers_size);
 }
 
 enum status scan_add_record(struct scan *scan, const struct key *key, const struct record *record)
@@ -264,7 +279,8 @@ enum status scan_add_record(struct scan *scan, const struct key *key, const stru
     struct version_parts parts;
     struct buf value = BUF_INIT;
     (void)version_key_split(key->bytes, key->len, &parts);
-    size_t len = write_entry(entry, key, RECORD, scan->round, 0, parts.id.kind == VERSION_NULL);
+    size_t len = write_entry(entry, key, RECORD, scan->round, 0, parts.id.kind == VERSION_NULL,
+                             REPLICA_LABEL);
     (void)!record_encode(record, key, &value);
     buf_addc(&value, 0);
     (void)!record_encode_work(record, &value);
@@ -355,10 +371,13 @@ static enum status read_file(const struct scan_reader *reader, const char *tail,
     size_t len;
     uint32_t location;
     const char *value = ldb_iter_value(reader->iter, &len);
-    if (tail_len != TAIL || len < sizeof *file || (len > sizeof *file && value[len - 1]))
+    if (tail_len != TAIL || len < stored_size(false))
         return ST_CORRUPT;
-    memcpy(file, value, sizeof *file);
-    file->headers = len > sizeof *file ? value + sizeof *file : NULL;
+    size_t size = stored_size(value[offsetof(struct scan_file, has_manifest)]);
+    if (len < size || (len > size && value[len - 1]))
+        return ST_CORRUPT;
+    memcpy(file, value, size);
+    file->headers = len > size ? value + size : NULL;
     memcpy(&location, tail + 9, sizeof location);
     location = be32toh(location);
     if (location >= reader->scan->location_count)
@@ -396,6 +415,7 @@ static enum status read_group(const struct scan_reader *reader, struct scan_grou
     unsigned char prefix[ENTRY_MAX];
     size_t prefix_len = write_group(prefix, &group->key);
     scan_group_clear(group);
+    group->store_labels = reader->scan->labels;
     for (; !(st = current_entry(reader, &entry, &len)); ldb_iter_next(reader->iter)) {
         if (len <= prefix_len || memcmp(entry, prefix, prefix_len) != 0 ||
             (unsigned char)entry[prefix_len] == HISTORY)
@@ -459,11 +479,10 @@ enum status scan_lookup(struct scan_reader *reader, const struct key *key, struc
 static bool is_at_generation(const struct scan_reader *reader, const unsigned char *first,
                              size_t first_len)
 {
-    enum { LOCATION_AND_NAMING = 4 + 1 };
     const char *entry;
     size_t len;
     return !current_entry(reader, &entry, &len) && len == first_len &&
-           memcmp(entry, first, len - LOCATION_AND_NAMING) == 0;
+           memcmp(entry, first, len - FILE_ID) == 0;
 }
 
 /* A reader always stops at the first entry of a generation. Callers ask in key order, so that is
@@ -477,7 +496,7 @@ enum status scan_each_replica(struct scan_reader *reader, const struct key *key,
     if (!naming_is_null(record->naming) && !key_is_internal(key->bytes, key->len) &&
         !version_key(&home, key, version_id_of(record->generation, record->naming)))
         key = &home;
-    size_t first_len = write_entry(first, key, SCAN_FILE, record->generation, 0, 0);
+    size_t first_len = write_entry(first, key, SCAN_FILE, record->generation, 0, 0, REPLICA_LABEL);
     if (!is_at_generation(reader, first, first_len))
         ldb_iter_seek(reader->iter, first, first_len);
     for (; is_at_generation(reader, first, first_len); ldb_iter_next(reader->iter)) {
@@ -487,7 +506,8 @@ enum status scan_each_replica(struct scan_reader *reader, const struct key *key,
         enum status st = read_file(reader, entry + len - TAIL, TAIL, &file);
         if (st)
             return check_read(st);
-        if (file.naming == record->naming && record_has_file(record, replica_at(file.location)))
+        if ((file.naming == record->naming || label_is_fragment(file.label)) &&
+            record_has_file(record, scan_object_file(&file)))
             visit(arg, &file);
     }
     return check_read(ldb_iter_status(reader->iter));

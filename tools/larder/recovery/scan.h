@@ -7,11 +7,13 @@
  * and is followed by its history keys, from newest to oldest.
  *
  * The scan is a scratch LevelDB database. It is never synced or reused by another run, so its
- * values are simply the bytes of a struct scan_file, followed by any headers. The entries have the
- * following format, with big-endian numbers:
+ * values are simply the bytes of a struct scan_file, without an unused manifest, followed by any
+ * headers. The entries have the following format, with big-endian numbers:
  *
- *   file, tombstone, quarantine   GROUP 'f'|'t'|'q' GENERATION(8) PLACE(4) NAMING(1) -> scan_file
- *   record                        GROUP 'r' ROUND(8) 0(4) IS_NULL_KEY(1)    -> VALUE 00 WORK
+ *   file, tombstone, quarantine   GROUP 'f'|'t'|'q' GENERATION(8) PLACE(4) NAMING(1) LABEL(3)
+ *                                                                           -> scan_file
+ *   record                        GROUP 'r' ROUND(8) 0(4) IS_NULL_KEY(1) 0(3)
+ *                                                                           -> VALUE 00 WORK
  *   suspect                       00 's' KEY                                -> (empty)
  *
  * GROUP is "KEY 00", or for a history key "KEY 00 ff TAIL" with the object's key. Keys start with
@@ -33,6 +35,7 @@
 #include "common/format/name.h"
 #include "common/format/record.h"
 #include "common/format/stored_headers.h"
+#include "tools/larder/recovery/label_set.h"
 
 struct location;
 struct scan;
@@ -47,7 +50,8 @@ enum scan_kind {
 enum { SCAN_HEADERS_MAX = STORED_HEADERS_MAX + sizeof "Content-Type: \n" + META_TYPE_MAX };
 
 /* A file on a volume. Tombstones use only the first three members. A quarantined file also has its
- * naming, and a quarantined sidecar has in `modified` the time at which it was found corrupt. */
+ * naming and label, and a quarantined sidecar has in `modified` the time at which it was found
+ * corrupt. */
 struct scan_file {
     const char *location; /* The name of the file's location. The struct does not own it. */
     size_t volume;        /* The position of the file's volume in the inventory. */
@@ -60,17 +64,41 @@ struct scan_file {
      * The struct does not own them, and the files of a group never have them. */
     const char *headers;
     enum naming naming;
+    struct label label;
+    /* A fragment has neither of these if it has lost its attributes. */
+    bool has_manifest, is_unsealed;
     bool has_expected;
     bool unlinked;
     bool is_empty_object; /* Set by resolve() if the file lacks attributes but is rightly empty. */
     bool bad_headers, unreadable; /* See struct listing_item. */
     char md5[MD5_HEX + 1];        /* The MD5 according to the file's attribute, or "". */
+    struct manifest manifest; /* It is valid only if `has_manifest` is set, and must come last. */
 };
 
-/* Returns whether two files have the same size and the same recorded MD5. */
+static inline struct object_file scan_object_file(const struct scan_file *file)
+{
+    return (struct object_file){file->location, file->label};
+}
+
+/* Returns the MD5 of the file's object, or "" if the file does not show it. */
+static inline const char *scan_object_md5(const struct scan_file *file)
+{
+    if (!label_is_fragment(file->label))
+        return file->md5;
+    return file->has_manifest ? file->manifest.md5 : "";
+}
+
+/* Returns the size of the object of a replica or a sealed fragment. */
+static inline uint64_t scan_object_size(const struct scan_file *file)
+{
+    return file->has_manifest ? file->manifest.size : file->size;
+}
+
+/* Returns whether the objects of two such files have the same size and the same recorded MD5. */
 static inline bool scan_files_match(const struct scan_file *a, const struct scan_file *b)
 {
-    return a->size == b->size && strcmp(a->md5, b->md5) == 0;
+    return scan_object_size(a) == scan_object_size(b) &&
+           strcmp(scan_object_md5(a), scan_object_md5(b)) == 0;
 }
 
 struct scan_list {
@@ -87,6 +115,9 @@ struct scan_group {
     /* The records that scan_add_record() stored for the key, and for the key of its null version.
      * They are absent if there are none. */
     struct record record, null_record;
+    /* All labels of the codes that the scan found for any key. They are the best guess at the
+     * fragments that this key may have on a disk that was not scanned. */
+    struct label_set store_labels;
 };
 
 /* Empties a group, but keeps its memory for the next key. */
@@ -129,7 +160,7 @@ enum status scan_next(struct scan_reader *reader, struct scan_group *group) MUST
 /* Reads the group of one key. The group is empty if the scan does not have the key. */
 enum status scan_lookup(struct scan_reader *reader, const struct key *key,
                         struct scan_group *group) MUST_CHECK;
-/* Calls `visit` for each replica that `record` lists, with its headers. `key` is the key under
+/* Calls `visit` for each file that `record` lists, with its headers. `key` is the key under
  * which the index keeps the record. */
 enum status scan_each_replica(struct scan_reader *reader, const struct key *key,
                               const struct record *record,

@@ -62,10 +62,11 @@ static void parse_item(struct parser *parser)
     struct key key;
     uint64_t name_generation;
     enum naming naming;
+    struct label label;
     parser->bad = !item;
     enum status st = ST_NOT_FOUND;
     if (path && generation >= 0)
-        st = name_parse(path, strlen(path), &key, &name_generation, &naming, &REPLICA_LABEL);
+        st = name_parse(path, strlen(path), &key, &name_generation, &naming, &label);
     if (st != ST_NOT_FOUND)
         parser->st = st ? st : parser->visit(parser->arg, &key, (uint64_t)generation);
     json_free(item);

@@ -150,6 +150,17 @@ static void count_unreadable(struct walker *walker, const char *directory, const
     free(url);
 }
 
+/* A fragment of the wrong size does not count as unsealed, because its server may be withholding
+ * the manifest for that reason. */
+static void read_seal(struct scan_file *file, const char *manifest)
+{
+    file->has_manifest = manifest && !naming_is_marker(file->naming) &&
+                         manifest_parse(manifest, strlen(manifest), &file->manifest) &&
+                         code_equal(file->manifest.code, file->label.code);
+    file->is_unsealed =
+        !manifest && file->md5[0] && (!file->has_expected || file->expected == file->size);
+}
+
 /* Adds a file to the scan, and stores the result in `*st`. Returns false if the file's name does
  * not encode a key. */
 static bool add_file(struct walker *walker, const char *directory, const struct listing_item *item,
@@ -167,7 +178,7 @@ static bool add_file(struct walker *walker, const char *directory, const struct 
     if (len < 0 || (size_t)len >= sizeof path)
         return false;
     enum status parsed =
-        name_parse(path, (size_t)len, &key, &file.generation, &file.naming, &REPLICA_LABEL);
+        name_parse(path, (size_t)len, &key, &file.generation, &file.naming, &file.label);
     if (parsed == ST_NOT_FOUND)
         return false;
     if (parsed) {
@@ -177,6 +188,8 @@ static bool add_file(struct walker *walker, const char *directory, const struct 
     if (item->unreadable)
         count_unreadable(walker, directory, item->name);
     memcpy(file.md5, item->md5, sizeof file.md5);
+    if (label_is_fragment(file.label))
+        read_seal(&file, item->manifest);
     char headers[SCAN_HEADERS_MAX + 1];
     long decoded = item->headers
                        ? key_decode(headers, SCAN_HEADERS_MAX, item->headers, strlen(item->headers))
@@ -316,7 +329,7 @@ static enum status add_quarantined(const struct walker *walker, const struct jso
         struct scan_file file = {0};
         if (!path)
             continue;
-        st = name_parse(path, strlen(path), &key, &file.generation, &file.naming, &REPLICA_LABEL);
+        st = name_parse(path, strlen(path), &key, &file.generation, &file.naming, &file.label);
         if (!st && key_is_sidecar(&key))
             file.modified = last_quarantined(list, path);
         if (st == ST_NOT_FOUND)

@@ -1,0 +1,102 @@
+/* Lets the files of a version vote on its content (content.h). */
+#include "tools/larder/recovery/content.h"
+
+#include <string.h>
+
+#include "common/format/form.h"
+#include "tools/larder/recovery/scan.h"
+
+bool content_is_intact(const struct scan_file *file)
+{
+    if (naming_is_marker(file->naming) || file->is_empty_object)
+        return file->size == 0;
+    return file->has_expected ? file->expected == file->size : file->size > 0;
+}
+
+bool content_is_shown(const struct scan_file *file)
+{
+    return content_is_intact(file) && (file->has_manifest || !label_is_fragment(file->label));
+}
+
+bool content_matches(const struct scan_file *file, const struct scan_file *chosen)
+{
+    const char *md5 = scan_object_md5(file), *wanted = scan_object_md5(chosen);
+    return content_is_shown(file) && scan_object_size(file) == scan_object_size(chosen) &&
+           (!wanted[0] || !md5[0] || strcmp(md5, wanted) == 0);
+}
+
+bool content_contradicts(const struct scan_file *file, const struct scan_file *chosen)
+{
+    return content_is_shown(file) && !content_matches(file, chosen) &&
+           (scan_object_md5(file)[0] || !scan_object_md5(chosen)[0]);
+}
+
+/* The evidence that a file's content is the correct one, in order of importance. */
+struct votes {
+    bool is_readable;
+    /* Whether the earlier index has this MD5, which means that the write was acknowledged. */
+    bool is_known;
+    bool has_md5; /* Whether there is an MD5. WebDAV volumes report only the size. */
+    size_t files; /* The number of files with this content. */
+    /* The newest creation time of those files. A stale file on a volume that was offline is older.
+     */
+    uint64_t newest;
+};
+
+static bool is_better(const struct votes *a, const struct votes *b)
+{
+    if (a->is_readable != b->is_readable)
+        return a->is_readable;
+    if (a->is_known != b->is_known)
+        return a->is_known;
+    if (a->has_md5 != b->has_md5)
+        return a->has_md5;
+    if (a->files != b->files)
+        return a->files > b->files;
+    return a->newest > b->newest;
+}
+
+/* Returns whether the version's files give the object that `file` shows. Generations above 0 have
+ * only one object, so a replica without an MD5 must not outvote a manifest: it may be truncated. */
+static bool is_readable(const struct version *version, const struct scan_file *file)
+{
+    if (!label_is_fragment(file->label))
+        return file->md5[0] || !file->generation;
+    struct label labels[RECORD_REPLICAS_MAX];
+    size_t count = 0;
+    for (size_t i = 0; i < version->count && count < RECORD_REPLICAS_MAX; i++) {
+        const struct scan_file *other = &version->files[i];
+        bool is_restorable = !other->md5[0] && code_equal(other->label.code, file->label.code) &&
+                             other->size == label_file_size(other->label, file->manifest.size);
+        if (is_restorable || content_matches(other, file))
+            labels[count++] = other->label;
+    }
+    return count && form_is_readable(labels, count, ALL_FILES);
+}
+
+const struct scan_file *content_vote(const struct version *version, const char *known,
+                                     bool is_partial)
+{
+    const struct scan_file *best = NULL;
+    struct votes most = {0};
+    for (size_t i = 0; i < version->count; i++) {
+        const struct scan_file *file = &version->files[i];
+        if (!content_is_shown(file))
+            continue;
+        const char *md5 = scan_object_md5(file);
+        struct votes votes = {.has_md5 = md5[0], .is_known = md5[0] && strcmp(md5, known) == 0};
+        votes.is_readable = (votes.is_known && is_partial) || is_readable(version, file);
+        for (size_t j = 0; j < version->count; j++) {
+            const struct scan_file *other = &version->files[j];
+            if (!content_is_shown(other) || !scan_files_match(other, file))
+                continue;
+            votes.files++;
+            votes.newest = other->created > votes.newest ? other->created : votes.newest;
+        }
+        if (!best || is_better(&votes, &most)) {
+            best = file;
+            most = votes;
+        }
+    }
+    return best ? best : version->files;
+}

@@ -1,0 +1,218 @@
+/*
+ * Turns the files of a version with fragments into a record (resolve_forms.h).
+ *
+ * Garbage of the record's own generation is not yet lost, because the master removes it only by the
+ * removal rule (larder-design(7), 'Invariants').
+ */
+#include "tools/larder/recovery/resolve_forms.h"
+
+#include <assert.h>
+#include <string.h>
+
+#include "common/format/form.h"
+#include "tools/larder/api/info.h"
+#include "tools/larder/recovery/content.h"
+#include "tools/larder/recovery/resolve.h"
+#include "tools/larder/recovery/scan.h"
+
+static bool was_listed(const struct record *known, const struct scan_file *file)
+{
+    return info_is_visible(known) && known->generation == file->generation &&
+           record_has_file(known, scan_object_file(file));
+}
+
+/* A fragment that an index has committed was sealed, and has merely lost its manifest. */
+enum status resolve_forms_drop_unsealed(struct scan_list *files, const struct record *known,
+                                        struct record *record)
+{
+    enum status st = ST_OK;
+    for (size_t i = files->count; i-- > 0 && !st;) {
+        struct scan_file *file = &files->items[i];
+        if (!file->is_unsealed || (was_listed(known, file) &&
+                                   strcmp(file->md5, record_file_md5(known, file->label)) == 0))
+            continue;
+        st = record_add_garbage(record, file->generation, file->naming, scan_object_file(file));
+        *file = files->items[--files->count];
+    }
+    return st;
+}
+
+bool resolve_forms_apply_to(const struct version *version)
+{
+    for (size_t i = 0; i < version->count; i++)
+        if (label_is_fragment(version->files[i].label))
+            return true;
+    return false;
+}
+
+/* --- Manifests --- */
+
+/* The manifests of one object and code differ only if an attribute is corrupt. A fragment then
+ * supports those that have its MD5, and its own a second time. */
+static size_t count_support(const struct version *version, const struct manifest *manifest)
+{
+    size_t support = 0;
+    for (size_t i = 0; manifest && i < version->count; i++) {
+        const struct scan_file *file = &version->files[i];
+        if (!code_equal(file->label.code, manifest->code))
+            continue;
+        support += strcmp(file->md5, manifest->fragments[file->label.number - 1]) == 0;
+        support += file->has_manifest && manifest_equal(&file->manifest, manifest);
+    }
+    return support;
+}
+
+/* Gives the record the earlier index's manifest for a code, if it has none and that one fits. */
+static enum status inherit_manifest(struct record *record, const struct record *known,
+                                    struct code code)
+{
+    const struct manifest *manifest = known ? record_manifest(known, code) : NULL;
+    if (!manifest || record_manifest(record, code) || strcmp(manifest->md5, record->md5) != 0)
+        return ST_OK;
+    return record_set_manifest(record, manifest);
+}
+
+static enum status choose_manifests(const struct version *version, const struct scan_file *chosen,
+                                    const struct record *known, struct record *record)
+{
+    enum status st = ST_OK;
+    for (size_t i = 0; i < version->count && !st; i++) {
+        const struct scan_file *file = &version->files[i];
+        st = inherit_manifest(record, known, file->label.code);
+        if (st || !file->has_manifest || !content_matches(file, chosen) ||
+            strcmp(file->manifest.md5, record->md5) != 0)
+            continue;
+        const struct manifest *best = record_manifest(record, file->label.code);
+        if (!best || (!manifest_equal(best, &file->manifest) &&
+                      count_support(version, &file->manifest) > count_support(version, best)))
+            st = record_set_manifest(record, &file->manifest);
+    }
+    return st;
+}
+
+/* --- Files --- */
+
+enum verdict {
+    GOOD,
+    UNPROVEN, /* A fragment has lost its manifest, or all its attributes. */
+    CORRUPT,  /* The file has the wrong size or MD5. */
+    OTHER_OBJECT
+};
+
+static enum verdict judge_replica(const struct scan_file *file, const struct scan_file *chosen,
+                                  const struct record *record)
+{
+    if (!content_is_intact(file))
+        return CORRUPT;
+    if (!content_matches(file, chosen))
+        return file->generation ? CORRUPT : OTHER_OBJECT;
+    return record->manifest_count && file->size != record->manifests[0].size ? CORRUPT : GOOD;
+}
+
+static enum verdict judge_fragment(const struct scan_file *file, const struct scan_file *chosen,
+                                   const struct record *known, const struct record *record)
+{
+    const struct manifest *manifest = record_manifest(record, file->label.code);
+    if (!content_is_intact(file))
+        return CORRUPT;
+    if (file->has_manifest && (!manifest || !content_matches(file, chosen)))
+        return OTHER_OBJECT;
+    if (!manifest)
+        return content_is_shown(chosen) &&
+                       file->size != label_file_size(file->label, scan_object_size(chosen))
+                   ? OTHER_OBJECT
+                   : UNPROVEN;
+    if (file->size != label_file_size(file->label, manifest->size) ||
+        (file->md5[0] && strcmp(file->md5, record_file_md5(record, file->label)) != 0))
+        return CORRUPT;
+    bool is_vouched_for =
+        !file->is_unsealed && was_listed(known, file) && strcmp(known->md5, record->md5) == 0;
+    return file->has_manifest || is_vouched_for ? GOOD : UNPROVEN;
+}
+
+/* A winner without an MD5 may be truncated, and its time may be that of a copy. */
+static bool may_be_newer(const struct scan_file *file, const struct scan_file *chosen)
+{
+    return file->modified > chosen->modified || !chosen->md5[0];
+}
+
+/* Returns whether the good files include a complete form. `volumes` has the volume of each file,
+ * and the files of one volume are adjacent. Zones are left to the master. */
+static bool has_complete_form(const struct record *record, const size_t *volumes, unsigned replicas)
+{
+    struct code code;
+    uint64_t good = ~record_bad_bits(record), form;
+    while ((form = form_next(record->labels, record->location_count, &good, &code))) {
+        size_t wanted = code.data ? code_fragments(code) : replicas, spread = 0, last = SIZE_MAX;
+        for (size_t i = 0; i < record->location_count; i++) {
+            if (form >> i & 1) {
+                spread += volumes[i] != last;
+                last = volumes[i];
+            }
+        }
+        if (spread >= wanted &&
+            form_count(record->labels, record->location_count, form, code) >= wanted)
+            return true;
+    }
+    return false;
+}
+
+/* Returns whether the record lists several forms, or a fragment twice. */
+static bool has_surplus(const struct record *record)
+{
+    return form_count(record->labels, record->location_count, ALL_FILES, record->labels[0].code) <
+           record->location_count;
+}
+
+enum status resolve_forms_assign(const struct version *version, const struct scan_file *chosen,
+                                 const struct record *known, unsigned replicas,
+                                 struct resolution *resolution)
+{
+    struct record *record = &resolution->record;
+    size_t volumes[RECORD_REPLICAS_MAX] = {0};
+    uint64_t usable = 0;
+    enum status st = choose_manifests(version, chosen, known, record);
+    for (size_t i = 0; i < version->count && !st; i++) {
+        const struct scan_file *file = &version->files[i];
+        enum verdict verdict = label_is_fragment(file->label)
+                                   ? judge_fragment(file, chosen, known, record)
+                                   : judge_replica(file, chosen, record);
+        resolution->corrupt += verdict == CORRUPT;
+        resolution->unproven += verdict == UNPROVEN;
+        if (verdict == OTHER_OBJECT && may_be_newer(file, chosen)) {
+            resolution->may_hide_newer = true;
+        } else if (verdict == OTHER_OBJECT || record->location_count == RECORD_REPLICAS_MAX ||
+                   (!label_is_fragment(file->label) && file->naming != record->naming)) {
+            st = record_add_garbage(record, file->generation, file->naming, scan_object_file(file));
+        } else {
+            uint64_t bit = UINT64_C(1) << record->location_count;
+            bool is_restorable = verdict == UNPROVEN && !file->is_unsealed &&
+                                 record_manifest(record, file->label.code);
+            usable |= verdict == GOOD || is_restorable ? bit : 0;
+            record->bad.missing |= verdict == UNPROVEN ? bit : 0;
+            record->bad.corrupt |= verdict == CORRUPT ? bit : 0;
+            volumes[record->location_count] = file->volume;
+            st = record_add_file(record, scan_object_file(file));
+        }
+    }
+    if (st)
+        return st;
+    assert(record->location_count > 0);
+    resolution->lacks_fragments = !form_is_readable(record->labels, record->location_count, usable);
+    record->under_replicated = !has_complete_form(record, volumes, replicas);
+    record->suspect = record_bad_bits(record) || has_surplus(record);
+    return ST_OK;
+}
+
+enum status resolve_forms_keep(struct record *record, const struct record *known, size_t i)
+{
+    const struct object_file file = record_file(known, i);
+    if (record_has_file(record, file))
+        return ST_OK;
+    if (record->location_count == RECORD_REPLICAS_MAX ||
+        (label_is_fragment(file.label) && strcmp(known->md5, record->md5) != 0))
+        return record_add_garbage(record, known->generation, known->naming, file);
+    enum status st = record_add_file(record, file);
+    record->suspect |= has_surplus(record);
+    return st ? st : inherit_manifest(record, known, file.label.code);
+}

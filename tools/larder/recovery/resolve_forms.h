@@ -1,0 +1,48 @@
+/*
+ * The rules that resolve() adds for a version with fragments (common/format/form.h):
+ *
+ * 1. The record lists every replica and sealed fragment of the winning content (content.h). No form
+ *    is chosen here. A record with several is suspect, so that the master's repair chooses one.
+ * 2. An unsealed fragment is garbage, and shows no version, unless the earlier index lists it.
+ * 3. Any other fragment shows that its version was committed. If no form is readable, the object is
+ *    lost. It keeps its record, and no older generation takes its place.
+ * 4. The MD5 and the manifests come from the fragments, or failing that, from the earlier index.
+ * 5. A fragment without attributes is listed as missing, unless the earlier index lists it. Its
+ *    volume server can restore them only if the record has the manifest.
+ * 6. A file of another object is spared if it is newer than the winner, and is garbage otherwise.
+ *
+ * In all functions, `known` is the key's record in the earlier index, or NULL.
+ */
+#ifndef LARDER_TOOLS_RESOLVE_FORMS_H
+#define LARDER_TOOLS_RESOLVE_FORMS_H
+
+#include <stdbool.h>
+#include <stddef.h>
+
+#include "common/base/attr.h"
+#include "common/base/status.h"
+
+struct record;
+struct resolution;
+struct scan_file;
+struct scan_list;
+struct version;
+
+/* Adds the fragments of rule 2 to the record's garbage, and removes them from `files`. */
+enum status resolve_forms_drop_unsealed(struct scan_list *files, const struct record *known,
+                                        struct record *record) MUST_CHECK;
+
+/* Returns whether the version has a fragment. */
+bool resolve_forms_apply_to(const struct version *version);
+
+/* Adds the files and manifests of such a version to a resolution whose record already has its
+ * generation, naming and MD5. `chosen` has won the vote, and `replicas` is --replicas. */
+enum status resolve_forms_assign(const struct version *version, const struct scan_file *chosen,
+                                 const struct record *known, unsigned replicas,
+                                 struct resolution *resolution) MUST_CHECK;
+
+/* Adds file `i` of `known`, which could not be scanned, to a record of the same generation. */
+enum status resolve_forms_keep(struct record *record, const struct record *known,
+                               size_t i) MUST_CHECK;
+
+#endif
