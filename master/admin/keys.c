@@ -18,8 +18,10 @@
 #include "master/admin/admin.h"
 #include "master/config.h"
 #include "master/context.h"
+#include "master/copies/fragment_layout.h"
 #include "master/http/input.h"
 #include "master/index/index.h"
+#include "master/repair/conversion_need.h"
 #include "master/repair/late_md5.h"
 #include "master/repair/replica_counts.h"
 #include "master/shards/pager.h"
@@ -56,13 +58,41 @@ static void add_strings(struct buf *out, const char *name, char *const *list, si
     json_close_array(out);
 }
 
-/* Appends the locations that the placement algorithm would choose now. The tools compare them with
- * the actual replica locations. */
-static void add_wanted(const struct master *master, struct buf *out, const struct key *key)
+static void add_labels(struct buf *out, const struct record *rec)
 {
+    char label[LABEL_TEXT];
+    json_open_array(out, "labels");
+    for (size_t i = 0; i < rec->location_count; i++)
+        json_put_text(out, NULL, label_text(rec->labels[i], label));
+    json_close_array(out);
+}
+
+static void add_manifests(struct buf *out, const struct record *rec)
+{
+    json_open_array(out, "manifests");
+    for (size_t i = 0; i < rec->manifest_count; i++) {
+        struct buf text = BUF_INIT;
+        manifest_encode(&text, &rec->manifests[i]);
+        json_put_text(out, NULL, buf_text(&text));
+        out->failed |= !buf_ok(&text);
+        buf_free(&text);
+    }
+    json_close_array(out);
+}
+
+/* Appends the locations that the placement algorithm would choose now for a form with this code.
+ * The tools compare them with the actual locations, in order. The order of fragments does not
+ * matter, so theirs is kept if they are in the right places. */
+static void add_wanted(const struct master *master, struct buf *out, const struct key *key,
+                       const struct record *rec, struct code code)
+{
+    if (code.data && fragments_are_placed(master->volumes, key, rec)) {
+        add_strings(out, "wanted", rec->locations, rec->location_count);
+        return;
+    }
     struct ranked *ranked;
-    size_t count;
-    if (volumes_wanted(master->volumes, key, master->config->replicas, &ranked, &count)) {
+    size_t count = code.data ? code_fragments(code) : master->config->replicas;
+    if (volumes_wanted(master->volumes, key, count, &ranked, &count)) {
         out->failed = true; /* Fail the request rather than omit this field. */
         return;
     }
@@ -76,6 +106,7 @@ static void add_wanted(const struct master *master, struct buf *out, const struc
 /* Appends the garbage list. Due times are omitted, because only the janitor needs them. */
 static void add_garbage(struct buf *out, const struct garbage_list *garbage)
 {
+    char label[LABEL_TEXT];
     json_open_array(out, "garbage");
     for (size_t i = 0; i < garbage->count; i++) {
         const struct garbage_entry *copy = &garbage->list[i];
@@ -83,33 +114,33 @@ static void add_garbage(struct buf *out, const struct garbage_list *garbage)
         json_put_uint(out, "generation", copy->generation);
         json_put_text(out, "naming", naming_text(copy->naming));
         json_put_text(out, "volume", copy->location);
+        if (label_is_fragment(copy->label))
+            json_put_text(out, "label", label_text(copy->label, label));
         json_close_object(out);
     }
     json_close_array(out);
 }
 
-/* Appends the replica locations whose bits are set, if there are any. */
+/* Appends the files whose bits are set, if there are any. A fragment is LABEL@LOCATION. */
 static void add_bad_replicas(struct buf *out, const char *name, const struct record *rec,
                              uint64_t bits)
 {
-    char *locations[RECORD_REPLICAS_MAX];
-    size_t count = 0;
-    for (size_t i = 0; i < rec->location_count && i < RECORD_REPLICAS_MAX; i++)
-        if (bits >> i & 1)
-            locations[count++] = rec->locations[i];
-    if (count)
-        add_strings(out, name, locations, count);
-}
-
-/* Appends the number of replicas that are reachable and intact (replica_counts.h), if `larder
- * status` counts the key as under-replicated. */
-static void add_available(const struct master *master, struct buf *out, const struct record *rec)
-{
-    size_t available = count_replicas(master->volumes, (const char *const *)rec->locations,
-                                      rec->location_count, rec)
-                           .intact;
-    if (rec->state == KEY_LIVE && available < master->config->replicas)
-        json_put_uint(out, "available", available);
+    if (!bits)
+        return;
+    json_open_array(out, name);
+    for (size_t i = 0; i < rec->location_count; i++) {
+        if (!(bits >> i & 1))
+            continue;
+        struct buf text = BUF_INIT;
+        char label[LABEL_TEXT];
+        if (label_is_fragment(rec->labels[i]))
+            buf_addf(&text, "%s@", label_text(rec->labels[i], label));
+        buf_adds(&text, rec->locations[i]);
+        json_put_text(out, NULL, buf_text(&text));
+        out->failed |= !buf_ok(&text);
+        buf_free(&text);
+    }
+    json_close_array(out);
 }
 
 /* Appends a record as a JSON object. Optional fields are omitted if they are empty or false. See
@@ -124,8 +155,17 @@ static void add_record(const struct master *master, struct buf *out, const struc
     json_put_text(out, "naming", naming_text(rec->naming));
     json_put_text(out, "md5", rec->md5);
     add_strings(out, "volumes", rec->locations, rec->location_count);
-    add_wanted(master, out, key);
-    add_available(master, out, rec);
+    if (record_has_fragments(rec)) {
+        add_labels(out, rec);
+        add_manifests(out, rec);
+    }
+    const struct object_count count =
+        count_object(master->volumes, FILES_OF(rec), rec, master->config->replicas);
+    add_wanted(master, out, key, rec, count.code);
+    if (rec->state == KEY_LIVE && count.lacking)
+        json_put_uint(out, "available", count.available);
+    if (conversion_wants(master, key, rec))
+        json_put_bool(out, "awaits_conversion", true);
     if (rec->under_replicated)
         json_put_bool(out, "few", true);
     if (rec->md5_pending)

@@ -62,13 +62,43 @@ static enum naming parse_naming(const struct json *json)
     return text && naming_parse(text, &naming) ? naming : NAMING_LARDER;
 }
 
-static enum status add_replica(struct record *record, const char *location)
+/* A file without a label is a replica. An unknown label is an error, like an unknown state. */
+static bool parse_file(const struct json *location, const struct json *label,
+                       struct object_file *file)
 {
-    return record_add_file(record, replica_at(location));
+    const char *text = json_text(label);
+    *file = replica_at(json_text(location));
+    return file->location && (!label || (text && label_parse(text, strlen(text), &file->label)));
 }
 
-/* Passes each replica location in `list` to `add`, such as add_replica(), which copies the
- * string. */
+static enum status parse_files(const struct json *json, struct record *record)
+{
+    const struct json *locations = json_member(json, "volumes");
+    const struct json *labels = json_member(json, "labels");
+    enum status st = labels && json_count(labels) != json_count(locations) ? ST_CORRUPT : ST_OK;
+    for (size_t i = 0; i < json_count(locations) && !st; i++) {
+        struct object_file file;
+        st = parse_file(json_item(locations, i), json_item(labels, i), &file)
+                 ? record_add_file(record, file)
+                 : ST_CORRUPT;
+    }
+    return st;
+}
+
+static enum status parse_manifests(const struct json *list, struct record *record)
+{
+    enum status st = ST_OK;
+    for (size_t i = 0; i < json_count(list) && !st; i++) {
+        const char *text = json_text(json_item(list, i));
+        struct manifest manifest;
+        st = text && manifest_parse(text, strlen(text), &manifest)
+                 ? record_set_manifest(record, &manifest)
+                 : ST_CORRUPT;
+    }
+    return st;
+}
+
+/* Passes each location in `list` to `add`, such as record_add_holder(), which copies the string. */
 static enum status parse_locations(const struct json *list, struct record *record,
                                    enum status (*add)(struct record *record, const char *location))
 {
@@ -80,12 +110,18 @@ static enum status parse_locations(const struct json *list, struct record *recor
     return st;
 }
 
-static uint64_t parse_bits(const struct json *locations, const struct record *record)
+/* Parses a list of the record's files, in which a fragment is LABEL@LOCATION. */
+static uint64_t parse_bits(const struct json *files, const struct record *record)
 {
     uint64_t bits = 0;
-    for (size_t i = 0; i < json_count(locations); i++) {
-        const char *location = json_text(json_item(locations, i));
-        bits |= location ? record_file_bit(record, replica_at(location)) : 0;
+    for (size_t i = 0; i < json_count(files); i++) {
+        const char *text = json_text(json_item(files, i));
+        const char *at = text ? strchr(text, '@') : NULL;
+        struct label label;
+        if (at && label_parse(text, (size_t)(at - text), &label))
+            bits |= record_file_bit(record, (struct object_file){at + 1, label});
+        else if (text)
+            bits |= record_file_bit(record, replica_at(text));
     }
     return bits;
 }
@@ -97,10 +133,10 @@ static enum status parse_garbage(const struct json *list, struct record *record)
     enum status st = ST_OK;
     for (size_t i = 0; i < json_count(list) && !st; i++) {
         const struct json *copy = json_item(list, i);
-        const char *location = json_text(json_member(copy, "volume"));
+        struct object_file file;
         uint64_t generation = (uint64_t)json_int(json_member(copy, "generation"), 0);
-        st = location
-                 ? record_add_garbage(record, generation, parse_naming(copy), replica_at(location))
+        st = parse_file(json_member(copy, "volume"), json_member(copy, "label"), &file)
+                 ? record_add_garbage(record, generation, parse_naming(copy), file)
                  : ST_CORRUPT;
     }
     return st;
@@ -142,10 +178,13 @@ static enum status parse_info(const struct json *json, struct info *info)
     record->suspect = json_bool(json_member(json, "suspect"), false);
     info->under_replicated = json_int(json_member(json, "available"), -1) >= 0;
     info->available = json_unsigned(json, "available");
+    info->awaits_conversion = json_bool(json_member(json, "awaits_conversion"), false);
     record->has_tombstone = json_int(json_member(json, "tombstone"), -1) >= 0;
     record->tombstone = json_unsigned(json, "tombstone");
     if (!st)
-        st = parse_locations(json_member(json, "volumes"), record, add_replica);
+        st = parse_files(json, record);
+    if (!st)
+        st = parse_manifests(json_member(json, "manifests"), record);
     record->bad.missing = parse_bits(json_member(json, "missing"), record);
     record->bad.corrupt = parse_bits(json_member(json, "corrupt"), record);
     if (!st)
@@ -357,12 +396,15 @@ bool info_same(const struct info *a, const struct info *b)
     const struct record *y = &b->record;
     if (x->state != y->state || x->generation != y->generation || x->naming != y->naming ||
         strcmp(x->md5, y->md5) != 0 || x->garbage.count != y->garbage.count ||
-        !same_strings(x->locations, x->location_count, y->locations, y->location_count))
+        x->location_count != y->location_count)
         return false;
+    for (size_t i = 0; i < x->location_count; i++)
+        if (!object_file_equal(record_file(x, i), record_file(y, i)))
+            return false;
     for (size_t i = 0; i < x->garbage.count; i++) {
         const struct garbage_entry *p = &x->garbage.list[i];
         const struct garbage_entry *q = &y->garbage.list[i];
-        if (p->generation != q->generation || strcmp(p->location, q->location) != 0)
+        if (p->generation != q->generation || !object_file_equal(garbage_file(p), garbage_file(q)))
             return false;
     }
     return true;

@@ -22,8 +22,9 @@ struct info {
     char **wanted;
     size_t wanted_count;
     bool under_replicated; /* Whether `larder status` counts the key as under-replicated. */
-    /* The number of readable replicas. It is set only if the key is under-replicated. */
+    /* The form_strength() of the readable files. It is set only if the key is under-replicated. */
     size_t available;
+    bool awaits_conversion; /* Whether --erasure asks for another form. */
 };
 
 void info_init(struct info *info);
@@ -55,7 +56,7 @@ bool info_is_elsewhere(const struct info *info);
 /* Returns whether info_is_elsewhere() is true or the object has too few replicas. */
 bool info_is_misplaced(const struct info *info);
 
-/* Returns whether two records have the same version, state, replicas and garbage, which means that
+/* Returns whether two records have the same version, state, files and garbage, which means that
  * the key did not change between the two reads. */
 bool info_same(const struct info *a, const struct info *b);
 
