@@ -6,6 +6,8 @@
  * servers to confirm that they have the object (objects/confirm.h): if the index was restored, and
  * if every available replica may be missing or wrong (see doubtful_replicas()). A request
  * for an object whose MD5 is pending waits for that MD5 (repair/late_md5.h).
+ *
+ * If no replica is available but fragments are, the client is sent to a server that gathers them.
  */
 #include <stdlib.h>
 #include <string.h>
@@ -17,10 +19,12 @@
 #include "common/format/record.h"
 #include "common/format/scheme.h"
 #include "common/format/url.h"
+#include "common/http/conditions.h"
 #include "common/http/http_server.h"
 #include "master/api/api.h"
 #include "master/config.h"
 #include "master/context.h"
+#include "master/copies/fragment_layout.h"
 #include "master/http/input.h"
 #include "master/index/index.h"
 #include "master/index/index_prefetch.h"
@@ -31,6 +35,7 @@
 #include "master/repair/flag.h"
 #include "master/repair/late_md5.h"
 #include "master/shards/route.h"
+#include "master/volumes/gatherers.h"
 #include "master/volumes/volumes.h"
 
 enum { AVOID_MAX = 2048, CONFIRMING_MAX_MS = 30000 };
@@ -38,6 +43,7 @@ enum { AVOID_MAX = 2048, CONFIRMING_MAX_MS = 30000 };
 /* A snapshot of a live key's record and of the state of its replicas. */
 struct found {
     struct record_view view;
+    const struct record *coded; /* the full record if it has fragments, or NULL */
     struct replica_status copies[RECORD_REPLICAS_MAX];
     struct record_cache_ticket ticket;
     uint64_t allowed; /* one bit for each replica that the client may be redirected to */
@@ -67,8 +73,8 @@ static const struct replica_status *choose_replica(struct worker *worker, const 
         for (size_t i = 0; i < found->view.location_count; i++) {
             const struct replica_status *replica = &found->copies[i];
             if ((replica->state == VOLUME_SLOW || replica->lagging) == late &&
-                (found->allowed >> i & 1) && volume_readable(replica->state) &&
-                !is_avoided(found, replica))
+                (found->allowed >> i & 1) && !label_is_fragment(found->view.labels[i]) &&
+                volume_readable(replica->state) && !is_avoided(found, replica))
                 usable[count++] = replica;
         }
         if (count)
@@ -77,12 +83,30 @@ static const struct replica_status *choose_replica(struct worker *worker, const 
     return NULL;
 }
 
-static bool avoids_replica(const struct found *found)
+static uint64_t avoided_files(const struct found *found)
 {
+    uint64_t files = 0;
     for (size_t i = 0; found->avoid[0] && i < found->view.location_count; i++)
-        if (is_avoided(found, &found->copies[i]))
-            return true;
-    return false;
+        files |= (uint64_t)is_avoided(found, &found->copies[i]) << i;
+    return files;
+}
+
+/* Returns the fragments to whose servers the client may be sent. If an avoided location also has a
+ * replica, perhaps only that has failed, so it is the last resort. No loop results, because a
+ * server that is already avoided does not redirect the client again. */
+static uint64_t find_gatherers(struct volumes *volumes, const struct found *found)
+{
+    const struct record *rec = found->coded;
+    if (!rec)
+        return 0;
+    uint64_t failed = avoided_files(found);
+    uint64_t gatherers = gatherers_find(volumes, rec, failed);
+    if (gatherers)
+        return gatherers;
+    for (size_t i = 0; i < rec->location_count; i++)
+        if (record_has_file(rec, replica_at(rec->locations[i])))
+            failed &= ~(UINT64_C(1) << i);
+    return gatherers_find(volumes, rec, failed);
 }
 
 void get_refuse(struct worker *worker, struct http_request *req, enum status st)
@@ -143,10 +167,42 @@ static enum status write_location(struct buf *text, const struct found *found,
     return st || buf_ok(text) ? st : ST_NO_MEMORY;
 }
 
+/* Replaces the contents of `text` with the URL at which one of `gatherers` serves the request. */
+static enum status write_gatherer(struct buf *text, struct worker *worker, struct http_request *req,
+                                  const struct key *key, const struct found *found,
+                                  uint64_t gatherers)
+{
+    const struct record *rec = found->coded;
+    const struct conditions range = {.range = http_request_header(req, "Range")};
+    uint64_t size = rec->manifests[0].size, offset = 0, length = 0;
+    if (conditions_status(&range, "", 0, size, &offset, &length) != 206)
+        length = size;
+    size_t i = gatherers_choose(worker, rec, gatherers, offset, length);
+    buf_clear(text);
+    buf_adds(text, url_scheme());
+    buf_add(text, found->locations->data + found->copies[i].offset, found->copies[i].len);
+    enum status st =
+        gatherers_add_path(text, worker->master->volumes, key, rec, rec->labels[i].code);
+    if (found->avoid[0])
+        url_put_text(text, "avoid", found->avoid);
+    return st;
+}
+
+static const char *why_unavailable(const struct found *found)
+{
+    if (found->coded)
+        return STORED_NOT_GATHERED;
+    return avoided_files(found)
+               ? "a replica of this object is missing, corrupt or on an unavailable disk, and no "
+                 "other replica is available"
+               : "all volumes that have a replica of this object are down. Try again later";
+}
+
 static void reply_found(struct worker *worker, struct http_request *req, const struct key *key,
                         const struct found *found)
 {
     const struct replica_status *replica = choose_replica(worker, found);
+    uint64_t gatherers = replica ? 0 : find_gatherers(worker->master->volumes, found);
     char id[VERSION_ID_TEXT];
     if (found->view.md5[0])
         http_reply_header(req, "Content-Md5", found->view.md5);
@@ -156,19 +212,15 @@ static void reply_found(struct worker *worker, struct http_request *req, const s
             version_id_text(version_id_of(found->view.generation, NAMING_VERSION), id));
     http_reply_header(req, "Key-Volumes", buf_text(found->locations));
     http_reply_header(req, "Key-Balance", found->balanced ? "balanced" : "unbalanced");
-    if (!replica) {
-        http_reply_status(
-            req, ST_UNAVAILABLE,
-            avoids_replica(found)
-                ? "a replica of this object is missing, corrupt or on an unavailable disk, and no "
-                  "other replica is available"
-                : "all volumes that have a replica of this object are down. Try again later");
+    if (!replica && !gatherers) {
+        http_reply_status(req, ST_UNAVAILABLE, why_unavailable(found));
         return;
     }
     /* Reusing this buffer overwrites the strings of found->view.locations, which are no longer
      * needed. */
     struct buf *url = &worker->scratch[0];
-    enum status st = write_location(url, found, replica, key);
+    enum status st = replica ? write_location(url, found, replica, key)
+                             : write_gatherer(url, worker, req, key, found, gatherers);
     if (!st && worker->master->config->secret)
         secret_add_ticket(url, TICKET_FOR_VOLUME, http_request_head(req));
     redirect(req, st, url);
@@ -195,6 +247,8 @@ static void locate_replicas(struct worker *worker, struct http_request *req, con
     found->balanced = volumes_lookup(worker->master->volumes, key, worker->master->config->replicas,
                                      found->view.locations, found->view.location_count, locations,
                                      found->copies, &found->ticket.stamp);
+    if (found->coded)
+        found->balanced = fragments_are_placed(worker->master->volumes, key, found->coded);
     found->locations = locations;
     if (!found->view.has_dirs) /* The record cache keeps the result for later requests. */
         found->view.has_dirs = name_dirs(key, found->view.dirs) == ST_OK;
@@ -207,7 +261,8 @@ static bool has_same_replicas(const struct record *rec, const struct record_view
     bool same = rec->generation == view->generation && strcmp(rec->md5, view->md5) == 0 &&
                 rec->location_count == view->location_count;
     for (size_t i = 0; same && i < rec->location_count; i++)
-        same = strcmp(rec->locations[i], view->locations[i]) == 0;
+        same = strcmp(rec->locations[i], view->locations[i]) == 0 &&
+               label_equal(rec->labels[i], view->labels[i]);
     return same;
 }
 
@@ -251,6 +306,51 @@ static uint64_t doubtful_replicas(struct master *master, const struct key *key,
 static void confirm_first(struct worker *worker, struct http_request *req, const struct key *key);
 static void await_md5(struct worker *worker, struct http_request *req, const struct key *key);
 
+/* Reads the full record, which has the manifests. The key may have changed since the view was read,
+ * so the view is replaced too. It then points into `rec`. */
+static enum status read_coded(struct index *index, const struct key *key, struct record *rec,
+                              struct found *found)
+{
+    enum status st = index_get_all(index, key, rec);
+    struct record_view *view = &found->view;
+    *view = (struct record_view){.state = rec->state,
+                                 .generation = rec->generation,
+                                 .naming = rec->naming,
+                                 .location_count = rec->location_count};
+    memcpy(view->md5, rec->md5, sizeof view->md5);
+    for (size_t i = 0; i < rec->location_count; i++) {
+        view->locations[i] = rec->locations[i];
+        view->labels[i] = rec->labels[i];
+    }
+    found->coded = record_has_fragments(rec) ? rec : NULL;
+    return st;
+}
+
+static void serve_live(struct worker *worker, struct http_request *req, const struct key *key,
+                       struct found *found, const struct record *checked, uint64_t replicas)
+{
+    locate_replicas(worker, req, key, found);
+    if (!buf_ok(found->locations)) {
+        http_reply_status(req, ST_NO_MEMORY, NULL);
+        return;
+    }
+    /* A volume server could not serve the object, and has redirected the client back here. */
+    if (avoided_files(found))
+        (void)flag_start(worker, key, FLAG_SUSPECT, NULL, NULL);
+    bool changed = checked && !has_same_replicas(checked, &found->view);
+    bool must_confirm = changed && trust_must_confirm(worker->master);
+    uint64_t doubtful = checked && !changed ? 0 : doubtful_replicas(worker->master, key, found);
+    found->allowed = (changed ? UINT64_MAX : replicas) & ~doubtful;
+    if (doubtful && !choose_replica(worker, found)) {
+        found->allowed = doubtful;
+        must_confirm = choose_replica(worker, found) != NULL;
+    }
+    if (must_confirm)
+        confirm_first(worker, req, key);
+    else
+        reply_found(worker, req, key, found);
+}
+
 /* Looks up the key and responds, or starts a confirmation first. If a confirmation has just ended,
  * `checked` is the record that it examined and `replicas` has a bit for each confirmed replica.
  * Otherwise they are NULL and UINT64_MAX. If `may_wait` is set, a pending MD5 is awaited. */
@@ -258,39 +358,23 @@ static void serve(struct worker *worker, struct http_request *req, const struct 
                   const struct record *checked, uint64_t replicas, bool may_wait)
 {
     struct found found;
+    struct record rec;
     struct index *index = worker->master->index;
     enum status st = index_get_view(index, key, &worker->scratch[0], &found.view, &found.ticket);
-    if (st == ST_NOT_FOUND || (!st && found.view.state != KEY_LIVE)) {
+    bool is_coded = !st && form_has_fragments(found.view.labels, found.view.location_count);
+    found.coded = NULL;
+    if (is_coded)
+        st = read_coded(index, key, &rec, &found);
+    if (st == ST_NOT_FOUND || (!st && found.view.state != KEY_LIVE))
         reply_missing(worker, req, key);
-        return;
-    }
-    if (!st && !found.view.md5[0] && may_wait && index_may_be_suspect(index, key)) {
-        await_md5(worker, req, key);
-        return;
-    }
-    if (!st) {
-        locate_replicas(worker, req, key, &found);
-        st = buf_ok(found.locations) ? ST_OK : ST_NO_MEMORY;
-    }
-    if (st) {
+    else if (st)
         http_reply_status(req, st, NULL);
-        return;
-    }
-    /* A volume server lacks its replica and has redirected the client back here. */
-    if (avoids_replica(&found))
-        (void)flag_start(worker, key, FLAG_SUSPECT, NULL, NULL);
-    bool changed = checked && !has_same_replicas(checked, &found.view);
-    bool must_confirm = changed && trust_must_confirm(worker->master);
-    uint64_t doubtful = checked && !changed ? 0 : doubtful_replicas(worker->master, key, &found);
-    found.allowed = (changed ? UINT64_MAX : replicas) & ~doubtful;
-    if (doubtful && !choose_replica(worker, &found)) {
-        found.allowed = doubtful;
-        must_confirm = choose_replica(worker, &found) != NULL;
-    }
-    if (must_confirm)
-        confirm_first(worker, req, key);
+    else if (!found.view.md5[0] && may_wait && index_may_be_suspect(index, key))
+        await_md5(worker, req, key);
     else
-        reply_found(worker, req, key, &found);
+        serve_live(worker, req, key, &found, checked, replicas);
+    if (is_coded)
+        record_free(&rec);
 }
 
 /* A request that waits for a prefetch, or for the volumes to confirm its object or compute its MD5.

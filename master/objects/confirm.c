@@ -7,7 +7,9 @@
  *
  * Some file names are split into directories (name.h), so a newer version may be in a different
  * directory from the version in the index. In that case, the directory of the newer version is
- * listed first.
+ * listed first. So is the directory that its fragments would have.
+ *
+ * A fragment is checked like a replica, but K of them must be present.
  *
  * A noncurrent version or a delete marker is checked under its version key. Later versions do not
  * affect it, except that a null version replaces an earlier one.
@@ -36,7 +38,7 @@
 
 enum { TIMEOUT_MS = 5000 };
 
-enum step { LIST_NEWER, LIST_CURRENT, HEAD_CURRENT };
+enum step { LIST_FRAGMENTS, LIST_NEWER, LIST_CURRENT, HEAD_CURRENT };
 
 /* What the check has found at one replica's location. */
 enum finding {
@@ -53,15 +55,17 @@ struct confirmation {
     struct key file_key;       /* the key that name_parse() gives for the object's file */
     struct key tombstone_key;  /* the key whose tombstone would cover the object */
     enum version_kind history; /* the kind of the object's history key, or VERSION_NONE */
-    struct buf current;        /* the path of the object's file */
+    struct buf current;        /* the path of a replica of the object */
+    struct buf file_path;      /* the path of `file` */
     struct buf newer;          /* the path that a newer version would have, up to its generation */
+    struct buf fragment;       /* a path in the directory that has the fragments of all versions */
     struct buf path;           /* a scratch path that starts with the directory being listed */
     size_t directory_len;
-    const char *location;  /* the replica that is being checked */
-    enum finding *finding; /* its element of `findings` */
-    bool has_lower_null;   /* Its location has a null version of a lower generation. */
+    struct object_file file; /* the file that is being checked */
+    enum finding *finding;   /* its element of `findings` */
+    bool has_lower_null;     /* Its location has a null version of a lower generation. */
     enum step step;
-    uint64_t tried; /* for stored_next_location() */
+    uint64_t tried; /* for stored_next_file() */
     enum finding findings[RECORD_REPLICAS_MAX];
     bool must_confirm;  /* trust_must_confirm() was true when the check began. */
     bool changed;       /* The object was unlinked, replaced or deleted. */
@@ -86,7 +90,9 @@ static void finish(struct confirmation *check, enum status st)
     check->done(check->arg, st, replicas_with(check, PRESENT));
     stored_free(&check->object);
     buf_free(&check->current);
+    buf_free(&check->file_path);
     buf_free(&check->newer);
+    buf_free(&check->fragment);
     buf_free(&check->path);
     free(check);
 }
@@ -101,13 +107,15 @@ static void finish(struct confirmation *check, enum status st)
  */
 static enum status conclusion(const struct confirmation *check)
 {
-    bool some_present = replicas_with(check, PRESENT);
+    const struct record *rec = &check->object.rec;
+    bool is_readable =
+        form_is_readable(rec->labels, rec->location_count, replicas_with(check, PRESENT));
     bool some_missing = replicas_with(check, MISSING) || replicas_with(check, MAYBE_DELETED);
     bool may_be_deleted =
-        some_missing && !(some_present && trust_may_serve_in_doubt(check->worker->master));
+        some_missing && !(is_readable && trust_may_serve_in_doubt(check->worker->master));
     if (check->must_confirm && (check->changed || may_be_deleted))
         return ST_LAGGING;
-    return some_present ? ST_OK : ST_UNAVAILABLE;
+    return is_readable ? ST_OK : ST_UNAVAILABLE;
 }
 
 /* Returns true if a later file with this naming takes the place of the object. */
@@ -117,11 +125,22 @@ static bool is_replaced_by(const struct confirmation *check, enum naming naming)
            (check->history == VERSION_NULL && naming_is_null(naming));
 }
 
+/* Returns true if a listed file is known to belong to an object with another MD5. */
+static bool is_other_object(const struct record *rec, const struct json *entry, struct label label)
+{
+    const char *md5 = json_text(json_member(entry, "md5"));
+    const char *text = json_text(json_member(entry, "manifest"));
+    struct manifest manifest;
+    if (label_is_fragment(label))
+        md5 = text && manifest_parse(text, strlen(text), &manifest) ? manifest.md5 : NULL;
+    return md5 && *md5 && *rec->md5 && strcmp(md5, rec->md5) != 0;
+}
+
 static void read_entry(struct confirmation *check, const struct json *entry)
 {
     const struct stored *object = &check->object;
     const char *name = json_text(json_member(entry, "name"));
-    const char *md5 = json_text(json_member(entry, "md5"));
+    struct label label;
     struct key key;
     uint64_t generation;
     enum naming naming;
@@ -135,8 +154,7 @@ static void read_entry(struct confirmation *check, const struct json *entry)
         check->path.data[check->path.len - 1] == '-' &&
         strcmp(check->path.data, check->current.data) > 0)
         check->changed = true;
-    if (name_parse(buf_text(&check->path), check->path.len, &key, &generation, &naming,
-                   &REPLICA_LABEL) ||
+    if (name_parse(buf_text(&check->path), check->path.len, &key, &generation, &naming, &label) ||
         strcmp(key.bytes, check->file_key.bytes) != 0)
         return;
     if (generation < object->rec.generation && naming_is_null(naming) &&
@@ -146,9 +164,10 @@ static void read_entry(struct confirmation *check, const struct json *entry)
         (generation > object->rec.generation && !is_replaced_by(check, naming)))
         return;
     if (generation > object->rec.generation || json_bool(json_member(entry, "unlinked"), false) ||
-        (md5 && *md5 && *object->rec.md5 && strcmp(md5, object->rec.md5) != 0))
+        is_other_object(&object->rec, entry, label))
         check->changed = true;
-    else if (check->step == LIST_CURRENT && *check->finding != PRESENT)
+    else if (check->step == LIST_CURRENT && label_equal(label, check->file.label) &&
+             *check->finding != PRESENT)
         *check->finding = json_bool(json_member(entry, "unreadable"), false) ? UNREADABLE : PRESENT;
 }
 
@@ -157,17 +176,24 @@ static size_t directory_len(const struct buf *path)
     return (size_t)(strrchr(path->data, '/') + 1 - path->data);
 }
 
+static bool in_same_directory(const struct buf *a, const struct buf *b)
+{
+    size_t len = directory_len(a);
+    return len == directory_len(b) && !memcmp(a->data, b->data, len);
+}
+
 static bool covers_object(struct confirmation *check, const struct json *tombstone)
 {
     const char *path = json_text(json_member(tombstone, "path"));
     struct key key;
     uint64_t generation;
     enum naming naming;
+    struct label label;
     buf_clear(&check->path);
     buf_addf(&check->path, "/%s", path ? path : "");
     return !name_parse(buf_text(&check->path), check->path.len, &key, &generation, &naming,
-                       &REPLICA_LABEL) &&
-           strcmp(key.bytes, check->tombstone_key.bytes) == 0 &&
+                       &label) &&
+           !label_is_fragment(label) && strcmp(key.bytes, check->tombstone_key.bytes) == 0 &&
            (uint64_t)json_int(json_member(tombstone, "generation"), 0) >=
                check->object.rec.generation;
 }
@@ -218,17 +244,23 @@ static void send_step(struct confirmation *check, enum step step);
 static void check_next_replica(struct confirmation *check)
 {
     uint64_t before = check->tried;
-    size_t len = directory_len(&check->current);
-    bool same =
-        len == directory_len(&check->newer) && !memcmp(check->current.data, check->newer.data, len);
-    check->location = stored_next_location(check->worker, &check->object, false, &check->tried);
-    if (!check->location) {
+    const struct record *rec = &check->object.rec;
+    check->file = stored_next_file(check->worker, &check->object, false, &check->tried);
+    if (!check->file.location) {
         check_tombstones(check);
+        return;
+    }
+    struct buf *path = &check->file_path;
+    buf_clear(path);
+    enum status st =
+        name_path(path, &check->object.key, rec->generation, rec->naming, check->file.label);
+    if (st) {
+        finish(check, st);
         return;
     }
     check->finding = &check->findings[__builtin_ctzll(check->tried ^ before)];
     check->has_lower_null = false;
-    send_step(check, same ? LIST_CURRENT : LIST_NEWER);
+    send_step(check, check->must_confirm ? LIST_FRAGMENTS : LIST_NEWER);
 }
 
 static void listing_done(void *arg, struct http_call *call, enum status st)
@@ -250,11 +282,12 @@ static void listing_done(void *arg, struct http_call *call, enum status st)
         finish(check, ST_LAGGING);
     } else if (cannot_list) {
         send_step(check, HEAD_CURRENT);
-    } else if (known && check->step == LIST_NEWER) {
-        send_step(check, LIST_CURRENT);
+    } else if (known && check->step != LIST_CURRENT) {
+        send_step(check, check->step == LIST_FRAGMENTS ? LIST_NEWER : LIST_CURRENT);
     } else {
         if (known && *check->finding == UNKNOWN) {
-            bool keeps_tombstones = volumes_kind(master->volumes, check->location) == VOLUME_LARDER;
+            bool keeps_tombstones =
+                volumes_kind(master->volumes, check->file.location) == VOLUME_LARDER;
             *check->finding = keeps_tombstones ? MAYBE_DELETED : MISSING;
             /* A key that was deleted and written again starts over at generation 0. */
             check->changed |= check->has_lower_null;
@@ -276,19 +309,25 @@ static void head_done(void *arg, struct http_call *call, enum status st)
 
 static void send_step(struct confirmation *check, enum step step)
 {
+    if (step == LIST_FRAGMENTS && in_same_directory(&check->fragment, &check->file_path))
+        step = LIST_NEWER;
+    if (step == LIST_NEWER && in_same_directory(&check->newer, &check->file_path))
+        step = LIST_CURRENT;
     bool head = step == HEAD_CURRENT;
     const struct http_call_spec spec = {.method = head ? "HEAD" : "GET",
                                         .done = head ? head_done : listing_done,
                                         .arg = check,
                                         .timeout_ms = TIMEOUT_MS};
-    const struct buf *file = step == LIST_NEWER ? &check->newer : &check->current;
+    const struct buf *file = step == LIST_FRAGMENTS ? &check->fragment
+                             : step == LIST_NEWER   ? &check->newer
+                                                    : &check->file_path;
     check->step = step;
     check->directory_len = directory_len(file);
     buf_clear(&check->path);
     buf_add(&check->path, file->data, check->directory_len);
-    buf_adds(&check->path, head ? file->data + check->directory_len : "?meta");
+    buf_adds(&check->path, head ? file->data + check->directory_len : "?meta&fragments");
     if (!buf_ok(&check->path) ||
-        !reach_call(check->worker, check->location, buf_text(&check->path), &spec))
+        !reach_call(check->worker, check->file.location, buf_text(&check->path), &spec))
         finish(check, ST_NO_MEMORY);
 }
 
@@ -313,6 +352,9 @@ static enum status name_files(struct confirmation *check)
     if (!st)
         st = name_path(&check->newer, &check->file_key, loop_wall_ms(), NAMING_LARDER,
                        REPLICA_LABEL);
+    if (!st)
+        st = name_path(&check->fragment, &check->file_key, 0, NAMING_LARDER,
+                       (struct label){{CODE_DATA_MIN, 1}, 1});
     if (!st && !naming_is_null(rec->naming))
         st = version_key(&check->tombstone_key, &check->file_key,
                          version_id_of(rec->generation, rec->naming));

@@ -24,6 +24,7 @@
 #include "master/context.h"
 #include "master/index/keylock.h"
 #include "master/objects/history.h"
+#include "master/volumes/forms.h"
 #include "master/volumes/volumes.h"
 
 enum {
@@ -204,10 +205,16 @@ static void flag_for_repair(const struct edit *edit, struct record *rec)
         kept += volumes_keeps(master->volumes, rec->locations[i]);
         rec->suspect |= volumes_in_doubt(master->volumes, rec->locations[i], 0);
     }
-    rec->under_replicated |=
-        kept < rec->location_count || kept < master->config->replicas ||
-        volumes_can_spread(master->volumes, &edit->key, (const char *const *)rec->locations,
-                           rec->location_count, master->config->replicas);
+    unsigned replicas = master->config->replicas;
+    const struct file_list files = FILES_OF(rec);
+    if (kept < files.count)
+        rec->under_replicated = true;
+    else if (record_has_fragments(rec))
+        rec->under_replicated |= !forms_best(master->volumes, files, ALL_FILES, replicas).complete;
+    else
+        rec->under_replicated |=
+            kept < replicas ||
+            volumes_can_spread(master->volumes, &edit->key, files.locations, files.count, replicas);
     if ((rec->under_replicated || rec->suspect) && !rec->since)
         rec->since = loop_wall_ms();
 }

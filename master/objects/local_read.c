@@ -19,15 +19,15 @@ static atomic_uint *load_of(const char *location)
     return &loads[hash_bytes(0, location, strcspn(location, "/")) % SLOTS];
 }
 
-const char *local_read_begin(struct local_read *read, const struct master *master,
-                             const struct record *rec, bool small, uint64_t *tried)
+struct object_file local_read_begin(struct local_read *read, const struct master *master,
+                                    const struct record *rec, bool small, uint64_t *tried)
 {
     const char *self =
         master->cluster ? cluster_address(master->cluster) : master->config->advertise;
     local_read_set_waiting(read, false);
     *read = (struct local_read){.weight = small ? SMALL_WEIGHT : LARGE_WEIGHT};
     if (!self || rec->suspect)
-        return NULL;
+        return replica_at(NULL);
     uint64_t nearest = volumes_nearest(master->volumes, self, (const char *const *)rec->locations,
                                        rec->location_count);
     for (size_t i = 0; i < rec->location_count; i++) {
@@ -36,9 +36,9 @@ const char *local_read_begin(struct local_read *read, const struct master *maste
         *tried |= (uint64_t)1 << i;
         read->load = load_of(rec->locations[i]);
         local_read_set_waiting(read, true);
-        return rec->locations[i];
+        return record_file(rec, i);
     }
-    return NULL;
+    return replica_at(NULL);
 }
 
 void local_read_set_waiting(struct local_read *read, bool is_waiting)

@@ -1,5 +1,6 @@
 /*
- * Lets a master read the replica on its own machine, which saves a trip across the network.
+ * Lets a master read the replica, or use the gatherer, on its own machine. That saves a trip across
+ * the network.
  *
  * Behind a floating address, one master gets all clients, and only its disks would work. A local
  * volume is therefore preferred only while few reads are waiting for it. A read that waits for its
@@ -12,8 +13,9 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "common/format/record.h"
+
 struct master;
-struct record;
 
 /* One read's share in the load of a local volume. It starts out zeroed. */
 struct local_read {
@@ -22,10 +24,10 @@ struct local_read {
     bool is_waiting;
 };
 
-/* Returns the location of a local replica to prefer, or NULL. The read then counts as waiting.
- * `small` and `tried` are as for stored_next_location(). */
-const char *local_read_begin(struct local_read *read, const struct master *master,
-                             const struct record *rec, bool small, uint64_t *tried);
+/* Works like stored_next_file(), but returns only a local file that should be preferred. The read
+ * then counts as waiting. */
+struct object_file local_read_begin(struct local_read *read, const struct master *master,
+                                    const struct record *rec, bool small, uint64_t *tried);
 /* Says whether the read is waiting for its volume server. The last call must pass false. */
 void local_read_set_waiting(struct local_read *read, bool is_waiting);
 

@@ -10,6 +10,9 @@
  * send it (Larder-Verified). Older volume servers report a corrupt object only by closing the
  * connection after they have sent the corrupt bytes. Continuing from another replica would hide
  * that corruption from the sink.
+ *
+ * If no replica is left, a server that has a fragment gathers the object (volumes/gatherers.h). Its
+ * response is the same as for a replica.
  */
 #include "master/objects/reader.h"
 
@@ -28,6 +31,8 @@
 #include "master/objects/stored.h"
 #include "master/repair/flag.h"
 #include "master/shards/map/shards.h"
+#include "master/volumes/gatherers.h"
+#include "master/volumes/reach.h"
 #include "master/volumes/volumes.h"
 
 enum {
@@ -54,9 +59,10 @@ struct reader {
     struct loop_timer *timer; /* calls advance() */
     /* The members from here to `moved` describe the object that is being read. */
     struct http_call *call;
-    const char *location;
+    struct object_file file; /* The replica, or the fragment whose server gathers. */
     struct local_read local;
     uint64_t tried;       /* one bit for each replica that has been tried */
+    uint64_t gatherers;   /* the same for gatherers, since the last one that delivered bytes */
     size_t absent;        /* the number of replicas that responded with 404 */
     uint64_t received;    /* bytes received so far, out of spec.length */
     struct md5 *md5;      /* the MD5 of the received bytes; used only with spec.next */
@@ -163,6 +169,8 @@ static bool data_received(void *arg, const char *data, size_t len)
         if (reader->declined)
             return false;
         reader->responded = true;
+        if (label_is_fragment(reader->file.label))
+            reader->gatherers = record_file_bit(&reader->spec.object->rec, reader->file);
         reader->resumable = verified && reader->spec.object->rec.md5[0];
     }
     if (reader->spec.next && !verify_md5(reader, data, len)) {
@@ -192,13 +200,15 @@ static void report_failure(const struct reader *reader, int http, enum status st
     if (!shard && stored_may_be_outdated(master, spec->object))
         return;
     log_event(LOG_WARN, "read", "request=%s place=%s http=%d received=%" PRIu64 " error=\"%s\"",
-              spec->request_id, reader->location, http, reader->received,
+              spec->request_id, reader->file.location, http, reader->received,
               st && st != ST_CLOSED ? status_text(st) : "the volume did not return the object");
+    bool is_suspect =
+        (http && http < 500) || (http == 503 && label_is_fragment(reader->file.label));
     if (st == ST_UNAVAILABLE)
-        volumes_failed(master->volumes, reader->location);
-    else if (http && http < 500 && shard)
+        volumes_failed(master->volumes, reader->file.location);
+    else if (is_suspect && shard)
         shard_client_mark_suspect(spec->worker, shard, key);
-    else if (http && http < 500 && master_may_write(master))
+    else if (is_suspect && master_may_write(master))
         (void)flag_start(spec->worker, key, FLAG_SUSPECT, NULL, NULL);
 }
 
@@ -210,7 +220,7 @@ static void call_done(void *arg, struct http_call *call, enum status st)
         reader_free(&reader->source);
         return;
     }
-    reader->absent += http_call_status(call) == 404;
+    reader->absent += http_call_status(call) == 404 && !label_is_fragment(reader->file.label);
     if (reader->received < reader->spec.length && !reader->md5_error && !reader->declined)
         report_failure(reader, http_call_status(call), st);
     advance(reader);
@@ -225,8 +235,8 @@ static enum status give_up(const struct reader *reader)
     return ST_UNAVAILABLE;
 }
 
-/* Looks the object up again, because a repair or a drain may have moved it during a long read.
- * Returns true if the same version now has other replicas, which can then be tried. */
+/* Looks the object up again, because it may have been moved or converted during a long read.
+ * Returns true if the same version now has other files, which can then be tried. */
 static bool follow_move(struct reader *reader)
 {
     const struct stored *old = reader->spec.object;
@@ -244,20 +254,56 @@ static bool follow_move(struct reader *reader)
     free_object(has_moved ? reader->moved : now);
     if (has_moved) {
         reader->spec.object = reader->moved = now;
-        reader->tried = reader->absent = 0;
+        reader->tried = reader->gatherers = reader->absent = 0;
     }
     return has_moved;
 }
 
-/* Sets reader->location. Returns false if all replicas have been tried. */
-static bool choose_replica(struct reader *reader, bool small)
+static bool choose_gatherer(struct reader *reader)
 {
     const struct reader_spec *spec = &reader->spec;
-    reader->location = local_read_begin(&reader->local, spec->worker->master, &spec->object->rec,
-                                        small, &reader->tried);
-    if (!reader->location)
-        reader->location = stored_next_location(spec->worker, spec->object, small, &reader->tried);
-    return reader->location != NULL;
+    const struct master *master = spec->worker->master;
+    const struct record *rec = &spec->object->rec;
+    uint64_t best = gatherers_find(master->volumes, rec, reader->gatherers);
+    if (!best)
+        return false;
+    uint64_t skipped = ~best;
+    reader->file = local_read_begin(&reader->local, master, rec, false, &skipped);
+    reader->gatherers |= best & skipped;
+    if (!reader->file.location) {
+        size_t i = gatherers_choose(spec->worker, rec, best, spec->offset + reader->received,
+                                    spec->length - reader->received);
+        reader->file = record_file(rec, i);
+        reader->gatherers |= UINT64_C(1) << i;
+    }
+    return true;
+}
+
+/* Sets reader->file. Returns false if all replicas and gatherers have been tried. */
+static bool choose_file(struct reader *reader, bool small)
+{
+    const struct reader_spec *spec = &reader->spec;
+    const struct record *rec = &spec->object->rec;
+    reader->tried |= ~form_files(rec->labels, rec->location_count, NO_CODE);
+    reader->file =
+        local_read_begin(&reader->local, spec->worker->master, rec, small, &reader->tried);
+    if (!reader->file.location)
+        reader->file = stored_next_file(spec->worker, spec->object, small, &reader->tried);
+    return reader->file.location || choose_gatherer(reader);
+}
+
+static struct http_call *call_gatherer(const struct reader *reader, struct http_call_spec spec)
+{
+    struct worker *worker = reader->spec.worker;
+    const struct stored *object = reader->spec.object;
+    struct buf path = BUF_INIT;
+    struct http_call *call = NULL;
+    spec.small = false; /* A batch cannot wait for other servers. */
+    if (!gatherers_add_path(&path, worker->master->volumes, &object->key, &object->rec,
+                            reader->file.label.code))
+        call = reach_call(worker, reader->file.location, buf_text(&path), &spec);
+    buf_free(&path);
+    return call;
 }
 
 static enum status request_next_replica(struct reader *reader)
@@ -279,10 +325,12 @@ static enum status request_next_replica(struct reader *reader)
     (void)snprintf(range, sizeof range, "Range: bytes=%" PRIu64 "-%" PRIu64,
                    read->offset + reader->received, read->offset + read->length - 1);
     reader->responded = reader->declined = false;
-    if (!choose_replica(reader, spec.small) &&
-        !(follow_move(reader) && choose_replica(reader, spec.small)))
+    if (!choose_file(reader, spec.small) &&
+        !(follow_move(reader) && choose_file(reader, spec.small)))
         return give_up(reader);
-    reader->call = stored_call(read->worker, read->object, reader->location, &spec);
+    reader->call = label_is_fragment(reader->file.label)
+                       ? call_gatherer(reader, spec)
+                       : stored_call(read->worker, read->object, reader->file, &spec);
     return reader->call ? ST_OK : ST_NO_MEMORY;
 }
 
@@ -294,7 +342,7 @@ static enum status continue_reading(struct reader *reader)
     while (reader->received == spec->length) {
         if (!(spec->object = spec->next(spec->arg)))
             return ST_UNAVAILABLE;
-        spec->offset = reader->received = reader->tried = 0;
+        spec->offset = reader->received = reader->tried = reader->gatherers = 0;
         reader->absent = 0;
         spec->length = spec->object->meta.size;
     }
@@ -330,7 +378,7 @@ static void advance(void *arg)
     if (!flush_pending(reader))
         return;
     if (reader->call && may_change_replica(reader) &&
-        volumes_unresponsive(reader->spec.worker->master->volumes, reader->location)) {
+        volumes_unresponsive(reader->spec.worker->master->volumes, reader->file.location)) {
         http_call_cancel(reader->call);
         reader->call = NULL;
     }

@@ -5,7 +5,7 @@
  * to that shard. If the index was restored, the volumes must confirm the object first (confirm.h).
  *
  * The index has no metadata for objects that minikeyvalue or an older master stored, or after a
- * rebuild from older volume servers. The master then sends a HEAD for each replica, compares the
+ * rebuild from older volume servers. The master then sends a HEAD for each file, compares the
  * responses (common/format/meta_vote.h), and saves the result in the index.
  */
 #include "master/objects/stored.h"
@@ -46,6 +46,7 @@ struct lookup {
     struct worker *worker;
     struct stored *object; /* NULL if the caller only asks whether the object exists */
     uint64_t tried;
+    struct label label; /* That of the file which is being asked. */
     bool lacks_meta;
     struct meta_votes votes;
     size_t responses;       /* The number of volumes that have said whether they have the file. */
@@ -184,8 +185,8 @@ static size_t preferred_replica(const struct record *rec)
     return best;
 }
 
-const char *stored_next_location(struct worker *worker, const struct stored *object, bool small,
-                                 uint64_t *tried)
+struct object_file stored_next_file(struct worker *worker, const struct stored *object, bool small,
+                                    uint64_t *tried)
 {
     size_t count = object->rec.location_count;
     size_t first = small || !count ? preferred_replica(&object->rec) : worker_random(worker, count);
@@ -194,19 +195,19 @@ const char *stored_next_location(struct worker *worker, const struct stored *obj
         enum volume_state state = volumes_state(worker->master->volumes, object->rec.locations[i]);
         if (!(*tried >> i & 1) && volume_readable(state) && (state != VOLUME_SLOW || n >= count)) {
             *tried |= (uint64_t)1 << i;
-            return object->rec.locations[i];
+            return record_file(&object->rec, i);
         }
     }
-    return NULL;
+    return replica_at(NULL);
 }
 
 struct http_call *stored_call(struct worker *worker, const struct stored *object,
-                              const char *location, const struct http_call_spec *spec)
+                              struct object_file file, const struct http_call_spec *spec)
 {
     struct buf path = BUF_INIT;
     struct http_call *call = NULL;
-    if (!name_path(&path, &object->key, object->rec.generation, object->rec.naming, REPLICA_LABEL))
-        call = reach_call(worker, location, buf_text(&path), spec);
+    if (!name_path(&path, &object->key, object->rec.generation, object->rec.naming, file.label))
+        call = reach_call(worker, file.location, buf_text(&path), spec);
     buf_free(&path);
     return call;
 }
@@ -351,13 +352,27 @@ static void save_meta(struct lookup *lookup)
     buf_free(&text);
 }
 
-/* Adds a replica's response to the votes, unless it is about a different object. */
+/* Sets the object's size. Returns false if the response is about a different object. */
+static bool read_size(const struct lookup *lookup, const struct http_call *call, uint64_t *size)
+{
+    const struct record *rec = &lookup->object->rec;
+    if (!label_is_fragment(lookup->label))
+        return decimal_parse(http_call_header(call, "Content-Length"), size) &&
+               stored_matches_response(lookup->object, call);
+    const struct manifest *manifest = record_manifest(rec, lookup->label.code);
+    const char *md5 = http_call_header(call, "Content-MD5");
+    if (!manifest)
+        return false;
+    *size = manifest->size;
+    return !md5 || !strcmp(md5, record_file_md5(rec, lookup->label));
+}
+
+/* Adds a file's response to the votes, unless it is about a different object. */
 static void add_vote(struct lookup *lookup, const struct http_call *call)
 {
     const char *md5 = http_call_header(call, "Content-MD5");
     struct meta meta = {.time_ms = last_modified_ms(call)};
-    if (!decimal_parse(http_call_header(call, "Content-Length"), &meta.size) ||
-        !stored_matches_response(lookup->object, call))
+    if (!read_size(lookup, call, &meta.size))
         return;
     /* Accept an empty file only if an MD5 shows that the object is empty. A crash can leave an
      * empty file on a server that does not sync. */
@@ -427,17 +442,18 @@ static void head_done(void *arg, struct http_call *call, enum status st)
     head_next_replica(lookup);
 }
 
-/* Asks every replica in turn. A slow volume is asked only if it is needed. */
+/* Asks every file in turn. A slow volume is asked only if it is needed. */
 static void head_next_replica(struct lookup *lookup)
 {
     const struct http_call_spec spec = {
         .method = "HEAD", .done = head_done, .arg = lookup, .timeout_ms = TIMEOUT_MS};
-    const char *location =
-        stored_next_location(lookup->worker, lookup->object, false, &lookup->tried);
-    if (location && lookup->votes.count &&
-        volumes_state(lookup->worker->master->volumes, location) == VOLUME_SLOW)
-        location = NULL;
-    if (location && stored_call(lookup->worker, lookup->object, location, &spec))
+    struct object_file file =
+        stored_next_file(lookup->worker, lookup->object, false, &lookup->tried);
+    if (file.location && lookup->votes.count &&
+        volumes_state(lookup->worker->master->volumes, file.location) == VOLUME_SLOW)
+        file.location = NULL;
+    lookup->label = file.label;
+    if (file.location && stored_call(lookup->worker, lookup->object, file, &spec))
         return;
     if (lookup->votes.count) {
         count_votes(lookup);

@@ -24,6 +24,9 @@ struct worker;
 #define STORED_UNAVAILABLE                                                                         \
     "no intact replica is available: its volumes are down, or its replicas are missing or "        \
     "corrupt. Try again later; 'larder status' shows the cause"
+#define STORED_NOT_GATHERED                                                                        \
+    "too few of the object's fragments can be read: they are missing or corrupt, or their "        \
+    "volumes are down or cannot reach each other. Try again later; 'larder stat' lists them"
 
 /* Before the first lookup, set `key` and possibly the next four members, and zero the others. */
 struct stored {
@@ -100,14 +103,15 @@ static inline bool stored_is_current(const struct stored *object, const struct r
  * if its key is on another shard, because the local index then cannot tell. */
 bool stored_may_be_outdated(const struct master *master, const struct stored *object);
 
-/* Chooses a readable replica at random and returns its location, or NULL if all have been tried.
- * `*tried` must start as 0. `small` means that the read can be sent in a batch. */
-const char *stored_next_location(struct worker *worker, const struct stored *object, bool small,
-                                 uint64_t *tried);
-/* Sends a request for the object's replica at `location`, using reach_call(). Returns NULL if the
- * request cannot be started. */
+/* Chooses a replica or a fragment on a readable disk at random, and adds its bit to `*tried`. Its
+ * location is NULL if all have been tried. `small` means that the read can be sent in a batch. */
+struct object_file stored_next_file(struct worker *worker, const struct stored *object, bool small,
+                                    uint64_t *tried);
+/* Sends a request for one of the object's files, using reach_call(). Returns NULL if the request
+ * cannot be started. */
 struct http_call *stored_call(struct worker *worker, const struct stored *object,
-                              const char *location, const struct http_call_spec *spec) MUST_CHECK;
+                              struct object_file file,
+                              const struct http_call_spec *spec) MUST_CHECK;
 /* Returns false if a volume's response is for a different object. That can happen because a key
  * that is deleted and stored again reuses the same file name. */
 bool stored_matches_response(const struct stored *object, const struct http_call *call);

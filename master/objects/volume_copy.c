@@ -56,7 +56,9 @@ struct volume_copy *volume_copy_new(const struct volume_copy_spec *spec)
     for (size_t i = 0; i < spec->candidate_count && i < replicas; i++)
         if (!supports_copies(spec, spec->candidates[i]))
             return NULL;
-    uint64_t unusable = record_bad_bits(rec);
+    /* Fragments are no source, so an object without replicas passes through the master. */
+    uint64_t unusable =
+        record_bad_bits(rec) | ~form_files(rec->labels, rec->location_count, NO_CODE);
     size_t usable = 0;
     for (size_t i = 0; i < rec->location_count; i++) {
         unusable |= (uint64_t)!supports_copies(spec, rec->locations[i]) << i;
@@ -95,7 +97,7 @@ static const char *next_source(struct volume_copy *copy, size_t candidate)
             *tried |= (uint64_t)1 << i;
             return rec->locations[i];
         }
-    return stored_next_location(spec->worker, spec->original, false, tried);
+    return stored_next_file(spec->worker, spec->original, false, tried).location;
 }
 
 /* Logs that a replica of the original could not be read, and has the janitor check the replicas. */

@@ -258,7 +258,8 @@ static bool ask(struct job *job, bool sets)
 }
 
 /* A replica on a volume without the feature is skipped, because it cannot be pending there. The
- * features of a volume that has not been checked yet are not known, so it is asked later. */
+ * features of a volume that has not been checked yet are not known, so it is asked later. A
+ * fragment is never asked, because its MD5 is not the object's. */
 static void ask_next(struct job *job)
 {
     struct volumes *volumes = master_of(job)->volumes;
@@ -266,7 +267,8 @@ static void ask_next(struct job *job)
         const char *location = job->rec.locations[current_replica(job)];
         enum volume_state state = volumes_state(volumes, location);
         bool readable = state != VOLUME_UNKNOWN && volume_readable(state);
-        if (readable && !volumes_support(volumes, location, FEATURE_LATE_MD5))
+        if (label_is_fragment(job->rec.labels[current_replica(job)]) ||
+            (readable && !volumes_support(volumes, location, FEATURE_LATE_MD5)))
             continue;
         if (readable && ask(job, job->digest[0]))
             return;

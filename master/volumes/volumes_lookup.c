@@ -21,6 +21,16 @@ static bool is_lagging(const struct volume *volume)
     return volume->check_started_ms && loop_now_ms() - volume->check_started_ms >= LAG_MS;
 }
 
+bool volumes_lagging(struct volumes *volumes, const char *location)
+{
+    const char *disk;
+    (void)pthread_rwlock_rdlock(&volumes->lock);
+    const struct volume *volume = volumes_by_location(volumes, location, &disk);
+    bool lagging = volume && is_lagging(volume);
+    (void)pthread_rwlock_unlock(&volumes->lock);
+    return lagging;
+}
+
 /* Fills in `replica`, and appends its address to `text`. The caller holds the lock. */
 static void describe_replica(const struct volumes *volumes, const char *location, struct buf *text,
                              struct replica_status *replica)

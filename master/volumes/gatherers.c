@@ -1,0 +1,112 @@
+/* See gatherers.h. */
+#include "master/volumes/gatherers.h"
+
+#include <assert.h>
+
+#include "common/base/buf.h"
+#include "master/context.h"
+#include "master/volumes/volumes.h"
+
+/* What a reader can expect of a file, from best to worst. */
+enum prospect { PROMPT, IN_DOUBT, LAGGING, DOWN, PROSPECTS };
+
+/* Sorts `files` into one set for each prospect. A file in doubt precedes one that lags, because it
+ * takes no time to find it missing, and its MD5 keeps it from being mistaken. */
+static void sort_files(struct volumes *volumes, const struct record *rec, uint64_t files,
+                       uint64_t sets[PROSPECTS])
+{
+    for (size_t i = 0; i < rec->location_count; i++) {
+        const char *location = rec->locations[i];
+        uint64_t bit = files & UINT64_C(1) << i;
+        if (!bit)
+            continue;
+        enum volume_state state = volumes_state(volumes, location);
+        if (!volume_readable(state))
+            sets[DOWN] |= bit;
+        else if (state == VOLUME_SLOW || volumes_lagging(volumes, location))
+            sets[LAGGING] |= bit;
+        else if ((record_bad_bits(rec) & bit) ||
+                 volumes_in_doubt(volumes, location, record_suspect_since(rec)))
+            sets[IN_DOUBT] |= bit;
+        else
+            sets[PROMPT] |= bit;
+    }
+}
+
+/* Returns the position of the fragment with the lowest number. Data thus precedes parity. */
+static size_t lowest_fragment(const struct record *rec, uint64_t files)
+{
+    assert(files);
+    size_t lowest = (size_t)__builtin_ctzll(files);
+    for (size_t i = lowest; i < rec->location_count; i++)
+        if (files >> i & 1 && rec->labels[i].number < rec->labels[lowest].number)
+            lowest = i;
+    return lowest;
+}
+
+enum status gatherers_plan(struct volumes *volumes, const struct record *rec, struct code code,
+                           uint64_t files, struct gather_plan *plan)
+{
+    const struct manifest *manifest = record_manifest(rec, code);
+    if (!manifest)
+        return ST_UNAVAILABLE;
+    *plan = (struct gather_plan){.manifest = *manifest, .goal = GATHER_OBJECT};
+    uint64_t sets[PROSPECTS] = {0};
+    sort_files(volumes, rec, files & form_files(rec->labels, rec->location_count, code), sets);
+    struct buf address = BUF_INIT;
+    for (uint64_t *set = sets; set < sets + PROSPECTS; set++)
+        while (*set && buf_ok(&address)) {
+            size_t i = lowest_fragment(rec, *set);
+            *set &= ~(UINT64_C(1) << i);
+            buf_clear(&address);
+            volumes_add_address(volumes, rec->locations[i], &address);
+            gather_plan_add(plan, rec->labels[i].number, buf_text(&address), address.len);
+        }
+    enum status st = buf_ok(&address) ? ST_OK : ST_NO_MEMORY;
+    buf_free(&address);
+    return st;
+}
+
+enum status gatherers_add_path(struct buf *url, struct volumes *volumes, const struct key *key,
+                               const struct record *rec, struct code code)
+{
+    struct gather_plan plan;
+    enum status st = gatherers_plan(volumes, rec, code, ALL_FILES, &plan);
+    if (st || (st = name_path(url, key, rec->generation, rec->naming, REPLICA_LABEL)))
+        return st;
+    gather_plan_put(url, &plan);
+    return buf_ok(url) ? ST_OK : ST_NO_MEMORY;
+}
+
+uint64_t gatherers_find(struct volumes *volumes, const struct record *rec, uint64_t failed)
+{
+    uint64_t sets[PROSPECTS] = {0};
+    uint64_t rest = ~form_files(rec->labels, rec->location_count, NO_CODE);
+    uint64_t usable = 0;
+    struct code code;
+    sort_files(volumes, rec, rest, sets);
+    for (uint64_t form; (form = form_next(rec->labels, rec->location_count, &rest, &code));)
+        if (record_manifest(rec, code) && __builtin_popcountll(form & failed) <= code.parity &&
+            form_is_readable(rec->labels, rec->location_count, form & ~sets[DOWN]))
+            usable |= form & ~failed;
+    for (int prospect = PROMPT; prospect < DOWN; prospect++)
+        if (usable & sets[prospect])
+            return usable & sets[prospect];
+    return 0;
+}
+
+size_t gatherers_choose(struct worker *worker, const struct record *rec, uint64_t gatherers,
+                        uint64_t offset, uint64_t length)
+{
+    /* A random point of the range spreads the reads of a popular object. */
+    enum { POINTS = 1024 };
+    offset += length / POINTS * worker_random(worker, POINTS);
+    for (size_t i = 0; i < rec->location_count; i++) {
+        struct label label = rec->labels[i];
+        const struct manifest *manifest = record_manifest(rec, label.code);
+        if (gatherers >> i & 1 && manifest && offset < manifest->size &&
+            offset / fragment_width(label.code, manifest->size) + 1 == label.number)
+            return i;
+    }
+    return lowest_fragment(rec, gatherers);
+}

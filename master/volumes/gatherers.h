@@ -1,0 +1,42 @@
+/*
+ * An object's fragments are read by a *gatherer*, which is a volume server that follows a plan
+ * (common/format/gather_plan.h). This module makes such plans from records, and finds the servers
+ * that should follow them. It sends no requests.
+ *
+ * In a set of files, bit N stands for the record's file N.
+ */
+#ifndef LARDER_MASTER_GATHERERS_H
+#define LARDER_MASTER_GATHERERS_H
+
+#include <stdint.h>
+
+#include "common/base/attr.h"
+#include "common/format/gather_plan.h"
+#include "common/format/record.h"
+
+struct volumes;
+struct worker;
+
+/* Fills in a plan for the object. Its sources are the fragments of `code` among `files`, with those
+ * that are lagging, in doubt or down last. They may be fewer than K. Returns ST_UNAVAILABLE if the
+ * record has no manifest for the code, or ST_NO_MEMORY. */
+enum status gatherers_plan(struct volumes *volumes, const struct record *rec, struct code code,
+                           uint64_t files, struct gather_plan *plan) MUST_CHECK;
+
+/* Appends the path and the query with which any location returns the object from its fragments of
+ * `code`. */
+enum status gatherers_add_path(struct buf *url, struct volumes *volumes, const struct key *key,
+                               const struct record *rec, struct code code) MUST_CHECK;
+
+/* Returns the fragments whose servers are best suited to gather the object, each from its own code.
+ * `failed` has those that were tried in vain. Returns 0 if another attempt is pointless: fewer than
+ * K fragments are available, or more than M gatherers have failed. */
+uint64_t gatherers_find(struct volumes *volumes, const struct record *rec,
+                        uint64_t failed) MUST_CHECK;
+
+/* Returns the position of one of `gatherers`, which must not be empty. If possible, that fragment
+ * has a part of the range to be read, which then saves a trip across the network. */
+size_t gatherers_choose(struct worker *worker, const struct record *rec, uint64_t gatherers,
+                        uint64_t offset, uint64_t length);
+
+#endif
