@@ -12,6 +12,9 @@
  *
  * A drain of a small object omits the HEAD for its source, because a copy with the right MD5
  * confirms that replica too. If no copy is made, start_over() repeats the steps with every HEAD.
+ *
+ * A record with fragments goes to place_fragments.c, and returns only if its best form is the
+ * replicas. Its fragments are then kept, unchecked, until the replicas are complete.
  */
 #include "master/copies/place_copies.h"
 
@@ -21,14 +24,15 @@
 
 #include "common/base/buf.h"
 #include "common/base/log.h"
-#include "common/base/loop.h"
 #include "common/format/meta.h"
 #include "common/format/record.h"
 #include "common/http/http_batch_format.h"
 #include "master/config.h"
 #include "master/context.h"
 #include "master/copies/copy.h"
-#include "master/copies/fanout.h"
+#include "master/copies/evidence.h"
+#include "master/copies/place_fragments.h"
+#include "master/copies/place_result.h"
 #include "master/index/index.h"
 #include "master/volumes/spread.h"
 #include "master/volumes/volumes.h"
@@ -39,6 +43,7 @@ enum { TIMEOUT_MS = 5000 };
 /* A location that should have a replica (`wanted`), or that the record lists (`recorded`). */
 struct candidate {
     char location[VOLUME_NAME_MAX + 16];
+    struct label label;
     bool wanted;
     bool recorded;
     bool keeps; /* A replica here counts; see volumes_keeps(). */
@@ -84,24 +89,36 @@ static void place_copies_finish(struct place_copies *job, enum status st);
 
 /* --- Finding the wanted and the existing replicas --- */
 
-static void add_location(struct place_copies *job, const char *location, bool wanted)
+static struct object_file file_of(const struct candidate *loc)
 {
-    struct candidate *loc = &job->locations[job->count++];
-    (void)snprintf(loc->location, sizeof loc->location, "%s", location);
-    loc->wanted = wanted;
-    uint64_t bit = record_file_bit(job->rec, replica_at(location));
-    loc->recorded = record_has_file(job->rec, replica_at(location));
-    loc->missing = job->rec->bad.missing & bit;
-    loc->corrupt = job->rec->bad.corrupt & bit;
-    loc->keeps = volumes_keeps(job->volumes, location);
+    return (struct object_file){loc->location, loc->label};
 }
 
-static bool has_location(const struct place_copies *job, const char *location)
+static void add_location(struct place_copies *job, struct object_file file, bool wanted)
+{
+    struct candidate *loc = &job->locations[job->count++];
+    (void)snprintf(loc->location, sizeof loc->location, "%s", file.location);
+    loc->label = file.label;
+    loc->wanted = wanted;
+    uint64_t bit = record_file_bit(job->rec, file);
+    loc->recorded = bit;
+    loc->missing = job->rec->bad.missing & bit;
+    loc->corrupt = job->rec->bad.corrupt & bit;
+    loc->keeps = !label_is_fragment(file.label) && volumes_keeps(job->volumes, file.location);
+}
+
+static bool has_location(const struct place_copies *job, struct object_file file)
 {
     for (size_t i = 0; i < job->count; i++)
-        if (strcmp(job->locations[i].location, location) == 0)
+        if (object_file_equal(file_of(&job->locations[i]), file))
             return true;
     return false;
+}
+
+static bool is_readable_replica(const struct place_copies *job, const struct candidate *loc)
+{
+    return loc->recorded && !label_is_fragment(loc->label) &&
+           volume_readable(volumes_state(job->volumes, loc->location));
 }
 
 static enum spread_fit has_or_accepts_replica(const void *rec, const struct ranked *location)
@@ -130,10 +147,10 @@ static enum status choose_locations(struct place_copies *job)
             .ranked = ranked, .ranked_count = count, .fit = has_or_accepts_replica, .arg = rec};
         spread_choose(&spread, replicas);
         for (size_t i = 0; i < spread.count; i++)
-            add_location(job, spread.chosen[i]->location, true);
+            add_location(job, replica_at(spread.chosen[i]->location), true);
         for (size_t i = 0; i < rec->location_count; i++)
-            if (!has_location(job, rec->locations[i]))
-                add_location(job, rec->locations[i], false);
+            if (!has_location(job, record_file(rec, i)))
+                add_location(job, record_file(rec, i), false);
     } else {
         st = ST_NO_MEMORY;
     }
@@ -149,7 +166,7 @@ static void presume_source(struct place_copies *job)
     bool draining = false;
     for (size_t i = 0; i < job->count; i++) {
         struct candidate *loc = &job->locations[i];
-        if (!loc->recorded || !volume_readable(volumes_state(job->volumes, loc->location)))
+        if (!is_readable_replica(job, loc))
             continue;
         draining = draining || !loc->keeps;
         if (!source && loc->keeps)
@@ -177,8 +194,7 @@ static enum status check_replicas(struct place_copies *job)
         readable = 0;
         for (size_t i = 0; i < job->count; i++) {
             struct candidate *loc = &job->locations[i];
-            bool reads =
-                loc->recorded && volume_readable(volumes_state(job->volumes, loc->location));
+            bool reads = is_readable_replica(job, loc);
             readable += reads;
             loc->checked = reads && (check_all || loc->keeps) && loc != job->presumed;
             if (loc->checked)
@@ -199,7 +215,7 @@ static void update_bad_replicas(struct place_copies *job)
     rec->bad = (struct bad_replicas){0};
     for (size_t i = 0; i < job->count; i++) {
         const struct candidate *loc = &job->locations[i];
-        uint64_t bit = loc->stored ? 0 : record_file_bit(rec, replica_at(loc->location));
+        uint64_t bit = loc->stored ? 0 : record_file_bit(rec, file_of(loc));
         rec->bad.missing |= loc->missing ? bit : 0;
         rec->bad.corrupt |= loc->corrupt ? bit : 0;
     }
@@ -280,30 +296,13 @@ static enum status save_intent(struct place_copies *job)
 
 /* --- Updating the record --- */
 
-/*
- * Makes `list` the record's replica locations. Every other location in the record becomes garbage,
- * to be removed at `due`. That includes locations where no replica was found, because a bad file
- * may be there or a fetch may still complete. An empty list leaves the locations unchanged.
- *
- * The garbage is added first, so that no location is forgotten if memory runs out.
- */
-static enum status move_locations(struct record *rec, const char *const *list, size_t count,
-                                  uint64_t due)
+/* Fragments give way only to replicas that satisfy the removal rule (surplus.h), which would
+ * otherwise take them back. */
+static bool is_safe(const struct place_copies *job, const struct candidate *loc)
 {
-    enum status st = ST_OK;
-    for (size_t i = 0; i < rec->location_count && !st; i++) {
-        bool listed = false;
-        for (size_t j = 0; j < count && !listed; j++)
-            listed = strcmp(list[j], rec->locations[i]) == 0;
-        if (!listed)
-            st = record_add_late_garbage(rec, rec->generation, rec->naming, record_file(rec, i),
-                                         due);
-    }
-    if (!st && count)
-        st = record_set_replicas(rec, list, count);
-    for (size_t i = 0; i < rec->location_count; i++)
-        record_drop_garbage(rec, rec->generation, record_file(rec, i));
-    return st;
+    return (loc->stored || loc->seen) &&
+           (!record_has_fragments(job->rec) ||
+            volume_erasable(volumes_state(job->volumes, loc->location)));
 }
 
 /*
@@ -325,11 +324,12 @@ static enum status update_record(struct place_copies *job)
     const struct config *config = job->worker->master->config;
     struct record *rec = job->rec;
     const char **list = job->sources; /* The array of sources is no longer needed. */
+    struct object_file files[RECORD_REPLICAS_MAX + PLACEMENT_BEST_MAX];
     size_t wanted = 0, count = 0, kept = 0, unconfirmed = 0;
     for (size_t i = 0; i < job->count; i++) {
         const struct candidate *loc = &job->locations[i];
         wanted += loc->wanted;
-        count += loc->wanted && (loc->stored || loc->seen);
+        count += loc->wanted && is_safe(job, loc);
     }
     bool complete = count == wanted && count >= config->replicas;
     count = 0;
@@ -338,24 +338,22 @@ static enum status update_record(struct place_copies *job)
         bool may_exist = has_replica(loc) || loc->corrupt || (loc->recorded && !loc->checked);
         if (complete ? !loc->wanted : !may_exist)
             continue;
+        files[count] = file_of(loc);
         list[count++] = loc->location;
         /* A replica that did not count when the job began was not placed, so the key stays flagged
          * even if that replica counts by now. */
         kept += loc->keeps && volumes_keeps(job->volumes, loc->location);
         unconfirmed += !loc->seen && !loc->stored;
     }
-    enum status st = move_locations(rec, list, count, loop_wall_ms() + config->grace_ms);
+    enum status st = place_result_files(rec, files, count, config->grace_ms);
     if (st)
         return st;
     update_bad_replicas(job);
-    rec->under_replicated =
+    bool under_replicated =
         kept < config->replicas || kept < count ||
         volumes_can_spread(job->volumes, job->key, list, count, config->replicas);
-    rec->suspect = unconfirmed && (rec->suspect || count > config->replicas);
-    if (!rec->under_replicated && !rec->suspect)
-        rec->since = 0;
-    else if (!rec->since)
-        rec->since = loop_wall_ms();
+    place_result_flags(rec, under_replicated,
+                       unconfirmed && (rec->suspect || count > config->replicas));
     return ST_OK;
 }
 
@@ -425,8 +423,7 @@ static size_t choose_sources(struct place_copies *job)
             job->sources[sources++] = job->locations[i].location;
     for (size_t i = 0; i < job->count && !job->check_all; i++) {
         const struct candidate *loc = &job->locations[i];
-        if (loc->recorded && !loc->seen && !loc->keeps &&
-            volume_readable(volumes_state(job->volumes, loc->location)))
+        if (!loc->seen && !loc->keeps && is_readable_replica(job, loc))
             job->sources[sources++] = loc->location;
     }
     return sources;
@@ -519,6 +516,35 @@ static void place_copies_finish(struct place_copies *job, enum status st)
     place_copies_free(job);
 }
 
+static enum status place_replicas(struct place_copies *job)
+{
+    const struct record *rec = job->rec;
+    /* If the key is suspect or has a bad replica, all its replicas are in doubt. */
+    job->check_all = rec->suspect || record_bad_bits(rec);
+    job->has_meta =
+        !index_get_meta(job->worker->master->index, job->key, rec, &job->meta_text, &job->meta);
+    enum status st = choose_locations(job);
+    if (st)
+        return st;
+    presume_source(job);
+    return check_replicas(job);
+}
+
+static void use_replicas(void *arg)
+{
+    enum status st = place_replicas(arg);
+    if (st)
+        place_copies_finish(arg, st);
+}
+
+static void fragments_placed(void *arg, enum status st, size_t files, uint64_t bytes)
+{
+    struct place_copies *job = arg;
+    job->copied = files;
+    job->moved = bytes;
+    place_copies_finish(job, st);
+}
+
 enum status place_copies_start(struct worker *worker, const char *request, const struct key *key,
                                struct record *rec, place_copies_done *done, void *arg)
 {
@@ -532,14 +558,10 @@ enum status place_copies_start(struct worker *worker, const char *request, const
     job->rec = rec;
     job->done = done;
     job->arg = arg;
-    /* If the key is suspect or has a bad replica, all its replicas are in doubt. */
-    job->check_all = rec->suspect || record_bad_bits(rec);
-    job->has_meta = !index_get_meta(worker->master->index, key, rec, &job->meta_text, &job->meta);
-    enum status st = choose_locations(job);
-    if (!st) {
-        presume_source(job);
-        st = check_replicas(job);
-    }
+    enum status st = record_has_fragments(rec)
+                         ? place_fragments_start(worker, job->request, key, rec, fragments_placed,
+                                                 use_replicas, job)
+                         : place_replicas(job);
     if (st)
         place_copies_free(job);
     return st;
@@ -548,18 +570,21 @@ enum status place_copies_start(struct worker *worker, const char *request, const
 bool place_copies_is_hopeless(struct worker *worker, const struct record *rec)
 {
     struct volumes *volumes = worker->master->volumes;
-    size_t left = 0;
+    uint64_t left = 0;
     for (size_t i = 0; i < rec->location_count; i++)
-        left += !(record_bad_bits(rec) >> i & 1) &&
-                (volumes_keeps(volumes, rec->locations[i]) ||
-                 volume_readable(volumes_state(volumes, rec->locations[i])));
-    return (rec->location_count && !left) || (rec->bad.corrupt && !rec->md5[0]);
+        if (volumes_keeps(volumes, rec->locations[i]) ||
+            volume_readable(volumes_state(volumes, rec->locations[i])))
+            left |= file_bit(i) & ~record_bad_bits(rec);
+    return (rec->location_count && !form_is_readable(rec->labels, rec->location_count, left)) ||
+           (rec->bad.corrupt && !rec->md5[0]);
 }
 
 bool place_copies_would_help(struct worker *worker, const struct key *key, const struct record *rec)
 {
     struct ranked *ranked;
     size_t count;
+    if (record_has_fragments(rec))
+        return place_fragments_would_help(worker, key, rec);
     if (volumes_rank(worker->master->volumes, key, &ranked, &count))
         return false;
     /* If the record already lists enough locations, the job may only have to clear

@@ -1,6 +1,7 @@
 /*
  * This module moves or copies the replicas of a key to the locations that placement chooses.
- * REBALANCE uses it, and so does the janitor for under-replicated keys.
+ * REBALANCE uses it, and so does the janitor for under-replicated keys. It does the same for
+ * fragments. If a record has several forms (forms.h), it completes the best and drops the others.
  */
 #ifndef LARDER_MASTER_PLACE_COPIES_H
 #define LARDER_MASTER_PLACE_COPIES_H
@@ -16,7 +17,7 @@ struct key;
 struct record;
 struct worker;
 
-/* Receives the number of replicas that were written, and their total size. */
+/* Receives the number of files that were written, and their total size. */
 typedef void place_copies_done(void *arg, enum status st, size_t replicas, uint64_t bytes);
 
 /*
@@ -27,8 +28,8 @@ typedef void place_copies_done(void *arg, enum status st, size_t replicas, uint6
  * The caller must hold the key's lock, and must commit the record afterwards, before any garbage is
  * removed. `key` and `rec` must stay valid until `done` is called.
  *
- * `done` is called once. Its status is ST_OK on success, ST_NOT_FOUND if no available volume has a
- * replica, or the error that stopped the job. In every case, `rec->bad` is updated to match the
+ * `done` is called once. Its status is ST_OK on success, ST_NOT_FOUND if the object cannot be read
+ * now, or the error that stopped the job. In every case, `rec->bad` is updated to match the
  * volumes' responses. If this function returns an error, `done` is not called.
  */
 enum status place_copies_start(struct worker *worker, const char *request, const struct key *key,
@@ -48,7 +49,7 @@ bool place_copies_would_help(struct worker *worker, const struct key *key,
 /*
  * Returns true if only an operator can help. Sends no requests. There are two such cases:
  *
- * - Every replica is either bad or on a volume that is gone.
+ * - The object cannot be read without files that are bad or on volumes that are gone.
  * - One replica is corrupt, and the record has no MD5 with which to check the others.
  */
 bool place_copies_is_hopeless(struct worker *worker, const struct record *rec) MUST_CHECK;

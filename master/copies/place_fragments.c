@@ -1,0 +1,426 @@
+/*
+ * This file repairs and moves the fragments of one key. It takes these steps:
+ *
+ * 1. place_fragments_start() sends a HEAD for each of the record's files.
+ * 2. files_checked() chooses the form and its layout, and commits the intent for the new files.
+ * 3. restore_next() has the targets store their fragments, one after the other. Each is added to
+ *    the record.
+ * 4. If the form is now complete, update_record() turns all other files into garbage. Until then,
+ *    the record loses no file that may exist.
+ *
+ * In a set of files, bit N stands for the record's file N.
+ */
+#include "master/copies/place_fragments.h"
+
+#include <assert.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/base/buf.h"
+#include "common/format/meta.h"
+#include "master/config.h"
+#include "master/context.h"
+#include "master/copies/evidence.h"
+#include "master/copies/fragment_calls.h"
+#include "master/copies/fragment_layout.h"
+#include "master/copies/place_result.h"
+#include "master/index/index.h"
+
+enum { TIMEOUT_MS = 5000 };
+
+/* The ways to obtain a fragment, in the order in which they are tried. */
+enum method { COPY, COMPUTE, COPY_DOUBTFUL, METHODS };
+
+struct place_fragments {
+    struct worker *worker;
+    struct volumes *volumes;
+    const char *request;
+    const struct key *key;
+    struct record *rec;
+    uint64_t asked, answered, confirmed, absent;
+    /* Fragments that claim the right MD5, but are unsealed or were reported as corrupt. They are
+     * sources of last resort, because the manifest keeps wrong bytes from spreading. */
+    uint64_t doubtful;
+    bool learned_md5; /* The record got its MD5 from a fragment, and that is not committed yet. */
+    struct code code;
+    struct fragment_layout layout;
+    size_t target;      /* The current one of `layout.targets`. */
+    enum method method; /* The next one to try for that target. */
+    enum status error;  /* Why the last failed attempt failed. */
+    size_t stored;
+    uint64_t bytes;
+    struct meta meta; /* The object's metadata, if `has_meta` is set. */
+    struct buf meta_text;
+    bool has_meta;
+    struct index_change change;
+    place_copies_done *done;
+    void (*use_replicas)(void *arg);
+    void *arg;
+};
+
+static void job_free(struct place_fragments *job)
+{
+    index_change_free(&job->change);
+    buf_free(&job->meta_text);
+    free(job);
+}
+
+static void finish(struct place_fragments *job, enum status st)
+{
+    if (job->learned_md5) { /* The caller would commit it without the metadata. */
+        job->rec->md5[0] = 0;
+        job->rec->manifest_count = 0;
+    }
+    job->done(job->arg, st, job->stored, job->bytes);
+    job_free(job);
+}
+
+static uint64_t files_with_label(const struct record *rec, struct label label)
+{
+    uint64_t files = 0;
+    for (size_t i = 0; i < rec->location_count; i++)
+        if (label_equal(rec->labels[i], label))
+            files |= file_bit(i);
+    return files;
+}
+
+static struct form_state assess(const struct place_fragments *job, uint64_t files, struct code code)
+{
+    return forms_assess(job->volumes, FILES_OF(job->rec), files, code,
+                        job->worker->master->config->replicas);
+}
+
+/* --- Step 4 --- */
+
+/* Makes all other files garbage. Those that remain are sorted by their numbers. */
+static enum status keep_only(struct place_fragments *job, uint64_t files)
+{
+    struct record *rec = job->rec;
+    struct object_file list[RECORD_REPLICAS_MAX];
+    struct bad_replicas bad = {0};
+    size_t count = 0;
+    for (unsigned number = 0; number <= FRAGMENTS_MAX; number++)
+        for (size_t i = 0; i < rec->location_count; i++) {
+            if (!(files & file_bit(i)) || rec->labels[i].number != number)
+                continue;
+            bad.missing |= (rec->bad.missing >> i & 1) << count;
+            bad.corrupt |= (rec->bad.corrupt >> i & 1) << count;
+            list[count++] = record_file(rec, i);
+        }
+    assert(count >= job->code.data);
+    enum status st = place_result_files(rec, list, count, job->worker->master->config->grace_ms);
+    if (!st)
+        rec->bad = bad;
+    return st;
+}
+
+/* An absent fragment stays in the record as missing, until it has been restored. */
+static uint64_t obsolete_files(const struct place_fragments *job)
+{
+    const struct record *rec = job->rec;
+    uint64_t files = 0;
+    for (size_t i = 0; i < rec->location_count; i++)
+        if (!code_equal(rec->labels[i].code, job->code) ||
+            files_with_label(rec, rec->labels[i]) & job->confirmed)
+            files |= file_bit(i);
+    return assess(job, job->confirmed, job->code).readable ? files & job->absent : 0;
+}
+
+/* As for the removal rule, only disks that this master has claimed make a form complete. A suspect
+ * key stays so until each of its files that counts has been checked. */
+static enum status update_record(struct place_fragments *job)
+{
+    struct record *rec = job->rec;
+    uint64_t safe = job->layout.staying & job->confirmed &
+                    evidence_files_on(job->volumes, rec, volume_erasable);
+    uint64_t files = assess(job, safe, job->code).complete ? safe : ~obsolete_files(job);
+    bool unchecked = files & ~job->answered & fragments_kept(job->volumes, FILES_OF(rec));
+    enum status st = keep_only(job, files);
+    bool has_bad = record_bad_bits(rec);
+    place_result_flags(rec, has_bad || fragments_need_repair(job->volumes, FILES_OF(rec)),
+                       has_bad || (rec->suspect && unchecked));
+    return st;
+}
+
+/* --- Step 3 --- */
+
+static void restore_next(struct place_fragments *job);
+
+static struct object_file target_file(const struct place_fragments *job, size_t i)
+{
+    return (struct object_file){job->layout.targets[i].location, job->layout.targets[i].label};
+}
+
+static enum status add_stored(struct place_fragments *job, struct object_file file)
+{
+    struct record *rec = job->rec;
+    enum status st = record_has_file(rec, file) ? ST_OK : record_add_file(rec, file);
+    if (st)
+        return st;
+    record_drop_garbage(rec, rec->generation, file);
+    uint64_t bit = record_file_bit(rec, file);
+    rec->bad.missing &= ~bit;
+    rec->bad.corrupt &= ~bit;
+    job->absent &= ~bit;
+    job->answered |= bit;
+    job->confirmed |= bit;
+    job->layout.staying |= bit;
+    job->stored++;
+    job->bytes += label_file_size(file.label, record_manifest(rec, job->code)->size);
+    return ST_OK;
+}
+
+static void restored(void *arg, const struct fragment_result *result)
+{
+    struct place_fragments *job = arg;
+    enum status st = result->st ? result->st : add_stored(job, target_file(job, job->target));
+    if (st)
+        job->error = st;
+    if (result->outcome != FRAGMENT_WRONG && result->outcome != FRAGMENT_NO_SOURCE &&
+        result->outcome != FRAGMENT_UNREACHABLE)
+        job->method = METHODS; /* Other sources would make no difference. */
+    restore_next(job);
+}
+
+/* Returns 0 if the method cannot work. */
+static uint64_t choose_sources(const struct place_fragments *job, enum method method)
+{
+    uint64_t same = files_with_label(job->rec, target_file(job, job->target).label);
+    if (method != COMPUTE)
+        return same & (method == COPY ? job->confirmed : job->doubtful);
+    struct form_state others = assess(job, job->confirmed & ~same, job->code);
+    if (!others.readable)
+        others = assess(job, (job->confirmed | job->doubtful) & ~same, job->code);
+    return others.readable ? others.files : 0;
+}
+
+static enum status start_restore(struct place_fragments *job, uint64_t files)
+{
+    const struct record *rec = job->rec;
+    struct fragment_source sources[RECORD_REPLICAS_MAX];
+    size_t count = 0;
+    for (size_t i = 0; i < rec->location_count; i++)
+        if (files & file_bit(i))
+            sources[count++] = (struct fragment_source){rec->locations[i], rec->labels[i].number};
+    struct object_file target = target_file(job, job->target);
+    const struct fragment_call_spec spec = {.task = FRAGMENT_RESTORE,
+                                            .worker = job->worker,
+                                            .request = job->request,
+                                            .key = job->key,
+                                            .generation = rec->generation,
+                                            .naming = rec->naming,
+                                            .meta = job->has_meta ? &job->meta : NULL,
+                                            .unlinked = rec->state == KEY_UNLINKED,
+                                            .manifest = record_manifest(rec, job->code),
+                                            .location = target.location,
+                                            .number = target.label.number,
+                                            .sources = sources,
+                                            .source_count = count,
+                                            .done = restored,
+                                            .arg = job};
+    return fragment_call_start(&spec, NULL);
+}
+
+/* As with replicas, the job succeeds if any target does. The flags then show what is left to do. */
+static void restore_next(struct place_fragments *job)
+{
+    for (; job->target < job->layout.target_count; job->target++, job->method = COPY)
+        while (job->method < METHODS) {
+            uint64_t sources = choose_sources(job, job->method++);
+            if (!sources)
+                continue;
+            enum status st = start_restore(job, sources);
+            if (!st)
+                return;
+            job->error = st;
+        }
+    enum status st = update_record(job);
+    finish(job, st || job->stored ? st : job->error);
+}
+
+/* --- Step 2 --- */
+
+static void intent_saved(void *arg, enum status st)
+{
+    struct place_fragments *job = arg;
+    if (st) {
+        finish(job, st);
+        return;
+    }
+    job->learned_md5 = false;
+    restore_next(job);
+}
+
+/* The metadata entry names the MD5 of its object, so it must change together with the record. */
+static enum status save_intent(struct place_fragments *job)
+{
+    struct record *rec = job->rec;
+    enum status st = ST_OK;
+    for (size_t i = 0; i < job->layout.target_count && !st; i++)
+        if (!record_has_file(rec, target_file(job, i)))
+            st = record_add_garbage(rec, rec->generation, rec->naming, target_file(job, i));
+    if (st)
+        return st;
+    index_change_begin(&job->change, job->worker->loop, intent_saved, job);
+    index_change_record(&job->change, job->key, rec);
+    if (job->learned_md5 && job->has_meta)
+        index_change_meta(&job->change, job->key, rec, &job->meta);
+    index_commit(job->worker->master->index, &job->change);
+    return ST_OK;
+}
+
+/* A record lacks a manifest if its fragments had no attributes during a rebuild, or were taken back
+ * before it had an MD5. They supply the MD5 only if no replica can. */
+static enum status learn_manifest(struct place_fragments *job, const struct manifest *manifest)
+{
+    struct record *rec = job->rec;
+    if (!rec->md5[0]) {
+        if (job->confirmed)
+            return ST_OK;
+        memcpy(rec->md5, manifest->md5, sizeof rec->md5);
+        job->learned_md5 = true;
+        job->has_meta &= job->meta.size == manifest->size;
+    }
+    return record_set_manifest(rec, manifest);
+}
+
+static enum status apply_response(struct place_fragments *job, size_t i,
+                                  const struct fanout_response *response)
+{
+    struct record *rec = job->rec;
+    struct label label = rec->labels[i];
+    uint64_t bit = file_bit(i);
+    enum evidence found = evidence_of(rec, label, response);
+    enum status st = ST_OK;
+    if (found == EVIDENCE_NONE)
+        return ST_OK;
+    job->answered |= bit;
+    if (found < EVIDENCE_PLAUSIBLE) {
+        rec->bad.missing |= bit;
+        rec->bad.corrupt &= ~bit;
+    } else {
+        rec->bad.missing &= ~bit;
+        if (label_is_fragment(label) && !record_manifest(rec, label.code))
+            st = learn_manifest(job, &response->manifest);
+    }
+    if (found == EVIDENCE_ABSENT)
+        job->absent |= bit;
+    else if (evidence_confirms(rec, i, found))
+        job->confirmed |= bit;
+    else if (response->md5[0] && strcmp(response->md5, record_file_md5(rec, label)) == 0)
+        job->doubtful |= bit;
+    return st;
+}
+
+/* Applies the responses for those of the asked files that are among `files`. */
+static enum status apply_responses(struct place_fragments *job, uint64_t files,
+                                   const struct fanout_response *response)
+{
+    enum status st = ST_OK;
+    for (size_t i = 0; i < job->rec->location_count && !st; i++) {
+        if (job->asked & files & file_bit(i))
+            st = apply_response(job, i, response);
+        response += job->asked >> i & 1;
+    }
+    return st;
+}
+
+/* Chooses among the forms that can be read now. They are compared by their `lasting` files, so that
+ * the restart of a volume changes no object's form. Of two complete forms, --erasure decides. */
+static struct form_state choose_form(const struct place_fragments *job, uint64_t lasting)
+{
+    const struct config *config = job->worker->master->config;
+    const struct record *rec = job->rec;
+    uint64_t left = ALL_FILES, files;
+    struct code code;
+    while ((files = form_next(rec->labels, rec->location_count, &left, &code)))
+        if (!form_is_readable(rec->labels, rec->location_count, files & job->confirmed))
+            lasting &= ~files;
+    struct form_state form = assess(job, lasting, config->erasure);
+    if (config->converts && form.complete)
+        return form;
+    form = forms_best(job->volumes, FILES_OF(rec), lasting, config->replicas);
+    if (!form.readable)
+        form = forms_best(job->volumes, FILES_OF(rec), job->confirmed, config->replicas);
+    if (!form.readable)
+        form = forms_best(job->volumes, FILES_OF(rec), job->confirmed | job->doubtful,
+                          config->replicas);
+    return form;
+}
+
+/* A file that could not be checked is assumed to exist for as long as its volume counts. */
+static void files_checked(void *arg, const struct fanout_response *responses, size_t count UNUSED)
+{
+    struct place_fragments *job = arg;
+    struct record *rec = job->rec;
+    uint64_t replicas = files_with_label(rec, REPLICA_LABEL);
+    enum status st = apply_responses(job, replicas, responses);
+    if (!st)
+        st = apply_responses(job, ~replicas, responses);
+    uint64_t kept = fragments_kept(job->volumes, FILES_OF(rec));
+    uint64_t existing = job->confirmed | (kept & ~job->answered & ~record_bad_bits(rec));
+    struct form_state form = choose_form(job, existing & kept);
+    job->code = form.code;
+    if (st || !form.readable) {
+        finish(job, st ? st : ST_NOT_FOUND);
+        return;
+    }
+    if (code_equal(form.code, NO_CODE)) {
+        assert(!job->learned_md5);
+        job->use_replicas(job->arg);
+        job_free(job);
+        return;
+    }
+    st = fragment_layout_choose(job->volumes, job->key, rec, job->code, existing, &job->layout);
+    bool commits = job->layout.target_count || job->learned_md5;
+    if (!st)
+        st = commits ? save_intent(job) : update_record(job);
+    if (st || !commits)
+        finish(job, st);
+}
+
+/* --- Step 1 --- */
+
+enum status place_fragments_start(struct worker *worker, const char *request, const struct key *key,
+                                  struct record *rec, place_copies_done *done,
+                                  void (*use_replicas)(void *arg), void *arg)
+{
+    struct volumes *volumes = worker->master->volumes;
+    struct place_fragments *job = malloc(sizeof *job);
+    if (!job)
+        return ST_NO_MEMORY;
+    *job = (struct place_fragments){.worker = worker,
+                                    .volumes = volumes,
+                                    .request = request,
+                                    .key = key,
+                                    .rec = rec,
+                                    .asked = evidence_files_on(volumes, rec, volume_readable),
+                                    .done = done,
+                                    .use_replicas = use_replicas,
+                                    .arg = arg};
+    enum status st = index_get_meta(worker->master->index, key, rec, &job->meta_text, &job->meta);
+    job->has_meta = !st;
+    if (!st || st == ST_NOT_FOUND)
+        st = evidence_ask(worker, request, "HEAD", key, rec, job->asked, TIMEOUT_MS, files_checked,
+                          job);
+    if (st)
+        job_free(job);
+    return st;
+}
+
+/* With exactly K+M volumes, the loss of one flags every coded key, and none can be helped. */
+bool place_fragments_would_help(struct worker *worker, const struct key *key,
+                                const struct record *rec)
+{
+    struct volumes *volumes = worker->master->volumes;
+    struct code code = rec->labels[0].code;
+    struct fragment_layout layout;
+    for (size_t i = 1; i < rec->location_count; i++)
+        if (!code_equal(rec->labels[i].code, code))
+            return true;
+    if (fragment_layout_choose(volumes, key, rec, code, ~record_bad_bits(rec), &layout))
+        return false;
+    return layout.target_count || forms_assess(volumes, FILES_OF(rec), layout.staying, code,
+                                               worker->master->config->replicas)
+                                      .complete;
+}
