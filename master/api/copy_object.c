@@ -55,7 +55,7 @@ static void copy_object_stored(void *arg, enum status st, const char *why, const
     if (st == ST_LAGGING && !why)
         why = trust_why(copy->worker->master, text);
     if (st == ST_UNAVAILABLE && copy->failure)
-        why = copy->failure == READER_LOST ? STORED_LOST : STORED_UNAVAILABLE;
+        why = copy->failure == READER_LOST ? STORED_LOST : stored_why_unavailable(&copy->original);
     if (!st) {
         http_reply_header(copy->req, "Content-Md5", md5);
         edit_request_add_version(copy->req, copy->version);

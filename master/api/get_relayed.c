@@ -59,6 +59,8 @@ static void finished(void *arg, enum status st, const struct stored *object)
             get->req, (struct version_result){.id = stored_version(object), .is_marker = true});
     if (st == ST_NOT_FOUND && !object->version.kind && get->worker->master->config->fallback_url[0])
         route_by_key(get->worker, get->req, &get->key, get_start);
+    else if (st == ST_UNAVAILABLE)
+        http_reply_status(get->req, st, stored_why_unavailable(object));
     else if (st)
         get_refuse(get->worker, get->req, st);
     free(get);

@@ -58,7 +58,7 @@ struct confirmation {
     struct buf current;        /* the path of a replica of the object */
     struct buf file_path;      /* the path of `file` */
     struct buf newer;          /* the path that a newer version would have, up to its generation */
-    struct buf fragment;       /* a path in the directory that has the fragments of all versions */
+    struct buf fragment;       /* the path that a fragment of a newer version would have */
     struct buf path;           /* a scratch path that starts with the directory being listed */
     size_t directory_len;
     struct object_file file; /* the file that is being checked */
@@ -353,7 +353,7 @@ static enum status name_files(struct confirmation *check)
         st = name_path(&check->newer, &check->file_key, loop_wall_ms(), NAMING_LARDER,
                        REPLICA_LABEL);
     if (!st)
-        st = name_path(&check->fragment, &check->file_key, 0, NAMING_LARDER,
+        st = name_path(&check->fragment, &check->file_key, loop_wall_ms(), NAMING_LARDER,
                        (struct label){{CODE_DATA_MIN, 1}, 1});
     if (!st && !naming_is_null(rec->naming))
         st = version_key(&check->tombstone_key, &check->file_key,

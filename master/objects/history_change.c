@@ -22,9 +22,9 @@
 #include "common/base/loop.h"
 #include "master/config.h"
 #include "master/context.h"
+#include "master/copies/fragment_layout.h"
 #include "master/index/keylock.h"
 #include "master/objects/history.h"
-#include "master/volumes/forms.h"
 #include "master/volumes/volumes.h"
 
 enum {
@@ -207,13 +207,11 @@ static void flag_for_repair(const struct edit *edit, struct record *rec)
     }
     unsigned replicas = master->config->replicas;
     const struct file_list files = FILES_OF(rec);
-    if (kept < files.count)
-        rec->under_replicated = true;
-    else if (record_has_fragments(rec))
-        rec->under_replicated |= !forms_best(master->volumes, files, ALL_FILES, replicas).complete;
+    if (record_has_fragments(rec))
+        rec->under_replicated |= fragments_need_repair(master->volumes, files);
     else
         rec->under_replicated |=
-            kept < replicas ||
+            kept < files.count || kept < replicas ||
             volumes_can_spread(master->volumes, &edit->key, files.locations, files.count, replicas);
     if ((rec->under_replicated || rec->suspect) && !rec->since)
         rec->since = loop_wall_ms();

@@ -46,6 +46,12 @@ struct stored {
     struct buf text; /* the storage that `meta` points into */
 };
 
+/* Explains a read that has ended with ST_UNAVAILABLE. */
+static inline const char *stored_why_unavailable(const struct stored *object)
+{
+    return record_has_fragments(&object->rec) ? STORED_NOT_GATHERED : STORED_UNAVAILABLE;
+}
+
 /* Returns the ID of the version or delete marker that was found. */
 static inline struct version_id stored_version(const struct stored *object)
 {

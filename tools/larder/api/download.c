@@ -31,6 +31,7 @@
 
 #include "common/base/buf.h"
 #include "common/base/md5.h"
+#include "common/format/gather_plan.h"
 #include "common/format/key.h"
 #include "common/format/scheme.h"
 #include "common/format/url.h"
@@ -260,19 +261,22 @@ static bool discard(struct get *get)
     return get->md5 ? output_rewind(&get->output) : output_fail(&get->output, "could not verify");
 }
 
-/* Returns true if the key's record marks every replica as missing or corrupt. */
+/* Returns true if the key's record marks too many files as missing or corrupt. */
 static bool is_lost(struct get *get)
 {
     struct info info;
     enum status st;
     info_init(&info);
-    const struct record *record = &info.record;
     bool lost =
-        info_fetch_quietly(get->client, &get->key, &info, &st) && record->location_count > 0;
-    for (size_t i = 0; lost && i < record->location_count; i++)
-        lost = record_bad_bits(record) & record_file_bit(record, record_file(record, i));
+        info_fetch_quietly(get->client, &get->key, &info, &st) && record_is_lost(&info.record);
     info_free(&info);
     return lost;
+}
+
+/* Returns true if the current URL is that of a server which gathers the object's fragments. */
+static bool is_gathered(const struct get *get)
+{
+    return strstr(buf_text(&get->location), "?" GATHER_PARAMETER "=") != NULL;
 }
 
 /* The master sends a version itself, and chooses the replica. A null version can be replaced, in
@@ -322,8 +326,10 @@ static enum get_outcome get_locate(struct get *get)
             buf_clear(&get->avoid);
             get->lost = get->received && is_lost(get);
             if (get->lost)
-                (void)snprintf(get->why, sizeof get->why,
-                               "no intact replica is available: all are missing or corrupt");
+                (void)snprintf(get->why, sizeof get->why, "%s",
+                               is_gathered(get)
+                                   ? "too many fragments are missing or corrupt"
+                                   : "no intact replica is available: all are missing or corrupt");
             return GET_AGAIN;
         }
         client_explain(get->client, st, "get", &get->key);
@@ -478,6 +484,8 @@ static enum get_outcome get_fetch(struct get *get)
     if (st)
         (void)snprintf(get->why, sizeof get->why, "%.200s: %.200s%s", buf_text(&get->location),
                        http_fetch_why(get->fetcher), proxy_advice(http_fetch_fault(get->fetcher)));
+    else if (http == 503 && !from_proxy && is_gathered(get))
+        (void)snprintf(get->why, sizeof get->why, "too few of its fragments can be read");
     else if (http == 404 && !from_proxy)
         (void)snprintf(get->why, sizeof get->why,
                        "no intact replica is available. The last one tried, %.200s, is missing "
@@ -562,8 +570,8 @@ static bool get_all(struct get *get)
             "could not get %s: %s. The output is incomplete or corrupt; discard it and try again",
             buf_text(&key), get->why);
     else if (outcome == GET_AGAIN)
-        output_error("could not get %s: %s; 'larder stat %s' shows its replicas", buf_text(&key),
-                     get->why, buf_text(&key));
+        output_error("could not get %s: %s; 'larder stat %s' shows its %s", buf_text(&key),
+                     get->why, buf_text(&key), is_gathered(get) ? "fragments" : "replicas");
     buf_free(&key);
     return outcome == GET_DONE && !interrupt_seen();
 }

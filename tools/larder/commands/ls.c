@@ -61,6 +61,13 @@ static void add_json(const struct ls *ls, const struct info *info, struct buf *o
     for (size_t i = 0; i < record->location_count; i++)
         json_put_text(out, NULL, record->locations[i]);
     json_close_array(out);
+    if (record_has_fragments(record)) {
+        char label[LABEL_TEXT];
+        json_open_array(out, "labels");
+        for (size_t i = 0; i < record->location_count; i++)
+            json_put_text(out, NULL, label_text(record->labels[i], label));
+        json_close_array(out);
+    }
     if (ls->has_records)
         json_put_bool(out, "few", record->under_replicated || info->under_replicated);
     else
@@ -117,7 +124,9 @@ static void add_line(const struct ls *ls, const struct info *info, struct buf *o
     else if (ls->long_format)
         buf_addf(out, "%-8s %13" PRIu64 " %-32s %2zu%s ", key_state_text(record->state),
                  record->generation, record->md5[0] ? record->md5 : "-",
-                 info->under_replicated ? info->available : record->location_count,
+                 info->under_replicated
+                     ? info->available
+                     : form_strength(record->labels, record->location_count, ALL_FILES),
                  record->under_replicated || info->under_replicated ? "!" : " ");
     if (ls->has_size_columns)
         add_size(ls, out);
@@ -292,11 +301,13 @@ static const char summary[] =
     "Keys are percent-encoded as in a URL, so you can pass them to other commands as they are.\n\n"
     "--long prints STATE GENERATION MD5 COPIES KEY. MD5 is '-' if it is not known. If too\n"
     "few replicas can be read, COPIES is the number of readable ones, followed by '!'.\n"
+    "With the code K+M, K fragments count as one copy, and each further fragment as another.\n"
     "--sizes prints BYTES DATE TIME KEY. On a terminal, --long includes these columns.\n"
     "--json prints {\"keys\": [{\"key\":encoded, \"state\":\"live\"|\"unlinked\", "
     "\"generation\":N,\n"
     "\"md5\":hex or \"\", \"volumes\":[...], \"few\":true|false, \"size\":N, \"time\":ms}, "
     "...]}\n"
+    "An object with fragments also has \"labels\", with one for each of its volumes.\n"
     "Without the admin permission, generation and few are null, and volumes is empty.\n\n"
     "--versions prints ID STATE BYTES DATE TIME KEY for each version, newest first. STATE is\n"
     "'current' or 'old' for an object, 'deleted' for a delete marker that hides the key, and\n"

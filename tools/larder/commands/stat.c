@@ -2,7 +2,7 @@
  * Implements `larder stat`, which prints a key's record, the object's tags and lock, and the state
  * of each replica. It fetches the record from the master, and then sends a HEAD request for each
  * replica in turn. No content is read, so a replica is shown as DAMAGED only if the index marks it
- * as corrupt, or if its size or recorded MD5 is wrong.
+ * as corrupt, or if its size or recorded MD5 is wrong. Fragments are treated like replicas.
  */
 #include <inttypes.h>
 #include <stdbool.h>
@@ -33,6 +33,8 @@
 struct replica {
     const char *location;             /* The location in the record. */
     char address[INVENTORY_LOCATION]; /* The address to which the request was sent. */
+    struct label label;
+    int64_t size; /* The size that the file should have, or -1 if it is not known. */
     struct volume_copy copy;
     bool responded;
     bool corrupt; /* Whether the index marks the replica as corrupt. */
@@ -45,26 +47,28 @@ struct probes {
     struct replica *replicas; /* In the order of the record. */
     size_t count;
     bool sizes_differ;
-    int64_t size; /* The size that each replica should have, or -1 if it is not known. */
 };
 
 /* Sends a HEAD request for one replica, and fills in `replica`, which must be zeroed. If the
  * request fails, the replica is shown as unreachable, but it may still be intact. */
 static void probe_replica(struct http_fetcher *fetcher, const struct inventory *volumes,
-                          const struct info *info, const char *location, struct replica *replica)
+                          const struct info *info, size_t i, struct replica *replica)
 {
     const struct record *record = &info->record;
-    replica->location = location;
-    replica->corrupt = record->bad.corrupt & record_file_bit(record, replica_at(location));
-    inventory_address(volumes, location, replica->address);
-    replica->responded =
-        volume_head_promptly(fetcher, replica->address, &info->key, record->generation,
-                             record->naming, &replica->copy, replica->why) == ST_OK;
+    replica->location = record->locations[i];
+    replica->label = record->labels[i];
+    replica->corrupt = record->bad.corrupt & record_file_bit(record, record_file(record, i));
+    inventory_address(volumes, replica->location, replica->address);
+    const struct volume_file file = {replica->address, &info->key, record->generation,
+                                     record->naming, replica->label};
+    replica->responded = !volume_file_head(fetcher, &file, true, &replica->copy, replica->why);
 }
 
 /* Returns the size that the master lists for this version, or -1 if it is not known. */
 static int64_t find_size(struct client *client, const struct info *info)
 {
+    if (info->record.manifest_count)
+        return (int64_t)info->record.manifests[0].size;
     struct listed_object object;
     struct key key;
     struct buf why = BUF_INIT;
@@ -78,32 +82,36 @@ static int64_t find_size(struct client *client, const struct info *info)
     return known ? (int64_t)object.size : -1;
 }
 
-static bool has_wrong_size(const struct replica *replica, int64_t size)
+static bool has_wrong_size(const struct replica *replica)
 {
-    return replica->copy.exists && size >= 0 && replica->copy.size != (uint64_t)size;
+    return replica->copy.exists && replica->size >= 0 &&
+           replica->copy.size != (uint64_t)replica->size;
 }
 
 /* Returns the word that describes a replica's state. "there" means that no problem was found. */
-static const char *replica_state(const struct replica *replica, const char *md5, int64_t size)
+static const char *replica_state(const struct replica *replica, const char *md5)
 {
     if (!replica->responded)
         return "unreachable";
     if (!replica->copy.exists)
         return "MISSING";
-    if (replica->corrupt || has_wrong_size(replica, size) ||
+    if (replica->corrupt || replica->copy.is_unsealed || has_wrong_size(replica) ||
         (md5[0] && replica->copy.md5[0] && strcmp(md5, replica->copy.md5) != 0))
         return "DAMAGED";
     return "there";
 }
 
 /* Prints the line for one replica. */
-static void print_replica(const struct replica *replica, int64_t size)
+static void print_replica(const struct replica *replica)
 {
+    char label[LABEL_TEXT];
     say("  %-40s %s", replica->location, replica->state);
+    if (label_is_fragment(replica->label))
+        say(", fragment %s", label_text(replica->label, label));
     if (replica->copy.exists)
         say(", %" PRIu64 " bytes", replica->copy.size);
-    if (has_wrong_size(replica, size))
-        say(" instead of %" PRId64, size);
+    if (has_wrong_size(replica))
+        say(" instead of %" PRId64, replica->size);
     if (strcmp(replica->address, replica->location) != 0)
         say(", at %s", replica->address);
     if (!replica->responded)
@@ -113,8 +121,11 @@ static void print_replica(const struct replica *replica, int64_t size)
 
 static void add_replica_json(const struct replica *replica, struct buf *out)
 {
+    char label[LABEL_TEXT];
     json_open_object(out, NULL);
     json_put_text(out, "location", replica->location);
+    if (label_is_fragment(replica->label))
+        json_put_text(out, "label", label_text(replica->label, label));
     json_put_text(out, "state", replica->state);
     if (replica->copy.exists)
         json_put_uint(out, "size", replica->copy.size);
@@ -127,7 +138,7 @@ static bool sizes_differ(const struct replica *replicas, size_t count)
 {
     const struct volume_copy *previous = NULL;
     for (size_t i = 0; i < count; i++) {
-        if (!replicas[i].copy.exists)
+        if (!replicas[i].copy.exists || label_is_fragment(replicas[i].label))
             continue;
         if (previous && previous->size != replicas[i].copy.size)
             return true;
@@ -149,15 +160,17 @@ static bool probe_replicas(struct http_fetcher *fetcher, const struct inventory 
         return false;
     }
     for (size_t i = 0; i < probes->count; i++)
-        probe_replica(fetcher, volumes, info, record->locations[i], &replicas[i]);
+        probe_replica(fetcher, volumes, info, i, &replicas[i]);
     /* If the replicas differ in size, do not compare them with the size that the master lists. If
      * the index has no size for an object, the master gets the size from one replica, which may be
      * the corrupt one. */
     probes->sizes_differ = sizes_differ(replicas, probes->count);
-    probes->size = probes->sizes_differ ? -1 : size;
+    bool knows_size = size >= 0 && !probes->sizes_differ;
     bool ok = !probes->sizes_differ;
     for (size_t i = 0; i < probes->count; i++) {
-        replicas[i].state = replica_state(&replicas[i], record->md5, probes->size);
+        struct label label = replicas[i].label;
+        replicas[i].size = knows_size ? (int64_t)label_file_size(label, (uint64_t)size) : -1;
+        replicas[i].state = replica_state(&replicas[i], record_file_md5(record, label));
         ok = ok && strcmp(replicas[i].state, "there") == 0;
     }
     return ok;
@@ -166,7 +179,7 @@ static bool probe_replicas(struct http_fetcher *fetcher, const struct inventory 
 static void print_replicas(const struct probes *probes)
 {
     for (size_t i = 0; i < probes->count; i++)
-        print_replica(&probes->replicas[i], probes->size);
+        print_replica(&probes->replicas[i]);
     if (probes->sizes_differ)
         say("  The sizes differ; run 'larder verify --deep' to find the corrupt replica.\n");
 }
@@ -261,9 +274,25 @@ static void print_pending_work(const struct info *info)
     print_list("kept on:", record->holders, record->holder_count);
     if (record->garbage.count)
         say("to remove:\n");
-    for (size_t i = 0; i < record->garbage.count; i++)
-        say("  %s generation %" PRIu64 "\n", record->garbage.list[i].location,
-            record->garbage.list[i].generation);
+    for (size_t i = 0; i < record->garbage.count; i++) {
+        const struct garbage_entry *file = &record->garbage.list[i];
+        char label[LABEL_TEXT];
+        say("  %s generation %" PRIu64, file->location, file->generation);
+        if (label_is_fragment(file->label))
+            say(", fragment %s", label_text(file->label, label));
+        say("\n");
+    }
+}
+
+static void print_counts(const struct record *record)
+{
+    size_t replicas = form_count(record->labels, record->location_count, ALL_FILES, NO_CODE);
+    size_t fragments = record->location_count - replicas;
+    const char *note = record->under_replicated ? " (fewer than wanted)" : "";
+    if (replicas || !fragments)
+        say("copies:     %zu%s\n", replicas, note);
+    if (fragments)
+        say("fragments:  %zu%s\n", fragments, note);
 }
 
 /* Prints all that is known about the key. Returns whether no problem was found. */
@@ -284,8 +313,7 @@ static bool print_key(struct client *client, struct http_fetcher *fetcher,
         print_record(info);
         add_properties(client, info, false, &out);
         say("%s", buf_text(&out));
-        say("copies:     %zu%s\n", info->record.location_count,
-            info->record.under_replicated ? " (fewer than wanted)" : "");
+        print_counts(&info->record);
         (void)fflush(stdout); /* A volume server may take seconds to respond. */
         ok = probe_replicas(fetcher, volumes, info, find_size(client, info), &probes);
         print_replicas(&probes);
@@ -404,6 +432,8 @@ static const char summary[] =
     "replicas that are still to be created or removed. This command needs admin permission.\n"
     "If the store has a cluster secret, checking the replicas needs that too (--secret);\n"
     "without it, they are shown as 'unreachable'.\n\n"
+    "The fragments of an erasure-coded object are listed like replicas, with a label such as\n"
+    "'2of4+2'. In JSON, that is the member \"label\".\n\n"
     "The lines 'retention', 'legal hold' and 'tag' appear if the object has them. In a 'tag'\n"
     "line, characters beyond ASCII and any '=' in the tag's key are percent-encoded.\n\n"
     "--json prints {\"key\":encoded, \"state\":S, \"generation\":N, \"md5\":hex or \"\",\n"
