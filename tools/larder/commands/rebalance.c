@@ -1,6 +1,6 @@
 /*
  * Implements `larder rebalance`, which asks a running master to move each object to the volumes it
- * belongs on.
+ * belongs on, and to convert those that await it (--erasure).
  *
  * The command lists all keys twice. The first pass counts the keys to move; --dry-run prints them
  * and stops there. The second pass hands those keys to worker threads, which send a REBALANCE
@@ -36,6 +36,7 @@ enum {
     TRIES = 6,      /* Attempts for a busy key; the pauses add up to 8 seconds. */
     PAUSE_MS = 250, /* The pause before the first retry; it doubles each time. */
     FAILURES_SHOWN = 20,
+    CAUSES_SHOWN = 3,             /* Objects that cannot be converted usually share the cause. */
     TIMEOUT_MS = 6 * 3600 * 1000, /* Copying a large object can take hours. */
     SETTLE_MS = 30 * 1000         /* The longest wait for old replicas to be deleted. */
 };
@@ -49,7 +50,8 @@ enum outcome {
     OUTCOME_IN_PLACE, /* Nothing had to be moved. */
     /* The key is still misplaced or under-replicated, because volumes are down, full or too few. */
     OUTCOME_LEFT,
-    OUTCOME_DELETED, /* The key was deleted after it was listed. */
+    OUTCOME_UNCONVERTED, /* The object still awaits conversion. */
+    OUTCOME_DELETED,     /* The key was deleted after it was listed. */
     OUTCOME_FAILED,
     OUTCOMES,
     OUTCOME_RETRY = OUTCOMES /* There is no result yet. This value is not counted. */
@@ -66,6 +68,7 @@ struct rebalance {
     struct throttle *throttle; /* The throttle and the progress indicator are thread-safe. */
     struct progress *progress;
     uint64_t checked, selected;
+    uint64_t to_convert; /* The selected keys that await conversion. */
 
     atomic_bool unreachable; /* Set when no master responds, which stops the work. */
     _Atomic uint64_t bytes;  /* The number of bytes moved. */
@@ -134,6 +137,18 @@ static enum outcome fail(struct mover *mover, const struct key *key, enum status
     return OUTCOME_FAILED;
 }
 
+/* Returns OUTCOME_UNCONVERTED, and prints the cause for the first few keys. */
+static enum outcome leave_unconverted(const struct rebalance *rebalance, const struct key *key,
+                                      const char *why)
+{
+    struct buf name = BUF_INIT;
+    key_encode(&name, key->bytes, key->len);
+    if (rebalance->counts[OUTCOME_UNCONVERTED] < CAUSES_SHOWN)
+        output_error("cannot convert %s: %s", buf_text(&name), why);
+    buf_free(&name);
+    return OUTCOME_UNCONVERTED;
+}
+
 /* Returns the number in a header of the last response, or 0 if there is no such header. */
 static uint64_t header_number(struct client *client, const char *name)
 {
@@ -141,7 +156,7 @@ static uint64_t header_number(struct client *client, const char *name)
     return value ? strtoull(value, NULL, 10) : 0;
 }
 
-/* Sends one REBALANCE request, and sets `*bytes` to the number of bytes moved. Unless `is_last` is
+/* Sends one REBALANCE request, and adds the number of bytes moved to `*bytes`. Unless `is_last` is
  * set, it returns OUTCOME_RETRY if the key is busy or the connection broke. A retry is safe: if the
  * first request did move the object, the second has nothing to do. */
 static enum outcome request_move(struct mover *mover, const struct key *key, bool is_last,
@@ -157,7 +172,12 @@ static enum outcome request_move(struct mover *mover, const struct key *key, boo
         return OUTCOME_RETRY;
     if (http != 204)
         return fail(mover, key, st);
-    *bytes = header_number(mover->client, "Larder-Moved");
+    *bytes += header_number(mover->client, "Larder-Moved");
+    const char *unconverted = client_header(mover->client, "Larder-Unconverted");
+    if (unconverted && client_header(mover->client, "Retry-After") && !is_last)
+        return OUTCOME_RETRY;
+    if (unconverted)
+        return leave_unconverted(mover->rebalance, key, unconverted);
     if (client_header(mover->client, "Larder-Under-Replicated"))
         return OUTCOME_LEFT;
     /* An older master reports only the bytes. */
@@ -233,7 +253,7 @@ static enum status scan_keys(struct rebalance *rebalance, struct client *client,
     info_init(&info);
     enum status st = list ? ST_OK : ST_NO_MEMORY;
     while (!st && !(st = must_stop(rebalance) ? ST_CLOSED : keylist_next(list, &info))) {
-        bool selected = info_is_misplaced(&info) ||
+        bool selected = info_is_misplaced(&info) || info.awaits_conversion ||
                         (info.under_replicated && !rebalance->dry_run) ||
                         (rebalance->all && info_is_visible(&info.record));
         if (workers) {
@@ -242,6 +262,7 @@ static enum status scan_keys(struct rebalance *rebalance, struct client *client,
         }
         rebalance->checked++;
         rebalance->selected += selected;
+        rebalance->to_convert += info.awaits_conversion;
         progress_add(rebalance->progress, 1);
         if (selected && rebalance->dry_run)
             print_move(&info);
@@ -342,6 +363,8 @@ static void print_summary(const struct rebalance *rebalance)
                     rebalance->all ? "Found # key~; # selected for a replica check."
                                    : "Checked # key~; # selected for moving.",
                     (uint64_t[]){rebalance->checked, rebalance->selected});
+    if (rebalance->to_convert)
+        progress_counts(&text, " That includes # to convert.", &rebalance->to_convert);
     if (!rebalance->dry_run)
         progress_counts(
             &text,
@@ -354,6 +377,9 @@ static void print_summary(const struct rebalance *rebalance)
             (uint64_t[]){rebalance->counts[OUTCOME_MOVED], rebalance->bytes,
                          rebalance->counts[OUTCOME_IN_PLACE], rebalance->counts[OUTCOME_LEFT],
                          rebalance->counts[OUTCOME_DELETED], rebalance->counts[OUTCOME_FAILED]});
+    if (rebalance->counts[OUTCOME_UNCONVERTED])
+        progress_counts(&text, "\n  # not converted",
+                        (uint64_t[]){rebalance->counts[OUTCOME_UNCONVERTED]});
     /* With --dry-run, standard output contains only the list of keys. */
     if (rebalance->dry_run)
         output_note(buf_text(&text));
@@ -372,7 +398,8 @@ static int rebalance_result(const struct rebalance *rebalance, enum status st)
         output_error("interrupted; run the command again to move the remaining objects");
     if (rebalance->unreachable)
         return EXIT_TROUBLE;
-    bool incomplete = rebalance->counts[OUTCOME_FAILED] || rebalance->counts[OUTCOME_LEFT];
+    bool incomplete = rebalance->counts[OUTCOME_FAILED] || rebalance->counts[OUTCOME_LEFT] ||
+                      rebalance->counts[OUTCOME_UNCONVERTED];
     return st || incomplete || interrupt_seen() ? EXIT_FAILED : EXIT_OK;
 }
 
@@ -409,11 +436,13 @@ static int rebalance_all(void *arg, char *const *none UNUSED, int count UNUSED)
 static const char summary[] =
     "Moves objects to the volumes they belong on, for example after you add a volume, and\n"
     "adds replicas to under-replicated objects. Clients can keep using the store. You can\n"
-    "interrupt a rebalance and run it again; objects that are already in place are skipped.\n\n"
+    "interrupt a rebalance and run it again; objects that are already in place are skipped.\n"
+    "If the store runs with --erasure, this also converts objects, at full speed.\n\n"
     "Prints a summary. With --dry-run, prints KEY CURRENT-VOLUMES WANTED-VOLUMES for each\n"
     "object that would be moved.\n"
     "Exit status: 0 every object is in place (or --dry-run has listed the moves), 1 some are\n"
-    "still misplaced or under-replicated, 2 usage error, or the master cannot be reached.";
+    "still misplaced, under-replicated or not converted, 2 usage error, or the master cannot\n"
+    "be reached.";
 
 int rebalance_run(int argc, char **argv)
 {
