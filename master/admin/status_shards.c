@@ -2,9 +2,9 @@
  * This file combines the statuses of all shards into one /admin/status response. It also writes the
  * extra fields that each shard reports for that purpose.
  *
- * `problems`, `census`, `buckets`, `work`, `settled`, `repair`, `sweep`, `audit` and the size of
- * the objects are combined. `rounds` and `finished` are the lowest values of any shard. The other
- * members, such as `ready` and `restored`, describe this master. When keys start to move,
+ * `problems`, `census`, `erasure`, `buckets`, `work`, `settled`, `repair`, `sweep`, `audit` and the
+ * size of the objects are combined. `rounds` and `finished` are the lowest values of any shard. The
+ * other members, such as `ready` and `restored`, describe this master. When keys start to move,
  * `census.whole` is false until all shards have counted again. These members are added:
  *
  * - `shard` is this master's shard, or 0 if it has not joined or was removed.
@@ -88,16 +88,21 @@ void status_sum_census(const struct shard_responses *all, struct census_report *
 {
     bool steady = all->agree && !is_partial(all) && !shard_map_is_moving(all->map);
     uint64_t unreadable = status_fold(all, "part", "own_unreadable", STATUS_SUM);
+    uint64_t coded_below = status_fold(all, "census", "own_coded_below", STATUS_SUM);
     *census = (struct census_report){
         .count = {.keys = status_fold(all, "census", "counted", STATUS_SUM),
                   .unlinked = status_fold(all, "census", "unlinked", STATUS_SUM),
                   .doubtful = status_fold(all, "census", "doubtful", STATUS_SUM),
+                  .coded = status_fold(all, "census", "coded", STATUS_SUM),
+                  .coded_below = status_fold(all, "census", "coded_below", STATUS_SUM),
                   .reported = status_fold(all, "census", "reported", STATUS_SUM)},
         .internal = {.keys = status_fold(all, "census", "own", STATUS_SUM),
                      .doubtful = status_fold(all, "census", "own_doubtful", STATUS_SUM),
                      .reported = status_fold(all, "census", "own_reported", STATUS_SUM),
+                     .coded = status_fold(all, "census", "own_coded", STATUS_SUM),
+                     .coded_below = coded_below,
                      .replicas = {unreadable, status_fold(all, "census", "own_below", STATUS_SUM) -
-                                                  unreadable}},
+                                                  unreadable - coded_below}},
         .complete = steady && status_fold(all, "census", "whole", STATUS_MIN),
         .keys = status_fold(all, "census", "keys", STATUS_SUM),
         .age_ms = status_fold(all, "census", "age_seconds", STATUS_MAX) * 1000};

@@ -41,6 +41,8 @@ struct survival survival_assess(struct master *master, const struct census_repor
             weakest = any ? redundancy_min(weakest, counts[i]->weakest) : counts[i]->weakest;
             any = true;
         }
+    if (config->erasure.data)
+        weakest = redundancy_min(weakest, redundancy_of_code(master->volumes, &config->erasure));
     struct survival survival = {.zones = outlook.zoned ? spare(weakest.zones) : -1,
                                 .disks = outlook.disks_known ? spare(weakest.disks) : -1,
                                 .volumes = spare(weakest.volumes),
@@ -105,11 +107,15 @@ static void add_any(struct buf *out, int64_t count, const char *noun)
 static const char *why_no_failure(const struct census_report *census, const struct config *config)
 {
     if (census->count.replicas[0] || census->internal.replicas[0])
-        return "some keys already have no available replica";
+        return census->count.coded || census->internal.coded
+                   ? "some keys already cannot be read"
+                   : "some keys already have no available replica";
     if (config->replicas == 1)
         return "there is only one replica";
     if (census->count.replicas[1] || census->internal.replicas[1])
         return "some keys have only one available replica";
+    if (census->count.coded_below || census->internal.coded_below)
+        return "some erasure-coded keys have no fragment to spare";
     return "some objects are, or would be, stored on only one volume";
 }
 

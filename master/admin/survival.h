@@ -1,7 +1,7 @@
 /*
  * This module states which failures the store survives without losing an object, such as "any one
  * machine". The statement holds for the weakest key, judged by the replicas that are available now,
- * and for any object that is stored next.
+ * and for any object that is stored or converted next.
  */
 #ifndef LARDER_MASTER_SURVIVAL_H
 #define LARDER_MASTER_SURVIVAL_H

@@ -21,11 +21,13 @@
 #include "common/base/buf.h"
 #include "common/base/json_writer.h"
 #include "common/base/loop.h"
+#include "common/format/form.h"
 #include "common/format/meta.h"
 #include "common/format/record.h"
 #include "master/config.h"
 #include "master/context.h"
 #include "master/index/index.h"
+#include "master/repair/conversion_need.h"
 #include "master/repair/folder_totals.h"
 #include "master/repair/key_walk.h"
 #include "master/repair/replica_sets.h"
@@ -155,6 +157,37 @@ static bool seek_entry(struct census *census, struct index_cursor *cursor, const
            memcmp(cursor->key, key->data, key->len) == 0;
 }
 
+static bool read_meta(struct census *census, const struct index_cursor *entry,
+                      const struct record_view *view, struct meta *meta)
+{
+    return seek_entry(census, &census->metas, INDEX_META, entry) &&
+           meta_decode(meta, census->metas.value, view->generation, view->md5);
+}
+
+/* `meta` is NULL if the index has none. */
+static void count_coding(const struct census *census, struct census_count *count,
+                         const struct index_cursor *entry, const struct record_view *view,
+                         const struct meta *meta)
+{
+    const struct config *config = census->timed.worker->master->config;
+    for (size_t i = 0; i < view->location_count; i++)
+        count->codes |= code_set_of(view->labels[i].code);
+    if (config->converts && conversion_wants_view(config, entry->key, entry->key_len, view, meta)) {
+        count->awaiting++;
+        count->awaiting_bytes += meta ? meta->size : 0;
+    }
+}
+
+static void count_unlinked(struct census *census, struct census_count *count,
+                           const struct index_cursor *entry, const struct record_view *view)
+{
+    struct meta meta;
+    count->unlinked++;
+    if (form_has_fragments(view->labels, view->location_count))
+        count_coding(census, count, entry, view,
+                     read_meta(census, entry, view, &meta) ? &meta : NULL);
+}
+
 static void count_live(struct census *census, enum key_kind kind, const struct index_cursor *entry,
                        const struct record_view *view)
 {
@@ -165,8 +198,8 @@ static void count_live(struct census *census, enum key_kind kind, const struct i
         (void)!record_decode(&work, NULL, 0, census->work.value, census->work.value_len);
     replica_sets_add(census->tally.sets, view, &work, kind, census->tally.counts);
     bool queued = work.suspect || work.under_replicated;
-    bool sized = seek_entry(census, &census->metas, INDEX_META, entry) &&
-                 meta_decode(&meta, census->metas.value, view->generation, view->md5);
+    bool sized = read_meta(census, entry, view, &meta);
+    count_coding(census, count, entry, view, sized ? &meta : NULL);
     /* A bad replica is not being repaired if its key is not queued for the janitor. The janitor
      * also cannot replace a corrupt replica of an object that has no MD5. */
     count->reported += (record_bad_bits(&work) && !queued) || (work.bad.corrupt && !view->md5[0]);
@@ -191,7 +224,7 @@ static unsigned count_key(void *arg, const struct index_cursor *entry)
     if (view.state == KEY_LIVE)
         count_live(census, kind, entry, &view);
     else
-        census->tally.counts[kind].unlinked++;
+        count_unlinked(census, &census->tally.counts[kind], entry, &view);
     return KEY_WALK_SKIP;
 }
 
@@ -549,7 +582,7 @@ void census_get_totals(struct census *census, struct totals_page *page)
 
 uint64_t census_below(const struct census_count *count, unsigned wanted)
 {
-    uint64_t below = 0;
+    uint64_t below = count->coded_below;
     for (unsigned i = 0; i < wanted && i < CENSUS_REPLICAS; i++)
         below += count->replicas[i];
     return below;
@@ -575,6 +608,12 @@ void census_json(const struct census_report *report, unsigned wanted, struct buf
     json_put_uint(out, "own_doubtful", report->internal.doubtful);
     json_put_uint(out, "reported", count->reported);
     json_put_uint(out, "own_reported", report->internal.reported);
+    if (count->coded || report->internal.coded) {
+        json_put_uint(out, "coded", count->coded);
+        json_put_uint(out, "coded_below", count->coded_below);
+        json_put_uint(out, "own_coded", report->internal.coded);
+        json_put_uint(out, "own_coded_below", report->internal.coded_below);
+    }
     json_open_array(out, "copies");
     unsigned last = CENSUS_REPLICAS;
     while (last > wanted && !count->replicas[last])

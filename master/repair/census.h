@@ -10,6 +10,7 @@
 #include <stdint.h>
 
 #include "common/base/attr.h"
+#include "common/format/code_set.h"
 #include "master/volumes/redundancy.h"
 
 struct buf;
@@ -28,10 +29,15 @@ struct census_count {
     uint64_t doubtful;     /* Keys with a replica that was lost or corrupted on a working disk. */
     uint64_t reported;     /* Keys with a bad replica that is not being repaired. */
     uint64_t crowded;      /* Keys whose replicas span fewer zones than they could. */
-    /* The fewest volumes, disks and zones that any key's intact replicas span, if `keys` > 0. */
-    struct redundancy weakest;
-    uint64_t
-        replicas[CENSUS_REPLICAS + 1]; /* Element N counts the keys with N available replicas. */
+    struct redundancy weakest; /* The lowest redundancy of any key, if `keys` > 0. */
+    /* Element N counts the keys with N available replicas. A coded key appears only in element 0,
+     * and only if it cannot be read. */
+    uint64_t replicas[CENSUS_REPLICAS + 1];
+    uint64_t coded;       /* Keys whose best form is fragments. */
+    uint64_t coded_below; /* Those of them that can be read, but have no complete form. */
+    /* The remaining members include unlinked keys. */
+    code_set codes;                    /* The codes of all fragments. */
+    uint64_t awaiting, awaiting_bytes; /* The objects that await conversion, and their size. */
 };
 
 struct census_report {
@@ -83,7 +89,7 @@ void census_get_report(struct census *census, struct census_report *report);
 /* Fills in `page` (folder_totals.h) from the last complete count. Leaves it unchanged if there is
  * none. May be called from any thread. */
 void census_get_totals(struct census *census, struct totals_page *page);
-/* Returns the number of keys that have fewer than `wanted` available replicas. */
+/* Returns the number of keys that have neither `wanted` available replicas nor all fragments. */
 uint64_t census_below(const struct census_count *count, unsigned wanted) MUST_CHECK;
 
 /* Returns a number that changes whenever the index does. May be called from any thread. */

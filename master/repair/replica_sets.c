@@ -12,6 +12,7 @@
 #include <string.h>
 
 #include "common/base/table.h"
+#include "common/format/form.h"
 #include "common/format/record.h"
 #include "master/index/intern.h"
 #include "master/repair/replica_counts.h"
@@ -27,7 +28,7 @@ struct known_location {
 
 struct verdict {
     uint8_t intact, volumes, disks, zones;
-    bool doubtful, crowded;
+    bool doubtful : 1, crowded : 1, coded : 1, lacking : 1;
 };
 
 struct set {
@@ -36,8 +37,22 @@ struct set {
     /* The remaining members identify the set. */
     uint8_t count;
     bool suspect;
-    uint32_t members[]; /* Twice the location's number, plus 1 if the replica there is bad. */
+    /* Twice the location's number, plus 1 if the file there is bad, plus pack_label(). */
+    uint32_t members[];
 };
+
+enum { LABEL_SHIFT = 17 };
+
+static uint32_t pack_label(struct label label)
+{
+    return (uint32_t)(label.code.data << 8 | label.code.parity << 4 | label.number) << LABEL_SHIFT;
+}
+
+static struct label label_of(uint32_t member)
+{
+    uint32_t bits = member >> LABEL_SHIFT;
+    return (struct label){{bits >> 8 & 15, bits >> 4 & 15}, bits & 15};
+}
 
 /* Space for a set of any size. */
 union any_set {
@@ -143,7 +158,7 @@ static void table_free(struct set_table *table)
 
 static struct known_location *location_of(const struct replica_sets *sets, uint32_t member)
 {
-    return &sets->locations[member / 2 - 1];
+    return &sets->locations[(uint16_t)(member / 2) - 1];
 }
 
 /* Merges the location at index `i` into the first one that is in the same condition. */
@@ -186,7 +201,8 @@ static void normalize(const struct replica_sets *sets, struct set *set)
     for (size_t i = 0; i < set->count; i++) {
         uint32_t member = set->members[i];
         if (merges)
-            member = 2U * location_of(sets, member)->merged_into + member % 2;
+            member = 2U * location_of(sets, member)->merged_into + member % 2 +
+                     pack_label(label_of(member));
         size_t at = i;
         for (; at > 0 && set->members[at - 1] > member; at--)
             set->members[at] = set->members[at - 1];
@@ -217,30 +233,34 @@ static void merge_sets(struct replica_sets *sets)
 
 /* --- Counting --- */
 
-static struct verdict judge(const struct replica_sets *sets, const char *const *locations,
-                            size_t count, const struct record *work)
+static struct verdict judge(const struct replica_sets *sets, struct file_list files,
+                            const struct record *work)
 {
-    struct replica_counts replicas = count_replicas(sets->volumes, locations, count, work);
-    struct redundancy found = redundancy_of_replicas(sets->volumes, locations, count, &replicas);
-    return (struct verdict){.intact = (uint8_t)replicas.intact,
-                            .volumes = (uint8_t)found.volumes,
-                            .disks = (uint8_t)found.disks,
-                            .zones = (uint8_t)found.zones,
-                            .doubtful = replicas.intact < replicas.reachable,
-                            .crowded =
-                                volumes_lack_zones(sets->volumes, locations, count, sets->wanted)};
+    struct object_count object = count_object(sets->volumes, files, work, sets->wanted);
+    return (struct verdict){.intact = (uint8_t)object.available,
+                            .volumes = (uint8_t)object.redundancy.volumes,
+                            .disks = (uint8_t)object.redundancy.disks,
+                            .zones = (uint8_t)object.redundancy.zones,
+                            .doubtful = object.doubtful,
+                            .crowded = object.crowded,
+                            .coded = object.code.data != 0,
+                            .lacking = object.lacking};
 }
 
 static void judge_set(const struct replica_sets *sets, struct set *set)
 {
     const char *locations[RECORD_REPLICAS_MAX];
+    struct label labels[RECORD_REPLICAS_MAX];
     /* The members already show the doubts that depend on when a key became suspect. */
     struct record work = {.suspect = set->suspect, .since = UINT64_MAX};
     for (size_t i = 0; i < set->count; i++) {
         locations[i] = intern_text(sets->names, (uint16_t)(set->members[i] / 2));
+        labels[i] = label_of(set->members[i]);
+        if (labels[i].code.data && !labels[i].number)
+            labels[i].number = (uint8_t)(i + 1);
         work.bad.missing |= (uint64_t)(set->members[i] % 2) << i;
     }
-    set->verdict = judge(sets, locations, set->count, &work);
+    set->verdict = judge(sets, (struct file_list){locations, labels, set->count}, &work);
 }
 
 static void add_keys(struct census_count *count, struct verdict verdict, uint64_t keys)
@@ -250,7 +270,21 @@ static void add_keys(struct census_count *count, struct verdict verdict, uint64_
     count->keys += keys;
     count->crowded += verdict.crowded ? keys : 0;
     count->doubtful += verdict.doubtful ? keys : 0;
-    count->replicas[verdict.intact < CENSUS_REPLICAS ? verdict.intact : CENSUS_REPLICAS] += keys;
+    count->coded += verdict.coded ? keys : 0;
+    if (verdict.coded && verdict.intact)
+        count->coded_below += verdict.lacking ? keys : 0;
+    else
+        count->replicas[verdict.intact < CENSUS_REPLICAS ? verdict.intact : CENSUS_REPLICAS] +=
+            keys;
+}
+
+/* Returns true if the files are different fragments of one code. Their numbers then do not matter.
+ */
+static bool has_only_distinct_fragments(const struct record_view *view)
+{
+    return view->location_count && label_is_fragment(view->labels[0]) &&
+           form_count(view->labels, view->location_count, ALL_FILES, view->labels[0].code) ==
+               view->location_count;
 }
 
 /* Returns the key's set, which is created if necessary. Returns NULL if it does not fit. */
@@ -260,6 +294,7 @@ static struct set *set_of(struct replica_sets *sets, const struct record_view *v
     union any_set space;
     struct set *set = &space.set;
     uint64_t suspect_ms = record_suspect_since(work), bad = record_bad_bits(work);
+    bool omits_numbers = has_only_distinct_fragments(view);
     *set = (struct set){.count = (uint8_t)view->location_count, .suspect = work->suspect};
     for (size_t i = 0; i < view->location_count; i++) {
         const char *location = view->locations[i];
@@ -269,7 +304,8 @@ static struct set *set_of(struct replica_sets *sets, const struct record_view *v
         /* A doubt about all replicas on a disk is part of the location's condition instead. */
         bool doubted = suspect_ms && volumes_in_doubt(sets->volumes, location, suspect_ms) &&
                        !volumes_in_doubt(sets->volumes, location, 0);
-        set->members[i] = 2U * number + (doubted || bad >> i & 1);
+        struct label label = {view->labels[i].code, omits_numbers ? 0 : view->labels[i].number};
+        set->members[i] = 2U * number + (doubted || bad >> i & 1) + pack_label(label);
     }
     if (!sets->merged && sets->table.used + size_of(set) > sets->max_bytes)
         merge_sets(sets);
@@ -287,8 +323,7 @@ void replica_sets_add(struct replica_sets *sets, const struct record_view *view,
     struct set *set = set_of(sets, view, work);
     if (!set || ++set->keys[kind] == 0)
         sets->forgotten = true;
-    add_keys(&counts[kind],
-             set ? set->verdict : judge(sets, view->locations, view->location_count, work), 1);
+    add_keys(&counts[kind], set ? set->verdict : judge(sets, FILES_OF(view), work), 1);
 }
 
 /* Reads the condition of every location. Returns false if merged locations have come to differ. */
@@ -315,14 +350,16 @@ bool replica_sets_update(struct replica_sets *sets, struct census_count counts[K
         sets->sweeps != redundancy_sweep_stamp(sets->volumes))
         return false;
     for (struct census_count *count = counts; count < counts + KEY_KINDS; count++) {
-        count->keys = count->doubtful = count->crowded = 0;
+        count->keys = count->doubtful = count->crowded = count->coded = count->coded_below = 0;
         memset(count->replicas, 0, sizeof count->replicas);
     }
     for (size_t at = 0; at < sets->table.used; at += size_of(set_at(&sets->table, at))) {
         struct set *set = set_at(&sets->table, at);
         bool changed = false;
+        /* Whether fragments are complete also depends on the store's other volumes. */
         for (size_t i = 0; i < set->count; i++)
-            changed |= location_of(sets, set->members[i])->changed;
+            changed |=
+                location_of(sets, set->members[i])->changed || label_of(set->members[i]).code.data;
         if (changed)
             judge_set(sets, set);
         for (size_t kind = 0; kind < KEY_KINDS; kind++)

@@ -3,6 +3,8 @@
  * available replicas, so the effect of a volume's failure or return can be derived from the sets,
  * without reading the keys again.
  *
+ * The sets of coded keys also have the code, but not which fragment is where.
+ *
  * A store with many disks has nearly as many sets as keys, so memory is bounded in two steps:
  *
  * 1. When the table is full, the disks of a volume that are in the same condition are merged into
@@ -37,8 +39,8 @@ struct replica_sets *replica_sets_new(struct volumes *volumes, unsigned wanted,
 /* Accepts NULL. */
 void replica_sets_free(struct replica_sets *sets);
 
-/* Adds a live key to the table, and to the members `keys`, `doubtful`, `crowded`, `weakest` and
- * `replicas` of counts[kind]. `work` is as for count_replicas(). */
+/* Adds a live key to the table, and to the members `keys`, `doubtful`, `crowded`, `weakest`,
+ * `coded`, `coded_below` and `replicas` of counts[kind]. `work` is as for count_replicas(). */
 void replica_sets_add(struct replica_sets *sets, const struct record_view *view,
                       const struct record *work, enum key_kind kind,
                       struct census_count counts[KEY_KINDS]);

@@ -5,6 +5,7 @@
 #include "common/base/pool.h"
 #include "common/format/record.h"
 #include "master/index/index.h"
+#include "master/repair/conversion_need.h"
 #include "master/repair/folder_totals.h"
 #include "tests/flow/fake_cursor.h"
 #include "tests/flow/fake_loop.h"
@@ -49,6 +50,13 @@ bool index_cursor_seek(struct index_cursor *cursor, const struct buf *key)
     cursor->key_len = key->len;
     cursor->value = meta_of_all;
     return meta_of_all && strcmp(buf_text(&cursor->prefix), INDEX_META) == 0; /* No key has work. */
+}
+
+bool conversion_wants_view(const struct config *config UNUSED, const char *key UNUSED,
+                           size_t key_len UNUSED, const struct record_view *view UNUSED,
+                           const struct meta *meta UNUSED)
+{
+    return false;
 }
 
 static uint64_t sweeps_ended;

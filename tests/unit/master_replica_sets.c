@@ -18,7 +18,8 @@ static struct volumes *volumes;
 static struct replica_sets *sets;
 static struct census_count counts[KEY_KINDS];
 static char names[VOLUMES][16], locations[VOLUMES][DISKS][32];
-static bool shares_disks; /* Disk N of every volume is the same file system. */
+static bool has_fragments; /* Most keys are coded, and a few have a fragment twice, or two forms. */
+static bool shares_disks;  /* Disk N of every volume is the same file system. */
 
 /* Reports that a volume is up, and that the disks in the bit mask `down` are not. */
 static void report_up(size_t volume, unsigned down)
@@ -26,6 +27,7 @@ static void report_up(size_t volume, unsigned down)
     struct volume_report report = {.address = names[volume],
                                    .responded = true,
                                    .kind = VOLUME_LARDER,
+                                   .features = FEATURE_FRAGMENTS,
                                    .subvolumes = calloc(DISKS, sizeof *report.subvolumes),
                                    .subvolume_count = DISKS};
     ck_assert_ptr_nonnull(report.subvolumes);
@@ -61,6 +63,10 @@ static enum key_kind make_key(unsigned *seed, struct record_view *view, struct r
     view->location_count = oddity == 0 ? REPLICAS - 1 : REPLICAS;
     for (size_t i = 0; i < view->location_count; i++) {
         view->locations[i] = locations[volume][rand_r(seed) % DISKS];
+        view->labels[i] = REPLICA_LABEL;
+        if (has_fragments && oddity < 90 && (oddity != 5 || i))
+            view->labels[i] =
+                (struct label){{2, 1}, (uint8_t)(1 + (i + (size_t)oddity) % (oddity == 6 ? 2 : 3))};
         volume = (volume + (oddity == 1 && i == 0 ? 0 : 1 + rand_r(seed) % 2)) % VOLUMES;
     }
     *work = (struct record){.bad.corrupt = oddity == 2 ? 2 : 0,
@@ -77,20 +83,21 @@ static void assert_counts_are_right(void)
         struct record_view view;
         struct record work;
         struct census_count *count = &right[make_key(&seed, &view, &work)];
-        struct replica_counts found =
-            count_replicas(volumes, view.locations, view.location_count, &work);
-        struct redundancy spread =
-            redundancy_of_replicas(volumes, view.locations, view.location_count, &found);
-        count->weakest = count->keys++ ? redundancy_min(count->weakest, spread) : spread;
-        count->replicas[found.intact]++;
-        count->doubtful += found.intact < found.reachable;
-        count->crowded +=
-            volumes_lack_zones(volumes, view.locations, view.location_count, REPLICAS);
+        struct object_count found = count_object(volumes, FILES_OF(&view), &work, REPLICAS);
+        count->weakest =
+            count->keys++ ? redundancy_min(count->weakest, found.redundancy) : found.redundancy;
+        count->replicas[found.available] += !found.code.data || !found.available;
+        count->coded += found.code.data != 0;
+        count->coded_below += found.code.data && found.available && found.lacking;
+        count->doubtful += found.doubtful;
+        count->crowded += found.crowded;
     }
     for (size_t kind = 0; kind < KEY_KINDS; kind++) {
         ck_assert_uint_eq(counts[kind].keys, right[kind].keys);
         ck_assert_uint_eq(counts[kind].doubtful, right[kind].doubtful);
         ck_assert_uint_eq(counts[kind].crowded, right[kind].crowded);
+        ck_assert_uint_eq(counts[kind].coded, right[kind].coded);
+        ck_assert_uint_eq(counts[kind].coded_below, right[kind].coded_below);
         ck_assert_mem_eq(counts[kind].replicas, right[kind].replicas, sizeof right->replicas);
         ck_assert_mem_eq(&counts[kind].weakest, &right[kind].weakest, sizeof right->weakest);
     }
@@ -121,7 +128,7 @@ static void count_keys(size_t max_bytes)
 static void setup(void)
 {
     static const char *const zones[VOLUMES] = {"a", "a", "b", "b", "c"};
-    shares_disks = false;
+    shares_disks = has_fragments = false;
     volumes = volumes_new(DISKS, 600000);
     for (size_t i = 0; i < VOLUMES; i++) {
         (void)snprintf(names[i], sizeof names[i], "node%zu:1", i);
@@ -153,6 +160,22 @@ START_TEST(volumes_fail_and_return)
     ck_assert_uint_eq(counts[0].replicas[0] + counts[1].replicas[0], KEYS);
     report_up(1, 0);
     assert_updates();
+}
+END_TEST
+
+START_TEST(coded_keys_follow_the_volumes)
+{
+    has_fragments = true;
+    count_keys(_i ? MEDIUM : LARGE);
+    ck_assert_uint_gt(counts[0].coded, KEYS / 2);
+    ck_assert_uint_gt(counts[0].crowded, KEYS / 4);
+    set_facts(4, "b", (struct disk_facts){0});
+    assert_updates();
+    for (size_t i = 1; i < VOLUMES; i++) {
+        report_down(i);
+        assert_updates();
+    }
+    ck_assert_uint_gt(counts[0].replicas[0], KEYS * 3 / 4);
 }
 END_TEST
 
@@ -218,6 +241,7 @@ int main(void)
                    (const TTest *const[]){one_disk_fails, disks_that_volumes_share_are_not_merged,
                                           keys_that_do_not_fit_are_counted, NULL});
     tcase_add_loop_test(tcase, volumes_fail_and_return, 0, 2);
+    tcase_add_loop_test(tcase, coded_keys_follow_the_volumes, 0, 2);
     tcase_add_loop_test(tcase, zones_change, 0, 2);
     tcase_add_loop_test(tcase, a_disk_is_replaced_and_swept, 0, 2);
     tcase_add_checked_fixture(tcase, setup, teardown);
