@@ -211,7 +211,8 @@ static void check_replicas(struct rejoining *job)
     }
     (void)pthread_rwlock_unlock(&volumes->lock);
     /* With one replica, no wipe is ever safe, so failing again would not help. */
-    bool is_final = has_passed && master->config->replicas == 1;
+    bool is_final =
+        has_passed && master->config->replicas == 1 && !index_has_fragments(master->index);
     if (is_final || (!has_volume && lacks_roster(job)))
         searched(RISKS_ALL, RISK_NONE);
     else if (checked && (has_volume || has_passed))

@@ -6,6 +6,7 @@
 #include "common/base/buf.h"
 #include "common/base/loop.h"
 #include "common/format/address.h"
+#include "common/format/form.h"
 #include "common/format/meta.h"
 #include "common/format/record.h"
 #include "master/config.h"
@@ -106,6 +107,85 @@ static bool is_own_to_report(const struct risk_search *search, const struct reco
            (!lists_two && (listed < master->config->replicas || rec->under_replicated));
 }
 
+/* Where the files of a coded key are. Each set has a bit for each file. */
+struct file_sets {
+    uint64_t listed;     /* On a volume that was not removed. */
+    uint64_t own;        /* On this machine. */
+    uint64_t sources;    /* On a readable disk, and not found missing or corrupt. */
+    uint64_t may_return; /* On a disk that is down, but not lost yet. */
+    uint64_t refillable; /* This machine's disk has space for the file, and repair would try. */
+    uint64_t machines[RECORD_REPLICAS_MAX]; /* Item N has the files on the machine of file N. */
+};
+
+static void find_files(const struct risk_search *search, const struct record *rec,
+                       struct file_sets *sets)
+{
+    struct volumes *volumes = search->walk.worker->master->volumes;
+    const char *addresses[RECORD_REPLICAS_MAX], *disk;
+    *sets = (struct file_sets){0};
+    (void)pthread_rwlock_rdlock(&volumes->lock);
+    for (size_t i = 0; i < rec->location_count; i++) {
+        const struct volume *volume = volumes_by_location(volumes, rec->locations[i], &disk);
+        const struct manifest *manifest = record_manifest(rec, rec->labels[i].code);
+        uint64_t bit = UINT64_C(1) << i, good = bit & ~record_bad_bits(rec);
+        addresses[i] = volume && !volume->facts.removed ? volume->facts.address : NULL;
+        if (!addresses[i])
+            continue;
+        sets->listed |= bit;
+        sets->own |= address_same_host(search->own_address, addresses[i]) ? bit : 0;
+        for (size_t j = 0; j <= i; j++)
+            if (addresses[j] && address_same_host(addresses[j], addresses[i])) {
+                sets->machines[i] |= UINT64_C(1) << j;
+                sets->machines[j] |= bit;
+            }
+        if (!volume_readable(volumes_state_of(volume, disk))) {
+            sets->may_return |= volumes_keeps_replicas(volume, disk) ? good : 0;
+            continue;
+        }
+        sets->sources |= good;
+        if (manifest && (rec->suspect || good) &&
+            fragment_width(manifest->code, manifest->size) < space_for_refill(volume, disk))
+            sets->refillable |= bit & sets->own;
+    }
+    (void)pthread_rwlock_unlock(&volumes->lock);
+}
+
+/* Each machine reports the files that it has lost. If the record itself lacks some, the machines
+ * that could hold more report that. */
+static bool is_own_fragment_missing(const struct master *master, const struct record *rec,
+                                    const struct file_sets *sets, uint64_t intact)
+{
+    struct form_state listed =
+        forms_best(master->volumes, FILES_OF(rec), sets->listed, master->config->replicas);
+    unsigned share = listed.code.data ? listed.code.parity : 1;
+    return sets->own & ~intact || (!listed.complete && form_count(rec->labels, rec->location_count,
+                                                                  sets->own, listed.code) < share);
+}
+
+static enum replica_risk risk_of_coded(const struct risk_search *search, const struct record *rec,
+                                       uint64_t intact)
+{
+    const struct master *master = search->walk.worker->master;
+    size_t count = rec->location_count;
+    struct file_sets sets;
+    if (forms_best(master->volumes, FILES_OF(rec), intact, master->config->replicas).complete)
+        return RISK_NONE;
+    find_files(search, rec, &sets);
+    if (search->scope == RISKS_OWN && !is_own_fragment_missing(master, rec, &sets, intact))
+        return RISK_NONE;
+    if (!form_is_readable(rec->labels, count, sets.sources))
+        return form_is_readable(rec->labels, count, sets.sources | sets.may_return)
+                   ? RISK_ONE_MACHINE
+                   : RISK_NONE;
+    if (search->scope == RISKS_ALL && sets.refillable & ~intact)
+        return RISK_REFILLING;
+    for (size_t i = 0; i < count; i++)
+        if (sets.machines[i] & ~sets.own &&
+            !form_is_readable(rec->labels, count, intact & ~sets.machines[i]))
+            return RISK_ONE_MACHINE;
+    return RISK_NONE;
+}
+
 static enum replica_risk risk_of(const struct risk_search *search, const struct key *key,
                                  const struct record *rec)
 {
@@ -114,6 +194,8 @@ static enum replica_risk risk_of(const struct risk_search *search, const struct 
         return RISK_NONE;
     struct replica_counts counts = count_replicas(
         master->volumes, (const char *const *)rec->locations, rec->location_count, rec);
+    if (record_has_fragments(rec))
+        return risk_of_coded(search, rec, counts.candidates);
     /* Repair adds nothing to such a key, even if --replicas or the zones keep it on one machine. */
     if (counts.intact >= master->config->replicas && !rec->under_replicated &&
         !volumes_can_spread(master->volumes, key, (const char *const *)rec->locations,
@@ -204,7 +286,9 @@ static struct survey survey_volumes(const struct risk_search *search)
 /* Returns true if a key may be at risk although it is not in the repair queue. */
 static bool needs_all_keys(const struct risk_search *search, const struct survey *survey)
 {
-    unsigned replicas = search->walk.worker->master->config->replicas;
+    const struct master *master = search->walk.worker->master;
+    /* A coded object may have no margin after the loss of a single volume. */
+    unsigned replicas = index_has_fragments(master->index) ? 2 : master->config->replicas;
     if (survey->own_is_impaired || search->found_in_all)
         return true;
     return search->scope == RISKS_ALL &&

@@ -8,6 +8,9 @@
  * The machine that has an object's last readable replica never reports that object, because
  * Kubernetes lets the only unready pod be evicted. The machines that have lost their replicas
  * report it.
+ *
+ * A coded object that has no margin depends on several machines. Those that have lost fragments
+ * report it, and so does any other that is rejoining.
  */
 #ifndef LARDER_MASTER_REPLICA_RISK_H
 #define LARDER_MASTER_REPLICA_RISK_H
