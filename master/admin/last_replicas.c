@@ -3,6 +3,7 @@
 
 #include <string.h>
 
+#include "common/format/form.h"
 #include "common/format/index_keys.h"
 #include "common/format/record.h"
 #include "master/context.h"
@@ -65,14 +66,16 @@ static void count_record(struct last_replicas *last, struct volumes *volumes,
         return;
     struct replica_counts counts =
         count_replicas(volumes, (const char *const *)rec->locations, rec->location_count, rec);
-    size_t excluded = 0;
+    uint64_t staying = 0;
     for (size_t i = 0; i < rec->location_count; i++) {
         const char *location = rec->locations[i];
         bool stays = !is_leaving(last, location) && volumes_has_responded(volumes, location) &&
                      (share == SHARE_UNREADABLE || volumes_keeps(volumes, location));
-        excluded += (counts.candidates >> i & 1) && !stays;
+        staying |= (uint64_t)stays << i;
     }
-    if (counts.intact > excluded)
+    unsigned strength =
+        form_strength(rec->labels, rec->location_count, counts.candidates & staying);
+    if (strength > (replica_counts_hide_loss(&counts) ? 1U : 0))
         return;
     last->readable += share == SHARE_READABLE;
     last->unreadable += share == SHARE_UNREADABLE;

@@ -530,6 +530,11 @@ static const char *obstacle_to_repair(const struct member *member)
     if (member->disk && keeping <= master->config->replicas)
         return "every other volume already has a replica. Replace the disk, or add a volume; "
                "see larder-disks(7), 'Replace a disk'";
+    code_set codes = member->disk ? health_lasting_codes(master) : 0;
+    for (struct code code; code_set_take(&codes, &code);)
+        if (keeping == code_fragments(code))
+            return "every other volume already has a fragment. Replace the disk, or add a volume; "
+                   "see larder-disks(7), 'Replace a disk'";
     bool loses_nothing = *member->last.leaving && !member->last.unreadable;
     if (master->config->replicas == 1 && !loses_nothing)
         return "the store keeps only one replica, so any object that was still there is lost";
@@ -571,17 +576,22 @@ static void member_recorded(void *arg, enum status st)
               done[member->action].event);
     request_log_note_change(member->req, done[member->action].event, member->name);
     if (member->action == ACTION_DRAIN)
-        health_of_draining(master->volumes, master->config->replicas, &health);
+        health_of_draining(master, &health);
     bool gives_up = member->action == ACTION_REMOVE_LOST || member->action == ACTION_GIVE_UP_DISK;
     const char *obstacle = gives_up ? obstacle_to_repair(member) : NULL;
+    const char *given_up = member->disk ? "the disk is given up" : "the volume is removed";
+    struct buf text = BUF_INIT;
+    if (gives_up)
+        health_of_lasting_codes(master, "its fragments cannot be restored", &health);
     if (obstacle)
-        member_finish(member, ST_OK, "%s, but its objects cannot be re-replicated: %s",
-                      member->disk ? "the disk is given up" : "the volume is removed", obstacle);
-    else if (health.count)
-        member_finish(member, ST_OK, "%s\nBut %s. %s", done[member->action].text,
-                      health.list[0].what, health.list[0].advice);
+        buf_addf(&text, "%s, but its objects cannot be re-replicated: %s", given_up, obstacle);
     else
-        member_finish(member, ST_OK, "%s", done[member->action].text);
+        buf_adds(&text, gives_up && health.count ? given_up : done[member->action].text);
+    for (size_t i = 0; i < health.count; i++)
+        buf_addf(&text, "\n%s %s. %s", i || obstacle ? "Also," : "But", health.list[i].what,
+                 health.list[i].advice);
+    member_finish(member, ST_OK, "%s", buf_ok(&text) ? buf_text(&text) : "the change is recorded");
+    buf_free(&text);
 }
 
 /* Sends the response and frees `member`. If `format` is NULL, the default text for `st` is sent. */

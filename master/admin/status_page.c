@@ -18,8 +18,8 @@
  * - `machines`, `crowded` and `single_master` are as in survival.h. `crowded` includes internal
  *   keys.
  *
- * availability_report.c describes `availability`, totals_page.c describes `buckets`, and
- * webhook_status.h describes `webhooks`.
+ * availability_report.c describes `availability`, totals_page.c describes `buckets`,
+ * erasure_status.h describes `erasure`, and webhook_status.h describes `webhooks`.
  *
  * `census` has these members:
  *
@@ -32,6 +32,8 @@
  * - `own`, `own_below`, `own_doubtful` and `own_reported` count internal keys separately: buckets,
  *   multipart uploads, parts, noncurrent versions, delete markers and sidecars.
  * - `unreadable` counts the keys with no available replica, including internal keys.
+ * - `coded`, `coded_below`, `own_coded` and `own_coded_below` are as in census.h, and appear only
+ * if there are coded keys. `below` includes `coded_below`.
  * - `age_seconds` is the age of the count. While `whole` is false, `unlinked`, `copies` and `below`
  *   cover only the keys examined so far, `counted` is the number of visible keys among those, and
  *   `keys` may come from the last complete count.
@@ -42,7 +44,8 @@
  * `exact` is true if that is the sum of the actual sizes, and `at_most` if it is only an upper
  * bound. `used` is the space in use, and `usable` is `free` without the reserves. `fits`,
  * `fits_replicas` and `fits_in_zones` are the members of struct forecast, and are left out if they
- * are not known, and with ?part.
+ * are not known, and with ?part. With an erasure code, `fits_coded` is the size of the large
+ * objects that fit once they are converted.
  *
  * `cluster` has `role`, `address`, `writer`, `term`, `members` and three sequence numbers: `head`
  * is the last change in the log, `applied` the last in this index, and `synced` the last that this
@@ -71,6 +74,7 @@
 #include "master/admin/admin.h"
 #include "master/admin/availability.h"
 #include "master/admin/bucket_metrics.h"
+#include "master/admin/erasure_status.h"
 #include "master/admin/status_shards.h"
 #include "master/admin/survival.h"
 #include "master/admin/totals_page.h"
@@ -83,8 +87,10 @@
 #include "master/index/keylock.h"
 #include "master/index/trust.h"
 #include "master/repair/census.h"
+#include "master/repair/conversion.h"
 #include "master/repair/janitor.h"
 #include "master/shards/view.h"
+#include "master/volumes/code_fit.h"
 #include "master/volumes/forecast.h"
 #include "master/volumes/layout.h"
 #include "master/volumes/volumes_state.h"
@@ -133,7 +139,13 @@ static void stop_waiting(void *arg)
 static bool make_forecast(struct master *master, struct forecast *forecast)
 {
     const struct config *config = master->config;
-    return forecast_space(master->volumes, config->replicas, config->min_replicas, forecast);
+    char why[CODE_FIT_WHY];
+    if (!forecast_space(master->volumes, config->replicas, config->min_replicas, forecast))
+        return false;
+    if (config->erasure.data &&
+        code_fit_check(master->volumes, config->erasure, config->replicas, why))
+        forecast->coded_bytes = forecast_coded_space(master->volumes, &config->erasure);
+    return true;
 }
 
 static void read_input(void *arg)
@@ -258,7 +270,7 @@ static void measure_capacity(struct master *master, const struct census_report *
     struct volumes *volumes = master->volumes;
     uint64_t objects;
     uint64_t bytes;
-    uint64_t copies = 0;
+    uint64_t copies = census->count.coded;
     *capacity = (struct capacity){.object_bytes = census->bytes};
     changes_sizes(master->changes, &objects, &bytes);
     (void)pthread_rwlock_rdlock(&volumes->lock);
@@ -345,6 +357,8 @@ static void add_room(const struct page_request *request, const struct capacity *
         json_put_uint(out, "fits", forecast.bytes);
         json_put_uint(out, "fits_replicas", forecast.replicas);
         json_put_uint(out, "fits_in_zones", forecast.bytes_in_zones);
+        if (request->worker->master->config->erasure.data)
+            json_put_uint(out, "fits_coded", forecast.coded_bytes);
     }
     json_close_object(out);
     json_break(out);
@@ -410,6 +424,7 @@ static void reply_status(const struct page_request *request, const struct shard_
     json_put_uint(&text, "settled", settled);
     json_break(&text);
     census_json(&census, config->replicas, &text);
+    erasure_status_json(master, all, &census, &text);
     add_room(request, &capacity, census.exact, &text);
     totals_page_status(master, all, &text);
     webhook_status_json(master, all, &text);
@@ -543,6 +558,34 @@ static void add_survival_metrics(struct master *master, const struct availabilit
             add_metrics(out, shard, &if_known[i], 1);
 }
 
+static void add_erasure_metrics(const struct master *master, const struct census_report *census,
+                                unsigned shard, struct buf *out)
+{
+    const struct census_count *clients = &census->count, *own = &census->internal;
+    struct code code = master->config->erasure;
+    struct conversion_report report;
+    conversion_report(master, &report);
+    const struct metric metrics[] = {
+        {"larder_erasure_data_fragments", "K of --erasure, or 0.", code.data},
+        {"larder_erasure_parity_fragments", "M of --erasure, or 0.", code.parity},
+        {"larder_keys_coded", "Erasure-coded keys, including internal keys.",
+         clients->coded + own->coded},
+        {"larder_conversion_awaiting_keys", "Objects that await conversion.",
+         clients->awaiting + own->awaiting},
+        {"larder_conversion_awaiting_bytes", "Size of the objects that await conversion.",
+         clients->awaiting_bytes + own->awaiting_bytes},
+        {"larder_conversion_waiting", "1 if the store does not allow conversions now.",
+         *report.waiting != 0},
+        {"larder_conversions_total", "Objects that were converted.", report.converted},
+        {"larder_conversion_written_bytes_total", "Size of the files that conversions have added.",
+         report.written_bytes},
+        {"larder_conversion_failures_total", "Conversions that failed.", report.failures},
+        {"larder_conversion_failed_proofs_total", "Conversions whose fragments were wrong.",
+         report.failed_proofs},
+    };
+    add_metrics(out, shard, metrics, sizeof metrics / sizeof *metrics);
+}
+
 static void add_store_metrics(struct master *master, const struct availability_input *input,
                               struct buf *out)
 {
@@ -578,6 +621,7 @@ static void add_store_metrics(struct master *master, const struct availability_i
     add_metrics(out, 0, store, sizeof store / sizeof *store);
     add_metrics(out, view.name, shard, sizeof shard / sizeof *shard);
     add_survival_metrics(master, input, &census, view.name, out);
+    add_erasure_metrics(master, &census, view.name, out);
 }
 
 static void add_master_metrics(struct master *master, struct buf *out)

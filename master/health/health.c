@@ -734,8 +734,10 @@ static void report_layout(struct volumes *volumes, struct health *health)
     (void)pthread_rwlock_unlock(&volumes->lock);
 }
 
-void health_of_draining(struct volumes *volumes, unsigned replicas, struct health *health)
+void health_of_draining(const struct master *master, struct health *health)
 {
+    struct volumes *volumes = master->volumes;
+    unsigned replicas = master->config->replicas;
     size_t draining = 0;
     size_t others = volumes_keeping(volumes);
     (void)pthread_rwlock_rdlock(&volumes->lock);
@@ -748,6 +750,8 @@ void health_of_draining(struct volumes *volumes, unsigned replicas, struct healt
                    "the drain cannot finish: --replicas %u requires %u other volumes, and the "
                    "store has %zu",
                    replicas, replicas, others);
+    if (draining)
+        health_of_lasting_codes(master, "the drain cannot finish", health);
 }
 
 static void check_volumes(struct master *master, struct health *health)
@@ -765,7 +769,7 @@ static void check_volumes(struct master *master, struct health *health)
     if (held)
         check_trust(master, HEALTH_WRITES, health);
     report_availability(&summary, replicas, master->config->min_replicas, health);
-    health_of_draining(volumes, replicas, health);
+    health_of_draining(master, health);
     for (size_t i = 0; i < summary.note_count; i++)
         health_add(health, HEALTH_WARNING, NULL, "%s", summary.notes[i]);
     report_warnings(&summary, health);
@@ -801,12 +805,41 @@ static const char *code_of_shortage(const struct census_count *count, uint64_t s
     return count->doubtful ? PROBLEM_REPLICAS_LOST : PROBLEM_REPLICAS_MISSING;
 }
 
+/* Any disk may have the one fragment that an object lacks, so this advice never says to delete. */
+static void report_fragments(const struct census_count *count, const char *what, unsigned wanted,
+                             bool down, struct health *health)
+{
+    uint64_t none = count->replicas[0];
+    if (none)
+        health_add_labeled(health, CODE(count->doubtful ? NULL : PROBLEM_OBJECTS_UNAVAILABLE),
+                           HEALTH_SOME_READS,
+                           down ? "Bring back the volumes or disks that are down. Until then, do "
+                                  "not erase, replace or give up any disk"
+                                : "Run 'larder verify', then 'larder repair --wait'. If that does "
+                                  "not help, keep these keys and every old disk, and see "
+                                  "larder-recovery(7), 'Recover objects from an old disk'",
+                           "%" PRIu64 " of %" PRIu64
+                           " %s have no available replica, and too few fragments to be read",
+                           none, count->keys, what);
+    if (count->coded_below)
+        health_add_labeled(
+            health, CODE(code_of_shortage(count, census_below(count, wanted) - none)),
+            HEALTH_WARNING,
+            "Do not erase or replace a disk that is still readable until 'larder repair --wait' "
+            "has succeeded. Each fragment needs a volume of its own, so you may first have to "
+            "replace a failed disk or add a volume",
+            "%" PRIu64 " of %" PRIu64 " %s lack a fragment%s", count->coded_below, count->keys,
+            what, count->crowded ? ", or have too many in one zone" : "");
+}
+
 static void report_replicas(const struct census_count *count, const char *what, unsigned wanted,
                             bool down, struct health *health)
 {
-    uint64_t below = census_below(count, wanted);
+    uint64_t below = census_below(count, wanted) - count->coded_below;
     uint64_t none = count->replicas[0];
-    if (none)
+    if (count->coded)
+        report_fragments(count, what, wanted, down, health);
+    else if (none)
         health_add_labeled(
             health, CODE(count->doubtful ? NULL : PROBLEM_OBJECTS_UNAVAILABLE), HEALTH_SOME_READS,
             count->doubtful && down ? "Bring back the volumes or disks that are down. The replicas "
@@ -937,6 +970,7 @@ void health_of_master(struct master *master, struct health *health)
         check_volumes(master, health);
     else
         check_trust(master, HEALTH_SOME_READS, health);
+    health_of_erasure(master, health);
     check_standby(master->cluster, health);
     check_accounts(master, health);
     check_reloads(master, health);

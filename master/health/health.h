@@ -13,6 +13,7 @@
 
 #include "common/base/attr.h"
 #include "common/base/status.h"
+#include "common/format/code_set.h"
 
 struct buf;
 struct census_report;
@@ -99,7 +100,15 @@ void health_of_sickness(struct master *master, struct health *health);
 void health_of_webhooks(struct master *master, const struct shard_view *view,
                         struct health *health);
 /* Adds a finding if a drain cannot finish because there are too few other volumes. */
-void health_of_draining(struct volumes *volumes, unsigned replicas, struct health *health);
+void health_of_draining(const struct master *master, struct health *health);
+/* Adds findings for failed conversions, and for a volume that is too old for a coded store. */
+void health_of_erasure(const struct master *master, struct health *health);
+/* Returns the erasure codes that objects will still have when conversion has done what it can. */
+code_set health_lasting_codes(const struct master *master);
+/* Adds a finding that starts with `consequence` for each of those codes that has too few volumes.
+ */
+void health_of_lasting_codes(const struct master *master, const char *consequence,
+                             struct health *health);
 /* Adds findings for keys that are unreadable or under-replicated. */
 void health_of_replicas(struct volumes *volumes, const struct census_report *census,
                         unsigned wanted, struct health *health);

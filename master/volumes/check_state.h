@@ -45,6 +45,7 @@ struct health_check {
     struct member_list *members;
     struct disk_saver saver;
     struct index_change restored;     /* Marks the index as restored if it is outdated. */
+    bool warned_of_code;              /* See code_warning.h. */
     bool stopping;                    /* The disks are being released, and checks have stopped. */
     struct index_change epoch;        /* Begins this master's epoch in a cluster. */
     char epoch_id[IDENTITY_SIZE + 1]; /* The ID of the epoch that is being committed. */

@@ -8,6 +8,7 @@
 #include <math.h>
 #include <stdlib.h>
 
+#include "common/format/fragment.h"
 #include "master/volumes/layout.h"
 #include "master/volumes/volumes_state.h"
 
@@ -238,24 +239,62 @@ static struct forecast run(struct model *model, unsigned wanted, unsigned min_re
             bytes_in_zones = bytes;
         open_zones = find_accepting(model);
     }
-    return (struct forecast){replicas, whole_bytes(bytes), whole_bytes(bytes_in_zones)};
+    return (struct forecast){replicas, whole_bytes(bytes), whole_bytes(bytes_in_zones), 0};
+}
+
+/* The caller frees the model with free_model(), even after a failure. */
+static bool make_model(struct model *model, struct volumes *volumes)
+{
+    (void)pthread_rwlock_rdlock(&volumes->lock);
+    bool known = build(model, volumes);
+    (void)pthread_rwlock_unlock(&volumes->lock);
+    if (known)
+        find_file_systems(model);
+    return known;
+}
+
+static void free_model(struct model *model)
+{
+    free(model->volumes);
+    free(model->zones);
+    free(model->weights);
+    free(model->zone_starts);
+    free(model->disks);
 }
 
 bool forecast_space(struct volumes *volumes, unsigned replicas, unsigned min_replicas,
                     struct forecast *forecast)
 {
     struct model model;
-    (void)pthread_rwlock_rdlock(&volumes->lock);
-    bool known = build(&model, volumes);
-    (void)pthread_rwlock_unlock(&volumes->lock);
-    if (known) {
-        find_file_systems(&model);
+    bool known = make_model(&model, volumes);
+    if (known)
         *forecast = run(&model, replicas, min_replicas);
-    }
-    free(model.volumes);
-    free(model.zones);
-    free(model.weights);
-    free(model.zone_starts);
-    free(model.disks);
+    free_model(&model);
     return known;
+}
+
+static bool accepts_code(struct model *model, struct code code)
+{
+    unsigned fragments = code_fragments(code);
+    double spread = 0;
+    (void)find_accepting(model);
+    for (size_t z = 0; z < model->zone_count; z++)
+        spread += fmin(model->zones[z].most, code.parity);
+    return possible_replicas(model, fragments) == fragments &&
+           (model->zone_count == 1 || spread >= fragments * NEARLY_ALL);
+}
+
+/* The fragments of an object are placed like K+M replicas of one that is K times smaller. */
+uint64_t forecast_coded_space(struct volumes *volumes, const struct code *code)
+{
+    struct model model;
+    double bytes = 0;
+    bool known = make_model(&model, volumes);
+    for (size_t round = 0; known && round < model.disk_count && accepts_code(&model, *code);
+         round++) {
+        set_shares(&model, code_fragments(*code));
+        bytes += fill(&model) * code->data;
+    }
+    free_model(&model);
+    return whole_bytes(bytes);
 }

@@ -11,6 +11,7 @@
 
 #include "common/base/attr.h"
 
+struct code;
 struct volumes;
 
 struct forecast {
@@ -20,6 +21,7 @@ struct forecast {
     uint64_t bytes; /* The total size of the objects that still fit with that many replicas. */
     /* The part of `bytes` whose replicas span as many zones as they should. */
     uint64_t bytes_in_zones;
+    uint64_t coded_bytes; /* 0, unless the caller sets it from forecast_coded_space(). */
 };
 
 /* `replicas` and `min_replicas` are the master's options of those names. Returns false if a volume
@@ -27,5 +29,8 @@ struct forecast {
  * its own locking, and may be called on any thread. */
 bool forecast_space(struct volumes *volumes, unsigned replicas, unsigned min_replicas,
                     struct forecast *forecast) MUST_CHECK;
+
+/* Returns the total size of the objects that still fit as fragments, or 0 if it is not known. */
+uint64_t forecast_coded_space(struct volumes *volumes, const struct code *code) MUST_CHECK;
 
 #endif

@@ -16,6 +16,7 @@
 #include "common/http/http_client.h"
 #include "master/volumes/check_state.h"
 #include "master/volumes/claims.h"
+#include "master/volumes/code_warning.h"
 #include "master/volumes/member_list.h"
 #include "master/volumes/plain_owner.h"
 #include "master/volumes/sharing.h"
@@ -127,6 +128,7 @@ static void health_tick(void *arg)
     add_checks(health, volumes_count(health->worker->master->volumes));
     votes_update(health->votes);
     check_report_dates(health);
+    health->warned_of_code = health->warned_of_code || code_warning_log(health->worker->master);
     member_list_update(health->members);
     for (size_t i = 0; i < health->count; i++)
         report_completion(health->checks[i]);

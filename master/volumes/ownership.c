@@ -97,7 +97,7 @@ enum ownership ownership_judge(const struct ownership_case *disk, char why[OWNER
     if (strcmp(owner->location, disk->location) != 0 && !disk->moved) {
         (void)snprintf(why, OWNERSHIP_WHY,
                        "the disk at %s is misplaced; its location is %s: mount it there, or empty "
-                       "it",
+                       "it if 'larder verify' finds every object readable without it",
                        disk->location, owner->location);
         return OWNERSHIP_OTHER;
     }

@@ -11,8 +11,17 @@ const char *health_explain(struct master *master UNUSED, enum status st UNUSED,
     return NULL;
 }
 
-void health_of_draining(struct volumes *volumes UNUSED, unsigned replicas UNUSED,
-                        struct health *health UNUSED)
+void health_of_draining(const struct master *master UNUSED, struct health *health UNUSED)
+{
+}
+
+code_set health_lasting_codes(const struct master *master UNUSED)
+{
+    return 0;
+}
+
+void health_of_lasting_codes(const struct master *master UNUSED, const char *consequence UNUSED,
+                             struct health *health UNUSED)
 {
 }
 

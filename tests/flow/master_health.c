@@ -54,6 +54,15 @@ void health_of_sickness(struct master *master UNUSED, struct health *health UNUS
 {
 }
 
+void health_of_erasure(const struct master *master UNUSED, struct health *health UNUSED)
+{
+}
+
+void health_of_lasting_codes(const struct master *master UNUSED, const char *consequence UNUSED,
+                             struct health *health UNUSED)
+{
+}
+
 static bool is_starting;
 
 bool accounts_have_oversized_file(const struct master *master UNUSED)

@@ -238,6 +238,46 @@ void report_describe_fit(struct buf *out, const struct json *status,
         add_bytes(out, in_zones);
         buf_adds(out, ", the replicas will span fewer zones");
     }
+    if (json_unsigned(room, "fits_coded")) {
+        buf_adds(out, "; about ");
+        add_bytes(out, json_unsigned(room, "fits_coded"));
+        buf_adds(out, " of large objects fit after conversion");
+    }
+}
+
+bool report_is_coded(const struct json *status)
+{
+    const struct json *erasure = json_member(status, "erasure");
+    return json_count(json_member(erasure, "stored_codes")) ||
+           strchr(string_member(erasure, "code"), '+');
+}
+
+void report_describe_erasure(struct buf *out, const struct json *status)
+{
+    const struct json *erasure = json_member(status, "erasure");
+    const struct json *stored = json_member(erasure, "stored_codes");
+    const char *code = string_member(erasure, "code"), *other;
+    uint64_t awaiting = json_unsigned(erasure, "awaiting_keys");
+    if (!erasure)
+        return;
+    buf_adds(out, *code ? code : "not set, so objects stay as they are");
+    progress_counts(out, "; # coded object~", (uint64_t[]){json_unsigned(erasure, "coded_keys")});
+    for (size_t i = 0; (other = json_text(json_item(stored, i))); i++)
+        if (json_count(stored) > 1 || strcmp(other, code) != 0)
+            buf_addf(out, " %s %s", i ? "or" : "in", other);
+    if (awaiting) {
+        progress_counts(out, ", and # object~ (", &awaiting);
+        progress_bytes(out, json_unsigned(erasure, "awaiting_bytes"));
+        buf_adds(out, ") awaiting conversion");
+    } else if (*code) {
+        buf_adds(out, ", and none awaiting conversion");
+    }
+    if (!report_flag(json_member(status, "census"), "whole"))
+        buf_adds(out, ", as counted so far");
+    if (*string_member(erasure, "waiting"))
+        buf_addf(out, ". Conversion waits: %s", string_member(erasure, "waiting"));
+    if (*string_member(erasure, "failure"))
+        buf_addf(out, ". Last failure: %s", string_member(erasure, "failure"));
 }
 
 static void find_fullest(void *arg, const char *name UNUSED, const struct json *disk)

@@ -84,4 +84,9 @@ void report_describe_removal(struct buf *out, const struct json *volume);
 /* Says how old the count of the objects is. */
 void report_describe_count(struct buf *out, const struct json *status);
 
+/* Returns true if the store has erasure-coded objects, or is set to convert objects to a code. */
+bool report_is_coded(const struct json *status);
+/* Appends the erasure code and the state of conversion, or nothing if the status has neither. */
+void report_describe_erasure(struct buf *out, const struct json *status);
+
 #endif

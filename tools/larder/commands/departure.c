@@ -11,6 +11,7 @@
 #include "common/format/roster.h"
 #include "common/format/scheme.h"
 #include "common/format/url.h"
+#include "common/format/zone_sizes.h"
 #include "tools/larder/api/client.h"
 #include "tools/larder/api/report.h"
 #include "tools/larder/api/volume_choice.h"
@@ -55,6 +56,8 @@ bool departure_fetch_rest(struct departure *departure, struct client *client, en
     bool ok = status != NULL;
     bool has_roster = json_count(json_member(json_member(status, "availability"), "machines")) > 0;
     departure->replicas = json_unsigned(status, "replicas");
+    departure->codes = code_set_read(json_member(json_member(status, "erasure"), "lasting_codes"));
+    departure->is_coded = report_is_coded(status);
     departure->has_shards = json_member(status, "shards") != NULL;
     departure->is_restored = report_flag(status, "restored");
     json_free(status);
@@ -83,7 +86,8 @@ static const struct chosen_volume *find_chosen(const struct volume_choice *choic
 }
 
 /* A disk's replicas never move to another disk of its volume, so that volume does not count. */
-bool departure_lacks_volumes(const struct departure *departure, const struct volume_choice *choice)
+static bool lacks_volumes_for_replicas(const struct departure *departure,
+                                       const struct volume_choice *choice)
 {
     uint64_t others = 0, offline = 0;
     for (size_t i = 0; i < json_count(departure->volumes); i++) {
@@ -95,7 +99,7 @@ bool departure_lacks_volumes(const struct departure *departure, const struct vol
         else if (!report_is(volume, "draining") && !report_is(volume, "foreign"))
             others++;
     }
-    if (!choice->items[0].entry || others >= departure->replicas)
+    if (others >= departure->replicas)
         return false;
     output_error("the replicas cannot be recreated elsewhere: the store keeps %" PRIu64
                  " of each object, on different volumes, and would have %" PRIu64
@@ -103,6 +107,64 @@ bool departure_lacks_volumes(const struct departure *departure, const struct vol
                  departure->replicas, others,
                  offline ? "Start the volumes that are offline, add one" : "Add a volume");
     return true;
+}
+
+static bool keeps_fragments(const struct volume_choice *choice, const struct json *volume)
+{
+    return !find_chosen(choice, volume) && !report_is_offline(volume) &&
+           !report_is(volume, "draining") && !report_is(volume, "foreign") &&
+           strcmp(string_member(volume, "kind"), "larder") == 0;
+}
+
+static bool share_zone(const struct json *a, const struct json *b)
+{
+    return a == b || (*string_member(a, "zone") &&
+                      !strcmp(string_member(a, "zone"), string_member(b, "zone")));
+}
+
+/* Counts the volumes that would keep fragments without `choice`, or all volumes if that is NULL. */
+static struct zone_sizes measure_zones(const struct json *volumes,
+                                       const struct volume_choice *choice)
+{
+    struct zone_sizes sizes = {0};
+    for (size_t first = 0; first < json_count(volumes); first++) {
+        unsigned count = 0;
+        for (size_t i = 0; i < json_count(volumes); i++) {
+            if (!share_zone(json_item(volumes, first), json_item(volumes, i)))
+                continue;
+            if (i < first)
+                break;
+            count += !choice || keeps_fragments(choice, json_item(volumes, i));
+        }
+        zone_sizes_add(&sizes, count);
+    }
+    return sizes;
+}
+
+static bool lacks_volumes_for_code(const struct departure *departure,
+                                   const struct volume_choice *choice, struct code code)
+{
+    struct zone_sizes all = measure_zones(departure->volumes, NULL);
+    struct zone_sizes left = measure_zones(departure->volumes, choice);
+    struct buf text = BUF_INIT;
+    if (!zone_sizes_lack(&left, &all, code, &text))
+        return false;
+    buf_adds(&text, ". Start or add a volume, or restart the store and ");
+    zone_sizes_advise(&left, &all, code, (unsigned)departure->replicas, &text);
+    output_error("the fragments cannot be recreated elsewhere: %s", buf_text(&text));
+    buf_free(&text);
+    return true;
+}
+
+bool departure_lacks_volumes(const struct departure *departure, const struct volume_choice *choice)
+{
+    if (!choice->items[0].entry)
+        return false;
+    bool lacks = lacks_volumes_for_replicas(departure, choice);
+    code_set codes = departure->codes;
+    for (struct code code; code_set_take(&codes, &code);)
+        lacks |= lacks_volumes_for_code(departure, choice, code);
+    return lacks;
 }
 
 /* Records have a volume's name, whereas the user may have given its address. */
@@ -172,7 +234,7 @@ struct last_keys departure_count_last(const struct volume_choice *choice, struct
     return last;
 }
 
-bool departure_loses_objects(const struct last_keys *last)
+bool departure_loses_objects(const struct departure *departure, const struct last_keys *last)
 {
     if (!last->is_known)
         output_error("the master has not counted the objects that have no other replica, because "
@@ -181,9 +243,10 @@ bool departure_loses_objects(const struct last_keys *last)
     else if (last->unreadable)
         output_error("%" PRIu64
                      " object%s will be lost, because no other volume that is up is known to have "
-                     "a replica. Keep the disks, and start any other volumes that are down; see "
+                     "a replica%s. Keep the disks, and start any other volumes that are down; see "
                      "larder-recovery(7), 'Recover objects from an old disk'",
-                     last->unreadable, last->unreadable == 1 ? "" : "s");
+                     last->unreadable, last->unreadable == 1 ? "" : "s",
+                     departure->is_coded ? ", and too few fragments remain" : "");
     return !last->is_known || last->unreadable;
 }
 

@@ -7,6 +7,7 @@
 
 #include "common/base/attr.h"
 #include "common/base/status.h"
+#include "common/format/code_set.h"
 
 struct chosen_volume;
 struct client;
@@ -21,7 +22,8 @@ struct departure {
     const struct json *volumes; /* Its array. */
     struct roster *roster;      /* Only `larder server` keeps one. */
     uint64_t replicas;
-    bool has_shards, is_restored;
+    code_set codes; /* The erasure codes that the volumes must hold. */
+    bool has_shards, is_restored, is_coded;
 };
 
 /* The keys that have no available replica apart from those on the chosen volumes. */
@@ -49,10 +51,10 @@ bool departure_is_running(const struct chosen_volume *volume);
 
 /* --- These functions print a warning to standard error if they return true. --- */
 
-/* Returns whether too few volumes would remain for the replicas. */
+/* Returns whether too few volumes would remain for the replicas or the fragments. */
 bool departure_lacks_volumes(const struct departure *departure, const struct volume_choice *choice);
 /* Returns whether giving up the volumes loses objects that cannot be saved, or may do so. */
-bool departure_loses_objects(const struct last_keys *last);
+bool departure_loses_objects(const struct departure *departure, const struct last_keys *last);
 /* Returns whether any of the volumes still serves its replicas, which suggests a mistyped name. */
 bool departure_gives_up_running(const struct volume_choice *choice);
 /* Returns whether too few machines would remain for failover. */

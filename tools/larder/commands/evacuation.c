@@ -1,7 +1,8 @@
 /*
  * Sends a REBALANCE request for each object on the volumes that leave; see evacuation.h. The master
  * takes a draining volume out of a record only after it has confirmed all other replicas. If it
- * cannot, because too few volumes remain, one of those replicas is read instead.
+ * cannot, because too few volumes remain, one of those replicas is read instead, or K of the
+ * fragments.
  */
 #include "tools/larder/commands/evacuation.h"
 
@@ -13,6 +14,7 @@
 #include "common/base/buf.h"
 #include "common/base/json.h"
 #include "common/base/loop.h"
+#include "common/format/form.h"
 #include "common/http/http_fetch.h"
 #include "tools/larder/api/client.h"
 #include "tools/larder/api/info.h"
@@ -118,37 +120,50 @@ static bool request_move(struct checker *checker, const struct key *key, struct 
     return false;
 }
 
-static bool is_intact(struct checker *checker, const struct info *info, const char *location,
+static bool is_intact(struct checker *checker, const struct info *info, struct object_file file,
                       char why[VOLUME_WHY])
 {
     const struct record *rec = &info->record;
+    const char *md5 = record_file_md5(rec, file.label);
     for (size_t i = 0; i < json_count(checker->evacuation->volumes); i++) {
         const struct json *volume = json_item(checker->evacuation->volumes, i);
-        const char *disk = readable_disk(volume, location);
+        const char *disk = readable_disk(volume, file.location);
         char address[VOLUME_NAME_MAX + 16];
         struct volume_copy copy;
         if (!disk)
             continue;
         (void)snprintf(address, sizeof address, "%s%s", report_address(volume), disk);
-        if (volume_read(checker->fetcher, address, &info->key, rec->generation, rec->naming, &copy,
-                        NULL, NULL, why))
+        const struct volume_file wanted = {address, &info->key, rec->generation, rec->naming,
+                                           file.label};
+        if (volume_file_read(checker->fetcher, &wanted, &copy, NULL, NULL, why))
             return false;
+        if (copy.exists && !copy.is_unsealed &&
+            (*md5 ? strcmp(md5, copy.md5) == 0 : !label_is_fragment(file.label)))
+            return true;
         (void)snprintf(why, VOLUME_WHY,
-                       "the one on %s is missing or corrupt. Run 'larder verify --deep --repair'",
-                       address);
-        return copy.exists && (!rec->md5[0] || strcmp(rec->md5, copy.md5) == 0);
+                       "the %s on %s is missing or corrupt. Run 'larder verify --deep --repair'",
+                       label_is_fragment(file.label) ? "fragment" : "one", address);
+        return false;
     }
     return false;
 }
 
-static bool has_other_replica(struct checker *checker, const struct info *info,
-                              char why[VOLUME_WHY])
+static bool is_readable_elsewhere(struct checker *checker, const struct info *info,
+                                  char why[VOLUME_WHY])
 {
     const struct record *rec = &info->record;
-    for (size_t i = 0; i < rec->location_count; i++)
+    uint64_t intact = 0;
+    (void)snprintf(why, VOLUME_WHY, "%s",
+                   record_has_fragments(rec)
+                       ? "too few of its fragments are on other volumes that are up"
+                       : "no volume that is up has one, or has accepted one");
+    for (size_t i = 0; i < rec->location_count; i++) {
         if (!is_leaving(checker->evacuation->choice, rec->locations[i]) &&
-            !(record_bad_bits(rec) >> i & 1) && is_intact(checker, info, rec->locations[i], why))
+            !(record_bad_bits(rec) >> i & 1) && is_intact(checker, info, record_file(rec, i), why))
+            intact |= UINT64_C(1) << i;
+        if (form_is_readable(rec->labels, rec->location_count, intact))
             return true;
+    }
     return false;
 }
 
@@ -157,17 +172,20 @@ static void check_key(void *state, void *item)
 {
     struct checker *checker = state;
     struct key *key = item;
-    char why[VOLUME_WHY] = "no volume that is up has one, or has accepted one";
+    char why[VOLUME_WHY] = "";
     struct info info;
     bool is_unconfirmed = true;
     info_init(&info);
     for (int i = 0; i < READS && is_unconfirmed; i++)
         is_unconfirmed =
-            request_move(checker, key, &info) && !has_other_replica(checker, &info, why);
+            request_move(checker, key, &info) && !is_readable_elsewhere(checker, &info, why);
     if (is_unconfirmed && !atomic_exchange(&checker->evacuation->has_unconfirmed, true)) {
         struct buf name = BUF_INIT;
         key_encode(&name, key->bytes, key->len);
-        output_error("could not confirm another replica of %s: %s", buf_text(&name), why);
+        output_error("could not confirm %s of %s: %s",
+                     record_has_fragments(&info.record) ? "enough other fragments"
+                                                        : "another replica",
+                     buf_text(&name), why);
         buf_free(&name);
     }
     progress_add(checker->evacuation->progress, 1);

@@ -445,7 +445,8 @@ static bool wait_until_saved(struct change *change)
 static bool save_last_replicas(struct change *change)
 {
     if (change->last.readable)
-        output_error("saving the last replica of %" PRIu64 " object%s first", change->last.readable,
+        output_error("saving the last replica%s of %" PRIu64 " object%s first",
+                     change->store.is_coded ? " or a needed fragment" : "", change->last.readable,
                      change->last.readable == 1 ? "" : "s");
     interrupt_watch();
     if (post_to_running(change, "/admin/drain") &&
@@ -465,7 +466,7 @@ static int give_up(struct change *change)
 {
     const struct departure *store = &change->store;
     change->last = departure_count_last(&change->choice, change->client);
-    bool loses_objects = departure_loses_objects(&change->last);
+    bool loses_objects = departure_loses_objects(store, &change->last);
     bool lacks_volumes = departure_lacks_volumes(store, &change->choice);
     bool ends_failover = departure_ends_failover(store, &change->choice);
     bool is_running = departure_gives_up_running(&change->choice);

@@ -116,6 +116,7 @@ static void add_heading(struct page *page, const struct json *status)
     const struct json *survives = json_member(status, "survives");
     const char *refuses = string_member(json_item(problems, 0), "refuses");
     uint64_t replicas = json_unsigned(status, "replicas");
+    const char *or_coded = report_is_coded(status) ? " or all its fragments" : "";
     char title[80];
     if (strcmp(refuses, "nothing") == 0) {
         page_begin_health(page, "care", "The store works, but needs attention");
@@ -146,13 +147,13 @@ static void add_heading(struct page *page, const struct json *status)
     } else if (json_int(json_member(survives, "disks"), -1) == 0) {
         page_begin_health(page, "care", "The store works, but a failed disk can lose data");
         html(out,
-             "<p>Every object has $n available replicas, but they are not always on different "
+             "<p>Every object has $n available replicas$t, but they are not always on different "
              "disks. Give each directory or volume a disk of its own.</p>",
-             replicas);
+             replicas, or_coded);
     } else {
         page_begin_health(page, "good", "Your data is safe");
-        html(out, "<p>Every object has $n available replicas. Reads and writes work.</p>",
-             replicas);
+        html(out, "<p>Every object has $n available replicas$t. Reads and writes work.</p>",
+             replicas, or_coded);
     }
 }
 
@@ -200,6 +201,8 @@ static void add_health(struct page *page, const struct json *status, const struc
     add_if_any(out, "<p id=low-space class='problem care'><b>$s.</b></p>", &text);
     if (!has_story)
         add_survival(out, json_member(status, "survives"));
+    buf_adds(&text, string_member(json_member(status, "erasure"), "warning"));
+    add_if_any(out, "<p id=erasure-warning>$s.</p>", &text);
     report_describe_encryption(&text, volumes);
     add_if_any(out, "<p id=encryption><b>Encryption:</b> $t.</p>", &text);
     html(out, "</section>\n");
@@ -330,6 +333,13 @@ static void add_scrub(struct page *page, const struct survey *survey)
     html(out, "</div>\n");
 }
 
+static void add_erasure(struct buf *out, const struct json *status)
+{
+    struct buf text = BUF_INIT;
+    report_describe_erasure(&text, status);
+    add_if_any(out, "<div id=erasure class=work><h3>Erasure coding</h3><p>$s.</p></div>\n", &text);
+}
+
 static void add_drain(struct page *page, const char *name, struct drain_count count)
 {
     struct buf *out = &page->out;
@@ -448,6 +458,7 @@ void page_overview(struct page *page, const struct survey *survey)
             add_drain(page, string_member(entry->volume, "name"), entry->drain);
     add_repair(page, survey->status);
     add_scrub(page, survey);
+    add_erasure(out, survey->status);
     const struct json *shards = json_member(survey->status, "shards");
     if (shards)
         add_shards(out, shards, json_member(survey->status, "move"));

@@ -335,7 +335,12 @@ static void add_data(struct buf *out, const struct json *status, enum data_state
 {
     const struct json *census = json_member(status, "census");
     int64_t none = json_int(json_item(json_member(census, "copies"), 0), 0);
-    if (state == DATA_SAFE)
+    if (report_is_coded(status) && state != DATA_SAFE)
+        buf_adds(out, state == DATA_FRAGILE ? "Every object can still be read"
+                      : state == DATA_UNKNOWN
+                          ? "It is not known whether every object can be read"
+                          : "Some objects have too few available replicas or fragments to be read");
+    else if (state == DATA_SAFE)
         buf_adds(out, "Your data is safe");
     else if (state == DATA_FRAGILE)
         buf_adds(out, "Every object still has a replica");
@@ -398,7 +403,13 @@ static void add_margin(struct buf *out, const struct outage *outage, enum data_s
     else if (critical)
         buf_addf(out, ", but it stops if %s fails", buf_text(&names));
     buf_addc(out, '.');
-    if (state == DATA_UNAVAILABLE)
+    bool is_coded = report_is_coded(outage->status);
+    if (state == DATA_UNAVAILABLE && is_coded)
+        buf_adds(out, " Do not erase, replace or give up any disk: those objects need them.");
+    else if (state == DATA_FRAGILE && is_coded)
+        buf_adds(out, " A further disk failure could lose data, and so could replacing a disk that "
+                      "is still readable.");
+    else if (state == DATA_UNAVAILABLE)
         buf_adds(out, " Do not erase or give up the disks that are down: they hold the only "
                       "replicas.");
     else if (state == DATA_FRAGILE)
@@ -421,8 +432,10 @@ static void add_shortage(struct buf *out, const struct outage *outage)
         return;
     progress_counts(
         out,
-        below == 1 ? " # of # objects has fewer than # available replicas."
-                   : " # of # objects have fewer than # available replicas.",
+        json_unsigned(census, "coded_below")
+            ? " Replicas or fragments are missing for # of # objects."
+        : below == 1 ? " # of # objects has fewer than # available replicas."
+                     : " # of # objects have fewer than # available replicas.",
         (uint64_t[]){below, json_unsigned(census, "counted"), json_unsigned(census, "wanted")});
 }
 
@@ -455,7 +468,7 @@ static void add_consequences(struct buf *out, const struct outage *outage)
 const char *story_advice(const struct json *status, const struct json *problem)
 {
     const char *code = string_member(problem, "code");
-    if (report_is_supervised(status) &&
+    if (report_is_supervised(status) && !report_is_coded(status) &&
         (strcmp(code, PROBLEM_REPLICAS_MISSING) == 0 || strcmp(code, PROBLEM_REPLICAS_LOST) == 0))
         return "The master restores them when enough disks are up; 'larder repair --wait' waits "
                "for that";

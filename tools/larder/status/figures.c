@@ -85,6 +85,11 @@ static void add_census(struct buf *out, const struct json *census)
         progress_counts(out, "# key~", (uint64_t[]){(uint64_t)keys});
         buf_adds(out, i < json_unsigned(census, "wanted") ? "   <- TOO FEW" : "");
     }
+    const uint64_t coded[] = {json_unsigned(census, "coded"), json_unsigned(census, "coded_below")};
+    if (coded[0]) {
+        buf_addf(out, "\n  %-18s ", "fragments");
+        progress_counts(out, coded[1] ? "# key~, # incomplete   <- TOO FEW" : "# key~", coded);
+    }
 }
 
 /* Appends text such as "1.2T of 3.0T free; one replica of every object takes about 560G". */
@@ -165,6 +170,7 @@ static const struct {
     {"problems", NULL, NULL},
     {"survives", NULL, NULL},
     {"availability", NULL, NULL},
+    {"erasure", NULL, NULL},
     {"partial", NULL, NULL},
     {"shards", NULL, NULL},
     {"move", NULL, NULL},

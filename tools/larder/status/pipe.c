@@ -139,6 +139,8 @@ static void print_remarks(const struct json *status, const struct json *volumes)
     section_remark(0, "key_count            ", &text);
     report_describe_fit(&text, status, progress_bytes);
     section_remark(0, "space                ", &text);
+    report_describe_erasure(&text, status);
+    section_remark(0, "erasure              ", &text);
     report_describe_low_space(&text, volumes);
     section_remark(0, "warning              ", &text);
     report_describe_encryption(&text, volumes);

@@ -93,6 +93,9 @@ void section_health(const struct json *status, unsigned columns, bool verbose)
     }
     print_statement(status, "survives", columns, verbose);
     print_statement(status, "availability", columns, verbose);
+    const char *warning = string_member(json_member(status, "erasure"), "warning");
+    if (*warning)
+        section_line(columns, "note: %s.", warning);
     if (json_int(json_member(status, "replicas"), 0) != 1)
         return;
     const char *separator = columns ? " " : "\n  ";

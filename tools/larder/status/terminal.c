@@ -55,6 +55,8 @@ static void print_summary(const struct json *status, const struct json *volumes,
     section_remark(columns, "space: ", &text);
     add_objects(&text, status);
     section_remark(columns, "objects: ", &text);
+    report_describe_erasure(&text, status);
+    section_remark(columns, "erasure: ", &text);
     report_describe_encryption(&text, volumes);
     section_remark(columns, "encryption: ", &text);
     if (json_unsigned(json_member(status, "repair"), "queue"))

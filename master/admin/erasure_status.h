@@ -1,0 +1,29 @@
+/*
+ * Writes the member "erasure" of /admin/status. It is left out if the store has neither --erasure
+ * nor coded objects. A text is "" if there is nothing to say.
+ *
+ * - `code` is the value of --erasure, such as "4+2" or "off".
+ * - `stored_codes` lists the codes that objects have, and `lasting_codes` those that the volumes
+ *   must continue to hold.
+ * - `coded_keys`, `awaiting_keys` and `awaiting_bytes` are from the census, and include noncurrent
+ *   versions. The last two describe the objects that await conversion.
+ * - `waiting` says why nothing is being converted, and `failure` describes the last failure.
+ * - `warning` says what the code survives, if that is less than the replicas do.
+ * - `converted`, `failures` and `failed_proofs` count this master's conversions since it started.
+ *
+ * With shards, the numbers are sums, and each text comes from the first shard that has one.
+ */
+#ifndef LARDER_MASTER_ERASURE_STATUS_H
+#define LARDER_MASTER_ERASURE_STATUS_H
+
+struct buf;
+struct census_report;
+struct master;
+struct shard_responses;
+
+/* `all` has the statuses of all shards, or is NULL to describe only this master. `census` must
+ * cover the same keys. */
+void erasure_status_json(const struct master *master, const struct shard_responses *all,
+                         const struct census_report *census, struct buf *out);
+
+#endif

@@ -1,0 +1,79 @@
+/* Adds the findings about erasure coding to the health summary; see health.h. */
+#include "common/base/buf.h"
+#include "master/config.h"
+#include "master/context.h"
+#include "master/health/health.h"
+#include "master/index/index.h"
+#include "master/repair/census.h"
+#include "master/repair/conversion.h"
+#include "master/volumes/code_fit.h"
+
+static code_set stored_codes(const struct master *master)
+{
+    struct census_report census;
+    census_get_report(master->census, &census);
+    return census.count.codes | census.internal.codes;
+}
+
+code_set health_lasting_codes(const struct master *master)
+{
+    const struct config *config = master->config;
+    char why[CODE_FIT_WHY];
+    if (!index_has_fragments(master->index))
+        return 0;
+    if (config->converts &&
+        (!config->erasure.data ||
+         code_fit_is_possible(master->volumes, config->erasure, config->replicas, why)))
+        return code_set_of(config->erasure);
+    return stored_codes(master);
+}
+
+void health_of_lasting_codes(const struct master *master, const char *consequence,
+                             struct health *health)
+{
+    code_set codes = health_lasting_codes(master);
+    for (struct code code; code_set_take(&codes, &code);) {
+        struct zone_sizes all = code_fit_zones(master->volumes, FRAGMENT_MEMBERS);
+        struct zone_sizes left = code_fit_zones(master->volumes, FRAGMENT_KEEPING);
+        struct buf why = BUF_INIT, advice = BUF_INIT;
+        if (!zone_sizes_lack(&left, &all, code, &why))
+            continue;
+        buf_adds(&advice, "Add a volume, or restart the store and ");
+        zone_sizes_advise(&left, &all, code, master->config->replicas, &advice);
+        health_add(health, HEALTH_WARNING, buf_text(&advice), "%s: %s", consequence,
+                   buf_text(&why));
+        buf_free(&why);
+        buf_free(&advice);
+    }
+}
+
+/* The probes show a finding to anyone, so only the member "erasure" of the status names the key. */
+static void check_conversion(const struct master *master, struct health *health)
+{
+    struct conversion_report report;
+    conversion_report(master, &report);
+    if (!*report.failure)
+        return;
+    if (report.failure_kind == CONVERSION_WRONG_PROOF)
+        health_add(health, HEALTH_WARNING,
+                   "The master's log names it. Run 'larder scrub --wait', and check the memory and "
+                   "the disks of the volume servers",
+                   "new fragments failed the proof that they give their object back, so it keeps "
+                   "its replicas");
+    else if (report.failure_kind == CONVERSION_UNREACHABLE && !*report.waiting)
+        health_add(health, HEALTH_WARNING,
+                   "The master's log names them. Let every volume server connect to the addresses "
+                   "of all others",
+                   "one volume server could not reach another, which erasure coding requires");
+}
+
+void health_of_erasure(const struct master *master, struct health *health)
+{
+    char why[CODE_FIT_WHY];
+    if (master->config->converts)
+        check_conversion(master, health);
+    if (index_has_fragments(master->index) && code_fit_has_old_volume(master->volumes, why) &&
+        stored_codes(master))
+        health_add(health, HEALTH_WARNING, NULL, "the store has erasure-coded objects, but %s",
+                   why);
+}
