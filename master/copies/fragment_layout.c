@@ -8,18 +8,11 @@
 #include "master/copies/evidence.h"
 #include "master/volumes/spread.h"
 
-/* `replicas` does not matter to a form of fragments. */
-static bool is_complete(struct volumes *volumes, struct file_list files, uint64_t usable)
-{
-    return forms_assess(volumes, files, usable, files.labels[0].code, 0).complete;
-}
-
 /* --- Choosing locations --- */
 
 struct choice {
     struct volumes *volumes;
     struct code code;
-    enum spread_fit if_full;
     const struct record *rec;
     uint64_t may_stay;
     struct spread spread;
@@ -30,27 +23,24 @@ struct choice {
 static uint64_t files_at(const struct record *rec, uint64_t files, const char *location)
 {
     uint64_t found = 0;
-    for (size_t i = 0; files && i < rec->location_count; i++)
+    for (size_t i = 0; i < rec->location_count; i++)
         if (files & file_bit(i) && strcmp(rec->locations[i], location) == 0)
             found |= file_bit(i);
     return found;
 }
 
-static enum spread_fit fit_for_writing(const struct choice *choice, const struct ranked *location)
+static bool accepts_fragment(const struct choice *choice, const struct ranked *location)
 {
-    if (!location->keeps ||
-        !volumes_support(choice->volumes, location->location, FEATURE_FRAGMENTS))
-        return SPREAD_UNFIT;
-    if (location->state == VOLUME_FULL)
-        return choice->if_full;
-    return volume_writable(location->state) ? SPREAD_FIT : SPREAD_UNFIT;
+    return volume_writable(location->state) &&
+           volumes_support(choice->volumes, location->location, FEATURE_FRAGMENTS);
 }
 
 static enum spread_fit has_or_accepts_fragment(const void *arg, const struct ranked *location)
 {
     const struct choice *choice = arg;
-    bool has = location->keeps && files_at(choice->rec, choice->may_stay, location->location);
-    return has ? SPREAD_FIT : fit_for_writing(choice, location);
+    bool fits = files_at(choice->rec, choice->may_stay, location->location) ||
+                accepts_fragment(choice, location);
+    return fits && location->keeps ? SPREAD_FIT : SPREAD_UNFIT;
 }
 
 static void choose(struct choice *choice, const struct ranked *ranked, size_t count)
@@ -61,43 +51,7 @@ static void choose(struct choice *choice, const struct ranked *ranked, size_t co
     spread_choose(&choice->spread, code_fragments(choice->code));
 }
 
-/* --- A new form --- */
-
-static bool would_be_complete(const struct choice *choice)
-{
-    const char *locations[FRAGMENTS_MAX];
-    struct label labels[FRAGMENTS_MAX];
-    size_t count = choice->spread.count;
-    for (size_t i = 0; i < count; i++) {
-        locations[i] = choice->spread.chosen[i]->location;
-        labels[i] = (struct label){choice->code, (uint8_t)(i + 1)};
-    }
-    return count &&
-           is_complete(choice->volumes, (struct file_list){locations, labels, count}, ALL_FILES);
-}
-
-enum status fragment_locations(struct volumes *volumes, const struct key *key, struct code code,
-                               struct ranked chosen[FRAGMENTS_MAX])
-{
-    struct choice choice = {.volumes = volumes, .code = code, .if_full = SPREAD_LAST_RESORT};
-    struct ranked *ranked;
-    size_t count;
-    enum status st = volumes_rank(volumes, key, &ranked, &count);
-    if (st)
-        return st;
-    choose(&choice, ranked, count);
-    if (!would_be_complete(&choice)) { /* Avoiding the full disks may have crowded a zone. */
-        choice.if_full = SPREAD_FIT;
-        choose(&choice, ranked, count);
-        st = would_be_complete(&choice) ? ST_OK : ST_UNAVAILABLE;
-    }
-    for (size_t i = 0; i < choice.spread.count; i++)
-        chosen[i] = *choice.spread.chosen[i];
-    free(ranked);
-    return st;
-}
-
-/* --- An existing form --- */
+/* --- Giving them fragments --- */
 
 static bool assign(struct choice *choice, size_t position, unsigned number)
 {
@@ -133,7 +87,7 @@ static bool rule_out_useless(struct choice *choice)
     uint64_t useless = 0;
     for (size_t at = 0; at < choice->spread.count; at++) {
         const struct ranked *location = choice->spread.chosen[at];
-        if (!(choice->taken & file_bit(at)) && fit_for_writing(choice, location) != SPREAD_FIT)
+        if (!(choice->taken & file_bit(at)) && !accepts_fragment(choice, location))
             useless |= files_at(choice->rec, choice->may_stay, location->location);
     }
     choice->may_stay &= ~useless;
@@ -169,7 +123,7 @@ enum status fragment_layout_choose(struct volumes *volumes, const struct key *ke
     existing &= form_files(rec->labels, rec->location_count, code);
     struct choice choice = {.volumes = volumes,
                             .code = code,
-                            .if_full = SPREAD_UNFIT,
+
                             .rec = rec,
                             .may_stay = existing};
     struct ranked *ranked;
@@ -210,8 +164,9 @@ uint64_t fragments_kept(struct volumes *volumes, struct file_list files)
 bool fragments_need_repair(struct volumes *volumes, struct file_list files)
 {
     assert(form_has_fragments(files.labels, files.count));
-    return files.count != code_fragments(files.labels[0].code) ||
-           !is_complete(volumes, files, fragments_kept(volumes, files));
+    struct code code = files.labels[0].code;
+    return files.count != code_fragments(code) ||
+           !forms_assess(volumes, files, fragments_kept(volumes, files), code, 0).complete;
 }
 
 bool fragments_are_placed(struct volumes *volumes, const struct key *key, const struct record *rec)

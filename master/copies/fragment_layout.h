@@ -12,11 +12,6 @@
 #include "master/volumes/forms.h"
 #include "master/volumes/volumes.h"
 
-/* Chooses the locations of a new form, with full disks as a last resort. Item N - 1 is for fragment
- * N. Returns ST_UNAVAILABLE if the form could not be complete, or ST_NO_MEMORY. */
-enum status fragment_locations(struct volumes *volumes, const struct key *key, struct code code,
-                               struct ranked chosen[FRAGMENTS_MAX]) MUST_CHECK;
-
 /* What a repair can make of an existing form now. A fragment either stays, or has a target, or must
  * wait for another volume. No two of these files share a volume. */
 struct fragment_layout {
