@@ -67,6 +67,7 @@ struct reader {
     uint64_t received;    /* bytes received so far, out of spec.length */
     struct md5 *md5;      /* the MD5 of the received bytes; used only with spec.next */
     struct stored *moved; /* The object as it was looked up again, or NULL. */
+    struct stored *fresh; /* The result of look_up_again(), until follow_move() takes it. */
     uint64_t remaining;   /* bytes still to be received, over all objects */
     struct buf pending;   /* bytes that arrived while the sink was full */
     size_t pending_sent;
@@ -77,9 +78,9 @@ struct reader {
      * volume did not send Larder-Verified. */
     bool declined;
     bool resumable; /* All bytes received so far are known to be intact. */
-    /* If reader_free() is called from within the sink, it only sets `freed`. The reader is then
-     * freed after the sink has returned. */
-    bool in_sink, freed;
+    /* If reader_free() is called from within the sink, or while another shard is being asked, it
+     * only sets `freed`. The reader is then freed afterwards. */
+    bool in_sink, asks_shard, freed;
     /* The arguments of reader_collect(). Its `arg` is in `spec`. */
     struct buf *into;
     void (*collected)(void *arg, enum status st);
@@ -98,7 +99,7 @@ void reader_free(struct http_source *source)
     if (!reader)
         return;
     reader->freed = true;
-    if (reader->in_sink)
+    if (reader->in_sink || reader->asks_shard)
         return;
     if (reader->call)
         http_call_cancel(reader->call);
@@ -106,6 +107,7 @@ void reader_free(struct http_source *source)
     loop_timer_free(reader->timer);
     md5_free(reader->md5);
     free_object(reader->moved);
+    free_object(reader->fresh);
     buf_free(&reader->pending);
     free(reader);
 }
@@ -235,18 +237,46 @@ static enum status give_up(const struct reader *reader)
     return ST_UNAVAILABLE;
 }
 
-/* Looks the object up again, because it may have been moved or converted during a long read.
- * Returns true if the same version now has other files, which can then be tried. */
+static void shard_responded(void *arg, enum status st)
+{
+    struct reader *reader = arg;
+    reader->asks_shard = false;
+    if (st)
+        stored_free(reader->fresh);
+    if (reader->freed)
+        reader_free(&reader->source);
+    else
+        loop_timer_set(reader->timer, 0);
+}
+
+/* Looks the object up again, because it may have been moved or converted during a long read. A
+ * failure leaves the record empty. Returns false if the result has to come from another shard;
+ * advance() then runs again. */
+static bool look_up_again(struct reader *reader)
+{
+    const struct stored *old = reader->spec.object;
+    struct stored *now = reader->fresh = malloc(sizeof *now);
+    if (!now)
+        return true;
+    *now =
+        (struct stored){.key = old->key, .version = stored_version(old), .unlinked = old->unlinked};
+    enum status st = stored_read(reader->spec.worker->master, now);
+    if (st)
+        stored_free(now);
+    if (st != ST_WRONG_SHARD)
+        return true;
+    reader->asks_shard = true;
+    stored_find_eager(reader->spec.worker, now, shard_responded, reader);
+    return false;
+}
+
+/* Returns true if the same version now has other files, which can then be tried. */
 static bool follow_move(struct reader *reader)
 {
     const struct stored *old = reader->spec.object;
-    struct stored *now = malloc(sizeof *now);
-    if (!now)
-        return false;
-    *now =
-        (struct stored){.key = old->key, .version = stored_version(old), .unlinked = old->unlinked};
-    bool is_same = !stored_read(reader->spec.worker->master, now) &&
-                   stored_is_current(old, &now->rec) && now->meta.size == old->meta.size &&
+    struct stored *now = reader->fresh;
+    reader->fresh = NULL;
+    bool is_same = now && stored_is_current(old, &now->rec) && now->meta.size == old->meta.size &&
                    now->meta.time_ms == old->meta.time_ms;
     bool has_moved = false;
     for (size_t i = 0; is_same && i < now->rec.location_count; i++)
@@ -325,9 +355,12 @@ static enum status request_next_replica(struct reader *reader)
     (void)snprintf(range, sizeof range, "Range: bytes=%" PRIu64 "-%" PRIu64,
                    read->offset + reader->received, read->offset + read->length - 1);
     reader->responded = reader->declined = false;
-    if (!choose_file(reader, spec.small) &&
-        !(follow_move(reader) && choose_file(reader, spec.small)))
-        return give_up(reader);
+    if (reader->fresh || !choose_file(reader, spec.small)) {
+        if (!reader->fresh && !look_up_again(reader))
+            return ST_OK;
+        if (!follow_move(reader) || !choose_file(reader, spec.small))
+            return give_up(reader);
+    }
     reader->call = label_is_fragment(reader->file.label)
                        ? call_gatherer(reader, spec)
                        : stored_call(read->worker, read->object, reader->file, &spec);
@@ -375,7 +408,7 @@ static void advance(void *arg)
 {
     struct reader *reader = arg;
     loop_timer_clear(reader->timer);
-    if (!flush_pending(reader))
+    if (reader->asks_shard || !flush_pending(reader))
         return;
     if (reader->call && may_change_replica(reader) &&
         volumes_unresponsive(reader->spec.worker->master->volumes, reader->file.location)) {
@@ -388,6 +421,8 @@ static void advance(void *arg)
     else if (!st && reader->remaining)
         st = continue_reading(reader);
     local_read_set_waiting(&reader->local, reader->call != NULL);
+    if (reader->fresh)
+        return;
     if (!reader->call) {
         const struct http_body_sink *sink = reader->sink;
         reader->sink = NULL;

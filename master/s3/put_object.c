@@ -155,7 +155,9 @@ static void stored(void *arg, enum status st, const char *why, const char *md5)
                stored_exists(s3->worker, &upload) == ST_NOT_FOUND) {
         part_checked(s3, ST_NOT_FOUND);
     } else if (st == ST_UNAVAILABLE && writing->failure) {
-        s3_fail(s3, st, writing->failure == READER_LOST ? STORED_LOST : STORED_UNAVAILABLE);
+        s3_fail(s3, st,
+                writing->failure == READER_LOST ? STORED_LOST
+                                                : stored_why_unavailable(&writing->original));
     } else if (st) {
         s3_fail_writing(s3, st == ST_DIGEST && writing->is_copy ? ST_CORRUPT : st, why);
     } else {

@@ -75,6 +75,8 @@ void s3_fail_lookup(struct s3 *s3, const struct stored *object, enum status st)
         refuse_marker(s3, object);
     else if (st == ST_NOT_FOUND && object->version.kind)
         s3_find_bucket_eager(s3, &object->key, false, refuse_missing_version);
+    else if (st == ST_UNAVAILABLE)
+        s3_fail(s3, st, stored_why_unavailable(object));
     else
         s3_fail_reading(s3, &object->key, st);
 }
