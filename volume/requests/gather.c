@@ -10,12 +10,17 @@
 #include "common/base/log.h"
 #include "common/format/gather_plan.h"
 #include "common/http/http_server.h"
+#include "common/http/http_unsent.h"
 #include "volume/gather/gatherer.h"
 #include "volume/requests/flow.h"
 #include "volume/requests/response.h"
 #include "volume/service.h"
 
-enum { HEARTBEAT_MS = 1000 };
+enum {
+    HEARTBEAT_MS = 1000,
+    /* The socket should take a whole read from a source, because the rest has to be copied. */
+    UNSENT_MAX = 384 * 1024
+};
 
 struct gather {
     struct flow flow;
@@ -106,6 +111,7 @@ static void send_opened(void *arg)
     }
     response_headers(&plan, req, object);
     if (plan.sends) {
+        http_limit_unsent(req, UNSENT_MAX);
         http_reply_header(req, "Larder-Verified", "blocks");
         http_reply_start_length(req, plan.status, plan.length);
         gather->started = true;
