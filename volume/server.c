@@ -34,6 +34,7 @@
 #include "volume/disk/disk_queue.h"
 #include "volume/disk/owner.h"
 #include "volume/disk/subvolumes.h"
+#include "volume/gather/missing.h"
 #include "volume/gather/peers.h"
 #include "volume/masters/access_list.h"
 #include "volume/masters/lookup.h"
@@ -210,7 +211,8 @@ static enum status make_lanes(struct server *server)
             return ST_NO_MEMORY;
         lane->idle_timer = loop_timer_new(lane->shared.loop, stop_if_idle, lane);
         lane->shared.client = http_client_new(lane->shared.loop, IDLE_CONNECTIONS);
-        if (!lane->idle_timer || !lane->shared.client)
+        lane->shared.missing = missing_new(lane->shared.client, server->service.masters);
+        if (!lane->idle_timer || !lane->shared.client || !lane->shared.missing)
             return ST_NO_MEMORY;
         /* With --port 0, the other lanes must use the port that the first one got. */
         enum status st =
@@ -449,6 +451,7 @@ void server_free(struct server *server)
     for (unsigned i = 0; i < server->lanes; i++) {
         struct lane *lane = &server->lane[i];
         http_server_free(lane->shared.http);
+        missing_free(lane->shared.missing);
         http_client_free(lane->shared.client);
         loop_timer_free(lane->idle_timer);
         loop_free(lane->shared.loop);

@@ -33,6 +33,7 @@ struct service_lane {
     struct http_server *http;
     struct http_latency *latency;
     struct http_client *client; /* fetches fragments */
+    struct missing *missing;    /* reports those that are missing */
     bool is_stopping;
     const struct service_lane *next; /* NULL for the last lane */
 };

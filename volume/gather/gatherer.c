@@ -24,6 +24,7 @@
 #include "common/access/secret.h"
 #include "common/base/loop.h"
 #include "volume/disk/path.h"
+#include "volume/gather/missing.h"
 #include "volume/gather/parity.h"
 #include "volume/gather/peers.h"
 #include "volume/gather/stream.h"
@@ -53,7 +54,8 @@ enum phase { OPENING, DELIVERING, PAUSED };
 struct gatherer {
     struct stream_context context;
     struct service *service;
-    struct loop *loop;
+    const struct service_lane *lane;
+    const char *name; /* The part "aa/bb/NAME" of the request's path. */
     struct loop_later step;
     struct loop_timer *timer;
     const struct gatherer_sink *sink;
@@ -183,7 +185,7 @@ static enum status supply(struct gatherer *gatherer, struct piece *piece)
 static void schedule(void *arg)
 {
     struct gatherer *gatherer = arg;
-    loop_later(gatherer->loop, &gatherer->step);
+    loop_later(gatherer->lane->loop, &gatherer->step);
 }
 
 static void deliver(struct gatherer *gatherer, struct piece *piece, const void *data, size_t len)
@@ -248,7 +250,7 @@ static enum status deliver_unread(struct gatherer *gatherer, struct piece *piece
 static void stop(struct gatherer *gatherer)
 {
     close_pieces(gatherer, 0);
-    loop_later_clear(gatherer->loop, &gatherer->step);
+    loop_later_clear(gatherer->lane->loop, &gatherer->step);
     loop_timer_clear(gatherer->timer);
 }
 
@@ -356,8 +358,9 @@ static void allow_sources(struct gatherer *gatherer)
     }
 }
 
-static enum status identify_object(struct stream_context *context, const struct path *path)
+static enum status identify_object(struct gatherer *gatherer, const struct path *path)
 {
+    struct stream_context *context = &gatherer->context;
     const struct gather_plan *plan = &context->plan;
     struct label label;
     size_t prefix;
@@ -372,6 +375,7 @@ static enum status identify_object(struct stream_context *context, const struct 
         memcpy(context->object.attributes.md5, plan->manifest.md5, sizeof plan->manifest.md5);
     context->object.size = label_file_size(label, plan->manifest.size);
     context->object.fd = -1;
+    gatherer->name = path->text + prefix + 1;
     return ST_OK;
 }
 
@@ -383,14 +387,14 @@ enum status gatherer_new(struct gatherer **gatherer, struct service *service,
     if (!new)
         return ST_NO_MEMORY;
     new->service = service;
-    new->loop = lane->loop;
+    new->lane = lane;
     new->step = (struct loop_later){.fn = step, .arg = new};
     new->context.plan = *plan;
     new->context.client = lane->client;
     new->context.offer = deliver_at_once;
     new->context.changed = schedule;
     new->context.arg = new;
-    enum status st = identify_object(&new->context, path);
+    enum status st = identify_object(new, path);
     if (st || !(new->timer = loop_timer_new(lane->loop, timer_fired, new))) {
         free(new);
         return st ? st : ST_NO_MEMORY;
@@ -406,6 +410,8 @@ void gatherer_free(struct gatherer *gatherer)
     if (!gatherer)
         return;
     stop(gatherer);
+    if (gatherer->context.found_missing && gatherer->context.plan.goal == GATHER_OBJECT)
+        missing_report(gatherer->lane->missing, gatherer->name);
     loop_timer_free(gatherer->timer);
     buf_free(&gatherer->decoded);
     free(gatherer);

@@ -31,7 +31,8 @@ struct gatherer_sink {
     void (*ended)(void *arg, enum status st);
 };
 
-/* Creates a gatherer, and copies the plan. Returns ST_BAD_REQUEST unless `path` names a replica. */
+/* Creates a gatherer, and copies the plan. `path` must outlive it. Returns ST_BAD_REQUEST unless
+ * that path names a replica. */
 enum status gatherer_new(struct gatherer **gatherer, struct service *service,
                          const struct service_lane *lane, const struct path *path,
                          const struct gather_plan *plan) MUST_CHECK;

@@ -83,6 +83,7 @@ static bool check_response(const struct stream *stream)
     (void)snprintf(etag, sizeof etag, "\"%s\"", fragment_md5(stream));
     (void)snprintf(range, sizeof range, "bytes %" PRIu64 "-%" PRIu64 "/%" PRIu64, stream->offset,
                    stream->offset + stream->expected - 1, fragment_size(stream));
+    stream->context->found_missing |= status == 404;
     if (status == 404)
         return fail(stream, "it is missing or corrupt");
     if (status != 206)

@@ -36,6 +36,7 @@ struct stream_context {
     /* The last failure of each source, or "". */
     char failures[GATHER_SOURCES_MAX][160];
     const char *unreachable; /* The address of a source that accepted no connection, or NULL. */
+    bool found_missing;      /* A source has responded that it lacks its fragment. */
 };
 
 enum stream_state {

@@ -1,0 +1,24 @@
+/*
+ * Tells a master about an object with a missing fragment, so that it is repaired. The master learns
+ * of a missing replica from the client, but a gatherer hides the loss from the client.
+ *
+ * A reporter belongs to one event loop, and sends one report at a time. It drops the others and
+ * retries none, because a later read or the audit finds the same loss.
+ */
+#ifndef LARDER_VOLUME_MISSING_H
+#define LARDER_VOLUME_MISSING_H
+
+#include "common/base/attr.h"
+
+struct access_list;
+struct http_client;
+struct missing;
+
+/* Returns NULL if there is no memory. */
+struct missing *missing_new(struct http_client *client, struct access_list *masters) MUST_CHECK;
+void missing_free(struct missing *missing); /* Must precede http_client_free(). Accepts NULL. */
+
+/* Reports the object whose replicas would have the path "aa/bb/NAME". */
+void missing_report(struct missing *missing, const char *path);
+
+#endif
