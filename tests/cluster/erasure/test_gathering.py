@@ -1,0 +1,374 @@
+"""A volume server gathers objects from fragments, which these tests compute and place themselves."""
+import contextlib
+import http.client
+import http.server
+import itertools
+import json
+import os
+import re
+import threading
+import time
+import urllib.parse
+
+import http11
+from access import Secret
+from certificates import Authority
+from coding import CodedTest, content, files_of, labels_of, wait_labels
+from corruption import flip_in_file, strip
+from harness import SLOW, ClusterTest, fetch, file_path, md5, poll, start_together
+from replicas import metric
+
+MIB = 1 << 20
+DOUBLE = bytes(byte << 1 ^ (0x11d if byte & 0x80 else 0) for byte in range(256))
+HEADERS = {"Content-Type": "text/x-test", "Cache-Control": "no-cache", "x-amz-meta-colour": "green"}
+TIME, DATE, EARLIER = 1445412480, "Wed, 21 Oct 2015 07:28:00 GMT", "Tue, 20 Oct 2015 07:28:00 GMT"
+ANY_MD5 = "a" * 32
+
+
+def encode(value, k, m):
+    width = -(-len(value) // k)
+    fragments = [value[d * width:(d + 1) * width] for d in range(k)]
+    for p in range(m):
+        total, table = 0, bytes(range(256))
+        for data in fragments[:k]:
+            total ^= int.from_bytes(data.translate(table), "little")
+            for _ in range(p):
+                table = table.translate(DOUBLE)
+        fragments.append(total.to_bytes(width, "little"))
+    return fragments
+
+
+def plan(k, m, size, checksum, sources):
+    return "?gather=%d-%d-%d&md5=%s" % (k, m, size, checksum) + "".join(
+        "&from=%d-%s-%s" % (number, own, urllib.parse.quote(address)) for number, own, address in sources)
+
+
+class GatherTest(ClusterTest):
+    """There is no master. Volume 0 gathers, and volume N has fragment N, as far as there are volumes."""
+    OPTIONS = None
+    secret = None
+
+    def start(self, sources, options=(), members=()):
+        c = self.new_cluster(volumes=1 + sources, volume_options=options, start=False)
+        self.volumes, self.gatherer = c.volumes, c.volumes[0]
+        if not self.secret:
+            os.makedirs(self.gatherer.dir + "/.larder")
+            with open(self.gatherer.dir + "/.larder/members", "w") as file:
+                json.dump({"volumes": [{"address": address} for address in [*c.names(), *members]]}, file)
+        start_together(c.volumes)
+
+    def holder(self, number):
+        return self.volumes[number % len(self.volumes)]
+
+    def name(self, number):
+        return "%s.%dof%d+%d" % (self.path, number, *self.code)
+
+    def file(self, number):
+        return self.holder(number).dir + self.name(number)
+
+    def put(self, volume, path, data):
+        headers = self.secret.sign("PUT", volume.address, path, {}) if self.secret else HEADERS
+        self.expect(fetch("PUT", volume.url + path, data, headers), 201, 204)
+        os.utime(volume.dir + path, (TIME, TIME))
+
+    def place(self, size, k=2, m=1):
+        self.path, self.code, self.value = "/sv00" + file_path(self.key()), (k, m), content(size, size)
+        self.fragments = dict(enumerate(encode(self.value, k, m), 1))
+        for number, data in self.fragments.items():
+            self.put(self.holder(number), self.name(number), data)
+
+    def target(self, without=(), extra=""):
+        target = self.path + plan(*self.code, len(self.value), md5(self.value), [
+            (number, md5(data), self.holder(number).address + "/sv00")
+            for number, data in self.fragments.items() if number not in without]) + extra
+        return target + ("&larder-ticket=" + self.secret.proof("volume", "GET", target) if self.secret else "")
+
+    def ask(self, target, headers=None, method="GET"):
+        return fetch(method, self.gatherer.url + target, None, headers, follow=False)
+
+    def reads(self, target, value=None):
+        self.assertTrue(self.expect(self.ask(target), 200).body == (value or self.value), target)
+
+    def reads_range(self, target, first, value):
+        response = self.ask(target, {"Range": "bytes=%d-%d" % (first, first + len(value) - 1)})
+        self.assertTrue(self.expect(response, 206).body == value, (target, first, len(value)))
+
+    @contextlib.contextmanager
+    def download(self, target):
+        """Yields a response whose body has not been read."""
+        address = self.gatherer.address
+        connection = (http.client.HTTPSConnection(address, timeout=60, context=http11.TLS) if self.secret
+                      else http.client.HTTPConnection(address, timeout=60))
+        with contextlib.closing(connection):
+            connection.request("GET", target)
+            response = connection.getresponse()
+            self.assertEqual(response.status, 200)
+            yield response
+
+    def proof(self):
+        return self.expect(self.ask(self.target(extra="&proof")), 200).body.decode().strip()
+
+
+class Reading(GatherTest):
+    def test_every_loss_is_decoded_and_every_fragment_is_computed(self):
+        self.start(2)
+        self.place(MIB + 1, 4, 2)
+        for lost in itertools.combinations_with_replacement(self.fragments, 2):
+            self.reads(self.target(lost))
+            for number in lost:
+                self.reads(self.target(lost, "&fragment=%d" % number), self.fragments[number])
+        self.reads(self.target(range(6), "&fragment=6"), self.fragments[6])
+        self.expect(self.ask(self.target((4, 5, 6))), 503)
+        self.assertGreater(metric(self.gatherer, "larder_volume_computed_bytes_total"), MIB)
+        self.assertEqual(metric(self.gatherer, "larder_volume_gathers_failed_total"), 1)
+
+    def test_the_widest_code_with_short_and_empty_fragments(self):
+        self.start(1)
+        for size in 1, 9, 65, 9 * MIB + 1:
+            self.place(size, 8, 4)
+            for lost in (), (1, 2, 3, 4), (1, 5, 8, 9):
+                self.reads(self.target(lost))
+            self.assertEqual(self.proof(), md5(self.value))
+
+    def test_ranges_at_the_edges_of_fragments(self):
+        self.start(1)
+        self.place(3 * 70000 - 2, 3, 1)
+        edges = [0, 69997, 69998, 69999, 70000, 139999, 140000, len(self.value) - 1]
+        for lost in self.fragments:
+            for first, last in itertools.combinations_with_replacement(edges, 2):
+                self.reads_range(self.target([lost]), first, self.value[first:last + 1])
+
+    def test_responses_equal_those_for_a_replica(self):
+        def essence(response):
+            return response.status, md5(response.body), {
+                name: value for name, value in response.headers.items()
+                if name not in ("date", "larder-request-id")}
+
+        self.start(1)
+        self.place(MIB + 1)
+        self.put(self.gatherer, self.path, self.value)
+        tags, dates = ['"%s"' % md5(self.value), '"other"'], [DATE, EARLIER]
+        values = {"If-Match": tags, "If-None-Match": tags, "If-Range": tags + dates,
+                  "If-Modified-Since": dates, "If-Unmodified-Since": dates}
+        conditions = [{}] + [{name: value} for name in values for value in values[name]]
+        ranges = [{}] + [{"Range": "bytes=" + text} for text in ("5-600000", "-7", "9999999-", "0-1,5-6")]
+        for method, condition, part in itertools.product(("GET", "HEAD"), conditions, ranges):
+            headers = {**condition, **part}
+            self.assertEqual(essence(self.ask(self.target([1]), headers, method)),
+                             essence(self.ask(self.path, headers, method)), (method, headers))
+
+    def test_a_download_outlives_its_files(self):
+        self.start(1)
+        self.place(24 * MIB + 1, 3, 1)
+        with self.download(self.target([3])) as response:
+            for number in self.fragments:
+                os.unlink(self.file(number))
+            time.sleep(1.5)  # The servers free the buffers of a stalled download.
+            self.assertTrue(response.read() == self.value)
+
+    def test_more_downloads_than_the_memory_budget_allows(self):
+        self.start(1)
+        self.place(12 * MIB, 8, 4)
+        target = self.target((1, 6, 7, 8))  # Each download has 36 streams, and the budget is for 256.
+        with contextlib.ExitStack() as stack:
+            responses = [stack.enter_context(self.download(target)) for _ in range(16)]
+            time.sleep(1.5)
+            for response in reversed(responses):
+                self.assertTrue(response.read() == self.value)
+
+    def test_tls_and_tickets(self):
+        self.secret = Secret()
+        self.start(3, Authority().options() + self.secret.options)
+        self.place(16 * MIB + 1)
+        for lost in 1, 3:
+            with self.download(self.target([lost])) as response:
+                time.sleep(0.3)  # A full socket interrupts a TLS record.
+                self.assertTrue(response.read() == self.value)
+        target = self.target()
+        for forged in (target.partition("&larder-ticket")[0], target.replace("from=1", "from=2"),
+                       target.replace("&larder-ticket", "&proof&larder-ticket")):
+            self.expect(self.ask(forged), 403)
+
+
+class Faults(GatherTest):
+    def test_flipped_bits_are_decoded(self):
+        self.start(1)
+        for size, at in (MIB, 5), (6 * MIB, 5), (6 * MIB, 2 * MIB):
+            self.place(size, 2, 2)
+            for number in 2, 3:
+                flip_in_file(self.file(number), at)
+            self.reads(self.target())
+
+    def test_too_many_flipped_bits_abort_the_response(self):
+        self.start(1)
+        self.place(32 * MIB)
+        for number in 2, 3:
+            flip_in_file(self.file(number), 15 * MIB)
+        received = bytearray()
+        with self.download(self.target()) as response, self.assertRaises(ConnectionError):
+            while data := response.read(65536):
+                received += data
+        self.assertTrue(self.value.startswith(received))
+
+    def test_other_and_unverifiable_files_are_not_used(self):
+        self.start(1)
+        self.place(MIB, 2, 2)
+        self.put(self.holder(1), self.name(1), bytes(MIB // 2))
+        flip_in_file(self.file(2), 7)
+        strip(self.file(2))
+        self.reads(self.target())
+        self.assertRegex(self.expect(self.ask(self.target([4])), 503).body.decode(),
+                         "fewer than 2 fragments.*fragment 1 at .*missing")
+
+    def test_frozen_and_killed_sources(self):
+        self.start(4)
+        self.place(24 * MIB + 1, 2, 2)
+        self.holder(1).pause()
+        with self.download(self.target()) as response:
+            self.holder(3).pause()
+            self.assertTrue(response.read() == self.value)
+        self.holder(1).resume()
+        self.holder(3).resume()
+        with self.download(self.target()) as response:
+            self.holder(2).kill()
+            self.assertTrue(response.read() == self.value)
+        refusal = self.expect(self.ask(self.target((3, 4), "&fragment=3")), 503)
+        self.assertEqual(refusal.headers["larder-unreachable"], self.holder(2).address + "/sv00")
+
+    def test_a_stalled_source_is_kept_if_nothing_can_replace_it(self):
+        self.start(3)
+        self.place(24 * MIB)
+        with self.download(self.target()) as response:
+            for number in self.fragments:
+                os.unlink(self.file(number))
+            self.holder(1).pause()
+            threading.Timer(2, self.holder(1).resume).start()
+            self.assertTrue(response.read() == self.value)
+
+    def test_the_proof_notices_every_wrong_fragment_that_it_reads(self):
+        self.start(1)
+        for wrong in range(3, 7):
+            self.place(MIB + 1, 4, 2)
+            self.assertEqual(self.proof(), md5(self.value))
+            self.fragments[wrong] = self.fragments[wrong][:-4] + b"oops"
+            self.put(self.holder(wrong), self.name(wrong), self.fragments[wrong])
+            self.assertRegex(self.proof(), "^(?!%s)[0-9a-f]{32}$" % md5(self.value))
+        self.expect(self.ask(self.target([6], "&proof")), 503)
+
+    def test_a_proof_that_fails_late_gives_the_reason(self):
+        self.start(1)
+        self.place(32 * MIB)
+        flip_in_file(self.file(3), 15 * MIB)
+        self.assertRegex(self.proof(), "^fewer than 2 fragments.*fragment 3")
+
+
+WIDTH = (1 << 40) + 5
+PATTERNS = encode(content(1, 2 * 65521), 2, 1)
+
+
+def pattern(number, first, length):
+    """Returns up to 65,521 bytes of a huge fragment. That period is prime, so a truncated offset shows."""
+    return (PATTERNS[number - 1] * 2)[first % 65521:][:length]
+
+
+class HugeFragments(http.server.BaseHTTPRequestHandler):
+    def do_GET(self):
+        number = int(re.search(r"\.(\d)of", self.path)[1])
+        first, last = map(int, re.findall(r"\d+", self.headers["Range"]))
+        self.server.begun.append(self.path)
+        headers = {"ETag": '"%s"' % ANY_MD5, "Larder-Verified": "blocks", "Content-Length": last + 1 - first,
+                   "Content-Range": "bytes %d-%d/%d" % (first, last, WIDTH), **self.server.overrides}
+        with contextlib.suppress(OSError):
+            self.send_response_only(206)
+            for header in headers.items():
+                self.send_header(*header)
+            self.end_headers()
+            for at in range(first, last + 1, 65000):
+                self.wfile.write(pattern(number, at, min(65000, last + 1 - at)))
+                self.server.sent += 65000
+        self.server.ended.append(self.path)
+
+
+class SimulatedSource(GatherTest):
+    def simulate(self, is_member=True):
+        self.source = source = http.server.ThreadingHTTPServer(("127.0.0.1", 0), HugeFragments)
+        source.begun, source.ended, source.overrides, source.sent = [], [], {}, 0
+        threading.Thread(target=source.serve_forever, args=[0.02], daemon=True).start()
+        self.addCleanup(source.server_close)
+        self.addCleanup(source.shutdown)
+        self.address = "127.0.0.1:%d" % source.server_port
+        self.start(0, members=[self.address if is_member else self.address + "/volume"])
+
+    def huge(self, numbers=(1, 2, 3), path=""):
+        return file_path("/huge") + plan(2, 1, 2 * WIDTH, ANY_MD5,
+                                         [(number, ANY_MD5, self.address + path) for number in numbers])
+
+    def wait_until_sources_are_closed(self):
+        poll("the sources are closed", 20 * SLOW, lambda: len(self.source.ended) == len(self.source.begun))
+
+    def test_offsets_above_4_gib(self):
+        self.simulate()
+        for numbers in itertools.combinations((1, 2, 3), 2):
+            target = self.huge(numbers)
+            self.reads_range(target, (1 << 32) - 50, pattern(1, (1 << 32) - 50, 100))
+            self.reads_range(target, WIDTH - 50, pattern(1, WIDTH - 50, 50) + pattern(2, 0, 50))
+            self.reads_range(target, 2 * WIDTH - 50, pattern(2, WIDTH - 50, 50))
+
+    def test_a_stalled_client_holds_up_the_sources_until_it_leaves(self):
+        self.simulate()
+        with self.download(self.huge((2, 3))) as response:
+            self.assertEqual(response.length, 2 * WIDTH)
+            self.assertEqual(response.read(100), pattern(1, 0, 100))
+            time.sleep(1)
+            self.assertLess(self.source.sent, 64 * MIB)
+        self.wait_until_sources_are_closed()
+
+    def test_a_long_proof_ends_with_its_caller_or_its_server(self):
+        self.simulate()
+        with self.download(self.huge() + "&proof") as response:
+            self.assertEqual(response.read(1), b"\n")
+        self.wait_until_sources_are_closed()
+        with self.download(self.huge() + "&proof") as response:
+            self.gatherer.stop()
+            self.assertRaises((ConnectionError, http.client.IncompleteRead), response.read)
+
+    def test_doubtful_responses_are_not_used(self):
+        self.simulate()
+        for name, value in {"ETag": '"1-2"', "Larder-Verified": "no", "Content-Length": 0,
+                            "Content-Range": "bytes 1-10/%d" % WIDTH,
+                            "Larder-Manifest": "2+1:%d" % (2 * WIDTH) + (":" + "b" * 32) * 4}.items():
+            self.source.overrides = {name: value}
+            self.expect(self.ask(self.huge(), {"Range": "bytes=0-9"}), 503)
+
+    def test_only_fragments_on_members_are_requested(self):
+        self.simulate(is_member=False)
+        for path in "", "/sv00", "/volumes", "/volume/admin", "/volume/sv00/..":
+            self.assertIn(b"member list", self.expect(self.ask(self.huge(path=path)), 503).body)
+        target = self.huge(path="/volume/sv00")
+        for malformed in (target.replace("?", ".1of2+1?"), target.replace("?", "/?"), target + "%3F",
+                          "/other?" + target.partition("?")[2], target + "&fragment=4"):
+            self.expect(self.ask(malformed), 400)
+        self.assertEqual(self.source.begun, [])
+        self.reads_range(target, 0, pattern(1, 0, 10))
+        self.assertEqual(self.source.begun[0], "/volume/sv00%s.1of2+1?md5=%s" % (file_path("/huge"), ANY_MD5))
+
+
+class WithMaster(CodedTest):
+    OPTIONS = None
+
+    def test_a_read_starts_the_repair_of_a_missing_fragment(self):
+        c = self.coded_store()
+        value = self.put_coded(c, "/object")
+        os.unlink(files_of(c, "/object")[0].path)
+        self.reads(c, "/object", value)
+        wait_labels(c, "/object", labels_of("2+1"))
+
+    def test_a_server_that_cannot_gather_redirects_the_client_back(self):
+        c = self.coded_store()
+        self.put_coded(c, "/object")
+        url = self.expect(c.request("GET", "/object", follow=False), 302).headers["location"]
+        for file in files_of(c, "/object")[1:]:
+            os.unlink(file.path)
+        self.assertIn("/object?avoid=", self.expect(fetch("GET", url, follow=False), 302).headers["location"])
+        self.expect(fetch("GET", url, None, {"Larder-Internal": "1"}, follow=False), 503)
+        self.expect(fetch("GET", url), 503)
