@@ -56,9 +56,11 @@ int store_enter(const struct store_op *op, int use, struct subvolume **sub, enum
         return -1;
     }
     int root = subvolume_enter(*sub, (enum subvolume_use)use, op->request, st);
-    if (root < 0 && *st == ST_NO_SPACE && use == SUBVOLUME_WRITE)
-        root = subvolume_enter(*sub, store_use_of_reserve(op), op->request, st);
-    return root;
+    if (root >= 0 || *st != ST_NO_SPACE || use != SUBVOLUME_WRITE)
+        return root;
+    enum subvolume_use with_reserve = store_use_of_reserve(op);
+    return with_reserve == SUBVOLUME_WRITE ? -1
+                                           : subvolume_enter(*sub, with_reserve, op->request, st);
 }
 
 /* owners_begin_change() rejects a replaced master by its epoch. Masters of older releases send a

@@ -282,9 +282,9 @@ void pull_start(struct service *service, struct http_request *req, struct path *
 }
 
 /* Returns the path of the URL, or NULL if the URL is not acceptable. White space is rejected,
- * because the path goes into an outgoing request. So is any query but a plan. parse_copy_from()
- * checks only that the path ends in the object's name, so a URL such as /other?/aa/bb/NAME would
- * pass that check but fetch a different resource. */
+ * because the path goes into an outgoing request. A query is rejected too, unless it is a plan.
+ * parse_copy_from() checks only that the path ends in the object's name, so a URL such as
+ * /other?/aa/bb/NAME would pass that check but fetch a different resource. */
 static const char *target_of(const char *url)
 {
     size_t scheme = url_scheme_length(url);
