@@ -260,8 +260,14 @@ static int compare_inodes(const void *a, const void *b, void *level UNUSED)
     return (x->inode > y->inode) - (x->inode < y->inode);
 }
 
-/* Reads and sorts the next run. As in nginx, names that start with a dot are skipped, which
- * includes .larder. */
+/* As in nginx, names that start with a dot are hidden, which includes .larder. But a long name may
+ * be split just before its generation (common/format/name.h), and a rebuild must see that file. */
+static bool is_hidden(const char *name)
+{
+    return name[0] == '.' && (name[1] < '1' || name[1] > '9');
+}
+
+/* Reads and sorts the next run. */
 static enum status read_run(struct listing *l, struct level *level)
 {
     enum status st = ST_OK;
@@ -276,7 +282,7 @@ static enum status read_run(struct listing *l, struct level *level)
             level->last_run = true;
             break;
         }
-        if (found->d_name[0] != '.')
+        if (!is_hidden(found->d_name))
             st = add_entry(l, level, found);
     }
     if (level->count)
