@@ -111,7 +111,7 @@ bool lookup_is_needed(struct lookups *lookups, const struct lookup *lookup)
         is_skipped(lookups, hash_file(lookup->object), &status))
         return false;
     subvolume_report(subvolumes_find(lookup->op->disks, lookup->op->subvolume), &disk);
-    return !disk.no_attributes;
+    return !disk.no_attributes || label_is_fragment(path_label(lookup->op->file));
 }
 
 /* --- The request --- */

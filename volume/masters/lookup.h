@@ -41,7 +41,8 @@ void lookups_free(struct lookups *lookups);
 
 /* Returns true if the file has no MD5 attribute and a master should be asked for the MD5. Returns
  * false if the attributes are malformed, if the disk cannot store attributes, or if a master
- * recently had no MD5 for this file. It does not block. */
+ * recently had no MD5 for this file. A fragment is useless without its MD5, so it is looked up on
+ * any disk. The function does not block. */
 bool lookup_is_needed(struct lookups *lookups, const struct lookup *lookup) MUST_CHECK;
 /* Asks a master, and blocks for a few seconds at most. It does not touch the file. */
 void lookup_run(struct lookups *lookups, struct lookup *lookup);
