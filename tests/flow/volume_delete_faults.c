@@ -1,7 +1,7 @@
 /*
- * GET, listings, DELETE, UNLINK and tombstones on a disk that fails: every call fails once. Nothing
- * is acknowledged that a power loss would undo, and a value never goes before its tombstone is
- * there.
+ * GET, listings, DELETE, UNLINK, seals and tombstones on a disk that fails: every call fails once.
+ * Nothing is acknowledged that a power loss would undo, and a value never goes before its tombstone
+ * is there.
  */
 #include "common/format/key.h"
 #include "common/format/name.h"
@@ -10,6 +10,7 @@
 enum { MANY_CALLS = 200 };
 
 static const char value[] = "a value";
+static struct label label;  /* of the key's file */
 static char path[256];      /* "/sv00/aa/bb/NAME" of the key */
 static char tombstone[256]; /* its tombstone's file, below volume_dir */
 
@@ -19,7 +20,7 @@ static void make_names(void)
     struct key key;
     struct buf name = BUF_INIT;
     ck_assert_int_eq(key_from_bytes(&key, text, sizeof text - 1), ST_OK);
-    ck_assert_int_eq(name_path(&name, &key, 0, NAMING_LARDER, REPLICA_LABEL), ST_OK);
+    ck_assert_int_eq(name_path(&name, &key, 0, NAMING_LARDER, label), ST_OK);
     (void)snprintf(path, sizeof path, "/sv00%s", buf_text(&name));
     (void)snprintf(tombstone, sizeof tombstone, "/sv00/.larder/tombstones%s", buf_text(&name));
     buf_free(&name);
@@ -168,6 +169,30 @@ START_TEST(test_unlink)
 {
     struct scenario scenario = {.method = "UNLINK"};
     try_all(&scenario, check_unlink, errors[_i]);
+}
+END_TEST
+
+#define VALUE_MD5 "0c77595253db2e6378baf4d260b5f7de"
+#define MANIFEST  "2+1:16:" MD5_OF_EMPTY ":" VALUE_MD5 ":" MD5_OF_EMPTY ":" MD5_OF_EMPTY
+
+static void check_seal(int status)
+{
+    char directory[64];
+    (void)snprintf(directory, sizeof directory, "%.12s?meta&fragments", path); /* "/sv00/aa/bb/" */
+    if (status == 204) {
+        ck_assert_uint_eq(faults.dirty_count, 0);
+        ck_assert_int_eq(ask_plain("GET", directory), 200);
+        ck_assert(body_has(MANIFEST));
+    }
+    ck_assert(value_is(path, value, sizeof value));
+}
+
+START_TEST(test_seal)
+{
+    struct scenario scenario = {.method = "POST", .field = "Larder-Manifest: " MANIFEST};
+    label = (struct label){{2, 1}, 1};
+    try_all(&scenario, check_seal, EIO);
+    label = REPLICA_LABEL;
 }
 END_TEST
 
@@ -326,6 +351,7 @@ int main(void)
     tcase_add_loop_test(tcase, test_unlink, 0, 2);
     tcase_add_test(tcase, test_tombstone_meets_no_such_file);
     tcase_add_test(tcase, test_get);
+    tcase_add_test(tcase, test_seal);
     tcase_add_test(tcase, test_list);
     tcase_add_test(tcase, test_list_of_links);
     tcase_add_test(tcase, test_dropped_tombstone);

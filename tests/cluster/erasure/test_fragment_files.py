@@ -1,0 +1,287 @@
+"""A volume server pulls, seals, lists and removes fragments, and keeps earlier releases away from them."""
+import json
+import os
+import shutil
+import subprocess
+import tempfile
+import unittest
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+
+from coding import MANIFEST, content
+from corruption import flip_in_file, start
+from depositing import temporary_files
+from harness import SLOW, Cluster, build_release, free_port, from_release, md5, poll
+from http11 import Raw
+from stalling_relay import StallingRelay
+from volume_requests import MIB, VolumeTest
+
+EARLIER = "48906a19"
+WIDTH = MIB + 5000
+OBJECT = content("fragments", 2 * WIDTH - 1)
+PARITY = int.from_bytes(OBJECT[:WIDTH], "little") ^ int.from_bytes(OBJECT[WIDTH:], "little")
+PIECES = {1: OBJECT[:WIDTH], 2: OBJECT[WIDTH:], 3: PARITY.to_bytes(WIDTH, "little")}
+SEAL = ":".join(["2+1", str(len(OBJECT)), md5(OBJECT), *map(md5, PIECES.values())])
+CONVERTING = {"Larder-Converting": "1"}
+RESTORING = {"Larder-Manifest": SEAL}
+
+
+class FragmentTest(VolumeTest):
+    def use(self, cluster):
+        self.c, self.volume, self.name = cluster, cluster.volumes[0], self.path("object")
+        self.replica = self.volume.url + self.put("object", OBJECT)
+
+    def fragment(self, number):
+        return "/sv00%s.%dof2+1" % (self.name, number)
+
+    def on_disk(self, number):
+        return Path(self.volume.dir + self.fragment(number))
+
+    def pull_headers(self, source, headers):
+        return {"Larder-Copy-From": source, "Larder-Copy-Timeout": "600000", "Larder-Time": "1500000000123",
+                "Larder-Copy-Headers": "request", "x-amz-meta-from": "index", **headers}
+
+    def pull(self, path, source, headers):
+        return self.ask("PUT", path, self.pull_headers(source, headers))
+
+    def cut(self, number, headers=CONVERTING):
+        first = (number - 1) * WIDTH
+        return self.pull(self.fragment(number), "%s %s" % (md5(OBJECT), self.replica),
+                         {"Larder-Copy-Range": "%d-%d" % (first, first + len(PIECES[number]) - 1), **headers})
+
+    def plan(self, *sources):
+        return "%s%s?gather=2-1-%d&md5=%s" % (self.volume.url, self.name, len(OBJECT), md5(OBJECT)) + "".join(
+            "&from=%d-%s-%s/sv00" % (n, md5(PIECES[n]), self.volume.address) for n in sources)
+
+    def compute_from(self, sources, number, headers):
+        return self.pull(self.fragment(number), "- %s&fragment=%d" % (self.plan(*sources), number), headers)
+
+    def store_all(self):
+        self.soon(lambda: self.ask("GET", "/admin/members"), 200)
+        responses = self.cut(1), self.cut(2), self.compute_from((1, 2), 3, CONVERTING)
+        self.assertEqual([self.expect(response, 201).headers["content-md5"] for response in responses],
+                         [md5(piece) for piece in PIECES.values()])
+
+    def seal(self, number, manifest=SEAL, headers=None):
+        return self.ask("POST", self.fragment(number), {"Larder-Manifest": manifest, **(headers or {})})
+
+    def entry(self, path):
+        folder, name = os.path.split(path)
+        listing = json.loads(self.expect(self.ask("GET", folder + "/?meta&fragments"), 200).body)
+        return next(entry for entry in listing if entry["name"] == name)
+
+    def has_seal(self, number, manifest):
+        for method in ("HEAD", "GET", "HEAD"):
+            headers = self.expect(self.ask(method, self.fragment(number)), 200).headers
+            self.assertEqual((headers.get("larder-manifest"), headers["content-md5"]),
+                             (manifest, md5(PIECES[number])))
+        self.assertEqual(self.entry(self.fragment(number)).get("manifest"), manifest)
+
+
+class Files(FragmentTest):
+    @classmethod
+    def setUpClass(cls):
+        cls.cluster = start(Cluster(volumes=1, subvolumes=1, start=False))
+
+    def setUp(self):
+        self.use(self.cluster)
+
+    def test_the_steps_of_a_conversion(self):
+        self.store_all()
+        for number, piece in PIECES.items():
+            self.has_seal(number, None)
+            for _ in range(2):
+                self.expect(self.seal(number), 204)
+            self.has_seal(number, SEAL)
+            self.assertEqual(os.getxattr(self.on_disk(number), MANIFEST), SEAL.encode())
+            self.assertEqual(self.on_disk(number).stat().st_mtime_ns, 1500000000123000000)
+            response = self.expect_content(self.fragment(number), piece)
+            self.assertEqual(response.headers["x-amz-meta-from"], "index")
+
+    def test_a_seal_must_match_its_file(self):
+        self.expect(self.cut(1), 201)
+        self.expect(self.seal(2), 404)
+        self.expect(self.seal(1, SEAL[:-1]), 400)
+        self.expect(self.ask("POST", self.name, RESTORING), 400)
+        for wrong in (SEAL.replace(md5(PIECES[1]), md5(b"")), SEAL.replace(str(len(OBJECT)), "99"),
+                      SEAL.replace("2+1", "2+2") + ":" + md5(b"")):
+            self.expect(self.seal(1, wrong), 422)
+            os.setxattr(self.on_disk(1), MANIFEST, wrong.encode())
+            self.has_seal(1, None)
+        self.expect(self.seal(1), 204)
+        self.expect(self.seal(1, SEAL.replace(md5(OBJECT), md5(b""))), 409)
+        self.has_seal(1, SEAL)
+
+    def test_a_retry_keeps_the_same_fragment_and_replaces_no_other(self):
+        self.expect(self.cut(1), 201)
+        self.expect(self.seal(1), 204)
+        self.assertEqual(self.expect(self.cut(1), 204).headers["content-md5"], md5(PIECES[1]))
+        for other in ({"Larder-Copy-Range": "1-%d" % WIDTH}, {"Larder-Time": "1500000000124"},
+                      {"x-amz-meta-from": "other"}, {"Content-Type": "text/plain"}):
+            self.expect(self.cut(1, {**CONVERTING, **other}), 409)
+        self.expect(self.ask("UNLINK", self.fragment(1)), 204)
+        self.expect(self.cut(1), 409)
+        self.has_seal(1, SEAL)
+        self.assertEqual(temporary_files([self.volume]), [])
+
+    def test_a_repair_is_checked_sealed_and_marked(self):
+        self.store_all()
+        self.expect(self.ask("PUT", self.fragment(2), body=b"bad"), 204)
+        wrong = {"Larder-Manifest": SEAL.replace(md5(PIECES[2]), md5(b""))}
+        self.expect(self.compute_from((1, 3), 2, wrong), 422)
+        self.expect_content(self.fragment(2), b"bad")
+        self.expect(self.compute_from((1, 3), 2, {**RESTORING, "Larder-Unlinked": "1"}), 204)
+        self.has_seal(2, SEAL)
+        self.assertTrue(self.entry(self.fragment(2))["unlinked"])
+
+    def test_a_copy_is_sealed_and_reveals_a_corrupt_source(self):
+        self.expect(self.cut(1, RESTORING), 201)
+        source = "%s %s" % (md5(PIECES[1]), self.volume.url + self.fragment(1))
+        copy = self.fragment(1).replace("/sv00", "/sv01")
+        self.expect(self.pull(copy, source, RESTORING), 201)
+        flip_in_file(self.on_disk(1), 7)
+        self.expect(self.pull(copy, source, RESTORING), 502)
+        self.expect_quarantine(self.fragment(1))
+        self.assertEqual(self.expect_content(copy, PIECES[1]).headers["larder-manifest"], SEAL)
+
+    def test_decoding_renews_a_leftover_replica(self):
+        self.store_all()
+        path, plan = "/sv00" + self.name, " " + self.plan(2, 3)
+        self.expect(self.pull(path, md5(b"") + plan, CONVERTING), 422)
+        self.expect(self.pull(path, md5(OBJECT) + plan, CONVERTING), 201)
+        flip_in_file(self.volume.dir + path, 7)
+        self.expect(self.pull(path, md5(OBJECT) + plan, CONVERTING), 204)
+        self.assertIsNone(self.expect_content(path, OBJECT).headers.get("larder-manifest"))
+
+    def stalled_source(self):
+        relay = StallingRelay(self.volume.port, 1000)
+        self.addCleanup(relay.close)
+        return relay, "%s %s" % (md5(OBJECT), relay.url + self.name)
+
+    def wait_pulling(self, wanted):
+        poll("a pull is running: %s" % wanted, 60 * SLOW,
+             lambda: bool(temporary_files([self.volume])) == wanted)
+
+    def test_a_late_pull_leaves_a_newer_object_alone(self):
+        (relay, source), path = self.stalled_source(), "/sv00" + self.name
+        with ThreadPoolExecutor() as pool:
+            late = pool.submit(self.pull, path, source, CONVERTING)
+            self.wait_pulling(True)
+            self.expect(self.ask("PUT", path, body=b"newer"), 201)
+            relay.release()
+            self.expect(late.result(), 409)
+        self.expect_content(path, b"newer")
+
+    def test_an_abandoned_pull_ends(self):
+        headers = {"Host": self.volume.address, **self.pull_headers(self.stalled_source()[1], CONVERTING)}
+        with Raw(self.volume.port) as master:
+            lines = "".join("%s: %s\r\n" % header for header in headers.items())
+            master.send(("PUT %s HTTP/1.1\r\n%s\r\n" % (self.fragment(1), lines)).encode())
+            self.wait_pulling(True)
+        self.wait_pulling(False)
+        self.assertFalse(self.on_disk(1).exists())
+
+    def test_an_unreachable_source_differs_from_a_missing_one(self):
+        self.expect(self.ask("DELETE", self.name), 204)
+        self.assertIsNone(self.expect(self.cut(1), 502).headers.get("larder-unreachable"))
+        closed = "127.0.0.1:%d" % free_port()
+        self.replica = "http://" + closed + self.name
+        self.assertEqual(self.expect(self.cut(1), 502).headers["larder-unreachable"], closed)
+
+    def test_only_a_plan_may_be_a_query_or_lack_an_md5(self):
+        for source in ("- " + self.replica, "%s %s?meta" % (md5(OBJECT), self.replica),
+                       "- " + self.plan(1, 2).replace(self.name, "/admin/health"),
+                       "- " + self.plan(1, 2).replace(self.name, "")):
+            self.expect(self.pull(self.fragment(3), source, CONVERTING), 400)
+
+    def test_a_tombstone_belongs_to_the_key(self):
+        self.store_all()
+        self.expect(self.ask("DELETE", self.fragment(1), {"Larder-Tombstone": "7"}), 204)
+        self.assertEqual([self.on_disk(number).exists() for number in PIECES], [False, True, True])
+        self.assertEqual(self.c.admin("/admin/tombstones?place=/sv00", self.volume)["tombstones"],
+                         [{"path": self.name[1:], "generation": 7}])
+
+    def test_an_old_epoch_stores_and_seals_nothing(self):
+        owner = self.c.admin("/admin/health?owners", self.volume)["subvolumes"][""]["owner"]
+        old = {"Larder-Turn": " ".join(owner.split()[1:3])}
+        self.expect(self.cut(1, {**CONVERTING, **old}), 201)
+        self.c.master.stop()
+        self.c.start_master()
+        self.expect(self.seal(1, headers=old), 503)
+        self.expect(self.seal(1), 403)
+        self.expect(self.cut(2, {**CONVERTING, **old}), 503)
+        self.has_seal(1, None)
+        self.assertFalse(self.on_disk(2).exists())
+
+
+class Disks(FragmentTest):
+    def setUp(self):
+        self.use(start(self.new_cluster(volumes=1, subvolumes=1, start=False)))
+
+    def marks(self):
+        return [Path(self.volume.dir, disk, ".larder/id").read_text().split()[1:] for disk in ("", "sv00")]
+
+    def test_the_mark_is_permanent(self):
+        self.expect(self.ask("PUT", "/sv00" + self.name, body=b"replica"), 201)
+        self.expect(self.ask("GET", "/"), 200)
+        self.assertEqual(self.marks(), [[], []])
+        self.expect(self.cut(1), 201)
+        self.expect(self.ask("DELETE", self.fragment(1)), 204)
+        self.volume.stop()
+        self.volume.start()
+        self.assertEqual(self.marks(), [["fragments"]] * 2)
+        for listing in ("/?", "/sv00/?meta&"):
+            self.assertIn(b"1.3.0", self.expect(self.ask("GET", listing), 412).body)
+            self.expect(self.ask("GET", listing + "fragments"), 200)
+
+    def test_a_fragment_that_was_copied_in_marks_the_volume(self):
+        self.on_disk(1).parent.mkdir(parents=True)
+        self.on_disk(1).write_bytes(PIECES[1])
+        self.expect(self.ask("GET", "/sv00%s?meta&below" % self.name[:4]), 412)
+        self.assertEqual(self.marks(), [["fragments"]] * 2)
+
+    def test_no_fragment_is_stored_without_the_mark(self):
+        obstacle = Path(self.volume.dir, ".larder/id.new")
+        obstacle.mkdir()
+        self.expect(self.cut(1), 500)
+        self.assertEqual((self.on_disk(1).exists(), temporary_files([self.volume])), (False, []))
+        obstacle.rmdir()
+        self.expect(self.cut(1), 201)
+
+    def test_an_earlier_release_refuses_and_changes_nothing(self):
+        earlier, index = build_release(EARLIER), self.c.path("rebuilt")
+        self.expect(self.cut(1, RESTORING), 201)
+        self.c.master.stop()
+        rebuild = subprocess.run([earlier + "/larder", "rebuild", "--db", index, "--replicas", "1",
+                                  "--subvolumes", "1", "--volumes", self.volume.address],
+                                 capture_output=True, text=True, timeout=120 * SLOW)
+        self.assertNotEqual(rebuild.returncode, 0)
+        self.assertIn("412", rebuild.stderr)
+        self.assertFalse(os.path.exists(index + "/CURRENT"))
+        self.volume.stop()
+        server = subprocess.run(from_release(earlier, self.volume.argv), capture_output=True, text=True,
+                                timeout=60 * SLOW)
+        self.assertEqual(server.returncode, 1)
+        self.assertIn(".larder/id", server.stderr)
+        self.volume.start()
+        self.has_seal(1, SEAL)
+
+    @unittest.skipUnless(os.getuid() == 0, "needs root to mount")
+    def test_only_a_conversion_uses_a_quarter_of_the_reserve(self):
+        folder = tempfile.mkdtemp(prefix="larder-reserve.")
+        self.addCleanup(os.rmdir, folder)
+        if subprocess.run(["mount", "-t", "tmpfs", "-o", "size=14m", "larder-test", folder]).returncode:
+            self.skipTest("mounts are not allowed here")
+        self.addCleanup(subprocess.run, ["umount", "-l", folder], check=True)
+        self.volume = self.c.new_volume(directory=folder, options=["--master", self.c.url, "--reserve=16M"])
+        self.expect(self.cut(1, RESTORING), 507)
+        self.expect(self.pull(self.name, "%s %s" % (md5(OBJECT), self.replica),
+                              {**CONVERTING, "Larder-Copy-Range": "0-9"}), 507)
+        self.expect(self.cut(1), 201)
+        self.expect(self.seal(1), 204)
+        self.soon(lambda: self.cut(1), 507)
+        self.assertGreaterEqual(shutil.disk_usage(folder).free, 12 * MIB)
+
+
+if __name__ == "__main__":
+    unittest.main()
