@@ -81,7 +81,9 @@ class GatherTest(ClusterTest):
         target = self.path + plan(*self.code, len(self.value), md5(self.value), [
             (number, md5(data), self.holder(number).address + "/sv00")
             for number, data in self.fragments.items() if number not in without]) + extra
-        return target + ("&larder-ticket=" + self.secret.proof("volume", "GET", target) if self.secret else "")
+        if self.secret:
+            target += "&larder-ticket=" + self.secret.proof("volume", "GET", target)
+        return target
 
     def ask(self, target, headers=None, method="GET"):
         return fetch(method, self.gatherer.url + target, None, headers, follow=False)
