@@ -1,0 +1,54 @@
+"""A store with 4+2 converts in the background, and then loses two disks and its index."""
+import os
+import shutil
+import unittest
+
+from coding import CodedTest, content, files_of, labels_of, labels_on_disks, wait_labels
+
+
+class Life(CodedTest):
+    def tool(self, c, *args, **options):
+        done = c.larder(*args, **options)
+        self.assertEqual(done.returncode, 0, (done.stdout + done.stderr).decode())
+
+    def test_from_conversion_to_lost_disks_and_a_rebuild(self):
+        c = self.coded_store("4+2", "--erasure-pause", "0")
+        key, value, headers = self.b + "/large", content(1), {"x-amz-meta-owner": "ann"}
+        self.ok(self.s3.put(self.b + "/small", b"small"))
+        headers["etag"] = self.ok(self.s3.put(key, value, headers)).headers["etag"]
+
+        def is_readable():
+            self.has(key, value, headers)
+            self.assertTrue(c.curl(key, "-L").body == value)
+
+        wait_labels(c, key, labels_of("4+2"))
+        files = files_of(c, key)
+        self.assertLess(sum(os.path.getsize(file.path) for file in files), 1.55 * len(value))
+        self.assertEqual(labels_on_disks(c, self.b + "/small"), ["replica"] * 3)
+        is_readable()
+
+        lost = [file.volume for file in files[:2]]
+        for volume in lost:
+            volume.kill()
+            shutil.rmtree(volume.dir)
+        c.catch_up()
+        is_readable()
+
+        c.master.kill()
+        shutil.rmtree(c.path("index"))
+        for _ in lost:
+            c.new_volume()
+        c.volumes = [volume for volume in c.volumes if volume not in lost]
+        self.tool(c, "rebuild", "--db", c.path("index"), "--volumes", ",".join(c.names()), "--subvolumes", "1",
+                  "--without", ",".join(volume.address for volume in lost), master=False)
+        c.master = c.new_master()
+        c.start_master()
+        wait_labels(c, key, labels_of("4+2"))
+        for file in files[2:4]:
+            file.volume.kill()
+        c.catch_up()
+        is_readable()
+
+
+if __name__ == "__main__":
+    unittest.main()
