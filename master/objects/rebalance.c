@@ -112,7 +112,10 @@ static void report_conversion(const struct rebalance *rebalance)
         return;
     edit->op.rebalance->unconverted =
         outcome ? rebalance->conversion.why : "the object changed meanwhile";
-    edit->op.rebalance->may_retry = outcome <= CONVERSION_YIELDED || outcome == CONVERSION_NO_SPACE;
+    /* A new volume is unreachable until the other volume servers have learned of it. */
+    edit->op.rebalance->may_retry = outcome <= CONVERSION_YIELDED ||
+                                    outcome == CONVERSION_REFUSED ||
+                                    outcome == CONVERSION_UNREACHABLE;
 }
 
 static void rebalance_committed(void *arg, enum status st)

@@ -25,9 +25,10 @@ enum conversion_outcome {
     CONVERSION_DONE, /* The object does not await conversion, or no longer does. */
     /* Other work on the key comes first, and another attempt should soon succeed. */
     CONVERSION_YIELDED,
-    CONVERSION_BLOCKED,  /* conversion_is_possible() is false. */
-    CONVERSION_WAITS,    /* The disks that this object needs are down or nearly full. */
-    CONVERSION_NO_SPACE, /* A disk refused a file. Earlier conversions may yet free some space. */
+    CONVERSION_BLOCKED, /* conversion_is_possible() is false. */
+    CONVERSION_WAITS,   /* The disks that this object needs are down or nearly full. */
+    /* A disk is full, or has a leftover in the way. The janitor may soon change that. */
+    CONVERSION_REFUSED,
     /* The remaining outcomes are failures. */
     CONVERSION_FAILED,
     CONVERSION_UNREACHABLE, /* One volume server could not reach another. */

@@ -15,6 +15,7 @@
 #include "common/format/meta.h"
 #include "master/config.h"
 #include "master/context.h"
+#include "master/index/index.h"
 #include "master/repair/census.h"
 #include "master/repair/conversion_need.h"
 #include "master/repair/convert_key.h"
@@ -135,7 +136,7 @@ static void key_ended(void *arg, const struct conversion_result *result)
         pass->setbacks++;
     }
     /* These attempts have cost a commit and requests, and the next may well end in the same way. */
-    if (result->outcome >= CONVERSION_NO_SPACE) {
+    if (result->outcome >= CONVERSION_REFUSED) {
         pass->setbacks_in_a_row++;
         job->resume_ms = loop_now_ms() + MIN(pass->setbacks_in_a_row * SETBACK_MS, SETBACK_MAX_MS);
     }
@@ -174,7 +175,8 @@ static void begin_pass_if_needed(struct conversion_job *job)
 {
     char why[CONVERSION_TEXT];
     uint64_t version = census_index_version(job->master->index);
-    if ((job->pass.is_clean && version == job->pass.index_version) ||
+    bool has_purpose = job->master->config->erasure.data || index_has_fragments(job->master->index);
+    if (!has_purpose || (job->pass.is_clean && version == job->pass.index_version) ||
         !conversion_is_possible(job->master, why))
         return;
     job->pass = (struct pass){.index_version = version};

@@ -184,6 +184,7 @@ static void watch(void *arg)
 static struct fragment_source next_replica(struct target *target)
 {
     const struct conversion_plan *plan = &target->convert->plan;
+    assert(target->attempts < plan->source_count && plan->source_count > 0);
     size_t first = target->file.label.number - 1;
     for (size_t i = 0; i < plan->source_count; i++)
         if (!strcmp(plan->sources[i].location, target->file.location))
@@ -250,9 +251,8 @@ static enum conversion_outcome outcome_of(enum step step, const struct fragment_
     case FRAGMENT_UNREACHABLE:
         return CONVERSION_UNREACHABLE;
     case FRAGMENT_FULL:
-        return CONVERSION_NO_SPACE;
     case FRAGMENT_OCCUPIED:
-        return CONVERSION_YIELDED;
+        return CONVERSION_REFUSED;
     default:
         return CONVERSION_FAILED;
     }
