@@ -6,6 +6,7 @@
 #include "master/api/api.h"
 #include "master/copies/copy.h"
 #include "master/copies/place_copies.h"
+#include "master/copies/place_fragments.h"
 #include "master/objects/edit.h"
 #include "master/repair/conversion_need.h"
 #include "master/repair/convert_key.h"
@@ -36,6 +37,20 @@ bool convert_key_start(struct worker *worker UNUSED, const char *request UNUSED,
                        void *arg UNUSED)
 {
     ck_abort_msg("an object is converted without need");
+}
+
+enum status place_fragments_start(struct worker *worker UNUSED, const char *request UNUSED,
+                                  const struct key *key UNUSED, struct record *rec UNUSED,
+                                  place_copies_done *done UNUSED,
+                                  void (*use_replicas)(void *arg) UNUSED, void *arg UNUSED)
+{
+    ck_abort_msg("no record has fragments");
+}
+
+bool place_fragments_would_help(struct worker *worker UNUSED, const struct key *key UNUSED,
+                                const struct record *rec UNUSED)
+{
+    ck_abort_msg("no record has fragments");
 }
 
 /* --- copying, as far as the flow sees it --- */

@@ -91,6 +91,25 @@ START_TEST(our_own_options)
 }
 END_TEST
 
+START_TEST(erasure_is_unset_off_or_a_code)
+{
+    char settings[256];
+    ck_assert_int_eq(read_line("--db /x"), OPTIONS_OK);
+    ck_assert(!config.converts);
+    ck_assert(config_adopt(&config, "--replicas=3 --erasure=4+2"));
+    ck_assert(config.converts && code_equal(config.erasure, (struct code){4, 2}));
+    config_free(&config);
+    ck_assert_int_eq(read_line("--db /x --erasure Off"), OPTIONS_OK);
+    ck_assert(config.converts && code_equal(config.erasure, NO_CODE));
+    config_settings(&config, settings, sizeof settings);
+    ck_assert_str_eq(settings, "--replicas=3 --subvolumes=10 --erasure=off");
+    config_free(&config);
+    ck_assert_int_eq(read_line("--db /x --erasure 4:2"), OPTIONS_BAD);
+    config_free(&config);
+    ck_assert_int_eq(read_line("--db /x --erasure 8+2 --erasure-above 10"), OPTIONS_BAD);
+}
+END_TEST
+
 START_TEST(a_majority_must_be_durable)
 {
     static const unsigned majority[] = {0, 1, 2, 2, 3, 3, 4};
@@ -210,6 +229,7 @@ int main(void)
                                   defaults,
                                   minikeyvalues_options,
                                   our_own_options,
+                                  erasure_is_unset_off_or_a_code,
                                   addresses_are_cleaned,
                                   as_many_subvolumes_as_have_names,
                                   the_command_line_wins_over_the_file,

@@ -135,6 +135,20 @@ START_TEST(work_of_the_janitor_is_told_apart)
 }
 END_TEST
 
+START_TEST(only_an_edit_contends_for_a_lock)
+{
+    struct key key;
+    ck_assert_int_eq(key_from_bytes(&key, "/key", 4), ST_OK);
+    for (int nested = 0; nested < 2; nested++) {
+        ck_assert(keylock_try_background(locks, &key));
+        ck_assert(!keylock_try_background(locks, &key) && !keylock_is_contended(locks, &key));
+        ck_assert(!(nested ? keylock_try_nested : keylock_try)(locks, &key));
+        ck_assert(keylock_is_contended(locks, &key));
+        keylock_release(locks, &key);
+    }
+}
+END_TEST
+
 START_TEST(nothing_can_be_freed)
 {
     keylock_free(NULL);
@@ -143,9 +157,13 @@ END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {one_holder_a_key,           many_keys_at_once,
-                                  threads_exclude_each_other, work_of_the_janitor_is_told_apart,
-                                  nothing_can_be_freed,       NULL};
+    const TTest *const tests[] = {one_holder_a_key,
+                                  many_keys_at_once,
+                                  threads_exclude_each_other,
+                                  work_of_the_janitor_is_told_apart,
+                                  only_an_edit_contends_for_a_lock,
+                                  nothing_can_be_freed,
+                                  NULL};
     Suite *suite = suite_create("master_keylock");
     tcase_add_checked_fixture(suite_case(suite, "keylock", tests), setup, teardown);
     return suite_run(suite);

@@ -1,0 +1,193 @@
+"""Stops or disturbs conversions at a chosen step, by means of a relay in front of each volume server."""
+import base64
+import concurrent.futures
+import contextlib
+import re
+import select
+import shutil
+import socket
+import socketserver
+import threading
+
+from coding import PAUSED, CodedTest, content, files_of, labels_in_record, labels_of, labels_on_disks
+from harness import SLOW, Cluster, fetch, md5, poll
+from locks import HOLD, LATE, MODE, UNTIL, LockTest
+from lossy_relay import Loopback
+from s3 import texts, with_endpoint
+from tool_cases import BackupTest
+
+# The request that each step of a 2+1 conversion sends. NAME stands for the object's file name.
+CUT = r"PUT \S+NAME\S*\.[12]of2"
+ENCODE = r"PUT \S+NAME\S*\.3of2"
+PROVE = r"GET \S+NAME\S+&proof"
+SEAL = r"POST \S+NAME\S*\.\dof2"
+SEAL_FIRST = r"POST \S+NAME\S*\.1of2"
+DECODE = r"(?s)PUT \S+NAME .*Larder-Converting"
+# The requests between the volume servers for the bytes of a new fragment.
+FIRST_DATA = r"(?si)GET \S+NAME[ ?].*Range: bytes=0-"
+PARITY_DATA = r"GET \S+NAME\S+&fragment=3"
+
+
+class Trap:
+    """Until it is released, this applies `action` to the matching requests: "hold", "hold response",
+    "flip", which changes a byte of the response's body, or the bytes of a response to send instead."""
+
+    def __init__(self, request, key, action):
+        name = base64.b64encode(key.encode()).decode().replace("/", "_").rstrip("=")
+        self.pattern = re.compile(request.replace("NAME", re.escape(name) + "(?:=|%3D)*").encode())
+        self.action = action
+        self.sprung, self.released = threading.Event(), threading.Event()
+
+    def hold(self):
+        self.sprung.set()
+        self.released.wait()
+
+    def wait(self):
+        poll("a request matches %s" % self.pattern.pattern, 60 * SLOW, self.sprung.is_set)
+
+    def release(self):
+        self.released.set()
+
+
+class Relay(Loopback):
+    request_queue_size = 128
+
+    def __init__(self, test, port):
+        self.port, self.traps = port, test.traps
+        super().__init__(test, Connection)
+
+
+class Connection(socketserver.BaseRequestHandler):
+    def handle(self):
+        address = ("127.0.0.1", self.server.port)
+        with contextlib.suppress(OSError), socket.create_connection(address) as volume:
+            for end in self.request, volume:
+                end.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+            self.forward(volume)
+
+    def forward(self, volume):
+        trap, received = None, 0
+        while True:
+            ready = select.select([self.request, volume], [], [])[0][0]
+            data = bytearray(ready.recv(1 << 16))
+            if not data:
+                return
+            if ready is self.request:
+                traps = (t for t in self.server.traps if not t.released.is_set() and t.pattern.match(data))
+                trap, received = next(traps, None), 0
+                if trap and isinstance(trap.action, bytes):
+                    self.request.sendall(trap.action)
+                    return
+                if trap and trap.action == "hold":
+                    trap.hold()
+                volume.sendall(data)
+                continue
+            if trap and trap.action == "hold response":
+                trap.hold()
+            if trap and trap.action == "flip" and received <= 10000 < received + len(data):
+                data[10000 - received] ^= 1
+                trap.sprung.set()
+            received += len(data)
+            self.request.sendall(data)
+
+
+class ConversionTest(CodedTest, LockTest, BackupTest):
+    def relayed_store(self, *master_options, kind=Cluster, place=None, **options):
+        """Starts a 2+1 store whose job is paused. place(name) may give each server's directory."""
+        self.code, self.traps, test = "2+1", [], self
+
+        class Relayed(kind):
+            def path(self, *parts):
+                is_data = place and re.fullmatch(r"index|volume\d", parts[0])
+                return place(parts[0]) if is_data else super().path(*parts)
+
+            def new_volume(self, **how):
+                volume = super().new_volume(**how)
+                volume.address = Relay(test, volume.port).address
+                return volume
+
+        self.pool = self.enterContext(concurrent.futures.ThreadPoolExecutor(16))
+        c = Relayed(**with_endpoint("--erasure", "2+1", *PAUSED, *master_options, subvolumes=1, **options))
+        self.addCleanup(self._close, c)
+        self.addCleanup(self.release_all)
+        self.enter(c.master)
+        return c
+
+    def trap(self, request, key, action="hold"):
+        self.traps.append(Trap(request, key, action))
+        return self.traps[-1]
+
+    def release_all(self):
+        for trap in self.traps:
+            trap.release()
+
+    def stop_at(self, c, request, key, action="hold"):
+        """Begins a REBALANCE, and returns its future response once it has reached this request."""
+        trap = self.trap(request, key, action)
+        response = self.pool.submit(fetch, "REBALANCE", c.key_url(key), timeout=300 * SLOW)
+        trap.wait()
+        return response
+
+    def restart_with(self, c, *options, ready=True):
+        """Restarts the master with these options instead of its --erasure."""
+        c.client.close()
+        c.master.stop()
+        argv = c.master.argv
+        if "--erasure" in argv:
+            at = argv.index("--erasure")
+            del argv[at:at + 2]
+        argv += options
+        c.start_master(ready)
+
+    # --- One object for each point at which a conversion can be interrupted ---
+
+    STOPS = {"intent": (CUT, "hold"), "cut": (ENCODE, "hold"), "encoded": (PROVE, "hold"),
+             "proven": (SEAL, "hold"), "half-sealed": (SEAL_FIRST, "hold"),
+             "sealed": (SEAL, "hold response")}
+
+    def stop_after_each_step(self, c):
+        """Stores two locked versions of each key, and stops the conversion of the newer one."""
+        self.versions = {}
+        self.keys = ["%s/%s" % (self.b, name) for name in [*self.STOPS, "committed"]]
+        for key in self.keys:
+            for lock in {HOLD: "ON"}, {MODE: "COMPLIANCE", UNTIL: LATE}:
+                value = content(len(self.versions))
+                version = self.ok(self.s3.put(key, value, {"x-amz-meta-color": "red", **lock}))
+                self.versions[key, version.headers["x-amz-version-id"]] = md5(value)
+        self.before = self.observe()
+        for key, (request, action) in zip(self.keys, self.STOPS.values(), strict=False):
+            self.stop_at(c, request, key, action)
+            self.assertEqual(labels_in_record(c, key), ["replica"] * 3)
+        self.expect(c.request("REBALANCE", self.keys[-1]), 204)
+        self.assertEqual(labels_in_record(c, self.keys[-1]), labels_of("2+1"))
+
+    def observe(self):
+        """Checks the bytes of all versions, and returns what else S3 shows of them."""
+        listing = self.patiently(lambda: self.s3.get(self.b, versions=""), 200)
+        seen = [texts(listing, "Version/" + name) for name in ("VersionId", "ETag", "Size", "LastModified")]
+        for (key, version), digest in self.versions.items():
+            response = self.patiently(lambda k=key, v=version: self.s3.get(k, versionId=v), 200)
+            self.assertEqual(md5(response.body), digest, key)
+            seen.append([response.headers.get(name)
+                         for name in ("etag", "last-modified", "x-amz-meta-color", MODE, UNTIL, HOLD)])
+        return seen
+
+    def assert_nothing_lost(self, c):
+        """Audits the store, finishes the conversions, and then does without a disk."""
+        self.run_tool(c, 0, "scrub", "--wait", "--master-only")
+        c.wait_idle()
+        self.assertEqual(self.observe(), self.before)
+        for key, version in self.versions:  # Each has a complete form.
+            files = [file for file in files_of(c, key) if version in file.path]
+            replicas = {file.volume for file in files if file.label == "replica"}
+            self.assertTrue(len(replicas) == 3 or {f.label for f in files} >= set(labels_of("2+1")), files)
+        self.run_tool(c, 0, "rebalance")
+        poll("only fragments are left", 60 * SLOW, every=0.1, condition=lambda: all(
+            labels_on_disks(c, key) == sorted(labels_of("2+1") * 2) for key in self.keys))
+        self.verify(c)
+        lost = files_of(c, self.keys[0])[0].volume
+        lost.kill()
+        shutil.rmtree(lost.dir)
+        self.assertEqual(self.observe(), self.before)
+        for key, version in self.versions:
+            self.denied(self.s3.delete(key, versionId=version))

@@ -1,0 +1,89 @@
+"""A conversion gives way to edits, shard moves and a shutdown, and a wrong fragment removes no replica."""
+from coding import IMMEDIATE, content, convert, labels_in_record, labels_of, labels_on_disks, wait_labels
+from converting import CUT, DECODE, ENCODE, FIRST_DATA, PARITY_DATA, PROVE, SEAL, ConversionTest
+from harness import SLOW, poll
+from shards import Shards, owner
+from timing import racing
+
+REPLICAS = ["replica"] * 3
+
+
+class YieldTest(ConversionTest):
+    """The traps are released only after the other operation has ended, so it cannot have waited."""
+
+    def test_edits_do_not_wait(self):
+        c = self.relayed_store("--overwrite")
+        for n, step in enumerate([CUT, ENCODE, PROVE, SEAL]):
+            for method, body, status in ("DELETE", None, 204), ("PUT", b"new", 201):
+                key = "/%s/%d" % (method, n)
+                self.expect(c.put(key, content(key)), 201)
+                rebalance = self.stop_at(c, step, key, "hold response")
+                self.expect(c.request(method, key, body), status)
+                self.expect(rebalance.result(), 409)
+        self.release_all()
+        c.wait_idle()
+        for n in range(4):
+            self.expect(c.get("/DELETE/%d" % n), 404)
+            self.assertEqual(labels_on_disks(c, "/DELETE/%d" % n), [])
+            self.reads(c, "/PUT/%d" % n, b"new")
+            self.assertEqual(labels_on_disks(c, "/PUT/%d" % n), REPLICAS)
+
+    def test_the_job_yields_a_noncurrent_version_and_stops_with_the_master(self):
+        c = self.relayed_store()
+        version = self.ok(self.s3.put(self.k, content(1))).headers["x-amz-version-id"]
+        self.put()
+        self.expect(c.put("/other", content(2)), 201)
+        traps = [self.trap(PROVE, self.k), self.trap(PROVE, "/other")]
+        with racing():
+            self.restart_with(c, "--erasure", "2+1", *IMMEDIATE)
+        for trap in traps:
+            trap.wait()
+        self.expect(self.s3.delete(self.k, versionId=version), 204)
+        c.master.stop()
+        self.assertNotIn("requests-cut-off", c.master.log_text())
+        self.release_all()
+        c.start_master()
+        wait_labels(c, self.k, REPLICAS)
+        wait_labels(c, "/other", labels_of("2+1"))
+
+    def test_a_delete_during_decoding_leaves_no_replica(self):
+        c = self.relayed_store()
+        self.put_coded(c, "/key")
+        self.restart_with(c, "--erasure", "off")
+        self.stop_at(c, DECODE, "/key", "hold response")
+        self.expect(c.delete("/key"), 204)
+        self.release_all()
+        c.wait_idle()
+        self.assertEqual(labels_on_disks(c, "/key"), [])
+
+    def test_a_shard_move_does_not_wait_and_the_new_shard_adopts_the_code(self):
+        c = self.relayed_store(kind=Shards)
+        key = next(key for key in map("/key{}".format, range(100)) if owner(key, [1, 2]) == 2)
+        self.expect(c.put(key, content(key)), 201)
+        self.stop_at(c, PROVE, key)
+        with racing():
+            shard = c.join(["--grace", "0", *IMMEDIATE])
+        self.assertIn(key, c.own_keys(shard))
+        self.release_all()
+        poll("the shard converts the key", 60 * SLOW, lambda: labels_on_disks(c, key) == labels_of("2+1"))
+        self.reads(c, key, content(key))
+
+
+class ProofTest(ConversionTest):
+    def test_a_wrong_fragment_removes_no_replica(self):
+        """The proof does not read the first data fragment, and must still notice that it is wrong."""
+        c = self.relayed_store()
+        for count, (key, transfer) in enumerate([("/parity", PARITY_DATA), ("/data", FIRST_DATA)], 1):
+            self.expect(c.put(key, content(key)), 201)
+            trap = self.trap(transfer, key, "flip")
+            done = self.run_tool(c, 1, "rebalance")
+            self.assertRegex(done.stderr.decode(), "cannot convert %s: .*MD5" % key)
+            self.assertIn("1 not converted", done.stdout.decode())
+            self.assertEqual(c.admin("/admin/status")["erasure"]["failed_proofs"], count)
+            self.assertIn(key, c.larder("status").stdout.decode())
+            c.wait_idle()
+            self.assertEqual((labels_in_record(c, key), labels_on_disks(c, key)), (REPLICAS, REPLICAS))
+            trap.release()
+            convert(c, key, "2+1")
+            self.reads(c, key, content(key))
+            self.assertNotIn(key, c.larder("status").stdout.decode())

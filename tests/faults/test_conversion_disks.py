@@ -1,0 +1,54 @@
+"""Conversion on disks that lose their power, and on disks that are full."""
+import random
+import shutil
+
+import means
+from coding import content, labels_in_record, labels_of, wait_labels
+from converting import ConversionTest
+from harness import SLOW, poll, start_together
+from power import disks_for
+
+
+def disk_states(c):
+    return {disk["state"] for volume in c.admin("/admin/volumes")["volumes"]
+            for disk in volume["subvolumes"].values()}
+
+
+class ConversionDisksTest(ConversionTest):
+    def test_the_power_fails_after_each_step(self):
+        disks = disks_for(self, "ext4")
+        c = self.relayed_store("--orphan-after", "1ms", place=disks.place, volume_options=["--reserve", "1M"])
+        c.settle()
+        self.stop_after_each_step(c)
+        for server in c.servers():
+            server.asked = True
+        disks.power_off(c.servers(), random.Random(means.seed()))
+        self.release_all()
+        start_together(c.volumes)
+        c.start_master()
+        c.settle()
+        self.assert_nothing_lost(c)
+
+    def test_a_full_store_shrinks_and_decoding_does_not_fill_it(self):
+        disks = disks_for(self, "ext4")
+        c = self.relayed_store("--min-replicas", "3", place=disks.place, volume_options=["--reserve", "3M"])
+        keys = []
+        while self.expect(c.put(key := "/large/%d" % len(keys), content(key)), 201, 507).status == 201:
+            keys.append(key)
+        for volume in c.volumes:
+            with open(volume.dir + "/../filler", "wb") as file:
+                file.write(bytes(max(0, shutil.disk_usage(volume.dir).free - (3 << 20))))
+        poll("all disks are full", 30 * SLOW, lambda: disk_states(c) == {"full"})
+        self.restart_with(c, "--erasure", "2+1", "--erasure-pause", "100ms", ready=False)
+        for key in keys:
+            wait_labels(c, key, labels_of("2+1"))
+        poll("no disk is full", 30 * SLOW, lambda: disk_states(c) == {"up"})
+
+        for volume in c.volumes:  # A tenth of each disk is more than 5 MiB.
+            with open(volume.dir + "/../filler", "ab") as file:
+                file.write(bytes(shutil.disk_usage(volume.dir).free - (5 << 20)))
+        self.restart_with(c, "--erasure", "off")
+        self.assertIn("less than a tenth", self.run_tool(c, 1, "rebalance").stderr.decode())
+        for key in keys:
+            self.assertEqual(labels_in_record(c, key), labels_of("2+1"))
+            self.reads(c, key, content(key))
