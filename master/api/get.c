@@ -91,9 +91,9 @@ static uint64_t avoided_files(const struct found *found)
     return files;
 }
 
-/* Returns the fragments to whose servers the client may be sent. If an avoided location also has a
- * replica, perhaps only that has failed, so it is the last resort. No loop results, because a
- * server that is already avoided does not redirect the client again. */
+/* Returns the fragments to whose servers the client may be sent. An avoided one is the last resort,
+ * because the client may only have missed a replica there. That ends the redirects: a server that
+ * is already avoided responds with its own error. */
 static uint64_t find_gatherers(struct volumes *volumes, const struct found *found)
 {
     const struct record *rec = found->coded;
@@ -103,10 +103,8 @@ static uint64_t find_gatherers(struct volumes *volumes, const struct found *foun
     uint64_t gatherers = gatherers_find(volumes, rec, failed);
     if (gatherers)
         return gatherers;
-    for (size_t i = 0; i < rec->location_count; i++)
-        if (record_has_file(rec, replica_at(rec->locations[i])))
-            failed &= ~(UINT64_C(1) << i);
-    return gatherers_find(volumes, rec, failed);
+    gatherers = gatherers_find(volumes, rec, 0);
+    return gatherers & failed ? gatherers & failed : gatherers;
 }
 
 void get_refuse(struct worker *worker, struct http_request *req, enum status st)

@@ -325,11 +325,9 @@ static enum get_outcome get_locate(struct get *get)
         if (http == 503 && get->why[0]) {
             buf_clear(&get->avoid);
             get->lost = get->received && is_lost(get);
-            if (get->lost)
-                (void)snprintf(get->why, sizeof get->why, "%s",
-                               is_gathered(get)
-                                   ? "too many fragments are missing or corrupt"
-                                   : "no intact replica is available: all are missing or corrupt");
+            if (get->lost && !is_gathered(get))
+                (void)snprintf(get->why, sizeof get->why,
+                               "no intact replica is available: all are missing or corrupt");
             return GET_AGAIN;
         }
         client_explain(get->client, st, "get", &get->key);
@@ -481,11 +479,14 @@ static enum get_outcome get_fetch(struct get *get)
         return GET_DONE;
     save_etag(get);
     bool from_proxy = !st && proxy_sent_error(get->fetcher);
+    if (http == 503 && !from_proxy && is_gathered(get)) {
+        (void)snprintf(get->why, sizeof get->why, "too few of its fragments can be read");
+        get->lost = get->received && is_lost(get);
+        return GET_AGAIN;
+    }
     if (st)
         (void)snprintf(get->why, sizeof get->why, "%.200s: %.200s%s", buf_text(&get->location),
                        http_fetch_why(get->fetcher), proxy_advice(http_fetch_fault(get->fetcher)));
-    else if (http == 503 && !from_proxy && is_gathered(get))
-        (void)snprintf(get->why, sizeof get->why, "too few of its fragments can be read");
     else if (http == 404 && !from_proxy)
         (void)snprintf(get->why, sizeof get->why,
                        "no intact replica is available. The last one tried, %.200s, is missing "
