@@ -1,6 +1,7 @@
 /* GET /admin/keys and ?record, over fakes. */
 #include "common/base/json.h"
 #include "master/admin/admin.h"
+#include "master/repair/conversion_need.h"
 #include "tests/flow/fake_http.h"
 #include "tests/flow/fake_loop.h"
 #include "tests/flow/fake_master.h"
@@ -8,6 +9,12 @@
 #include "tests/flow/fake_pool.h"
 #include "tests/flow/fake_scan.h"
 #include "tests/flow/fake_volumes.h"
+
+bool conversion_wants(const struct master *owner UNUSED, const struct key *wanted UNUSED,
+                      const struct record *rec UNUSED)
+{
+    return false;
+}
 
 static void setup(void)
 {
