@@ -109,10 +109,12 @@ static bool is_own_to_report(const struct risk_search *search, const struct reco
 
 /* Where the files of a coded key are. Each set has a bit for each file. */
 struct file_sets {
-    uint64_t listed;     /* On a volume that was not removed. */
-    uint64_t own;        /* On this machine. */
-    uint64_t sources;    /* On a readable disk, and not found missing or corrupt. */
-    uint64_t may_return; /* On a disk that is down, but not lost yet. */
+    uint64_t listed;  /* On a volume that was not removed. */
+    uint64_t own;     /* On this machine. */
+    uint64_t sources; /* On a readable disk, and not found missing or corrupt. */
+    /* On a disk that is unreadable, however long, but not given up. Such a fragment would be
+     * useless if the others were wiped meanwhile. */
+    uint64_t may_return;
     uint64_t refillable; /* This machine's disk has space for the file, and repair would try. */
     uint64_t machines[RECORD_REPLICAS_MAX]; /* Item N has the files on the machine of file N. */
 };
@@ -139,7 +141,7 @@ static void find_files(const struct risk_search *search, const struct record *re
                 sets->machines[j] |= bit;
             }
         if (!volume_readable(volumes_state_of(volume, disk))) {
-            sets->may_return |= volumes_keeps_replicas(volume, disk) ? good : 0;
+            sets->may_return |= disks_is_given_up(volume, disk) ? 0 : good;
             continue;
         }
         sets->sources |= good;
