@@ -59,7 +59,7 @@ struct object_count count_object(struct volumes *volumes, struct file_list files
     }
     struct form_state best = forms_best(volumes, files, counts.candidates, wanted);
     object.code = best.code;
-    object.available = form_strength(files.labels, files.count, counts.candidates);
+    object.available = form_strength(files.labels, files.count, best.files);
     object.available -= object.available && replica_counts_hide_loss(&counts);
     object.lacking = !best.complete || replica_counts_hide_loss(&counts);
     object.crowded = best.crowded;

@@ -41,7 +41,7 @@ struct redundancy redundancy_of_replicas(struct volumes *volumes, const char *co
 /* What the intact files of a key amount to. */
 struct object_count {
     struct code code;   /* The best form's. */
-    unsigned available; /* The form_strength(), which is 0 if the object cannot be read. */
+    unsigned available; /* Its form_strength(), which is 0 if the object cannot be read. */
     bool lacking;       /* The object is under-replicated. */
     bool doubtful;      /* A file was lost or corrupted on a working disk. */
     bool crowded;       /* The files span fewer zones than they should. */
