@@ -150,14 +150,4 @@ enum status volume_file_read(struct http_fetcher *fetcher, const struct volume_f
                              struct volume_copy *copy, void (*on_read)(void *arg, size_t bytes),
                              void *arg, char *why) MUST_CHECK;
 
-/* The same, for replicas. */
-#define volume_head_promptly(fetcher, address, key, generation, naming, ...)                       \
-    volume_file_head(fetcher,                                                                      \
-                     &(struct volume_file){address, key, generation, naming, REPLICA_LABEL}, true, \
-                     __VA_ARGS__)
-#define volume_read(fetcher, address, key, generation, naming, ...)                                \
-    volume_file_read(fetcher,                                                                      \
-                     &(struct volume_file){address, key, generation, naming, REPLICA_LABEL},       \
-                     __VA_ARGS__)
-
 #endif

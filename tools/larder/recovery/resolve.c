@@ -407,9 +407,10 @@ static enum naming choose_naming(const struct resolver *resolver, const struct v
         return mkv_names > larder_names ? NAMING_MKV : NAMING_LARDER;
     if (chosen->generation || !label_is_fragment(chosen->label))
         return chosen->naming;
-    return info_is_visible(known) && !known->generation
-               ? known->naming
-               : name_choose_naming(&resolver->group->key, 0);
+    if (info_is_visible(known) && !known->generation)
+        return known->naming;
+    const struct key *key = &resolver->group->key;
+    return name_is_same_in_both(key) ? NAMING_MKV : name_choose_naming(key, 0);
 }
 
 /* Sets the record's state, generation, naming scheme and MD5 from the version, and returns the
@@ -423,14 +424,20 @@ static const struct scan_file *apply_version(const struct resolver *resolver,
     const struct record *known = is_known(resolver, version) ? resolver->known : NULL;
     const struct scan_file *chosen =
         content_vote(version, known ? known->md5 : "", may_be_elsewhere(resolver));
+    /* A PUT replaces the replicas of an earlier object with its generation, but no fragments. What
+     * is known about that object does not apply to the winner. */
+    bool has_fragments = resolve_forms_apply_to(version);
+    if (known && has_fragments && has_other_content(&(struct version){chosen, 1}, known->md5))
+        known = NULL;
     bool is_unlinked = known && known->state == KEY_UNLINKED;
     /* An UNLINK would have marked a replica, so the same content may have been stored again. */
     resolution->may_hide_newer = is_unlinked && chosen->generation == 0;
     for (size_t i = 0; i < version->count; i++) {
         const struct scan_file *file = &version->files[i];
-        is_unlinked = is_unlinked || file->unlinked;
+        bool differs = content_contradicts(file, chosen);
+        is_unlinked = is_unlinked || (file->unlinked && !(has_fragments && differs));
         resolution->may_hide_newer &= file->md5[0] && !file->unlinked;
-        resolution->conflict = resolution->conflict || content_contradicts(file, chosen);
+        resolution->conflict = resolution->conflict || differs;
     }
     record->state = is_unlinked ? KEY_UNLINKED : KEY_LIVE;
     record->generation = chosen->generation;
@@ -445,7 +452,7 @@ static const struct scan_file *apply_version(const struct resolver *resolver,
     if (naming_is_marker(record->naming) || chosen->is_empty_object)
         md5 = MD5_OF_EMPTY; /* The file may have no attributes. */
     memcpy(record->md5, md5, strlen(md5) + 1);
-    bool was_pending = known && known->md5_pending && !resolve_forms_apply_to(version);
+    bool was_pending = known && known->md5_pending && !has_fragments;
     record->md5_pending = was_pending ? known->md5_pending : md5_pending_since(version);
     return chosen;
 }
