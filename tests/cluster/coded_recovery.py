@@ -1,0 +1,102 @@
+"""A base class for tests that lose the index of a store whose objects have fragments."""
+import os
+import pathlib
+
+from coding import MANIFEST, CodedTest, content, convert, files_of, labels_of, wait_labels
+from harness import SLOW, poll
+from rebuilds import RebuildTest
+
+SIZE = 5003
+CODED, REPLICAS = labels_of("2+1"), ["replica"] * 3
+
+
+def save(files):
+    """Returns what put_back() needs to create the files again."""
+    return [(path, path.read_bytes(), {name: os.getxattr(path, name) for name in os.listxattr(path)},
+             path.stat().st_mtime_ns) for path in (pathlib.Path(file.path) for file in files)]
+
+
+def put_back(saved, sealed=True):
+    for path, data, attributes, time in saved:
+        path.parent.mkdir(parents=True, exist_ok=True)
+        path.write_bytes(data)
+        for name, value in attributes.items():
+            if sealed or name != MANIFEST:
+                os.setxattr(path, name, value)
+        os.utime(path, ns=(time, time))
+
+
+def remove(files):
+    for file in files:
+        os.unlink(file.path)
+
+
+class Recovery(CodedTest, RebuildTest):
+    RESTORES = False
+
+    def begin(self, **options):
+        self.c = self.coded_store("2+1", "--overwrite", "--erasure-above", "64", **options)
+        self.values = {}
+        return self.c
+
+    def write(self, key, seed=""):
+        """Stores replicas, and returns them as save() does."""
+        self.values[key] = content(key + seed, SIZE)
+        self.expect(self.c.put(key, self.values[key]), 201, 204)
+        wait_labels(self.c, key, REPLICAS)
+        return save(files_of(self.c, key))
+
+    def encode(self, *keys):
+        """Converts objects, and returns the fragments of the first as save() does."""
+        for key in keys:
+            convert(self.c, key, self.code)
+        for key in keys:
+            wait_labels(self.c, key, labels_of(self.code))
+        return save(files_of(self.c, keys[0]))
+
+    def write_coded(self, *keys):
+        for key in keys:
+            self.write(key)
+        return self.encode(*keys)
+
+    def forget(self, key):
+        self.expect(self.c.delete(key), 204)
+        poll("the deletion has left no trace", 30 * SLOW, lambda: not self.c.record(key))
+        del self.values[key]
+
+    def switch(self, code):
+        master = self.c.master
+        self.c.client.close()
+        master.stop()
+        master.argv[master.argv.index("--erasure") + 1] = self.code = code
+        self.c.start_master()
+
+    def earlier_index(self):
+        """Returns a backup for recover(), or None if this class of tests rebuilds."""
+        return self.backup(self.c)[0] if self.RESTORES else None
+
+    def rebuild_options(self):
+        return ["rebuild", "--db", self.c.path("index"), "--subvolumes", str(self.c.subvolumes),
+                "--volumes", ",".join(self.c.names())]
+
+    def recover(self, backup, *without, status=0):
+        """Loses the index, and restores the backup or, if that is None, rebuilds. Returns the output."""
+        c = self.c
+        options = ["--without", ",".join(volume.address for volume in without)] if without else []
+        self.lose_index(c)
+        if backup:
+            self.restore(c, backup)
+        else:
+            done = self.run_tool(c, status, *self.rebuild_options(), *options)
+        c.start_master(ready=not backup and not without)
+        if backup:
+            done = self.run_tool(c, status, "verify", "--repair", *options)
+        return (done.stdout + done.stderr).decode()
+
+    def is_intact(self):
+        self.assertTrue(self.verify(self.c)["ok"])
+        for key, value in self.values.items():
+            self.reads(self.c, key, value)
+
+    def check(self, status, *options):
+        return self.run_tool(self.c, status, "verify", "--settle", "1ms", *options).stdout.decode()

@@ -1,0 +1,41 @@
+"""A backup whose records have fragments is reconciled with disks that have changed since."""
+
+from coded_recovery import REPLICAS, Recovery, save
+from coding import files_of, labels_in_record, wait_labels
+from corruption import strip
+
+
+class Restore(Recovery):
+    RESTORES = True
+
+    def test_a_backup_from_before_decoding(self):
+        c = self.begin()
+        self.write_coded("/decoded???", "/same", "/deleted", "/reused")
+        backup = self.earlier_index()
+        self.forget("/deleted")
+        self.forget("/reused")
+        self.write("/reused", "again")
+        self.encode("/reused")
+        self.switch("off")
+        self.expect(c.request("REBALANCE", "/decoded???"), 204)
+        wait_labels(c, "/decoded???", REPLICAS)
+        self.assertRegex(self.recover(backup), "moved +2 ")
+        self.assertEqual(labels_in_record(c, "/decoded???"), REPLICAS)
+        self.expect(c.get("/deleted"), 404)
+        self.is_intact()
+
+    def test_the_backup_restores_attributes_only_to_the_same_object(self):
+        c = self.begin()
+        self.write_coded("/same", "/reused")
+        backup = self.earlier_index()
+        similar = self.values["/reused"][:-3] + b"new"
+        self.forget("/reused")
+        self.expect(c.put("/reused", similar), 201)
+        self.encode("/reused")
+        c.master.stop()
+        strip(*[file.path for key in ("/same", "/reused") for file in files_of(c, key)])
+        self.assertRegex(self.recover(backup, status=1), "lost objects +1 ")
+        c.larder("scrub", "--wait", "--patience", "1s")
+        self.reads(c, "/same", self.values["/same"])
+        self.expect(c.get("/reused"), 503)
+        self.assertEqual(b"".join(data for _, data, _, _ in save(files_of(c, "/reused")[:2])), similar)

@@ -1,0 +1,70 @@
+"""`larder verify` finds the faults of fragments, and the files that an old disk must supply."""
+import concurrent.futures
+import json
+import os
+import shutil
+
+import procedures
+from coded_recovery import CODED, Recovery, put_back, remove
+from coding import MANIFEST, files_of
+from corruption import flip_in_file
+
+
+class Verify(Recovery):
+    def test_faults_are_named_and_repaired(self):
+        c = self.begin()
+        self.write_coded("/missing", "/flipped", "/unsealed")
+        older = self.write_coded("/extra")
+        self.write("/extra", "again")
+        self.encode("/extra")
+        put_back(older[:1])
+        remove(files_of(c, "/missing")[:1])
+        os.removexattr(files_of(c, "/unsealed")[1].path, MANIFEST)
+        flip_in_file(files_of(c, "/flipped")[2].path, 7)
+        findings = json.loads(self.check(1, "--deep", "--json"))["findings"]
+        self.assertEqual(sorted((f["key"], f["problem"], f["label"]) for f in findings),
+                         [("/extra", "extra", CODED[0]), ("/flipped", "md5", CODED[2]),
+                          ("/missing", "missing", CODED[0]), ("/unsealed", "missing", CODED[1])])
+        self.assertEqual(self.check(0, "--missing-files"), "")
+        self.check(0, "--deep", "--repair")
+        self.is_intact()
+
+    def test_conversions_are_no_faults(self):
+        c = self.begin()
+        for n in range(40):
+            self.write("/key%d" % n)
+        with concurrent.futures.ThreadPoolExecutor(1) as pool:
+            converting = pool.submit(self.encode, *self.values)
+            while not converting.done():
+                self.check(0, "--deep")
+            converting.result()
+        self.is_intact()
+
+    def test_stale_volumes_have_the_lacking_files(self):
+        c = self.begin()
+        replicas = self.write("/replica???")
+        self.encode("/replica???")
+        self.write_coded("/one-left", "/" + "long" * 100, "/none-left", "/deleted", "/hopeless")
+        survivor, *stale = c.volumes
+        old = c.path("old")
+        c.client.close()
+        c.master.stop()
+        for key in "/replica???", "/hopeless":
+            remove([file for file in files_of(c, key) if file.volume in stale])
+        remove([file for file in files_of(c, "/none-left") if file.volume is survivor])
+        put_back([saved for saved in replicas if saved[0].is_relative_to(stale[0].dir)])
+        for volume in stale:
+            shutil.copytree(volume.dir, old, ignore=shutil.ignore_patterns(".larder"), dirs_exist_ok=True)
+            for path in c.files(volume):
+                os.unlink(os.path.join(volume.dir, path))
+        c.start_master()
+        self.forget("/deleted")
+        missing = self.check(1, "--missing-files").split()
+        self.assertEqual(len(missing), 4 * 3 + 4)
+        self.assertFalse(set(missing) & set(c.files(survivor)))
+        procedures.run(c, "tools/manual/larder-recovery.7.md", "Recover objects from an old disk",
+                       {"OLD": old, "DIR": survivor.dir, "ASIDE": c.path("aside")})
+        self.assertEqual(files_of(c, "/deleted"), [])
+        self.assertEqual(len(files_of(c, "/hopeless")), 1)
+        self.forget("/hopeless")
+        self.is_intact()
