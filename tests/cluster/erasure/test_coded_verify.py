@@ -30,7 +30,7 @@ class Verify(Recovery):
         self.is_intact()
 
     def test_conversions_are_no_faults(self):
-        c = self.begin()
+        self.begin()
         for n in range(40):
             self.write("/key%d" % n)
         with concurrent.futures.ThreadPoolExecutor(1) as pool:
