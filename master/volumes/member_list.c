@@ -35,6 +35,9 @@ struct delivery {
     uint64_t sending, stored; /* The list versions that were last sent and last stored. */
     uint64_t due_ms;          /* The earliest time for the next attempt (loop_now_ms()). */
     bool failed;              /* The last attempt failed, and was logged. */
+    /* The volume's identity and the replacements of its disks, to which `stored` applies. */
+    char id[IDENTITY_SIZE + 1];
+    uint64_t replacements;
 };
 
 struct member_list {
@@ -87,6 +90,21 @@ static bool has_all_volumes(struct master *master)
     return first;
 }
 
+/* A volume that was wiped or rolled back needs the list again, or it cannot gather fragments. */
+static void resend_if_replaced(struct delivery *delivery, const struct volume_facts *facts)
+{
+    uint64_t replacements = 0;
+    for (size_t disk = 0; disk < VOLUME_DISKS; disk++)
+        replacements += facts->local.disks[disk].replacements;
+    if (replacements == delivery->replacements && strcmp(facts->id, delivery->id) == 0)
+        return;
+    memcpy(delivery->id, facts->id, sizeof delivery->id);
+    delivery->replacements = replacements;
+    delivery->sending = delivery->stored = delivery->due_ms = 0;
+}
+
+static struct delivery *delivery_at(struct member_list *list, size_t volume);
+
 void member_list_update(struct member_list *list)
 {
     struct volumes *volumes = list->worker->master->volumes;
@@ -100,6 +118,9 @@ void member_list_update(struct member_list *list)
             json_put_text(&given_up, NULL, name);
         if (!known || facts.removed)
             continue;
+        struct delivery *delivery = delivery_at(list, i);
+        if (delivery)
+            resend_if_replaced(delivery, &facts);
         json_open_object(&now, NULL);
         json_put_text(&now, "name", name);
         json_put_text(&now, "address", facts.address);
