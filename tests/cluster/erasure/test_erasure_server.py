@@ -1,0 +1,82 @@
+"""`larder server` remembers --erasure, shares it between machines, and says what it means for the store."""
+import shutil
+
+from failover import FailoverTest, roster, status
+from harness import build_release
+from supervised import LARDER, ServerTest, wipe
+from timing import races
+
+
+def code_of(machine):
+    return status(machine).get("erasure", {}).get("code")
+
+
+class OneMachine(ServerTest):
+    def test_the_code_is_remembered(self):
+        store = self.local_machine()
+        self.assertNotIn("rasure", store.start(*"abc"))
+        self.assertNotIn("erasure", (store / "a/members.json").read_text())
+        store.stop()
+        store.run(*"abc", "--erasure", "2 + 1", "--setup-only")
+        banner = store.start(*"abc")
+        self.assertIn("are converted to the erasure code 2+1", banner)
+        self.assertRegex(banner, r"WARNING: .*2\+1.*surviv")
+
+        self.assertIn("No object is converted to the erasure code 4+2",
+                      store.restart(*"abc", "--erasure", "4+2"))
+        store.stop()
+        shutil.rmtree(store / "a/index")
+        store.start(*"abc", "--replace", "a")
+        self.assertEqual(code_of(store), "4+2")
+
+        store.more["master"] = ["--erasure=OFF"]
+        self.assertIn("turned back into replicas", store.restart(*"abc"))
+        self.assertEqual(store.record()["erasure"], "off")
+
+    def test_a_code_that_is_as_safe_as_the_replicas_gets_no_warning(self):
+        self.assertNotIn("WARNING", self.local_machine().start(*"abcd", "--erasure", "2+2"))
+
+    def test_a_malformed_code_is_refused(self):
+        store = self.local_machine()
+        for code in "", "4", "2+3", "EC:2":
+            self.assert_refused(store, ["a", "--erasure", code], "such as 4+2", status=2)
+
+
+class ThreeMachines(FailoverTest):
+    def await_code(self, code, *machines):
+        for machine in machines:
+            machine.until(f"{machine.host} uses {code}", lambda machine=machine: code_of(machine) == code
+                          and roster(machine)["options"].get("erasure") == code)
+
+    def test_an_outdated_command_does_not_undo_a_change(self):
+        first, second, third = machines = self.start_cluster()
+        second.restart("a", "--erasure", "off")
+        self.await_code("off", *machines)
+        third.restart("a", "--erasure", "2+1")
+        self.await_code("2+1", *machines)
+        ignored = "--erasure off is ignored, because another machine has chosen 2+1"
+        self.assertIn(ignored, second.restart("a", "--erasure", "off"))
+        second.stop()
+        wipe(second / "a")
+        self.assertIn(ignored, self.join(second, first, "--replace", "a", "--erasure", "off"))
+        self.await_cluster(*machines)
+        self.await_code("2+1", *machines)
+
+        third.stop()
+        third.run("a", "--sole-master", "--erasure", "off", status=1)
+        self.assertEqual(third.record()["erasure"], "2+1")
+        first.stop()
+        second.stop()
+        self.assertIn("Do not erase", third.run("a", "--sole-master", "--setup-only"))
+
+    @races  # The barrier would wait for equal copies of the roster.
+    def test_an_earlier_release_does_not_lose_the_code(self):
+        first, second = self.new_hosts(2)
+        second.program = build_release("48906a19") + "/larder"
+        self.found(first, "--erasure", "2+1")
+        self.join(second, first)  # It enters itself into the roster, and drops the unknown option.
+        first.until("the roster has both machines", lambda: len(roster(first)["machines"]) == 2)
+        self.await_code("2+1", first)
+        second.program = LARDER
+        second.restart("a")
+        second.until("it knows the code", lambda: second.record().get("erasure") == "2+1")
