@@ -66,6 +66,7 @@ class FragmentRepair(CodedTest, ToolTest):
         self.fill(c)
         for volume in c.volumes:
             self.destroy(c, volume)
+            volume.argv += ["--master", c.url, "--base", volume.url]
             volume.start()
             wait_state(c, volume, "foreign")
             self.run_tool(c, 0, "add-volume", "--replace", volume.address)
