@@ -94,7 +94,7 @@ struct http_request {
     void *sink_arg;
     char *(*space)(void *arg, size_t *len); /* See http_request_offer_space(). It may be NULL. */
     bool awaits_continue;                   /* The client is waiting for 100 Continue. */
-    unsigned pause_ms;                      /* The idle timeout for the body. */
+    unsigned pause_ms;                      /* See http_request_allow_pause(). */
 
     struct buf headers; /* The response headers, as lines. */
     bool started;       /* The head of the response has been written. */

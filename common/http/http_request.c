@@ -143,7 +143,7 @@ void http_body_begin(struct http_request *req)
     req->left = req->head.length;
     http_chunk_init(&req->chunk);
     req->dropped = 0;
-    req->pause_ms = req->conn->server->options.body_timeout_ms;
+    req->pause_ms = 0;
     /* A client that asked for 100 Continue counts as waiting for it, unless it has begun to send
      * the body. This holds even if the body is empty, because botocore waits in that case too. If
      * botocore gets no 100, it misreads the next response on the connection. */

@@ -104,9 +104,9 @@ void http_request_read_body(struct http_request *req, const struct http_body_sin
  * 0, or returns NULL. The bytes then arrive in `data` as usual, but at that address. The memory
  * must stay valid until the loop's current callback returns, and `space` must not respond. */
 void http_request_offer_space(struct http_request *req, char *(*space)(void *arg, size_t *len));
-/* Raises the idle timeout of the body to `ms`, if that is longer than the server's limit. A volume
- * server uses this when the master relays a client's upload, because the master enforces the
- * timeout itself. */
+/* Raises the idle timeouts of the body and the response to `ms`, if that is longer than the
+ * server's limits. A volume server uses this when another server relays a client's transfer, and
+ * enforces the timeout itself. */
 void http_request_allow_pause(struct http_request *req, unsigned ms);
 /* Resumes delivery to a sink that was full, and does nothing otherwise. A sink counts as full only
  * after its `data` callback has returned, so a call from within `data` has no effect. */

@@ -65,9 +65,11 @@ static void check_timeouts(struct http_conn *conn)
         if (since >= limits->head_timeout_ms)
             http_conn_close(conn);
     } else if (pause) {
+        if (pause < conn->request.pause_ms)
+            return;
         if (conn->blocked && pause >= limits->write_timeout_ms)
             abort_paused(conn, "the client stopped reading the response");
-        else if (!conn->blocked && pause >= conn->request.pause_ms)
+        else if (!conn->blocked && pause >= limits->body_timeout_ms)
             abort_paused(conn, "the client stopped sending the body");
     } else if (conn->phase == HTTP_PHASE_HEAD && conn->len) {
         if (since >= limits->head_timeout_ms)

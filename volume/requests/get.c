@@ -45,6 +45,7 @@
 #include "common/format/key.h"
 #include "common/http/http_server.h"
 #include "common/http/http_unsent.h"
+#include "volume/config.h"
 #include "volume/disk/disk.h"
 #include "volume/disk/huge_pages.h"
 #include "volume/disk/subvolumes.h"
@@ -135,6 +136,9 @@ void get_start(struct service *service, struct http_request *req, struct path *p
         return;
     get->object.fd = -1;
     atomic_fetch_add(&service->counters.gets, 1);
+    /* A gatherer leaves a fragment unread until its client has received all earlier ones. */
+    if (label_is_fragment(path_label(path->file)) && http_request_header(req, "Larder-Internal"))
+        http_request_allow_pause(req, CONFIG_PAUSE_MAX_MS);
     enum status st = flow_admit(&get->flow, SUBVOLUME_READ, 0);
     if (st || !get_cached(get))
         flow_run(&get->flow, st, get_open, get_opened);

@@ -168,6 +168,19 @@ class Reading(GatherTest):
             time.sleep(1.5)  # The servers free the buffers of a stalled download.
             self.assertTrue(response.read() == self.value)
 
+    def test_fragments_wait_for_their_turn_beyond_the_download_pause(self):
+        self.start(3)
+        for volume in self.volumes[1:]:
+            volume.stop()
+            volume.argv += ["--download-pause", "100ms"]
+            volume.start()
+        self.place(24 * MIB)
+        with self.download(self.target()) as response:
+            for number in self.fragments:
+                os.unlink(self.file(number))
+            time.sleep(1)
+            self.assertTrue(response.read() == self.value)
+
     def test_more_downloads_than_the_memory_budget_allows(self):
         self.start(1)
         self.place(12 * MIB, 8, 4)
