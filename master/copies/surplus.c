@@ -7,7 +7,8 @@
  * 3. If the key is unlinked, mark_recorded() marks what remains. A surplus file may have the only
  *    mark, without which a rebuild would make the key visible.
  *
- * After any failure, no file is removable.
+ * After any failure, no file is removable. Nor is any while a recorded fragment lacks its
+ * attributes, because nothing shows that it has the right bytes, and a rebuild could not use it.
  */
 #include "master/copies/surplus.h"
 
@@ -42,6 +43,7 @@ struct surplus {
     uint64_t unknown;       /* The file may still exist, but its volume has not said so. */
     struct form_state safe; /* See best_safe_form(). */
     uint64_t removable;
+    bool has_unverified;
     surplus_done *done;
     void *arg;
 };
@@ -57,7 +59,7 @@ bool surplus_is_garbage(const struct record *rec, const struct replica_file *fil
 
 static void finish(struct surplus *job, uint64_t removable)
 {
-    job->done(job->arg, removable);
+    job->done(job->arg, job->has_unverified ? 0 : removable);
     free(job);
 }
 
@@ -233,6 +235,7 @@ static void recorded_checked(void *arg, const struct fanout_response *response, 
     struct record *rec = job->rec;
     for (size_t i = 0; i < rec->location_count; i++) {
         bool was_asked = job->asked & file_bit(i);
+        job->has_unverified |= was_asked && response->is_unverified;
         enum evidence found = was_asked ? examine(job, rec->labels[i], response++) : EVIDENCE_NONE;
         if (rec->bad.corrupt & file_bit(i)) /* A HEAD cannot refute that. */
             continue;

@@ -4,7 +4,8 @@
  *
  * A file without an MD5 attribute may have been truncated. The response to a GET or HEAD therefore
  * has `Larder-Unverified: size` if no master gave a definite response, or if the index has the MD5
- * but no size and the whole file has not been verified.
+ * but no size and the whole file has not been verified. A HEAD has `Larder-Unverified: seal` if a
+ * fragment has not been compared with the manifest that the index supplied.
  */
 #include "volume/masters/lookup.h"
 

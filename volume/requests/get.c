@@ -704,6 +704,18 @@ static void get_step_done(void *arg)
     }
 }
 
+/* A manifest from the index says nothing about the file, so a master must not remove other files on
+ * that evidence. The scrub verifies and seals the fragment, which would take too long here. */
+static void disclaim_seal(const struct get *get)
+{
+    const struct store_op *op = &get->flow.op;
+    struct subvolume_report disk;
+    http_reply_header(get->flow.req, "Larder-Unverified", "seal");
+    subvolume_report(subvolumes_find(op->disks, op->subvolume), &disk);
+    if (!disk.no_attributes)
+        scrub_suspect(get->flow.service->scrub, op->subvolume, op->file);
+}
+
 /* Sends the body with sendfile(), or sends a response that has no body. */
 static void get_send_file(struct get *get)
 {
@@ -717,6 +729,8 @@ static void get_send_file(struct get *get)
      * master not to record that size in the index. */
     if (get->lookup.failed || (get->lookup.found && !get->lookup.has_size))
         http_reply_header(req, "Larder-Unverified", "size");
+    else if (get->lookup.found && get->object.attributes.manifest[0])
+        disclaim_seal(get);
     if (plan->status / 100 == 2) {
         get->object.fd = -1;
         http_reply_file_eager(req, plan->status, fd, plan->offset, plan->length, get_sent, get);

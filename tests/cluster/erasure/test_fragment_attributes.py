@@ -5,9 +5,10 @@ import subprocess
 import unittest
 from pathlib import Path
 
-from coding import MANIFEST, CodedTest, content, convert, files_of, labels_of, wait_labels
+from coding import MANIFEST, CodedTest, content, convert, files_of, labels_of, labels_on_disks, wait_labels
 from corruption import attributes, flip_in_file, forget_checksums, start, strip, url_of
 from harness import SLOW, fetch, md5, poll
+from no_attributes import deny_attributes
 
 SIZES = {"/small-fragments": 1500001, "/large-fragments": 3000001}
 
@@ -62,6 +63,50 @@ class LostAttributes(CodedTest):
                      condition=lambda path=path: is_sealed(path))
                 c.settle()
                 self.assertEqual(md5(Path(path).read_bytes()), intact)
+
+    def test_unverified_fragments_justify_no_removal(self):
+        c, value = self.coded_store("2+1", "--orphan-after", "1ms"), content(1, 3000001)
+        self.expect(c.put("/key", value), 201)
+        replica = files_of(c, "/key")[0].path
+        shutil.copy2(replica, c.path("saved"))
+        convert(c, "/key", self.code)
+        wait_labels(c, "/key", labels_of(self.code))
+        for file in files_of(c, "/key"):
+            strip(file.path)
+            flip_in_file(file.path, 1000)
+        shutil.copy2(c.path("saved"), replica)
+
+        def is_taken_back():
+            c.request("POST", "/admin/scrub")
+            self.assertIn("replica", labels_on_disks(c, "/key"))
+            return "replica" in c.record("/key").get("labels", ["replica"])
+        poll("the replica is taken back", 60 * SLOW, is_taken_back, every=0.2)
+        self.reads(c, "/key", value)
+
+    def test_a_head_has_a_fragment_verified_and_sealed(self):
+        c = self.coded_store()
+        self.put_coded(c, "/key", 3000001)
+        path = files_of(c, "/key")[0].path
+        strip(path)
+
+        def doubt():
+            return self.expect(fetch("HEAD", url_of(c, path)), 200).headers.get("larder-unverified")
+        self.assertEqual(doubt(), "seal")
+        poll("the fragment is verified", 60 * SLOW, lambda: not doubt())
+        self.assertTrue(is_sealed(path))
+
+    def test_a_disk_without_attributes_serves_fragments_but_accepts_none(self):
+        c, values = self.fill()
+        for volume in c.volumes[:2]:
+            volume.stop()
+            deny_attributes(volume)
+            volume.start()
+        c.settle()
+        for key, value in values.items():
+            self.reads(c, key, value)
+        self.expect(c.put("/new", content(1)), 201)
+        self.assertIn(b"no extended attributes", c.larder("rebalance").stderr)
+        wait_labels(c, "/new", ["replica"] * 3)
 
     def test_a_fragment_that_the_record_does_not_list_gets_no_seal(self):
         c = self.coded_store()

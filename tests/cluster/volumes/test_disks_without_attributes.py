@@ -1,9 +1,7 @@
 """A disk without extended attributes accepts no lock, tag or ACL that a rebuild would lose."""
-import os
-import subprocess
-
-from harness import HERE, ROOT, SLOW, poll
+from harness import SLOW, poll
 from locks import HOLD, LATE, MODE, UNTIL, LockTest
+from no_attributes import deny_attributes
 from s3 import texts, with_endpoint
 from tool_cases import BackupTest
 
@@ -11,11 +9,7 @@ from tool_cases import BackupTest
 class WithoutAttributes(LockTest, BackupTest):
     def new_disk(self, c):
         volume = c.new_volume(start=False)
-        library = volume.dir + ".so"
-        subprocess.run(["cc", "-shared", "-fPIC", "-I", ROOT, "-o", library, HERE + "/no_attributes.c"],
-                       check=True)
-        volume.environment = {**os.environ, "LD_PRELOAD": library, "ASAN_OPTIONS":
-                              os.environ.get("ASAN_OPTIONS", "") + ":verify_asan_link_order=0"}
+        deny_attributes(volume)
         volume.start()
 
     def test_properties_are_refused_or_kept_in_a_sidecar(self):
