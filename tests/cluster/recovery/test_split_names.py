@@ -16,6 +16,17 @@ class SplitNames(RebuildTest):
         self.rebuild(c)
         self.assertEqual(self.read_back(key).body, b"content")
 
+    def test_a_rebuild_warns_that_nginx_hides_it(self):
+        c = self.new_cluster(volumes=1, subvolumes=1, nginx=True,
+                             master_options=["--overwrite", "--grace", "0"])
+        for length in 372, 374, 376:
+            for value in b"old", b"new":
+                self.expect(c.put("/".ljust(length, "k"), value), 201, 204)
+        self.lose_index(c)
+        done = self.run_tool(c, 0, "rebuild", "--db", c.path("index"), "--replicas", "1",
+                             "--subvolumes", "1", "--volumes", c.names()[0])
+        self.assertEqual(done.stderr.count(b"may be hiding a replica"), 1, done)
+
 
 if __name__ == "__main__":
     unittest.main()

@@ -269,6 +269,24 @@ static enum status add_listing(struct walker *walker, const char *directory,
     return st;
 }
 
+/* A long name may be split just before its generation, and nginx hides a file whose name then
+ * begins with a dot. Only its directory shows, which also remains after a deletion. */
+static void warn_if_hidden(const struct walker *walker, const char *directory)
+{
+    const struct location *location = &walker->walk->locations[walker->location];
+    char path[DIRECTORY_MAX + 32];
+    struct key key;
+    struct scan_file file;
+    if (!strchr(directory, '-') ||
+        inventory_volume(walker->walk->inventory, location->volume)->is_larder)
+        return;
+    (void)snprintf(path, sizeof path, "%s.%" PRId64, directory, INT64_MAX);
+    if (!name_parse(path, strlen(path), &key, &file.generation, &file.naming, &file.label))
+        output_error("%s may be hiding a replica in %s, because nginx lists no name that begins "
+                     "with a dot. To include it, serve the volume with larder-volume and try again",
+                     location->name, directory);
+}
+
 /* Lists one directory of the current location, and processes the listing. */
 static enum status walk_directory(struct walker *walker, const char *directory)
 {
@@ -285,6 +303,7 @@ static enum status walk_directory(struct walker *walker, const char *directory)
     st = volume_list(walker->fetcher, address, directory, extras, &listing, why);
     if (st == ST_NOT_FOUND && directory[0])
         return ST_OK;
+    warn_if_hidden(walker, directory);
     st = st ? report_failure(walker, st, why) : add_listing(walker, directory, listing);
     listing_free(listing);
     return st;
