@@ -22,6 +22,7 @@ import rows_cluster_cost
 import rows_cpu
 import rows_downloads
 import rows_drain
+import rows_erasure
 import rows_import
 import rows_index
 import rows_machines
@@ -116,7 +117,7 @@ def main(wanted):
             rows.last_rows(bench)
             # These take long to set up, so each gets the whole time limit.
             for module in (rows_small_puts, rows_downloads, rows_status, rows_index, rows_background,
-                           rows_repair):
+                           rows_repair, rows_erasure):
                 bench.start_clock()
                 module.all_rows(bench)
             rows_machines.link_rows(bench)
