@@ -3,6 +3,7 @@ import collections
 import os
 import random
 import re
+import unittest
 
 from harness import SLOW, poll
 from layout import key_of_path, md5, to_bytes
@@ -14,6 +15,11 @@ PAUSED = ("--erasure-pause", "1d")  # Only REBALANCE converts.
 IMMEDIATE = ("--erasure-pause", "0", "--erasure-above", "64")
 
 File = collections.namedtuple("File", "label volume path")
+
+
+def needs_replicas(why):
+    """Marks a test that cannot apply with TEST_CODED=1."""
+    return unittest.skipIf(os.environ.get("TEST_CODED"), "runs in stores without a code, because it " + why)
 
 
 def content(seed, size=LARGE):

@@ -90,8 +90,17 @@ def coding_options(program):
     return ["--erasure=2+1", "--erasure-pause=0", "--erasure-above=64"] if is_coded else []
 
 
+def convert_now(s3_port, key):
+    """Asks for a key's conversion, because a test would read it before the background job has found it."""
+    for cluster in () if timing.is_racing() else list(_clusters):
+        for master in cluster.running_masters():
+            if master.option("--s3") == str(s3_port):
+                fetch("REBALANCE", master.url + quote(key))
+
+
 def default_options(program):
-    return QUIET[program] + coding_options(program) + ([] if timing.wants_real_timeouts() else PATIENT[program])
+    timeouts = [] if timing.wants_real_timeouts() else PATIENT[program]
+    return QUIET[program] + timeouts + coding_options(program)
 
 
 def server_command(program, *options):

@@ -10,7 +10,7 @@ from urllib.parse import quote
 from xml.etree import ElementTree
 from xml.sax.saxutils import escape
 
-from harness import SLOW, Cluster, ClusterTest, Raw, free_port, key_of_path, md5, poll
+from harness import SLOW, Cluster, ClusterTest, Raw, convert_now, free_port, key_of_path, md5, poll
 
 MIB = 1024 * 1024
 PART = random.Random(1).randbytes(5 * MIB)  # the least that a part may be
@@ -108,7 +108,10 @@ class S3:
 
     def request(self, method, path, body=None, fields=None, **query):
         with self.begin(method, path, body, fields, **query) as connection:
-            return connection.send(body or b"").answer(method)
+            answer = connection.send(body or b"").answer(method)
+        if method in ("PUT", "POST") and answer.status == 200 and os.environ.get("TEST_CODED"):
+            convert_now(self.port, path)
+        return answer
 
     def get(self, path, fields=None, **query):
         return self.request("GET", path, None, fields, **query)

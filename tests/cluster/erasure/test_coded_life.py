@@ -39,8 +39,8 @@ class Life(CodedTest):
         for _ in lost:
             c.new_volume()
         c.volumes = [volume for volume in c.volumes if volume not in lost]
-        self.tool(c, "rebuild", "--db", c.path("index"), "--volumes", ",".join(c.names()), "--subvolumes", "1",
-                  "--without", ",".join(volume.address for volume in lost), master=False)
+        self.tool(c, "rebuild", "--db", c.path("index"), "--volumes", ",".join(c.names()),
+                  "--subvolumes", "1", "--without", ",".join(v.address for v in lost), master=False)
         c.master = c.new_master()
         c.start_master()
         wait_labels(c, key, labels_of("4+2"))

@@ -24,8 +24,8 @@ class EarlierMasters(CodedTest):
         c.master.stop()
         for index in ("index", "restored"):
             self.assertIn("corrupt", self.refuses(*c.new_master([]).argv, "--db", c.path(index)))
-        restore = subprocess.run([build_release(EARLIER) + "/larder", "restore", backup, "--db", c.path("old")],
-                                 capture_output=True, text=True, timeout=60 * SLOW)
+        argv = [build_release(EARLIER) + "/larder", "restore", backup, "--db", c.path("old")]
+        restore = subprocess.run(argv, capture_output=True, text=True, timeout=60 * SLOW)
         self.assertIn("format version 3", restore.stderr)
         self.assertNotEqual(restore.returncode, 0)
         c.start_master()

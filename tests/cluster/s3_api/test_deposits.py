@@ -5,6 +5,7 @@ import time
 import zlib
 
 from access import file_with
+from coding import needs_replicas
 from access_logs import await_line
 from depositing import BODY, SECRET, DepositTest, SecretMasters, count, temporary_files
 from harness import SLOW, Cluster, Raw, fetch, free_port, md5, poll, start_together
@@ -135,6 +136,7 @@ class Uploads(DepositTest):
         self.has(self.k, BODY, FIELDS)
         self.assertEqual((self.c.record(self.k)["generation"], self.checksum_of(self.k)), (0, crc32(BODY)))
 
+    @needs_replicas("expects no REBALANCE in the log")
     def test_the_access_logs_count_the_body(self):
         with self.counting(adopted=1):
             self.ok(self.s3.put(self.k, BODY))

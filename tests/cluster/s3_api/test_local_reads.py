@@ -1,6 +1,7 @@
 """A master reads the replica on its own machine, unless that would keep the client waiting."""
 import os
 
+from coding import needs_replicas
 from harness import SLOW, file_path, poll, start_together
 from masters import MastersTest
 from replicas import metric
@@ -23,6 +24,7 @@ def reads_at(volumes):
     return sum(metric(volume, 'larder_volume_operations_total{kind="get"}') for volume in volumes)
 
 
+@needs_replicas("expects one volume to serve a read")
 class LocalReads(S3Test, MastersTest):
     """Each loopback address stands for a machine. The masters and `local` are on 127.0.0.1."""
 

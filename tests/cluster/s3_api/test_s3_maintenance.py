@@ -2,6 +2,7 @@
 import os
 import shutil
 
+from coding import needs_replicas
 from harness import SLOW, md5, poll
 from s3 import PART, S3Test, damage, files_of, joined_etag, texts
 from tool_cases import BackupTest
@@ -40,6 +41,7 @@ class UpkeepTest(S3Test, BackupTest):
              lambda: not files_of(c, "/admin/s3/p%s/joined" % self.b))
         c.wait_idle()
 
+    @needs_replicas("shrinks the store to two volumes")
     def test_moved_and_rebuilt(self):
         """At the end no file is one that a client wrote, and the index is made of files."""
         c = self.store(volumes=2)
@@ -78,6 +80,7 @@ class UpkeepTest(S3Test, BackupTest):
         self.repair(c)
         self.check_bucket(c)
 
+    @needs_replicas("spoils two of three files")
     def test_bad_copies_under_a_read(self):
         c = self.store()
         for name, spoil in (("/gone", os.remove), ("/damaged", damage),

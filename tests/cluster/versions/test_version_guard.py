@@ -3,6 +3,7 @@ import shutil
 import subprocess
 import unittest
 
+from coding import needs_replicas
 from harness import BIN, SLOW, build_release, fetch, from_release, poll
 from histories import HistoryTest, files_by_version, versioning
 from masters import have_etcd
@@ -69,6 +70,7 @@ class GuardTest(HistoryTest, ShardsTest):
         self.expect(fetch("POST", store.url + "/admin/add-volume", nginx.url.encode()), 200)
         self.assert_refused(nginx, "WebDAV")
 
+    @needs_replicas("adds a shard of an earlier release")
     def test_shards(self):
         store = self.open_store(volumes=1)
         shard = self.run_from(store.new_shard([]), self.earlier)

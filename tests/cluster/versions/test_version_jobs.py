@@ -6,6 +6,7 @@ import time
 import unittest
 from concurrent.futures import ThreadPoolExecutor
 
+from coding import needs_replicas
 from harness import SLOW, fetch, free_port, poll
 from histories import HistoryTest, files_by_version
 from late_md5 import MD5, PARTS, WHOLE, LateTest
@@ -38,6 +39,7 @@ class JobTest(HistoryTest):
 
 
 class RepairTest(JobTest, LateTest):
+    @needs_replicas("rebalances a store of two volumes")
     def test_bad_replicas_of_noncurrent_versions(self):
         c = self.store(*FAST, volumes=2, replicas=2)
         self.audit(c, c.master)  # This postpones the automatic pass, which would find the problems first.
@@ -112,6 +114,7 @@ class RepairTest(JobTest, LateTest):
         self.tool(c, "remove-volume", "--lost", c.volumes[0].address)
         self.assert_tagged(key)
 
+    @needs_replicas("shrinks the store to two volumes")
     def test_a_lost_disk_and_a_drain(self):
         c = self.store(*FAST, volumes=4, replicas=2)
         keys = self.fill()
@@ -147,6 +150,7 @@ class RepairTest(JobTest, LateTest):
         self.wait_replicas(c)
         self.assert_histories()
 
+    @needs_replicas("needs an MD5 that stays pending")
     def test_a_version_with_a_pending_md5_becomes_noncurrent(self):
         c = self.store(volumes=2)
         self.set_versioning()
