@@ -230,8 +230,8 @@ static enum status parse_mkv(const char *name, size_t len, const unsigned char d
 }
 
 /* Reverses add_segments() and turns '_' back into '/'. `text` must have space for `len` bytes.
- * Returns the new length, or 0 if the name is not in larder's naming. is_canonical() later rejects
- * any wrong splits that this function misses. */
+ * Returns the new length, or 0 if the name is not in larder's naming. check_canonical() later
+ * rejects any wrong splits that this function misses. */
 static size_t join_segments(char *text, const char *name, size_t len)
 {
     size_t n = 0;
@@ -288,16 +288,17 @@ static bool parse_dir(const char *text, unsigned char *byte)
            hex_decode(byte, text, 1);
 }
 
-/* Returns whether `path` is exactly the path that name_path() gives this file. */
-static bool is_canonical(const char *path, size_t len, const unsigned char dirs[2],
-                         const struct key *key, uint64_t generation, enum naming naming,
-                         struct label label)
+/* Returns ST_NOT_FOUND unless `path` is exactly the path that name_path() gives this file. */
+static enum status check_canonical(const char *path, size_t len, const unsigned char dirs[2],
+                                   const struct key *key, uint64_t generation, enum naming naming,
+                                   struct label label)
 {
     struct buf canonical = BUF_INIT;
-    bool same = name_path_in(&canonical, dirs, key, generation, naming, label) == ST_OK &&
-                canonical.len == len + 1 && memcmp(canonical.data + 1, path, len) == 0;
+    enum status st = name_path_in(&canonical, dirs, key, generation, naming, label);
+    if (!st && (canonical.len != len + 1 || memcmp(canonical.data + 1, path, len) != 0))
+        st = ST_NOT_FOUND;
     buf_free(&canonical);
-    return same;
+    return st;
 }
 
 enum status name_parse(const char *path, size_t len, struct key *key, uint64_t *generation,
@@ -321,10 +322,10 @@ enum status name_parse(const char *path, size_t len, struct key *key, uint64_t *
     *label = split_label(text, &n);
     if (n && split_generation(text, &n, generation, naming))
         st = decode_key(text, n, dirs, key);
-    if (st && st != ST_NOT_FOUND)
+    if (!st)
+        st = check_canonical(path, len, dirs, key, *generation, *naming, *label);
+    if (st != ST_NOT_FOUND)
         return st;
-    if (!st && is_canonical(path, len, dirs, key, *generation, *naming, *label))
-        return ST_OK;
     *generation = 0;
     *naming = NAMING_MKV;
     *label = REPLICA_LABEL;

@@ -116,10 +116,12 @@ enum status path_key(const struct path *path, struct key *key, size_t *prefix)
         uint64_t generation;
         enum naming naming;
         struct label label;
-        if (rest > 7 && at[3] == '/' && at[6] == '/' &&
-            !name_parse(at, rest, key, &generation, &naming, &label)) {
+        if (rest <= 7 || at[3] != '/' || at[6] != '/')
+            continue;
+        enum status st = name_parse(at, rest, key, &generation, &naming, &label);
+        if (st != ST_NOT_FOUND) {
             *prefix = (size_t)(at - path->text);
-            return ST_OK;
+            return st;
         }
     }
     return ST_NOT_FOUND;

@@ -364,10 +364,13 @@ static enum status identify_object(struct gatherer *gatherer, const struct path 
     const struct gather_plan *plan = &context->plan;
     struct label label;
     size_t prefix;
-    if (path->directory || path_key(path, &context->key, &prefix) ||
-        name_parse(path->text + prefix, path->len - prefix, &context->key, &context->generation,
-                   &context->naming, &label) ||
-        label_is_fragment(label) || naming_is_marker(context->naming))
+    enum status st = path_key(path, &context->key, &prefix);
+    if (!st)
+        st = name_parse(path->text + prefix, path->len - prefix, &context->key,
+                        &context->generation, &context->naming, &label);
+    if (st)
+        return st == ST_NOT_FOUND ? ST_BAD_REQUEST : st;
+    if (path->directory || label_is_fragment(label) || naming_is_marker(context->naming))
         return ST_BAD_REQUEST;
     if (plan->goal == GATHER_FRAGMENT)
         label = (struct label){plan->manifest.code, (uint8_t)plan->fragment};
