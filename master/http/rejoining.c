@@ -159,9 +159,9 @@ static bool machine_runs_master(struct cluster *cluster, const char *address)
     return false;
 }
 
-/* Returns true if two machines have a volume that is down, and no master to report it. A rolling
+/* Counts up to two machines that have a volume that is down, and no master to report it. A rolling
  * restart causes only one. */
-static bool two_machines_are_gone(const struct master *master)
+static unsigned count_gone_machines(const struct master *master)
 {
     struct volume_facts facts;
     char first[sizeof facts.address] = "";
@@ -172,10 +172,22 @@ static bool two_machines_are_gone(const struct master *master)
             machine_runs_master(master->cluster, facts.address))
             continue;
         if (*first && !address_same_host(first, facts.address))
-            return true;
+            return 2;
         memcpy(first, facts.address, sizeof first);
     }
-    return false;
+    return *first ? 1 : 0;
+}
+
+/* Kubernetes lets the only unready pod be evicted. So one follower alone could protect nothing, and
+ * more than two need not leave the service. */
+static bool is_one_of_two_reporters(struct cluster *cluster)
+{
+    struct cluster_master peer;
+    size_t running = 0, earlier = 0;
+    for (; cluster_running_master(cluster, running, &peer); running++)
+        earlier +=
+            strcmp(peer.role, "writer") != 0 && strcmp(peer.address, cluster_address(cluster)) < 0;
+    return running > 2 && earlier < 2;
 }
 
 static enum risk_scope current_scope(void)
@@ -194,6 +206,16 @@ static void searched(enum risk_scope scope, enum replica_risk risk)
                   risk_texts[risk]);
     fails_for_others = last_risk == RISK_NONE && reports_for_others;
     last_risk = risk;
+}
+
+static void track_gone_machines(const struct master *master, bool leads)
+{
+    unsigned gone = leads ? 0 : count_gone_machines(master);
+    bool is_coded = index_has_fragments(master->index);
+    reports_for_others = gone > 1 || (gone && is_coded && is_one_of_two_reporters(master->cluster));
+    /* A machine that has returned reports its own fragments, however long its refill takes. */
+    if (fails_for_others && (leads || (is_coded && !gone)))
+        searched(RISKS_ALL, RISK_NONE);
 }
 
 /* A volume counts as up until its first check, even if it is empty. A machine without volumes has
@@ -297,9 +319,7 @@ static void tick(void *arg)
     track_absence(job, serves);
     if (!leads)
         job->led_ms = loop_now_ms();
-    reports_for_others = !leads && two_machines_are_gone(master);
-    if (leads && fails_for_others)
-        searched(RISKS_ALL, RISK_NONE);
+    track_gone_machines(master, leads);
     if (serves && !missing_part(master))
         check_replicas(job);
     if (serves && leads && last_risk != RISK_NONE)

@@ -1,0 +1,57 @@
+"""/admin/ready?serving holds up an orchestrator while coded objects cannot lose a machine."""
+import os
+import unittest
+
+from coded_pods import CodedPodsTest
+from failover import status
+from orchestrated import passes, probe
+from supervised import wipe
+from timing import real_timeouts
+
+
+@real_timeouts
+class CodedProbeWaits(CodedPodsTest):
+    def test_a_full_disk_holds_up_the_next_wipe(self):
+        first, second, third = self.install_coded("2+1", 2)
+        third.more["volume"] = ["--reserve=1000T"]
+        self.replace(third)
+        self.assert_held_up(third)
+        self.await_probe(first, second)
+        self.assert_readable(first, self.stored)
+        self.assertFalse(passes(third))
+        third.more["volume"] = []
+        self.restart(third)
+        self.await_probe(*self.pods)
+        self.assertTrue(self.has_share(third, self.stored))
+
+    def test_a_machine_needs_both_disks(self):
+        self.DISKS = "ab"
+        first, second, third = self.install_coded("4+2", 2, "--down-after=2s")
+        third.stop()
+        os.rename(third / "b", third / "unmounted")
+        self.launch(third)
+        self.assert_held_up(third)
+        first.until("--down-after has passed", lambda: any(
+            status(pod).get("repair", {}).get("queue") for pod in self.pods))
+        self.restart(third)
+        self.assert_held_up(third)
+        self.await_probe(first, second)
+        os.rename(third / "unmounted", third / "b")
+        self.await_probe(*self.pods)
+        first.stop()
+        self.assert_serves(second)
+
+    def test_two_followers_report_for_a_pod_that_was_scaled_away(self):
+        *others, last = self.install_coded("3+1", 1, pods=4)
+        last.stop()
+        others[0].until("only one pod passes", lambda: sum(map(passes, others)) == 1 and sum(
+            "would be lost with one more machine" in probe(pod)[1] for pod in others) == 2)
+        last.more["volume"] = ["--reserve=1000T"]
+        wipe(last / "a")
+        self.launch(last)
+        self.assert_held_up(last)
+        self.await_probe(*others)
+
+
+if __name__ == "__main__":
+    unittest.main()
