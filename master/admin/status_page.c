@@ -30,10 +30,11 @@
  * - `reported` counts keys with a bad replica that is not being repaired. Either `larder verify`
  *   reported it and no repair has been requested, or it is corrupt and the index has no MD5.
  * - `own`, `own_below`, `own_doubtful` and `own_reported` count internal keys separately: buckets,
- *   multipart uploads, parts, noncurrent versions, delete markers and sidecars.
+ *   multipart uploads, parts, noncurrent versions, delete markers and sidecars. They also count
+ *   unlinked keys that have fragments.
  * - `unreadable` counts the keys with no available replica, including internal keys.
  * - `coded`, `coded_below`, `own_coded` and `own_coded_below` are as in census.h, and appear only
- * if there are coded keys. `below` includes `coded_below`.
+ *   if there are coded keys. `below` includes `coded_below`.
  * - `age_seconds` is the age of the count. While `whole` is false, `unlinked`, `copies` and `below`
  *   cover only the keys examined so far, `counted` is the number of visible keys among those, and
  *   `keys` may come from the last complete count.

@@ -178,24 +178,35 @@ static void count_coding(const struct census *census, struct census_count *count
     }
 }
 
+/* The caller frees the result, which is empty if the key has no work. */
+static struct record read_work(struct census *census, const struct index_cursor *entry)
+{
+    struct record work = {0};
+    if (seek_entry(census, &census->work, INDEX_WORK, entry))
+        (void)!record_decode(&work, NULL, 0, census->work.value, census->work.value_len);
+    return work;
+}
+
+/* Fragments may survive less than any visible key does, so they count as an old version's do. */
 static void count_unlinked(struct census *census, struct census_count *count,
                            const struct index_cursor *entry, const struct record_view *view)
 {
     struct meta meta;
     count->unlinked++;
-    if (form_has_fragments(view->labels, view->location_count))
-        count_coding(census, count, entry, view,
-                     read_meta(census, entry, view, &meta) ? &meta : NULL);
+    if (!form_has_fragments(view->labels, view->location_count))
+        return;
+    struct record work = read_work(census, entry);
+    replica_sets_add(census->tally.sets, view, &work, KEYS_INTERNAL, census->tally.counts);
+    record_free(&work);
+    count_coding(census, count, entry, view, read_meta(census, entry, view, &meta) ? &meta : NULL);
 }
 
 static void count_live(struct census *census, enum key_kind kind, const struct index_cursor *entry,
                        const struct record_view *view)
 {
     struct census_count *count = &census->tally.counts[kind];
-    struct record work = {0};
+    struct record work = read_work(census, entry);
     struct meta meta;
-    if (seek_entry(census, &census->work, INDEX_WORK, entry))
-        (void)!record_decode(&work, NULL, 0, census->work.value, census->work.value_len);
     replica_sets_add(census->tally.sets, view, &work, kind, census->tally.counts);
     bool queued = work.suspect || work.under_replicated;
     bool sized = read_meta(census, entry, view, &meta);

@@ -42,7 +42,7 @@ struct census_count {
 
 struct census_report {
     struct census_count count;    /* The counts for clients' keys. */
-    struct census_count internal; /* The counts for internal keys; see key_is_internal(). */
+    struct census_count internal; /* Those for key_is_internal(), and unlinked coded keys. */
     /*
      * True if the counts cover all keys and are current. It is false in three cases:
      *
