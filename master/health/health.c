@@ -478,7 +478,9 @@ static const struct {
     {VOLUME_FOREIGN, "foreign to this store",
      "Check which server is running there; see 'A volume is foreign' in larder-recovery(7)", NULL},
     {VOLUME_READ_ONLY, "read-only",
-     "Check the volume server's log. Remount or replace the disk, then restart the server", NULL},
+     "Check the volume server's log. Remount or replace the disk, then restart the server. Replace "
+     "only one disk at a time, and keep it until 'larder verify' succeeds",
+     NULL},
     {VOLUME_FULL, "full",
      ADD_VOLUME_ADVICE ", or free up space. Uploads cannot use the reserve of a disk (--reserve)",
      NULL},
@@ -875,8 +877,11 @@ void health_of_replicas(struct volumes *volumes, const struct census_report *cen
 {
     bool down = any_is_down(volumes);
     report_replicas(&census->count, "keys", wanted, down, health);
-    report_replicas(&census->internal, "buckets, upload parts and old versions", wanted, down,
-                    health);
+    bool has_unlinked = census->internal.coded && census->count.unlinked;
+    report_replicas(&census->internal,
+                    has_unlinked ? "buckets, upload parts, old versions and unlinked keys"
+                                 : "buckets, upload parts and old versions",
+                    wanted, down, health);
 }
 
 static void check_accounts(const struct master *master, struct health *health)

@@ -26,7 +26,7 @@ struct store {
     const char *masters[3];
     const char *volumes[6]; /* "silent" has been down since before the master started. */
     const char *zone;       /* The zone of the first machine. */
-    bool restored;
+    bool restored, coded;
 };
 
 static struct json *parse(struct buf *text)
@@ -63,7 +63,7 @@ static struct json *status_of(const struct store *store)
             !master || strcmp(master, "sick") == 0 ? "up" : "down", master ? "false" : "true",
             any_down && !master ? "true" : "false");
     }
-    buf_adds(&text, "]}}");
+    buf_adds(&text, store->coded ? "]},'erasure':{'code':'2+1'}}" : "]}}");
     return parse(&text);
 }
 
@@ -229,6 +229,20 @@ END_TEST
     "The disk of /mnt/disk2/larder on store2 has been down since 10:41 UTC.|" consequences         \
     "|" MOUNT "."
 
+START_TEST(coded_objects_may_need_the_old_disks)
+{
+    check((struct store){VOLUMES, "'known':false", .volumes[3] = "down", .coded = true},
+          DISK_2("It is not known whether every object can be read; the store is serving. Erase no "
+                 "disk until that is known."));
+    check((struct store){VOLUMES, .volumes = {[1] = "read-only", [3] = "read-only"}, .coded = true},
+          "The disks of /mnt/disk2/larder on store1 and /mnt/disk2/larder on store2 are "
+          "read-only.|" SAFE
+          ". No data is lost if a disk fails now.|Remount them and restart their servers, or see "
+          "'Replace a disk' in larder-disks(7). Keep the old disks until 'larder verify' succeeds, "
+          "because coded objects may need them.");
+}
+END_TEST
+
 START_TEST(data_is_called_safe_only_if_it_is)
 {
     struct store store = {VOLUMES, "'known':true,'volumes':1,'disks':0", .volumes[3] = "down"};
@@ -266,6 +280,7 @@ int main(void)
                                   a_sick_leader,
                                   a_lost_quorum,
                                   independent_problems_remain,
+                                  coded_objects_may_need_the_old_disks,
                                   data_is_called_safe_only_if_it_is,
                                   health_and_older_masters_have_no_story,
                                   NULL};

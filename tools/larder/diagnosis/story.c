@@ -180,6 +180,10 @@ static void tell_disks(struct story_item *item, const struct writer *writer, enu
         buf_addf(&item->problem, " %s", disk_texts[kind].master);
     }
     buf_adds(&item->advice, disk_texts[kind].step[several]);
+    /* Fragments on these disks still count, so the story may call the data safe. */
+    if (several && kind == CAUSE_DISK_READ_ONLY && report_is_coded(writer->outage.status))
+        buf_adds(&item->advice, ". Keep the old disks until 'larder verify' succeeds, because "
+                                "coded objects may need them");
     if (writer->supervised && !*string_member(outage_get(&writer->outage, kind, 0)->volume, "dir"))
         buf_adds(&item->advice, ". The log of 'larder server' there names the directory");
 }
@@ -406,6 +410,8 @@ static void add_margin(struct buf *out, const struct outage *outage, enum data_s
     bool is_coded = report_is_coded(outage->status);
     if (state == DATA_UNAVAILABLE && is_coded)
         buf_adds(out, " Do not erase, replace or give up any disk: those objects need them.");
+    else if (state == DATA_UNKNOWN && is_coded)
+        buf_adds(out, " Erase no disk until that is known.");
     else if (state == DATA_FRAGILE && is_coded)
         buf_adds(out, " A further disk failure could lose data, and so could replacing a disk that "
                       "is still readable.");

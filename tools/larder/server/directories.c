@@ -112,7 +112,8 @@ static bool match_known(struct matching *matching, struct inspected *dir)
         return check_contents(members, disk, dir->replace);
     }
     output_error("%s is a disk that has been replaced or forgotten, and its objects are outdated. "
-                 "Leave it out, or empty it to use it again",
+                 "Leave it out. Empty it for reuse only after 'larder verify' has succeeded, "
+                 "because it may have the last replica or a needed fragment of an object",
                  dir->path);
     return false;
 }

@@ -202,7 +202,8 @@ static bool check_empty(const struct inspected *dir)
     else if (faccessat(dir->fd, "volume/.larder/id", F_OK, 0) == 0)
         output_error("%s holds a volume, but no " RECORD_FILE ". If the store was started with "
                      "larder-master and larder-volume, keep using those. Otherwise, restore the "
-                     "file, or empty the directory and refill it from other disks with --replace",
+                     "file, or move the contents away, refill the directory with --replace, and "
+                     "keep them until 'larder verify' succeeds",
                      dir->path);
     else
         output_error("%s is not empty, and is not part of a store. Give an empty directory, such "
