@@ -63,6 +63,7 @@ struct change {
     uint64_t fewest_keys;   /* The lowest count so far. */
     uint64_t idle_since_ms; /* The time of the last progress or request for a sweep. */
     uint64_t count_ms;      /* The duration of the last count. */
+    bool cannot_finish;     /* Too few volumes remain, so the progress predicts no end. */
 };
 
 /* Prints the error for a failed request. 404 and 409 are handled here, because the general advice
@@ -308,7 +309,7 @@ static int64_t keys_left(void *arg, const struct wait_state *state, struct progr
     uint64_t keys = (uint64_t)count;
     uint64_t now = loop_now_ms();
     progress_set(progress, drain->initial_keys > keys ? drain->initial_keys - keys : 0,
-                 drain->initial_keys);
+                 drain->cannot_finish ? 0 : drain->initial_keys);
     if (keys < drain->fewest_keys) {
         drain->fewest_keys = keys;
         drain->idle_since_ms = now;
@@ -395,9 +396,9 @@ static int drain_volume(struct change *drain)
     if (drain->stops)
         return exit_status(post_all(drain, "/admin/drain?stop"));
     prepare_warnings(drain);
-    bool cannot_finish =
+    drain->cannot_finish =
         !drain->choice.items[0].is_disk && departure_lacks_volumes(&drain->store, &drain->choice);
-    if ((cannot_finish && !is_confirmed(drain)) || !start_drain(drain))
+    if ((drain->cannot_finish && !is_confirmed(drain)) || !start_drain(drain))
         return EXIT_FAILED;
     if (!drain->waits)
         return EXIT_OK;
