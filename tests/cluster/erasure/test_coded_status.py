@@ -4,7 +4,9 @@ import unittest
 
 from coding import LARGE, PAUSED, CodedTest, content, files_of, labels_of, wait_labels
 from console import Console
+from converting import ENCODE, PARITY_DATA, ConversionTest
 from harness import SLOW, fetch, poll, start_together
+from masters import Masters, have_etcd
 from shards import ShardsTest
 
 
@@ -70,7 +72,7 @@ class Status(StatusTest):
         page = self.await_status(c, census={"below": 0, "coded": 1, "copies": [0, 0, 0, 2]},
                                  erasure={"awaiting_bytes": LARGE, "converted": 1, "waiting": ""})
         self.assertAlmostEqual(page["room"]["fits_coded"] / page["room"]["fits"], 2, delta=0.1)
-        summary = "2+1; 1 coded object, and 1 object (1.0M) awaiting conversion"
+        summary = "2+1; 1 coded object, and 1 object (1.0M) awaiting conversion, counted "
         self.says(c, ["status"], 0, warning, summary, "of large objects fit after conversion")
         self.assertEqual(metrics(c)["larder_conversion_awaiting_bytes"], str(LARGE))
         with Console(c) as console:
@@ -95,6 +97,16 @@ class Status(StatusTest):
         self.await_status(c, survives={"zones": 2})
         self.assertNotIn("erasure", c.admin("/admin/status"))
 
+    def test_an_unlinked_object_counts(self):
+        c = self.zoned_store("2+1", "abc")
+        self.put_coded(c, "/coded")
+        self.soon(lambda: c.request("UNLINK", "/coded"), 204)
+        restart_master(c)
+        self.await_status(c, census={"keys": 0, "unlinked": 1}, survives={"zones": 1})
+        c.volumes[0].kill()
+        self.await_status(c, survives={"zones": 0})
+        self.says(c, ["repair", "--wait"], 1, "unlinked keys lack a fragment")
+
     def test_a_code_that_does_not_fit(self):
         c = self.coded_store("4+2", volumes=4)
         self.says(c, ["status"], 0, "4+2 needs 6 volumes, but the store has only 4", "use --erasure 2+2")
@@ -111,17 +123,38 @@ class Status(StatusTest):
         self.reads(c, "/coded", value)
 
     def test_shards_are_summed(self):
-        c = self.new_store(shards=2, subvolumes=1, master_options=["--erasure", "2+1", *PAUSED])
+        c = self.new_store(shards=2, subvolumes=1, master_options=["--erasure=2+1", "--grace=0", *PAUSED])
         for shard in c.shards:
             for prefix in "/coded", "/waiting":
                 self.expect(c.put(c.key_of(shard, prefix), content(1)), 201)
             key = c.key_of(shard, "/coded")
             poll("the object is converted", 60 * SLOW, lambda key=key, shard=shard: (
                 c.request("REBALANCE", key).status == 204 and "labels" in c.admin(key + "?record", shard)))
+            poll("no replica is left to be taken back", 60 * SLOW, every=0.1,
+                 condition=lambda key=key: len(files_of(c, key)) == 3)
         self.await_status(c, census={"coded": 2, "below": 0},
                           erasure={"awaiting_bytes": 2 * LARGE, "converted": 2, "stored_codes": ["2+1"]})
         c.volumes[0].kill()
         self.await_status(c, census={"coded_below": 2, "below": 4}, survives={"volumes": 0})
+
+
+class Failures(ConversionTest):
+    @unittest.skipUnless(have_etcd(), "no etcd")
+    def test_every_master_shows_them(self):
+        c = self.relayed_store(kind=Masters, masters=1, etcds=1)
+        follower = c.add_master(options=["--erasure", "2+1", *PAUSED])
+        follower.start()
+        c.settle()
+        unreachable = (b"HTTP/1.1 502 Bad Gateway\r\nLarder-Unreachable: %s\r\nContent-Length: 0\r\n"
+                       b"Connection: close\r\n\r\n" % c.volumes[0].address.encode())
+        for key, request, action, warning in [("/wrong", PARITY_DATA, "flip", "failed the proof"),
+                                              ("/apart", ENCODE, unreachable, "could not reach another")]:
+            self.expect(c.put(key, content(key)), 201)
+            self.trap(request, key, action)
+            poll("the leader warns", 60 * SLOW, every=0.2, condition=lambda key=key, warning=warning: (
+                c.request("REBALANCE", key) and warning in str(c.admin("/admin/status")["problems"])))
+            poll("the follower's status has the failure", 30 * SLOW, every=0.2, condition=lambda key=key: (
+                f"failure: {key} " in c.larder("status", "-m", follower.address).stdout.decode()))
 
 
 class Departures(StatusTest):

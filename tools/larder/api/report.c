@@ -252,7 +252,14 @@ bool report_is_coded(const struct json *status)
            strchr(string_member(erasure, "code"), '+');
 }
 
-void report_describe_erasure(struct buf *out, const struct json *status)
+/* With shards, the status is already made up of their leaders' parts. */
+bool report_lacks_conversions(const struct json *status)
+{
+    return *string_member(json_member(status, "erasure"), "code") && !client_is_leader(status) &&
+           !json_member(status, "shards");
+}
+
+void report_describe_erasure(struct buf *out, const struct json *status, const struct json *leader)
 {
     const struct json *erasure = json_member(status, "erasure");
     const struct json *stored = json_member(erasure, "stored_codes");
@@ -272,8 +279,12 @@ void report_describe_erasure(struct buf *out, const struct json *status)
     } else if (*code) {
         buf_adds(out, ", and none awaiting conversion");
     }
-    if (!report_flag(json_member(status, "census"), "whole"))
-        buf_adds(out, ", as counted so far");
+    buf_adds(out, ", ");
+    report_describe_count(out, status);
+    if (leader)
+        erasure = json_member(leader, "erasure");
+    else if (awaiting && report_lacks_conversions(status))
+        buf_adds(out, ". Only the leader knows whether conversions fail");
     if (*string_member(erasure, "waiting"))
         buf_addf(out, ". Conversion waits: %s", string_member(erasure, "waiting"));
     if (*string_member(erasure, "failure"))

@@ -86,7 +86,10 @@ void report_describe_count(struct buf *out, const struct json *status);
 
 /* Returns true if the store has erasure-coded objects, or is set to convert objects to a code. */
 bool report_is_coded(const struct json *status);
-/* Appends the erasure code and the state of conversion, or nothing if the status has neither. */
-void report_describe_erasure(struct buf *out, const struct json *status);
+/* Returns true if the status is a follower's, which does not know how conversions have gone. */
+bool report_lacks_conversions(const struct json *status);
+/* Appends the erasure code and the state of conversion, or nothing if the status has neither.
+ * `leader` is the leader's status, or NULL. */
+void report_describe_erasure(struct buf *out, const struct json *status, const struct json *leader);
 
 #endif

@@ -336,7 +336,7 @@ static void add_scrub(struct page *page, const struct survey *survey)
 static void add_erasure(struct buf *out, const struct json *status)
 {
     struct buf text = BUF_INIT;
-    report_describe_erasure(&text, status);
+    report_describe_erasure(&text, status, NULL);
     add_if_any(out, "<div id=erasure class=work><h3>Erasure coding</h3><p>$s.</p></div>\n", &text);
 }
 

@@ -9,6 +9,7 @@
 #include "tools/larder/api/report.h"
 #include "tools/larder/status/figures.h"
 #include "tools/larder/status/layouts.h"
+#include "tools/larder/status/leader.h"
 #include "tools/larder/status/sections.h"
 #include "tools/larder/terminal/output.h"
 
@@ -139,7 +140,7 @@ static void print_remarks(const struct json *status, const struct json *volumes)
     section_remark(0, "key_count            ", &text);
     report_describe_fit(&text, status, progress_bytes);
     section_remark(0, "space                ", &text);
-    report_describe_erasure(&text, status);
+    leader_describe_erasure(&text, status);
     section_remark(0, "erasure              ", &text);
     report_describe_low_space(&text, volumes);
     section_remark(0, "warning              ", &text);

@@ -13,6 +13,7 @@
 #include "tools/larder/diagnosis/story.h"
 #include "tools/larder/status/figures.h"
 #include "tools/larder/status/layouts.h"
+#include "tools/larder/status/leader.h"
 #include "tools/larder/status/sections.h"
 #include "tools/larder/terminal/output.h"
 
@@ -55,7 +56,7 @@ static void print_summary(const struct json *status, const struct json *volumes,
     section_remark(columns, "space: ", &text);
     add_objects(&text, status);
     section_remark(columns, "objects: ", &text);
-    report_describe_erasure(&text, status);
+    leader_describe_erasure(&text, status);
     section_remark(columns, "erasure: ", &text);
     report_describe_encryption(&text, volumes);
     section_remark(columns, "encryption: ", &text);

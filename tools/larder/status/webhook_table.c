@@ -3,42 +3,15 @@
 
 #include "common/base/buf.h"
 #include "common/base/json.h"
-#include "common/format/url.h"
-#include "common/http/http_fetch.h"
 #include "tools/larder/api/client.h"
 #include "tools/larder/api/report.h"
+#include "tools/larder/status/leader.h"
 #include "tools/larder/terminal/output.h"
-
-enum { LEADER_MS = 1000 };
 
 /* Only a leader knows the backlog, the errors and the counts. */
 static bool is_complete(const struct json *targets)
 {
     return json_member(json_item(targets, 0), "backlog") != NULL;
-}
-
-/* Returns NULL if there is no leader, or if it does not respond in time. */
-static struct json *fetch_leader_status(const struct json *status)
-{
-    const char *leader = string_member(json_member(status, "cluster"), "writer");
-    struct http_fetcher *fetcher = *leader ? http_fetcher_new() : NULL;
-    if (!fetcher)
-        return NULL;
-    struct buf url = BUF_INIT;
-    struct json *json = NULL;
-    url_begin(&url, leader, "/admin/status?part");
-    const struct http_call_spec spec = {.method = "GET",
-                                        .url = buf_text(&url),
-                                        .timeout_ms = LEADER_MS,
-                                        .name_timeout_ms = LEADER_MS};
-    if (buf_ok(&url) && !http_fetch(fetcher, &spec) && http_fetch_status(fetcher) == 200) {
-        size_t len;
-        const char *text = http_fetch_body(fetcher, &len);
-        json = json_parse(text, len, NULL);
-    }
-    buf_free(&url);
-    http_fetcher_free(fetcher);
-    return json;
 }
 
 static void print_count(const struct json *target, const char *name, bool is_known)
@@ -73,7 +46,7 @@ void webhook_table_print(const struct json *status)
     const struct json *targets = json_member(status, "webhooks");
     if (!json_count(targets))
         return;
-    struct json *leader = is_complete(targets) ? NULL : fetch_leader_status(status);
+    struct json *leader = is_complete(targets) ? NULL : leader_fetch_status(status);
     if (is_complete(json_member(leader, "webhooks")))
         targets = json_member(leader, "webhooks");
     say("%-33s %10s %10s %10s %10s\n", "WEBHOOK", "BACKLOG", "OLDEST", "DELIVERED", "DROPPED");

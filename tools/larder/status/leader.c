@@ -1,0 +1,41 @@
+/* Asks the leader for its status; see leader.h. */
+#include "tools/larder/status/leader.h"
+
+#include "common/base/buf.h"
+#include "common/base/json.h"
+#include "common/format/url.h"
+#include "common/http/http_fetch.h"
+#include "tools/larder/api/client.h"
+#include "tools/larder/api/report.h"
+
+enum { LEADER_MS = 1000 };
+
+struct json *leader_fetch_status(const struct json *status)
+{
+    const char *leader = string_member(json_member(status, "cluster"), "writer");
+    struct http_fetcher *fetcher = *leader ? http_fetcher_new() : NULL;
+    if (!fetcher)
+        return NULL;
+    struct buf url = BUF_INIT;
+    struct json *json = NULL;
+    url_begin(&url, leader, "/admin/status?part");
+    const struct http_call_spec spec = {.method = "GET",
+                                        .url = buf_text(&url),
+                                        .timeout_ms = LEADER_MS,
+                                        .name_timeout_ms = LEADER_MS};
+    if (buf_ok(&url) && !http_fetch(fetcher, &spec) && http_fetch_status(fetcher) == 200) {
+        size_t len;
+        const char *text = http_fetch_body(fetcher, &len);
+        json = json_parse(text, len, NULL);
+    }
+    buf_free(&url);
+    http_fetcher_free(fetcher);
+    return json;
+}
+
+void leader_describe_erasure(struct buf *out, const struct json *status)
+{
+    struct json *leader = report_lacks_conversions(status) ? leader_fetch_status(status) : NULL;
+    report_describe_erasure(out, status, leader);
+    json_free(leader);
+}
