@@ -265,9 +265,11 @@ bool record_encode_work(const struct record *rec, struct buf *out)
     if (rec->has_tombstone)
         buf_addf(out, "tombstone %llu\n", (unsigned long long)rec->tombstone);
     /* The work includes the number of replicas, so that the janitor can find the most urgent keys
-     * without reading their versions. */
+     * without reading their versions. Unlike a replica, a missing fragment stays in the record. */
+    uint64_t left =
+        record_bad_bits(rec) && record_has_fragments(rec) ? ~record_bad_bits(rec) : ALL_FILES;
     if (rec->under_replicated)
-        buf_addf(out, "few %u\n", form_strength(rec->labels, rec->location_count, ALL_FILES));
+        buf_addf(out, "few %u\n", form_strength(rec->labels, rec->location_count, left));
     if (rec->suspect)
         buf_adds(out, "suspect\n");
     if (rec->bad.missing)

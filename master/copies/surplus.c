@@ -38,8 +38,8 @@ struct surplus {
     struct record *rec;
     const struct replica_file *files;
     size_t count;
-    /* These three have a bit for each of the record's files. */
-    uint64_t asked, confirmed;
+    /* These four have a bit for each of the record's files. */
+    uint64_t asked, claimed, confirmed;
     uint64_t unknown;       /* The file may still exist, but its volume has not said so. */
     struct form_state safe; /* See best_safe_form(). */
     uint64_t removable;
@@ -207,11 +207,12 @@ static void check_files(struct surplus *job)
 
 /* --- Step 1 --- */
 
-/* Considers only confirmed files on disks that this master has claimed. From any other disk, a
- * deposed leader may still be deleting them. */
+/* Considers only files that were confirmed after this master had claimed their disks. Until then, a
+ * deposed leader may still delete them. */
 static struct form_state best_safe_form(const struct surplus *job)
 {
-    uint64_t safe = job->confirmed & evidence_files_on(job->volumes, job->rec, volume_erasable);
+    uint64_t safe =
+        job->confirmed & job->claimed & evidence_files_on(job->volumes, job->rec, volume_erasable);
     return forms_best(job->volumes, FILES_OF(job->rec), safe,
                       job->worker->master->config->replicas);
 }
@@ -272,6 +273,7 @@ enum status surplus_check(struct worker *worker, const char *request, const stru
                             .count = count,
                             .done = done,
                             .arg = arg};
+    job->claimed = evidence_files_on(job->volumes, rec, volume_erasable);
     job->asked = evidence_files_on(job->volumes, rec, volume_readable);
     enum status st = ask_recorded(job, "HEAD", recorded_checked);
     if (st)

@@ -186,6 +186,14 @@ START_TEST(the_only_free_volume_gets_the_missing_fragment)
 }
 END_TEST
 
+START_TEST(a_missing_fragment_makes_the_repair_urgent)
+{
+    load(CODED(ALL), "W1;few 2;");
+    repair("12x", 1);
+    ck_assert_ptr_nonnull(strstr(fake_index.work, "few 1;"));
+}
+END_TEST
+
 static void play_without_memory(unsigned k)
 {
     setup();
@@ -252,13 +260,30 @@ START_TEST(a_file_goes_only_if_a_form_can_do_without_it)
 }
 END_TEST
 
+/* A deposed leader may have deleted the fragment between the HEAD and the claim. */
+START_TEST(a_disk_counts_only_if_it_was_claimed_before_the_head)
+{
+    load(CODED(ALL), A_REPLICA);
+    fake_volumes[2].state = VOLUME_READ_ONLY;
+    ck_assert_int_eq(purge_start(&fake_worker, "test", &fake_key, &rec, true, purged, NULL), ST_OK);
+    fake_volumes[2].state = VOLUME_UP;
+    respond("123");
+    ck_assert_ptr_null(strstr(trace, "DELETE"));
+    respond("r");
+    volumes_all_answer("204");
+    expect_record(CODED(ALL ",replica@v4:1"));
+}
+END_TEST
+
 int main(void)
 {
     const struct played tests[] = {
         {a_repair_completes_the_best_form, sizeof repairs / sizeof *repairs},
         {the_only_free_volume_gets_the_missing_fragment, 1},
+        {a_missing_fragment_makes_the_repair_urgent, 1},
         {memory_may_run_out_anywhere, 1},
         {a_file_goes_only_if_a_form_can_do_without_it, sizeof removals / sizeof *removals},
+        {a_disk_counts_only_if_it_was_claimed_before_the_head, 1},
         {NULL, 0}};
     return play_all("master_place_fragments", tests, setup, teardown);
 }
