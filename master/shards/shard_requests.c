@@ -151,6 +151,12 @@ static enum status decide_join(void *arg, struct shard_map *map, struct index_ch
                       "the master %s is too old for object versions and bucket settings, which "
                       "this store uses: upgrade it",
                       report->address);
+    /* This refusal is not final, because a new cluster may not have checked its masters yet. */
+    if (!report->knows_fragments && index_has_fragments(master->index))
+        return refuse(request, ST_SHARD_UNAVAILABLE,
+                      "this store uses erasure coding: run release 1.3.0 or later on %s, and on "
+                      "all other masters of its shard",
+                      report->address);
     char volume[VOLUME_NAME_MAX + 1];
     if (volumes_lack_shards(request->worker->master->volumes, volume))
         return refuse(request, ST_CONFLICT,
