@@ -121,11 +121,7 @@ enum status fragment_layout_choose(struct volumes *volumes, const struct key *ke
                                    struct fragment_layout *layout)
 {
     existing &= form_files(rec->labels, rec->location_count, code);
-    struct choice choice = {.volumes = volumes,
-                            .code = code,
-
-                            .rec = rec,
-                            .may_stay = existing};
+    struct choice choice = {.volumes = volumes, .code = code, .rec = rec, .may_stay = existing};
     struct ranked *ranked;
     size_t count;
     enum status st = volumes_rank(volumes, key, &ranked, &count);

@@ -13,6 +13,7 @@
  */
 #include "master/config.h"
 #include "master/context.h"
+#include "master/copies/evidence.h"
 #include "master/copies/place_copies.h"
 #include "master/objects/edit.h"
 #include "master/objects/stored.h"
@@ -43,8 +44,7 @@ static void rebalance_converted(void *arg, const struct conversion_result *resul
     rebalance->tried_conversion = true;
     rebalance->conversion = *result;
     rebalance->edit.op.rebalance->bytes = result->bytes;
-    /* If the edit took the lock back at once, the client to which it has yielded would get a 409.
-     */
+    /* If the edit took the lock back at once, the waiting client would get a 409. */
     if (result->is_contended)
         edit_end(&rebalance->edit, ST_CONFLICT, NULL);
     else
@@ -95,10 +95,7 @@ static void rebalance_placed(void *arg, enum status st, size_t replicas, uint64_
 static bool is_under_replicated(const struct edit *edit)
 {
     const struct master *master = edit->worker->master;
-    uint64_t available = 0;
-    for (size_t i = 0; i < edit->rec.location_count; i++)
-        if (volume_readable(volumes_state(master->volumes, edit->rec.locations[i])))
-            available |= 1ULL << i;
+    uint64_t available = evidence_files_on(master->volumes, &edit->rec, volume_readable);
     available &= ~record_bad_bits(&edit->rec);
     return !forms_best(master->volumes, FILES_OF(&edit->rec), available, master->config->replicas)
                 .complete;

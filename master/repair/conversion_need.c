@@ -34,21 +34,27 @@ bool conversion_wants_view(const struct config *config, const char *key, size_t 
            is_client_object(key, key_len) && fragment_headers_fit(meta, config->erasure);
 }
 
-bool conversion_wants(const struct master *master, const struct key *key, const struct record *rec)
+bool conversion_wants_record(const struct config *config, const struct key *key,
+                             const struct record *rec, const struct meta *meta)
 {
-    if (!master->config->converts || !rec->location_count)
-        return false;
     struct record_view view = {
         .state = rec->state, .naming = rec->naming, .location_count = rec->location_count};
     for (size_t i = 0; i < rec->location_count; i++)
         view.labels[i] = record_file(rec, i).label;
     if (rec->md5[0] || record_awaits_md5(rec))
         view.md5[0] = '0'; /* It matters only that there is an MD5. */
+    return conversion_wants_view(config, key->bytes, key->len, &view, meta);
+}
+
+bool conversion_wants(const struct master *master, const struct key *key, const struct record *rec)
+{
+    if (!master->config->converts || !rec->location_count)
+        return false;
     struct buf text = BUF_INIT;
     struct meta meta;
-    bool has_meta = !index_get_meta(master->index, key, rec, &text, &meta);
-    bool wants =
-        conversion_wants_view(master->config, key->bytes, key->len, &view, has_meta ? &meta : NULL);
+    enum status st = index_get_meta(master->index, key, rec, &text, &meta);
+    bool wants = (st && st != ST_NOT_FOUND) ||
+                 conversion_wants_record(master->config, key, rec, st ? NULL : &meta);
     buf_free(&text);
     return wants;
 }

@@ -15,8 +15,11 @@ struct meta;
 /* Returns true if the object awaits conversion. `meta` is NULL if the index has none. */
 bool conversion_wants_view(const struct config *config, const char *key, size_t key_len,
                            const struct record_view *view, const struct meta *meta) MUST_CHECK;
-/* Does the same for a full record, and reads the metadata if necessary. An object whose MD5 is
- * pending counts too, because a REBALANCE waits for the MD5. */
+/* Does the same for a full record. An object whose MD5 is pending counts too, because a REBALANCE
+ * waits for the MD5. */
+bool conversion_wants_record(const struct config *config, const struct key *key,
+                             const struct record *rec, const struct meta *meta) MUST_CHECK;
+/* Also reads the metadata. If that fails, it returns true, and the conversion reports the error. */
 bool conversion_wants(const struct master *master, const struct key *key,
                       const struct record *rec) MUST_CHECK;
 

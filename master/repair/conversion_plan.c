@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "master/config.h"
+#include "master/copies/evidence.h"
 #include "master/repair/locked_record.h"
 #include "master/volumes/code_fit.h"
 #include "master/volumes/forms.h"
@@ -22,20 +23,12 @@ static bool refuse(struct conversion_result *result, enum conversion_outcome out
 
 /* --- The sources --- */
 
-static uint64_t available_files(struct volumes *volumes, const struct record *rec)
-{
-    uint64_t files = 0;
-    for (size_t i = 0; i < rec->location_count; i++)
-        files |= (uint64_t)volume_readable(volumes_state(volumes, rec->locations[i])) << i;
-    return files & ~record_bad_bits(rec);
-}
-
 /* Data fragments come first, because they need no arithmetic. */
 static void set_sources(struct conversion_plan *plan, const struct record *rec, uint64_t files)
 {
     for (unsigned number = 0; number <= FRAGMENTS_MAX; number++)
         for (size_t i = 0; i < rec->location_count; i++)
-            if (files >> i & 1 && rec->labels[i].number == number)
+            if (files & file_bit(i) && rec->labels[i].number == number)
                 plan->sources[plan->source_count++] =
                     (struct fragment_source){rec->locations[i], number};
 }
@@ -137,7 +130,8 @@ bool conversion_plan_make(struct conversion_plan *plan, const struct locked_reco
         return refuse(result, CONVERSION_YIELDED, "the index may be out of date");
     if (rec->md5_pending)
         return refuse(result, CONVERSION_YIELDED, "the object's MD5 is still pending");
-    uint64_t files = available_files(master->volumes, rec);
+    uint64_t files =
+        evidence_files_on(master->volumes, rec, volume_readable) & ~record_bad_bits(rec);
     *plan = (struct conversion_plan){0};
     if (record_has_fragments(rec)) {
         choose_fragments(plan, rec, files, master->config->erasure);

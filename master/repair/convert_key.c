@@ -28,6 +28,7 @@
 #include "common/format/meta.h"
 #include "master/config.h"
 #include "master/copies/fragment_calls.h"
+#include "master/copies/place_result.h"
 #include "master/index/keylock.h"
 #include "master/repair/conversion_need.h"
 #include "master/repair/conversion_plan.h"
@@ -37,11 +38,10 @@ enum {
     LOCK_TRIES = 200,
     LOCK_PAUSE_MS = 5,
     WATCH_MS = 10,
-    LOSS_CHECK_TICKS = 25, /* Only one in this many calls of watch() locks the volume table. */
-    /* A volume server ends an abandoned pull, unless it is about to store the file. That file stays
-     * garbage for this long, so that a DELETE cannot overtake it. */
-    LATE_PULL_MS = 5000
+    LOSS_CHECK_TICKS = 25 /* Only one in this many calls of watch() locks the volume table. */
 };
+
+#define VOLUMES_CHANGED "the volumes changed during the conversion"
 
 enum step { INTENT, CUT, ENCODE, PROVE, SEAL, DECODE, COMMIT };
 
@@ -83,6 +83,11 @@ struct convert {
 
 static void begin_form(struct convert *convert);
 static void begin_step(struct convert *convert, enum step step);
+
+static const struct meta *meta_of(const struct convert *convert)
+{
+    return convert->meta.headers ? &convert->meta : NULL;
+}
 
 /* --- Ending --- */
 
@@ -135,36 +140,20 @@ static bool must_yield(struct convert *convert, bool checks_volumes)
     else if (keylock_is_contended(master->locks, &convert->entry.key))
         why = "the key is being changed or moved";
     else if (checks_volumes && volumes_changed(convert))
-        why = "the volumes changed during the conversion";
+        why = VOLUMES_CHANGED;
     if (why)
         set_outcome(convert, CONVERSION_YIELDED, why);
     return why != NULL;
 }
 
-/* Lists a new file as garbage, unless a record with several forms has it already. */
-static enum status add_intent(struct record *rec, struct object_file file, uint64_t due)
-{
-    return record_has_file(rec, file)
-               ? ST_OK
-               : record_add_late_garbage(rec, rec->generation, rec->naming, file, due);
-}
-
+/* No file appears after its intent has been cleared. A volume server ends a pull if its connection
+ * is reset, or if a DELETE names its file. If it is too late for that, the DELETE fails. */
 static void abandon(struct convert *convert)
 {
-    bool pulls = convert->step != PROVE && convert->step != SEAL;
-    enum status st = ST_OK;
-    for (size_t i = 0; i < convert->plan.count; i++) {
-        struct target *target = &convert->targets[i];
-        if (target->call && pulls && !st)
-            st = add_intent(&convert->entry.rec, target->file, loop_wall_ms() + LATE_PULL_MS);
-        fragment_call_cancel(target->call);
-        target->call = NULL;
-    }
+    for (size_t i = 0; i < convert->plan.count; i++)
+        fragment_call_cancel(convert->targets[i].call);
     convert->pending = 0;
-    if (pulls && !st)
-        locked_record_commit(&convert->entry, true, finish, convert);
-    else
-        finish(convert, st);
+    finish(convert, ST_OK);
 }
 
 static void watch(void *arg)
@@ -229,7 +218,7 @@ static void start_call(struct target *target)
         .key = &convert->entry.key,
         .generation = rec->generation,
         .naming = rec->naming,
-        .meta = convert->meta.headers ? &convert->meta : NULL,
+        .meta = meta_of(convert),
         .unlinked = rec->state == KEY_UNLINKED,
         .manifest = &convert->plan.manifest,
         .location = target->file.location,
@@ -302,17 +291,11 @@ static enum status replace_files(struct convert *convert)
     const struct conversion_plan *plan = &convert->plan;
     struct record *rec = &convert->entry.rec;
     struct object_file files[CONVERSION_FILES_MAX];
-    uint64_t due = loop_wall_ms() + convert->master->config->grace_ms;
-    enum status st = record_set_manifest(rec, &plan->manifest);
-    for (size_t i = 0; i < rec->location_count && !st; i++)
-        st = record_add_late_garbage(rec, rec->generation, rec->naming, record_file(rec, i), due);
-    for (size_t i = 0; i < plan->count; i++) {
+    for (size_t i = 0; i < plan->count; i++)
         files[i] = convert->targets[i].file;
-        record_drop_garbage(rec, rec->generation, files[i]);
-    }
-    rec->under_replicated = rec->suspect = false;
-    rec->since = 0;
-    return st ? st : record_set_files(rec, files, plan->count);
+    place_result_flags(rec, false, false);
+    enum status st = record_set_manifest(rec, &plan->manifest);
+    return st ? st : place_result_files(rec, files, plan->count, convert->master->config->grace_ms);
 }
 
 static void committed(void *arg, enum status st)
@@ -329,9 +312,10 @@ static void committed(void *arg, enum status st)
         begin_form(convert); /* A change of code has only decoded the object so far. */
         return;
     }
+    if (!code_equal(convert->plan.code, convert->master->config->erasure))
+        set_outcome(convert, CONVERSION_YIELDED, VOLUMES_CHANGED);
     /* A sweep that began during the commit may have seen the old locations. */
-    convert->entry.rec.suspect = true;
-    convert->entry.rec.since = loop_wall_ms();
+    place_result_flags(&convert->entry.rec, false, true);
     locked_record_commit(&convert->entry, false, finish, convert);
 }
 
@@ -375,8 +359,9 @@ static void begin_form(struct convert *convert)
 {
     struct conversion_plan *plan = &convert->plan;
     struct locked_record *entry = &convert->entry;
+    struct record *rec = &entry->rec;
     convert->loss_count = volumes_loss_count(convert->master->volumes);
-    if (!conversion_wants(convert->master, &entry->key, &entry->rec) ||
+    if (!conversion_wants_record(convert->master->config, &entry->key, rec, meta_of(convert)) ||
         must_yield(convert, false) ||
         !conversion_plan_make(plan, entry, convert->meta.size, &convert->result)) {
         finish(convert, ST_OK);
@@ -384,9 +369,10 @@ static void begin_form(struct convert *convert)
     }
     enum status st = ST_OK;
     for (size_t i = 0; i < plan->count && !st; i++) {
-        convert->targets[i] =
-            (struct target){.convert = convert, .file = conversion_plan_file(plan, i)};
-        st = add_intent(&entry->rec, convert->targets[i].file, 0);
+        struct object_file file = conversion_plan_file(plan, i);
+        convert->targets[i] = (struct target){.convert = convert, .file = file};
+        if (!record_has_file(rec, file)) /* A record with several forms may have it already. */
+            st = record_add_garbage(rec, rec->generation, rec->naming, file);
     }
     convert->step = INTENT;
     if (st)

@@ -6,6 +6,7 @@
 #define LARDER_TESTS_FLOW_FAKE_INDEX_H
 
 #include "common/base/buf.h"
+#include "common/format/meta.h"
 #include "common/format/record.h"
 #include "master/index/index.h"
 #include "master/index/record_cache.h"
@@ -32,6 +33,7 @@ static struct {
     unsigned kept; /* The number of index_cache_view() calls. */
     bool knows;    /* Reads count as cache hits, with `stamp`. */
     uint64_t stamp;
+    const struct meta *meta;
 } fake_index;
 
 /* Resets the index to the given entries. The lines of `work` end with ';'. */
@@ -136,12 +138,17 @@ void index_change_record(struct index_change *change, const struct key *key,
     (void)there;
 }
 
-/* The fake stores no metadata, like an index from minikeyvalue. */
+/* Unless a test sets `meta`, the fake has none, like an index from minikeyvalue. */
 enum status index_get_meta(struct index *index UNUSED, const struct key *key UNUSED,
                            const struct record *rec UNUSED, struct buf *text UNUSED,
-                           struct meta *meta UNUSED)
+                           struct meta *meta)
 {
-    return ST_NOT_FOUND;
+    if (!fake_index.meta)
+        return ST_NOT_FOUND;
+    if (memory_is_short())
+        return ST_NO_MEMORY;
+    *meta = *fake_index.meta;
+    return ST_OK;
 }
 
 void index_change_meta(struct index_change *change UNUSED, const struct key *key UNUSED,

@@ -56,6 +56,23 @@ class YieldTest(ConversionTest):
         c.wait_idle()
         self.assertEqual(labels_on_disks(c, "/key"), [])
 
+    def test_a_decoding_that_arrives_after_a_delete_stores_nothing(self):
+        c = self.relayed_store()
+        for key in "/deleted", "/reused":
+            self.put_coded(c, key)
+        self.restart_with(c, "--erasure", "off")
+        for key in "/deleted", "/reused":
+            self.stop_at(c, DECODE, key)
+            self.expect(c.delete(key), 204)
+        c.wait_idle()
+        self.expect(c.put("/reused", b"new"), 201)
+        self.release_all()
+        poll("the late pulls fail", 60 * SLOW,
+             lambda: sum(volume.log_text().count("?gather=") for volume in c.volumes) >= 2)
+        self.assertEqual(labels_on_disks(c, "/deleted"), [])
+        self.reads(c, "/reused", b"new")
+        self.verify(c)
+
     def test_a_shard_move_does_not_wait_and_the_new_shard_adopts_the_code(self):
         c = self.relayed_store(kind=Shards)
         key = next(key for key in map("/key{}".format, range(100)) if owner(key, [1, 2]) == 2)
