@@ -20,8 +20,8 @@ class ChangeTest(ConversionTest):
         self.expect(c.put("/plain", content(3)), 201)
         for code in "2+1", "off", "2+1":
             self.restart_with(c, "--erasure", code)
-            self.run_tool(c, 0, "rebalance")
             for key, value in (self.k, b"".join(parts)), ("/plain", content(3)):
+                self.expect(c.request("REBALANCE", key), 204)
                 self.assertEqual(labels_in_record(c, key), REPLICAS if code == "off" else labels_of(code))
                 self.reads(c, key, value)
 
