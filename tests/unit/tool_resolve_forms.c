@@ -119,13 +119,53 @@ START_TEST(fragments_of_two_codes_do_not_add_up)
 }
 END_TEST
 
-START_TEST(unsealed_fragments_show_no_version)
+START_TEST(too_few_unsealed_fragments_show_no_version)
 {
-    struct scan_file *form = add_form(5);
-    for (int i = 0; i < 3; i++)
-        unseal(&form[i]);
+    unseal(add_fragment(three_one, 1, 5, MD5_A));
+    unseal(add_fragment(three_one, 2, 5, MD5_A));
+    unseal(add_fragment(two_one, 3, 5, MD5_A));
     (void)add_copy(0, 4, MD5_B);
     expect(MD5_B, 1, 3);
+}
+END_TEST
+
+START_TEST(enough_unsealed_fragments_stay_unless_deleted_or_replicated)
+{
+    unseal(add_fragment(two_one, 1, 5, MD5_A));
+    unseal(add_fragment(two_one, 3, 5, MD5_A));
+    (void)add_copy(0, _i == 0 ? 5 : 4, MD5_A);
+    if (_i == 0) {
+        expect(MD5_A, 1, 2);
+    } else if (_i == 1) {
+        add_mark(&group.tombstones, 0, 5);
+        expect("", 0, 3);
+    } else {
+        expect("", 2, 0);
+    }
+    ck_assert(got.lacks_fragments == (_i == 2));
+}
+END_TEST
+
+START_TEST(a_skipped_volume_may_complete_an_unsealed_fragment)
+{
+    struct scan_file *file = add_fragment(two_one, 1, 0, MD5_A);
+    unseal(file);
+    file->created = BACKUP_MS + 1;
+    know(NO_CODE, 0);
+    unseen = volumes[1];
+    expect(MD5_A, 2, 0);
+    ck_assert(got.lacks_fragments);
+}
+END_TEST
+
+START_TEST(one_seal_vouches_for_the_fragments_that_match_it)
+{
+    struct scan_file *form = add_form(5);
+    unseal(&form[1]);
+    unseal(&form[2]);
+    form[2].md5[9] = 'f';
+    expect(MD5_A, 3, 0);
+    ck_assert(!got.lacks_fragments && got.unproven == 1 && got.corrupt == 1);
 }
 END_TEST
 
@@ -136,7 +176,7 @@ START_TEST(committed_fragments_stay_without_their_seals)
         unseal(&form[i]);
     know(two_one, 5);
     expect(MD5_A, 3, 0);
-    ck_assert(got.lacks_fragments && !got.presumed_deleted);
+    ck_assert(!got.lacks_fragments && got.record.suspect && !got.presumed_deleted);
 }
 END_TEST
 
@@ -254,7 +294,9 @@ int main(void)
     const TTest *const tests[] = {a_complete_form_needs_no_work,
                                   two_fragments_on_one_volume_are_not_complete,
                                   fragments_of_two_codes_do_not_add_up,
-                                  unsealed_fragments_show_no_version,
+                                  too_few_unsealed_fragments_show_no_version,
+                                  a_skipped_volume_may_complete_an_unsealed_fragment,
+                                  one_seal_vouches_for_the_fragments_that_match_it,
                                   committed_fragments_stay_without_their_seals,
                                   a_readable_object_wins_but_a_newer_one_is_spared,
                                   a_fragment_of_an_unlinked_predecessor_hides_nothing,
@@ -266,6 +308,7 @@ int main(void)
     Suite *suite = suite_create("tool/resolve_forms");
     TCase *tcase = suite_case(suite, "forms", tests);
     tcase_add_loop_test(tcase, a_corrupt_manifest_is_outvoted, 0, 3);
+    tcase_add_loop_test(tcase, enough_unsealed_fragments_stay_unless_deleted_or_replicated, 0, 3);
     tcase_add_checked_fixture(tcase, setup, teardown);
     return suite_run(suite);
 }

@@ -7,6 +7,7 @@ from coded_recovery import CODED, REPLICAS, SIZE, Recovery, put_back, remove, sa
 from coding import PAUSED, content, files_of, labels_of, labels_on_disks, wait_labels
 from corruption import strip
 from harness import SLOW, build_release, from_release, poll
+from healing import wait_state
 from locks import LATE, MODE, UNTIL
 from rebuilds import tagging
 from shards import ShardsTest
@@ -41,7 +42,7 @@ class Rebuild(Recovery):
             put_back(fragments[key], sealed=False)
         put_back(fragments["/half-sealed"][:1] + replicas["/both???"][:1] + fragments["/two-codes"][:2])
         put_back(fragments["/overwritten"] + replicas["/overwritten"] + fragments["/reused"][:1])
-        put_back(fragments["/deleted"], sealed=False)
+        put_back(fragments["/deleted"][:1], sealed=False)
         strip(*[file.path for file in files_of(c, "/bare")[:2]])
         remove(files_of(c, "/one-lost")[:1])
         os.truncate(files_of(c, "/truncated")[1].path, 100)
@@ -112,6 +113,21 @@ class Sharded(Recovery, ShardsTest):
 
 
 class EarlierRelease(Recovery):
+    def test_its_command_cannot_strand_an_object(self):
+        command, c = build_release("48906a19") + "/larder", self.begin()
+        self.write_coded("/key")
+
+        def run(*argv):
+            return subprocess.run([command, *argv, "--master", c.url], capture_output=True, timeout=60 * SLOW)
+
+        self.assertEqual(run("rebalance", "--all").returncode, 0)
+        self.assertEqual(run("get", "/key").stdout, self.values["/key"])
+        c.volumes[0].stop()
+        wait_state(c, c.volumes[0], "down")
+        self.assertIn(b"last available", run("remove-volume", "--lost", "-y", c.volumes[1].address).stderr)
+        self.start_volumes(c, c.volumes[:1])
+        self.is_intact()
+
     def test_refuses_and_changes_nothing(self):
         earlier = build_release("48906a19")
         c = self.begin()
@@ -128,6 +144,8 @@ class EarlierRelease(Recovery):
 
         repair = [earlier + "/larder", "verify", "--repair", "--master", c.url]
         self.assertIn("412", refuses(*repair))
+        self.assertIn("412", refuses(*repair, "--adopt"))
+        self.assertFalse(c.admin("/admin/status").get("restored"))
         self.lose_index(c)
         self.assertIn("412", refuses(earlier + "/larder", *self.rebuild_options()))
         self.assertFalse(os.path.exists(c.path("index")))

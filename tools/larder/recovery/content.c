@@ -56,6 +56,14 @@ static bool is_better(const struct votes *a, const struct votes *b)
     return a->newest > b->newest;
 }
 
+/* Returns whether a file without a manifest seems to be one of this manifest's fragments. */
+static bool is_restorable(const struct scan_file *file, const struct manifest *manifest)
+{
+    return !file->has_manifest && code_equal(file->label.code, manifest->code) &&
+           file->size == label_file_size(file->label, manifest->size) &&
+           (!file->md5[0] || strcmp(file->md5, manifest->fragments[file->label.number - 1]) == 0);
+}
+
 /* Returns whether the version's files give the object that `file` shows. Generations above 0 have
  * only one object, so a replica without an MD5 must not outvote a manifest: it may be truncated. */
 static bool is_readable(const struct version *version, const struct scan_file *file)
@@ -66,9 +74,7 @@ static bool is_readable(const struct version *version, const struct scan_file *f
     size_t count = 0;
     for (size_t i = 0; i < version->count && count < RECORD_REPLICAS_MAX; i++) {
         const struct scan_file *other = &version->files[i];
-        bool is_restorable = !other->md5[0] && code_equal(other->label.code, file->label.code) &&
-                             other->size == label_file_size(other->label, file->manifest.size);
-        if (is_restorable || content_matches(other, file))
+        if (is_restorable(other, &file->manifest) || content_matches(other, file))
             labels[count++] = other->label;
     }
     return count && form_is_readable(labels, count, ALL_FILES);

@@ -284,15 +284,18 @@ static void name_hidden(const struct key *home)
     buf_free(&name);
 }
 
-static void name_unreadable(const struct key *home, const struct resolution *resolution)
+/* Once clients have written, a second copy of the disks would undo their changes. */
+static void name_unreadable(const struct key *home, bool lacks_manifest)
 {
     struct buf name = BUF_INIT;
     history_full_name(&name, home);
     output_error("%s: cannot be read, because %s", buf_text(&name),
-                 resolution->unproven ? "its fragments lack their extended attributes; copy them "
-                                        "again with 'rsync -aX', or see larder-erasure(7)"
-                                      : "too few of its fragments were found; see "
-                                        "larder-recovery(7), 'Recover objects from an old disk'");
+                 lacks_manifest
+                     ? "its fragments lack the attribute with their manifest. Before any client "
+                       "writes, copy the disks again with 'rsync -aX' and repeat the recovery. "
+                       "Otherwise, see larder-erasure(7), 'Recover an object with cat'"
+                     : "too few of its fragments were found; see "
+                       "larder-recovery(7), 'Recover objects from an old disk'");
     buf_free(&name);
 }
 
@@ -318,7 +321,7 @@ enum status history_add(struct history *history, struct scan_group *group,
     if (!st && resolution->may_hide_newer)
         name_hidden(&group->key);
     if (!st && resolution->lacks_fragments && ++history->unreadable_count <= UNREADABLE_SHOWN)
-        name_unreadable(&group->key, resolution);
+        name_unreadable(&group->key, resolution->unproven && !version.record.manifest_count);
     if (!st && resolution->change == RESOLVE_KEPT)
         version.changed = resolution->may_hide_newer;
     if (!st && key_order(parts.key, parts.len, history->object.bytes, history->object.len) != 0) {

@@ -209,10 +209,12 @@ enum { CLOCK_SKEW_MS = 10 * 1000 };
 /* Returns whether the file may have been created after the time `made_ms`. A key that has been
  * completely removed from the index starts again at generation 0. The new object and the one in the
  * earlier index may then both have generation 0, and only the file's times tell them apart. The
- * object's time is from the master's clock, unless the file was copied without its attributes. */
+ * object's time is from the master's clock, unless the file was copied without its attributes.
+ * Only that time counts for an unsealed fragment, which cannot replace the earlier record's MD5. */
 static bool is_newer(const struct scan_file *file, uint64_t made_ms)
 {
-    return file->created + CLOCK_SKEW_MS > made_ms || (file->md5[0] && file->modified > made_ms);
+    return (!file->is_unsealed && file->created + CLOCK_SKEW_MS > made_ms) ||
+           (file->md5[0] && file->modified > made_ms);
 }
 
 /* Returns whether generation 0 of the key was written after the earlier index was saved. A
@@ -938,7 +940,7 @@ enum status resolve(struct resolver *resolver, struct scan_group *group, const s
     if (!st)
         st = apply_tombstones(resolver, &group->tombstones, record);
     if (!st)
-        st = resolve_forms_drop_unsealed(&group->files, known, record);
+        st = resolve_forms_drop_unsealed(&group->files, known, may_be_elsewhere(resolver), record);
     if (st)
         return st;
     resolver->recreated = was_recreated(resolver, group);

@@ -135,7 +135,7 @@ struct resolution {
 struct resolver *resolver_new(const struct resolve_options *options) MUST_CHECK;
 void resolver_free(struct resolver *resolver);
 
-/* Computes the record for `group`. Reorders its files, and drops unsealed ones. `known` is the
+/* Computes the record for `group`. Reorders its files, and may drop unsealed ones. `known` is the
  * key's record in the earlier index. Pass an absent record if that index lacks the key, or NULL if
  * there is no earlier index. Fails with ST_NO_MEMORY or ST_INTERNAL. The caller must call
  * record_free() on `resolution->record`, even after a failure. */

@@ -21,15 +21,42 @@ static bool was_listed(const struct record *known, const struct scan_file *file)
            record_has_file(known, scan_object_file(file));
 }
 
+/* Returns whether an unsealed fragment may be among an object's only bytes. A conversion removes no
+ * replica before it has sealed all fragments, but a copy of a disk can drop their manifests. */
+static bool may_be_needed(const struct scan_list *files, const struct scan_file *file,
+                          bool is_partial)
+{
+    struct label shown[RECORD_REPLICAS_MAX];
+    size_t count = 0;
+    unsigned numbers = 0;
+    for (size_t i = 0; i < files->count; i++) {
+        const struct scan_file *other = &files->items[i];
+        if (other->generation != file->generation)
+            continue;
+        if (code_equal(other->label.code, file->label.code))
+            numbers |= 1U << other->label.number;
+        if (content_is_shown(other) && count < RECORD_REPLICAS_MAX)
+            shown[count++] = other->label;
+    }
+    if (count)
+        return !form_is_readable(shown, count, ALL_FILES);
+    return is_partial || __builtin_popcount(numbers) >= file->label.code.data;
+}
+
 /* A fragment that an index has committed was sealed, and has merely lost its manifest. */
+static bool was_committed(const struct record *known, const struct scan_file *file)
+{
+    return was_listed(known, file) && strcmp(file->md5, record_file_md5(known, file->label)) == 0;
+}
+
 enum status resolve_forms_drop_unsealed(struct scan_list *files, const struct record *known,
-                                        struct record *record)
+                                        bool is_partial, struct record *record)
 {
     enum status st = ST_OK;
     for (size_t i = files->count; i-- > 0 && !st;) {
         struct scan_file *file = &files->items[i];
-        if (!file->is_unsealed || (was_listed(known, file) &&
-                                   strcmp(file->md5, record_file_md5(known, file->label)) == 0))
+        if (!file->is_unsealed || was_committed(known, file) ||
+            may_be_needed(files, file, is_partial))
             continue;
         st = record_add_garbage(record, file->generation, file->naming, scan_object_file(file));
         *file = files->items[--files->count];
@@ -186,8 +213,7 @@ enum status resolve_forms_assign(const struct version *version, const struct sca
             st = record_add_garbage(record, file->generation, file->naming, scan_object_file(file));
         } else {
             uint64_t bit = UINT64_C(1) << record->location_count;
-            bool is_restorable = verdict == UNPROVEN && !file->is_unsealed &&
-                                 record_manifest(record, file->label.code);
+            bool is_restorable = verdict == UNPROVEN && record_manifest(record, file->label.code);
             usable |= verdict == GOOD || is_restorable ? bit : 0;
             record->bad.missing |= verdict == UNPROVEN ? bit : 0;
             record->bad.corrupt |= verdict == CORRUPT ? bit : 0;

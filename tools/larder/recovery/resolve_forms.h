@@ -3,12 +3,14 @@
  *
  * 1. The record lists every replica and sealed fragment of the winning content (content.h). No form
  *    is chosen here. A record with several is suspect, so that the master's repair chooses one.
- * 2. An unsealed fragment is garbage, and shows no version, unless the earlier index lists it.
+ * 2. An unsealed fragment is garbage, and shows no version, unless it may have lost its manifest.
+ *    That is assumed if the earlier index lists it. It is also assumed if the version is unreadable
+ *    without it, and has a sealed fragment, or K different ones, or may have files elsewhere.
  * 3. Any other fragment shows that its version was committed. If no form is readable, the object is
  *    lost. It keeps its record, and no older generation takes its place.
  * 4. The MD5 and the manifests come from the fragments, or failing that, from the earlier index.
- * 5. A fragment without attributes is listed as missing, unless the earlier index lists it. Its
- *    volume server can restore them only if the record has the manifest.
+ * 5. A fragment without a manifest is listed as missing, unless it has no attributes at all and the
+ *    earlier index lists it. The store can restore it only if the record has the manifest.
  * 6. A file of another object is spared if it is newer than the winner, and is garbage otherwise.
  *
  * In all functions, `known` is the key's record in the earlier index, or NULL.
@@ -28,9 +30,10 @@ struct scan_file;
 struct scan_list;
 struct version;
 
-/* Adds the fragments of rule 2 to the record's garbage, and removes them from `files`. */
+/* Adds the garbage of rule 2 to the record, and removes it from `files`. `is_partial` says that the
+ * key may have files that the scan could not see. */
 enum status resolve_forms_drop_unsealed(struct scan_list *files, const struct record *known,
-                                        struct record *record) MUST_CHECK;
+                                        bool is_partial, struct record *record) MUST_CHECK;
 
 /* Returns whether the version has a fragment. */
 bool resolve_forms_apply_to(const struct version *version);
