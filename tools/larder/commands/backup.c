@@ -546,7 +546,7 @@ static void report_restore(const struct backup *backup, const char *db)
             backup->shard);
     else
         say("Start the master on it, and run 'larder verify --repair'. Until that finishes, the\n"
-            "master refuses writes, and serves only objects that have not changed since the\n"
+            "master refuses writes, and serves only objects not changed or converted since the\n"
             "backup. If shards were added after the backup, start the master with --join URL.\n"
             "It then serves no keys until the repair "
             "ends.\n");
@@ -628,7 +628,8 @@ int restore_run(int argc, char **argv)
         "missing, empty, or an index without keys. It does not change until the new index is\n"
         "complete and verified, so you can interrupt the command and run it again.\n\n"
         "Afterwards, start the master and run 'larder verify --repair'. Until that finishes, the\n"
-        "master refuses writes, and serves only objects that have not changed since the backup.\n\n"
+        "master refuses writes, and serves only objects not changed or converted since the "
+        "backup.\n\n"
         "Exit status: 0 the index is in place, 1 it is not, 2 usage error.",
         options, sizeof options / sizeof options[0]};
     int result = arguments_run(&program, argc, argv, 1, 1, restore_all, &restore);
