@@ -1,8 +1,16 @@
 """A rebuild or a restore keeps what is left of an object that cannot be read."""
+import os
 
-from coded_recovery import CODED, REPLICAS, Recovery, put_back, remove
-from coding import files_of, labels_on_disks
+from coded_recovery import CODED, REPLICAS, SIZE, Recovery, put_back, remove
+from coding import MANIFEST, content, files_of, labels_on_disks
 from corruption import strip
+from harness import SLOW, poll
+from locks import LATE, MODE, UNTIL
+
+
+def unseal(files):
+    for file in files:
+        os.removexattr(file.path, MANIFEST)
 
 
 class Rebuild(Recovery):
@@ -30,6 +38,42 @@ class Rebuild(Recovery):
         put_back(fragments[1:] + bare)
         self.recover(backup)
         self.is_intact()
+
+    def test_fragments_that_lost_only_their_manifests_are_kept(self):
+        c = self.begin()
+        self.write("/all")
+        self.write("/most")
+        self.write_coded("/early")
+        backup = self.earlier_index()
+        fragments = self.encode("/all", "/most") + ([] if backup else self.encode("/early"))
+        c.master.stop()
+        unseal(files_of(c, "/all") + files_of(c, "/early") + files_of(c, "/most")[1:])
+        said = self.recover(backup, status=1)
+        self.assertRegex(said, "lost objects +%d " % (1 if backup else 2))
+        self.assertIn("/all: cannot be read, because its fragments lack", said)
+        c.larder("scrub", "--wait", "--patience", "1s")
+        for key in ["/most", "/early"] if backup else ["/most"]:
+            poll("the seals are restored", 60 * SLOW, lambda key=key: not c.record(key).get("missing"))
+            self.reads(c, key, self.values[key])
+        self.expect(c.get("/all"), 503)
+        self.assertEqual(labels_on_disks(c, "/all"), CODED)
+        put_back(fragments)
+        self.recover(backup)
+        self.is_intact()
+
+    def test_a_version_without_a_manifest_stays_listed_and_locked(self):
+        c = self.begin()
+        backup = self.earlier_index()
+        stored = self.ok(self.s3.put(self.k, content(1, SIZE), {MODE: "COMPLIANCE", UNTIL: LATE}))
+        version = stored.headers["x-amz-version-id"]
+        self.encode(self.k)
+        c.master.stop()
+        strip(*[file.path for file in files_of(c, self.k)])
+        self.recover(backup, status=1)
+        self.assertIn(b"<Size>%d<" % SIZE, self.read_back(self.b, versions="").body)
+        self.expect(self.s3.get(self.k), 503)
+        self.denied(self.s3.delete(self.k, versionId=version))
+        self.assertEqual(labels_on_disks(c, self.k), CODED)
 
 
 class Restore(Rebuild):

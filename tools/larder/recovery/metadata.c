@@ -22,6 +22,8 @@ struct evidence {
     bool unlisted;    /* A replica may have headers that its volume server did not list. */
     bool on_larder;   /* A replica is on a larder-volume. */
     bool bad_headers; /* A replica has malformed headers. */
+    /* If there is no manifest, these are the sizes of the last data fragment and of any other. */
+    uint64_t last_size, width;
 };
 
 struct metadata {
@@ -67,16 +69,47 @@ void metadata_free(struct metadata *metadata)
     free(metadata);
 }
 
+static void measure_fragment(void *arg, const struct scan_file *file)
+{
+    struct evidence *evidence = arg;
+    uint64_t *size =
+        file->label.number == file->label.code.data ? &evidence->last_size : &evidence->width;
+    *size = file->size > *size ? file->size : *size;
+}
+
+/* An object without a manifest is lost, but a listing of its bucket still needs its size. */
+static enum status measure_object(struct metadata *metadata, const struct key *key)
+{
+    const struct record *record = metadata->record;
+    if (record->md5[0] || !record->location_count)
+        return ST_OK;
+    for (size_t i = 0; i < record->location_count; i++)
+        if (!label_is_fragment(record->labels[i]) ||
+            !code_equal(record->labels[i].code, record->labels[0].code))
+            return ST_OK;
+    return scan_each_replica(metadata->reader, key, record, measure_fragment, &metadata->evidence);
+}
+
+/* Returns the size of the object that has fragments of this code, or 0 if it is not known. */
+static uint64_t coded_size(const struct metadata *metadata, struct code code)
+{
+    const struct manifest *manifest = record_manifest(metadata->record, code);
+    const struct evidence *evidence = &metadata->evidence;
+    uint64_t size = (code.data - 1U) * evidence->width + evidence->last_size;
+    if (manifest)
+        return manifest->size;
+    return fragment_width(code, size) == evidence->width ? size : 0;
+}
+
 /* A truncated file gets no vote, and neither does an empty one without a size attribute, which a
- * crash may have left. A fragment needs a manifest, which has the object's size. */
+ * crash may have left. */
 static void add_vote(void *arg, const struct scan_file *file)
 {
     struct metadata *metadata = arg;
-    const struct manifest *manifest = record_manifest(metadata->record, file->label.code);
-    if (label_is_fragment(file->label) && !manifest)
+    uint64_t size = file->size;
+    if (label_is_fragment(file->label) && !(size = coded_size(metadata, file->label.code)))
         return;
-    const struct meta meta = {manifest ? manifest->size : file->size, file->modified,
-                              file->headers ? file->headers : ""};
+    const struct meta meta = {size, file->modified, file->headers ? file->headers : ""};
     bool has_attributes = file->md5[0] || file->has_expected || meta.headers[0];
     if (file->has_expected ? file->expected != file->size : !file->size && !metadata->is_empty)
         return;
@@ -147,7 +180,9 @@ enum status metadata_find(struct metadata *metadata, const struct key *key,
     metadata->evidence = (struct evidence){0};
     metadata->record = record;
     metadata->is_empty = strcmp(record->md5, MD5_OF_EMPTY) == 0;
-    enum status st = scan_each_replica(metadata->reader, key, record, add_vote, metadata);
+    enum status st = measure_object(metadata, key);
+    if (!st)
+        st = scan_each_replica(metadata->reader, key, record, add_vote, metadata);
     if (!st)
         st = meta_votes_count(&metadata->votes, record, &metadata->text, &metadata->meta, &verdict);
     if (st)
