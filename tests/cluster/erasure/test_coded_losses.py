@@ -78,3 +78,14 @@ class Rebuild(Recovery):
 
 class Restore(Rebuild):
     RESTORES = True
+
+
+class BeforeTheLoss(Recovery):
+    def test_verify_warns_of_fragments_without_attributes(self):
+        c = self.begin()
+        self.write_coded("/key")
+        c.wait_idle()
+        strip(*[file.path for file in files_of(c, "/key")])
+        self.assertRegex(self.check(0), "could lose their objects$")
+        self.run_tool(c, 0, "scrub", "--wait")
+        self.assertRegex(self.check(0), "all is well$")

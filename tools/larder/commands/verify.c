@@ -70,6 +70,7 @@ struct verify {
     struct progress *progress;
     uint64_t keys;               /* The number of live and unlinked keys, counting each version. */
     uint64_t without_attributes; /* The number of replicas that lack their attributes. */
+    bool has_bare_fragments;     /* Whether one of those files belongs to a coded object. */
 
     struct workers *workers;  /* The threads that read replicas in the first check, with --deep. */
     struct findings findings; /* The main thread's findings for the current key. */
@@ -268,7 +269,9 @@ static void finish_text(const struct verify *verify, bool complete)
         progress_counts(&text, "# key~ could not be checked; ", (uint64_t[]){verify->unchecked});
     if (verify->repaired)
         progress_counts(&text, "# key~ repaired; ", (uint64_t[]){verify->repaired});
-    if (verify->problems == 0)
+    if (verify->problems == 0 && verify->has_bare_fragments)
+        buf_adds(&text, "fragments lack their attributes, so a rebuild could lose their objects");
+    else if (verify->problems == 0)
         buf_adds(&text, complete ? "all is well" : "no problems found so far");
     else
         progress_counts(&text, "# problem~:", &verify->problems);
@@ -496,6 +499,8 @@ static enum status compare_key(void *arg, struct version_records records, struct
         st = workers_submit_copy(verify->workers, &group->key, sizeof group->key);
     verify->keys += visible;
     verify->without_attributes += verify->findings.without_attributes;
+    verify->has_bare_fragments |=
+        verify->findings.without_attributes && verify->findings.has_fragments;
     progress_add(verify->progress, group->files.count);
     return st ? st : record_failure(verify, ST_OK);
 }
