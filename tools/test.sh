@@ -12,7 +12,7 @@ logs=build/logs
 mkdir -p "$logs" || exit 1
 quick_steps="quick-unit model quick-cluster quick-clients quick-faults"
 full_steps="format includes scripts pages first-tier tidy model unit tsan-unit fuzz faults clients cluster"
-full_steps+=" cluster-installed tsan-cluster cluster-alone"
+full_steps+=" cluster-installed tsan-cluster cluster-alone coded-s3 coded-faults"
 steps=" ${quick_steps/ model/} $full_steps "
 usage="Usage: test.sh [--full] [--failed] [--repeat N] [--stall] [STEP]...
 Without arguments, it runs the first tier, which tests every feature within ten minutes.
@@ -294,6 +294,10 @@ start suite counted cluster-installed release cluster "${unsanitized[@]}"
 # These files have the most concurrency. `make tsan` runs all of them.
 start suite one tsan-cluster san-thread cluster test_06_overwrite test_07_crash test_shard_lists
 start suite counted clients release clients
+wait
+TEST_CODED=1 start suite counted coded-s3 release cluster s3_api versions
+TEST_CODED=1 start suite counted coded-faults release faults test_kill.KillTest.test_random test_damage \
+    test_power.PowerTest.test_ext4 test_versions.VersionsTest.test_{kills,leader,shard_moves} test_automation
 wait
 suite counted faults release faults
 suite counted cluster-alone release cluster alone

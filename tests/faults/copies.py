@@ -23,7 +23,7 @@ def _key_of(path):
 def complaints_about(store, listed):
     """What is wrong with the files of a store whose janitor has nothing left to do. Each copy also
     goes into the history, as if a client had read it: all of them must be what the key holds now."""
-    complaints, found = [], {}
+    complaints, found, wanted = [], {}, {}
     for volume in store.volumes:
         for path in store.files(volume):
             start = store.history.now()
@@ -33,6 +33,7 @@ def complaints_about(store, listed):
                 continue
             verdict, text = judge(key, fragments.object_in(store, volume, path))
             found.setdefault(key, []).append((volume.name, generation))
+            wanted[key] = store.replicas if path == fragments.without_label(path) else 3
             if verdict == "good":
                 store.history.add("the disk of " + volume.name, key, GET, text, start, FOUND,
                                   counts=False)
@@ -43,9 +44,9 @@ def complaints_about(store, listed):
         volumes, generations = {v for v, _ in places}, {g for _, g in places}
         if key not in listed:
             complaints.append("files of %s, which is not there: %s" % (key, places))
-        elif len(places) != store.replicas or len(volumes) != len(places) or len(generations) != 1:
+        elif len(places) != wanted[key] or len(volumes) != len(places) or len(generations) != 1:
             complaints.append("%s has not %d copies of one version on as many volumes: %s" % (
-                key, store.replicas, places))
+                key, wanted[key], places))
     complaints += ["%s has no file" % key for key in listed if key not in found]
     return complaints + left_over(store)
 

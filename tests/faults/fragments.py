@@ -16,7 +16,9 @@ def without_label(path):
 def read_fragment(store, name):
     found = [file for volume in store.volumes for disk in (Path(volume.dir), *Path(volume.dir).glob("sv*"))
              if (file := disk / name).exists()]
-    if len(found) != 1:
+    if not found:
+        raise FileNotFoundError("no volume has the fragment " + name)
+    if len(found) > 1:
         raise AssertionError("the fragment %s exists %d times" % (name, len(found)))
     return found[0].read_bytes()
 

@@ -6,6 +6,7 @@ import unittest
 import means  # first: it says where the harness is
 from layout import file_path
 
+import fragments
 from damage import KINDS, damage, damage_attribute
 from store import FaultTest
 
@@ -22,6 +23,7 @@ class ValueTest(FaultTest):
             # Also some larger than what a volume holds back until it has compared all of it.
             client.put("/f/%d" % number, rng.choice((300, 4000, 50000, 50000, 1500000)))
         store.settle()
+        fragments.await_conversion(store)
         done = 0
         for begin in range(0, rounds, KEYS):
             hurts = self.plan(store, rng, attribute, min(KEYS, rounds - begin))
@@ -50,8 +52,10 @@ class ValueTest(FaultTest):
         for number in range(count):
             key = "/f/%d" % number
             record = store.record(key)
-            volume = store.volume_of(rng.choice(record["volumes"]))
-            path = volume.dir + file_path(key, record["generation"])
+            chosen = rng.randrange(len(record["volumes"]))
+            path = store.volume_of(record["volumes"][chosen]).dir + file_path(key, record["generation"])
+            if "labels" in record:
+                path += "." + record["labels"][chosen]
             plan.append(lambda path=path: damage_attribute(path, rng) if attribute
                         else damage(path, rng, rng.choice(KINDS)))
         return plan

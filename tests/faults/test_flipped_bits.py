@@ -10,6 +10,7 @@ import subprocess
 import unittest
 
 import means  # first: it says where the harness is
+import fragments
 import table
 from damage import damage
 from harness import SLOW, patience, poll
@@ -37,11 +38,12 @@ class FlippedBitsTest(S3Test):
         self.assertEqual(done.returncode, 0, done.stderr)
 
     def store_with_flipped_bits(self):
-        """In each object, two of the three replicas are corrupt."""
+        """In each object, two of the three replicas are corrupt, or one of the fragments."""
         for number, (name, data) in enumerate(self.objects.items()):
             key = "%s/old/%s" % (self.b, name)
             self.ok(self.s3.put(key, data))
-            for path in self.rng.sample(files_of(self.c, key), 2):
+            fragments.await_conversion(self.c)
+            for path in self.rng.sample(files_of(self.c, key), 1 if os.environ.get("TEST_CODED") else 2):
                 damage(path, self.rng, "flip")
             if number == OBJECTS // 2:
                 for folder in glob.glob(self.c.dir + "/volume*/*/.larder/checksums"):
@@ -50,11 +52,15 @@ class FlippedBitsTest(S3Test):
     def expect_intact_replicas(self, folder):
         """Reads the files on the disks, without larder."""
         expected = sorted(3 * [hashlib.md5(data).digest() for data in self.objects.values()])
+        fragments.await_conversion(self.c)
 
         def intact():
+            paths = files_of(self.c, "%s/%s/" % (self.b, folder))
             try:
-                return expected == sorted(hashlib.md5(pathlib.Path(path).read_bytes()).digest()
-                                          for path in files_of(self.c, "%s/%s/" % (self.b, folder)))
+                return expected == sorted(
+                    hashlib.md5(fragments.object_in(self.c, volume, path)).digest()
+                    for volume in self.c.volumes for path in self.c.files(volume)
+                    if os.path.join(volume.dir, path) in paths)
             except FileNotFoundError:  # it has just been moved to the quarantine
                 return False
         poll("every object has three intact replicas; seed %d" % self.seed, 60 * SLOW, intact, every=0.5)

@@ -1,10 +1,12 @@
 """A volume returns after its objects were repaired elsewhere, and after those replicas were lost too."""
 import means  # noqa: F401  first: it says where the harness is
+from coding import needs_replicas
 from harness import SLOW, poll
 from healing import wait_state
 from store import FaultTest
 
 
+@needs_replicas("reads from one volume alone")
 class LateReturn(FaultTest):
     def test_the_last_replicas_return(self):
         store = self.new_store(volumes=3, replicas=2, master_options=["--down-after", "1s"])
