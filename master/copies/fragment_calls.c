@@ -116,7 +116,7 @@ static void refused(struct fragment_call *call, int status, const char *body)
         {ST_PEER_TIMEOUT, FRAGMENT_NO_SOURCE, "a source did not respond in time"},
         {ST_METADATA_TOO_LARGE, FRAGMENT_NO_ROOM, "the file's attributes would be too large"},
         {ST_NOT_IMPLEMENTED, FRAGMENT_NO_ROOM, "its disk has no extended attributes"},
-        {ST_NO_SPACE, FRAGMENT_FULL, "its disk is full"},
+        {ST_NO_SPACE, FRAGMENT_FULL, "its disk is full; delete objects, or add a volume"},
         {ST_CONFLICT, FRAGMENT_OCCUPIED, NULL},
         {ST_UNAVAILABLE, FRAGMENT_FAILED, NULL},
     };

@@ -222,10 +222,10 @@ static void check_restored(struct master *master, struct health *health)
                    "If you still have a newer index, restart the master with it. Otherwise, run "
                    "'larder verify --repair' to reconcile the index with the volumes",
                    "the index was restored from a backup or is an older copy, %s",
-                   shards_active(master->shards)
-                       ? "so it may not match the volumes"
-                       : "so only objects that have not changed since then can be read, and lists "
-                         "are incomplete or refused");
+                   shards_active(master->shards) ? "so it may not match the volumes"
+                                                 : "so only objects that have not been changed or "
+                                                   "converted since then can be read, and lists "
+                                                   "are incomplete or refused");
 }
 
 /* Such a master's empty index is no sign of a wrong --db, or of missing volumes. */

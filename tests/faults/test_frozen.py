@@ -8,6 +8,7 @@ import unittest
 
 import means
 import secure
+from coding import needs_replicas
 from store import FaultTest, poll
 from timing import has_speed_limit, real_timeouts, speed_limit
 
@@ -90,6 +91,7 @@ class Readers:
 
 
 @real_timeouts
+@needs_replicas("freezes two of three volumes")
 class FrozenReadsTest(FaultTest):
     @has_speed_limit
     def test_all_but_one(self):
