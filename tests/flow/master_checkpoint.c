@@ -63,6 +63,11 @@ enum status index_snapshot_scan(struct index_snapshot *snapshot, const struct bu
     return ST_OK;
 }
 
+bool index_has_fragments(const struct index *index UNUSED)
+{
+    return false;
+}
+
 bool index_has_versions(const struct index *index UNUSED)
 {
     return false;
