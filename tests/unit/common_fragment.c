@@ -150,6 +150,16 @@ START_TEST(malformed_records_are_corrupt)
                       texts[i]);
 }
 
+START_TEST(a_record_accepts_no_more_files_than_it_can_store)
+{
+    struct record rec = {0};
+    for (size_t i = 0; i < RECORD_REPLICAS_MAX; i++)
+        ck_assert(!record_add_file(&rec, replica_at("a:1")));
+    ck_assert_int_eq(record_add_file(&rec, replica_at("a:1")), ST_TOO_LARGE);
+    ck_assert_uint_eq(rec.location_count, RECORD_REPLICAS_MAX);
+    record_free(&rec);
+}
+
 START_TEST(only_different_fragments_of_one_code_add_up)
 {
     const struct label labels[] = {{{2, 1}, 1}, {{2, 1}, 1},   {{2, 2}, 2},   {{2, 1}, 3},
@@ -169,6 +179,7 @@ int main(void)
                          malformed_labels_are_refused, data_fragments_add_up_to_the_object,
                          a_manifest_is_read_back_only_if_complete, keys_of_every_length_have_names,
                          the_stored_forms_are_fixed, malformed_records_are_corrupt,
+                         a_record_accepts_no_more_files_than_it_can_store,
                          only_different_fragments_of_one_code_add_up, NULL});
     return suite_run(suite);
 }

@@ -45,9 +45,9 @@ static unsigned violate(struct record *rec, int how)
         ck_assert_int_eq(record_set_replicas(rec, NULL, 0), ST_OK);
         return 1;
     case 1:
-        while (rec->location_count <= RECORD_REPLICAS_MAX)
-            ck_assert_int_eq(record_add_file(rec, replica_at("b:1")), ST_OK);
-        return 1;
+        ck_assert(!record_add_file(rec, (struct object_file){"b:1", {{2, 1}, 1}}));
+        ck_assert(!record_set_manifest(rec, &(struct manifest){.code = {2, 1}}));
+        return 5;
     case 2:
         record_move(rec, KEY_DELETED);
         return 2;
