@@ -1,9 +1,11 @@
-"""A store with 4+2 converts in the background, and then loses two disks and its index."""
+"""Stores convert in the background, and then lose disks and their index."""
 import os
 import shutil
 import unittest
 
 from coding import CodedTest, content, files_of, labels_of, labels_on_disks, wait_labels
+from harness import SLOW, poll
+from histories import versioning
 
 
 class Life(CodedTest):
@@ -48,6 +50,26 @@ class Life(CodedTest):
             file.volume.kill()
         c.catch_up()
         is_readable()
+
+    def test_old_versions_are_repaired_and_moved(self):
+        c, key = self.coded_store("2+1", "--erasure-pause", "0"), self.b + "/versioned"
+        self.ok(self.s3.put(key, content(0)))
+        self.ok(versioning(self.s3, self.b))
+        second = self.ok(self.s3.put(key, content(1))).headers["x-amz-version-id"]
+        self.ok(self.s3.put(key, content(2)))
+        poll("all versions are converted", 60 * SLOW,
+             lambda: labels_on_disks(c, key) == sorted(3 * labels_of("2+1")), every=0.1)
+        lost, drained, last = c.volumes
+        for _ in range(2):
+            self.tool(c, "add-volume", c.new_volume().address)
+        lost.kill()
+        self.tool(c, "remove-volume", "--lost", lost.address)
+        self.tool(c, "drain", "--wait", drained.address)
+        self.tool(c, "repair", "--wait")
+        drained.kill()
+        last.kill()
+        for seed, version in enumerate(("null", second)):
+            self.assertTrue(self.ok(self.s3.get(key, versionId=version)).body == content(seed))
 
 
 if __name__ == "__main__":
