@@ -90,9 +90,9 @@ struct redundancy redundancy_of_locations(struct volumes *volumes, const char *c
     struct redundancy found = {0};
     redundancy_find_domains(volumes, locations, count, chosen, domains);
     for (size_t i = 0; i < count; i++) {
-        found.volumes += domains[i].bits[DOMAIN_VOLUME] >> i & 1;
-        found.disks += domains[i].bits[DOMAIN_DISK] >> i & 1;
-        found.zones += domains[i].bits[DOMAIN_ZONE] >> i & 1;
+        found.volumes += (unsigned)(domains[i].bits[DOMAIN_VOLUME] >> i & 1);
+        found.disks += (unsigned)(domains[i].bits[DOMAIN_DISK] >> i & 1);
+        found.zones += (unsigned)(domains[i].bits[DOMAIN_ZONE] >> i & 1);
     }
     return found;
 }
