@@ -108,12 +108,13 @@ class LayoutTest(ClusterTest):
         disks = [self.mount(f"{volume.dir}/{name}", 8) for name in ("sv00", "sv01")]
         volume.start()
         self.start(c)
-        for i in range(10):
+        for i in range(40):
             self.expect(c.put(f"/{i}", "x"), 201)
+        hidden = sum(path.startswith("sv01/") for path in c.files(volume))
         subprocess.check_call(["umount", "-l", disks[1]])
         self.assertNotIn("sv00", self.shows(c, volume.address + " degraded", "sv01 down"))
         with Console(c) as console:
-            console.shows(" of 10 objects have no available replica")
+            console.shows(f"{hidden} of 40 objects have no available replica")
             self.assertNotRegex(console.text(), r"(?<!Access )\bkeys?\b")
 
     def test_encryption_is_declared_by_every_volume(self):
