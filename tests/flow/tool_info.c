@@ -20,7 +20,7 @@ static const char *const invalid[] = {
     "'labels':['1of2+1','4of2+1']",
     "'labels':['1of2+1','1of9+1']",
     "'manifests':[7]",
-    "'manifests':['2+1:10:" MD5 "']",
+    ("'manifests':['2+1:10:" MD5 "']"),
     "'manifests':['" MANIFEST ":" MD5 "']",
     "'garbage':[{'volume':'b:1','label':2}]",
     "'garbage':[{'volume':'b:1','label':'13of8+4'}]",
