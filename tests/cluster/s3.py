@@ -109,7 +109,7 @@ class S3:
     def request(self, method, path, body=None, fields=None, **query):
         with self.begin(method, path, body, fields, **query) as connection:
             answer = connection.send(body or b"").answer(method)
-        if method in ("PUT", "POST") and answer.status == 200 and os.environ.get("TEST_CODED"):
+        if os.environ.get("TEST_CODED") and method in ("PUT", "POST") and answer and answer.status == 200:
             convert_now(self.port, path)
         return answer
 
