@@ -5,6 +5,8 @@
 root=$(cd "$(dirname "$0")/../.." && pwd)
 commit=$(git -C "$root" rev-parse --verify "$1^{commit}") || exit 2
 tree=$root/build/base/$commit${2:+-quick}
+# Tests that run in parallel may ask for the same commit. One builds it, and the others wait.
+mkdir -p "$root/build/base" && exec 9>"$tree.lock" && flock 9 || exit 1
 if [ ! -e "$tree/built" ]; then
     # Ignore the variables of a calling make, and the warnings that newer compilers give for old code.
     # ccache keeps the objects for other clones.
