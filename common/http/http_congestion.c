@@ -51,3 +51,11 @@ bool http_host_is_congested(const char *host)
 {
     return loop_now_ms() < link_to(host)->congested_until_ms;
 }
+
+bool http_congestion_awaits_ack(int fd)
+{
+    struct tcp_info info = {0};
+    socklen_t len = sizeof info;
+    return !getsockopt(fd, IPPROTO_TCP, TCP_INFO, &info, &len) &&
+           (info.tcpi_unacked || info.tcpi_notsent_bytes);
+}

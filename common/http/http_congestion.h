@@ -8,7 +8,9 @@
  * distance nor a slow server causes that, and a dead host sends no packets.
  *
  * While a host is congested, the HTTP client extends the timeout for connecting to it, and the
- * timeouts of a GET or HEAD, by up to HTTP_CONGESTION_GRACE_MS.
+ * timeouts of a GET or HEAD, by HTTP_CONGESTION_GRACE_MS. A packet that is lost twice needs longer
+ * than that, so the grace begins only when the host has acknowledged all of the call's packets. The
+ * whole extension is at most HTTP_CONGESTION_MAX_MS.
  */
 #ifndef LARDER_COMMON_HTTP_CONGESTION_H
 #define LARDER_COMMON_HTTP_CONGESTION_H
@@ -19,12 +21,16 @@ struct http_call;
 
 enum {
     HTTP_CONGESTED_RTT_MS = 50, /* This is above the 40 ms by which Linux may delay an ACK. */
-    HTTP_CONGESTION_GRACE_MS = 5000
+    HTTP_CONGESTION_GRACE_MS = 5000,
+    HTTP_CONGESTION_MAX_MS = 30000
 };
 
 /* Records what the kernel knows about a connection to the host. Any thread may call these two. */
 void http_congestion_sample(const char *host, int fd);
 bool http_host_is_congested(const char *host);
+
+/* Returns true if the peer's kernel has yet to acknowledge the connection or any of its data. */
+bool http_congestion_awaits_ack(int fd);
 
 /* Samples the call's connection, and returns whether its host is congested. This is for callers
  * that have timeouts of their own. */

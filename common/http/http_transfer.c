@@ -84,6 +84,7 @@ struct progress {
     uint64_t resolve_deadline_ms, connect_deadline_ms;
     uint64_t active_ms;  /* When the stage began or data last moved. */
     uint64_t sampled_ms; /* When the call began, or was last sampled for congestion. */
+    uint64_t unacked_ms; /* When the overdue call last had unacknowledged packets, or 0. */
     bool only_reads;     /* The method is GET or HEAD. */
     char addresses[HTTP_NAMES_ADDRESSES];
     const char *address, *next_address; /* These point into `addresses`, or are NULL. */
@@ -432,15 +433,21 @@ bool http_call_check_congestion(struct http_call *call)
 
 /* Returns whether a timeout that expired at `due` is extended. A request that changes something
  * keeps its overall deadline, because a lease or a claim may depend on it. */
-static bool waits_for_congestion(const struct http_transfer *transfer, uint64_t due)
+static bool waits_for_congestion(struct http_transfer *transfer, uint64_t due)
 {
-    const struct progress *now = &transfer->now;
-    uint64_t limit = due + HTTP_CONGESTION_GRACE_MS;
+    struct progress *now = &transfer->now;
+    bool may_wait = now->stage == CONNECTING ? !now->next_address
+                                             : now->stage == HANDSHAKING || now->only_reads;
+    if (!may_wait || !http_host_is_congested(transfer->host))
+        return false;
+    if (has_socket(transfer) && http_congestion_awaits_ack(now->fd))
+        now->unacked_ms = loop_now_ms();
+    uint64_t grace_from = now->unacked_ms > due ? now->unacked_ms : due;
+    uint64_t limit =
+        earlier_deadline(grace_from + HTTP_CONGESTION_GRACE_MS, due + HTTP_CONGESTION_MAX_MS);
     if (!now->only_reads)
         limit = earlier_deadline(limit, transfer->call->deadline_ms);
-    bool may_wait = now->stage == CONNECTING ? !now->next_address : now->only_reads;
-    return may_wait && loop_now_ms() + CONGESTION_POLL_MS <= limit &&
-           http_host_is_congested(transfer->host);
+    return loop_now_ms() + CONGESTION_POLL_MS <= limit;
 }
 
 static void resolve(struct http_transfer *transfer);

@@ -3,7 +3,6 @@ import os
 import re
 import subprocess
 import unittest
-from concurrent.futures import ThreadPoolExecutor
 
 import means  # noqa: F401  first: it says where the harness is
 from harness import poll
@@ -17,9 +16,9 @@ QUEUE = "tbf rate 2mbit burst 16k latency 1500ms"
 
 
 class FullLinks(MachinesTest):
-    def upload(self, s3, path, body):
-        with Raw(s3.port, 300, s3.host.rpartition(":")[0], tls=True) as connection:
-            return connection.send(s3.request_head("PUT", path, body) + body).answer("PUT").status
+    def start_upload(self, s3, path, body):
+        connection = self.enterContext(Raw(s3.port, 300, s3.host.rpartition(":")[0], tls=True))
+        return connection.send(s3.request_head("PUT", path, body) + body)
 
     def test_uploads_fill_the_link_of_a_machine(self):
         for machine in self.machines:
@@ -34,9 +33,9 @@ class FullLinks(MachinesTest):
 
         start = len(leader.output())
         bodies = {f"/full/{i}": os.urandom(SIZE) for i in range(UPLOADS)}
-        with ThreadPoolExecutor(UPLOADS) as pool:
-            statuses = list(pool.map(lambda path: self.upload(s3, path, bodies[path]), bodies))
-        self.assertEqual(statuses, [200] * UPLOADS)
+        # They begin in turn, because a burst of TLS handshakes would overload the processor before the link.
+        uploads = [self.start_upload(s3, path, body) for path, body in bodies.items()]
+        self.assertEqual([upload.answer("PUT").status for upload in uploads], [200] * UPLOADS)
         host = re.escape(busy.host)
         blame = rf".*(?:volume={host}.* to=down|replicate .*place={host}|event=term-over).*"
         self.assertEqual(re.findall(blame, leader.output()[start:]), [])
