@@ -113,7 +113,9 @@ static void set_concurrency(struct conversion_job *job)
     conversion_note_repair(job->master->conversion, repairing);
     bool pauses = repairing || job->owed_ms > TICK_MS || now < job->resume_ms ||
                   !conversion_is_possible(job->master, why);
-    job->walk.concurrency = pauses ? 0 : CONCURRENCY;
+    /* On a full disk, two conversions can keep taking the space that one alone would need. */
+    unsigned most = job->pass.setbacks_in_a_row ? 1 : CONCURRENCY;
+    job->walk.concurrency = pauses ? 0 : most;
 }
 
 static uint64_t shortest_pause_ms(const struct conversion_job *job)

@@ -9,8 +9,9 @@ from harness import SLOW, poll, start_together
 from power import disks_for
 
 
-def disk_states(c):
-    return {disk["state"] for volume in c.admin("/admin/volumes")["volumes"]
+def reported(c, member):
+    """Returns the values that the master has for the disks."""
+    return {disk[member] for volume in c.admin("/admin/volumes")["volumes"]
             for disk in volume["subvolumes"].values()}
 
 
@@ -32,21 +33,23 @@ class ConversionDisksTest(ConversionTest):
     def test_a_full_store_shrinks_and_decoding_does_not_fill_it(self):
         disks = disks_for(self, "ext4")
         c = self.relayed_store("--min-replicas", "3", place=disks.place, volume_options=["--reserve", "3M"])
-        keys = []
-        while self.expect(c.put(key := "/large/%d" % len(keys), content(key)), 201, 507).status == 201:
-            keys.append(key)
+        keys = ["/large/%d" % n for n in range(16)]
+        for key in keys:
+            self.expect(c.put(key, content(key)), 201)
         for volume in c.volumes:
             with open(volume.dir + "/../filler", "wb") as file:
                 file.write(bytes(max(0, shutil.disk_usage(volume.dir).free - (3 << 20))))
-        poll("all disks are full", 30 * SLOW, lambda: disk_states(c) == {"full"})
+        poll("all disks are full", 30 * SLOW, lambda: reported(c, "state") == {"full"})
+        self.expect(c.put("/one-more", b"x"), 507)
         self.restart_with(c, "--erasure", "2+1", "--erasure-pause", "100ms", ready=False)
         for key in keys:
             wait_labels(c, key, labels_of("2+1"))
-        poll("no disk is full", 30 * SLOW, lambda: disk_states(c) == {"up"})
+        poll("no disk is full", 30 * SLOW, lambda: reported(c, "state") == {"up"})
 
         for volume in c.volumes:  # A tenth of each disk is more than 5 MiB.
             with open(volume.dir + "/../filler", "ab") as file:
                 file.write(bytes(shutil.disk_usage(volume.dir).free - (5 << 20)))
+        poll("the free space has been measured", 30 * SLOW, lambda: max(reported(c, "free")) <= 5 << 20)
         self.restart_with(c, "--erasure", "off")
         self.assertIn("less than a tenth", self.run_tool(c, 1, "rebalance").stderr.decode())
         for key in keys:
