@@ -32,6 +32,10 @@ enum feature {
 #define HEADER_MANIFEST     "Larder-Manifest"
 #define HEADER_MD5          "Larder-MD5"
 
+/* Says what a volume server could not check in a file without attributes (volume/masters/lookup.c).
+ */
+#define HEADER_UNVERIFIED "Larder-Unverified"
+
 /* Each of these has the ID of a deposit, in lower-case hex digits. */
 #define HEADER_DEPOSIT "Larder-Deposit"
 #define HEADER_ADOPT   "Larder-Adopt"

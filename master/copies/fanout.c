@@ -16,6 +16,7 @@
 #include "common/base/buf.h"
 #include "common/base/log.h"
 #include "common/base/loop.h"
+#include "common/format/features.h"
 #include "common/http/http_client.h"
 #include "common/http/last_modified.h"
 #include "master/context.h"
@@ -66,7 +67,7 @@ static void read_response(struct fanout_response *response, const struct http_ca
         response->md5[0] = 0;
     const char *seal = http_call_header(call, HEADER_MANIFEST);
     response->is_sealed = seal && manifest_parse(seal, strlen(seal), &response->manifest);
-    response->is_unverified = response->is_sealed && http_call_header(call, "Larder-Unverified");
+    response->is_unverified = response->is_sealed && http_call_header(call, HEADER_UNVERIFIED);
     if (response->is_sealed)
         response->time_ms = last_modified_ms(call);
 }

@@ -378,7 +378,7 @@ static void add_vote(struct lookup *lookup, const struct http_call *call)
      * empty file on a server that does not sync. */
     if (!meta.size && strcmp(md5 ? md5 : lookup->object->rec.md5, MD5_OF_EMPTY) != 0)
         return;
-    bool unverified = http_call_header(call, "Larder-Unverified");
+    bool unverified = http_call_header(call, HEADER_UNVERIFIED);
     bool has_attributes = !unverified && (md5 || http_call_header(call, HEADER_DIGEST));
     struct buf lines = BUF_INIT;
     http_call_each_header(call, stored_headers_collect, &lines);

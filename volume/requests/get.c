@@ -42,6 +42,7 @@
 #include <unistd.h>
 
 #include "common/base/buf.h"
+#include "common/format/features.h"
 #include "common/format/key.h"
 #include "common/http/http_server.h"
 #include "common/http/http_unsent.h"
@@ -710,7 +711,7 @@ static void disclaim_seal(const struct get *get)
 {
     const struct store_op *op = &get->flow.op;
     struct subvolume_report disk;
-    http_reply_header(get->flow.req, "Larder-Unverified", "seal");
+    http_reply_header(get->flow.req, HEADER_UNVERIFIED, "seal");
     subvolume_report(subvolumes_find(op->disks, op->subvolume), &disk);
     if (!disk.no_attributes)
         scrub_suspect(get->flow.service->scrub, op->subvolume, op->file);
@@ -728,7 +729,7 @@ static void get_send_file(struct get *get)
     /* The file's size could not be confirmed, and the file may be truncated. This header tells a
      * master not to record that size in the index. */
     if (get->lookup.failed || (get->lookup.found && !get->lookup.has_size))
-        http_reply_header(req, "Larder-Unverified", "size");
+        http_reply_header(req, HEADER_UNVERIFIED, "size");
     else if (get->lookup.found && get->object.attributes.manifest[0])
         disclaim_seal(get);
     if (plan->status / 100 == 2) {
