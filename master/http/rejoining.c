@@ -49,6 +49,7 @@ struct rejoining {
     uint64_t asked_ms; /* When the last round ended, or a master last passed. */
     uint64_t alone_ms; /* Since when this master has led without seeing another one pass. */
     uint64_t led_ms;   /* Since when this master has led. */
+    size_t machines;   /* How many were running or gone when `fails_for_others` was last false. */
 };
 
 static _Atomic enum replica_risk last_risk = RISK_UNKNOWN;
@@ -159,6 +160,15 @@ static bool machine_runs_master(struct cluster *cluster, const char *address)
     return false;
 }
 
+static size_t count_running_masters(struct cluster *cluster)
+{
+    struct cluster_master peer;
+    size_t count = 0;
+    while (cluster_running_master(cluster, count, &peer))
+        count++;
+    return count;
+}
+
 /* Counts up to two machines that have a volume that is down, and no master to report it. A rolling
  * restart causes only one. */
 static unsigned count_gone_machines(const struct master *master)
@@ -208,13 +218,17 @@ static void searched(enum risk_scope scope, enum replica_risk risk)
     last_risk = risk;
 }
 
-static void track_gone_machines(const struct master *master, bool leads)
+static void track_gone_machines(struct rejoining *job, bool leads)
 {
+    const struct master *master = job->timed.worker->master;
     unsigned gone = leads ? 0 : count_gone_machines(master);
-    bool is_coded = index_has_fragments(master->index);
-    reports_for_others = gone > 1 || (gone && is_coded && is_one_of_two_reporters(master->cluster));
-    /* A machine that has returned reports its own fragments, however long its refill takes. */
-    if (fails_for_others && (leads || (is_coded && !gone)))
+    size_t running = count_running_masters(master->cluster);
+    reports_for_others = gone > 1 || (gone && is_one_of_two_reporters(master->cluster));
+    /* A machine that has returned reports its own files, however long its refill takes. One that
+     * was given up reports nothing. */
+    if (!fails_for_others)
+        job->machines = running + gone;
+    else if (leads || (!gone && running >= job->machines))
         searched(RISKS_ALL, RISK_NONE);
 }
 
@@ -319,7 +333,7 @@ static void tick(void *arg)
     track_absence(job, serves);
     if (!leads)
         job->led_ms = loop_now_ms();
-    track_gone_machines(master, leads);
+    track_gone_machines(job, leads);
     if (serves && !missing_part(master))
         check_replicas(job);
     if (serves && leads && last_risk != RISK_NONE)

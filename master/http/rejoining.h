@@ -6,7 +6,8 @@
  *
  * An orchestrator does not probe the machines that it has scaled away. So while two machines are
  * gone, the followers look for RISKS_ALL in their place. The leader does not, and stays in service.
- * A coded object may have no margin once a single machine is gone, so two followers then do that.
+ * With two replicas or a code, one absent machine can leave no margin, so two followers do that for
+ * it. If only one follower is left, the chart's disruption budget already allows no eviction.
  *
  * If every machine were waiting, clients would reach none, and could not even free the space that
  * repair needs. The leader therefore "stands in" while no other master passes the probe.

@@ -50,7 +50,7 @@ def templates():
     assert "--erasure" not in rendered
     for value, option in ("2+1", "2+1"), ("off", "off"), ("false", "off"):
         coded = render("erasure=" + value).stdout
-        assert f"- --erasure={option}\n" in coded and "maxUnavailable: 1\n" in coded, coded
+        assert f"- --erasure={option}\n" in coded and "minAvailable: 2\n" in coded, coded
     for value in "2+3", "4", "true":
         expect_refusal("erasure=" + value, "erasure")
     expect_refusal("pods=2", "pods cannot be 2")
@@ -131,6 +131,29 @@ def delete_each_volume(store, ledger):
         assert all(store.volume_of(pod) != volume for pod, volume in volumes.items())
         store.await_failover()
     return ledger.expect_no_errors() + ", " + ledger.expect_nothing_lost()
+
+
+def scale_behind_helm(store, ledger):
+    """The budget allows no second missing pod, whatever size the StatefulSet has."""
+    def await_budget(pods, allowed):
+        def is_current():
+            status = store.get("pdb", "larder")["status"]
+            return (status["expectedPods"], status["disruptionsAllowed"]) == (pods, allowed)
+        poll(f"the budget allows {allowed} of {pods} pods to be evicted", is_current)
+
+    store.kubectl("scale", "statefulset/larder", "--replicas=2")
+    await_budget(2, 0)
+    poll("both pods are ready", lambda: all(map(is_ready, store.pods().values())))
+    assert not store.evict("larder-0") and not store.evict("larder-1")
+    store.kubectl("scale", "statefulset/larder", "--replicas=4")
+    poll("the fourth pod refuses to start",
+         lambda: "--machines" in store.kubectl("logs", "larder-3", check=False).stdout)
+    await_budget(4, 1)
+    store.kubectl("scale", "statefulset/larder", "--replicas=3")
+    store.kubectl("delete", "pvc/data-larder-3")
+    await_budget(3, 1)
+    store.await_failover()
+    return ledger.expect_nothing_lost()
 
 
 def delete_all_pods(store, ledger):
@@ -238,7 +261,7 @@ def shrinking_needs_confirmation(store, _ledger):
 
 
 STORES = {"three": [install, native_api, rollout_restart, upgrade, metrics, delete_the_leader,
-                    delete_each_volume, delete_all_pods, full_store],
+                    delete_each_volume, scale_behind_helm, delete_all_pods, full_store],
           "one": [one_pod_with_an_existing_secret, reinstall, grow_to_three, rollback_keeps_all_pods,
                   shrinking_needs_confirmation]}
 

@@ -208,6 +208,19 @@ class Probe(OrchestratedTest):
         self.launch(*machines[3:])
         self.await_probe(*machines)
 
+    def test_a_pod_with_one_of_two_replicas_is_scaled_away(self):
+        machines = self.new_pods(4)
+        for machine in machines:
+            machine.options = ["--replicas=2"]
+        *others, last = self.install(machines)
+        self.await_cluster(*machines)
+        self.store_everywhere(objects(100))
+        last.stop()
+        others[0].until("only one pod passes",
+                        lambda: sum(map(passes, others)) == 1 and sum(map(reports_risk, others)) == 2)
+        self.launch(last)
+        self.await_probe(*machines)
+
     @unittest.skipUnless(os.environ.get("SOAK"), "runs in `make soak`")
     def test_pods_on_one_node(self):
         """The chart gives each pod its node as the zone, also when it upgrades a store that had none."""

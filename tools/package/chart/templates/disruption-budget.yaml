@@ -8,7 +8,8 @@ metadata:
   labels: {{- include "larder.labels" . | nindent 4 }}
 spec:
   # etcd tolerates only one missing pod, whatever the number of replicas or parity fragments.
-  maxUnavailable: 1
+  # Unlike maxUnavailable, this also counts a pod that `kubectl scale` has removed.
+  minAvailable: {{ sub .Values.pods 1 }}
   selector:
     matchLabels: {{- include "larder.selector" . | nindent 6 }}
 {{- end }}
