@@ -5,11 +5,11 @@
  * understands three more headers in a pull:
  *
  * - With HEADER_MANIFEST, a fragment is stored only if it matches the manifest, and is sealed
- * before it gets its name. Otherwise, the response is 422.
+ *   before it gets its name. Otherwise, the response is 422.
  * - With `Larder-Unlinked: 1`, the file gets the mark of UNLINK before it gets its name.
  * - With `Larder-Converting: 1`, the master may abandon the pull and unlock the key. The pull ends
  *   if the master disconnects, and gets 409 instead of replacing a different file. A fragment may
- *   use a quarter of the disk's reserve.
+ *   use a quarter of the disk's reserve, and is marked as a draft unless it is sealed.
  *
  * A pull that fails because one server cannot connect to another has HEADER_UNREACHABLE.
  */

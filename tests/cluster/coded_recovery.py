@@ -21,8 +21,7 @@ def put_back(saved, sealed=True):
         path.parent.mkdir(parents=True, exist_ok=True)
         path.write_bytes(data)
         for name, value in attributes.items():
-            if sealed or name != MANIFEST:
-                os.setxattr(path, name, value)
+            os.setxattr(path, name, value if sealed or name != MANIFEST else b"draft")
         os.utime(path, ns=(time, time))
 
 

@@ -119,17 +119,30 @@ START_TEST(fragments_of_two_codes_do_not_add_up)
 }
 END_TEST
 
-START_TEST(too_few_unsealed_fragments_show_no_version)
+START_TEST(drafts_show_no_version)
 {
-    unseal(add_fragment(three_one, 1, 5, MD5_A));
-    unseal(add_fragment(three_one, 2, 5, MD5_A));
-    unseal(add_fragment(two_one, 3, 5, MD5_A));
+    (void)add_form(5);
+    for (size_t i = 0; i < group.files.count; i++) {
+        unseal(&group.files.items[i]);
+        group.files.items[i].is_draft = true;
+    }
     (void)add_copy(0, 4, MD5_B);
     expect(MD5_B, 1, 3);
 }
 END_TEST
 
-START_TEST(enough_unsealed_fragments_stay_unless_deleted_or_replicated)
+START_TEST(a_draft_stays_beside_a_fragment_that_lost_its_manifest)
+{
+    unseal(add_fragment(three_one, 1, 5, MD5_A));
+    unseal(add_fragment(three_one, 2, 5, MD5_A));
+    group.files.items[1].is_draft = true;
+    (void)add_copy(0, 4, MD5_B);
+    expect("", 2, 0);
+    ck_assert(got.lacks_fragments && !got.fell_back);
+}
+END_TEST
+
+START_TEST(unsealed_fragments_stay_unless_deleted_or_replicated)
 {
     unseal(add_fragment(two_one, 1, 5, MD5_A));
     unseal(add_fragment(two_one, 3, 5, MD5_A));
@@ -294,7 +307,8 @@ int main(void)
     const TTest *const tests[] = {a_complete_form_needs_no_work,
                                   two_fragments_on_one_volume_are_not_complete,
                                   fragments_of_two_codes_do_not_add_up,
-                                  too_few_unsealed_fragments_show_no_version,
+                                  drafts_show_no_version,
+                                  a_draft_stays_beside_a_fragment_that_lost_its_manifest,
                                   a_skipped_volume_may_complete_an_unsealed_fragment,
                                   one_seal_vouches_for_the_fragments_that_match_it,
                                   committed_fragments_stay_without_their_seals,
@@ -308,7 +322,7 @@ int main(void)
     Suite *suite = suite_create("tool/resolve_forms");
     TCase *tcase = suite_case(suite, "forms", tests);
     tcase_add_loop_test(tcase, a_corrupt_manifest_is_outvoted, 0, 3);
-    tcase_add_loop_test(tcase, enough_unsealed_fragments_stay_unless_deleted_or_replicated, 0, 3);
+    tcase_add_loop_test(tcase, unsealed_fragments_stay_unless_deleted_or_replicated, 0, 3);
     tcase_add_checked_fixture(tcase, setup, teardown);
     return suite_run(suite);
 }

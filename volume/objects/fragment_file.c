@@ -22,6 +22,7 @@ enum status fragment_file_read_seal(struct subvolume *sub, int fd, const struct 
     if (!label_is_fragment(label))
         return ST_OK;
     enum status st = store_read_attribute(sub, fd, op, MANIFEST_ATTRIBUTE, manifest, MANIFEST_TEXT);
+    attributes->is_draft = !strcmp(manifest, MANIFEST_OF_DRAFT);
     if (!attributes->has_size ||
         !fragment_file_matches(manifest, label, attributes->md5, attributes->size))
         manifest[0] = '\0';

@@ -4,6 +4,8 @@
  *
  * A fragment is *sealed* if it has a manifest that agrees with its label, MD5 and size. A corrupt
  * manifest thus leaves a fragment that no longer counts, but from which a repair can still read.
+ * Until its first seal, a fragment is a *draft*. Recovery must tell the two cases apart, because a
+ * draft can outlast a deleted object.
  *
  * All functions but fragment_file_matches() block.
  */
@@ -19,12 +21,13 @@
 #include "volume/objects/store.h"
 
 #define MANIFEST_ATTRIBUTE "user.larder.manifest"
+#define MANIFEST_OF_DRAFT  "draft"
 
 /* Returns true if `manifest` is a valid text, and lists a fragment with these properties. */
 bool fragment_file_matches(const char *manifest, struct label label, const char *md5,
                            uint64_t size) MUST_CHECK;
 
-/* Adds the manifest to the other attributes of an open file, if that is a sealed fragment. */
+/* Adds `manifest` and `is_draft` to the other attributes of an open file. */
 enum status fragment_file_read_seal(struct subvolume *sub, int fd, const struct store_op *op,
                                     struct label label,
                                     struct store_attributes *attributes) MUST_CHECK;

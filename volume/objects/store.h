@@ -61,6 +61,7 @@ struct store_attributes {
     /* The block digest if the object's MD5 is pending, or "". */
     char digest[BLOCK_DIGEST_HEX + 1];
     char manifest[MANIFEST_TEXT]; /* The seal of a fragment (fragment_file.h), or "". */
+    bool is_draft;                /* True for a fragment that has never been sealed. */
 };
 
 /* The attribute that holds the block digest of an object that was joined without an MD5. */

@@ -357,7 +357,7 @@ static enum status set_attributes(struct writing *w, const struct writing_end *e
     return st || !end->headers ? st : set_headers(w, end->headers);
 }
 
-/* Adds what other files get later, from a seal or an UNLINK. */
+/* Marks the file as sealed or as a draft (fragment_file.h), and as unlinked. */
 static enum status set_marks(struct writing *w, const struct writing_end *end)
 {
     enum status st = ST_OK;
@@ -365,6 +365,8 @@ static enum status set_marks(struct writing *w, const struct writing_end *end)
         st = fragment_file_matches(end->manifest, path_label(w->op->file), end->md5, w->written)
                  ? store_add_attribute(w->sub, w->fd, w->op, MANIFEST_ATTRIBUTE, end->manifest)
                  : ST_DIGEST;
+    else if (w->op->converts && label_is_fragment(path_label(w->op->file)))
+        st = store_add_attribute(w->sub, w->fd, w->op, MANIFEST_ATTRIBUTE, MANIFEST_OF_DRAFT);
     if (!st && end->unlinked)
         st = store_add_attribute(w->sub, w->fd, w->op, STORE_UNLINKED_ATTRIBUTE, "1");
     return st;

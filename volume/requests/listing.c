@@ -14,7 +14,7 @@
  * An entry's `type` is "file", "directory" or "other". Each byte of a name that is not valid UTF-8
  * is written as \udcXX. A file that the server may not open is marked `unreadable`, and has only
  * its size and time. A file whose MD5 is pending has "pending":true and `digest` instead of `md5`.
- * A sealed fragment has `manifest`.
+ * A sealed fragment has `manifest`, and one that has never been sealed has `draft`.
  */
 #include "volume/requests/listing.h"
 
@@ -335,6 +335,8 @@ static void add_meta(const struct details *details, struct buf *out)
         buf_addf(out, ", \"pending\":true, \"digest\":\"%s\"", attributes->digest);
     if (attributes->manifest[0])
         buf_addf(out, ", \"manifest\":\"%s\"", attributes->manifest);
+    if (attributes->is_draft)
+        buf_adds(out, ", \"draft\":true");
     if (attributes->created)
         buf_addf(out, ", \"created\":%" PRIu64, attributes->created);
     if (attributes->no_epoch)

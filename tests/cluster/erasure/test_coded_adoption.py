@@ -1,5 +1,8 @@
-"""`larder verify` runs while conversions are in progress."""
-from converting import ConversionTest
+"""Recovery meets conversions that have not finished."""
+from coded_recovery import put_back, save
+from coding import content, files_of
+from converting import PROVE, ConversionTest
+from harness import SLOW, poll
 
 
 class AdoptionTest(ConversionTest):
@@ -10,3 +13,20 @@ class AdoptionTest(ConversionTest):
         self.run_tool(c, 0, "verify", "--repair", "--adopt")
         self.release_all()
         self.assert_nothing_lost(c)
+
+    def test_late_fragments_do_not_revive_a_deleted_key(self):
+        c = self.relayed_store()
+        self.expect(c.put("/deleted", content(1)), 201)
+        self.stop_at(c, PROVE, "/deleted")
+        late = save(file for file in files_of(c, "/deleted") if file.label != "replica")
+        self.assertEqual(len(late), 3)
+        self.expect(c.delete("/deleted"), 204)
+        self.release_all()
+        poll("the deletion has left no trace", 60 * SLOW, lambda: not c.record("/deleted"))
+        self.lose_index(c)
+        put_back(late)
+        self.run_tool(c, 0, "rebuild", "--db", c.path("index"), "--subvolumes", "1",
+                      "--volumes", ",".join(c.names()))
+        c.start_master()
+        self.expect(c.get("/deleted"), 404)
+        poll("the fragments are removed", 60 * SLOW, lambda: not files_of(c, "/deleted"))

@@ -42,7 +42,7 @@ class Rebuild(Recovery):
             put_back(fragments[key], sealed=False)
         put_back(fragments["/half-sealed"][:1] + replicas["/both???"][:1] + fragments["/two-codes"][:2])
         put_back(fragments["/overwritten"] + replicas["/overwritten"] + fragments["/reused"][:1])
-        put_back(fragments["/deleted"][:1], sealed=False)
+        put_back(fragments["/deleted"], sealed=False)
         strip(*[file.path for file in files_of(c, "/bare")[:2]])
         remove(files_of(c, "/one-lost")[:1])
         os.truncate(files_of(c, "/truncated")[1].path, 100)

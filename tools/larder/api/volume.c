@@ -242,6 +242,7 @@ static void parse_attributes(const struct json *entry, struct listing_item *item
     if (md5 && md5_parse(md5, item->md5))
         item->md5[0] = 0;
     item->manifest = json_text(json_member(entry, "manifest"));
+    item->is_draft = json_bool(json_member(entry, "draft"), false);
     item->has_expected = json_int(json_member(entry, "expected"), -1) >= 0;
     item->expected = json_unsigned(entry, "expected");
     item->unlinked = json_bool(json_member(entry, "unlinked"), false);

@@ -44,6 +44,7 @@ struct listing_item {
     uint64_t modified; /* The file's modification time in Unix milliseconds, or 0. */
     char md5[MD5_HEX + 1];
     const char *manifest; /* The text of a sealed fragment's manifest, or NULL. */
+    bool is_draft;        /* The file is a fragment that has never been sealed. */
     /* The Content-Type and the stored headers as percent-encoded lines, or NULL if the server did
      * not report them. Owned by the listing. */
     const char *headers;

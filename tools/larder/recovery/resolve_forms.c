@@ -22,25 +22,21 @@ static bool was_listed(const struct record *known, const struct scan_file *file)
 }
 
 /* Returns whether an unsealed fragment may be among an object's only bytes. A conversion removes no
- * replica before it has sealed all fragments, but a copy of a disk can drop their manifests. */
-static bool may_be_needed(const struct scan_list *files, const struct scan_file *file,
-                          bool is_partial)
+ * replica while it has a draft. But a copy of a disk can drop manifests, or predate them. */
+static bool may_be_needed(const struct scan_list *files, const struct scan_file *file)
 {
     struct label shown[RECORD_REPLICAS_MAX];
     size_t count = 0;
-    unsigned numbers = 0;
+    bool has_only_drafts = true;
     for (size_t i = 0; i < files->count; i++) {
         const struct scan_file *other = &files->items[i];
         if (other->generation != file->generation)
             continue;
-        if (code_equal(other->label.code, file->label.code))
-            numbers |= 1U << other->label.number;
+        has_only_drafts &= other->is_draft;
         if (content_is_shown(other) && count < RECORD_REPLICAS_MAX)
             shown[count++] = other->label;
     }
-    if (count)
-        return !form_is_readable(shown, count, ALL_FILES);
-    return is_partial || __builtin_popcount(numbers) >= file->label.code.data;
+    return !has_only_drafts && !(count && form_is_readable(shown, count, ALL_FILES));
 }
 
 /* A fragment that an index has committed was sealed, and has merely lost its manifest. */
@@ -50,13 +46,12 @@ static bool was_committed(const struct record *known, const struct scan_file *fi
 }
 
 enum status resolve_forms_drop_unsealed(struct scan_list *files, const struct record *known,
-                                        bool is_partial, struct record *record)
+                                        struct record *record)
 {
     enum status st = ST_OK;
     for (size_t i = files->count; i-- > 0 && !st;) {
         struct scan_file *file = &files->items[i];
-        if (!file->is_unsealed || was_committed(known, file) ||
-            may_be_needed(files, file, is_partial))
+        if (!file->is_unsealed || was_committed(known, file) || may_be_needed(files, file))
             continue;
         st = record_add_garbage(record, file->generation, file->naming, scan_object_file(file));
         *file = files->items[--files->count];

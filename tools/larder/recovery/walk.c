@@ -174,6 +174,7 @@ static bool add_file(struct walker *walker, const char *directory, const struct 
                              .has_expected = item->has_expected,
                              .created = item->created,
                              .modified = item->modified,
+                             .is_draft = item->is_draft,
                              .unlinked = item->unlinked};
     if (len < 0 || (size_t)len >= sizeof path)
         return false;
