@@ -9,8 +9,8 @@
  *
  * While a host is congested, the HTTP client extends the timeout for connecting to it, and the
  * timeouts of a GET or HEAD, by HTTP_CONGESTION_GRACE_MS. A packet that is lost twice needs longer
- * than that, so the grace begins only when the host has acknowledged all of the call's packets. The
- * whole extension is at most HTTP_CONGESTION_MAX_MS.
+ * than that. So with `awaits_lost_packets`, the grace begins only when the host has acknowledged
+ * all of the call's packets. The whole extension is at most HTTP_CONGESTION_MAX_MS.
  */
 #ifndef LARDER_COMMON_HTTP_CONGESTION_H
 #define LARDER_COMMON_HTTP_CONGESTION_H

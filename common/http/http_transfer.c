@@ -440,7 +440,8 @@ static bool waits_for_congestion(struct http_transfer *transfer, uint64_t due)
                                              : now->stage == HANDSHAKING || now->only_reads;
     if (!may_wait || !http_host_is_congested(transfer->host))
         return false;
-    if (has_socket(transfer) && http_congestion_awaits_ack(now->fd))
+    if (transfer->call->spec.awaits_lost_packets && has_socket(transfer) &&
+        http_congestion_awaits_ack(now->fd))
         now->unacked_ms = loop_now_ms();
     uint64_t grace_from = now->unacked_ms > due ? now->unacked_ms : due;
     uint64_t limit =

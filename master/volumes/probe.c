@@ -223,6 +223,7 @@ struct http_call *probe_start(struct worker *worker, const char *address, const 
                                         .headers = headers,
                                         .done = done,
                                         .arg = arg,
+                                        .awaits_lost_packets = true,
                                         .connect_timeout_ms = config->voltimeout_ms,
                                         .timeout_ms = config->voltimeout_ms};
     return reach_address(worker, address, "/admin/health?owners",

@@ -27,11 +27,14 @@ bool http_congestion_awaits_ack(int fd UNUSED)
     return true;
 }
 
-static void time_out(const char *method)
+static void time_out(const char *method, bool awaits_lost_packets)
 {
     struct http_fetcher *fetcher = http_fetcher_new();
     int frozen = listen_somewhere(&port);
-    const struct http_call_spec spec = {.method = method, .url = url("/"), .timeout_ms = 100};
+    const struct http_call_spec spec = {.method = method,
+                                        .url = url("/"),
+                                        .timeout_ms = 100,
+                                        .awaits_lost_packets = awaits_lost_packets};
     ck_assert_int_ne(http_fetch(fetcher, &spec), ST_OK);
     http_fetcher_free(fetcher);
     (void)close(frozen);
@@ -39,15 +42,16 @@ static void time_out(const char *method)
 
 START_TEST(the_grace_begins_when_the_request_has_arrived)
 {
-    time_out("GET");
+    time_out("GET", true);
     ck_assert_uint_eq(polls_until_ack, 0);
-    ck_assert_uint_ge(loop_now_ms() - unacked_ms, HTTP_CONGESTION_GRACE_MS - 100);
+    ck_assert_uint_ge(loop_now_ms() - unacked_ms, HTTP_CONGESTION_GRACE_MS * 9 / 10);
 }
 END_TEST
 
-START_TEST(a_change_keeps_its_deadline)
+START_TEST(other_calls_do_not_wait_for_that)
 {
-    time_out("DELETE");
+    time_out("DELETE", true);
+    time_out("GET", false);
     ck_assert_uint_gt(polls_until_ack, 0);
 }
 END_TEST
@@ -55,7 +59,7 @@ END_TEST
 int main(void)
 {
     const TTest *const tests[] = {the_grace_begins_when_the_request_has_arrived,
-                                  a_change_keeps_its_deadline, NULL};
+                                  other_calls_do_not_wait_for_that, NULL};
     Suite *suite = suite_create("common_http_packet_loss");
     (void)suite_case(suite, "timeouts", tests);
     return suite_run(suite);
