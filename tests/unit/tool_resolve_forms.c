@@ -163,6 +163,7 @@ START_TEST(a_skipped_volume_may_complete_an_unsealed_fragment)
 {
     struct scan_file *file = add_fragment(two_one, 1, 0, MD5_A);
     unseal(file);
+    file->is_draft = true;
     file->created = BACKUP_MS + 1;
     know(NO_CODE, 0);
     unseen = volumes[1];

@@ -940,7 +940,7 @@ enum status resolve(struct resolver *resolver, struct scan_group *group, const s
     if (!st)
         st = apply_tombstones(resolver, &group->tombstones, record);
     if (!st)
-        st = resolve_forms_drop_unsealed(&group->files, known, record);
+        st = resolve_forms_drop_unsealed(&group->files, known, may_be_elsewhere(resolver), record);
     if (st)
         return st;
     resolver->recreated = was_recreated(resolver, group);

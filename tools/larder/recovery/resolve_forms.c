@@ -23,7 +23,8 @@ static bool was_listed(const struct record *known, const struct scan_file *file)
 
 /* Returns whether an unsealed fragment may be among an object's only bytes. A conversion removes no
  * replica while it has a draft. But a copy of a disk can drop manifests, or predate them. */
-static bool may_be_needed(const struct scan_list *files, const struct scan_file *file)
+static bool may_be_needed(const struct scan_list *files, const struct scan_file *file,
+                          bool is_partial)
 {
     struct label shown[RECORD_REPLICAS_MAX];
     size_t count = 0;
@@ -36,7 +37,9 @@ static bool may_be_needed(const struct scan_list *files, const struct scan_file 
         if (content_is_shown(other) && count < RECORD_REPLICAS_MAX)
             shown[count++] = other->label;
     }
-    return !has_only_drafts && !(count && form_is_readable(shown, count, ALL_FILES));
+    if (count)
+        return !form_is_readable(shown, count, ALL_FILES);
+    return is_partial || !has_only_drafts;
 }
 
 /* A fragment that an index has committed was sealed, and has merely lost its manifest. */
@@ -46,12 +49,13 @@ static bool was_committed(const struct record *known, const struct scan_file *fi
 }
 
 enum status resolve_forms_drop_unsealed(struct scan_list *files, const struct record *known,
-                                        struct record *record)
+                                        bool is_partial, struct record *record)
 {
     enum status st = ST_OK;
     for (size_t i = files->count; i-- > 0 && !st;) {
         struct scan_file *file = &files->items[i];
-        if (!file->is_unsealed || was_committed(known, file) || may_be_needed(files, file))
+        if (!file->is_unsealed || was_committed(known, file) ||
+            may_be_needed(files, file, is_partial))
             continue;
         st = record_add_garbage(record, file->generation, file->naming, scan_object_file(file));
         *file = files->items[--files->count];

@@ -3,9 +3,9 @@
  *
  * 1. The record lists every replica and sealed fragment of the winning content (content.h). No form
  *    is chosen here. A record with several is suspect, so that the master's repair chooses one.
- * 2. An unsealed fragment is garbage, and shows no version, if its version is readable without it
- *    or has nothing but drafts (volume/objects/fragment_file.h). It stays if the earlier index
- *    lists it.
+ * 2. An unsealed fragment that the earlier index does not list is garbage, and shows no version, in
+ *    two cases. Either the version is readable without it, or the version has nothing but drafts
+ *    (volume/objects/fragment_file.h) and can have no files elsewhere.
  * 3. Any other fragment shows that its version was committed. If no form is readable, the object is
  *    lost. It keeps its record, and no older generation takes its place.
  * 4. The MD5 and the manifests come from the fragments, or failing that, from the earlier index.
@@ -30,9 +30,10 @@ struct scan_file;
 struct scan_list;
 struct version;
 
-/* Adds the garbage of rule 2 to the record, and removes it from `files`. */
+/* Adds the garbage of rule 2 to the record, and removes it from `files`. `is_partial` says that the
+ * key may have files that the scan could not see. */
 enum status resolve_forms_drop_unsealed(struct scan_list *files, const struct record *known,
-                                        struct record *record) MUST_CHECK;
+                                        bool is_partial, struct record *record) MUST_CHECK;
 
 /* Returns whether the version has a fragment. */
 bool resolve_forms_apply_to(const struct version *version);
