@@ -114,7 +114,7 @@ static void set_concurrency(struct conversion_job *job)
     bool pauses = repairing || job->owed_ms > TICK_MS || now < job->resume_ms ||
                   !conversion_is_possible(job->master, why);
     /* On a full disk, two conversions can keep taking the space that one alone would need. */
-    unsigned most = job->pass.setbacks_in_a_row ? 1 : CONCURRENCY;
+    unsigned most = job->pass.setbacks_in_a_row || job->doublings ? 1 : CONCURRENCY;
     job->walk.concurrency = pauses ? 0 : most;
 }
 
