@@ -479,7 +479,8 @@ static const struct {
      "Check which server is running there; see 'A volume is foreign' in larder-recovery(7)", NULL},
     {VOLUME_READ_ONLY, "read-only",
      "Check the volume server's log. Remount or replace the disk, then restart the server. Replace "
-     "only one disk at a time, and keep it until 'larder verify' succeeds",
+     "only one disk at a time, and check it with 'larder verify --old-disk DIR' before "
+     "you erase it",
      NULL},
     {VOLUME_FULL, "full",
      ADD_VOLUME_ADVICE ", or free up space. Uploads cannot use the reserve of a disk (--reserve)",

@@ -238,8 +238,8 @@ START_TEST(coded_objects_may_need_the_old_disks)
           "The disks of /mnt/disk2/larder on store1 and /mnt/disk2/larder on store2 are "
           "read-only.|" SAFE
           ". No data is lost if a disk fails now.|Remount them and restart their servers, or see "
-          "'Replace a disk' in larder-disks(7). Keep the old disks until 'larder verify' succeeds, "
-          "because coded objects may need them.");
+          "'Replace a disk' in larder-disks(7). Keep the old disks until you have run 'larder "
+          "verify --old-disk DIR', because coded objects may need them.");
 }
 END_TEST
 

@@ -457,9 +457,9 @@ static void rebuild_report(const struct rebuild *rebuild)
     for (size_t i = 0; i < WALK_STRAYS_SHOWN && rebuild->found.stray[i]; i++)
         say("  %s\n", rebuild->found.stray[i]);
     if (inventory_has_exclusions(rebuild->inventory))
-        say("The index does not include the files of lost or excluded volumes. If such a volume\n"
-            "turns up with its old files, keep them; see\n"
-            "larder-recovery(7), 'Recover objects from an old disk'.\n");
+        say("The index does not include the files of lost or excluded volumes. Objects that were\n"
+            "only there now get 404. Keep those disks, and see\n"
+            "larder-recovery(7), 'Before you erase an old disk'.\n");
 }
 
 /* Returns whether the new index is known to lack nothing that the volumes once had. */

@@ -9,6 +9,7 @@
  *    suspects.
  * 4. verify_suspects() waits briefly and checks each suspect again. Problems that remain are
  *    printed and reported to the master.
+ * 5. With --old-disk, old_disk_compare() looks up that disk's files in the scratch database.
  *
  * The second check keeps an object that is written, moved or deleted during the run from being
  * mistaken for a problem.
@@ -36,6 +37,7 @@
 #include "tools/larder/recovery/inventory.h"
 #include "tools/larder/recovery/merge.h"
 #include "tools/larder/recovery/missing_volumes.h"
+#include "tools/larder/recovery/old_disk.h"
 #include "tools/larder/recovery/reconcile.h"
 #include "tools/larder/recovery/scan.h"
 #include "tools/larder/recovery/topology.h"
@@ -50,6 +52,7 @@ struct verify {
     char *master;
     char *scratch;
     struct option_list without; /* The volumes and disks to skip. */
+    struct option_list old_disks;
     unsigned long long rate;
     unsigned threads;
     unsigned settle_ms;
@@ -132,7 +135,7 @@ static void add_line(struct buf *out, const struct key *key, const struct findin
     if (label_is_fragment(finding->label))
         buf_addf(out, ", fragment %s", label_text(finding->label, label));
     buf_addf(out, ": %s", finding->detail);
-    if (finding->problem == PROBLEM_EXTRA) {
+    if (finding->problem == PROBLEM_EXTRA || finding->problem == PROBLEM_UNKNOWN) {
         struct buf path = BUF_INIT;
         if (name_path(&path, key, finding->generation, finding->naming, finding->label) == ST_OK)
             buf_addf(out, ", in %s", buf_text(&path) + 1);
@@ -178,6 +181,11 @@ static void report_key(struct verify *verify, const struct key *key,
         output_error("out of memory; a problem could not be printed");
     (void)pthread_mutex_unlock(&verify->lock);
     buf_free(&text);
+}
+
+static void report_unknown(void *arg, const struct key *home, struct finding *finding)
+{
+    report_key(arg, home, &(struct findings){.list = finding, .count = 1});
 }
 
 /* Prints the paths that a replica and the lacking fragments of the version have on any disk. */
@@ -252,6 +260,10 @@ static void finish_text(const struct verify *verify, bool complete)
                  "'larder scrub --wait'. Any that remain may be an object's only copy. Save\n"
                  "those that you need, and then remove the files, not the keys. Their paths\n"
                  "are relative to their disk's directory, such as DIR/volume.\n");
+    if (verify->by_problem[PROBLEM_UNKNOWN])
+        buf_adds(&text,
+                 "Unless you have deleted the unknown objects, upload their files before you\n"
+                 "erase the old disk; see larder-recovery(7), 'Before you erase an old disk'.\n");
     if (verify->without_attributes)
         progress_counts(&text,
                         "Extended attributes are missing from # replica~; 'larder scrub --wait' "
@@ -562,7 +574,10 @@ static enum status verify_keys(struct verify *verify)
     verify->has_results = true;
     if (verify->json)
         say("{\"findings\":[");
-    return verify_suspects(verify);
+    st = verify_suspects(verify);
+    for (size_t i = 0; i < verify->old_disks.count && !st; i++)
+        st = old_disk_compare(verify->old_disks.items[i], verify->scan, report_unknown, verify);
+    return st;
 }
 
 /* --- The command --- */
@@ -653,6 +668,11 @@ static int verify_all(void *arg, char *const *none UNUSED, int count UNUSED)
                      "--repair, --json or --masters");
         return EXIT_TROUBLE;
     }
+    if (verify->old_disks.count && (verify->repair || verify->missing_files || verify->masters)) {
+        output_error("verify: --old-disk cannot be used with --repair, --missing-files or "
+                     "--masters. Run them separately");
+        return EXIT_TROUBLE;
+    }
     if (verify->masters)
         return verify_masters(verify);
     bool healthy = true;
@@ -709,7 +729,8 @@ static const char summary[] =
     "  size       a replica has the wrong size, or the replicas' sizes differ\n"
     "  md5        a replica's MD5 differs from the index (only --deep computes it)\n"
     "  few        the object is under-replicated\n"
-    "  tombstone  a volume records an existing object as deleted\n\n"
+    "  tombstone  a volume records an existing object as deleted\n"
+    "  unknown    only an --old-disk has the object, so it was either deleted or lost\n\n"
     "With --missing-files, prints only the paths of the files that unreadable objects need,\n"
     "for 'rsync --files-from'; see larder-recovery(7), 'Recover objects from an old disk'.\n\n"
     "With --json, prints one JSON document with the following members:\n"
@@ -737,6 +758,8 @@ int verify_run(int argc, char **argv)
          "with --repair, treat the index as restored"},
         {"missing-files", 0, OPTION_FLAG, &verify.missing_files, 0, 0, NULL, NULL,
          "print only the paths that unreadable objects need"},
+        {"old-disk", 0, OPTION_LIST, &verify.old_disks, 0, 0, NULL, "DIR,...",
+         "also list the objects that only these replaced disks have"},
         {"json", 'j', OPTION_FLAG, &verify.json, 0, 0, NULL, NULL, "print JSON"},
         {"rate", 0, OPTION_SIZE, &verify.rate, 0, 0, NULL, "BYTES",
          "with --deep, maximum bytes to read per second (default: no limit)"},

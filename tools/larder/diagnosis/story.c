@@ -182,8 +182,9 @@ static void tell_disks(struct story_item *item, const struct writer *writer, enu
     buf_adds(&item->advice, disk_texts[kind].step[several]);
     /* Fragments on these disks still count, so the story may call the data safe. */
     if (several && kind == CAUSE_DISK_READ_ONLY && report_is_coded(writer->outage.status))
-        buf_adds(&item->advice, ". Keep the old disks until 'larder verify' succeeds, because "
-                                "coded objects may need them");
+        buf_adds(&item->advice,
+                 ". Keep the old disks until you have run 'larder verify --old-disk DIR', because "
+                 "coded objects may need them");
     if (writer->supervised && !*string_member(outage_get(&writer->outage, kind, 0)->volume, "dir"))
         buf_adds(&item->advice, ". The log of 'larder server' there names the directory");
 }

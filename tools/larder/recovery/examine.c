@@ -39,8 +39,8 @@
 
 const char *problem_name(enum problem problem)
 {
-    static const char *const words[PROBLEM_COUNT] = {"missing", "extra", "size",
-                                                     "md5",     "few",   "tombstone"};
+    static const char *const words[PROBLEM_COUNT] = {"missing", "extra",     "size",   "md5",
+                                                     "few",     "tombstone", "unknown"};
     return words[problem];
 }
 
@@ -173,7 +173,8 @@ static const char *why_missing(const struct record *record, struct label label,
     if (!file)
         return "the fragment does not exist";
     if (!record_manifest(record, label.code))
-        return "the index has no manifest for the fragment";
+        return "the index has no manifest for the fragment; see larder-recovery(7), "
+               "'What a rebuild cannot recover'";
     return file->is_unsealed ? "the fragment has no manifest" : NULL;
 }
 

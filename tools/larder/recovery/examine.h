@@ -34,6 +34,7 @@ enum problem {
     PROBLEM_MD5,     /* A replica's MD5 differs from the index or from the other replicas. */
     PROBLEM_UNDER_REPLICATED, /* The object is under-replicated. */
     PROBLEM_TOMBSTONE,        /* A tombstone on a volume marks the current version as deleted. */
+    PROBLEM_UNKNOWN,          /* Only an old disk has the version; see old_disk.h. */
     PROBLEM_COUNT
 };
 

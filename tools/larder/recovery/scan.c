@@ -245,6 +245,14 @@ static size_t stored_size(bool has_manifest)
     return has_manifest ? sizeof(struct scan_file) : offsetof(struct scan_file, manifest);
 }
 
+const struct key *scan_home_key(struct key *space, const struct key *key, uint64_t generation,
+                                enum naming naming)
+{
+    if (naming_is_null(naming) || version_key(space, key, version_id_of(generation, naming)))
+        return key;
+    return space;
+}
+
 /* Key, generation, location, naming and label determine a file's path, so different files always
  * get different entries. */
 enum status scan_add(struct scan *scan, enum scan_kind kind, const struct key *key,
@@ -252,9 +260,7 @@ enum status scan_add(struct scan *scan, enum scan_kind kind, const struct key *k
 {
     unsigned char entry[ENTRY_MAX];
     struct key home;
-    if (!naming_is_null(file->naming) &&
-        !version_key(&home, key, version_id_of(file->generation, file->naming)))
-        key = &home;
+    key = scan_home_key(&home, key, file->generation, file->naming);
     size_t len = write_entry(entry, key, (int)kind, file->generation, location, (int)file->naming,
                              file->label);
     char value[sizeof *file + SCAN_HEADERS_MAX + 1];

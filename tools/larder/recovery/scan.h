@@ -137,6 +137,10 @@ enum status scan_open_temporary(struct scan **created, const char *dir,
 /* Closes the scan, which may be NULL, and removes its directory. Free all readers first. */
 void scan_discard(struct scan *scan);
 
+/* Returns the key of a file's group, which is either the object's key or is written to `space`. */
+const struct key *scan_home_key(struct key *space, const struct key *key, uint64_t generation,
+                                enum naming naming);
+
 /* These functions add entries. `location` is a position in the `locations` that were passed to
  * scan_open(). Entries are buffered until a batch is full or scan_flush() is called. On failure, an
  * error is printed and the scan must not be used further. */

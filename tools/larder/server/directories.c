@@ -111,10 +111,11 @@ static bool match_known(struct matching *matching, struct inspected *dir)
         assign(matching, disk, dir);
         return check_contents(members, disk, dir->replace);
     }
-    output_error("%s is a disk that has been replaced or forgotten, and its objects are outdated. "
-                 "Leave it out. Empty it for reuse only after 'larder verify' has succeeded, "
-                 "because it may have the last replica or a needed fragment of an object",
-                 dir->path);
+    output_error(
+        "%s is a disk that has been replaced or forgotten, and its objects are outdated. "
+        "Leave it out. Empty it for reuse only after a check with 'larder verify --old-disk DIR', "
+        "because it may have the last replica or a needed fragment of an object",
+        dir->path);
     return false;
 }
 

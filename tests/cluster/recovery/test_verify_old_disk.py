@@ -1,0 +1,60 @@
+"""`larder verify --old-disk` finds the objects that a rebuilt index has never known."""
+import json
+import pathlib
+import re
+
+from supervised import ServerTest, objects, snapshot
+
+VERSIONING = b"<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>"
+
+
+class OldDisksTest(ServerTest):
+    def replace_first(self, store, *args):
+        store.stop()
+        (store / "a").rename(store / "old")
+        store.run(*args, "--replace", "a", "--setup-only")
+        store.start(*args)
+        store.until("the store is intact", lambda: "all is well" in store.larder(
+            "verify", "--settle", "1ms", status=None))
+
+    def verify(self, store, directory, status, *options):
+        return store.larder("verify", "--settle", "1ms", "--old-disk", store / directory, *options,
+                            status=status)
+
+    def test_a_rebuild_has_missed_the_only_replicas(self):
+        store, args = self.local_machine(), ["a", "b", "--replicas", "1"]
+        store.start(*args)
+        stored = self.fill(store, objects(40))
+        store.settle()
+        lost = store.holds("a", stored)
+        self.replace_first(store, *args)
+        before = snapshot(store / "old")
+
+        said = self.verify(store, "old", 1)
+        found = re.findall(r"(?m)^unknown +(/photos/\S+) on ([^:,]+).*, in (\S+)$", said)
+        self.assertEqual({key for key, _, _ in found}, lost)
+        self.assertEqual(json.loads(self.verify(store, "old/volume", 1, "--json"))["problems"]["unknown"],
+                         len(lost))
+        self.fill(store, {key: pathlib.Path(disk, path).read_bytes() for key, disk, path in found})
+        self.assert_readable(store, stored)
+        self.assertIn("all is well", self.verify(store, "old", 0))
+        self.assertEqual(snapshot(store / "old"), before)
+
+        (store / "unmounted").mkdir()
+        for directory, cause in ("a", "is running"), ("unmounted", "no volume"), ("absent", "No such file"):
+            self.assertIn(cause, " ".join(self.verify(store, directory, 2).split()))
+        self.assertIn("cannot be used", self.verify(store, "old", 2, "--repair"))
+
+    def test_each_version_counts(self):
+        store = self.local_machine()
+        store.start("a", "b")
+        s3, key = store.s3(), "/photos/" + "long?" * 80
+        self.soon(lambda: s3.put("/photos"), 200)
+        self.expect(s3.put("/photos", VERSIONING, versioning=""), 200)
+        versions = [self.expect(s3.put(key, body), 200).headers["x-amz-version-id"] for body in (b"1", b"2")]
+        self.replace_first(store, "a", "b")
+        self.verify(store, "old", 0)
+        self.soon(lambda: store.s3().delete(key, versionId=versions[0]), 204)
+        store.settle()
+        finding, = json.loads(self.verify(store, "old", 1, "--json"))["findings"]
+        self.assertEqual((finding["problem"], finding["version"]), ("unknown", versions[0]))
