@@ -15,7 +15,8 @@
 
 #define ADVICE                                                                                     \
     "It is not used, and nothing on it is erased. It may have last replicas or needed fragments, " \
-    "which 'larder verify --missing-files' lists. To reuse the disk, move the volume's directory " \
+    "which 'larder verify --old-disk DIR' detects. To reuse the disk, move the volume's "          \
+    "directory "                                                                                   \
     "away and start with an empty one, with --replace; see larder-recovery(7), "                   \
     "'A disk returns too late'"
 

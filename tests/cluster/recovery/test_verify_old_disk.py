@@ -2,7 +2,9 @@
 import json
 import pathlib
 import re
+import shutil
 
+from harness import file_path
 from supervised import ServerTest, objects, snapshot
 
 VERSIONING = b"<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>"
@@ -41,9 +43,35 @@ class OldDisksTest(ServerTest):
         self.assertEqual(snapshot(store / "old"), before)
 
         (store / "unmounted").mkdir()
-        for directory, cause in ("a", "is running"), ("unmounted", "no volume"), ("absent", "No such file"):
-            self.assertIn(cause, " ".join(self.verify(store, directory, 2).split()))
-        self.assertIn("cannot be used", self.verify(store, "old", 2, "--repair"))
+        part = "old/volume" + file_path(min(lost))[:3]
+        for directory in "a", "unmounted", "old/volume/.larder", part:
+            self.assertIn("no volume with objects", " ".join(self.verify(store, directory, 2).split()))
+        self.assertIn("No such file", store.larder("verify", "--old-disk", "", status=2))
+        self.assertIn("needs a directory", store.larder("verify", "--old-disk", status=2))
+        for option in "--repair", "--without=127.0.0.1:1":
+            self.assertIn("cannot be used", self.verify(store, "old", 2, option))
+
+    def test_old_disks_in_disorder(self):
+        store = self.local_machine()
+        store.start("a")
+        self.fill(store, {"/kept": b"intact"})
+        store.settle()
+        for disk, generation in ("one", 7), ("one", 9), ("two", 8), ("two", 9):
+            path = store / f"{disk}/sv00{file_path('/lost')}.{generation}"
+            path.parent.mkdir(parents=True, exist_ok=True)
+            path.write_text("object")
+        (store / "two/sv01").mkdir()
+        (store / "two/lost+found").mkdir()
+        (store / "two/lost+found/#12").write_text("object")
+        said = self.verify(store, "one", 2, store / "two")
+        self.assertEqual(re.findall(r"unknown +/lost .*generation (\d+)", said), ["9"])
+        for cause in "is not mounted", "fsck", "the check is not complete":
+            self.assertIn(cause, " ".join(said.split()))
+
+        shutil.copytree(store / "a/volume", store / "copy", ignore=shutil.ignore_patterns(".larder"))
+        self.verify(store, "copy", 0)
+        (store / f"a/volume{file_path('/kept')}").write_text("rotten")
+        self.assertIn("/kept", self.verify(store, "copy", 1))
 
     def test_each_version_counts(self):
         store = self.local_machine()

@@ -148,7 +148,8 @@ class DisksTest(ServerTest):
         self.assert_refused(store, [*"abc", "--setup-only"], "but it does not exist")
         store.run(*"ac", "--replace", "b", "--setup-only")
         self.assert_refused(store, [*"abc", "copy"], "has been replaced or forgotten")
-        self.assertIn("only after a check with 'larder verify --old-disk DIR'", " ".join(store.output().split()))
+        self.assertIn("only after a check with 'larder verify --old-disk DIR'",
+                      " ".join(store.output().split()))
 
 
 class FileSystemsTest(NetworkTest):

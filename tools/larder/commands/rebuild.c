@@ -458,7 +458,7 @@ static void rebuild_report(const struct rebuild *rebuild)
         say("  %s\n", rebuild->found.stray[i]);
     if (inventory_has_exclusions(rebuild->inventory))
         say("The index does not include the files of lost or excluded volumes. Objects that were\n"
-            "only there now get 404. Keep those disks, and see\n"
+            "only there now get 404. Keep their disks, and see\n"
             "larder-recovery(7), 'Before you erase an old disk'.\n");
 }
 

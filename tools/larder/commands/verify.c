@@ -9,7 +9,7 @@
  *    suspects.
  * 4. verify_suspects() waits briefly and checks each suspect again. Problems that remain are
  *    printed and reported to the master.
- * 5. With --old-disk, old_disk_compare() looks up that disk's files in the scratch database.
+ * 5. With --old-disk, old_disks_compare() looks up those disks' files in the scratch database.
  *
  * The second check keeps an object that is written, moved or deleted during the run from being
  * mistaken for a problem.
@@ -18,6 +18,7 @@
  * and 4. With --missing-files, step 4 prints only the paths that unreadable objects need.
  */
 #include <inttypes.h>
+#include <limits.h>
 #include <pthread.h>
 #include <stdatomic.h>
 #include <stdbool.h>
@@ -52,7 +53,8 @@ struct verify {
     char *master;
     char *scratch;
     struct option_list without; /* The volumes and disks to skip. */
-    struct option_list old_disks;
+    bool has_old_disks;
+    struct old_disks old_disks;
     unsigned long long rate;
     unsigned threads;
     unsigned settle_ms;
@@ -262,7 +264,7 @@ static void finish_text(const struct verify *verify, bool complete)
                  "are relative to their disk's directory, such as DIR/volume.\n");
     if (verify->by_problem[PROBLEM_UNKNOWN])
         buf_adds(&text,
-                 "Unless you have deleted the unknown objects, upload their files before you\n"
+                 "Unless you have deleted the unknown objects, recover them before you\n"
                  "erase the old disk; see larder-recovery(7), 'Before you erase an old disk'.\n");
     if (verify->without_attributes)
         progress_counts(&text,
@@ -503,13 +505,15 @@ static bool is_suspect(const struct verify *verify, const struct scan_group *gro
 static enum status compare_key(void *arg, struct version_records records, struct scan_group *group)
 {
     struct verify *verify = arg;
-    bool visible = history_find(&group->key, records);
+    const struct record *visible = history_find(&group->key, records);
     enum status st = examine_compare(verify->inventory, records, group, &verify->findings);
+    if (!st && visible && verify->has_old_disks)
+        st = scan_add_record(verify->scan, &group->key, visible);
     if (!st && is_suspect(verify, group))
         st = add_suspect(verify, &group->key);
     else if (!st && verify->deep && visible)
         st = workers_submit_copy(verify->workers, &group->key, sizeof group->key);
-    verify->keys += visible;
+    verify->keys += visible != NULL;
     verify->without_attributes += verify->findings.without_attributes;
     verify->has_bare_fragments |=
         verify->findings.without_attributes && verify->findings.has_fragments;
@@ -575,9 +579,7 @@ static enum status verify_keys(struct verify *verify)
     if (verify->json)
         say("{\"findings\":[");
     st = verify_suspects(verify);
-    for (size_t i = 0; i < verify->old_disks.count && !st; i++)
-        st = old_disk_compare(verify->old_disks.items[i], verify->scan, report_unknown, verify);
-    return st;
+    return st || !verify->has_old_disks ? st : old_disks_compare(&verify->old_disks, verify->scan);
 }
 
 /* --- The command --- */
@@ -655,8 +657,25 @@ static int verify_masters(const struct verify *verify)
     return EXIT_TROUBLE;
 }
 
+/* A disk may be erased only if all of the store's own files have been read. */
+static bool take_old_disks(struct verify *verify, char *const *dirs, int count)
+{
+    if (!verify->has_old_disks)
+        return arguments_check_count("larder verify", count, 0, 0);
+    if (!count || verify->repair || verify->missing_files || verify->masters ||
+        verify->without.count) {
+        output_error("verify: --old-disk needs a directory, and cannot be used with --repair, "
+                     "--missing-files, --masters or --without");
+        return false;
+    }
+    verify->deep = true;
+    verify->old_disks =
+        (struct old_disks){dirs, (size_t)count, verify->scratch, report_unknown, verify};
+    return true;
+}
+
 /* Runs the command and returns the exit status. */
-static int verify_all(void *arg, char *const *none UNUSED, int count UNUSED)
+static int verify_all(void *arg, char *const *dirs, int count)
 {
     struct verify *verify = arg;
     if (verify->adopt && !verify->repair) {
@@ -668,11 +687,8 @@ static int verify_all(void *arg, char *const *none UNUSED, int count UNUSED)
                      "--repair, --json or --masters");
         return EXIT_TROUBLE;
     }
-    if (verify->old_disks.count && (verify->repair || verify->missing_files || verify->masters)) {
-        output_error("verify: --old-disk cannot be used with --repair, --missing-files or "
-                     "--masters. Run them separately");
+    if (!take_old_disks(verify, dirs, count))
         return EXIT_TROUBLE;
-    }
     if (verify->masters)
         return verify_masters(verify);
     bool healthy = true;
@@ -758,8 +774,8 @@ int verify_run(int argc, char **argv)
          "with --repair, treat the index as restored"},
         {"missing-files", 0, OPTION_FLAG, &verify.missing_files, 0, 0, NULL, NULL,
          "print only the paths that unreadable objects need"},
-        {"old-disk", 0, OPTION_LIST, &verify.old_disks, 0, 0, NULL, "DIR,...",
-         "also list the objects that only these replaced disks have"},
+        {"old-disk", 0, OPTION_FLAG, &verify.has_old_disks, 0, 0, NULL, NULL,
+         "like --deep, and list the objects that only the DIRs have"},
         {"json", 'j', OPTION_FLAG, &verify.json, 0, 0, NULL, NULL, "print JSON"},
         {"rate", 0, OPTION_SIZE, &verify.rate, 0, 0, NULL, "BYTES",
          "with --deep, maximum bytes to read per second (default: no limit)"},
@@ -772,7 +788,7 @@ int verify_run(int argc, char **argv)
         {"scratch", 0, OPTION_TEXT, &verify.scratch, 0, 0, NULL, "DIR",
          "directory for the scratch database (default: TMPDIR or /tmp)"},
     };
-    const struct option_program program = {"larder verify", "[OPTION]...", summary, options,
-                                           sizeof options / sizeof options[0]};
-    return arguments_run(&program, argc, argv, 0, 0, verify_all, &verify);
+    const struct option_program program = {"larder verify", "[OPTION]... [--old-disk DIR...]",
+                                           summary, options, sizeof options / sizeof options[0]};
+    return arguments_run(&program, argc, argv, 0, INT_MAX, verify_all, &verify);
 }

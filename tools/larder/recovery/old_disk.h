@@ -6,6 +6,8 @@
 #ifndef LARDER_TOOLS_OLD_DISK_H
 #define LARDER_TOOLS_OLD_DISK_H
 
+#include <stddef.h>
+
 #include "common/base/attr.h"
 #include "common/base/status.h"
 
@@ -13,13 +15,18 @@ struct finding;
 struct key;
 struct scan;
 
-/* `home` is the home key of the file's version (history.h). */
-typedef void old_disk_report(void *arg, const struct key *home, struct finding *finding);
+struct old_disks {
+    char *const *dirs; /* Local directories, which may have their volumes at any depth. */
+    size_t count;
+    const char *scratch; /* As for scan_open_temporary(). */
+    /* `home` is the home key of the file's version (history.h). */
+    void (*report)(void *arg, const struct key *home, struct finding *finding);
+    void *arg;
+};
 
-/* Reports each file below the local directory `dir` for which the scan has neither that version nor
- * a later change. Prints an error and fails if it cannot read everything, or if `dir` has no volume
- * apart from running ones. It changes nothing. */
-enum status old_disk_compare(char *dir, const struct scan *scan, old_disk_report *report,
-                             void *arg) MUST_CHECK;
+/* Reports one replica, and each different fragment, of every version that the store neither has nor
+ * has overwritten. `store` has the files of the volumes, and each version's record under its home
+ * key. Prints an error and fails if the comparison is incomplete. It changes nothing. */
+enum status old_disks_compare(const struct old_disks *disks, const struct scan *store) MUST_CHECK;
 
 #endif

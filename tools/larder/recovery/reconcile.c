@@ -518,7 +518,7 @@ static void report(const struct reconciler *reconciler, bool writes)
             "repeat\nrecent revocations of access keys, deletions, and changes to policies.\n");
     if (reconciler->has_dropped)
         say("If you had not deleted a key that was dropped, see larder-recovery(7),\n"
-            "'Recover objects from an old disk'.\n");
+            "'Before you erase an old disk'.\n");
     if (reconciler->may_be_deleted)
         say("If you had deleted a key that is in doubt, delete it again.\n");
     if (reconciler->stranded && !reconciler->is_takeover)

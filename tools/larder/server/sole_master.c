@@ -118,7 +118,7 @@ static void warn(const struct membership *members, enum index_kind kind)
     if (members->erasure[0])
         say("WARNING: This store has used erasure coding. One of three machines has too few\n"
             "fragments to read any coded object. Do not erase the other machines' disks\n"
-            "while 'larder verify' reports lost objects; see larder-erasure(7), 'Failures'.\n");
+            "yet; see larder-erasure(7), 'Failures'.\n");
     if (kind == INDEX_MARKED)
         say("Its index may lack the latest writes, so the store is read-only for now. Once it "
             "runs:\n"
