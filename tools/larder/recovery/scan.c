@@ -499,9 +499,8 @@ enum status scan_each_replica(struct scan_reader *reader, const struct key *key,
 {
     unsigned char first[ENTRY_MAX];
     struct key home;
-    if (!naming_is_null(record->naming) && !key_is_internal(key->bytes, key->len) &&
-        !version_key(&home, key, version_id_of(record->generation, record->naming)))
-        key = &home;
+    if (!key_is_internal(key->bytes, key->len))
+        key = scan_home_key(&home, key, record->generation, record->naming);
     size_t first_len = write_entry(first, key, SCAN_FILE, record->generation, 0, 0, REPLICA_LABEL);
     if (!is_at_generation(reader, first, first_len))
         ldb_iter_seek(reader->iter, first, first_len);
