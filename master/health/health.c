@@ -830,7 +830,8 @@ static void report_fragments(const struct census_count *count, const char *what,
             HEALTH_WARNING,
             "Do not erase or replace a disk that is still readable until 'larder repair --wait' "
             "has succeeded. Each fragment needs a volume of its own, so you may first have to "
-            "replace a failed disk or add a volume",
+            "replace a failed disk or add a volume. See also larder-recovery(7), "
+            "'Before you erase an old disk'",
             "%" PRIu64 " of %" PRIu64 " %s lack a fragment%s", count->coded_below, count->keys,
             what, count->crowded ? ", or have too many in one zone" : "");
 }

@@ -15,10 +15,9 @@
 
 #define ADVICE                                                                                     \
     "It is not used, and nothing on it is erased. It may have last replicas or needed fragments, " \
-    "which 'larder verify --old-disk DIR' detects. To reuse the disk, move the volume's "          \
-    "directory "                                                                                   \
+    "which 'larder verify --missing-files' lists. To reuse the disk, move the volume's directory " \
     "away and start with an empty one, with --replace; see larder-recovery(7), "                   \
-    "'A disk returns too late'"
+    "'A disk returns too late' and 'Before you erase an old disk'"
 
 /* Returns the owner of the volume's own directory if that is this store, and otherwise NULL. */
 static const struct owner *our_owner(struct master *master, const struct volume_report *report)
