@@ -33,9 +33,10 @@ class ConversionDisksTest(ConversionTest):
     def test_a_full_store_shrinks_and_decoding_does_not_fill_it(self):
         disks = disks_for(self, "ext4")
         c = self.relayed_store("--min-replicas", "3", place=disks.place, volume_options=["--reserve", "3M"])
-        keys = ["/large/%d" % n for n in range(16)]
-        for key in keys:
-            self.expect(c.put(key, content(key)), 201)
+        keys = []
+        while min(shutil.disk_usage(volume.dir).free for volume in c.volumes) > 6 << 20:
+            keys.append("/large/%d" % len(keys))
+            self.expect(c.put(keys[-1], content(keys[-1])), 201)
         for volume in c.volumes:
             with open(volume.dir + "/../filler", "wb") as file:
                 file.write(bytes(max(0, shutil.disk_usage(volume.dir).free - (3 << 20))))
