@@ -96,7 +96,7 @@ START_TEST(a_history_stays_in_order_after_the_settings_are_cleared)
 }
 END_TEST
 
-/* The clock stands still, so the generations run ahead of it, as they do in a burst of writes. */
+/* The writes take no time, so the generations run ahead of the clock, as they do in a burst. */
 START_TEST(the_id_of_a_destroyed_version_is_not_repeated)
 {
     struct version_id ids[3];
@@ -104,6 +104,8 @@ START_TEST(the_id_of_a_destroyed_version_is_not_repeated)
         ids[i] = add(&put_flow, VERSIONING_ENABLED);
     for (int i = 2; i >= _i; i--)
         ck_assert_int_eq(destroy(ids[i], NULL), ST_OK);
+    /* Another master would know nothing but the index and the time. */
+    ck_assert_uint_gt(loop_wall_ms(), ids[2].generation);
     ck_assert_uint_gt(add(&put_flow, VERSIONING_ENABLED).generation, ids[2].generation);
 }
 END_TEST

@@ -1,13 +1,11 @@
 /* This file reads the versions of a locked key, and decides how versioning affects an edit. */
 #include "master/objects/versions/history.h"
 
-#include <stdatomic.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "common/base/table.h"
 #include "master/context.h"
-#include "master/index/clock.h"
 
 /* Reads the record under the version key for `id`. Returns ST_NOT_FOUND if it has no version. */
 static enum status read_version(const struct edit *edit, struct version_id id,
@@ -104,26 +102,7 @@ enum status history_is_newest(const struct edit *edit, bool *newest)
     return st;
 }
 
-/* Many writes in a row can take a key's generations this far ahead of the clock. */
-enum { BURST_MS = 1000 };
-
-void history_note_destroyed(struct master *master, uint64_t generation)
-{
-    uint64_t known = master->destroyed_generation;
-    if (generation >= clock_latest_ms(master) + BURST_MS)
-        return;
-    while (known < generation &&
-           !atomic_compare_exchange_weak(&master->destroyed_generation, &known, generation))
-        continue;
-}
-
-/* Returns the lowest generation that no destroyed version has had. The clock alone ensures that,
- * unless the version was written within this millisecond, or in a burst. */
-static uint64_t after_destroyed(const struct master *master, uint64_t now_ms)
-{
-    uint64_t lowest = master->destroyed_generation + 1;
-    return now_ms && lowest <= now_ms + BURST_MS ? lowest : 0;
-}
+enum { STRIDE_MS = 65536, BURST_MS = 1000 /* Many writes in a row can be this far ahead. */ };
 
 /*
  * Returns the generation of a new version, which must be at least `lowest`.
@@ -134,13 +113,17 @@ static uint64_t after_destroyed(const struct master *master, uint64_t now_ms)
  */
 static uint64_t generation_from(uint64_t lowest, uint64_t now_ms)
 {
-    enum { STRIDE_MS = 65536 };
     if (lowest <= now_ms)
         return now_ms;
     uint64_t lead = lowest - now_ms;
     if (!now_ms || lead < BURST_MS)
         return lowest;
     return now_ms + (lead + STRIDE_MS - 1) / STRIDE_MS * STRIDE_MS;
+}
+
+bool history_could_repeat(uint64_t generation, uint64_t now_ms)
+{
+    return now_ms && generation >= now_ms && (generation - now_ms) % STRIDE_MS < BURST_MS;
 }
 
 enum status history_next_generation(const struct edit *edit, enum naming naming, uint64_t now_ms,
@@ -152,10 +135,7 @@ enum status history_next_generation(const struct edit *edit, enum naming naming,
     if (st && st != ST_NOT_FOUND)
         return st;
     uint64_t lowest = record_next_generation(&edit->rec, 0);
-    uint64_t unused = after_destroyed(edit->worker->master, now_ms);
     *generation = generation_from(lowest > newest ? lowest : newest + 1, now_ms);
-    if (*generation < unused)
-        *generation = unused;
     /* Skip the ID of a deleted version whose tombstone is still there. This looks up one key at a
      * time, because a scan of the work would have to pass the entries of all recent writes. */
     for (st = ST_OK; !st && !naming_is_null(naming); ++*generation) {

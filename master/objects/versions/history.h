@@ -45,8 +45,9 @@ enum status history_is_newest(const struct edit *edit, bool *newest) MUST_CHECK;
  * never 0, and exceeds the generations of all versions of the key. */
 enum status history_next_generation(const struct edit *edit, enum naming naming, uint64_t now_ms,
                                     uint64_t *generation) MUST_CHECK;
-/* Keeps history_next_generation() from repeating the ID of a version that is being destroyed. A
- * client that repeats its delete would otherwise destroy the new version. */
-void history_note_destroyed(struct master *master, uint64_t generation);
+/* Returns true until the clock has passed a generation, which takes at most a second. If the
+ * version were destroyed meanwhile, the next write could get its ID, on this master or another, and
+ * a client that repeats its delete would destroy the new version. */
+bool history_could_repeat(uint64_t generation, uint64_t now_ms) MUST_CHECK;
 
 #endif

@@ -24,6 +24,7 @@
 #include "master/config.h"
 #include "master/context.h"
 #include "master/copies/fragment_layout.h"
+#include "master/index/clock.h"
 #include "master/index/keylock.h"
 #include "master/objects/versions/history.h"
 #include "master/volumes/volumes.h"
@@ -50,6 +51,7 @@ struct history_change {
     size_t count;
     size_t locked;              /* The first `locked` slots are locked, and have been read. */
     struct version_id promoted; /* the version that becomes current after a delete, if any */
+    uint64_t destroyed;         /* the generation of the version to destroy, or 0 */
     history_locked *done;
     struct loop_timer *timer;
     uint64_t deadline_ms;
@@ -130,6 +132,9 @@ static void lock_slots(void *arg)
     struct master *master = edit->worker->master;
     struct history_change *history = edit->history;
     enum status st = ST_OK;
+    if (history_could_repeat(history->destroyed, clock_latest_ms(master)) &&
+        !(st = retry_later(edit)))
+        return;
     while (!st && history->locked < history->count) {
         struct slot *slot = &history->slots[history->locked];
         if (!keylock_try_nested(master->locks, &slot->version.key)) {
@@ -407,6 +412,8 @@ void history_lock_for_delete_eager(struct edit *edit, history_locked *locked)
         st = want(edit, edit->op.version);
     if (!st && named)
         st = want_promoted(edit);
+    if (!st && named && !naming_is_null(named->rec.naming))
+        edit->history->destroyed = named->rec.generation;
     lock_wanted_eager(edit, st, locked);
 }
 
@@ -421,7 +428,6 @@ static enum status destroy_named(struct edit *edit)
         st = discard_null(edit, rec, 0);
         return st ? st : entomb_nulls(&edit->rec);
     }
-    history_note_destroyed(edit->worker->master, rec->generation);
     if (names_current(edit))
         st = move_to_history(edit, slot);
     return st ? st : record_mark_deleted(&slot->version.rec);

@@ -36,7 +36,8 @@ void history_lock_version_eager(struct edit *edit, struct version_id id, history
 enum status history_entomb_abandoned(struct edit *edit, struct version_id id,
                                      struct edit_version **version) MUST_CHECK;
 
-/* Locks what must change if edit->named is destroyed, or the current object if none is named. */
+/* Locks what must change if edit->named is destroyed, or the current object if none is named. It
+ * first waits until a new version can no longer get the ID of edit->named. */
 void history_lock_for_delete_eager(struct edit *edit, history_locked *locked);
 /* Marks edit->named as deleted. If it was the newest version and the next one is an object, that
  * one moves to edit->rec, and *promoted points to its metadata or is NULL if there is none. */
