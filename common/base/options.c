@@ -406,6 +406,24 @@ static bool read_config(const struct option_program *program, const char *path)
 
 /* --- Help --- */
 
+enum { HELP_INDENT = 31, HELP_WIDTH = 100 };
+
+/* Returns how much of a description fits on one line. It prefers to break before the default. No
+ * line may start with a dash, because shell completion would mistake that line for an option. */
+static size_t line_length(const char *text)
+{
+    size_t len = strlen(text);
+    if (len <= HELP_WIDTH - HELP_INDENT)
+        return len;
+    const char *note = strstr(text, " (default");
+    if (note && note - text <= HELP_WIDTH - HELP_INDENT)
+        return (size_t)(note - text);
+    for (size_t at = HELP_WIDTH - HELP_INDENT; at > 0; at--)
+        if (text[at] == ' ' && text[at + 1] != '-')
+            return at;
+    return len;
+}
+
 /* Prints one option. All descriptions start in the same column, so the description moves to the
  * next line if the name is too long. */
 static void print_option(const struct option_spec *option)
@@ -416,16 +434,23 @@ static void print_option(const struct option_spec *option)
         (void)snprintf(letter, sizeof letter, "-%c, ", option->letter);
     (void)snprintf(left, sizeof left, "  %s--%s%s%s", letter, option->name,
                    option->argument ? " " : "", option->argument ? option->argument : "");
-    if (strlen(left) < 30)
-        (void)printf("%-30s %s\n", left, option->help);
-    else
-        (void)printf("%s\n%31s%s\n", left, "", option->help);
+    if (strlen(left) >= HELP_INDENT - 1) {
+        (void)printf("%s\n", left);
+        *left = 0;
+    }
+    const char *text = option->help;
+    do {
+        size_t len = line_length(text);
+        (void)printf("%-*s%.*s\n", HELP_INDENT, left, (int)len, text);
+        *left = 0;
+        text += len + (text[len] == ' ');
+    } while (*text);
 }
 
 static void print_help(const struct option_program *program)
 {
-    (void)printf("Usage: %s %s\n%s\n\nOptions:\n", program->name, program->synopsis,
-                 program->summary);
+    (void)printf("Usage: %s%s%s\n%s\n\nOptions:\n", program->name, *program->synopsis ? " " : "",
+                 program->synopsis, program->summary);
     for (size_t i = 0; i < program->count; i++)
         print_option(&program->options[i]);
     (void)printf("      --config FILE            read 'name = value' lines; the command line "

@@ -54,13 +54,27 @@ struct option_spec {
     unsigned long long min, max; /* The range of a number. Both are 0 if there is no range. */
     const char *choices;         /* The values of an OPTION_CHOICE, such as "full|none". */
     const char *argument;        /* The value's placeholder in --help, such as "PORT". */
+    /* What the option does, followed by "(default: VALUE)" if it has a default. --help wraps the
+     * text, so it contains no newline. */
     const char *help;
 };
 
 struct option_program {
     const char *name;     /* The program's name, such as "larder-master". */
     const char *synopsis; /* The text after "Usage: NAME ", such as "--db DIR [OPTION]...". */
-    const char *summary;  /* A short description for --help. */
+    /* The description for --help, in lines of up to 100 columns. It ends with one to three
+     * examples, each of which is a comment and then a command on a single line:
+     *
+     *     "Exit status: 0 the drain has started, 1 it failed, 2 usage error.\n"
+     *     "\n"
+     *     "Examples:\n"
+     *     "  # Empty a disk, and wait until that is done.\n"
+     *     "  larder drain --wait /mnt/disk3\n"
+     *     "  # Cancel the drain.\n"
+     *     "  larder drain --stop /mnt/disk3"
+     *
+     * A manual page has space for commands of up to 72 characters. */
+    const char *summary;
     const struct option_spec *options;
     size_t count;
 };

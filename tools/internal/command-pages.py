@@ -100,16 +100,29 @@ def options(lines: list[str]) -> Iterator[str]:
     yield from prose(lines[end:])
 
 
+def examples(lines: list[str]) -> Iterator[str]:
+    """Yields each comment as a paragraph, and the commands that follow it as a block."""
+    if lines:
+        yield "## Examples"
+    for comment, group in groupby(filter(None, map(str.strip, lines)), lambda line: line.startswith("# ")):
+        if comment:
+            yield mark_up(" ".join(line.removeprefix("# ") for line in group))
+        else:
+            yield "\n".join(["```sh", *group, "```"])
+
+
 def page(name: str, summary: str, blocks: list[str]) -> str:
     return "\n\n".join([f"# {name} - {summary}", NOTICE, *blocks]) + "\n"
 
 
 def command_page(name: str, summary: str, lines: list[str]) -> str:
     split = lines.index("Options:")
+    end = lines.index("Examples:") if "Examples:" in lines else split
     # man.sh appends the sections to the guide, and leaves out the sentence that precedes them.
-    guides = [f"Examples and explanations are in [the guide to this command](../{guide.name})."
+    guides = [f"Explanations and more examples are in [the guide to this command](../{guide.name})."
               for guide in MANUAL.glob(f"{name}.[18].md")]
-    return page(name, summary, [*guides, *usage(lines[:split]), *options(lines[split + 1 :])])
+    sections = [*usage(lines[:end]), *examples(lines[end + 1 : split]), *options(lines[split + 1 :])]
+    return page(name, summary, [*guides, *sections])
 
 
 def index_page(lines: list[str]) -> str:

@@ -23,8 +23,8 @@ if [[ $service == larder ]]; then
     specs=('*:file:_files')
 fi
 
-# Each option has a line such as "  -p, --port PORT   description". If the option is long, its
-# description is on the next line, so join the two lines first.
+# Each option has a line such as "  -p, --port PORT   description". The description may start or
+# continue on the next line, so join those lines first.
 help=${help//$'\n'        /  }
 for row in ${(f)help}; do
     [[ $row =~ '^ {2,6}((-.), )?(--[a-z0-9-]+)( ([^ ]+))? +(.*)' ]] || continue
@@ -35,6 +35,7 @@ for row in ${(f)help}; do
     *'|'*) action=":value:(${match[5]//|/ })" ;;
     *) action=":${match[5]//:/\\:}: " ;;
     esac
+    match[6]=${(j: :)${=match[6]}}
     text="[${match[6]//\]/\\]}]$action"
     specs+=("$match[3]${action:+=}$text" ${match[2]:+"$match[2]$text"})
     [[ $match[6] == *--no-${match[3]#--}* ]] && specs+=(--no-${match[3]#--})

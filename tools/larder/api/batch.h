@@ -12,6 +12,7 @@
 
 #include "common/base/options.h"
 #include "tools/larder/api/object_list.h"
+#include "tools/larder/terminal/arguments.h"
 #include "tools/larder/terminal/output.h"
 
 struct batch;
@@ -28,10 +29,11 @@ struct batch_options {
 
 /* clang-format off */
 #define BATCH_OPTIONS(options)                                                                     \
-    {"master", 'm', OPTION_TEXT, &(options).master, 0, 0, NULL, "URL", "address of the master"},   \
+    MASTER_OPTION((options).master),                                                               \
     {"jobs", 0, OPTION_UNSIGNED, &(options).jobs, 1, 256, NULL, "N",                               \
      "objects to process at a time (default: 32)"},                                                \
-    {"raw", 0, OPTION_FLAG, &(options).raw, 0, 0, NULL, NULL, "keys are not percent-encoded"}
+    {"raw", 0, OPTION_FLAG, &(options).raw, 0, 0, NULL, NULL,                                      \
+     "take keys literally, instead of decoding %XX as in a URL"}
 /* clang-format on */
 
 enum batch_result {

@@ -317,13 +317,16 @@ static enum options_result parse(const struct option_program *program, int argc,
         {"store", 0, OPTION_TEXT, &store, 0, 0, NULL, "DIR",
          "use the store that 'larder server' runs on DIR (default: LARDER_STORE)"},
         {"tls-ca", 0, OPTION_TEXT, &ca, 0, 0, NULL, "FILE",
-         "CA certificates (default: LARDER_TLS_CA, otherwise the system's)"},
+         "CA certificates to trust for HTTPS (default: LARDER_TLS_CA, otherwise the system's)"},
         {"credentials", 0, OPTION_TEXT, &credentials, 0, 0, NULL, "FILE",
-         "file with the line ACCESS-KEY SECRET (default: LARDER_CREDENTIALS)"},
+         "sign requests with the access key in FILE, whose line is ACCESS-KEY SECRET (default: "
+         "LARDER_CREDENTIALS)"},
         {"secret", 0, OPTION_TEXT, &secret, 0, 0, NULL, "FILE",
-         "file with the cluster secret (default: LARDER_SECRET_FILE)"},
+         "sign requests with the cluster secret in FILE (default: LARDER_SECRET_FILE, otherwise "
+         "that of the store on this machine)"},
         {"proxy", 0, OPTION_TEXT, &proxy, 0, 0, NULL, "URL",
-         "HTTP or SOCKS proxy; not for bench (default: LARDER_PROXY)"},
+         "connect through this HTTP or SOCKS proxy, except in 'larder bench' (default: "
+         "LARDER_PROXY)"},
     };
     size_t shared_count = sizeof shared / sizeof *shared;
     struct option_program combined = *program;

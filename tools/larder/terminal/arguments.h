@@ -70,6 +70,9 @@ const char *arguments_join(const struct buf *prefix, const char *rest, struct ke
 bool arguments_names_differ(char *const *args, size_t count, bool raw) MUST_CHECK;
 
 /* clang-format off */
+#define MASTER_OPTION(text) {"master", 'm', OPTION_TEXT, &(text), 0, 0, NULL, "URL",               \
+    "address of the master (default: LARDER_MASTER, otherwise the store on this machine, "         \
+    "otherwise 127.0.0.1:3000)"}
 #define VERSION_OPTION(text, help) {"version-id", 0, OPTION_TEXT, &(text), 0, 0, NULL, "ID", help}
 /* clang-format on */
 

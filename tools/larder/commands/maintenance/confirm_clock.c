@@ -26,14 +26,21 @@ static const char summary[] =
     "clock has jumped or that the store was stopped for over a month. Check the date on that\n"
     "machine first: lifecycle rules and object locks expire by this clock from now on, and\n"
     "what they delete cannot be brought back.\n"
-    "Exit status: 0 the clock is confirmed, 1 it is not, 2 usage error.";
+    "Exit status: 0 the clock is confirmed, 1 it is not, 2 usage error.\n"
+    "\n"
+    "Examples:\n"
+    "  # Confirm the clock of the master on this machine.\n"
+    "  larder confirm-clock\n"
+    "  # Confirm the clock of the master on another machine.\n"
+    "  larder confirm-clock -m node2:3000";
 
 int confirm_clock_run(int argc, char **argv)
 {
     char *master = NULL;
     const struct option_spec options[] = {
-        {"master", 'm', OPTION_TEXT, &master, 0, 0, NULL, "URL", "address of the master"},
+        MASTER_OPTION(master),
     };
-    const struct option_program program = {"larder confirm-clock", "", summary, options, 1};
+    const struct option_program program = {"larder confirm-clock", "[OPTION]...", summary, options,
+                                           1};
     return arguments_run(&program, argc, argv, 0, 0, confirm, &master);
 }
