@@ -52,6 +52,9 @@ static void raise_descriptor_limit(void)
  * Download buffers are smaller than that threshold, because mapping them for each request would be
  * slow. For the same reason, M_TRIM_THRESHOLD lets malloc() keep up to 2 MiB of freed memory for
  * reuse.
+ *
+ * The number of arenas keeps its default. An operator can save some more memory by setting
+ * MALLOC_ARENA_MAX=1 in the environment.
  */
 static void keep_memory_small(void)
 {

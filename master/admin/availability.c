@@ -270,6 +270,8 @@ bool availability_assess(struct availability *availability, struct master *maste
     }
     size_t machines = availability->count + availability->unlisted_count;
     availability->shown = master->cluster || machines > 1;
+    /* The alert LarderFailoverNotReady fires only if failover is wanted. Without a roster, that is
+     * the case if --cluster lists at least three addresses. */
     availability->wanted = roster ? roster->failover == FAILOVER_ON && machines >= ROSTER_SEATS
                                   : availability->seats >= ROSTER_SEATS;
     availability->ready = availability->quorum && availability->healthy >= ROSTER_SEATS &&

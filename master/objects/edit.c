@@ -47,7 +47,8 @@
  * An edit that has to wait tries again every RETRY_MS. It waits at most:
  *
  * - VOLUMES_WAIT_MS for disks to be claimed, which is slow if a volume has many disks.
- * - LOCK_WAIT_MS for the key's lock. This is less than the timeout of S3 clients.
+ * - LOCK_WAIT_MS for the key's lock, or for space in the bucket's quota. This is less than the
+ *   timeout of S3 clients.
  */
 enum { RETRY_MS = 5, VOLUMES_WAIT_MS = 10000, LOCK_WAIT_MS = 20000, HEAD_TIMEOUT_MS = 5000 };
 

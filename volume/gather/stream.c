@@ -1,4 +1,9 @@
-/* Fetches a range of a fragment, and checks that the response is what the plan names (stream.h). */
+/*
+ * Fetches a range of a fragment, and checks that the response is what the plan names (stream.h).
+ *
+ * Every fragment is fetched over HTTP, even if it is on this server. The volume servers must
+ * therefore be able to connect to each other, and to themselves, at their addresses in the store.
+ */
 #include "volume/gather/stream.h"
 
 #include <assert.h>

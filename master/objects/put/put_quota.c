@@ -3,7 +3,8 @@
  *
  * A write of known length reserves what it adds, for as long as it has its key locked. A stalled
  * upload that yields its key (put_yield.c) therefore does not block its own retry. Reservations
- * only make other writes wait, and never cause a refusal, because their writes may still fail.
+ * only make other writes wait, and never cause a refusal, because their writes may still fail. A
+ * write that is still waiting after LOCK_WAIT_MS (edit.c) gets 503, which clients retry.
  *
  * Clients do not retry a refusal, so a write first waits a little if the usage may be about to
  * fall. Two parts of it are "unsettled" in that way: the parts of an upload are removed only after

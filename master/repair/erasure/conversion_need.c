@@ -17,8 +17,14 @@ static bool is_client_object(const char *key, size_t len)
     return parts.id.kind != VERSION_SIDECAR && !key_is_internal(parts.key, parts.len);
 }
 
-/* Fragments of another code are decoded even if the object is unlinked or small, because they could
- * otherwise hold up a drain for ever. */
+/*
+ * An object stays replicated if it is small or unlinked, if the index does not know its MD5 or its
+ * size, or if its headers do not fit into a fragment. Old and locked versions are converted like
+ * current objects.
+ *
+ * Fragments of another code are decoded even if the object is unlinked or small, because they could
+ * otherwise hold up a drain for ever.
+ */
 bool conversion_wants_view(const struct config *config, const char *key, size_t key_len,
                            const struct record_view *view, const struct meta *meta)
 {

@@ -184,6 +184,7 @@ void etcd_program_command(const struct machine *machine, struct child *child)
     child_add(child, "--heartbeat-interval=200");
     child_add(child, "--backend-batch-interval=1s");
     child_add(child, "--snapshot-count=10000");
+    /* If etcd reaches this quota of 8 GiB, the masters free space in it (--cluster-maintain). */
     child_add(child, "--quota-backend-bytes=%" PRIu64, (uint64_t)8 << 30);
     add_url(child, "listen-client-urls", listen, client_port);
     add_url(child, "listen-peer-urls", listen, peer_port);
