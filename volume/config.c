@@ -31,23 +31,27 @@ static const struct option_spec specs[] = {
     {"listen", 0, OPTION_TEXT, &parsed.listen, 0, 0, NULL, "ADDRESS",
      "address to listen on (default: 127.0.0.1)"},
     {"tls-cert", 0, OPTION_TEXT, &parsed.tls.cert, 0, 0, NULL, "FILE",
-     "TLS certificate; requires TLS for client and internal traffic"},
+     "TLS certificate; with it, clients and other servers must use TLS (default: no TLS)"},
     {"tls-key", 0, OPTION_TEXT, &parsed.tls.key, 0, 0, NULL, "FILE",
      "TLS private key (default: read from the certificate file)"},
     {"tls-ca", 0, OPTION_TEXT, &parsed.tls.ca, 0, 0, NULL, "FILE",
      "CA certificates to trust (default: the system's)"},
     {"secret", 0, OPTION_TEXT, &parsed.secret, 0, 0, NULL, "FILE",
-     "cluster secret; accept only requests that are signed with it"},
+     "file with the cluster secret, with which requests must be signed (default: accept every "
+     "request)"},
     {"dir", 'd', OPTION_TEXT, &parsed.dir, 0, 0, NULL, "DIR",
      "directory for the objects, created if necessary (required)"},
     {"master", 'm', OPTION_LIST, &parsed.masters, 0, 0, NULL, "HOST:PORT,...",
-     "masters to register with, and to redirect readers to"},
+     "masters to register with, and to redirect readers to (default: none; add the volume with "
+     "'larder add-volume')"},
     {"base", 'b', OPTION_TEXT, &parsed.base, 0, 0, NULL, "HOST:PORT[/PATH]",
-     "address for masters and clients (default: listen address)"},
+     "address at which masters and clients reach this volume server (default: the listen address)"},
     {"zone", 0, OPTION_TEXT, &parsed.zone, 0, 0, NULL, "NAME",
-     "volumes that can fail together, such as a host (default: none)"},
+     "name for volumes that can fail together, such as a host or a rack (default: the zone that "
+     "the master remembers, otherwise none)"},
     {"weight", 0, OPTION_TEXT, &parsed.weight, 0, 0, NULL, "WEIGHT",
-     "share of the data, as a number or a size such as 4T (default: 1)"},
+     "this volume's share of the data, as a number or a size such as 4T (default: the weight that "
+     "the master remembers, otherwise 1)"},
     {"encrypted-disks", 0, OPTION_FLAG, &parsed.encrypted_disks, 0, 0, NULL, NULL,
      "declare that you have encrypted the disks, for example with LUKS"},
     {"sync", 0, OPTION_CHOICE, &parsed.sync, 0, 0, "full|none", "full|none",
@@ -57,7 +61,7 @@ static const struct option_spec specs[] = {
     {"pool-threads", 0, OPTION_UNSIGNED, &parsed.pool_threads, 1, 1024, NULL, "N",
      "I/O threads per disk (default: 32)"},
     {"max-connections", 0, OPTION_UNSIGNED, &parsed.max_connections, 1, 1000000, NULL, "N",
-     "maximum connections; more get 503 (default: 4096)"},
+     "maximum connections; further clients get 503 (default: 4096)"},
     {"upload-pause", 0, OPTION_DURATION, &parsed.upload_pause_ms, 1, CONFIG_PAUSE_MAX_MS, NULL,
      "TIME", "idle timeout for uploads (default: 10m)"},
     {"download-pause", 0, OPTION_DURATION, &parsed.download_pause_ms, 1, CONFIG_PAUSE_MAX_MS, NULL,
@@ -67,15 +71,21 @@ static const struct option_spec specs[] = {
     {"reserve", 0, OPTION_SIZE, &parsed.reserve, 0, 0, NULL, "SIZE",
      "space to keep free on each disk (default: 5%, at most 1GiB)"},
     {"scrub-days", 0, OPTION_UNSIGNED, &parsed.scrub_days, 0, 3650, NULL, "DAYS",
-     "interval for checking every object; 0: on request only (default: 30)"},
+     "check every file for corruption once in this many days; 0 means only on request (default: "
+     "30)"},
     {"log-level", 0, OPTION_CHOICE, &parsed.log_level, 0, 0, "debug|info|warn|error", "LEVEL",
-     "debug, info, warn or error (default: info)"},
+     "least severe messages to log: debug, info, warn or error (default: info)"},
 };
 static const struct option_program program = {
     .name = name,
     .synopsis = "--dir DIR [--master HOST:PORT,...] [OPTION]...",
     .summary =
-        "Stores the objects of a larder store as files below DIR, and serves them over HTTP.",
+        "Stores the objects of a larder store as files below DIR, and serves them over HTTP.\n\n"
+        "Examples:\n"
+        "  # Serve a directory, and register with the master on this machine.\n"
+        "  larder-volume --dir v1 --master 127.0.0.1:3000\n"
+        "  # Add a second volume server, which receives twice as much data.\n"
+        "  larder-volume --dir v2 --port 3002 --weight 2 --master 127.0.0.1:3000",
     .options = specs,
     .count = sizeof specs / sizeof specs[0],
 };

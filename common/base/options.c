@@ -457,6 +457,7 @@ static void print_help(const struct option_program *program)
                  "overrides them\n"
                  "      --help                   print this help\n"
                  "      --version                print the version\n\n"
+                 "Options without a value are off, unless they state another default.\n"
                  "Long options also work with one dash. Sizes: 64k, 512MiB, 1G. Durations: 500ms, "
                  "1s, 10m.\n");
 }

@@ -522,7 +522,14 @@ static const char summary[] =
     "Without --rate, each client starts an operation when its last one ends (closed loop). With\n"
     "--rate, operations are due at fixed times, and latency includes any wait for a free client\n"
     "(open loop). Reported percentiles are at most 0.8% too high; the maximum is exact.\n"
-    "Exit status: 0 success, 1 operations failed or the server is unreachable, 2 usage error.";
+    "Exit status: 0 success, 1 operations failed or the server is unreachable, 2 usage error.\n\n"
+    "Examples:\n"
+    "  # Write 1000 objects of 4 KiB below /bench/.\n"
+    "  larder bench --op put --keys 1000 --size 4K\n"
+    "  # Read those objects 5000 times in all, in random order.\n"
+    "  larder bench --op get-follow --keys 1000 --count 5000 --order random\n"
+    "  # Delete the objects again.\n"
+    "  larder bench --op delete --keys 1000";
 
 int bench_run(int argc, char **argv)
 {
@@ -535,18 +542,20 @@ int bench_run(int argc, char **argv)
                                          .seed = 1,
                                          .timeout_ms = 30000}};
     const struct option_spec options[] = {
-        {"master", 'm', OPTION_TEXT, &settings.master, 0, 0, NULL, "URL", "address of the master"},
+        MASTER_OPTION(settings.master),
         {"op", 'o', OPTION_CHOICE, &settings.plan.op, 0, 0, ops + 1, "OP",
-         "operation to perform (default: get)"},
+         "operation to perform, from the list above (default: get)"},
         {"clients", 'c', OPTION_UNSIGNED, &settings.plan.clients, 1, CLIENTS_MAX, NULL, "N",
-         "concurrent clients (default: 16)"},
+         "number of concurrent clients (default: 16)"},
         {"duration", 'd', OPTION_DURATION, &settings.plan.duration_ms, 1, UINT32_MAX, NULL, "TIME",
          "length of the run (default: 10s, unless --count or --keys ends it)"},
-        {"count", 'n', OPTION_TEXT, &settings.count, 0, 0, NULL, "N", "number of operations"},
+        {"count", 'n', OPTION_TEXT, &settings.count, 0, 0, NULL, "N",
+         "stop after N operations (default: no limit, except that put and delete in sequence stop "
+         "after --keys)"},
         {"size", 's', OPTION_TEXT, &settings.size, 0, 0, NULL, "SIZE",
          "object size (default: 1K for writes, any for reads)"},
         {"keys", 'k', OPTION_TEXT, &settings.keys, 0, 0, NULL, "N",
-         "use keys 0 to N-1 (default: 1000; no limit for writes)"},
+         "use the keys 0 to N-1 (default: 1000, but no limit for put and cycle)"},
         {"order", 0, OPTION_CHOICE, &settings.plan.random, 0, 0, "seq|random", "ORDER",
          "key order: seq or random (default: seq)"},
         {"prefix", 'p', OPTION_TEXT, &settings.prefix, 0, 0, NULL, "PREFIX",
@@ -554,11 +563,11 @@ int bench_run(int argc, char **argv)
         {"rate", 'r', OPTION_TEXT, &settings.rate, 0, 0, NULL, "N",
          "operations per second (default: as many as possible)"},
         {"threads", 't', OPTION_UNSIGNED, &settings.plan.threads, 1, THREADS_MAX, NULL, "N",
-         "load generator threads (default: 1)"},
+         "number of threads that run the clients (default: 1)"},
         {"page", 0, OPTION_UNSIGNED, &settings.plan.page, 1, 1000000, NULL, "N",
          "keys per page for list (default: 1000)"},
         {"check", 0, OPTION_CHOICE, &settings.plan.check, 0, 0, "sample|all|none", "WHAT",
-         "what to verify: all, none or sample (default: sample)"},
+         "responses to verify: all, none or sample (default: sample)"},
         {"seed", 0, OPTION_TEXT, &settings.seed, 0, 0, NULL, "N",
          "seed for contents and random keys (default: 1)"},
         {"timeout", 0, OPTION_DURATION, &settings.plan.timeout_ms, 1, UINT32_MAX, NULL, "TIME",

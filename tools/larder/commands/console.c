@@ -202,30 +202,38 @@ int console_run(int argc, char **argv)
 {
     struct console_options settings = {.port = 3080, .open = true};
     const struct option_spec options[] = {
-        {"master", 'm', OPTION_TEXT, &settings.master, 0, 0, NULL, "URL", "address of the master"},
+        MASTER_OPTION(settings.master),
         {"port", 'p', OPTION_UNSIGNED, &settings.port, 0, 65535, NULL, "PORT",
          "port to listen on, or 0 for any free port (default: 3080)"},
         {"login", 0, OPTION_FLAG, &settings.login, 0, 0, NULL, NULL,
          "ask each user for an access key, and act with its permissions"},
         {"listen", 0, OPTION_TEXT, &settings.listen, 0, 0, NULL, "ADDRESS",
-         "address to listen on; others than loopback need --login (default: 127.0.0.1)"},
+         "address to listen on; any address other than loopback needs --login (default: "
+         "127.0.0.1)"},
         {"name", 0, OPTION_LIST, &settings.names, 0, 0, NULL, "HOST",
-         "host name under which a reverse proxy serves the console"},
+         "host name under which a reverse proxy serves the console (default: none)"},
         {"tls-cert", 0, OPTION_TEXT, &settings.files.cert, 0, 0, NULL, "FILE",
-         "TLS certificate with which to serve the console"},
+         "TLS certificate with which to serve the console (default: plain HTTP)"},
         {"tls-key", 0, OPTION_TEXT, &settings.files.key, 0, 0, NULL, "FILE",
          "TLS private key (default: read from the certificate file)"},
         {"tls", 0, OPTION_SWITCH, &settings.tls, 0, 0, NULL, NULL,
-         "require TLS (default beyond loopback; use --no-tls behind a reverse proxy)"},
+         "require --tls-cert; use --no-tls if a reverse proxy provides TLS (default: required "
+         "beyond loopback)"},
         {"open", 0, OPTION_FLAG, &settings.open, 0, 0, NULL, NULL,
-         "open a browser if run in a terminal with a display (default; disable with --no-open)"},
+         "open a browser; --no-open prevents that (default: on in a terminal with a display)"},
     };
     const struct option_program program = {
         "larder console", "[OPTION]...",
         "Serves a web console and prints its URL. It shows the store's health, starts repairs,\n"
         "scrubs and drains, and lets you manage buckets, objects and access keys.\n"
-        "Without --login, every user of this machine can use it with your credentials.\n"
-        "Exit status: 0 if interrupted, 1 if it cannot listen, 2 for a usage error.",
+        "Without --login, every user of this machine can use it with your credentials. The\n"
+        "console therefore uses a cluster secret only if --secret or LARDER_SECRET_FILE names it.\n"
+        "Exit status: 0 if interrupted, 1 if it cannot listen, 2 for a usage error.\n\n"
+        "Examples:\n"
+        "  # Open the console for yourself.\n"
+        "  larder console\n"
+        "  # Serve the console to the network, where users log in with their access keys.\n"
+        "  larder console --login --listen 0.0.0.0 --tls-cert console.pem",
         options, sizeof options / sizeof options[0]};
     return arguments_run(&program, argc, argv, 0, 0, run, &settings);
 }

@@ -777,13 +777,15 @@ int follow_run(int argc, char **argv)
     struct follower follower = {.lock = PTHREAD_MUTEX_INITIALIZER, .is_starting = true};
     const struct option_spec options[] = {
         {"master", 'm', OPTION_TEXT, &follower.master, 0, 0, NULL, "URL",
-         "address of SOURCE's master (required)"},
+         "address of the master of SOURCE's store (required, unless LARDER_MASTER is set)"},
         {"stamp", 0, OPTION_TEXT, &follower.stamp, 0, 0, NULL, "FILE",
-         "keep this file's age equal to the lag of the copy"},
+         "keep FILE's modification time as old as the copy is behind, for monitoring (default: "
+         "none)"},
         {"allow-empty", 0, OPTION_FLAG, &follower.history.allow_empty, 0, 0, NULL, NULL,
          "if SOURCE has no objects, delete all objects in TARGET"},
         {"allow-deletions", 0, OPTION_UNSIGNED, &follower.history.allow_deletions, 0, 0, NULL, "N",
-         "once, delete up to N objects in doubt, and overwrite any"},
+         "after SOURCE was replaced or restored, delete up to N objects from TARGET, and overwrite "
+         "all that differ; this applies only once (default: 0, which only adds objects)"},
     };
     const struct option_program program = {
         "larder follow", "SOURCE TARGET",
@@ -793,7 +795,12 @@ int follow_run(int argc, char **argv)
         "Changes are copied within seconds. Everything is compared at the start, once a day, and\n"
         "if changes were missed. If SOURCE was replaced or restored, objects are only added.\n"
         "See larder-offsite(7).\n"
-        "Exit status: 0 stopped by a signal, 1 failure, 2 usage error or an empty SOURCE.",
+        "Exit status: 0 stopped by a signal, 1 failure, 2 usage error or an empty SOURCE.\n\n"
+        "Examples:\n"
+        "  # Keep a copy of all buckets in the rclone remote 'vault:'.\n"
+        "  larder follow -m store1:3000 store: vault:\n"
+        "  # Keep a copy of one bucket in a local directory.\n"
+        "  larder follow -m store1:3000 store:photos /mnt/backup/photos",
         options, sizeof options / sizeof options[0]};
     return arguments_run(&program, argc, argv, 2, 2, follow, &follower);
 }

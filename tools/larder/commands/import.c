@@ -290,20 +290,29 @@ static const char summary[] =
     "settings, and current objects with their metadata, tags and locks. It then compares both\n"
     "listings, and lists what it did not carry. Run it again to resume, or to copy what has "
     "changed.\n"
-    "Exit status: 0 every object and user has arrived, 1 some may not have, 2 usage error.";
+    "Exit status: 0 every object and user has arrived, 1 some may not have, 2 usage error.\n\n"
+    "Examples:\n"
+    "  # See what an import of all buckets would do.\n"
+    "  larder import --dry-run http://minio:9000\n"
+    "  # Copy two buckets.\n"
+    "  larder import http://minio:9000 photos invoices\n"
+    "  # Copy all buckets, and also MinIO's users and policies.\n"
+    "  larder import --users iam-info.zip http://minio:9000";
 
 int import_run(int argc, char **argv)
 {
     struct import_command command = {.import.jobs = DEFAULT_JOBS};
     struct import *import = &command.import;
     const struct option_spec options[] = {
-        {"master", 'm', OPTION_TEXT, &command.master, 0, 0, NULL, "URL", "address of the master"},
+        MASTER_OPTION(command.master),
         {"endpoint", 0, OPTION_TEXT, &command.endpoint, 0, 0, NULL, "URL",
-         "larder's S3 endpoint (default: the one that the master reports)"},
+         "URL of larder's S3 endpoint (default: the URL that the master reports)"},
         {"users", 0, OPTION_TEXT, &command.users, 0, 0, NULL, "FILE",
-         "also import the ZIP file of 'mc admin cluster iam export'"},
+         "also import the users and policies in FILE, a ZIP file from 'mc admin cluster iam "
+         "export'"},
         {"minio-data", 0, OPTION_LIST, &command.minio_data, 0, 0, NULL, "DIR,...",
-         "MinIO's drives, if it cannot search them for unlisted objects"},
+         "directories of MinIO's drives, to search for objects that MinIO does not list; the "
+         "import says if it needs them"},
         {"dry-run", 'n', OPTION_FLAG, &import->is_dry_run, 0, 0, NULL, NULL,
          "print what would be done, and change nothing"},
         {"overwrite", 0, OPTION_FLAG, &import->overwrites, 0, 0, NULL, NULL,
@@ -313,11 +322,12 @@ int import_run(int argc, char **argv)
         {"delete", 0, OPTION_FLAG, &import->deletes, 0, 0, NULL, NULL,
          "delete imported objects that the source no longer has"},
         {"leave-locked-versions", 0, OPTION_FLAG, &import->leaves_locked, 0, 0, NULL, NULL,
-         "accept that locked older versions stay behind"},
+         "accept that older versions under object lock remain only at the source"},
         {"ignore-etags", 0, OPTION_FLAG, &import->ignores_etags, 0, 0, NULL, NULL,
          "do not verify the bytes against the source's ETags"},
         {"trust-source-ip", 0, OPTION_FLAG, &import->trusts_source_ip, 0, 0, NULL, NULL,
-         "confirm that larder sees the clients' addresses, for aws:SourceIp"},
+         "import policies that test aws:SourceIp; first make sure that larder sees the clients' "
+         "real addresses"},
         {"jobs", 0, OPTION_UNSIGNED, &import->jobs, 1, 256, NULL, "N",
          "objects to copy at a time (default: 16)"},
     };

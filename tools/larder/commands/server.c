@@ -282,7 +282,17 @@ static const char summary[] =
     "creates credentials, TLS certificates and a token, with which other machines can add their\n"
     "disks. From three machines on, if etcd is installed, every machine serves clients, and any\n"
     "one may fail. With --machines and --secret, all machines start with the same command, in\n"
-    "any order. Ctrl-C or SIGTERM stops everything. See larder-server(8).";
+    "any order. Ctrl-C or SIGTERM stops everything.\n\n"
+    "The store remembers many options, such as --replicas and --erasure. Their defaults apply "
+    "only\n"
+    "until you first set them. See larder-server(8), 'Options that are remembered'.\n\n"
+    "Examples:\n"
+    "  # Try larder on this machine, with everything in the directory 'data'.\n"
+    "  larder server data\n"
+    "  # Serve the network from two disks, with TLS and an access key.\n"
+    "  larder server --listen 0.0.0.0 /mnt/disk1/larder /mnt/disk2/larder\n"
+    "  # Create a store with failover. Run the same command on all three machines.\n"
+    "  larder server --machines store1,store2,store3 --secret secret.txt data";
 
 int server_run(int argc, char **argv)
 {
@@ -295,37 +305,44 @@ int server_run(int argc, char **argv)
     unsigned level = 2, logged = 1;
     const struct option_spec options[] = {
         {"dir", 0, OPTION_LIST, &o.dirs, 0, 0, NULL, "DIR",
-         "directories, in addition to the arguments; for --config"},
+         "directories to use in addition to the arguments; meant for the file of --config"},
         {"token", 0, OPTION_TEXT, &o.token, 0, 0, NULL, "FILE",
-         "add the directories to the store that made this token"},
+         "join the store that created this token file, and add the directories to it"},
         {"machines", 0, OPTION_LIST, &machines, 0, 0, NULL, "HOST[:PORT],...",
-         "all machines, which create or join one store; needs --secret"},
+         "all machines of the store, which then create or join it together; needs --secret"},
         {"replace", 0, OPTION_LIST, &o.replace, 0, 0, NULL, "DIR",
          "refill this empty directory in place of a lost disk"},
-        {"without", 0, OPTION_LIST, &o.without, 0, 0, NULL, "DIR", "do not use this disk"},
-        {"forget", 0, OPTION_LIST, &o.forget, 0, 0, NULL, "DIR", "give up this disk for good"},
+        {"without", 0, OPTION_LIST, &o.without, 0, 0, NULL, "DIR",
+         "start without this disk, which remains part of the store"},
+        {"forget", 0, OPTION_LIST, &o.forget, 0, 0, NULL, "DIR",
+         "remove this disk from the store permanently"},
         {"allow-loss", 0, OPTION_FLAG, &o.allow_loss, 0, 0, NULL, NULL,
-         "give up a working disk even if objects are lost with it"},
+         "with --forget, give up a working disk even if objects are lost with it"},
         {"state-file", 0, OPTION_TEXT, &o.state_file, 0, 0, NULL, "FILE",
-         "create this file with the store, and no new store while it exists"},
+         "record in FILE that a store exists, and create no new store while FILE exists (default: "
+         "none)"},
         {"replicas", 'r', OPTION_TEXT, &replicas, 0, 0, NULL, "N|auto",
          "replicas of each object (default: auto, one per disk up to 3)"},
         {"erasure", 0, OPTION_TEXT, &o.erasure, 0, 0, NULL, "K+M|off",
-         "erasure code for large objects, such as 4+2; see larder-erasure(7)"},
+         "store objects above 1MiB as K data and M parity fragments, such as 4+2; see "
+         "larder-erasure(7) (default: replicas only)"},
         {"zone", 0, OPTION_TEXT, &settings[SETTING_ZONE], 0, 0, NULL, "NAME",
-         "zone of this machine's disks (default: the host name)"},
+         "name for machines that can fail together, such as a rack (default: the host name)"},
         {"failover", 0, OPTION_SWITCH, &o.failover, 0, 0, NULL, NULL,
-         "run a master on all of 3 or more machines (default: on if new)"},
+         "run a master on every machine once there are three; --no-failover turns that off "
+         "(default: on for a new store)"},
         {"sole-master", 0, OPTION_FLAG, &o.sole_master, 0, 0, NULL, NULL,
-         "continue from this machine's index after the others are lost"},
+         "continue from this machine's index after the other machines are lost"},
         {"listen", 0, OPTION_TEXT, &settings[SETTING_LISTEN], 0, 0, NULL, "ADDRESS",
-         "address to listen on; 0.0.0.0 for all (default: 127.0.0.1)"},
+         "address to listen on; 0.0.0.0 means all (default: 127.0.0.1, or all if the machine joins "
+         "others)"},
         {"advertise", 0, OPTION_TEXT, &settings[SETTING_ADVERTISE], 0, 0, NULL, "HOST",
          "name at which others reach this machine (default: its IP address)"},
         {"name", 0, OPTION_LIST, &names, 0, 0, NULL, "HOST",
-         "name of the whole store, for the certificates and the console"},
+         "further host names at which clients reach the store, for the certificates and the "
+         "console (default: none)"},
         {"trusted-proxy", 0, OPTION_LIST, &proxies, 0, 0, NULL, "ADDRESS[/BITS]",
-         "proxies whose X-Forwarded-For header names the client"},
+         "proxies whose X-Forwarded-For header names the client (default: none)"},
         {"port", 'p', OPTION_UNSIGNED, &o.port, 1, PORT_MAX, NULL, "PORT",
          "port of the native API (default: 3000)"},
         {"volume-port", 0, OPTION_UNSIGNED, &o.volume_port, 1, PORT_MAX, NULL, "PORT",
@@ -333,45 +350,52 @@ int server_run(int argc, char **argv)
         {"s3", 0, OPTION_TEXT, &s3, 0, 0, NULL, "PORT|off",
          "port of the S3 endpoint (default: 9000)"},
         {"s3-url", 0, OPTION_TEXT, &o.s3_url, 0, 0, NULL, "URL",
-         "public URL of the S3 endpoint, for shared links and new access keys"},
+         "public URL of the S3 endpoint, for shared links and new access keys (default: this "
+         "machine's address, with the port of --s3)"},
         {"console", 0, OPTION_TEXT, &console, 0, 0, NULL, "PORT|off",
          "port of the console (default: 3080)"},
         {"root-user", 0, OPTION_TEXT, &o.root_user, 0, 0, NULL, "NAME",
-         "access key with all permissions (default: LARDER_ROOT_USER)"},
+         "create an access key with this name and all permissions (default: LARDER_ROOT_USER)"},
         {"root-password-file", 0, OPTION_TEXT, &o.root_password_file, 0, 0, NULL, "FILE",
-         "file with its secret key (default: LARDER_ROOT_PASSWORD has it)"},
+         "file with the secret key of --root-user (default: the secret key in "
+         "LARDER_ROOT_PASSWORD)"},
         {"buckets", 0, OPTION_LIST, &buckets, 0, 0, NULL, "LIST",
-         "buckets to create if missing (default: LARDER_BUCKETS)"},
+         "buckets to create if they are missing, separated by commas (default: LARDER_BUCKETS)"},
         {"webhooks", 0, OPTION_TEXT, &o.webhooks, 0, 0, NULL, "FILE",
-         "targets for event notifications, one NAME URL [TOKEN] per line"},
+         "file with the targets for event notifications, one NAME URL [TOKEN] per line (default: "
+         "none)"},
         {"credentials", 0, OPTION_TEXT, &settings[SETTING_CREDENTIALS], 0, 0, NULL, "FILE",
-         "your own credentials file"},
+         "your own file of access keys and their permissions (default: generated when the store "
+         "first listens beyond loopback)"},
         {"secret", 0, OPTION_TEXT, &settings[SETTING_SECRET], 0, 0, NULL, "FILE",
-         "your own cluster secret"},
+         "your own file with the cluster secret (default: generated when the store first listens "
+         "beyond loopback)"},
         {"previous-secret", 0, OPTION_TEXT, &o.previous_secret, 0, 0, NULL, "FILE",
-         "former cluster secret, if the access keys are encrypted with it"},
+         "file with the former cluster secret, if the access keys are still encrypted with it"},
         {"tls", 0, OPTION_SWITCH, &o.tls, 0, 0, NULL, NULL,
-         "use TLS (default: on beyond loopback); --no-tls turns it off"},
+         "use TLS; --no-tls turns it off (default: on once the store has listened beyond "
+         "loopback)"},
         {"tls-cert", 0, OPTION_TEXT, &settings[SETTING_TLS_CERT], 0, 0, NULL, "FILE",
-         "your own TLS certificate"},
+         "your own TLS certificate (default: one that the store's CA issues)"},
         {"tls-key", 0, OPTION_TEXT, &settings[SETTING_TLS_KEY], 0, 0, NULL, "FILE",
-         "its private key (default: read from the certificate file)"},
+         "TLS key for --tls-cert (default: read from the certificate file)"},
         {"tls-ca", 0, OPTION_TEXT, &settings[SETTING_TLS_CA], 0, 0, NULL, "FILE",
          "CA certificates to trust with --tls-cert (default: the system's)"},
         {"encrypted-disks", 0, OPTION_FLAG, &o.encrypted_disks, 0, 0, NULL, NULL,
          "declare that you have encrypted this machine's disks"},
         {"overwrite", 0, OPTION_SWITCH, &o.overwrite, 0, 0, NULL, NULL,
-         "let a PUT replace an existing object (default: on)"},
+         "let a PUT replace an existing object; --no-overwrite forbids that (default: on)"},
         {"relay", 0, OPTION_SWITCH, &o.relay, 0, 0, NULL, NULL,
-         "relay objects and changes instead of redirecting clients"},
+         "pass objects and changes on to other servers, instead of redirecting clients there "
+         "(default: off)"},
         {"rebalance", 0, OPTION_FLAG, &o.rebalance, 0, 0, NULL, NULL,
-         "move objects to new disks automatically (default: on)"},
+         "move objects to new disks automatically; --no-rebalance turns that off (default: on)"},
         {"master-config", 0, OPTION_TEXT, &o.master_config, 0, 0, NULL, "FILE",
-         "further options for larder-master"},
+         "file with further options for larder-master, as 'name = value' lines"},
         {"volume-config", 0, OPTION_TEXT, &o.volume_config, 0, 0, NULL, "FILE",
-         "further options for each larder-volume"},
+         "file with further options for each larder-volume, as 'name = value' lines"},
         {"log-level", 0, OPTION_CHOICE, &level, 0, 0, "debug|info|warn|error", "LEVEL",
-         "debug, info, warn or error (default: warn)"},
+         "least severe messages to log: debug, info, warn or error (default: warn)"},
         {"access-log", 0, OPTION_CHOICE, &logged, 0, 0, "off|changes|all", "WHAT",
          "requests to log: off, changes or all (default: changes)"},
         {"access-log-dir", 0, OPTION_TEXT, &o.access_log_dir, 0, 0, NULL, "DIR",

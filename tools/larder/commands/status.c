@@ -140,7 +140,7 @@ int status_run(int argc, char **argv)
 {
     struct status_options settings = {0};
     const struct option_spec options[] = {
-        {"master", 'm', OPTION_TEXT, &settings.master, 0, 0, NULL, "URL", "address of the master"},
+        MASTER_OPTION(settings.master),
         {"json", 'j', OPTION_FLAG, &settings.json, 0, 0, NULL, NULL,
          "print one JSON document: {\"status\":{...},\"volumes\":[...]}"},
         {"verbose", 'v', OPTION_FLAG, &settings.verbose, 0, 0, NULL, NULL,
@@ -163,7 +163,14 @@ int status_run(int argc, char **argv)
         "'audit' compares the index with the volumes. 'scrub' reads and checks a volume's files.\n"
         "Exit status: 0 if nothing is refused, all volumes are up, no disk is down or foreign,\n"
         "no key is under-replicated, and none has all its replicas on one of several machines\n"
-        "(with --json: if the master responds); 1 otherwise; 2 for a usage error.",
+        "(with --json: if the master responds); 1 otherwise; 2 for a usage error.\n\n"
+        "Examples:\n"
+        "  # Check the store on this machine.\n"
+        "  larder status\n"
+        "  # Check the store that 'larder server' runs in the directory 'data'.\n"
+        "  larder status --store data\n"
+        "  # Get the status of another store as JSON.\n"
+        "  larder status --json -m store1:3000",
         options, sizeof options / sizeof options[0]};
     return arguments_run(&program, argc, argv, 0, 0, show_status, &settings);
 }

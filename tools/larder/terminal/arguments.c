@@ -315,9 +315,11 @@ static enum options_result parse(const struct option_program *program, int argc,
     char *ca = NULL, *credentials = NULL, *secret = NULL, *proxy = NULL, *store = NULL;
     const struct option_spec shared[] = {
         {"store", 0, OPTION_TEXT, &store, 0, 0, NULL, "DIR",
-         "use the store that 'larder server' runs on DIR (default: LARDER_STORE)"},
+         "use the store that 'larder server' runs on DIR (default: LARDER_STORE, otherwise the "
+         "store that is configured in /etc/larder)"},
         {"tls-ca", 0, OPTION_TEXT, &ca, 0, 0, NULL, "FILE",
-         "CA certificates to trust for HTTPS (default: LARDER_TLS_CA, otherwise the system's)"},
+         "CA certificates to trust for HTTPS (default: LARDER_TLS_CA, otherwise the CA of the "
+         "store on this machine, otherwise the system's)"},
         {"credentials", 0, OPTION_TEXT, &credentials, 0, 0, NULL, "FILE",
          "sign requests with the access key in FILE, whose line is ACCESS-KEY SECRET (default: "
          "LARDER_CREDENTIALS)"},

@@ -597,7 +597,7 @@ int backup_run(int argc, char **argv)
 {
     char *master = NULL;
     const struct option_spec options[] = {
-        {"master", 'm', OPTION_TEXT, &master, 0, 0, NULL, "URL", "address of the master"},
+        MASTER_OPTION(master),
     };
     const struct option_program program = {
         "larder backup", "FILE|-",
@@ -607,7 +607,12 @@ int backup_run(int argc, char **argv)
         "The backup is written to FILE.part, and renamed to FILE when it is complete and synced.\n"
         "An interrupted backup resumes if you run the command again within two minutes. If the\n"
         "store has shards, FILE contains all their indexes, and the backup always starts over.\n\n"
-        "Exit status: 0 the backup is complete, 1 it failed, 2 usage error.",
+        "Exit status: 0 the backup is complete, 1 it failed, 2 usage error.\n\n"
+        "Examples:\n"
+        "  # Save the index to a file.\n"
+        "  larder backup index.backup\n"
+        "  # Compress the backup while it is written.\n"
+        "  larder backup - | gzip >index.backup.gz",
         options, sizeof options / sizeof options[0]};
     int result = arguments_run(&program, argc, argv, 1, 1, back_up, &master);
     return output_flush() ? result : EXIT_FAILED;
@@ -620,7 +625,7 @@ int restore_run(int argc, char **argv)
         {"db", 'd', OPTION_TEXT, &restore.db, 0, 0, NULL, "DIR",
          "directory of the index (required)"},
         {"shard", 0, OPTION_UNSIGNED, &restore.shard, 1, INT32_MAX, NULL, "NAME",
-         "number of the shard to restore, if the backup has several"},
+         "number of the shard to restore (required if the backup has several)"},
     };
     const struct option_program program = {
         "larder restore", "FILE|- --db DIR",
@@ -630,7 +635,12 @@ int restore_run(int argc, char **argv)
         "Afterwards, start the master and run 'larder verify --repair'. Until that finishes, the\n"
         "master refuses writes, and serves only objects not changed or converted since the "
         "backup.\n\n"
-        "Exit status: 0 the index is in place, 1 it is not, 2 usage error.",
+        "Exit status: 0 the index is in place, 1 it is not, 2 usage error.\n\n"
+        "Examples:\n"
+        "  # Restore a backup into a new directory.\n"
+        "  larder restore index.backup --db new-index\n"
+        "  # Restore the index of shard 2 from the backup of a store with shards.\n"
+        "  larder restore index.backup --db new-index --shard 2",
         options, sizeof options / sizeof options[0]};
     int result = arguments_run(&program, argc, argv, 1, 1, restore_all, &restore);
     return output_flush() ? result : EXIT_FAILED;

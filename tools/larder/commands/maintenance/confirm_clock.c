@@ -32,7 +32,7 @@ static const char summary[] =
     "  # Confirm the clock of the master on this machine.\n"
     "  larder confirm-clock\n"
     "  # Confirm the clock of the master on another machine.\n"
-    "  larder confirm-clock -m node2:3000";
+    "  larder confirm-clock -m store2:3000";
 
 int confirm_clock_run(int argc, char **argv)
 {

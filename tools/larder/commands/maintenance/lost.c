@@ -179,18 +179,24 @@ static const char summary[] =
     "files, and is a normal object again if its files return. The master first tries a repair,\n"
     "and refuses if that succeeds, or if a volume that may have the object is offline.\n"
     "See larder-recovery(7), 'Acknowledge a loss'.\n"
-    "Exit status: 0 success, 1 a request failed or was refused, 2 usage error.";
+    "Exit status: 0 success, 1 a request failed or was refused, 2 usage error.\n\n"
+    "Examples:\n"
+    "  # List everything that cannot be read.\n"
+    "  larder lost\n"
+    "  # Accept that one object is lost.\n"
+    "  larder lost --acknowledge photos/cat.jpg";
 
 int lost_run(int argc, char **argv)
 {
     struct lost_task task = {0};
     const struct option_spec options[] = {
-        {"master", 'm', OPTION_TEXT, &task.master, 0, 0, NULL, "URL", "address of the master"},
+        MASTER_OPTION(task.master),
         {"acknowledge", 0, OPTION_FLAG, &task.acknowledges, 0, 0, NULL, NULL,
-         "acknowledge that the objects are lost"},
+         "declare the objects lost, instead of listing them"},
         {"all", 0, OPTION_FLAG, &task.all, 0, 0, NULL, NULL,
          "with --acknowledge, select every unreadable object"},
-        {"raw", 0, OPTION_FLAG, &task.raw, 0, 0, NULL, NULL, "a KEY is not percent-encoded"},
+        {"raw", 0, OPTION_FLAG, &task.raw, 0, 0, NULL, NULL,
+         "take keys literally, instead of decoding %XX as in a URL"},
     };
     const struct option_program program = {"larder lost", "[OPTION]... [KEY]...", summary, options,
                                            sizeof options / sizeof options[0]};

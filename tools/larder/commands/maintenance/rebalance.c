@@ -444,13 +444,18 @@ static const char summary[] =
     "object that would be moved.\n"
     "Exit status: 0 every object is in place (or --dry-run has listed the moves), 1 some are\n"
     "still misplaced, under-replicated or not converted, 2 usage error, or the master cannot\n"
-    "be reached.";
+    "be reached.\n\n"
+    "Examples:\n"
+    "  # See which objects would move.\n"
+    "  larder rebalance --dry-run\n"
+    "  # Move them at up to 50 MiB per second.\n"
+    "  larder rebalance --rate 50M";
 
 int rebalance_run(int argc, char **argv)
 {
     struct rebalance rebalance = {.waits = true};
     const struct option_spec options[] = {
-        {"master", 'm', OPTION_TEXT, &rebalance.master, 0, 0, NULL, "URL", "address of the master"},
+        MASTER_OPTION(rebalance.master),
         {"rate", 0, OPTION_SIZE, &rebalance.rate, 0, 0, NULL, "BYTES",
          "maximum bytes to move per second (default: no limit)"},
         {"jobs", 0, OPTION_UNSIGNED, &rebalance.jobs, 1, JOBS_MAX, NULL, "N",
@@ -462,7 +467,8 @@ int rebalance_run(int argc, char **argv)
         {"volumes", 'v', OPTION_LIST, &rebalance.volumes, 0, 0, NULL, "HOST:PORT[/PATH],...",
          "refuse to run if the store uses a volume that is not listed"},
         {"wait", 'w', OPTION_FLAG, &rebalance.waits, 0, 0, NULL, NULL,
-         "wait up to 30s for old replicas to be deleted (default; or --no-wait)"},
+         "wait up to 30s for the old replicas to be deleted; --no-wait returns sooner (default: "
+         "on)"},
     };
     const struct option_program program = {"larder rebalance", "[OPTION]...", summary, options,
                                            sizeof options / sizeof options[0]};

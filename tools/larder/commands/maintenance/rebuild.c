@@ -544,7 +544,12 @@ static const char summary[] =
     "files that are not replicas.\n"
     "Exit status: 0 success; 1 the rebuild failed, or it finished but some files were unreadable,\n"
     "or objects or their metadata are lost; 2 usage error, including a volume that is missing\n"
-    "from --volumes.";
+    "from --volumes.\n\n"
+    "Examples:\n"
+    "  # Rebuild the index of a store with two volumes and two replicas.\n"
+    "  larder rebuild --db index --replicas 2 --volumes vol1:3001,vol2:3001\n"
+    "  # Rebuild the index of the shard that is down.\n"
+    "  larder rebuild --db index2 --join http://index1:3000";
 
 int rebuild_run(int argc, char **argv)
 {
@@ -561,11 +566,11 @@ int rebuild_run(int argc, char **argv)
         {"without", 0, OPTION_LIST, &rebuild.without, 0, 0, NULL, "VOLUME,...",
          "skip volumes or disks (VOLUME/svXX) that are lost or offline"},
         {"subvolumes", 's', OPTION_UNSIGNED, &rebuild.subvolumes, 1, PLACEMENT_SUBVOLUMES_MAX, NULL,
-         "N", "the master's --subvolumes (default: 10)"},
+         "N", "disks per volume, as in the master's --subvolumes (default: 10)"},
         {"replicas", 'r', OPTION_UNSIGNED, &rebuild.replicas, 1, RECORD_REPLICAS_MAX, NULL, "N",
-         "the master's --replicas (default: 3)"},
+         "replicas of each object, as in the master's --replicas (default: 3)"},
         {"threads", 't', OPTION_UNSIGNED, &rebuild.threads, 1, WALK_THREADS_MAX, NULL, "N",
-         "directories to list at a time (default: 2 per disk; 16 or more)"},
+         "directories to list at a time (default: 2 per disk, at least 16)"},
     };
     const struct option_program program = {"larder rebuild",
                                            "--db DIR --volumes HOST:PORT,... [OPTION]...", summary,

@@ -58,7 +58,10 @@ int reload_run(int argc, char **argv)
         "larder reload", "PID",
         "Makes the master, volume server or 'larder server' with this process ID reload its\n"
         "credentials and certificates, as SIGHUP does, and waits for the result.\n"
-        "Exit status: 0 the files were reloaded, 1 the reload failed, 2 usage error.",
+        "Exit status: 0 the files were reloaded, 1 the reload failed, 2 usage error.\n\n"
+        "Examples:\n"
+        "  # Make the server with the process ID 4321 use a renewed certificate.\n"
+        "  larder reload 4321",
         none, 0};
     return arguments_run(&program, argc, argv, 1, 1, run, NULL);
 }

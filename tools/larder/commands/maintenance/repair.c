@@ -597,9 +597,9 @@ static int run(bool scrubs, const char *summary, int argc, char **argv)
     struct repair_task task = {
         .scrubs = scrubs, .waits = output_is_terminal(), .patience_ms = 60 * 1000};
     const struct option_spec options[] = {
-        {"master", 'm', OPTION_TEXT, &task.master, 0, 0, NULL, "URL", "address of the master"},
+        MASTER_OPTION(task.master),
         {"wait", 'w', OPTION_FLAG, &task.waits, 0, 0, NULL, NULL,
-         "wait for the result (the default on a terminal; or --no-wait)"},
+         "wait for the result; --no-wait returns at once (default: wait only on a terminal)"},
         {"patience", 0, OPTION_DURATION, &task.patience_ms, 1, 0xffffffff, NULL, "TIME",
          "stop waiting after this long without progress (default: 1m)"},
         /* Only scrub has the last two options. */
@@ -622,7 +622,10 @@ static const char repair_summary[] =
     "This command does not look for individual files that are missing or corrupt. To fix\n"
     "those, run 'larder scrub', or run 'larder verify' and then 'larder repair'.\n"
     "Exit status: 0 the repair has started (with --wait: every object has all its replicas),\n"
-    "1 it failed, 2 usage error.";
+    "1 it failed, 2 usage error.\n\n"
+    "Examples:\n"
+    "  # Repair now, and wait until every object has all its replicas.\n"
+    "  larder repair --wait";
 
 int repair_run(int argc, char **argv)
 {
@@ -636,7 +639,12 @@ static const char scrub_summary[] =
     "this automatically, but more slowly. Interrupting this command does not stop them.\n"
     "Exit status: 0 the scrub has started (with --wait: no problems remain), 1 problems remain\n"
     "or the wait was interrupted, 2 usage error, the master cannot be reached, or a volume,\n"
-    "disk or file could not be checked.";
+    "disk or file could not be checked.\n\n"
+    "Examples:\n"
+    "  # Check and repair the whole store, and wait for the result.\n"
+    "  larder scrub --wait\n"
+    "  # Only compare the index with the volumes, and do not wait.\n"
+    "  larder scrub --master-only --no-wait";
 
 int scrub_run(int argc, char **argv)
 {

@@ -230,7 +230,7 @@ int remove_shard_run(int argc, char **argv)
 {
     struct removal removal = {0};
     const struct option_spec options[] = {
-        {"master", 'm', OPTION_TEXT, &removal.master, 0, 0, NULL, "URL", "any master of the store"},
+        MASTER_OPTION(removal.master),
         {"force", 0, OPTION_FLAG, &removal.force, 0, 0, NULL, NULL,
          "drop the shard's events if their webhook target is stuck"},
     };
@@ -245,8 +245,14 @@ int remove_shard_run(int argc, char **argv)
         "The shard leaves only after its webhook targets have accepted its events.\n"
         "If the store has credentials, that master refuses clients once its keys have moved, so\n"
         "point them at another master first.\n"
+        "--master can name any master of the store.\n"
         "To add a shard, start 'larder-master --join URL'.\n"
-        "Exit status: 0 the shard is removed (or already was), 1 it is not, 2 usage error.",
+        "Exit status: 0 the shard is removed (or already was), 1 it is not, 2 usage error.\n\n"
+        "Examples:\n"
+        "  # Remove the shard that has the number 2 in 'larder status'.\n"
+        "  larder remove-shard 2\n"
+        "  # Remove the shard whose master is at this URL.\n"
+        "  larder remove-shard http://index2:3000",
         options, sizeof options / sizeof options[0]};
     return arguments_run(&program, argc, argv, 1, 1, run, &removal);
 }

@@ -771,26 +771,34 @@ static const char summary[] =
     "booleans deep and complete. A stray is a file whose name does not encode a key.\n"
     "Losses that 'larder lost' has acknowledged are no problems. 'acknowledged' counts them.\n\n"
     "Exit status: 0 no problems remain; 1 some do, or a volume cannot read some of its files;\n"
-    "2 usage error, or the check is incomplete for another reason, such as an offline volume.";
+    "2 usage error, or the check is incomplete for another reason, such as an offline volume.\n\n"
+    "Examples:\n"
+    "  # Check that every replica exists and has the right size.\n"
+    "  larder verify\n"
+    "  # Also check the contents, and read at most 100 MiB per second.\n"
+    "  larder verify --deep --rate 100M\n"
+    "  # Repair the problems that the check finds.\n"
+    "  larder verify --repair";
 
 int verify_run(int argc, char **argv)
 {
     struct verify verify = {.threads = 16, .settle_ms = 2000, .lock = PTHREAD_MUTEX_INITIALIZER};
     const struct option_spec options[] = {
-        {"master", 'm', OPTION_TEXT, &verify.master, 0, 0, NULL, "URL", "address of the master"},
+        MASTER_OPTION(verify.master),
         {"deep", 0, OPTION_FLAG, &verify.deep, 0, 0, NULL, NULL,
          "read every replica, and check its MD5"},
         {"masters", 0, OPTION_FLAG, &verify.masters, 0, 0, NULL, NULL,
-         "compare the masters' indexes with each other instead"},
+         "compare the masters' indexes with each other, and not with the volumes"},
         {"repair", 0, OPTION_FLAG, &verify.repair, 0, 0, NULL, NULL,
          "repair the problems, or reconcile a restored index"},
         {"adopt", 0, OPTION_FLAG, &verify.adopt, 0, 0, NULL, NULL,
-         "with --repair, treat the index as restored"},
+         "with --repair, reconcile the index as if it had just been restored"},
         {"missing-files", 0, OPTION_FLAG, &verify.missing_files, 0, 0, NULL, NULL,
-         "print only the paths that unreadable objects need"},
+         "print only the paths of the files that unreadable objects need"},
         {"old-disk", 0, OPTION_FLAG, &verify.has_old_disks, 0, 0, NULL, NULL,
-         "like --deep, and list the objects that only the DIRs have"},
-        {"json", 'j', OPTION_FLAG, &verify.json, 0, 0, NULL, NULL, "print JSON"},
+         "check like --deep, and also list the objects that exist only in the directories DIR"},
+        {"json", 'j', OPTION_FLAG, &verify.json, 0, 0, NULL, NULL,
+         "print the result as one JSON document"},
         {"rate", 0, OPTION_SIZE, &verify.rate, 0, 0, NULL, "BYTES",
          "with --deep, maximum bytes to read per second (default: no limit)"},
         {"without", 0, OPTION_LIST, &verify.without, 0, 0, NULL, "VOLUME,...",

@@ -688,20 +688,23 @@ static int run(void *arg, char *const *args, int count UNUSED)
     "VOLUME is HOST:PORT, a directory, MACHINE:DIR, or a machine's name for all its volumes.\n"
 
 /* clang-format off */
-#define YES_OPTION(flag) {"yes", 'y', OPTION_FLAG, &(flag), 0, 0, NULL, NULL, "do not ask after a warning"}
+#define YES_OPTION(flag) {"yes", 'y', OPTION_FLAG, &(flag), 0, 0, NULL, NULL,                      \
+    "continue after a warning without asking"}
 /* clang-format on */
 
 int add_volume_run(int argc, char **argv)
 {
     struct change change = {.run = add_volume, .doing = "add the volume"};
     const struct option_spec options[] = {
-        {"master", 'm', OPTION_TEXT, &change.master, 0, 0, NULL, "URL", "address of the master"},
+        MASTER_OPTION(change.master),
         {"replace", 0, OPTION_FLAG, &change.replace, 0, 0, NULL, NULL,
          "accept the server at this address, even if its identity changed"},
         {"zone", 0, OPTION_TEXT, &change.zone, 0, 0, NULL, "NAME",
-         "volumes that can fail together, such as a host; '' for none"},
+         "name for volumes that can fail together, such as a host or a rack; '' removes it "
+         "(default: unchanged, or none for a new volume)"},
         {"weight", 0, OPTION_TEXT, &change.weight, 0, 0, NULL, "WEIGHT",
-         "share of the data, as a number or a size such as 4T"},
+         "the volume's share of the data, as a number or a size such as 4T (default: unchanged, or "
+         "1 for a new volume)"},
     };
     const struct option_program program = {
         "larder add-volume", "[OPTION]... HOST:PORT[/PATH]",
@@ -714,7 +717,15 @@ int add_volume_run(int argc, char **argv)
         "'larder repair --wait' waits for that to finish.\n\n"
         "With any of these three options, you can also name a machine, a directory or "
         "MACHINE:DIR.\n"
-        "Exit status: 0 the volume was added (or already in the store), 1 failure, 2 usage error.",
+        "Exit status: 0 the volume was added (or already in the store), 1 failure, 2 usage "
+        "error.\n\n"
+        "Examples:\n"
+        "  # Add a volume server.\n"
+        "  larder add-volume vol4:3001\n"
+        "  # Put a volume into a zone, and give it a share that suits 8 TiB.\n"
+        "  larder add-volume --zone rack2 --weight 8T vol4:3001\n"
+        "  # Accept and refill a volume whose disk you have replaced.\n"
+        "  larder add-volume --replace vol2:3001",
         options, sizeof options / sizeof options[0]};
     return arguments_run(&program, argc, argv, 1, 1, run, &change);
 }
@@ -724,9 +735,9 @@ int remove_volume_run(int argc, char **argv)
     struct change change = {
         .run = remove_volume, .doing = "remove the volume", .patience_ms = 60 * 1000};
     const struct option_spec options[] = {
-        {"master", 'm', OPTION_TEXT, &change.master, 0, 0, NULL, "URL", "address of the master"},
+        MASTER_OPTION(change.master),
         {"lost", 0, OPTION_FLAG, &change.lost, 0, 0, NULL, NULL,
-         "give up the replicas on it, and recreate them from other volumes"},
+         "give up the replicas on the volume, and recreate them from other volumes"},
         YES_OPTION(change.yes),
     };
     const struct option_program program = {
@@ -740,7 +751,12 @@ int remove_volume_run(int argc, char **argv)
         "If the volume is running, --lost first confirms or creates other replicas, or\n"
         "fails. If the removal would lose objects or end failover, or the replicas cannot be\n"
         "recreated, the command warns first, and on a terminal it asks.\n"
-        "Exit status: 0 the volume was removed, 1 it was not, 2 usage error.",
+        "Exit status: 0 the volume was removed, 1 it was not, 2 usage error.\n\n"
+        "Examples:\n"
+        "  # Remove a volume that you have drained.\n"
+        "  larder remove-volume vol4:3001\n"
+        "  # Give up all volumes of a machine that will not come back.\n"
+        "  larder remove-volume --lost store3",
         options, sizeof options / sizeof options[0]};
     return arguments_run(&program, argc, argv, 1, 1, run, &change);
 }
@@ -751,7 +767,12 @@ static const char drain_summary[] =
     "and continues if it is restarted or if you interrupt this command.\n\n" VOLUME_FORMS
     "If too few volumes would remain, the command warns first, and on a terminal it asks.\n"
     "Exit status: 0 the drain has started (with --wait: the volume is empty), 1 it failed or\n"
-    "no other volume can accept the remaining replicas, 2 usage error.";
+    "no other volume can accept the remaining replicas, 2 usage error.\n\n"
+    "Examples:\n"
+    "  # Empty one disk of the machine store2, and wait until that is done.\n"
+    "  larder drain --wait store2:/mnt/disk1/larder\n"
+    "  # Cancel the drain of a volume.\n"
+    "  larder drain --stop vol4:3001";
 
 int drain_run(int argc, char **argv)
 {
@@ -760,10 +781,12 @@ int drain_run(int argc, char **argv)
                             .waits = output_is_terminal(),
                             .patience_ms = 60 * 1000};
     const struct option_spec options[] = {
-        {"master", 'm', OPTION_TEXT, &change.master, 0, 0, NULL, "URL", "address of the master"},
-        {"stop", 0, OPTION_FLAG, &change.stops, 0, 0, NULL, NULL, "cancel the drain"},
+        MASTER_OPTION(change.master),
+        {"stop", 0, OPTION_FLAG, &change.stops, 0, 0, NULL, NULL,
+         "cancel the drain, so that the volume receives new objects again"},
         {"wait", 'w', OPTION_FLAG, &change.waits, 0, 0, NULL, NULL,
-         "wait until it is empty (the default on a terminal; or --no-wait)"},
+         "wait until the volume is empty; --no-wait returns at once (default: wait only on a "
+         "terminal)"},
         {"patience", 0, OPTION_DURATION, &change.patience_ms, 1, 0xffffffff, NULL, "TIME",
          "stop waiting after this long without progress (default: 1m)"},
         YES_OPTION(change.yes),
@@ -780,14 +803,17 @@ static const char retire_summary[] =
     "MACHINE is a name in 'larder status', or the host in its volumes' addresses. For a dead\n"
     "machine, use 'larder remove-volume --lost MACHINE' instead. If the retirement would end\n"
     "failover, the command warns first, and on a terminal it asks.\n"
-    "Exit status: 0 the machine is retired, 1 it is not, 2 usage error or unknown machine.";
+    "Exit status: 0 the machine is retired, 1 it is not, 2 usage error or unknown machine.\n\n"
+    "Examples:\n"
+    "  # Move everything off the machine store4, and remove it from the store.\n"
+    "  larder retire store4";
 
 int retire_run(int argc, char **argv)
 {
     struct change change = {
         .run = retire, .doing = "retire", .waits = true, .patience_ms = 60 * 1000};
     const struct option_spec options[] = {
-        {"master", 'm', OPTION_TEXT, &change.master, 0, 0, NULL, "URL", "address of the master"},
+        MASTER_OPTION(change.master),
         {"patience", 0, OPTION_DURATION, &change.patience_ms, 1, 0xffffffff, NULL, "TIME",
          "stop waiting after this long without progress (default: 1m)"},
         YES_OPTION(change.yes),

@@ -1,0 +1,89 @@
+"""Checks the examples in the --help of every command and server."""
+import itertools
+import os
+import re
+import shlex
+import subprocess
+import unittest
+
+from harness import BIN, ClusterTest, SLOW, patience
+
+PROGRAMS = "larder", "larder-master", "larder-volume"
+WIDTH = 72  # A manual page has this much space for a command.
+WITHOUT_EXAMPLES_YET = "bucket cp du get key ls mv put rm share stat sync undo unlink watch".split()
+
+
+def run(program, *args):
+    return subprocess.run([f"{BIN}/{program}", *args], capture_output=True, text=True,
+                          stdin=subprocess.DEVNULL, timeout=300)
+
+
+def commands():
+    names = re.findall(r"(?m)^  ([a-z][a-z-]*)  +\S", run("larder", "help").stdout)
+    return [["larder-master"], ["larder-volume"], *(["larder", name] for name in names if name != "help")]
+
+
+def example_lines(command):
+    text = run(*command, "--help").stdout.partition("\n\nOptions:\n")[0]
+    return text.partition("\n\nExamples:\n")[2].splitlines()
+
+
+def examples(command):
+    return [line.strip() for line in example_lines(command) if not line.startswith("  # ")]
+
+
+def calls(example):
+    """Returns the words of each call of larder in a line of shell, which may be a pipeline."""
+    words = shlex.shlex(example, posix=True, punctuation_chars=True)
+    words.whitespace_split = True
+    parts = itertools.groupby(words, lambda word: word in ("|", "&&", "<", ">"))
+    found = (list(itertools.dropwhile(lambda word: word not in PROGRAMS, part)) for _, part in parts)
+    return [call for call in found if call]
+
+
+class Form(unittest.TestCase):
+    def test_every_command_has_explained_examples(self):
+        self.assertGreater(len(commands()), 30)
+        for command in commands():
+            if command[-1] in WITHOUT_EXAMPLES_YET and not example_lines(command):
+                continue
+            with self.subTest(command=command):
+                self.assertRegex("".join(line + "\n" for line in example_lines(command)),
+                                 r"\A((  # .+\n)+(  [^# ].{,%d}\n)+){1,3}\Z" % (WIDTH - 1))
+                self.assertIn(command, [call[:len(command)] for line in examples(command)
+                                        for call in calls(line)])
+
+    def test_the_parser_accepts_every_example(self):
+        for call in (call for command in commands() for line in examples(command) for call in calls(line)):
+            with self.subTest(call=call):
+                # The parser checks the names of all options before --help, but reads a config file.
+                words = ["/dev/null" if before == "--config" else word
+                         for before, word in zip(["", *call], call)]
+                done = run(*words, "--help")
+                self.assertEqual((done.returncode, done.stderr), (0, ""))
+                for option in re.findall(r" --(?:no-)?([\w-]+)", " ".join(call)):
+                    self.assertRegex(done.stdout, r"(?m)^ +(-\w, )?--(no-)?%s( |$)" % option)
+
+
+class AgainstAStore(ClusterTest):
+    OPTIONS = {"volumes": 1, "subvolumes": 1, "volume_options": ["--sync", "none"],
+               "master_options": ["--sync", "none"]}
+    # How many of a command's first examples need nothing but a healthy store. The others name
+    # machines or files that do not exist here.
+    RUNNABLE = {"status": 1, "confirm-clock": 1, "lost": 1, "verify": 3, "rebalance": 2, "repair": 1,
+                "scrub": 2, "backup": 2, "restore": 1, "bench": 3}
+
+    def test_examples_succeed(self):
+        folder = self.cluster.path("examples")
+        os.mkdir(folder)
+        env = {**os.environ, "LARDER_MASTER": self.cluster.url, "PATH": BIN + ":" + os.environ["PATH"]}
+        self.expect(self.cluster.put("/photos/cat.jpg", b"cat"), 201)
+        self.cluster.wait_idle()
+        for name, count in self.RUNNABLE.items():
+            lines = examples(["larder", name])[:count]
+            self.assertEqual(len(lines), count, name)
+            for line in lines:
+                done = subprocess.run(["bash", "-o", "pipefail", "-c", line], cwd=folder, env=env, text=True,
+                                      capture_output=True, stdin=subprocess.DEVNULL,
+                                      timeout=120 * SLOW * patience())
+                self.assertEqual(done.returncode, 0, f"{line}\n{done.stdout}{done.stderr}")
