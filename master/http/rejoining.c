@@ -343,7 +343,12 @@ static void track_warning(struct rejoining *job)
             last_risk = RISK_UNKNOWN;
     }
     was_warned = warned;
-    (void)rejoining_obstacle(master); /* This notes the result even if nobody probes. */
+}
+
+/* A search can let the probe pass between two ticks, so `passed` is its result before this tick. */
+static void track_failing(const struct master *master, bool passed)
+{
+    crowding_note_probe(passed || !rejoining_obstacle(master));
     if (crowding_warns(master, cluster_address(master->cluster)))
         crowding_note_reply(crowding_failing_ms());
 }
@@ -357,6 +362,7 @@ static void tick(void *arg)
     if (!master->cluster)
         return;
     bool serves = job->can_serve(master), leads = cluster_may_write(master->cluster);
+    bool passed = !rejoining_obstacle(master);
     track_absence(job, serves);
     if (!leads)
         job->led_ms = loop_now_ms();
@@ -369,24 +375,20 @@ static void tick(void *arg)
         ask_next_peer(job);
     else
         stand_back(job);
+    track_failing(master, passed);
     loop_timer_set(job->timed.timer, serves && passes ? PASSING_TICK_MS : TICK_MS);
-}
-
-static const char *find_obstacle(const struct master *master)
-{
-    if (!master->cluster || (stands_in && cluster_may_write(master->cluster)))
-        return NULL;
-    const char *why = missing_part(master);
-    if (!why)
-        why = risk_texts[is_absent ? RISK_UNKNOWN : last_risk];
-    return !why && was_warned ? crowding_text : why;
 }
 
 const char *rejoining_obstacle(const struct master *master)
 {
-    const char *why = find_obstacle(master);
-    crowding_note_probe(!why);
-    return why;
+    if (!master->cluster || (stands_in && cluster_may_write(master->cluster)))
+        return NULL;
+    /* Read this before `last_risk`, which track_warning() sets before it clears this. */
+    bool warned = was_warned;
+    const char *why = missing_part(master);
+    if (!why)
+        why = risk_texts[is_absent ? RISK_UNKNOWN : last_risk];
+    return !why && warned ? crowding_text : why;
 }
 
 struct rejoining *rejoining_new(struct worker *worker, bool (*can_serve)(struct master *master))

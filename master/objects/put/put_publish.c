@@ -36,6 +36,22 @@ static enum status retire_old_version(struct put *put)
     return st;
 }
 
+static enum replica_end final_result(const struct put *put, size_t candidate)
+{
+    return put->state == PUT_KEEPING_STAGED ? put->staged_ends[candidate]
+                                            : put_result_of(put, candidate);
+}
+
+/* Lists the locations that have stored the new version, and returns their number. */
+static size_t list_stored(const struct put *put, const char *stored[SPREAD_MAX])
+{
+    size_t count = 0;
+    for (size_t i = 0; i < put->candidate_count; i++)
+        if (final_result(put, i) == REPLICA_STORED)
+            stored[count++] = put->candidates[i];
+    return count;
+}
+
 /*
  * Makes the new version live in the record, and resolves the intent.
  *
@@ -48,26 +64,21 @@ static enum status update_record(struct put *put)
 {
     const struct master *master = put->edit.worker->master;
     struct record *rec = &put->edit.rec;
-    const char *stored[RECORD_REPLICAS_MAX];
-    size_t count = 0;
+    const char *stored[SPREAD_MAX];
+    size_t count = list_stored(put, stored);
     size_t kept = 0;
     bool keeps_staged = put->state == PUT_KEEPING_STAGED;
     enum status st =
         put_is_versioned(put) ? history_displace(&put->edit, put->naming) : retire_old_version(put);
     if (st || (st = put_entomb_abandoned(put)))
         return st;
-    for (size_t i = 0; i < put->candidate_count; i++) {
-        const char *location = put->candidates[i];
-        enum replica_end end = keeps_staged ? put->staged_ends[i] : put_result_of(put, i);
-        if (end == REPLICA_STORED) {
-            stored[count++] = location;
-            kept += volumes_keeps(master->volumes, location);
-        }
-        /* A candidate that failed stays listed as garbage, because it may have a file or may still
-         * create one. */
-        if (end != REPLICA_FAILED)
-            record_drop_garbage(rec, put->generation, replica_at(location));
-    }
+    for (size_t i = 0; i < count; i++)
+        kept += volumes_keeps(master->volumes, stored[i]);
+    /* A candidate that failed stays listed as garbage, because it may have a file or may still
+     * create one. */
+    for (size_t i = 0; i < put->candidate_count; i++)
+        if (final_result(put, i) != REPLICA_FAILED)
+            record_drop_garbage(rec, put->generation, replica_at(put->candidates[i]));
     st = record_set_replicas(rec, stored, count);
     record_move(rec, KEY_LIVE);
     rec->generation = put->generation;
@@ -178,14 +189,10 @@ static enum crowding_verdict judge_crowding(struct put *put)
 {
     const struct master *master = put->edit.worker->master;
     const char *stored[SPREAD_MAX];
-    size_t count = 0;
     if (!master->cluster || master->config->min_replicas < 2 || put->stores != OBJECT ||
         !put->edit.adds_data)
         return CROWDING_PUBLISH;
-    for (size_t i = 0; i < put->candidate_count; i++)
-        if (replicate_result(put->rep, i) == REPLICA_STORED)
-            stored[count++] = put->candidates[i];
-    return crowding_judge(master, &put->crowded, stored, count);
+    return crowding_judge(master, &put->crowded, stored, list_stored(put, stored));
 }
 
 static void publish_unless_crowded(void *arg)
