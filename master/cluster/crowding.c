@@ -10,6 +10,7 @@
 #include "master/cluster/cluster.h"
 #include "master/config.h"
 #include "master/context.h"
+#include "master/volumes/disks.h"
 #include "master/volumes/placement/machine_layout.h"
 #include "master/volumes/volumes_state.h"
 
@@ -87,17 +88,34 @@ static bool is_active(void)
     return warning.uploads || loop_now_ms() < warning.until_ms;
 }
 
-static void keep_warning(struct crowded_upload *upload, const char holder[HOLDER_MAX])
+/* Returns a number that changes if a disk at one of the locations is replaced. */
+static uint64_t stamp_of(struct volumes *volumes, const char *const *locations, size_t count)
 {
-    *upload = (struct crowded_upload){.keeps_warning = true, .since_ms = loop_now_ms()};
-    (void)pthread_mutex_lock(&warning.lock);
-    bool begins = !is_active();
-    if (begins) {
-        warning.since_ms = upload->since_ms;
-        warning.has_reply = false;
+    uint64_t stamp = 0;
+    const char *disk;
+    (void)pthread_rwlock_rdlock(&volumes->lock);
+    for (size_t i = 0; i < count; i++) {
+        const struct volume *volume = volumes_by_location(volumes, locations[i], &disk);
+        stamp = stamp * 31 + (volume ? disks_stamp(volume) : 0);
     }
-    warning.uploads++;
-    memcpy(warning.holder, holder, HOLDER_MAX);
+    (void)pthread_rwlock_unlock(&volumes->lock);
+    return stamp;
+}
+
+/* Returns false if the warning is needed for uploads on another machine. The replies to that
+ * warning say nothing about this machine, because they may come from the machine itself. */
+static bool keep_warning(const char holder[HOLDER_MAX])
+{
+    (void)pthread_mutex_lock(&warning.lock);
+    bool is_same = is_active() && address_same_host(warning.holder, holder);
+    bool begins = !is_same && !warning.uploads;
+    if (begins) {
+        memcpy(warning.holder, holder, HOLDER_MAX);
+        warning.since_ms = loop_now_ms();
+        warning.has_reply = false;
+        warning.noticed_until_ms = 0;
+    }
+    warning.uploads += is_same || begins;
     (void)pthread_mutex_unlock(&warning.lock);
     if (begins)
         log_event(LOG_WARN, "put",
@@ -105,15 +123,17 @@ static void keep_warning(struct crowded_upload *upload, const char holder[HOLDER
                   "upload, which waits until the other machines' probes have failed for 40 "
                   "seconds; free space or add a disk on those machines\"",
                   holder);
+    return is_same || begins;
 }
 
 /* Masters of earlier releases do not reply, so the upload then only waits for the same time. */
-static bool is_noticed(void)
+static bool is_noticed(const char *holder)
 {
     (void)pthread_mutex_lock(&warning.lock);
     uint64_t now = loop_now_ms();
     bool noticed =
         warning.has_reply ? now < warning.noticed_until_ms : now - warning.since_ms >= FAILING_MS;
+    noticed = noticed && address_same_host(warning.holder, holder);
     (void)pthread_mutex_unlock(&warning.lock);
     return noticed;
 }
@@ -128,15 +148,19 @@ enum crowding_verdict crowding_judge(const struct master *master, struct crowded
         return CROWDING_PUBLISH;
     for (size_t i = 0; i < count; i++)
         is_readable |= volume_readable(volumes_state(master->volumes, locations[i]));
-    if (!is_readable)
+    /* The machine may have been wiped and started again since the last call. */
+    uint64_t stamp = stamp_of(master->volumes, locations, count);
+    if (!is_readable || (upload->keeps_warning && stamp != upload->stamp))
         return CROWDING_FAIL;
     /* A machine without a running master holds up the orchestrator, and searches its index before
      * it passes again. */
     if (!has_reporter(master, holder))
         return CROWDING_PUBLISH;
     if (!upload->keeps_warning)
-        keep_warning(upload, holder);
-    if (is_noticed())
+        *upload = (struct crowded_upload){keep_warning(holder), loop_now_ms(), stamp};
+    if (!upload->keeps_warning)
+        return CROWDING_FAIL;
+    if (is_noticed(holder))
         return CROWDING_PUBLISH;
     return loop_now_ms() - upload->since_ms < WAIT_MAX_MS ? CROWDING_WAIT : CROWDING_FAIL;
 }

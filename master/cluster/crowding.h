@@ -13,7 +13,7 @@
  * 4. The warning ends after the last such upload. Each warned master then searches its index again,
  *    before it passes (rejoining.h).
  *
- * A process has one warning. All functions may be called from any thread.
+ * A process has one warning, for one machine. All functions may be called from any thread.
  */
 #ifndef LARDER_MASTER_CROWDING_H
 #define LARDER_MASTER_CROWDING_H
@@ -29,13 +29,16 @@ struct master;
 enum crowding_verdict {
     CROWDING_PUBLISH, /* The upload may become visible now. */
     CROWDING_WAIT,    /* Ask again within a second. */
-    CROWDING_FAIL /* The machine with the replicas has gone offline, or the wait was too long. */
+    /* The machine with the replicas has gone offline or lost a disk, the wait was too long, or
+     * uploads on another machine are waiting. */
+    CROWDING_FAIL
 };
 
 /* An upload's share of the warning. It must be zeroed at first. */
 struct crowded_upload {
     bool keeps_warning; /* The warning lasts until crowding_release(). */
     uint64_t since_ms;
+    uint64_t stamp; /* It identifies the disks that had the replicas at that time. */
 };
 
 /* Judges an upload whose replicas are at these locations. The master must be in a cluster. */

@@ -1,0 +1,107 @@
+/*
+ * These tests check when an upload that only one machine has stored may be published. The machines
+ * "a" and "b" have two volumes each, "c" has one, and all three run a master.
+ */
+#include "master/cluster/cluster.h"
+#include "master/cluster/crowding.h"
+#include "master/config.h"
+#include "master/context.h"
+#include "tests/unit/master/volumes/volumes_fixture.h"
+
+static const char *const masters[] = {"a:3000", "b:3000", "c:3000"};
+static const char *const on_a[] = {"a:1", "a:2"}, *const on_b[] = {"b:1", "b:2"};
+static const struct config config = {.replicas = 2, .min_replicas = 2};
+static struct master master = {.config = &config};
+
+bool cluster_running_master(struct cluster *cluster UNUSED, size_t i, struct cluster_master *peer)
+{
+    if (i < 3)
+        (void)snprintf(peer->address, sizeof peer->address, "%s", masters[i]);
+    return i < 3;
+}
+
+static void setup(void)
+{
+    const char *const names[] = {"a:1", "a:2", "b:1", "b:2", "c:1"};
+    be_quiet();
+    fake_now += 3600000; /* Any warning of an earlier test has ended. */
+    master.volumes = volumes = volumes_new(1, 600000);
+    for (size_t i = 0; i < 5; i++) {
+        struct volume_facts facts;
+        ck_assert(!volumes_facts(volumes, names[i], &facts));
+        facts.zoning.zone[0] = names[i][0];
+        ck_assert_int_eq(volumes_set(volumes, names[i], &facts), ST_OK);
+        (void)checked(i, "");
+    }
+}
+
+static enum crowding_verdict judge(struct crowded_upload *upload, const char *const locations[2])
+{
+    return crowding_judge(&master, upload, locations, 2);
+}
+
+START_TEST(an_upload_waits_until_a_probe_has_failed_long_enough)
+{
+    struct crowded_upload upload = {0};
+    ck_assert_int_eq(judge(&upload, (const char *[]){"a:1", "c:1"}), CROWDING_PUBLISH);
+    ck_assert(!crowding_warns(&master, "b:3000"));
+    ck_assert_int_eq(judge(&upload, on_a), CROWDING_WAIT);
+    ck_assert(crowding_warns(&master, "b:3000") && !crowding_warns(&master, "a:3000"));
+    fake_now += 45000;
+    crowding_note_reply(30000);
+    ck_assert_int_eq(judge(&upload, on_a), CROWDING_WAIT);
+    crowding_note_reply(40000);
+    ck_assert_int_eq(judge(&upload, on_a), CROWDING_PUBLISH);
+    fake_now += 15000; /* The reply is out of date. */
+    ck_assert_int_eq(judge(&upload, on_a), CROWDING_FAIL);
+    crowding_release();
+    fake_now += 15000;
+    ck_assert(!crowding_warns(&master, "b:3000"));
+}
+END_TEST
+
+/* The reply may have come from "b", whose own failing probe does not keep it from being wiped. */
+START_TEST(a_reply_counts_only_for_the_machine_of_its_warning)
+{
+    struct crowded_upload first = {0}, second = {0};
+    ck_assert_int_eq(judge(&first, on_a), CROWDING_WAIT);
+    crowding_note_reply(40000);
+    ck_assert_int_eq(judge(&second, on_b), CROWDING_FAIL);
+    ck_assert(!second.keeps_warning && crowding_warns(&master, "b:3000"));
+    ck_assert_int_eq(judge(&first, on_a), CROWDING_PUBLISH);
+    crowding_release();
+
+    ck_assert_int_eq(judge(&second, on_b), CROWDING_WAIT);
+    ck_assert(crowding_warns(&master, "a:3000") && !crowding_warns(&master, "b:3000"));
+    crowding_note_reply(0);
+    ck_assert_int_eq(judge(&second, on_b), CROWDING_WAIT);
+    crowding_release();
+}
+END_TEST
+
+/* The machine is back before the upload is judged again, so it is never seen offline. */
+START_TEST(an_upload_fails_if_its_machine_was_wiped_meanwhile)
+{
+    struct crowded_upload upload = {0};
+    ck_assert_int_eq(judge(&upload, on_a), CROWDING_WAIT);
+    for (size_t i = 0; i < 2; i++) {
+        struct volume_facts facts;
+        ck_assert(volumes_facts(volumes, on_a[i], &facts));
+        facts.replaced_ms = loop_wall_ms();
+        ck_assert_int_eq(volumes_set(volumes, on_a[i], &facts), ST_OK);
+        ck_state(on_a[i], VOLUME_UP);
+    }
+    crowding_note_reply(40000);
+    ck_assert_int_eq(judge(&upload, on_a), CROWDING_FAIL);
+    crowding_release();
+}
+END_TEST
+
+int main(void)
+{
+    const struct played tests[] = {{an_upload_waits_until_a_probe_has_failed_long_enough, 1},
+                                   {a_reply_counts_only_for_the_machine_of_its_warning, 1},
+                                   {an_upload_fails_if_its_machine_was_wiped_meanwhile, 1},
+                                   {NULL, 0}};
+    return play_all("master_crowding", tests, setup, no_volumes);
+}
