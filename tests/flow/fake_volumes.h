@@ -22,6 +22,7 @@ struct fake_volume {
     bool replaced;     /* its disk was, and the index has not been swept since */
     bool moved;        /* reached at another address */
     unsigned failures; /* that it was blamed for */
+    size_t zone;       /* Only volumes_rank() reports it. */
 };
 
 static struct fake_volume fake_volumes[FAKE_VOLUMES];
@@ -58,6 +59,7 @@ enum status volumes_rank(struct volumes *volumes UNUSED, const struct key *key U
         (*list)[i].state = fake_volumes[i].state;
         (*list)[i].kind = fake_volumes[i].kind;
         (*list)[i].keeps = !fake_volumes[i].discounted;
+        (*list)[i].zone = fake_volumes[i].zone;
     }
     return ST_OK;
 }

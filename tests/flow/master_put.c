@@ -4,6 +4,7 @@
 #include "common/base/hashes/md5.h"
 #include "master/api/api.h"
 #include "master/objects/edit.h"
+#include "master/objects/put/put_state.h"
 #include "master/objects/put/volume_copy.h"
 #include "master/objects/reader.h"
 #include "tests/flow/fake_fanout.h"
@@ -104,6 +105,7 @@ static void teardown(void)
     ck_assert_ptr_null(uploads.rep);
     ck_assert_ptr_null(fake_index.pending);
     ck_assert(!fake_lock.held);
+    fake_master.cluster = NULL;
     client_free();
 }
 
@@ -289,6 +291,81 @@ START_TEST(passes_over_volumes_that_cannot_take_it)
     ck_index("", "W1;garbage 0 larder v3:1;garbage 0 larder v4:1;garbage 0 larder v5:1;"
                  "garbage 0 larder v6:1;");
     client_ends(ST_CLOSED);
+}
+END_TEST
+
+/* --- a large machine with v1 to v3, and two small ones with v4 and v5 --- */
+
+static struct put plan;
+
+static void machines_are_unequal(enum volume_state small)
+{
+    volumes_are(5);
+    for (size_t i = 3; i < 5; i++) {
+        fake_volumes[i].zone = i;
+        fake_volumes[i].state = small;
+    }
+    fake_master.cluster = (struct cluster *)&fake_master; /* Nothing reads it. */
+    plan = (struct put){.edit = {.worker = &fake_worker, .key = fake_key, .adds_data = true}};
+}
+
+/* Returns the candidates that are asked first, or the text of the error. */
+static const char *first_choice(void)
+{
+    static char text[64];
+    enum status st = put_choose_candidates(&plan);
+    if (!st)
+        (void)snprintf(text, sizeof text, "%s %s %s", plan.candidates[0], plan.candidates[1],
+                       plan.candidates[2]);
+    free(plan.ranked);
+    return st ? status_text(st) : text;
+}
+
+START_TEST(a_slow_volume_is_better_than_one_machine)
+{
+    machines_are_unequal(VOLUME_SLOW);
+    ck_assert_str_eq(first_choice(), "v1:1 v2:1 v4:1");
+    fake_volumes[4].state = VOLUME_UP;
+    ck_assert_str_eq(first_choice(), "v1:1 v2:1 v5:1");
+    machines_are_unequal(VOLUME_SLOW);
+    fake_master.cluster = NULL; /* A single master holds back no upload. */
+    ck_assert_str_eq(first_choice(), "v1:1 v2:1 v3:1");
+}
+END_TEST
+
+/* A delete marker on one machine would make the others fail the probe until they have space. */
+START_TEST(a_file_that_may_use_the_reserve_reaches_a_full_machine)
+{
+    machines_are_unequal(VOLUME_FULL);
+    ck_assert_str_eq(first_choice(), "v1:1 v2:1 v3:1");
+    plan.edit.adds_data = false;
+    ck_assert_str_eq(first_choice(), "v1:1 v2:1 v4:1");
+}
+END_TEST
+
+START_TEST(parts_are_joined_on_one_machine_only_if_the_others_are_full)
+{
+    const char *const holders[] = {"v1:1", "v2:1", "v3:1", "v5:1"};
+    struct record parts_at = {0};
+    machines_are_unequal(VOLUME_FULL);
+    plan.op = (struct put_operation){.parts = "", .parts_at = &parts_at, .joins_parts = true};
+    ck_assert_int_eq(record_set_replicas(&parts_at, holders, 3), ST_OK);
+    ck_assert_str_eq(first_choice(), "v1:1 v2:1 v3:1");
+    fake_volumes[3].state = VOLUME_UP;
+    ck_assert_str_eq(first_choice(), status_text(ST_UNAVAILABLE));
+
+    /* A PUT that was overtaken copies its own files, and has no other way to get the bytes. */
+    buf_adds(&plan.part, "file");
+    ck_assert_str_eq(first_choice(), "v1:1 v2:1 v3:1");
+    buf_free(&plan.part);
+
+    fake_volumes[4].state = VOLUME_SLOW;
+    ck_assert_int_eq(record_set_replicas(&parts_at, holders, 4), ST_OK);
+    ck_assert_str_eq(first_choice(), "v1:1 v2:1 v5:1");
+
+    plan.op.parts = NULL; /* The master sends the bytes. */
+    ck_assert_str_eq(first_choice(), "v1:1 v2:1 v4:1");
+    record_free(&parts_at);
 }
 END_TEST
 
@@ -567,6 +644,9 @@ int main(void)
                                    {refuses_with_too_few_volumes, 1},
                                    {refuses_a_key_with_too_much_garbage, 1},
                                    {passes_over_volumes_that_cannot_take_it, 1},
+                                   {a_slow_volume_is_better_than_one_machine, 1},
+                                   {a_file_that_may_use_the_reserve_reaches_a_full_machine, 1},
+                                   {parts_are_joined_on_one_machine_only_if_the_others_are_full, 1},
                                    {failed_replicas_stay_garbage, 1},
                                    {too_few_copies_are_noted, 1},
                                    {overwriting_leaves_the_old_value_to_its_readers, 1},

@@ -42,17 +42,26 @@ static enum spread_fit can_store(const void *arg, const struct ranked *volume)
     return volume->state == VOLUME_SLOW ? SPREAD_LAST_RESORT : SPREAD_FIT;
 }
 
-/* If all chosen locations are in one zone, this returns a writable one in another, or else NULL. */
-static const struct ranked *find_second_zone(const struct spread *spread)
+/* An upload to one machine would have to wait (crowding.h). So if all chosen locations are in one
+ * zone, this replaces the last with one in another zone, even if that is a last resort. Returns
+ * false if another zone is writable, but cannot be used because it lacks the parts. */
+static bool use_second_zone(struct spread *spread)
 {
+    bool is_open = false;
     for (size_t i = 1; i < spread->count; i++)
         if (spread->chosen[i]->zone != spread->chosen[0]->zone)
-            return NULL;
-    for (size_t i = 0; spread->count > 1 && i < spread->ranked_count; i++)
-        if (spread->ranked[i].zone != spread->chosen[0]->zone &&
-            volume_writable(spread->ranked[i].state))
-            return &spread->ranked[i];
-    return NULL;
+            return true;
+    for (size_t i = 0; spread->count > 1 && i < spread->ranked_count; i++) {
+        const struct ranked *other = &spread->ranked[i];
+        if (other->zone == spread->chosen[0]->zone)
+            continue;
+        if (can_store(spread->arg, other) != SPREAD_UNFIT) {
+            spread->chosen[spread->count - 1] = other;
+            return true;
+        }
+        is_open |= volume_writable(other->state);
+    }
+    return !is_open;
 }
 
 /* Chooses the locations that can store a replica now, in different zones if possible. Slow volumes
@@ -69,12 +78,8 @@ enum status put_choose_candidates(struct put *put)
     struct spread spread = {
         .ranked = put->ranked, .ranked_count = count, .fit = can_store, .arg = put};
     spread_choose(&spread, master->config->replicas);
-    /* An upload to one machine would have to wait (crowding.h), so even a slow volume elsewhere is
-     * better. If that volume lacks the parts to join, complete.c sends them through the master. */
-    const struct ranked *elsewhere = master->cluster ? find_second_zone(&spread) : NULL;
-    if (elsewhere && can_store(put, elsewhere) != SPREAD_UNFIT)
-        spread.chosen[spread.count - 1] = elsewhere;
-    else if (elsewhere && put->op.joins_parts && !put->part.len)
+    /* After this error, complete.c sends the parts through the master. */
+    if (master->cluster && !use_second_zone(&spread) && put->op.joins_parts && !put->part.len)
         return ST_UNAVAILABLE;
     spread_add_spares(&spread);
     for (size_t i = 0; i < spread.count; i++) {
