@@ -70,6 +70,8 @@ struct place_copies {
     char request[32];
     const struct key *key; /* The caller's key, which the caller has locked. */
     struct record *rec;    /* The caller's record. The job changes it, and the caller commits it. */
+    struct ranked *ranked; /* The key's placement order. */
+    size_t ranked_count;
     struct candidate *locations; /* The wanted locations, best first, followed by the others. */
     size_t count;
     const char **sources, **targets; /* Arrays of pointers to the names in `locations`. */
@@ -130,11 +132,23 @@ static bool is_readable_replica(const struct place_copies *job, const struct can
            volume_readable(volumes_state(job->volumes, loc->location));
 }
 
-/* A full disk cannot replace a bad replica, so another location takes its place. */
-static enum spread_fit has_or_accepts_replica(const void *rec, const struct ranked *location)
+static bool lists_good_replica(const struct record *rec, const struct ranked *location)
 {
-    uint64_t good = record_file_bit(rec, replica_at(location->location)) & ~record_bad_bits(rec);
-    bool fits = volume_writable(location->state) || (location->keeps && good);
+    return record_file_bit(rec, replica_at(location->location)) & ~record_bad_bits(rec);
+}
+
+static bool lacks_space(const struct place_copies *job, const struct ranked *location)
+{
+    return job->has_meta && !lists_good_replica(job->rec, location) &&
+           volumes_lack_space(job->volumes, location->location, job->meta.size);
+}
+
+/* A disk without space cannot replace a bad replica, so another location takes its place. */
+static enum spread_fit has_or_accepts_replica(const void *arg, const struct ranked *location)
+{
+    const struct place_copies *job = arg;
+    bool fits = (location->keeps && lists_good_replica(job->rec, location)) ||
+                (volume_writable(location->state) && !lacks_space(job, location));
     return fits ? SPREAD_FIT : SPREAD_UNFIT;
 }
 
@@ -143,18 +157,18 @@ static enum spread_fit has_or_accepts_replica(const void *rec, const struct rank
 static enum status choose_locations(struct place_copies *job)
 {
     const struct record *rec = job->rec;
-    struct ranked *ranked;
-    size_t count;
     size_t replicas = job->worker->master->config->replicas;
-    enum status st = volumes_rank(job->volumes, job->key, &ranked, &count);
+    enum status st = volumes_rank(job->volumes, job->key, &job->ranked, &job->ranked_count);
     if (st)
         return st;
     job->locations = calloc(replicas + rec->location_count + 1, sizeof *job->locations);
     job->sources = calloc(replicas + rec->location_count + 1, sizeof *job->sources);
     job->targets = calloc(replicas + rec->location_count + 1, sizeof *job->targets);
     if (job->locations && job->sources && job->targets) {
-        struct spread spread = {
-            .ranked = ranked, .ranked_count = count, .fit = has_or_accepts_replica, .arg = rec};
+        struct spread spread = {.ranked = job->ranked,
+                                .ranked_count = job->ranked_count,
+                                .fit = has_or_accepts_replica,
+                                .arg = job};
         spread_choose(&spread, replicas);
         for (size_t i = 0; i < spread.count; i++)
             add_location(job, replica_at(spread.chosen[i]->location), true);
@@ -164,7 +178,6 @@ static enum status choose_locations(struct place_copies *job)
     } else {
         st = ST_NO_MEMORY;
     }
-    free(ranked);
     return st;
 }
 
@@ -379,6 +392,9 @@ static enum status update_record(struct place_copies *job)
     if (rec->suspect &&
         place_result_resolves_doubts(job->volumes, rec, ALL_FILES, confirmed_files(job)))
         rec->since = loop_wall_ms();
+    for (size_t i = 0; i < job->ranked_count && under_replicated; i++)
+        if (lacks_space(job, &job->ranked[i]))
+            volumes_await_space(job->volumes, job->ranked[i].location, job->meta.size);
     return ST_OK;
 }
 
@@ -616,6 +632,7 @@ static void place_copies_free(struct place_copies *job)
 {
     index_change_free(&job->change);
     buf_free(&job->meta_text);
+    free(job->ranked);
     free(job->locations);
     free(job->sources);
     free(job->targets);

@@ -444,6 +444,7 @@ struct volume_summary {
     struct group volumes[STATES];
     struct group disks[STATES];
     struct group replaced;    /* Replaced disks and volumes that await a sweep (see disks.h). */
+    struct group too_small;   /* Volumes that are not full, but lack the space for a repair. */
     struct group no_xattrs;   /* Volumes with a disk that lacks extended attributes. */
     struct group quarantines; /* Volumes with quarantined replicas. */
     uint64_t quarantined;     /* The number of quarantined replicas. */
@@ -574,6 +575,8 @@ static void summarize_warnings(struct volume_summary *summary, const struct volu
         if (i == 0) /* Disk 0 represents the whole volume. */
             break;
     }
+    if (volumes_holds_up_repair(volume))
+        add_name(&summary->too_small, volume->name, "");
     summary->quarantined += quarantined;
     if (quarantined)
         add_name(&summary->quarantines, volume->name, "");
@@ -706,6 +709,12 @@ static void report_warnings(const struct volume_summary *summary, struct health 
         health_add(health, HEALTH_WARNING, REPAIR_ADVICE,
                    "%s %s replaced or rolled back, so the replicas there count as missing",
                    summary->replaced.names, summary->replaced.count == 1 ? "was" : "were");
+    if (summary->too_small.count)
+        health_add(health, HEALTH_WARNING,
+                   "Free space or add a disk on that machine. Repair cannot use the reserve of a "
+                   "disk (--reserve) for replicas",
+                   "%s %s too full for the objects that need repair", summary->too_small.names,
+                   summary->too_small.count == 1 ? "is" : "are");
     if (summary->no_xattrs.count)
         health_add(health, HEALTH_WARNING,
                    "Use a file system that supports them, such as ext4 or XFS",

@@ -327,6 +327,11 @@ bool volumes_stalled(struct volumes *volumes, const char *location);
  * until a health check succeeds, unless it has reported the location's disk as stalled. The stall
  * then explains the timeout, and the volume's other disks remain usable. */
 void volumes_failed(struct volumes *volumes, const char *location);
+/* Returns true if the location's disk has reported too little free space for a replica of this
+ * size. Such a disk may still accept smaller objects, and then does not count as full. */
+bool volumes_lack_space(struct volumes *volumes, const char *location, uint64_t size);
+/* Records that a repair is waiting for that space, so that the health summary names the disk. */
+void volumes_await_space(struct volumes *volumes, const char *location, uint64_t size);
 
 /* Returns true if the volume has missed two health checks in a row. Requests in progress to it may
  * then be abandoned. */

@@ -67,6 +67,11 @@ struct volume {
     struct disk_stamps stamps[VOLUME_DISKS]; /* The disks' last reported stamps. */
     struct disk_memory memory[VOLUME_DISKS];
     struct layout_warning warnings[LAYOUT_WARNINGS];
+    /* The last call of volumes_await_space(). `size` is 0 if there was none. */
+    struct {
+        char disk[16];
+        uint64_t size, at_ms;
+    } awaited;
     bool lacks_shards; /* The server is too old for shards, or rejects their files. */
     bool takes_batches;
     bool encrypted; /* See volumes_all_encrypted(). */
@@ -132,6 +137,9 @@ enum volume_state volumes_state_of(const struct volume *volume, const char *subv
 
 /* Implements volumes_keeps(). If `subvolume` is NULL, only the volume as a whole is considered. */
 bool volumes_keeps_replicas(const struct volume *volume, const char *subvolume);
+
+/* Returns true if a repair has recently waited for space that `awaited.disk` still lacks. */
+bool volumes_holds_up_repair(const struct volume *volume);
 
 /* Implements volumes_add_address(). `volume` is the location's volume, or NULL. */
 void volumes_write_address(const struct volume *volume, const char *location, struct buf *out);

@@ -26,7 +26,11 @@
 #include "master/volumes/layout.h"
 #include "master/volumes/placement/spread.h"
 
-enum { SETTLED_MS = 3000, CLAIMS_MS = 10 * 1000 };
+enum {
+    SETTLED_MS = 3000,
+    CLAIMS_MS = 10 * 1000,
+    AWAITED_MS = 60 * 1000 /* The janitor repeats a failed repair several times within this time. */
+};
 
 bool volume_readable(enum volume_state state)
 {
@@ -482,6 +486,43 @@ void volumes_failed(struct volumes *volumes, const char *location)
             volumes_set_state(volume, VOLUME_DOWN, "a request got no response");
     }
     (void)pthread_rwlock_unlock(&volumes->lock);
+}
+
+/* `usable` leaves out the reserve and 1/32 of it, but one last object may take that margin. */
+static bool lacks_space(const struct volume *volume, const char *name, uint64_t size)
+{
+    const struct subvolume_report *disk = volumes_disk_report(volume, name);
+    return disk && disk->total && volume_writable(volumes_state_of(volume, name)) &&
+           size > disk->usable + (disk->free - disk->usable) / 33;
+}
+
+bool volumes_lack_space(struct volumes *volumes, const char *location, uint64_t size)
+{
+    const char *name;
+    (void)pthread_rwlock_rdlock(&volumes->lock);
+    const struct volume *volume = volumes_by_location(volumes, location, &name);
+    bool lacks = volume && lacks_space(volume, name, size);
+    (void)pthread_rwlock_unlock(&volumes->lock);
+    return lacks;
+}
+
+void volumes_await_space(struct volumes *volumes, const char *location, uint64_t size)
+{
+    const char *name;
+    (void)pthread_rwlock_wrlock(&volumes->lock);
+    struct volume *volume = volumes_by_location(volumes, location, &name);
+    if (volume) {
+        (void)snprintf(volume->awaited.disk, sizeof volume->awaited.disk, "%s", name);
+        volume->awaited.size = size;
+        volume->awaited.at_ms = loop_now_ms();
+    }
+    (void)pthread_rwlock_unlock(&volumes->lock);
+}
+
+bool volumes_holds_up_repair(const struct volume *volume)
+{
+    return loop_now_ms() - volume->awaited.at_ms < AWAITED_MS &&
+           lacks_space(volume, volume->awaited.disk, volume->awaited.size);
 }
 
 bool volumes_are_claimed(struct volumes *volumes, const char *name)

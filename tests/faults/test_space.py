@@ -80,6 +80,32 @@ class SpaceTest(FaultTest):
         client.close()
         return refused
 
+    def test_a_disk_that_is_too_full_for_a_repair(self):
+        """The disk of the second zone does not count as full, but no object fits on it."""
+        store, _ = self.tiny_store({"volume3": "size=96k"}, replicas=2, start=False,
+                                   master_options=["--min-replicas", "2"], volume_options=["--reserve", "0"])
+        for volume, zone in zip(store.volumes, "aab"):
+            volume.argv += ["--zone", zone]
+        store.start_again()
+        store.volumes_up()
+        store.wait_master_ready()
+        client = store.new_client()
+        self.addCleanup(client.close)
+        for n in range(12):
+            self.assertEqual(client.put("/large/%d" % n, 100000), 201)
+        logged = len(store.master.log_text())
+        named = store.volumes[2].address + " is too full for the objects that need repair"
+        poll("the repair names the disk", 30,
+             lambda: named in store.larder("repair", "--wait", "--patience", "2s").stderr.decode())
+        self.assertNotIn("http=507", store.master.log_text()[logged:])
+
+        # The placement order of some keys has the small disk before the new one.
+        added = store.new_volume(options=["--zone", "c"])
+        self.assertEqual(store.larder("add-volume", added.address).returncode, 0)
+        done = store.larder("repair", "--wait")
+        self.assertEqual(done.returncode, 0, done.stderr)
+        self.assertEqual(len(store.files(added)), 12)
+
     def test_full_volumes(self):
         rounds = means.rounds(2, 20)
         store, _ = self.tiny_store({"volume%d" % n: "size=12m" for n in (1, 2, 3)},

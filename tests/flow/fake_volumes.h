@@ -218,6 +218,19 @@ void volumes_failed(struct volumes *volumes UNUSED, const char *location)
     volume_at(location)->failures++;
 }
 
+/* A disk that is not full has space for any object. */
+bool volumes_lack_space(struct volumes *volumes UNUSED, const char *location UNUSED,
+                        uint64_t size UNUSED)
+{
+    return false;
+}
+
+void volumes_await_space(struct volumes *volumes UNUSED, const char *location UNUSED,
+                         uint64_t size UNUSED)
+{
+    ck_abort();
+}
+
 bool volumes_unresponsive(struct volumes *volumes UNUSED, const char *location)
 {
     return volume_at(location)->lost;
