@@ -245,7 +245,12 @@ static void dispatch_key(struct worker *worker, struct http_request *req, const 
     /* "/%61dmin/x" is the same key as "/admin/x", so it is reserved as well. */
     if (!st && key_is_admin(key.bytes, key.len) && !key_is_admin(head->path, head->path_len))
         st = ST_NOT_FOUND;
-    if (st)
+    if (st == ST_BAD_REQUEST && head->path_len == 1)
+        http_reply_status(req, st,
+                          "this is the master of a larder store, and the URL has no key. PUT /KEY "
+                          "stores an object, GET /KEY reads it (use curl -L), and GET /?list lists "
+                          "the keys; see larder-api(7)");
+    else if (st)
         http_reply_status(req, st, st == ST_BAD_REQUEST ? INVALID_KEY : NULL);
     else if (!supported_on_key(req, route->parameters))
         return;

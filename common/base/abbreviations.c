@@ -28,7 +28,7 @@ static const struct {
     {"larder get", "c/onfig|n/o-raw|r/aw|s/ecret"},
     {"larder import", "m/aster|t/ls-ca"},
     {"larder key", "s/tore"},
-    {"larder ls", "c/onfig"},
+    {"larder ls", "c/onfig|h/elp"},
     {"larder mv", "s/ecret"},
     {"larder put", "c/onfig|no-r/aw|r/aw|s/ecret|t/ype"},
     {"larder rebalance", "c/onfig|s/ecret"},

@@ -10,10 +10,12 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/buf.h"
 #include "common/base/options.h"
 #include "common/base/version.h"
 #include "tools/larder/terminal/commands.h"
 #include "tools/larder/terminal/output.h"
+#include "tools/larder/terminal/suggestions.h"
 
 /* A command, with its one-line summary for `larder help`. */
 struct command {
@@ -24,43 +26,56 @@ struct command {
 
 static const struct command commands[] = {
     {"server", "run a store on this machine's disks, or add them to a store", server_run},
+    {"status", "show the health of the store and its volumes", status_run},
+    {"console", "show the store in a web browser", console_run},
     {"put", "store a file, a directory or standard input", put_run},
     {"get", "download an object or a folder", get_run},
     {"sync", "store the new and changed files of a directory", sync_run},
-    {"import", "copy buckets and users from MinIO or another S3 store", import_run},
+    {"ls", "list keys", ls_run},
+    {"du", "show the size of each folder", du_run},
+    {"stat", "show the location and state of an object's replicas", stat_run},
     {"cp", "copy objects within the store", cp_run},
     {"mv", "rename objects", mv_run},
     {"rm", "delete objects", rm_run},
     {"unlink", "hide objects, but keep their data (soft delete)", unlink_run},
     {"undo", "bring back deleted, overwritten or unlinked objects", undo_run},
     {"share", "print a URL with which anyone can download an object", share_run},
-    {"ls", "list keys", ls_run},
-    {"du", "show the size of each folder", du_run},
-    {"stat", "show the location and state of an object's replicas", stat_run},
+    {"watch", "print changes to keys as they happen", watch_run},
     {"bucket", "list, create and configure buckets", bucket_run},
-    {"status", "show the health of the store and its volumes", status_run},
-    {"console", "show the store in a web browser", console_run},
     {"key", "add, list and remove access keys", key_run},
+    {"import", "copy buckets and users from MinIO or another S3 store", import_run},
     {"add-volume", "add a volume server to the store", add_volume_run},
     {"drain", "move all replicas off a volume", drain_run},
     {"remove-volume", "remove an empty or lost volume from the store", remove_volume_run},
     {"retire", "drain and remove all volumes of a machine", retire_run},
+    {"rebalance", "move objects to the volumes they belong on", rebalance_run},
     {"remove-shard", "remove a shard, after moving its keys", remove_shard_run},
-    {"repair", "add replicas to under-replicated objects", repair_run},
     {"scrub", "read every replica, and replace missing and corrupt ones", scrub_run},
-    {"watch", "print changes to keys as they happen", watch_run},
+    {"repair", "add replicas to under-replicated objects", repair_run},
+    {"verify", "compare the index with the volumes", verify_run},
+    {"lost", "list the objects that cannot be read, or acknowledge their loss", lost_run},
     {"follow", "keep a copy of the objects at another site, with rclone", follow_run},
     {"backup", "save the index of a running master to a file", backup_run},
     {"restore", "restore the index from a backup", restore_run},
     {"rebuild", "create a new index from the files on the volumes", rebuild_run},
-    {"rebalance", "move objects to the volumes they belong on", rebalance_run},
-    {"verify", "compare the index with the volumes", verify_run},
-    {"lost", "list the objects that cannot be read, or acknowledge their loss", lost_run},
     {"confirm-clock", "tell a master that its clock is right", confirm_clock_run},
     {"reload", "make a local server reload its credentials and certificates", reload_run},
     {"bench", "measure the performance of a store", bench_run},
 };
 enum { COMMANDS = sizeof commands / sizeof commands[0] };
+
+/* The headings of `larder help`, each with the first command below it. */
+static const struct {
+    const char *first, *text;
+} headings[] = {
+    {"server", "Run a store"},
+    {"put", "Store and fetch objects"},
+    {"bucket", "Manage buckets and users"},
+    {"add-volume", "Add and remove disks and machines"},
+    {"scrub", "Check and repair"},
+    {"follow", "Back up and recover"},
+    {"confirm-clock", "Other commands"},
+};
 
 /* Returns the command with exactly this name, or NULL. Abbreviations are not accepted, because
  * adding a command could change their meaning. */
@@ -76,10 +91,13 @@ static const struct command *find_command(const char *name)
 static int help(void)
 {
     say("Usage: larder [-m URL] COMMAND [ARGUMENT]...\n"
-        "Stores and fetches objects, and administers a larder store.\n\n"
-        "Commands:\n");
-    for (size_t i = 0; i < COMMANDS; i++)
+        "Stores and fetches objects, and administers a larder store.\n");
+    for (size_t i = 0; i < COMMANDS; i++) {
+        for (size_t j = 0; j < sizeof headings / sizeof *headings; j++)
+            if (strcmp(headings[j].first, commands[i].name) == 0)
+                say("\n%s:\n", headings[j].text);
         say("  %-13s %s\n", commands[i].name, commands[i].summary);
+    }
     say("  %-13s %s\n", "help", "print this list, or the details with 'larder help COMMAND'");
     say("\n"
         "Options for connecting, and the environment variables that set their defaults:\n"
@@ -101,23 +119,34 @@ static int help(void)
 
 /* Reports an unknown command or option. It does not print the whole help, which would scroll the
  * error off the screen. */
-static int reject_unknown(const char *name)
+static int reject_unknown(char *const *words)
 {
-    if (*name == '-')
+    const char *names[COMMANDS + 1] = {[COMMANDS] = "help"};
+    const char *shown = options_redact(words[0]), *equivalent = suggestions_equivalent(words);
+    struct buf similar = BUF_INIT;
+    for (size_t i = 0; i < COMMANDS; i++)
+        names[i] = commands[i].name;
+    suggestions_add_similar(&similar, words[0], names, COMMANDS + 1);
+    if (*words[0] == '-')
         output_error("'%s' lacks its value, or cannot precede the command; see 'larder help'",
-                     options_redact(name));
+                     shown);
+    else if (equivalent)
+        output_error("there is no command '%s'. %s; see 'larder help'", shown, equivalent);
+    else if (similar.len)
+        output_error("there is no command '%s'. Did you mean %s?", shown, buf_text(&similar));
     else
-        output_error("there is no command '%s'; see 'larder help'", options_redact(name));
+        output_error("there is no command '%s'; see 'larder help'", shown);
+    buf_free(&similar);
     return EXIT_TROUBLE;
 }
 
-/* Runs the named command. argv[0] becomes "larder COMMAND", which getopt prints before its error
- * messages. */
-static int run(const char *name, int argc, char **argv)
+/* Runs the command in argv[0]. argv[0] becomes "larder COMMAND", which getopt prints before its
+ * error messages. */
+static int run(int argc, char **argv)
 {
-    const struct command *command = find_command(name);
+    const struct command *command = find_command(argv[0]);
     if (!command)
-        return reject_unknown(name);
+        return reject_unknown(argv);
     static char title[32];
     (void)snprintf(title, sizeof title, "larder %s", command->name);
     argv[0] = title;
@@ -128,9 +157,11 @@ static int run(const char *name, int argc, char **argv)
 static int run_help(int argc, char **argv)
 {
     char option[] = "--help";
-    if (argc <= 1)
+    if (argc <= 1 || strcmp(argv[1], "help") == 0)
         return help();
-    return run(argv[1], 2, (char *[]){argv[1], option, NULL});
+    if (!find_command(argv[1]))
+        return reject_unknown(argv + 1);
+    return run(2, (char *[]){argv[1], option, NULL});
 }
 
 /* Sets an option's variable. LARDER_MASTER would override LARDER_STORE, so --store removes it. */
@@ -200,5 +231,5 @@ int main(int argc, char **argv)
         output_error("a command is missing; see 'larder help'");
         return EXIT_TROUBLE;
     }
-    return run(name, argc - 1, argv + 1);
+    return run(argc - 1, argv + 1);
 }

@@ -51,7 +51,8 @@ class TerminalTest(ClusterTest):
         key = self.key()
         self.expect(self.cluster.put(key, b"x" * 1234), 201)
         self.start("ls", "-l", key)
-        self.assertRegex(self.end().decode(), r"^live +\d+ \w{32} +1 +1234 \d{4}-\d\d-\d\d [\d:]{8} /")
+        self.assertRegex(self.end().decode(),
+                         r"^STATE .* KEY\r\nlive +\d+ \w{32} +1 +1234 \d{4}-\d\d-\d\d [\d:]{8} /")
 
     def test_a_picture(self):
         key = self.key()

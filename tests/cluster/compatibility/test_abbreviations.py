@@ -16,8 +16,8 @@ def run(programs, command, *args):
 
 
 def commands_of(programs):
-    listed = run(programs, ["larder", "help"]).stdout.partition("Commands:")[2].partition("\n\n")[0]
-    names = set(re.findall(r"^  ([a-z-]+) ", listed, re.M)) - {"help"}
+    listed = run(programs, ["larder", "help"]).stdout
+    names = set(re.findall(r"^  ([a-z][a-z-]*) ", listed, re.M)) - {"help"}
     return [("larder-master",), ("larder-volume",), *(("larder", name) for name in names)]
 
 

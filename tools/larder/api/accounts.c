@@ -66,9 +66,12 @@ struct json *accounts_call(struct client *client, struct accounts_call *call, st
     call->was_unavailable = st ? st != ST_CLOSED : http >= 500;
     if (http == 200 && !json) {
         buf_addf(why, "%s sent an invalid response", client_responder(client));
-    } else if (!json && !(http == 412 && call->body && client_reason(client, why))) {
-        buf_adds(why, "the request for the store's access keys failed");
-        client_why(client, st, why);
+    } else if (!json) {
+        /* With these statuses, the master says what is wrong with the user's change. */
+        if (!((http == 400 || http == 412) && call->body && client_reason(client, why))) {
+            buf_adds(why, "the request for the store's access keys failed");
+            client_why(client, st, why);
+        }
         if (http == 404)
             buf_adds(why, ". That master's release cannot store access keys; upgrade it");
         if (http == 400 && strstr(buf_text(why), "unknown member"))

@@ -726,9 +726,11 @@ static void explain_no_master(const struct client *client, struct buf *out)
     if (!proxy_failed && !running)
         buf_adds(out, advice_for(first));
     buf_adds(out, advice);
+    size_t unadvised = out->len;
     if (running)
         local_config_advise(out);
-    if (!local_config_master() && (first == HTTP_FAULT_TLS_ONLY || first == HTTP_FAULT_UNKNOWN_CA))
+    if (out->len == unadvised && !local_config_master() &&
+        (first == HTTP_FAULT_TLS_ONLY || first == HTTP_FAULT_UNKNOWN_CA))
         buf_adds(out, ". If 'larder server' runs the store on this machine, use --store DIR");
 }
 

@@ -218,6 +218,8 @@ enum { TRIES = 8, PAUSE_MS = 200, CONNECT_MS = 3000, STALL_MS = 20 * 1000, ETAG_
  * times. */
 enum { STALL_DOUBLINGS = 4 };
 
+enum { SHOWN_URL_SIZE = 201 };
+
 enum get_outcome {
     GET_DONE,
     GET_AGAIN, /* The attempt failed, but another replica may work. */
@@ -277,6 +279,15 @@ static bool is_lost(struct get *get)
 static bool is_gathered(const struct get *get)
 {
     return strstr(buf_text(&get->location), "?" GATHER_PARAMETER "=") != NULL;
+}
+
+/* Returns the current URL for a message, without its query. The query may have a signature, with
+ * which any reader of the message could download the object. */
+static const char *shown_location(const struct get *get, char shown[SHOWN_URL_SIZE])
+{
+    const char *url = buf_text(&get->location);
+    (void)snprintf(shown, SHOWN_URL_SIZE, "%.*s", (int)strcspn(url, "?"), url);
+    return shown;
 }
 
 /* The master sends a version itself, and chooses the replica. A null version can be replaced, in
@@ -444,7 +455,7 @@ static enum get_outcome get_relayed(struct get *get, struct http_call_spec spec)
 static enum get_outcome get_fetch(struct get *get)
 {
     bool from_master = get->download->version.kind != VERSION_NONE;
-    char range[64];
+    char range[64], shown[SHOWN_URL_SIZE];
     char etag[ETAG_SIZE + 16];
     const char *headers[] = {"Larder-Internal: 1", get->received ? range : NULL,
                              get->etag[0] ? etag : NULL, NULL};
@@ -485,16 +496,16 @@ static enum get_outcome get_fetch(struct get *get)
         return GET_AGAIN;
     }
     if (st)
-        (void)snprintf(get->why, sizeof get->why, "%.200s: %.200s%s", buf_text(&get->location),
+        (void)snprintf(get->why, sizeof get->why, "%.200s: %.200s%s", shown_location(get, shown),
                        http_fetch_why(get->fetcher), proxy_advice(http_fetch_fault(get->fetcher)));
     else if (http == 404 && !from_proxy)
         (void)snprintf(get->why, sizeof get->why,
                        "no intact replica is available. The last one tried, %.200s, is missing "
                        "or corrupt",
-                       buf_text(&get->location));
+                       shown_location(get, shown));
     else
         (void)snprintf(get->why, sizeof get->why, "%.200s%s responded with %d (%s)",
-                       buf_text(&get->location), from_proxy ? " or the proxy" : "", http,
+                       shown_location(get, shown), from_proxy ? " or the proxy" : "", http,
                        status_reason(http));
     return !from_master && (st == ST_UNAVAILABLE || from_proxy) ? get_relayed(get, spec)
                                                                 : GET_AGAIN;
@@ -506,7 +517,7 @@ static enum get_outcome get_fetch(struct get *get)
 static enum get_outcome get_check(struct get *get)
 {
     unsigned char digest[MD5_SIZE];
-    char hex[MD5_HEX + 1];
+    char hex[MD5_HEX + 1], shown[SHOWN_URL_SIZE];
     if (md5_finish(get->md5, digest)) {
         output_error("could not compute the MD5 of the download");
         return GET_FAILED;
@@ -517,7 +528,7 @@ static enum get_outcome get_check(struct get *get)
     (void)snprintf(
         get->why, sizeof get->why,
         "%.150s is corrupt (its MD5 is %s, but should be %s); run 'larder verify --deep'",
-        buf_text(&get->location), hex, get->expected_md5);
+        shown_location(get, shown), hex, get->expected_md5);
     get->mismatches++;
     get->received = 0;
     return GET_AGAIN;

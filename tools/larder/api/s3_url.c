@@ -190,12 +190,17 @@ static enum presence find_bucket(struct client *client, const char *name)
     return presence;
 }
 
+bool s3_url_bucket_is_missing(struct client *client, const char *name)
+{
+    return find_bucket(client, name) == ABSENT;
+}
+
 /* Sets `name` to the bucket of a URL, if that bucket is known not to exist. */
 static void find_missing_bucket(struct client *client, const char *url, struct buf *name)
 {
     const char *start = url + strlen(SCHEME);
     buf_add(name, start, strcspn(start, "/"));
-    if (!name->len || !buf_ok(name) || find_bucket(client, name->data) != ABSENT)
+    if (!name->len || !buf_ok(name) || !s3_url_bucket_is_missing(client, name->data))
         buf_clear(name);
 }
 

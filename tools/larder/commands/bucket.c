@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "common/base/json_writer.h"
+#include "common/base/text.h"
 #include "tools/larder/api/buckets/bucket_changes.h"
 #include "tools/larder/api/buckets/buckets.h"
 #include "tools/larder/api/client.h"
@@ -133,12 +134,16 @@ static bool show_bucket(struct job *job)
     bool fetched = settings_fetch(job->client, job->bucket, &settings);
     bool listed = fetched && buckets_summarize(job->client, job->bucket, &list, &job->why);
     const struct bucket_summary *summary = listed && list.count ? list.items : NULL;
-    if (!fetched)
+    if (!fetched) {
         buf_adds(&job->why, buf_text(&settings.why));
-    else if (job->options->json)
+        if (client_status(job->client) == 404 && s3_url_bucket_is_missing(job->client, job->bucket))
+            buf_adds(&job->why, ". 'larder bucket' lists the buckets, and 'larder bucket NAME "
+                                "--create' creates one");
+    } else if (job->options->json) {
         add_json(&job->out, job->bucket, &settings, summary);
-    else
+    } else {
         add_text(&job->out, &settings, summary, list.is_current);
+    }
     buckets_free(&list);
     settings_free(&settings);
     return fetched;
@@ -220,11 +225,29 @@ static bool read_changes(struct job *job)
     return valid;
 }
 
-static bool check_options(const struct job *job, int count)
+static bool is_one_of(const char *words, const char *word)
+{
+    return text_choice(words, word, strlen(word)) >= 0;
+}
+
+/* Returns the option for a subcommand that other programs have, as in `garage bucket create NAME`,
+ * or NULL. */
+static const char *option_for(const char *subcommand)
+{
+    return is_one_of("create|add|new|make", subcommand) ? " --create"
+           : is_one_of("delete|remove|rm", subcommand)  ? " --remove"
+           : is_one_of("info|show", subcommand)         ? ""
+                                                        : NULL;
+}
+
+static bool check_options(const struct job *job, char *const *args, int count)
 {
     const struct bucket_options *options = job->options;
     bool changes = options->create || job->has_changes;
-    if (count > 1)
+    if (count == 2 && option_for(args[0]))
+        output_error("there are no subcommands; run 'larder bucket %s%s'", args[1],
+                     option_for(args[0]));
+    else if (count > 1)
         output_error("give only one bucket, and put a value that has spaces in quotes. There are "
                      "no subcommands; an example is 'larder bucket photos --create --quota 10G'");
     else if (!count && (changes || options->remove))
@@ -248,10 +271,19 @@ static bool keep_trying(struct job *job, bool (*attempt)(struct job *job))
     return true;
 }
 
+/* `larder bucket list` lists the buckets, unless the store has a bucket of that name. */
+static bool means_list(const struct job *job)
+{
+    return !job->options->create && !job->options->remove && !job->has_changes &&
+           is_one_of("list|ls", job->bucket) && s3_url_bucket_is_missing(job->client, job->bucket);
+}
+
 static int run_job(struct job *job)
 {
     const struct bucket_options *options = job->options;
     bool done;
+    if (means_list(job))
+        *job->bucket = 0;
     if (!*job->bucket)
         done = keep_trying(job, list_buckets);
     else if (options->remove)
@@ -276,7 +308,7 @@ static int run_job(struct job *job)
 static int run(void *arg, char *const *args, int count)
 {
     struct job job = {.options = arg};
-    if (read_changes(&job) && check_options(&job, count) &&
+    if (read_changes(&job) && check_options(&job, args, count) &&
         (!count || read_name(args[0], job.bucket)))
         job.client = client_new(job.options->master);
     int status = job.client ? run_job(&job) : EXIT_TROUBLE;

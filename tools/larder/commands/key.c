@@ -35,6 +35,7 @@
 #include "tools/larder/terminal/commands.h"
 #include "tools/larder/terminal/local_config.h"
 #include "tools/larder/terminal/output.h"
+#include "tools/larder/terminal/running_store.h"
 
 #define REGION "us-east-1"
 
@@ -58,6 +59,7 @@ struct key_command {
     const char *name;
     const char *path;           /* The credentials file, or NULL if there is none. */
     const char *used_store;     /* The directory in --store or LARDER_STORE, if it is used. */
+    struct buf found_store;     /* The directory of the running store, if none was named. */
     struct client *client;      /* NULL if the command works on the file. */
     bool is_partial;            /* The file stands in for a store that has other machines. */
     struct account_text wanted; /* The parts that the options give. The others are empty. */
@@ -544,6 +546,16 @@ static void note_missing_admin(const struct key_command *key)
     buf_free(&note);
 }
 
+static void note_store_option(const struct key_command *key)
+{
+    struct buf note = BUF_INIT;
+    buf_adds(&note, "The other commands of larder now need an access key too, or the option");
+    add_option(&note, "--store", key->used_store);
+    buf_adds(&note, ". To avoid typing that, set LARDER_STORE to the directory.");
+    output_note(buf_text(&note));
+    buf_free(&note);
+}
+
 static void note_missing_buckets(const struct key_command *key)
 {
     struct buf names = BUF_INIT, note = BUF_INIT;
@@ -569,6 +581,8 @@ static void print_notes(const struct key_command *key)
         output_note("This is a new credentials file. A store that uses it is no longer open: every "
                     "client needs an access key, on loopback too. 'larder server' uses its file "
                     "automatically; larder-master needs --credentials FILE and a restart.");
+    if (is_whole && !key->edited.exists && key->found_store.len)
+        note_store_option(key);
     if (is_whole && !key->before.accounts && !key->after.admins)
         note_missing_admin(key);
     if (key->buckets.count && !key->json)
@@ -763,7 +777,11 @@ static int connect_to(struct key_command *key, const char *master)
 {
     if (!arguments_connect(master, key->ca, key->secret))
         return EXIT_TROUBLE;
-    if (!secret_is_set() && !access_key_is_set())
+    bool can_sign = secret_is_set() || access_key_is_set();
+    if (!can_sign && local_config_disk() && !local_config_secret())
+        return usage("the store is open to everyone, and so has no access keys or policies yet. "
+                     "First run 'larder key add admin --permissions keys'");
+    if (!can_sign)
         return usage(
             "a master accepts this command only with an access key that has the keys "
             "permission. Set LARDER_ACCESS_KEY and LARDER_SECRET_KEY, or name a local file "
@@ -791,20 +809,18 @@ static int try_local_store(struct key_command *key)
     return EXIT_OK;
 }
 
-/* Returns whether the local store lists each of these masters. */
-static bool are_local(const char *masters)
+/* Loads the configuration of the store in the directory `store`. If that is not given, it loads the
+ * package's, or otherwise that of the store which the other commands reach without options. */
+static bool load_local_store(struct key_command *key, const char *store, bool names_master)
 {
-    const char *local = local_config_master();
-    while (local && *masters) {
-        size_t len = strcspn(masters, ",");
-        const char *at = local;
-        while (at && (strcspn(at, ",") != len || memcmp(at, masters, len) != 0))
-            at = strchr(at, ',') ? strchr(at, ',') + 1 : NULL;
-        if (!at)
-            return false;
-        masters += len + (masters[len] == ',');
-    }
-    return local != NULL;
+    key->used_store = store;
+    if (store && *store)
+        return local_config_load_store(store);
+    local_config_discover();
+    if (local_config_master() || names_master || !running_store_find(&key->found_store))
+        return true;
+    key->used_store = buf_text(&key->found_store);
+    return local_config_load_store(key->used_store);
 }
 
 static int choose_location(struct key_command *key, bool needs_store)
@@ -817,24 +833,24 @@ static int choose_location(struct key_command *key, bool needs_store)
                                       : "'discard' applies to a store, not to a file");
     if (key->path)
         return *key->path ? EXIT_OK : usage("--credentials is empty");
-    if (key->master)
+    if (key->master) {
+        local_config_load_for(key->master);
         return connect_to(key, key->master);
+    }
     const char *store = key->store ? key->store : getenv("LARDER_STORE");
     const char *master = key->store ? NULL : getenv("LARDER_MASTER");
-    if (!store || !*store)
-        local_config_discover();
-    else if (!local_config_load_store(store))
+    if (!load_local_store(key, store, master && *master))
         return EXIT_TROUBLE;
     const char *local = local_config_master();
-    if (master && *master && !are_local(master))
+    if (master && *master && !local_config_lists(master))
         return connect_to(key, master);
-    key->used_store = store;
     if (local && (needs_store || !local_config_accounts()))
         return connect_to(key, local);
     if ((key->path = local_config_accounts()))
         return try_local_store(key);
-    return usage("no credentials file is configured on this machine. Name a master with --master "
-                 "URL, a store of 'larder server' with --store DIR, or a file with --file FILE");
+    return usage("no credentials file is configured on this machine. If 'larder server' runs the "
+                 "store here, name one of its directories with --store DIR. Otherwise name a "
+                 "master with --master URL, or a file with --file FILE");
 }
 
 static int run(struct key_command *key, char *const *args, int count)
@@ -929,6 +945,7 @@ int key_run(int argc, char **argv)
     account_text_free(&key.wanted);
     account_text_free(&key.before.account);
     account_text_free(&key.after.account);
+    buf_free(&key.found_store);
     buf_free(&key.why);
     return result;
 }

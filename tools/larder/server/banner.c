@@ -121,6 +121,20 @@ static void say_service(const struct machine *machine, const char *name, unsigne
         say("  %-11s %s%s\n", name, url_scheme(), address);
 }
 
+/* The secret key itself is never printed, because this output often goes to a log. */
+static void say_sign_in(const struct machine *machine)
+{
+    say("To sign in to the console or an S3 client, ");
+    if (machine->root_key.name) {
+        say("use the root access key and its password.\n");
+        return;
+    }
+    say("use an access key and its secret key.\n"
+        "They are the first two words of a line in the credentials file:\n  grep -v '^#' ");
+    say_word(machine->paths.credentials);
+    say("\n");
+}
+
 static void say_security(const struct machine *machine)
 {
     const struct security_paths *paths = &machine->paths;
@@ -137,10 +151,12 @@ static void say_security(const struct machine *machine)
     say("  Secret      %s\n", paths->secret);
     if (paths->ca[0])
         say("  CA          %s (give this certificate to clients)\n", paths->ca);
-    if (!machine->is_exposed)
-        return;
-    say("  Token       %s/security/token (grants full access)\n", home);
-    say("To add a machine, copy the token to it and run: larder server --token FILE DIR...\n");
+    if (machine->is_exposed) {
+        say("  Token       %s/security/token (grants full access)\n", home);
+        say("To add a machine, copy the token to it and run: larder server --token FILE DIR...\n");
+    }
+    say("\n");
+    say_sign_in(machine);
 }
 
 /* Prints the start of a `larder` command for this store, with the program as the user named it. */

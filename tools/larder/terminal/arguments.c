@@ -222,8 +222,11 @@ static bool set_up_local(const struct option_program *program, const char *store
     }
     if (names_store)
         (void)unsetenv("LARDER_MASTER"); /* An option overrides the environment. */
-    if (names_master || path_option(NULL, "LARDER_MASTER"))
+    if (names_master || path_option(NULL, "LARDER_MASTER")) {
+        if (option && !is_command(program, "bench"))
+            local_config_load_for(arguments_master(*option));
         return true;
+    }
     if ((store = path_option(store, "LARDER_STORE")))
         return local_config_load_store(store);
     /* The volumes that `rebuild` is given may belong to any store, and through a proxy, a loopback
@@ -295,16 +298,21 @@ static bool set_up_signing(const struct option_program *program, const char *cre
 bool arguments_connect(const char *master, char *ca, const char *secret)
 {
     char why[SECRET_WHY];
-    bool is_local = master == local_config_master();
+    bool is_local = local_config_lists(master);
+    bool prefers_secret = master == local_config_master();
     if (!proxy_setup(NULL) || !set_up_tls(master, ca, is_local ? local_config_ca() : NULL))
         return false;
     if (!secret_setup(path_option(secret, "LARDER_SECRET_FILE"), why)) {
         output_error("%s%s", secret ? "" : "LARDER_SECRET_FILE or ", why);
         return false;
     }
-    if (is_local && !secret_is_set() && !secret_setup(local_config_secret(), why))
+    const char *credentials = path_option(NULL, "LARDER_CREDENTIALS");
+    if (!prefers_secret && !secret_is_set() && !access_key_setup(credentials))
+        return false;
+    if (is_local && !secret_is_set() && !access_key_is_set() &&
+        !secret_setup(local_config_secret(), why))
         local_config_skip(local_config_secret());
-    return secret_is_set() || access_key_setup(path_option(NULL, "LARDER_CREDENTIALS"));
+    return !prefers_secret || secret_is_set() || access_key_setup(credentials);
 }
 
 /* Parses the command's options and those that all commands share. Then sets up the proxy, the local

@@ -20,8 +20,9 @@ struct key;
 struct version_id;
 
 /* Sets up the proxy, TLS and signing for `larder key`, which has its own --store and --credentials.
- * `ca` and `secret` are its options, or NULL. If `master` is the local store's, the local secret is
- * preferred to an access key, which is likely to be that of an application. */
+ * `ca` and `secret` are its options, or NULL. If `master` is local_config_master() itself, and not
+ * an address that the user has named, the local secret is preferred to an access key, which is
+ * likely to be that of an application. */
 bool arguments_connect(const char *master, char *ca, const char *secret) MUST_CHECK;
 /* Returns the masters to use: `option` if it is not NULL or empty, otherwise LARDER_MASTER, the
  * local store's master, or 127.0.0.1:3000. */

@@ -13,6 +13,7 @@
 #include "common/base/options.h"
 #include "common/format/network/address.h"
 #include "tools/larder/terminal/output.h"
+#include "tools/larder/terminal/running_store.h"
 
 #define LOOPBACK "127.0.0.1"
 
@@ -46,7 +47,8 @@ static const struct option_program program = {
 
 /* The results. An empty buffer means that there is none. */
 static struct buf master, ca, secret, accounts, s3, disk, skipped;
-static bool from_server; /* The results come from a client.conf. */
+static bool from_server;  /* The results come from a client.conf. */
+static bool has_searched; /* local_config_discover() has run, so the user has named no store. */
 
 static bool is_set(const char *text)
 {
@@ -165,6 +167,14 @@ static void prefer_surviving_copy(struct buf *path, const char *dir, const char 
     buf_free(&copy);
 }
 
+static void clear_results(void)
+{
+    struct buf *results[] = {&master, &ca, &secret, &accounts, &s3, &disk};
+    for (size_t i = 0; i < sizeof results / sizeof results[0]; i++)
+        buf_clear(results[i]);
+    from_server = false;
+}
+
 /* Replaces the results with those of DIR/client.conf. Returns 0, or an errno as read_file() does,
  * in which case the results are unchanged. */
 static int load_disk(const char *dir)
@@ -172,9 +182,7 @@ static int load_disk(const char *dir)
     int error = read_file(dir, "client.conf");
     if (error || !parsed.masters.count)
         return error ? error : EINVAL;
-    struct buf *results[] = {&master, &ca, &secret, &accounts, &s3, &disk};
-    for (size_t i = 0; i < sizeof results / sizeof results[0]; i++)
-        buf_clear(results[i]);
+    clear_results();
     from_server = keep_masters();
     buf_adds(&disk, dir);
     prefer_surviving_copy(&ca, dir, "ca.pem");
@@ -249,6 +257,34 @@ bool local_config_load_store(const char *dir)
     return from_server;
 }
 
+bool local_config_lists(const char *masters)
+{
+    const char *local = local_config_master();
+    while (local && *masters) {
+        size_t len = strcspn(masters, ",");
+        const char *at = local;
+        while (at && (strcspn(at, ",") != len || memcmp(at, masters, len) != 0))
+            at = strchr(at, ',') ? strchr(at, ',') + 1 : NULL;
+        if (!at)
+            return false;
+        masters += len + (masters[len] == ',');
+    }
+    return local != NULL;
+}
+
+void local_config_load_for(const char *masters)
+{
+    const char *dir = getenv("LARDER_STORE");
+    if (is_set(dir) && !load_disk(dir) && !local_config_lists(masters)) {
+        buf_addf(&skipped,
+                 ". The CA and the cluster secret in %s were not used, because they apply only to "
+                 "%s",
+                 dir, buf_text(&master));
+        clear_results();
+    }
+    options_free(&program);
+}
+
 /* --- The services of the package --- */
 
 /* The package installs master.conf on every machine, so the file counts only if it has a setting
@@ -293,6 +329,7 @@ static bool try_volume(const char *config_dir)
 void local_config_discover(void)
 {
     struct buf dir = BUF_INIT;
+    has_searched = true;
     find_config_dir(&dir);
     if (dir.len && !try_server(dir.data, "server.conf", NULL) && !try_master(dir.data) &&
         !try_volume(dir.data))
@@ -350,5 +387,12 @@ void local_config_skip(const char *path)
 
 void local_config_advise(struct buf *message)
 {
+    struct buf dir = BUF_INIT;
     buf_adds(message, buf_text(&skipped));
+    if (has_searched && !master.len && running_store_find(&dir))
+        buf_addf(message,
+                 ". On this machine, it is enough to add --store %s, or to set "
+                 "LARDER_STORE to that directory",
+                 buf_text(&dir));
+    buf_free(&dir);
 }

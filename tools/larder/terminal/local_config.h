@@ -2,8 +2,8 @@
  * Finds the store on this machine, so that commands need no options there. The settings come from
  * DIR/client.conf of a `larder server` store, or from the configuration files of the package.
  *
- * arguments_run() loads them, unless the user has named a master. Until then, and for a setting
- * that was not found, the functions that return a setting return NULL.
+ * arguments_run() loads them, unless the user has named another store's master. Until then, and for
+ * a setting that was not found, the functions that return a setting return NULL.
  */
 #ifndef LARDER_TOOLS_LOCAL_CONFIG_H
 #define LARDER_TOOLS_LOCAL_CONFIG_H
@@ -17,12 +17,17 @@ struct buf;
 /* Loads DIR/client.conf. If that disk has failed and server.conf lists it, this loads another of
  * the disks there. On failure, it prints an error and returns false. */
 bool local_config_load_store(const char *dir) MUST_CHECK;
+/* Loads the client.conf in LARDER_STORE if it lists each of the masters that the user has named.
+ * Any other server must not get requests that are signed with that store's secret. */
+void local_config_load_for(const char *masters);
 /* Loads the first of server.conf, master.conf and volume.conf that describes a store. It skips
  * files that are missing, unreadable or invalid. */
 void local_config_discover(void);
 
 /* Returns the masters, in the syntax of --master. */
 const char *local_config_master(void);
+/* Returns whether local_config_master() includes each of these masters. */
+bool local_config_lists(const char *masters);
 /* These return the paths of the CA certificates, the cluster secret and the master's credentials
  * file. The files may be unreadable or missing. */
 const char *local_config_ca(void);
@@ -36,7 +41,8 @@ const char *local_config_s3(void);
 /* Records that the command continues without the local file `path`, which it could not use. */
 void local_config_skip(const char *path);
 /* Appends a sentence that names the skipped file, if there is one, to the message of a request that
- * failed for lack of an address, a certificate or credentials. */
+ * failed for lack of an address, a certificate or credentials. If the store is one that
+ * running_store_find() finds, the sentence names its directory. */
 void local_config_advise(struct buf *message);
 
 #endif

@@ -90,7 +90,9 @@ static int get_one(const struct get *get, const char *text, const char *file)
     } else if (download.client && download.fetcher && buf_ok(&path)) {
         share.progress = progress_for(&download);
         result = download_run(&download) == DOWNLOAD_DONE ? EXIT_OK : EXIT_FAILED;
-        if (client_status(download.client) == 404 && arguments_is_folder(key.bytes))
+        if (client_status(download.client) == 404 &&
+            (arguments_is_folder(key.bytes) ||
+             object_list_find_folder(download.client, key.bytes, key.len) == OBJECT_FOUND))
             output_error("downloading a folder needs -r");
     }
     progress_free(share.progress);

@@ -32,6 +32,8 @@ struct ls {
     bool unlinked;
     bool long_format;
     bool sizes;
+    bool human_readable;
+    bool has_headings;
     bool has_size_columns; /* Unless `sizes` is set too, it is no error if sizes are unavailable. */
     bool versions;
     bool json;
@@ -84,10 +86,16 @@ static void add_size(const struct ls *ls, struct buf *out)
     time_t when = (time_t)(ls->object.time_ms / 1000);
     struct tm tm;
     char date[32];
+    struct buf size = BUF_INIT;
+    if (ls->human_readable)
+        progress_bytes(&size, ls->object.size);
+    else
+        buf_addf(&size, "%" PRIu64, ls->object.size);
     if (ls->sized && localtime_r(&when, &tm) && strftime(date, sizeof date, "%F %T", &tm))
-        buf_addf(out, "%13" PRIu64 " %s ", ls->object.size, date);
+        buf_addf(out, "%13s %s ", buf_text(&size), date);
     else
         buf_addf(out, "%13s %10s %8s ", "-", "-", "-");
+    buf_free(&size);
 }
 
 static void add_version_json(const struct listed_object *object, struct buf *out)
@@ -115,6 +123,19 @@ static void add_version_columns(const struct ls *ls, struct buf *out)
         buf_addf(out, "%-32s ", object->md5[0] ? object->md5 : "-");
 }
 
+static void add_headings(const struct ls *ls, struct buf *out)
+{
+    if (ls->versions)
+        buf_addf(out, "%-14s %-7s ", "ID", "STATE");
+    else if (ls->long_format)
+        buf_addf(out, "%-8s %13s ", "STATE", "GENERATION");
+    if (ls->long_format)
+        buf_addf(out, "%-32s %s", "MD5", ls->versions ? "" : "COPIES ");
+    if (ls->has_size_columns)
+        buf_addf(out, "%13s %-10s %-8s ", "SIZE", "DATE", "TIME");
+    buf_adds(out, "KEY\n");
+}
+
 /* Appends a key as a line of text. The key is the last column, because its length varies. */
 static void add_line(const struct ls *ls, const struct info *info, struct buf *out)
 {
@@ -122,8 +143,8 @@ static void add_line(const struct ls *ls, const struct info *info, struct buf *o
     if (ls->versions)
         add_version_columns(ls, out);
     else if (ls->long_format)
-        buf_addf(out, "%-8s %13" PRIu64 " %-32s %2zu%s ", key_state_text(record->state),
-                 record->generation, record->md5[0] ? record->md5 : "-",
+        buf_addf(out, "%-8s %13" PRIu64 " %-32s %*zu%s ", key_state_text(record->state),
+                 record->generation, record->md5[0] ? record->md5 : "-", ls->has_headings ? 5 : 2,
                  info->under_replicated
                      ? info->available
                      : form_strength(record->labels, record->location_count, ALL_FILES),
@@ -148,6 +169,8 @@ static enum status print_key(struct ls *ls, const struct info *info)
         else
             add_json(ls, info, &line);
     } else {
+        if (ls->has_headings && !ls->count)
+            add_headings(ls, &line);
         add_line(ls, info, &line);
     }
     ls->count++;
@@ -248,6 +271,24 @@ static void suggest_slash(struct client *client, const struct buf *prefix)
     buf_free(&name);
 }
 
+/* Says why a listing is empty. Only a terminal gets this note, because scripts expect silence. */
+static void explain_empty(const struct ls *ls, struct client *client, const struct buf *prefix)
+{
+    struct buf bucket = BUF_INIT, note = BUF_INIT;
+    buf_add(&bucket, prefix->data + 1, strcspn(prefix->data + 1, "/"));
+    buf_adds(&note, ls->unlinked ? "No unlinked key begins with " : "No key begins with ");
+    key_encode(&note, prefix->data, prefix->len);
+    if (bucket.len && s3_url_bucket_is_missing(client, buf_text(&bucket))) {
+        buf_adds(&note, ", and there is no bucket '");
+        key_encode(&note, bucket.data, bucket.len);
+        buf_adds(&note, "'. 'larder bucket' lists the buckets");
+    }
+    buf_addc(&note, '.');
+    output_note(buf_text(&note));
+    buf_free(&bucket);
+    buf_free(&note);
+}
+
 /* Runs the command. The JSON document is closed even after a failure, so that the partial result
  * can be parsed; the exit status reports the failure. */
 static int list_keys(void *arg, char *const *args, int count)
@@ -256,8 +297,11 @@ static int list_keys(void *arg, char *const *args, int count)
     struct buf prefix = BUF_INIT;
     struct client *client = NULL;
     int result = EXIT_TROUBLE;
+    bool on_terminal = isatty(STDOUT_FILENO);
+    ls->sizes |= ls->human_readable && !ls->unlinked && !ls->json;
     ls->has_size_columns =
-        ls->sizes || ls->versions || (ls->long_format && !ls->unlinked && isatty(STDOUT_FILENO));
+        ls->sizes || ls->versions || (ls->long_format && !ls->unlinked && on_terminal);
+    ls->has_headings = on_terminal && !ls->null && (ls->long_format || ls->has_size_columns);
     if (arguments_prefix(count ? args[0] : "", ls->raw || ls->null, &prefix) &&
         (client = client_new(ls->master))) {
         ls->objects = (struct object_list){
@@ -277,6 +321,8 @@ static int list_keys(void *arg, char *const *args, int count)
         if (ls->json)
             say("\n]}\n");
         result = output_flush() && (!st || st == ST_NOT_FOUND) ? EXIT_OK : EXIT_FAILED;
+        if (result == EXIT_OK && !ls->count && !ls->json && on_terminal)
+            explain_empty(ls, client, &prefix);
     }
     object_list_free(&ls->objects);
     client_free(client);
@@ -323,6 +369,8 @@ int ls_run(int argc, char **argv)
         {"unlinked", 'u', OPTION_FLAG, &ls.unlinked, 0, 0, NULL, NULL, "list only unlinked keys"},
         {"long", 'l', OPTION_FLAG, &ls.long_format, 0, 0, NULL, NULL, "print details of each key"},
         {"sizes", 's', OPTION_FLAG, &ls.sizes, 0, 0, NULL, NULL, "print sizes, dates and times"},
+        {"human-readable", 'h', OPTION_FLAG, &ls.human_readable, 0, 0, NULL, NULL,
+         "like --sizes, with units such as 1.5M; 'ls -h' alone prints this help"},
         {"versions", 0, OPTION_FLAG, &ls.versions, 0, 0, NULL, NULL,
          "list all versions and delete markers"},
         {"json", 'j', OPTION_FLAG, &ls.json, 0, 0, NULL, NULL, "print one JSON document"},
@@ -332,5 +380,8 @@ int ls_run(int argc, char **argv)
     };
     const struct option_program program = {"larder ls", "[PREFIX] [OPTION]...", summary, options,
                                            sizeof options / sizeof options[0]};
+    static char help[] = "--help";
+    if (argc == 2 && strcmp(argv[1], "-h") == 0) /* In every other command, -h means --help. */
+        argv[1] = help;
     return arguments_run(&program, argc, argv, 0, 1, resolve_url, &ls);
 }

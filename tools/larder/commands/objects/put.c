@@ -5,6 +5,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "tools/larder/api/batch.h"
@@ -70,6 +71,21 @@ static bool send_one(const struct put *put, struct upload *upload, struct client
     return ok;
 }
 
+/* Points out that `larder put FILE KEY` has its arguments in the wrong order. They are not swapped
+ * automatically, because a mistyped file name would then overwrite some other object. */
+static void suggest_order(const char *first, const char *second)
+{
+    struct stat info;
+    if (access(second, F_OK) == 0 || errno != ENOENT || stat(first, &info) != 0)
+        return;
+    if (S_ISDIR(info.st_mode))
+        output_error("to store a directory, run 'larder put -r %s %s/'", first, second);
+    else
+        output_error("the key comes before the file: run 'larder put %s %s'. To store the file "
+                     "under its own name in a folder, end the folder's name with '/'",
+                     second, first);
+}
+
 /* Stores one object and returns the exit status. The client is created first, so that an invalid
  * master URL is reported before any of the file is read. */
 static int put_one(void *arg, char *const *args, int count)
@@ -85,6 +101,10 @@ static int put_one(void *arg, char *const *args, int count)
         return EXIT_TROUBLE;
     bool ok = upload_open(&upload, AT_FDCWD, strcmp(file, "-") == 0 ? NULL : file, 0) &&
               send_one(put, &upload, client, &key);
+    if (upload.fd < 0)
+        suggest_order(args[0], file);
+    else if (!ok && count == 1 && client_status(client) == 411)
+        output_error("standard input was empty. To store a file, run 'larder put KEY FILE'");
     upload_close(&upload);
     client_free(client);
     return ok ? EXIT_OK : EXIT_FAILED;

@@ -1,0 +1,79 @@
+/* Searches /proc for the supervisor, which keeps each of its directories open. */
+#include "tools/larder/terminal/running_store.h"
+
+#include <dirent.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "common/base/buf.h"
+#include "common/base/durable.h"
+
+/* Returns whether the file DIR/NAME, with DIR relative to `at`, contains the text. */
+static bool contains(int at, const char *dir, const char *name, const char *text)
+{
+    struct buf path = BUF_INIT, content = BUF_INIT;
+    buf_addf(&path, "%s/%s", dir, name);
+    bool found =
+        buf_ok(&path) && !durable_read(at, path.data, &content) && strstr(buf_text(&content), text);
+    buf_free(&path);
+    buf_free(&content);
+    return found;
+}
+
+static bool shares_namespace(const char *pid, const char *kind)
+{
+    char path[PATH_MAX];
+    struct stat ours, theirs;
+    (void)snprintf(path, sizeof path, "/proc/self/ns/%s", kind);
+    if (stat(path, &ours) != 0)
+        return false;
+    (void)snprintf(path, sizeof path, "/proc/%s/ns/%s", pid, kind);
+    return stat(path, &theirs) == 0 && ours.st_dev == theirs.st_dev && ours.st_ino == theirs.st_ino;
+}
+
+/* Another user's process does not count, even for root, because its client.conf could make this
+ * command write to any file. In a container, addresses and paths have another meaning. */
+static bool is_own_server(int proc, const char *pid)
+{
+    struct stat info;
+    return fstatat(proc, pid, &info, 0) == 0 && info.st_uid == geteuid() &&
+           contains(proc, pid, "comm", "larder-server\n") && shares_namespace(pid, "net") &&
+           shares_namespace(pid, "mnt");
+}
+
+static bool find_open_directory(const char *pid, struct buf *dir)
+{
+    char path[PATH_MAX];
+    (void)snprintf(path, sizeof path, "/proc/%s/fd", pid);
+    DIR *fds = opendir(path);
+    if (!fds)
+        return false;
+    for (const struct dirent *fd; !dir->len && (fd = readdir(fds));) {
+        ssize_t len = readlinkat(dirfd(fds), fd->d_name, path, sizeof path);
+        if (len > 0 &&
+            contains(dirfd(fds), fd->d_name, "client.conf", "\nmaster = http://127.0.0.1:3000\n"))
+            buf_add(dir, path, (size_t)len);
+    }
+    (void)closedir(fds);
+    return dir->len > 0;
+}
+
+bool running_store_find(struct buf *dir)
+{
+    const char *config_dir = getenv("LARDER_CONFIG_DIR");
+    DIR *proc = config_dir && !*config_dir ? NULL : opendir("/proc");
+    bool found = false;
+    buf_clear(dir);
+    if (!proc)
+        return false;
+    for (const struct dirent *entry; !found && (entry = readdir(proc));)
+        found =
+            is_own_server(dirfd(proc), entry->d_name) && find_open_directory(entry->d_name, dir);
+    (void)closedir(proc);
+    return found;
+}

@@ -1,0 +1,135 @@
+/* Finds the command that the user may have meant; see suggestions.h. */
+#include "tools/larder/terminal/suggestions.h"
+
+#include <ctype.h>
+#include <limits.h>
+#include <stdbool.h>
+#include <string.h>
+#include <strings.h>
+
+#include "common/base/buf.h"
+#include "common/base/text.h"
+
+/* --- The commands of other programs --- */
+
+static const struct {
+    const char *words, *advice;
+} equivalents[] = {
+    {"mb|mkdir|create-bucket", "To create a bucket, run 'larder bucket NAME --create'"},
+    {"rb|rmdir|delete-bucket", "To remove an empty bucket, run 'larder bucket NAME --remove'"},
+    {"buckets|list-buckets", "To list the buckets, run 'larder bucket'"},
+    {"list|dir|find|tree|list-objects|list-objects-v2", "To list keys, run 'larder ls [PREFIX]'"},
+    {"cat|head", "To print an object, run 'larder get KEY'"},
+    {"download|get-object", "To download an object, run 'larder get KEY FILE'"},
+    {"upload|put-object", "To store a file, run 'larder put KEY FILE'"},
+    {"pipe", "To store standard input, run 'larder put KEY'"},
+    {"copy|copy-object", "To copy an object within the store, run 'larder cp KEY NEW'"},
+    {"move|rename", "To rename an object, run 'larder mv KEY NEW'"},
+    {"delete|del|remove|delete-object", "To delete an object, run 'larder rm KEY'"},
+    {"head-object|tag|legalhold", "To see an object's details, run 'larder stat KEY'"},
+    {"mirror", "To upload a directory, run 'larder sync DIR PREFIX/'. To download a folder, run "
+               "'larder get -r PREFIX/ DIR'. 'larder import' copies from another store"},
+    {"replicate", "To keep a copy at another site, use 'larder follow'"},
+    {"presign", "To make a URL for an object, run 'larder share KEY'"},
+    {"anonymous|public|website", "To let anyone download, run 'larder bucket NAME --public on'"},
+    {"quota", "To limit a bucket's size, run 'larder bucket NAME --quota 10G'"},
+    {"ilm|lifecycle", "To let objects expire, run 'larder bucket NAME --expire 30d'"},
+    {"retention", "To lock new objects, run 'larder bucket NAME --retention 30d'"},
+    {"cors", "To allow requests from a web page, run 'larder bucket NAME --cors ORIGIN'"},
+    {"event", "To send events to a webhook, run 'larder bucket NAME --notify TARGET'"},
+    {"versioning", "To keep old versions, run 'larder bucket NAME --versioning on'"},
+    {"version", "To print larder's version, run 'larder --version'. To keep old versions of "
+                "objects, run 'larder bucket NAME --versioning on'"},
+    {"user|users|keys|accesskey|svcacct|iam",
+     "A user is an access key here: run 'larder key add NAME' or 'larder key list'"},
+    {"policy|group", "To manage policies, run 'larder key policy list' or 'larder key policy set "
+                     "NAME FILE'"},
+    {"info|health|ready|ping|stats|df|node", "To see the state of the store, run 'larder status'"},
+    {"heal", "To check and repair every object, run 'larder scrub --wait'"},
+    {"decommission|decom", "To empty a disk, use 'larder drain'; for a machine, 'larder retire'"},
+    {"layout", "larder places objects automatically. 'larder status' shows the disks, and 'larder "
+               "server' adds disks and machines"},
+    {"alias|configure|config|login",
+     "To choose a store, set LARDER_MASTER, LARDER_ACCESS_KEY and LARDER_SECRET_KEY. On the "
+     "store's machine, --store DIR is enough"},
+    {"serve|start|run|init", "To run a store, run 'larder server DIR'"},
+    {"stop|restart|service",
+     "Stop 'larder server' with Ctrl-C, or use systemctl if it runs as a service"},
+    {"admin", "The commands for administration need no prefix, as in 'larder status'"},
+    {"s3|s3api", "The commands for objects need no prefix, as in 'larder ls s3://BUCKET/'"},
+};
+
+static bool is_one_of(const char *words, const char *word)
+{
+    return word && text_choice(words, word, strlen(word)) >= 0;
+}
+
+static const char *advice_for(const char *word)
+{
+    for (size_t i = 0; i < sizeof equivalents / sizeof *equivalents; i++)
+        if (is_one_of(equivalents[i].words, word))
+            return equivalents[i].advice;
+    return NULL;
+}
+
+/* In `mc admin info` and `aws s3 mb`, the first word only names a group of commands. */
+const char *suggestions_equivalent(char *const *words)
+{
+    const char *advice = is_one_of("admin|s3|s3api", words[0]) ? advice_for(words[1]) : NULL;
+    return advice ? advice : advice_for(words[0]);
+}
+
+/* --- Typing errors --- */
+
+enum { WORD_MAX = 24 };
+
+static size_t smaller(size_t a, size_t b)
+{
+    return a < b ? a : b;
+}
+
+/* Returns how many letters must be inserted, deleted, replaced or swapped with their neighbour to
+ * turn `word` into the lower-case `name`. Neither may be longer than WORD_MAX. */
+static size_t count_edits(const char *word, const char *name)
+{
+    size_t rows = strlen(word), columns = strlen(name);
+    size_t edits[WORD_MAX + 1][WORD_MAX + 1] = {0}; /* For the first i and j letters. */
+    for (size_t i = 0; i <= rows; i++)
+        for (size_t j = 0; j <= columns; j++) {
+            if (!i || !j) {
+                edits[i][j] = i + j;
+                continue;
+            }
+            int letter = tolower((unsigned char)word[i - 1]);
+            edits[i][j] = smaller(smaller(edits[i - 1][j], edits[i][j - 1]) + 1,
+                                  edits[i - 1][j - 1] + (letter != name[j - 1]));
+            if (i > 1 && j > 1 && letter == name[j - 2] &&
+                tolower((unsigned char)word[i - 2]) == name[j - 1])
+                edits[i][j] = smaller(edits[i][j], edits[i - 2][j - 2] + 1);
+        }
+    return edits[rows][columns];
+}
+
+/* Returns the number of edits, or UINT_MAX if there are too many for a typing error. An
+ * abbreviation of three or more letters counts as one edit. */
+static size_t distance(const char *word, const char *name)
+{
+    size_t len = strlen(word);
+    if (len > WORD_MAX || strlen(name) > WORD_MAX)
+        return UINT_MAX;
+    size_t edits = count_edits(word, name);
+    if (len >= 3 && strncasecmp(word, name, len) == 0)
+        return smaller(edits, 1);
+    return edits <= (len > 4 ? 2 : 1) ? edits : UINT_MAX;
+}
+
+void suggestions_add_similar(struct buf *out, const char *word, const char *const *names,
+                             size_t count)
+{
+    size_t least = UINT_MAX, added = 0;
+    for (size_t i = 0; i < count; i++)
+        least = smaller(least, distance(word, names[i]));
+    for (size_t i = 0; i < count && least != UINT_MAX; i++)
+        if (distance(word, names[i]) == least)
+            buf_addf(out, "%s'larder %s'", added++ ? " or " : "", names[i]);
+}
