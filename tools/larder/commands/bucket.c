@@ -335,14 +335,23 @@ static const char summary[] =
     "Without NAME, lists the buckets with their sizes, and says which are public. With only\n"
     "NAME, prints that bucket's settings. The other options create, change or remove it.\n"
     "'off' turns any setting off. A setting also replaces rules of other S3 clients that\n"
-    "set the same thing. Other rules stay, and the command fails if one is in the way.\n\n"
+    "set the same thing. Other rules stay, and the command fails if one is in the way.\n"
+    "A new bucket has every setting off, and a setting that you leave out does not change.\n\n"
     "Expiry also deletes existing objects, for good unless the bucket has versioning.\n"
     "A retention keeps versioning on for good. In compliance mode, not even an admin can\n"
     "destroy a version before its time is up.\n\n"
     "With NAME, --json prints {\"bucket\":NAME, \"settings\": {\"versioning\":DOCUMENT, ...}}.\n"
     "DOCUMENT is S3's XML or JSON text as a string, or null if the setting is not configured.\n"
     "Settings that the access key may not read are left out.\n\n"
-    "Exit status: 0 success, 1 failure, 2 usage error.";
+    "Exit status: 0 success, 1 failure, 2 usage error.\n"
+    "\n"
+    "Examples:\n"
+    "  # Create a bucket that keeps old versions, and holds at most 10 GiB.\n"
+    "  larder bucket docs --create --versioning on --quota 10G\n"
+    "  # Let anyone download its objects.\n"
+    "  larder bucket docs --public on\n"
+    "  # Show its settings.\n"
+    "  larder bucket docs";
 
 /* clang-format off */
 #define FIELD_OPTION(field, argument, help) \
@@ -353,15 +362,17 @@ int bucket_run(int argc, char **argv)
 {
     struct bucket_options bucket = {0};
     const struct option_spec options[] = {
-        {"master", 'm', OPTION_TEXT, &bucket.master, 0, 0, NULL, "URL", "address of the master"},
+        MASTER_OPTION(bucket.master),
         {"json", 'j', OPTION_FLAG, &bucket.json, 0, 0, NULL, NULL, "print one JSON document"},
         {"create", 0, OPTION_FLAG, &bucket.create, 0, 0, NULL, NULL, "create the bucket"},
         {"remove", 0, OPTION_FLAG, &bucket.remove, 0, 0, NULL, NULL, "remove the empty bucket"},
-        FIELD_OPTION(BUCKET_VERSIONING, "on|off", "keep overwritten and deleted objects"),
+        FIELD_OPTION(BUCKET_VERSIONING, "on|off",
+                     "keep overwritten and deleted objects; without a value, it means 'on'"),
         FIELD_OPTION(BUCKET_RETENTION, "PERIOD", "lock new versions: 30d, or compliance:30d"),
         FIELD_OPTION(BUCKET_EXPIRE, "DAYS", "delete objects of this age"),
         FIELD_OPTION(BUCKET_EXPIRE_OLD, "DAYS", "destroy old versions after this long"),
-        FIELD_OPTION(BUCKET_PUBLIC, "on|off", "let anyone download objects"),
+        FIELD_OPTION(BUCKET_PUBLIC, "on|off",
+                     "let anyone download objects; without a value, it means 'on'"),
         FIELD_OPTION(BUCKET_CORS, "ORIGIN", "allow requests from pages of this origin"),
         FIELD_OPTION(BUCKET_QUOTA, "SIZE", "limit the bucket's size, such as 10G"),
         FIELD_OPTION(BUCKET_NOTIFY, "TARGET,...", "send events to these webhook targets"),

@@ -893,28 +893,32 @@ int key_run(int argc, char **argv)
          "edit this credentials file instead of the store"},
         {"credentials", 0, OPTION_TEXT, &key.file, 0, 0, NULL, "FILE", "the same as --file"},
         {"store", 0, OPTION_TEXT, &key.store, 0, 0, NULL, "DIR",
-         "use the store that 'larder server' runs on DIR"},
+         "use the store that 'larder server' runs on DIR (default: LARDER_STORE, otherwise the "
+         "store on this machine)"},
         {"master", 'm', OPTION_TEXT, &key.master, 0, 0, NULL, "URL",
          "use the store of this master (default: LARDER_MASTER)"},
         {"tls-ca", 0, OPTION_TEXT, &key.ca, 0, 0, NULL, "FILE",
-         "CA certificates (default: LARDER_TLS_CA, otherwise the system's)"},
+         "CA certificates to trust for HTTPS (default: LARDER_TLS_CA, otherwise the system's)"},
         {"secret", 0, OPTION_TEXT, &key.secret, 0, 0, NULL, "FILE",
-         "file with the cluster secret (default: LARDER_SECRET_FILE)"},
+         "sign requests with the cluster secret in FILE (default: LARDER_SECRET_FILE, otherwise "
+         "that of the store on this machine)"},
         {"permissions", 0, OPTION_LIST, &key.permissions, 0, 0, NULL, "LIST",
          "download, read, write, admin, keys or metrics (default: read,write)"},
         {"bucket", 0, OPTION_LIST, &key.buckets, 0, 0, NULL, "LIST",
-         "limit the access key to these buckets"},
+         "limit the access key to these buckets (default: all buckets)"},
         {"prefix", 0, OPTION_LIST, &key.prefixes, 0, 0, NULL, "LIST",
          "limit it to these prefixes, such as s3://photos/2024/"},
         {"policy", 0, OPTION_LIST, &key.policies, 0, 0, NULL, "LIST",
          "give it these named policies, or 'none', instead of permissions"},
         {"parent", 0, OPTION_TEXT, &key.parent, 0, 0, NULL, "NAME",
          "make it a service account of the access key NAME"},
-        {"status", 0, OPTION_TEXT, &key.status, 0, 0, NULL, "WORD", "'enabled' or 'disabled'"},
+        {"status", 0, OPTION_TEXT, &key.status, 0, 0, NULL, "WORD",
+         "'enabled' or 'disabled' (default: enabled)"},
         {"expires", 0, OPTION_TEXT, &key.expires, 0, 0, NULL, "WHEN",
-         "a date (2030-01-31), a time, a duration (90d) or 'never'"},
+         "a date (2030-01-31), a time, a duration (90d) or 'never' (default: never)"},
         {"import-secret", 0, OPTION_TEXT, &key.import_secret, 0, 0, NULL, "FILE",
-         "read an existing secret key from FILE (-: standard input)"},
+         "read an existing secret key from FILE, or from standard input for '-' (default: generate "
+         "one)"},
         {"update", 0, OPTION_FLAG, &key.update, 0, 0, NULL, NULL,
          "change an existing access key; what is not given stays"},
         {"rotate", 0, OPTION_FLAG, &key.rotate, 0, 0, NULL, NULL,
@@ -933,7 +937,15 @@ int key_run(int argc, char **argv)
         "BUCKET'. 'discard' gives up stored access keys that can no longer be read.\n"
         "Away from the store's machines, give --master, and set LARDER_ACCESS_KEY and\n"
         "LARDER_SECRET_KEY to an access key with the keys permission.\n"
-        "Exit status: 0 success, 1 failure, 2 usage error.",
+        "Exit status: 0 success, 1 failure, 2 usage error.\n"
+        "\n"
+        "Examples:\n"
+        "  # Create an access key that can read and write one bucket.\n"
+        "  larder key add gallery --bucket docs\n"
+        "  # Give it a new secret key.\n"
+        "  larder key add gallery --rotate\n"
+        "  # Create a read-only access key that expires in 90 days.\n"
+        "  larder key add auditor --permissions read --expires 90d",
         options, sizeof options / sizeof options[0]};
     int rest = 0;
     enum options_result parsed = options_parse(&program, argc, argv, &rest);

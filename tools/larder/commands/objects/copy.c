@@ -393,14 +393,22 @@ static int run(bool moves, const char *synopsis, const char *summary, int argc, 
     return arguments_run(&program, argc, argv, 2, argc, resolve_urls, &copy);
 }
 
+#define OVERWRITING                                                                                \
+    "An existing object is replaced without a question, unless the store refuses overwrites.\n"    \
+    "'larder server' allows them by default; a separate larder-master needs --overwrite.\n"
+
 int cp_run(int argc, char **argv)
 {
-    return run(
-        false, "KEY NEW\n   or: larder cp KEY... NEW/\n   or: larder cp -r PREFIX/ NEW/",
-        "Copies objects, with their stored headers, within the store. An existing object is\n"
-        "replaced only if the master runs with --overwrite.\n"
-        "Exit status: 0 everything was copied, 1 something failed, 2 usage error.",
-        argc, argv);
+    return run(false, "KEY NEW\n   or: larder cp KEY... NEW/\n   or: larder cp -r PREFIX/ NEW/",
+               "Copies objects, with their stored headers, within the store.\n" OVERWRITING
+               "Exit status: 0 everything was copied, 1 something failed, 2 usage error.\n"
+               "\n"
+               "Examples:\n"
+               "  # Copy an object.\n"
+               "  larder cp docs/report.pdf docs/draft.pdf\n"
+               "  # Copy a folder to another bucket.\n"
+               "  larder cp -r docs/photos/ archive/photos/",
+               argc, argv);
 }
 
 int mv_run(int argc, char **argv)
@@ -408,7 +416,13 @@ int mv_run(int argc, char **argv)
     return run(true, "KEY NEW\n   or: larder mv KEY... NEW/\n   or: larder mv -r PREFIX/ NEW/",
                "Renames objects by copying them and then deleting the sources. A source that is\n"
                "replaced during the copy is not deleted. In a bucket with versioning, the sources\n"
-               "remain as versions and still take up space.\n"
-               "Exit status: 0 everything was moved, 1 something failed, 2 usage error.",
+               "remain as versions and still take up space.\n" OVERWRITING
+               "Exit status: 0 everything was moved, 1 something failed, 2 usage error.\n"
+               "\n"
+               "Examples:\n"
+               "  # Rename an object.\n"
+               "  larder mv docs/draft.pdf docs/final.pdf\n"
+               "  # Rename a folder.\n"
+               "  larder mv -r archive/photos/ archive/pictures/",
                argc, argv);
 }

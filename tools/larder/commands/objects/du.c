@@ -245,7 +245,7 @@ int du_run(int argc, char **argv)
 {
     struct du du = {0};
     const struct option_spec options[] = {
-        {"master", 'm', OPTION_TEXT, &du.master, 0, 0, NULL, "URL", "address of the master"},
+        MASTER_OPTION(du.master),
         {"bytes", 'b', OPTION_FLAG, &du.in_bytes, 0, 0, NULL, NULL, "print sizes in bytes"},
         {"versions", 0, OPTION_FLAG, &du.versions, 0, 0, NULL, NULL,
          "count noncurrent versions too"},
@@ -255,10 +255,16 @@ int du_run(int argc, char **argv)
     };
     const struct option_program program = {
         "larder du", "[PREFIX/]",
-        "Prints the size and number of objects in each folder under PREFIX/, and then the\n"
-        "total. Each object is counted once, however many replicas it has. In a bucket with\n"
-        "versioning, old and deleted objects are counted only with --versions.\n"
-        "Exit status: 0 success, 1 the listing is incomplete, 2 usage error.",
+        "Prints the size and number of objects in each folder under PREFIX/ (default: the whole\n"
+        "store), and then the total. Each object is counted once, however many replicas it has.\n"
+        "In a bucket with versioning, old and deleted objects are counted only with --versions.\n"
+        "Exit status: 0 success, 1 the listing is incomplete, 2 usage error.\n"
+        "\n"
+        "Examples:\n"
+        "  # Show the size of each bucket.\n"
+        "  larder du\n"
+        "  # Show the folders of one bucket, including their old versions.\n"
+        "  larder du --versions docs/",
         options, sizeof options / sizeof options[0]};
     return arguments_run(&program, argc, argv, 0, 1, resolve_url, &du);
 }

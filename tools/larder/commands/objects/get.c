@@ -239,7 +239,13 @@ int get_run(int argc, char **argv)
         "Downloads the object KEY to FILE, or to standard output, and verifies its MD5. FILE\n"
         "is replaced only by a complete download. Unreadable and corrupt replicas are skipped.\n"
         "If FILE is a directory, the object is saved in it under the last part of its key.\n"
-        "Exit status: 0 everything was downloaded, 1 something failed, 2 usage error.",
+        "Exit status: 0 everything was downloaded, 1 something failed, 2 usage error.\n"
+        "\n"
+        "Examples:\n"
+        "  # Download an object to a file.\n"
+        "  larder get docs/report.pdf copy.pdf\n"
+        "  # Download a folder into the directory restored.\n"
+        "  larder get -r docs/photos/ restored",
         options, sizeof options / sizeof options[0]};
     int result = arguments_run(&program, argc, argv, 1, 2, resolve_urls, &get);
     buf_free(&get.prefix);

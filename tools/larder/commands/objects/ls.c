@@ -344,7 +344,8 @@ static int resolve_url(void *arg, char *const *args, int count)
 
 static const char summary[] =
     "Lists the keys that start with PREFIX (default: all keys), one per line, in byte order.\n"
-    "Keys are percent-encoded as in a URL, so you can pass them to other commands as they are.\n\n"
+    "Keys are percent-encoded as in a URL, so you can pass them to other commands as they are.\n"
+    "The list includes the keys in all subfolders. On a terminal, columns have headings.\n\n"
     "--long prints STATE GENERATION MD5 COPIES KEY. MD5 is '-' if it is not known. If too\n"
     "few replicas can be read, COPIES is the number of readable ones, followed by '!'.\n"
     "With the code K+M, K fragments count as one copy, and each further fragment as another.\n"
@@ -359,13 +360,21 @@ static const char summary[] =
     "'current' or 'old' for an object, 'deleted' for a delete marker that hides the key, and\n"
     "'marker' for an older one. --long adds the MD5 after STATE. --json prints {\"versions\":\n"
     "[...]}, with the members key, version, latest, marker, md5, size and time.\n\n"
-    "Exit status: 0 success (even with no keys), 1 the listing is incomplete, 2 usage error.";
+    "Exit status: 0 success (even with no keys), 1 the listing is incomplete, 2 usage error.\n"
+    "\n"
+    "Examples:\n"
+    "  # List the keys in a bucket.\n"
+    "  larder ls docs/\n"
+    "  # Add their details, with sizes such as 1.5M.\n"
+    "  larder ls -lh docs/\n"
+    "  # List the versions of an object.\n"
+    "  larder ls --versions docs/report.pdf";
 
 int ls_run(int argc, char **argv)
 {
     struct ls ls = {0};
     const struct option_spec options[] = {
-        {"master", 'm', OPTION_TEXT, &ls.master, 0, 0, NULL, "URL", "address of the master"},
+        MASTER_OPTION(ls.master),
         {"unlinked", 'u', OPTION_FLAG, &ls.unlinked, 0, 0, NULL, NULL, "list only unlinked keys"},
         {"long", 'l', OPTION_FLAG, &ls.long_format, 0, 0, NULL, NULL, "print details of each key"},
         {"sizes", 's', OPTION_FLAG, &ls.sizes, 0, 0, NULL, NULL, "print sizes, dates and times"},

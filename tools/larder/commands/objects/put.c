@@ -332,7 +332,7 @@ int put_run(int argc, char **argv)
         {"type", 't', OPTION_TEXT, &put.type, 0, 0, NULL, "TYPE",
          "Content-Type to store (default: from the extension)"},
         {"md5", 0, OPTION_FLAG, &put.with_md5, 0, 0, NULL, NULL,
-         "read each file twice, to send its MD5 (default); --no-md5 skips that"},
+         "read each file twice, to send its MD5; --no-md5 skips that (default: on)"},
     };
     const struct option_program program = {
         "larder put",
@@ -340,7 +340,17 @@ int put_run(int argc, char **argv)
         "  or: larder put -r DIR PREFIX/",
         "Stores FILE, or standard input, as the object KEY. If the last argument ends in '/',\n"
         "stores each FILE under its own name in that folder.\n"
-        "Exit status: 0 everything was stored, 1 something failed, 2 usage error.",
+        "An existing object is replaced without a question, unless the store refuses overwrites.\n"
+        "'larder server' allows them by default; a separate larder-master needs --overwrite.\n"
+        "Exit status: 0 everything was stored, 1 something failed, 2 usage error.\n"
+        "\n"
+        "Examples:\n"
+        "  # Store a file as the object docs/report.pdf.\n"
+        "  larder put docs/report.pdf report.pdf\n"
+        "  # Store a directory with its subdirectories.\n"
+        "  larder put -r photos docs/photos/\n"
+        "  # Store the output of a program.\n"
+        "  tar -cz photos | larder put docs/photos.tar.gz",
         options, sizeof options / sizeof options[0]};
     return arguments_run(&program, argc, argv, 1, argc, put_objects, &put);
 }
@@ -355,8 +365,16 @@ int sync_run(int argc, char **argv)
     const struct option_program program = {
         "larder sync", "DIR PREFIX/",
         "Stores the files under DIR that are missing from PREFIX/ or differ in size or MD5, and\n"
-        "prints their keys. Nothing is deleted. Changed files require a master with --overwrite.\n"
-        "Exit status: 0 all files are in the store, 1 something failed, 2 usage error.",
+        "prints their keys. Nothing is deleted.\n"
+        "A changed file replaces its object, unless the store refuses overwrites. 'larder server'\n"
+        "allows them by default; a separate larder-master needs --overwrite.\n"
+        "Exit status: 0 all files are in the store, 1 something failed, 2 usage error.\n"
+        "\n"
+        "Examples:\n"
+        "  # See which files are new or have changed.\n"
+        "  larder sync --dry-run photos docs/photos/\n"
+        "  # Store those files.\n"
+        "  larder sync photos docs/photos/",
         options, sizeof options / sizeof options[0]};
     return arguments_run(&program, argc, argv, 2, 2, put_in_folder, &put);
 }

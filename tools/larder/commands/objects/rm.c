@@ -217,7 +217,15 @@ int rm_run(int argc, char **argv)
         "In a bucket with versioning, the objects remain as versions and take up space until\n"
         "you destroy them. 'larder undo' brings them back. --versions and --old-versions count\n"
         "the versions and ask first; without a terminal, they need --yes.\n"
-        "Exit status: 0 all were deleted, 1 some failed or did not exist, 2 usage error.",
+        "Exit status: 0 all were deleted, 1 some failed or did not exist, 2 usage error.\n"
+        "\n"
+        "Examples:\n"
+        "  # Delete an object.\n"
+        "  larder rm docs/report.pdf\n"
+        "  # See what deleting a folder would remove.\n"
+        "  larder rm -r --dry-run docs/photos/\n"
+        "  # Destroy the old versions in a bucket, without a question.\n"
+        "  larder rm -r --old-versions --yes docs/",
         argc, argv);
 }
 
@@ -230,6 +238,10 @@ int unlink_run(int argc, char **argv)
         "Hides objects from readers (a soft delete). Their data stays on the volumes until you\n"
         "delete it with 'larder rm'. 'larder ls --unlinked' lists the hidden keys, and\n"
         "'larder undo' brings them back.\n"
-        "Exit status: 0 all were hidden, 1 some failed or did not exist, 2 usage error.",
+        "Exit status: 0 all were hidden, 1 some failed or did not exist, 2 usage error.\n"
+        "\n"
+        "Examples:\n"
+        "  # Hide an object.\n"
+        "  larder unlink archive/pictures/cat.jpg",
         argc, argv);
 }

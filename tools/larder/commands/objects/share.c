@@ -96,13 +96,17 @@ static const char summary[] =
     "It is signed with your access key, and stops working if that is removed, rotated or expired.\n"
     "On a machine of the store, the default is the admin's access key. The cluster secret never\n"
     "signs a URL.\n"
-    "Exit status: 0 the URL was printed, 1 the object cannot be shared, 2 usage error.";
+    "Exit status: 0 the URL was printed, 1 the object cannot be shared, 2 usage error.\n"
+    "\n"
+    "Examples:\n"
+    "  # Make a URL that works for two hours.\n"
+    "  larder share --expires 2h docs/report.pdf";
 
 int share_run(int argc, char **argv)
 {
     struct share_command command = {0};
     const struct option_spec options[] = {
-        {"master", 'm', OPTION_TEXT, &command.master, 0, 0, NULL, "URL", "address of the master"},
+        MASTER_OPTION(command.master),
         {"raw", 0, OPTION_FLAG, &command.raw, 0, 0, NULL, NULL, "do not percent-decode KEY"},
         {"expires", 0, OPTION_TEXT, &command.expires, 0, 0, NULL, "TIME",
          "how long the URL works, at most 7d (default: 1d)"},

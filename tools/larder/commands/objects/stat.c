@@ -443,14 +443,17 @@ static const char summary[] =
     "not be read, \"not_known\" gives the reason. A key that is neither live nor unlinked has no\n"
     "\"generation\" or \"md5\". An unreachable replica has a \"reason\" instead of a \"size\".\n\n"
     "Exit status: 0 all replicas are 'there', 1 some are not or the key does not exist,\n"
-    "2 usage error.";
+    "2 usage error.\n"
+    "\n"
+    "Examples:\n"
+    "  # See where an object's replicas are.\n"
+    "  larder stat docs/report.pdf";
 
 int stat_run(int argc, char **argv)
 {
     struct stat_options stat_options = {0};
     const struct option_spec options[] = {
-        {"master", 'm', OPTION_TEXT, &stat_options.master, 0, 0, NULL, "URL",
-         "address of the master"},
+        MASTER_OPTION(stat_options.master),
         {"raw", 0, OPTION_FLAG, &stat_options.raw, 0, 0, NULL, NULL, "do not percent-decode KEY"},
         {"json", 'j', OPTION_FLAG, &stat_options.json, 0, 0, NULL, NULL, "print one JSON document"},
         VERSION_OPTION(stat_options.version, "show this version of KEY"),

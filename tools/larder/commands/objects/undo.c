@@ -174,7 +174,13 @@ static const char summary[] =
     "Try --at first, with --dry-run, because it cannot see a delete that was undone.\n"
     "No data is destroyed, and an object that another client stores meanwhile stays current.\n"
     "'larder ls --versions KEY' shows the times, and the IDs for --version-id.\n"
-    "Exit status: 0 the objects are back, 1 some are not or there is no history, 2 usage error.";
+    "Exit status: 0 the objects are back, 1 some are not or there is no history, 2 usage error.\n"
+    "\n"
+    "Examples:\n"
+    "  # Bring back an object that was just deleted or overwritten.\n"
+    "  larder undo docs/report.pdf\n"
+    "  # Bring back everything that was deleted from a folder.\n"
+    "  larder undo -r docs/photos/";
 
 int undo_run(int argc, char **argv)
 {

@@ -110,12 +110,13 @@ int watch_run(int argc, char **argv)
 {
     struct watcher watcher = {0};
     const struct option_spec options[] = {
-        {"master", 'm', OPTION_TEXT, &watcher.master, 0, 0, NULL, "URL", "address of the master"},
+        MASTER_OPTION(watcher.master),
         {"since", 's', OPTION_TEXT, &watcher.since, 0, 0, NULL, "N",
          "start after change N (default: print only new changes)"},
         {"json", 'j', OPTION_FLAG, &watcher.json, 0, 0, NULL, NULL,
          "print one JSON object per line"},
-        {"count", 'n', OPTION_SIZE, &watcher.remaining, 0, 0, NULL, "N", "exit after N events"},
+        {"count", 'n', OPTION_SIZE, &watcher.remaining, 0, 0, NULL, "N",
+         "exit after N events (default: no limit)"},
         {"raw", 0, OPTION_FLAG, &watcher.raw, 0, 0, NULL, NULL, "do not percent-decode PREFIX"},
     };
     const struct option_program program = {
@@ -125,7 +126,13 @@ int watch_run(int argc, char **argv)
         "put, overwrite, delete or unlink. If the connection is lost, the command reconnects and\n"
         "resumes after the last event.\n"
         "Exit status: 0 --count events were printed, 1 the master cannot be reached, refuses the\n"
-        "request or no longer has the changes that were missed, 2 usage error.",
+        "request or no longer has the changes that were missed, 2 usage error.\n"
+        "\n"
+        "Examples:\n"
+        "  # Print the changes in a bucket until you press Ctrl-C.\n"
+        "  larder watch docs/\n"
+        "  # Wait for one change, and print it as JSON.\n"
+        "  larder watch --count 1 --json docs/",
         options, sizeof options / sizeof options[0]};
     int result = arguments_run(&program, argc, argv, 0, 1, resolve_url, &watcher);
     return output_flush() ? result : EXIT_FAILED;
