@@ -10,7 +10,6 @@ from harness import BIN, ClusterTest, SLOW, patience
 
 PROGRAMS = "larder", "larder-master", "larder-volume"
 WIDTH = 72  # A manual page has this much space for a command.
-WITHOUT_EXAMPLES_YET = "bucket cp du get key ls mv put rm share stat sync undo unlink watch".split()
 
 
 def run(program, *args):
@@ -45,8 +44,6 @@ class Form(unittest.TestCase):
     def test_every_command_has_explained_examples(self):
         self.assertGreater(len(commands()), 30)
         for command in commands():
-            if command[-1] in WITHOUT_EXAMPLES_YET and not example_lines(command):
-                continue
             with self.subTest(command=command):
                 self.assertRegex("".join(line + "\n" for line in example_lines(command)),
                                  r"\A((  # .+\n)+(  [^# ].{,%d}\n)+){1,3}\Z" % (WIDTH - 1))
