@@ -145,10 +145,13 @@ class StoreTest(ClusterTest):
         c = self.new_cluster(volumes=2, subvolumes=1)
         console = self.enterContext(Console(c))
         console.shows("Store your first object")
+        self.expect(console.post("/scrub"), 303)
+        console.shows("and read no objects")
         for i in range(5):
             self.expect(c.put(f"/k{i}", "x"), 201)
         console.shows("a failed disk can lose data")
         self.assertNotIn("is safe", console.text())
+        self.assertNotRegex(console.text(), "Objects last checked|0 corrupt")
         self.expect(console.post("/scrub"), 303)
         poll("a volume has read all", 30 * SLOW, lambda: c.admin("/admin/scrub", c.volumes[1])["values"] == 5)
         console.shows("Objects last checked")

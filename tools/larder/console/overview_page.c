@@ -327,6 +327,8 @@ static void add_scrub(struct page *page, const struct survey *survey)
     struct buf *out = &page->out;
     const struct json *audit = json_member(survey->status, "audit");
     uint64_t reading = 0, unreported = 0, bytes = 0, total = 0, damaged = 0, oldest = UINT64_MAX;
+    uint64_t files = 0, skipped = 0;
+    bool running = false;
     for (size_t i = 0; i < survey->count; i++) {
         const struct json *scrub = survey->volumes[i].scrub;
         unreported += !scrub;
@@ -335,6 +337,9 @@ static void add_scrub(struct page *page, const struct survey *survey)
         total +=
             json_unsigned(scrub, report_flag(scrub, "running") ? "total_bytes_estimate" : "bytes");
         damaged += json_unsigned(scrub, "damaged");
+        files += json_unsigned(scrub, "values");
+        skipped += json_unsigned(scrub, "skipped");
+        running |= report_flag(scrub, "running");
         if (scrub && json_unsigned(scrub, "finished") < oldest)
             oldest = json_unsigned(scrub, "finished");
     }
@@ -346,11 +351,18 @@ static void add_scrub(struct page *page, const struct survey *survey)
         html(out, "Comparing index and volumes: $n object$p and $n file$p so far.",
              json_unsigned(audit, "keys"), json_unsigned(audit, "files"));
         add_progress(out, 0, 0);
-    } else if (oldest && oldest != UINT64_MAX) {
-        html(out, "Objects last checked $d; $n corrupt.", oldest, damaged);
-    } else {
+    } else if (!oldest || oldest == UINT64_MAX) {
         html(out, "Reads all objects to find corruption. No complete pass is on record.");
+    } else if (!files && !total) {
+        html(out, "The last scrub ended $d, and read no objects.", oldest);
+    } else if (running && total == bytes) {
+        /* The total is at least what the last scrub read, so that one may have read nothing. */
+        html(out, "Checking in the background: $b so far, $n corrupt.", bytes, damaged);
+    } else {
+        html(out, "Objects last checked $d; $n corrupt.", oldest, damaged);
     }
+    if (skipped)
+        html(out, "<small>$n file$p could not be checked.</small>", skipped);
     if (unreported)
         html(out, "<small>No scrub status from $n volume$p.</small>", unreported);
     html(out, "</p>");
