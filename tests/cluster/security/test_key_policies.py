@@ -209,7 +209,8 @@ class OneMaster(PolicyTest, S3Test):
                              ann.post("/policy?replace", name="hidden", document=HOME)):
                 self.expect(response, 403)
             self.assertIn("policies: home,hidden", text_of(admin.get("/access-keys")))
-            self.assertIn(b"value='home,hidden'", admin.get("/access-keys?edit=ann").body)
+            for ticked in (b"value='home' checked", b"value='hidden' checked"):
+                self.assertIn(ticked, admin.get("/access-keys?edit=ann").body)
             document = policy(statement("s3:GetObject", ARN + "home/bob/*")).rjust(9000)
             for status in (303, 409):
                 self.expect(admin.post("/policy", name="bob", document=document), status)

@@ -47,7 +47,7 @@ class DailyWorkTest(ClusterTest):
     def test_every_change_needs_the_token(self):
         for path in ("/bucket", "/create-bucket", "/tags", "/share", "/delete-selected", "/restore-selected",
                      "/restore-folder", "/add-access-key", "/rotate-access-key", "/remove-access-key",
-                     "/edit-access-key", "/policy"):
+                     "/edit-access-key", "/policy", "/bucket-policy"):
             self.assertIn("Nothing was changed", text_of(self.expect(self.root.post(path, token=""), 403)))
 
     def test_only_permitted_controls_are_offered(self):

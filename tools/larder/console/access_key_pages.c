@@ -1,4 +1,4 @@
-/* This file renders the list of access keys, and the pages that change them and their policies. */
+/* This file renders the list of access keys, and the pages that change them. */
 #include <string.h>
 
 #include "common/access/account_text.h"
@@ -83,13 +83,35 @@ static void add_row(struct page *page, const struct json *entry)
     buf_free(&words);
 }
 
-static void add_policies_field(struct buf *out, const char *value)
+static void add_checkbox(struct buf *out, const char *name, const char *label, bool checked)
 {
-    html(out,
-         "<label><b>Policies</b><input name=policies value='$t' autocapitalize=none "
-         "spellcheck=false><small>They replace the permissions and buckets. Separate them with "
-         "commas, or enter " NO_POLICIES " to allow nothing.</small></label>",
-         value);
+    html(out, "<label><input type=checkbox name=policies value='$t'$t>$t</label>", name,
+         checked ? " checked" : "", label);
+}
+
+/* Appends a checkbox for each policy of the store, and ticks those in `chosen`. A chosen policy
+ * that the store lacks gets a checkbox too, so that saving the form does not silently drop it.
+ * `has_permissions` says that the access key has permissions as long as nothing is ticked. */
+static void add_policies_field(struct buf *out, const struct json *list, const char *chosen,
+                               bool has_permissions)
+{
+    const struct json *policies = json_member(list, "policies");
+    char entry[POLICY_ENTRY_SIZE];
+    html(out, "<div role=group aria-label=Policies><b>Policies</b><div class=choices>");
+    for (size_t i = 0; i < json_count(policies); i++) {
+        const char *name = string_member(json_item(policies, i), "policy");
+        add_checkbox(out, name, name, policy_list_has(chosen, name));
+    }
+    for (const char *rest = chosen; policy_list_next(&rest, entry);) {
+        const char *name = entry + strlen(POLICY_ENTRY);
+        if (!accounts_find_policy(list, name) && strcmp(name, NO_POLICIES) != 0)
+            add_checkbox(out, name, name, true);
+    }
+    if (has_permissions)
+        add_checkbox(out, NO_POLICIES, "Allow nothing", policy_list_has(chosen, NO_POLICIES));
+    html(out, "</div><small>$t</small></div>",
+         has_permissions ? "If you tick any, they replace the permissions and buckets."
+                         : "Without a policy, this access key can do nothing.");
 }
 
 static void add_policies(struct buf *out, const struct json *policies)
@@ -106,7 +128,7 @@ static void add_policies(struct buf *out, const struct json *policies)
     html(out, "<tr><td><a class=button href=/policy>New policy</a><td></table></div></section>\n");
 }
 
-static void add_form(struct page *page, const struct access_key_form *form)
+static void add_form(struct page *page, const struct json *list, const struct access_key_form *form)
 {
     struct buf *out = &page->out;
     html(out,
@@ -114,15 +136,18 @@ static void add_form(struct page *page, const struct access_key_form *form)
          "action=/add-access-key><input type=hidden name=token value=$t>"
          "<label><b>Name</b><input name=name value='$t' required autocapitalize=none "
          "autocomplete=off spellcheck=false><small>Applications use it as the access key "
-         "ID.</small></label><label><b>Permissions</b>",
-         page->token, form->name);
+         "ID.</small></label><label><b>Secret key</b><input name=secret value='$t' "
+         "placeholder=random autocapitalize=none autocomplete=off spellcheck=false><small>Leave it "
+         "empty, unless an application already has a secret key.</small></label>"
+         "<label><b>Permissions</b>",
+         page->token, form->name, form->secret);
     page_add_select(out, "permissions", permissions, form->permissions);
     html(out,
          "</label><label><b>Buckets</b><input name=buckets value='$t' placeholder=all "
          "autocapitalize=none spellcheck=false><small>Separate them with commas. A folder such as "
          "photos/2024/ works too.</small></label>",
          form->buckets);
-    add_policies_field(out, form->policies);
+    add_policies_field(out, list, buf_text(&form->policies), true);
     html(out,
          "<label><b>Expires</b><input name=expires value='$t' placeholder=never "
          "autocapitalize=none><small>Enter a date such as 2030-01-31, or a duration such as "
@@ -144,7 +169,7 @@ void page_access_keys(struct page *page, const struct json *list,
     for (size_t i = 0; i < json_count(accounts); i++)
         add_row(page, json_item(accounts, i));
     html(out, "</table></section>\n");
-    add_form(page, form);
+    add_form(page, list, form);
     if (json_member(list, "policies"))
         add_policies(out, json_member(list, "policies"));
     if (!page->user)
@@ -153,7 +178,7 @@ void page_access_keys(struct page *page, const struct json *list,
     html(out, "</main>\n");
 }
 
-void page_edit_access_key(struct page *page, const struct json *account)
+void page_edit_access_key(struct page *page, const struct json *list, const struct json *account)
 {
     static const struct choice states[] = {
         {STATUS_ENABLED, STATUS_ENABLED}, {STATUS_DISABLED, STATUS_DISABLED}, {NULL, NULL}};
@@ -172,37 +197,12 @@ void page_edit_access_key(struct page *page, const struct json *account)
                     text.details[DETAIL_STATUS] ? STATUS_DISABLED : STATUS_ENABLED);
     html(out, "</label>");
     if (!text.details[DETAIL_PARENT])
-        add_policies_field(out, !policies ? "" : *policies ? policies : NO_POLICIES);
+        add_policies_field(out, list, policies ? policies : "", !policies);
     if (text.details[DETAIL_DOCUMENT])
         html(out, "<pre>$l</pre>", text.details[DETAIL_DOCUMENT]);
     html(out, "<p class=buttons><a href=/access-keys>Cancel</a> <button class='primary "
               "busy'>Save</button></p></form></section></main>\n");
     account_text_free(&text);
-}
-
-void page_policy(struct page *page, const struct json *stored, const char *name,
-                 const char *document)
-{
-    struct buf *out = &page->out;
-    page_begin(page, "Policy");
-    html(out,
-         "<form id=policy class=panel method=post action='/policy$t'><input type=hidden name=token "
-         "value=$t><h1>Policy</h1><label>Name<input name=name value='$t' $t autocapitalize=none "
-         "autocomplete=off></label><label>Document (JSON)<textarea name=document rows=14 required "
-         "spellcheck=false>$l</textarea></label>",
-         stored ? "?replace" : "", page->token, name, stored ? "readonly" : "required", document);
-    if (json_member(stored, "error"))
-        html(out, "<p class='problem bad'>$s.</p>", string_member(stored, "error"));
-    if (json_member(stored, "ignored"))
-        html(out, "<p>These actions have no effect here: $t.</p>",
-             string_member(stored, "ignored"));
-    if (json_member(stored, "dialect"))
-        html(out, "<p>This policy has MinIO's meaning; see larder-policies(7).</p>");
-    html(out, "<p class=buttons><a href=/access-keys>Cancel</a> <button class='primary busy'>Save "
-              "policy</button>");
-    if (!json_bool(json_member(stored, "builtin"), true))
-        html(out, " <button formaction='/policy?remove'>Remove</button>");
-    html(out, "</p></form></main>\n");
 }
 
 void page_open_store(struct page *page)

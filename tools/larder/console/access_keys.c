@@ -1,6 +1,7 @@
 /* This file handles the console's requests for access keys. The master applies the guards. */
 #include "tools/larder/console/access_keys.h"
 
+#include <stdlib.h>
 #include <string.h>
 #include <strings.h>
 
@@ -8,7 +9,6 @@
 #include "common/base/json.h"
 #include "common/base/options.h"
 #include "common/base/text.h"
-#include "common/format/network/query.h"
 #include "tools/larder/api/account_options.h"
 #include "tools/larder/api/accounts.h"
 #include "tools/larder/api/client.h"
@@ -71,7 +71,7 @@ void route_access_keys(struct visit *visit)
     if (visit_has(visit, "edit")) {
         const struct json *account = chosen_account(visit, list, "edit");
         if (account)
-            page_edit_access_key(&visit->page, account);
+            page_edit_access_key(&visit->page, list, account);
     } else if (!rotates && !visit_has(visit, "remove")) {
         page_access_keys(&visit->page, list,
                          &(struct access_key_form){.permissions = "read,write"});
@@ -82,27 +82,28 @@ void route_access_keys(struct visit *visit)
 }
 
 /* Applies the change, and renders the new secret key or redirects to the list. An update with a
- * status comes from the form that edits an access key, and keeps the secret key. */
+ * status comes from the form that edits an access key, and keeps the secret key. Otherwise, a
+ * secret key is generated unless `wanted` has one. */
 static bool apply(struct visit *visit, enum account_action action, const char *name,
                   struct account_text *wanted, struct buf *why)
 {
+    bool sets_secret = action != ACCOUNT_REMOVE && !wanted->details[DETAIL_STATUS];
     const struct account_change change = {.action = action,
                                           .name = name,
                                           .wanted = wanted,
-                                          .generated = action != ACCOUNT_REMOVE &&
-                                                       !wanted->details[DETAIL_STATUS]};
+                                          .generated = sets_secret && !wanted->secret.len};
     struct accounts_call call = {0};
     struct account_text stored = {0};
     struct permissions may = {0};
     struct buf missing = BUF_INIT;
     /* This is asked first, because the change may end the user's own access. */
-    if (change.generated)
+    if (sets_secret)
         (void)!store_permissions(&visit->session, "/", &may);
     bool ok = (!change.generated || accounts_generate_secret(wanted, why)) &&
               accounts_apply(visit->session.client, &change, &call, &stored, why);
     if (ok)
         (void)!accounts_add_missing_buckets(visit->session.client, wanted, &missing);
-    if (ok && change.generated)
+    if (ok && sets_secret)
         page_secret_key(&visit->page, name, wanted->secret.data, string_member(may.account, "s3"),
                         buf_text(&missing));
     else if (ok)
@@ -163,13 +164,22 @@ static bool parse_list(const char *text, item_parser *add, struct account_text *
     return ok;
 }
 
-static bool parse_policies(const char *text, struct account_text *wanted, struct buf *why)
+static bool parse_policies(const struct buf *text, struct account_text *wanted, struct buf *why)
 {
-    char copy[FIELD_SIZE], *items[FIELD_SIZE], *rest = memcpy(copy, text, strlen(text) + 1);
-    struct option_list names = {items, 0};
-    while (rest)
-        items[names.count++] = strsep(&rest, ",");
-    return account_options_policies(&names, wanted, why);
+    struct buf copy = BUF_INIT;
+    struct option_list names = {calloc(text->len + 1, sizeof *names.items), 0};
+    buf_adds(&copy, buf_text(text));
+    for (char *rest = buf_ok(&copy) ? copy.data : NULL; names.items && rest;)
+        names.items[names.count++] = strsep(&rest, ",");
+    if (!names.count)
+        buf_adds(why, status_text(ST_NO_MEMORY));
+    bool ok = names.count && account_options_policies(&names, wanted, why);
+    for (size_t i = 0; ok && names.count > 1 && i < names.count; i++)
+        if (!(ok = strcmp(names.items[i], NO_POLICIES) != 0))
+            buf_adds(why, "tick either policies or 'Allow nothing', but not both");
+    free(names.items);
+    buf_free(&copy);
+    return ok;
 }
 
 static bool parse_form(const struct access_key_form *form, const struct json *list,
@@ -181,14 +191,19 @@ static bool parse_form(const struct access_key_form *form, const struct json *li
                 "a bucket public in its settings";
     else if (find_account(list, form->name))
         fault = "an access key with this name already exists. Choose another name";
-    else if (*form->policies && (*form->buckets || strcmp(form->permissions, "read,write") != 0))
+    else if (form->policies.len && (*form->buckets || strcmp(form->permissions, "read,write") != 0))
         fault = "policies replace the permissions and buckets, so leave those two as they were";
     if (fault) {
         buf_adds(why, fault);
         return false;
     }
-    return (*form->policies ? parse_policies(form->policies, wanted, why)
-                            : parse_list(form->permissions, add_permission, wanted, why)) &&
+    if (*form->secret && (fault = account_text_check_secret(form->secret))) {
+        buf_addf(why, "the field 'Secret key' is invalid: %s", fault);
+        return false;
+    }
+    buf_adds(&wanted->secret, form->secret);
+    return (form->policies.len ? parse_policies(&form->policies, wanted, why)
+                               : parse_list(form->permissions, add_permission, wanted, why)) &&
            (!*form->buckets || parse_list(form->buckets, add_folder, wanted, why)) &&
            (!*form->expires ||
             account_options_expiry("Expires", form->expires, &wanted->expires_ms, why));
@@ -196,15 +211,16 @@ static bool parse_form(const struct access_key_form *form, const struct json *li
 
 void route_add_access_key(struct visit *visit)
 {
-    struct access_key_form form;
+    struct access_key_form form = {0};
     struct account_text wanted = {0};
     struct buf why = BUF_INIT;
-    if (!visit_field(visit, "name", form.name) || !visit_field(visit, "buckets", form.buckets) ||
-        !visit_field(visit, "permissions", form.permissions) ||
-        !visit_field(visit, "expires", form.expires) ||
-        !visit_field(visit, "policies", form.policies))
-        return;
-    struct json *list = fetch_accounts(visit);
+    bool is_read = visit_field(visit, "name", form.name) &&
+                   visit_field(visit, "secret", form.secret) &&
+                   visit_field(visit, "buckets", form.buckets) &&
+                   visit_field(visit, "permissions", form.permissions) &&
+                   visit_field(visit, "expires", form.expires) &&
+                   visit_long_field(visit, "policies", &form.policies);
+    struct json *list = is_read ? fetch_accounts(visit) : NULL;
     bool valid = list && parse_form(&form, list, &wanted, &why);
     if (list && !valid)
         visit->request->status = 400;
@@ -213,6 +229,7 @@ void route_add_access_key(struct visit *visit)
         page_access_keys(&visit->page, list, &form);
     }
     json_free(list);
+    buf_free(&form.policies);
     account_text_free(&wanted);
     buf_free(&why);
 }
@@ -238,25 +255,27 @@ void route_remove_access_key(struct visit *visit)
     change_existing(visit, ACCOUNT_REMOVE);
 }
 
-/* An empty field leaves an access key its permissions, but takes all policies from a user. */
+/* If no policy is ticked, an access key with permissions keeps them, but one with policies loses
+ * them all. */
 void route_edit_access_key(struct visit *visit)
 {
-    char policies[FIELD_SIZE], status[FIELD_SIZE];
+    char status[FIELD_SIZE];
     struct account_text wanted = {0};
-    struct buf why = BUF_INIT;
-    if (!visit_field(visit, "policies", policies) || !visit_field(visit, "status", status))
-        return;
-    struct json *list = fetch_accounts(visit);
+    struct buf policies = BUF_INIT, why = BUF_INIT;
+    bool is_read =
+        visit_field(visit, "status", status) && visit_long_field(visit, "policies", &policies);
+    struct json *list = is_read ? fetch_accounts(visit) : NULL;
     const struct json *account = list ? chosen_account(visit, list, "name") : NULL;
     account_text_set(&wanted, DETAIL_STATUS, status);
     account_text_set(&wanted, DETAIL_POLICIES, json_member(account, "policies") ? "" : NULL);
-    if (account && *policies && !parse_policies(policies, &wanted, &why))
+    if (account && policies.len && !parse_policies(&policies, &wanted, &why))
         visit_refuse_with(visit, 400, "Nothing was changed", &why);
     else if (account &&
              !apply(visit, ACCOUNT_UPDATE, string_member(account, "access_key"), &wanted, &why))
         visit_refuse_with(visit, visit->request->status, "The request failed", &why);
     json_free(list);
     account_text_free(&wanted);
+    buf_free(&policies);
     buf_free(&why);
 }
 
@@ -267,43 +286,37 @@ void route_policy(struct visit *visit)
     char name[FIELD_SIZE];
     struct json *list = visit_field(visit, "name", name) ? fetch_accounts(visit) : NULL;
     const struct json *stored = accounts_find_policy(list, name);
+    struct policy_draft draft = {.document = stored ? string_member(stored, "document") : NULL};
+    (void)visit_parameter(visit, "template", draft.template_name, sizeof draft.template_name);
     if (list)
-        page_policy(&visit->page, stored, name, string_member(stored, "document"));
+        page_policy(&visit->page, stored, name, &draft);
     json_free(list);
-}
-
-/* A policy may exceed the limit of visit_parameter(). A malformed one counts as empty. */
-static void read_document(const struct buf *form, struct buf *text)
-{
-    struct parameter field;
-    for (size_t at = 0; !text->len && query_next(buf_text(form), form->len, &at, &field);)
-        if (text_choice("document", field.name, field.name_len) == 0)
-            for (size_t i = 0; i < field.value_len; i++)
-                buf_addc(text, field.value[i] == '+' ? ' ' : field.value[i]);
-    long len = text->len ? key_decode(text->data, text->len, text->data, text->len) : 0;
-    buf_truncate(text, len <= 0 || memchr(text->data, 0, (size_t)len) ? 0 : (size_t)len);
 }
 
 void route_change_policy(struct visit *visit)
 {
     char name[FIELD_SIZE];
-    struct json *list = visit_field(visit, "name", name) ? fetch_accounts(visit) : NULL;
-    if (!list)
-        return;
-    struct accounts_call call = {0};
     struct buf document = BUF_INIT, why = BUF_INIT;
+    bool is_read =
+        visit_field(visit, "name", name) && visit_long_field(visit, "document", &document);
+    struct json *list = is_read ? fetch_accounts(visit) : NULL, *result = NULL;
+    if (!list) {
+        buf_free(&document);
+        return;
+    }
+    struct accounts_call call = {0};
     enum account_action action = visit_has(visit, "remove")    ? ACCOUNT_REMOVE
                                  : visit_has(visit, "replace") ? ACCOUNT_UPDATE
                                                                : ACCOUNT_ADD;
-    read_document(&visit->request->form, &document);
-    struct json *result =
-        accounts_change_policy(visit->session.client, action, name,
-                               action == ACCOUNT_REMOVE ? NULL : document.data, list, &call, &why);
+    if (action == ACCOUNT_REMOVE || page_policy_is_complete(buf_text(&document), &why))
+        result = accounts_change_policy(visit->session.client, action, name,
+                                        action == ACCOUNT_REMOVE ? NULL : buf_text(&document), list,
+                                        &call, &why);
     if (!result) {
         visit->request->status = call.was_unavailable ? 502 : 409;
         visit->page.problem = visit_sentence(&why);
         page_policy(&visit->page, action == ACCOUNT_ADD ? NULL : accounts_find_policy(list, name),
-                    name, buf_text(&document));
+                    name, &(struct policy_draft){.document = buf_text(&document)});
     } else if (action == ACCOUNT_REMOVE) {
         visit_redirect(visit, "/access-keys?done=delete");
     } else {

@@ -8,13 +8,14 @@ struct visit;
  * `edit`, it shows the form for POST /edit-access-key. */
 void route_access_keys(struct visit *visit);
 /* POST /add-access-key and POST /rotate-access-key respond with the only page that has the new
- * secret key. Like POST /remove-access-key, they take the access key in `name`. */
+ * secret key. Like POST /remove-access-key, they take the access key in `name`. A new access
+ * key gets a random secret key, unless `secret` has one. */
 void route_add_access_key(struct visit *visit);
 void route_rotate_access_key(struct visit *visit);
 void route_remove_access_key(struct visit *visit);
 void route_edit_access_key(struct visit *visit);
-/* GET /policy shows the policy `name`, or an empty form. POST /policy adds one, unless it has
- * `replace` or `remove`. */
+/* GET /policy shows the policy `name`, or a form that starts from `template`. POST /policy adds a
+ * policy, unless it has `replace` or `remove`. */
 void route_policy(struct visit *visit);
 void route_change_policy(struct visit *visit);
 

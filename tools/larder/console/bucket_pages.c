@@ -181,21 +181,29 @@ static void add_control(struct buf *out, const struct setting *setting, const ch
 }
 
 /* `rules` has a line for each rule. */
-static void add_rules(struct buf *out, char *rules)
+static void add_rules(struct buf *out, enum bucket_field field, char *rules)
 {
     html(out, "<span class=rules>");
     for (const char *line; *(line = strsep(&rules, "\n")) && rules;)
         html(out, "<b>$t</b> ", line);
-    html(out, "<small>To change or remove such a rule, use an S3 client.</small></span>");
+    html(out, "<small>$t</small></span>",
+         field == BUCKET_PUBLIC
+             ? "To change a statement, edit the policy below. To change an ACL, use an S3 client."
+             : "To change or remove such a rule, use an S3 client.");
+}
+
+static const struct shown_setting *find_setting(const struct bucket_page *bucket, const char *name)
+{
+    const struct shown_setting *setting = bucket->documents.list;
+    while (strcmp(setting->name, name) != 0)
+        setting++;
+    return setting;
 }
 
 /* Returns the text of a setting's document, which is empty if there is none. */
 static const struct buf *find_document(const struct bucket_page *bucket, const char *name)
 {
-    const struct shown_setting *setting = bucket->documents.list;
-    while (strcmp(setting->name, name) != 0)
-        setting++;
-    return &setting->document;
+    return &find_setting(bucket, name)->document;
 }
 
 /* Returns NULL if the setting is not configured, or cannot be read. */
@@ -276,7 +284,7 @@ static void add_setting(struct buf *out, const struct bucket_page *bucket,
         object_acls_of(bucket) == OBJECT_ACLS_ON_REQUEST)
         html(out, "<span class=rules><small>$t</small></span>", BUCKET_OBJECT_ACL_CAVEAT);
     if (rules.len && buf_ok(&rules))
-        add_rules(out, rules.data);
+        add_rules(out, field, rules.data);
     html(out, "</label>\n");
     out->failed |= !buf_ok(&present) || !buf_ok(&rules);
     buf_free(&present);
@@ -298,6 +306,28 @@ static void add_figures(struct buf *out, const struct bucket_summary *bucket)
              "free it, let old versions expire, or run <code>larder rm -r --old-versions "
              "$u/</code>.</small></section>\n",
              bucket->name);
+}
+
+/* An access key with policies may be allowed to set the bucket's policy without reading it. */
+static void add_policy(struct buf *out, const struct bucket_page *bucket)
+{
+    const struct shown_setting *policy = find_setting(bucket, "policy");
+    if (policy->denied && !json_member(bucket->may.account, "has_policies"))
+        return;
+    html(out, "<section id=bucket-policy><h2>Policy</h2><div class=card>");
+    if (policy->document.len)
+        html(out, "<pre tabindex=0>$l</pre>", policy->document.data);
+    html(out,
+         "<div class=work><p>$t</p><a class=button href='/bucket-policy?prefix=$u'>$t policy</a>"
+         "</div></div></section>\n",
+         policy->denied ? "Your access key may not read the policy."
+         : policy->document.len
+             ? ""
+             : "A policy can share this bucket with a user, or publish a folder.",
+         bucket->folder,
+         policy->denied         ? "Set"
+         : policy->document.len ? "Edit"
+                                : "Add");
 }
 
 /* Appends one line with the titles of the settings that are unset, or that may not be read. */
@@ -343,6 +373,7 @@ void page_bucket(struct page *page, const struct bucket_page *bucket)
     if (bucket->may.settings)
         html(out, "<p class=buttons><button class='primary busy'>Save changes</button></p>");
     html(out, "</form></section>\n");
+    add_policy(out, bucket);
     add_documents(out, &bucket->documents);
     html(out, "<section id=bucket-links><a href='/keys?prefix=$u'>Browse objects</a>",
          bucket->folder);

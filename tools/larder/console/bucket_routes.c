@@ -6,7 +6,9 @@
 
 #include "common/base/json.h"
 #include "common/base/text.h"
+#include "common/format/xml.h"
 #include "tools/larder/api/buckets/bucket_changes.h"
+#include "tools/larder/api/buckets/bucket_route.h"
 #include "tools/larder/api/buckets/buckets.h"
 #include "tools/larder/api/client.h"
 #include "tools/larder/console/visit.h"
@@ -172,5 +174,112 @@ void route_change_bucket(struct visit *visit)
     }
     buf_free(&report);
     buf_free(&why);
+    buf_free(&problem);
+}
+
+/* --- The policy --- */
+
+/* These handlers send GetBucketPolicy, PutBucketPolicy and DeleteBucketPolicy as the user, so the
+ * master alone decides who may do what. As in S3, a change needs no permission to read. */
+
+/* Fills in the policy of policy->bucket. If the access key may not read it, that is no failure. The
+ * digest changes only if the policy could be read. */
+static bool fetch_policy(struct client *client, struct bucket_policy *policy, struct buf *why)
+{
+    struct xml *root;
+    unsigned char digest[SHA256_SIZE];
+    size_t len = 0;
+    enum status st = bucket_route_get(client, policy->bucket, "policy", &root);
+    int http = st ? 0 : client_status(client);
+    const char *text = http == 200 ? client_body(client, &len) : "";
+    bool is_known = http == 200 || bucket_route_is_unset(http, root);
+    buf_add(&policy->document, text, len);
+    if (is_known && !(buf_ok(&policy->document) && crypto_digest(CRYPTO_SHA256, text, len, digest)))
+        st = ST_NO_MEMORY;
+    else if (is_known)
+        crypto_hex(digest, policy->digest);
+    policy->is_hidden = bucket_route_is_denied(http, root);
+    bool ok = (is_known && !st) || policy->is_hidden;
+    if (!ok)
+        bucket_route_why(client, st, root, why);
+    xml_free(root);
+    return ok;
+}
+
+void route_bucket_policy(struct visit *visit)
+{
+    struct bucket_policy policy = {0};
+    struct policy_draft draft = {0};
+    struct buf why = BUF_INIT;
+    if (!parse_bucket(visit, policy.bucket))
+        return;
+    (void)visit_parameter(visit, "template", draft.template_name, sizeof draft.template_name);
+    if (!fetch_policy(visit->session.client, &policy, &why)) {
+        visit_fail_with(visit, "read the bucket's policy", &why);
+    } else if (visit_has(visit, "remove")) {
+        page_confirm_bucket_policy(&visit->page, &policy);
+    } else {
+        draft.document = policy.document.len ? policy.document.data : NULL;
+        page_bucket_policy(&visit->page, &policy, &draft);
+    }
+    buf_free(&policy.document);
+    buf_free(&why);
+}
+
+/* Stores `document`, or deletes the policy if that is NULL, and returns 0. Otherwise, it returns
+ * the HTTP status for the browser, and appends the reason to `problem`. `policy` holds the digest
+ * of the policy that the user has seen, and is then filled in with the present policy. */
+static int change_policy(struct client *client, struct bucket_policy *policy,
+                         const struct buf *document, struct buf *problem)
+{
+    char was[sizeof policy->digest];
+    struct buf why = BUF_INIT;
+    int status = 409;
+    memcpy(was, policy->digest, sizeof was);
+    bool fetched = fetch_policy(client, policy, &why);
+    policy->has_changed = *was && strcmp(was, policy->digest) != 0;
+    if (policy->has_changed) {
+        buf_adds(problem, "Nothing was changed, because the policy has changed since you opened "
+                          "this page. Check the present policy, and then try again");
+    } else if (document && !page_policy_is_complete(buf_text(document), problem)) {
+        status = 400;
+    } else if (fetched && bucket_route_change(client, document ? "PUT" : "DELETE", policy->bucket,
+                                              "policy", document, &why)) {
+        status = 0;
+    } else {
+        status = client_status(client) / 100 == 4 ? client_status(client) : 502;
+        buf_addf(problem, "Could not %s the policy%s", document ? "save" : "remove",
+                 buf_text(&why));
+    }
+    buf_free(&why);
+    return status;
+}
+
+void route_change_bucket_policy(struct visit *visit)
+{
+    struct bucket_policy policy = {0};
+    struct buf document = BUF_INIT, problem = BUF_INIT;
+    bool removes = visit_has(visit, "remove");
+    (void)visit_parameter(visit, "was", policy.digest, sizeof policy.digest);
+    if (!parse_bucket(visit, policy.bucket) || !visit_long_field(visit, "document", &document)) {
+        buf_free(&document);
+        return;
+    }
+    int status =
+        change_policy(visit->session.client, &policy, removes ? NULL : &document, &problem);
+    if (!status) {
+        visit_return(visit, policy.is_hidden ? "/bucket-policy" : "/bucket", "prefix", visit->key,
+                     removes ? "no_policy" : "policy");
+    } else {
+        visit->request->status = status;
+        visit->page.problem = visit_sentence(&problem);
+        if (removes)
+            page_confirm_bucket_policy(&visit->page, &policy);
+        else
+            page_bucket_policy(&visit->page, &policy,
+                               &(struct policy_draft){.document = buf_text(&document)});
+    }
+    buf_free(&policy.document);
+    buf_free(&document);
     buf_free(&problem);
 }

@@ -6,6 +6,7 @@
 #define LARDER_TOOLS_PAGES_H
 
 #include "common/base/buf.h"
+#include "common/base/hashes/crypto.h"
 #include "common/base/hashes/md5.h"
 #include "common/format/objects/key.h"
 #include "common/format/objects/tags.h"
@@ -189,17 +190,15 @@ const char *page_setting_name(enum bucket_field field);
 
 struct access_key_form {
     char name[FIELD_SIZE], permissions[FIELD_SIZE], buckets[FIELD_SIZE], expires[FIELD_SIZE];
-    char policies[FIELD_SIZE];
+    char secret[FIELD_SIZE];
+    struct buf policies; /* The names of the ticked policies, separated by commas. */
 };
 
 /* `list` is the master's list of accounts. */
 void page_access_keys(struct page *page, const struct json *list,
                       const struct access_key_form *form);
 /* Shows the form for the policies and the status of one of that list's accounts. */
-void page_edit_access_key(struct page *page, const struct json *account);
-/* Shows the form for a policy. `stored` is its entry in the list, or NULL for a new one. */
-void page_policy(struct page *page, const struct json *stored, const char *name,
-                 const char *document);
+void page_edit_access_key(struct page *page, const struct json *list, const struct json *account);
 /* Explains how a store without credentials gets its first access key. */
 void page_open_store(struct page *page);
 /* Asks whether to rotate, or else to remove, an access key. */
@@ -208,5 +207,32 @@ void page_confirm_access_key(struct page *page, const char *name, bool rotates);
  * buckets that do not exist. */
 void page_secret_key(struct page *page, const char *name, const char *secret, const char *endpoint,
                      const char *missing);
+
+/* --- Policies (policy_pages.c) --- */
+
+/* What an editor starts from. Only a policy that does not exist yet can start from a template. */
+struct policy_draft {
+    const char *document;   /* The stored or the refused text, or NULL to use a template. */
+    char template_name[16]; /* If there is no such template, the first one is used. */
+};
+
+struct bucket_policy {
+    char bucket[KEY_BUCKET_MAX + 1];
+    struct buf document;         /* It is empty if there is no policy, or if it was not read. */
+    char digest[SHA256_HEX + 1]; /* The SHA-256 of `document`, or "" if that is not known. */
+    bool is_hidden;              /* The access key may not read the policy. */
+    bool has_changed;            /* The policy differs from the one that the user has edited. */
+};
+
+/* Shows the form for a policy of access keys. `stored` is its entry in the master's list of
+ * accounts, or NULL for a new policy. */
+void page_policy(struct page *page, const struct json *stored, const char *name,
+                 const struct policy_draft *draft);
+void page_bucket_policy(struct page *page, const struct bucket_policy *policy,
+                        const struct policy_draft *draft);
+/* Asks whether to remove a bucket's policy. */
+void page_confirm_bucket_policy(struct page *page, const struct bucket_policy *policy);
+/* Returns false, and appends the reason to `why`, if a template's placeholder is left. */
+bool page_policy_is_complete(const char *document, struct buf *why) MUST_CHECK;
 
 #endif

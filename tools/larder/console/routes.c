@@ -61,7 +61,8 @@ static const char *const notices[][2] = {
     {"create", "The bucket was created."},     {"delete", "Deleted."},
     {"remove", "The access key was removed."}, {"restore", "Restored."},
     {"settings", "The settings were saved."},  {"tags", "The tags were saved."},
-    {"folder", "The folder was created."}};
+    {"folder", "The folder was created."},     {"policy", "The policy was saved."},
+    {"no_policy", "The policy was removed."}};
 
 /* --- Pages --- */
 
@@ -213,6 +214,8 @@ static const struct {
     {HTTP_POST, TAB_BUCKETS, "/create-bucket", route_create_bucket},
     {HTTP_GET, TAB_BUCKETS, "/bucket", route_bucket},
     {HTTP_POST, TAB_BUCKETS, "/bucket", route_change_bucket},
+    {HTTP_GET, TAB_BUCKETS, "/bucket-policy", route_bucket_policy},
+    {HTTP_POST, TAB_BUCKETS, "/bucket-policy", route_change_bucket_policy},
     {HTTP_GET, TAB_OBJECTS, "/keys", route_folder},
     {HTTP_POST, TAB_OBJECTS, "/keys", route_filter_folder},
     {HTTP_GET, TAB_OBJECTS, "/new-folder", route_name_folder},

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "common/base/text.h"
+#include "common/format/network/query.h"
 #include "common/format/network/url.h"
 #include "tools/larder/api/client.h"
 
@@ -93,6 +94,30 @@ bool visit_field(struct visit *visit, const char *name, char to[FIELD_SIZE])
     const char *trimmed = text_trim(to);
     memmove(to, trimmed, strlen(trimmed) + 1);
     return true;
+}
+
+bool visit_long_field(struct visit *visit, const char *name, struct buf *to)
+{
+    const struct buf *form = &visit->request->form;
+    struct buf text = BUF_INIT;
+    struct parameter field;
+    for (size_t at = 0; query_next(buf_text(form), form->len, &at, &field);) {
+        if (!field.value_len || text_choice(name, field.name, field.name_len) != 0)
+            continue;
+        buf_adds(&text, text.len ? "," : "");
+        for (size_t i = 0; i < field.value_len; i++)
+            buf_addc(&text, field.value[i] == '+' ? ' ' : field.value[i]);
+    }
+    long len = text.len ? key_decode(text.data, text.len, text.data, text.len) : 0;
+    for (long i = 0; i < len; i++)
+        if (text.data[i] != '\r' || i + 1 == len || text.data[i + 1] != '\n')
+            buf_addc(to, text.data[i]);
+    bool ok = len >= 0 && buf_ok(&text) && buf_ok(to) && strlen(buf_text(to)) == to->len;
+    if (!ok)
+        visit_refuse(visit, 400, "Nothing was changed",
+                     "A field is malformed, or contains a NUL. Go back and correct it.");
+    buf_free(&text);
+    return ok;
 }
 
 bool visit_number(const struct visit *visit, const char *name, uint64_t *number)

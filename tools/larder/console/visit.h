@@ -64,6 +64,9 @@ bool visit_parameter(const struct visit *visit, const char *name, char *to, size
 /* Reads a text field without the white space around it. If it is invalid, renders an error page and
  * returns false. */
 bool visit_field(struct visit *visit, const char *name, char to[FIELD_SIZE]);
+/* Appends every value of a field that may be long or repeated, such as a document or a group of
+ * checkboxes, separated by commas. Line breaks become "\n". It fails like visit_field(). */
+bool visit_long_field(struct visit *visit, const char *name, struct buf *to);
 /* Returns false unless the parameter is a number up to INT64_MAX. */
 bool visit_number(const struct visit *visit, const char *name, uint64_t *number);
 /* Sets visit->key from the parameter `name`, and visit->path to the encoded key followed by

@@ -1,0 +1,116 @@
+"""The console's policy editors in Chromium: templates, ticked policies, and a bucket's policy."""
+from access import Secret, file_with
+from browser import ENTER, BrowserCase
+from console import Console
+from harness import fetch
+from s3 import endpoint_of, with_endpoint
+
+SECRET = Secret().options
+MARKUP = "</textarea></pre><script>document.title = 'ran'</script> & 100%41 + 日本"
+
+
+class PolicyTest(BrowserCase):
+    OPTIONS = with_endpoint("--credentials", file_with("root root-secret keys\n"), *SECRET,
+                            volume_options=SECRET, volumes=1, subvolumes=1)
+
+    @classmethod
+    def setUpClass(cls):
+        super().setUpClass()
+        cls.console = cls.enterClassContext(Console(cls.cluster, "--login"))
+        cls.s3 = endpoint_of(cls.cluster.master, account=("root", "root-secret"))
+        for bucket in ("/docs", "/site"):
+            cls.s3.put(bucket)
+            cls.s3.put(bucket + "/open/a", b"text")
+
+    def setUp(self):
+        self.browser.do("goog/cdp/execute", cmd="Network.clearBrowserCookies", params={})
+        self.sign_in("root", "root-secret", "Sign out")
+
+    def open(self, path):
+        self.browser.do("url", url=self.console.url + path)
+
+    def document(self):
+        self.element("textarea")
+        return self.browser.value("document.querySelector('textarea').value")
+
+    def save(self, document, then):
+        """Pastes the document, because typing it takes ChromeDriver many seconds."""
+        self.click("textarea")
+        self.browser.value("document.activeElement.select()")
+        self.browser.do("goog/cdp/execute", cmd="Input.insertText", params={"text": document})
+        self.click("#policy .primary")
+        self.browser.shows(then)
+
+    def test_a_user_gets_a_policy_from_a_template_and_a_chosen_secret_key(self):
+        b, ann = self.browser, endpoint_of(self.cluster.master, account=("ann", "her+own/secret"))
+        self.open("/access-keys")
+        self.click("#policies .button")
+        b.shows("can list and download the objects")
+        b.choose("Upload only")
+        b.shows("cannot list, download or delete")
+        self.type("[name=name]", "<i>inbox" + ENTER)
+        b.shows("still has the placeholder REPLACE_WITH_BUCKET")
+        self.save(self.document().replace("REPLACE_WITH_BUCKET", "docs"), "The settings were saved")
+
+        self.click("nav [href='/access-keys']")
+        self.type("#add [name=name]", "ann")
+        self.type("[name=secret]", "her+own/secret")
+        self.click("[name=policies][value='<i>inbox']")
+        self.click("[name=policies][value=readonly]")
+        self.type("[name=expires]", "soon" + ENTER)
+        self.element("#problem")
+        b.do(self.element("[name=expires]") + "/clear")
+        self.click("#add button")
+        b.shows("Save the secret key now")
+        self.assertEqual([ann.put("/docs/new", b"x").status, ann.get("/docs/open/a").status], [200, 200])
+
+        self.open("/access-keys?edit=ann")
+        ticked = b.value("[...edit.querySelectorAll('input:checked')].map(box => box.labels[0].innerText)")
+        self.assertEqual(ticked, ["<i>inbox", "readonly"])
+        self.click("[name=policies][value=readonly]")
+        self.click("#edit button")
+        b.shows("The settings were saved")
+        self.assertEqual([ann.put("/docs/newer", b"x").status, ann.get("/docs/open/a").status], [200, 403])
+
+    def test_the_life_of_a_buckets_policy(self):
+        b, url = self.browser, f"http://{self.s3.host}/site/open/a"
+        self.open("/bucket?prefix=/site/")
+        self.click("#bucket-policy .button")
+        self.click("[href$='template=public']")
+        b.shows("Anyone, even without an access key")
+        template = self.document()
+        self.click("#policy .primary")
+        b.shows("still has the placeholder REPLACE_WITH_FOLDER")
+        self.save("\n" + MARKUP, "Could not save the policy")
+        self.assertEqual(self.document(), "\n" + MARKUP)
+        self.expect(fetch("GET", url), 403)
+
+        document = template.replace("REPLACE_WITH_FOLDER", "open")
+        self.save(document, "The policy was saved")
+        self.assertEqual(self.s3.get("/site", policy="").body.decode(), document)
+        self.expect(fetch("GET", url), 200)
+
+        b.choose("Edit policy")
+        self.assertEqual(self.document(), document)
+        self.save(document.replace("open", MARKUP), "The policy was saved")
+        b.shows(MARKUP)
+        self.assertNotEqual(b.value("document.title"), "ran")
+        self.expect(fetch("GET", url), 403)
+
+        self.click("#bucket-policy .button")
+        self.click("#policy .delete")
+        b.shows("Remove the policy of the bucket site?")
+        self.click("#confirm button")
+        b.shows("The policy was removed")
+        self.expect(self.s3.get("/site", policy=""), 404)
+
+    def test_the_editors_fit_a_phone_and_label_their_controls(self):
+        b = self.browser
+        self.addCleanup(b.emulate, "clearDeviceMetricsOverride")
+        b.emulate("setDeviceMetricsOverride", width=340, height=700, deviceScaleFactor=1, mobile=True)
+        unlabeled = ("[...document.querySelectorAll('main input:not([type=hidden]), textarea')]"
+                     ".filter(field => !field.labels.length).length")
+        for path in ("/policy", "/bucket-policy?prefix=/docs/"):
+            self.open(path)
+            self.assertEqual(b.value(f"[document.documentElement.scrollWidth, {unlabeled}, !!window.policy]"),
+                             [340, 0, True], path)

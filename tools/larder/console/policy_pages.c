@@ -1,0 +1,197 @@
+/* This file renders the editors for the policies of access keys and buckets, with their templates.
+ */
+#include <string.h>
+
+#include "common/base/json.h"
+#include "tools/larder/console/html.h"
+#include "tools/larder/console/pages.h"
+
+/* --- Templates --- */
+
+/* Each template has a placeholder for what it opens or whom it admits. A document with a
+ * placeholder is not saved, so a template grants nothing until the user has completed it. */
+#define PLACEHOLDER "REPLACE_WITH_"
+#define BUCKET      PLACEHOLDER "BUCKET"
+
+#define DOCUMENT(statements)                                                                       \
+    "{\n  \"Version\": \"2012-10-17\",\n  \"Statement\": [\n" statements "\n  ]\n}\n"
+#define ALLOW(members)  "    {\n      \"Effect\": \"Allow\",\n      " members "\n    }"
+#define AND             ",\n      "
+#define ACTIONS(list)   "\"Action\": [" list "]"
+#define RESOURCE(path)  "\"Resource\": \"arn:aws:s3:::" path "\""
+#define ONE_ACCESS_KEY  "\"Principal\": {\"AWS\": \"" PLACEHOLDER "ACCESS_KEY\"}" AND
+#define DOWNLOAD        "\"s3:GetObject\""
+#define UPLOAD          "\"s3:PutObject\", \"s3:AbortMultipartUpload\""
+#define READ_AND_WRITE  DOWNLOAD ", \"s3:DeleteObject\",\n                 " UPLOAD
+#define LIST_AND_LOCATE "\"s3:ListBucket\", \"s3:GetBucketLocation\""
+#define LIST_AND(actions, principal)                                                               \
+    ALLOW(principal ACTIONS(LIST_AND_LOCATE) AND RESOURCE(BUCKET))                                 \
+    ",\n" ALLOW(principal ACTIONS(actions) AND RESOURCE(BUCKET "/*"))
+#define ONLY_OWN_PREFIX "\"Condition\": {\"StringLike\": {\"s3:prefix\": \"${aws:username}/*\"}}"
+#define LIST_OWN_FOLDER ALLOW(ACTIONS("\"s3:ListBucket\"") AND RESOURCE(BUCKET) AND ONLY_OWN_PREFIX)
+#define USE_OWN_FOLDER  ALLOW(ACTIONS(READ_AND_WRITE) AND RESOURCE(BUCKET "/${aws:username}/*"))
+
+/* A list of templates ends with a NULL name. A new policy starts from its first entry. */
+struct policy_template {
+    const char *name, *label, *effect, *document;
+};
+
+static const struct policy_template for_access_keys[] = {
+    {"read", "Read a bucket", "The user can list and download the objects of one bucket.",
+     DOCUMENT(LIST_AND(DOWNLOAD, ""))},
+    {"write", "Read and write a bucket",
+     "The user can list, download, upload and delete the objects of one bucket.",
+     DOCUMENT(LIST_AND(READ_AND_WRITE, ""))},
+    {"upload", "Upload only",
+     "The user can upload and overwrite objects in one bucket, but cannot list, download or delete "
+     "them.",
+     DOCUMENT(ALLOW(ACTIONS(UPLOAD) AND RESOURCE(BUCKET "/*")))},
+    {"home", "A folder for each user",
+     "In one bucket, each user can read and write only the folder that is named like their access "
+     "key.",
+     DOCUMENT(LIST_OWN_FOLDER ",\n" USE_OWN_FOLDER)},
+    {0}};
+
+#define ONLY_WITH_PERMISSIONS " This has no effect on an access key that has policies of its own."
+
+static const struct policy_template for_buckets[] = {
+    {"read", "One user reads",
+     "One access key can list and download this bucket's objects." ONLY_WITH_PERMISSIONS,
+     DOCUMENT(LIST_AND(DOWNLOAD, ONE_ACCESS_KEY))},
+    {"write", "One user reads and writes",
+     "One access key can list, download, upload and delete this bucket's "
+     "objects." ONLY_WITH_PERMISSIONS,
+     DOCUMENT(LIST_AND(READ_AND_WRITE, ONE_ACCESS_KEY))},
+    {"public", "A public folder",
+     "Anyone, even without an access key, can download the objects in one folder, but cannot list "
+     "them.",
+     DOCUMENT(ALLOW("\"Principal\": \"*\"" AND ACTIONS(DOWNLOAD)
+                        AND RESOURCE(BUCKET "/" PLACEHOLDER "FOLDER/*")))},
+    {0}};
+
+bool page_policy_is_complete(const char *document, struct buf *why)
+{
+    const char *found = strstr(document, PLACEHOLDER);
+    if (found)
+        buf_addf(why, "The policy was not saved, because it still has the placeholder %.*s",
+                 (int)strspn(found, "ABCDEFGHIJKLMNOPQRSTUVWXYZ_"), found);
+    return !found;
+}
+
+/* Appends a link for each template, and returns the chosen template. If the editor already has a
+ * document, it returns NULL. `bucket` is NULL for the policy of access keys. */
+static const struct policy_template *add_templates(struct buf *out, const char *bucket,
+                                                   const struct policy_draft *draft)
+{
+    const struct policy_template *all = bucket ? for_buckets : for_access_keys;
+    const struct policy_template *chosen = draft->document ? NULL : all;
+    for (const struct policy_template *at = all; chosen && at->name; at++)
+        if (strcmp(at->name, draft->template_name) == 0)
+            chosen = at;
+    html(out, "<div id=templates>Start from a template<nav aria-label=Templates>");
+    for (const struct policy_template *at = all; at->name; at++) {
+        html(out, bucket ? "<a href='/bucket-policy?prefix=/$u/&amp;" : "<a href='/policy?",
+             bucket);
+        html(out, "template=$u' aria-current=$t>$t</a> ", at->name, at == chosen ? "page" : "false",
+             at->label);
+    }
+    html(out, "</nav>");
+    if (chosen)
+        html(out, "<small>$t Fill in each word that begins with " PLACEHOLDER ".</small>",
+             chosen->effect);
+    html(out, "</div>");
+    return chosen;
+}
+
+/* Appends the editor's text field. Unless `bucket` is NULL, it replaces that placeholder. */
+static void add_document(struct buf *out, const char *document, const char *bucket)
+{
+    struct buf text = BUF_INIT;
+    for (const char *found; bucket && (found = strstr(document, BUCKET));) {
+        buf_addf(&text, "%.*s%s", (int)(found - document), document, bucket);
+        document = found + strlen(BUCKET);
+    }
+    buf_adds(&text, document);
+    html(out,
+         "<label>Document (JSON)<textarea name=document rows=20 required "
+         "spellcheck=false>\n$l</textarea></label>",
+         buf_text(&text));
+    out->failed |= !buf_ok(&text);
+    buf_free(&text);
+}
+
+/* --- The editors --- */
+
+void page_policy(struct page *page, const struct json *stored, const char *name,
+                 const struct policy_draft *draft)
+{
+    struct buf *out = &page->out;
+    page_begin(page, "Policy");
+    html(out,
+         "<form id=policy class=panel method=post action='/policy$t'><input type=hidden name=token "
+         "value=$t><h1>$t</h1>",
+         stored ? "?replace" : "", page->token, stored ? "Policy" : "New policy");
+    const struct policy_template *chosen = stored ? NULL : add_templates(out, NULL, draft);
+    html(out,
+         "<label>Name<input name=name value='$t' $t autocapitalize=none autocomplete=off></label>",
+         name, stored ? "readonly" : "required");
+    add_document(out, chosen ? chosen->document : draft->document, NULL);
+    if (json_member(stored, "error"))
+        html(out, "<p class='problem bad'>$s.</p>", string_member(stored, "error"));
+    if (json_member(stored, "ignored"))
+        html(out, "<p>These actions have no effect here: $t.</p>",
+             string_member(stored, "ignored"));
+    if (json_member(stored, "dialect"))
+        html(out, "<p>This policy has MinIO's meaning; see larder-policies(7).</p>");
+    html(out, "<p class=buttons><a href=/access-keys>Cancel</a> <button class='primary busy'>Save "
+              "policy</button>");
+    if (!json_bool(json_member(stored, "builtin"), true))
+        html(out, " <button formaction='/policy?remove'>Remove</button>");
+    html(out, "</p></form></main>\n");
+}
+
+void page_bucket_policy(struct page *page, const struct bucket_policy *policy,
+                        const struct policy_draft *draft)
+{
+    struct buf *out = &page->out;
+    const char *bucket = policy->bucket;
+    page_begin(page, "Bucket policy");
+    html(out,
+         "<form id=policy class=panel method=post action='/bucket-policy?prefix=/$u/'>"
+         "<input type=hidden name=token value=$t><input type=hidden name=was value='$t'>"
+         "<h1>Policy of the bucket $t</h1>",
+         bucket, page->token, policy->digest, bucket);
+    if (policy->is_hidden)
+        html(out, "<p class='problem care'>Your access key may not read this bucket's policy. If "
+                  "the bucket has a policy, saving replaces it.</p>");
+    if (policy->has_changed)
+        html(out,
+             "<details open><summary>The policy that is now in force</summary><pre>$l</pre>"
+             "</details>",
+             policy->document.len ? policy->document.data : "The bucket has no policy.");
+    const struct policy_template *chosen =
+        policy->document.len ? NULL : add_templates(out, bucket, draft);
+    add_document(out, chosen ? chosen->document : draft->document, chosen ? bucket : NULL);
+    html(out, "<p class=buttons>");
+    if (policy->document.len || policy->is_hidden)
+        html(out, "<a class=delete href='/bucket-policy?prefix=/$u/&amp;remove'>Remove policy</a> ",
+             bucket);
+    html(out,
+         "<a href='/bucket?prefix=/$u/'>Cancel</a> <button class='primary busy'>Save "
+         "policy</button></p></form></main>\n",
+         bucket);
+}
+
+void page_confirm_bucket_policy(struct page *page, const struct bucket_policy *policy)
+{
+    page_begin(page, "Remove");
+    html(&page->out,
+         "<section id=confirm class=panel><h1>Remove the policy of the bucket $t?</h1><p>Clients "
+         "lose what it allows, and what it denies is no longer denied. larder keeps no copy of "
+         "it.</p><pre>$l</pre><form class=buttons method=post "
+         "action='/bucket-policy?prefix=/$u/&amp;remove'><input type=hidden name=token value=$t>"
+         "<input type=hidden name=was value='$t'><a href='/bucket?prefix=/$u/'>Cancel</a>"
+         "<button class='primary bad'>Remove</button></form></section></main>\n",
+         policy->bucket, buf_text(&policy->document), policy->bucket, page->token, policy->digest,
+         policy->bucket);
+}
