@@ -1,12 +1,14 @@
 """Takes the manual's screenshots of the console again, from a store on three simulated machines.
 
 Usage, as root and after `make programs`: python3 tests/clients/screenshots.py
-It needs etcd, chromium, chromedriver and pngquant. Each disk is a tmpfs of a nominal size.
+It needs the Debian packages in PACKAGES, and names those that are missing. Each disk is a tmpfs of a
+nominal size.
 """
 import base64
 import os
 import pathlib
 import random
+import shutil
 import subprocess
 import sys
 import tempfile
@@ -20,6 +22,9 @@ from harness import ROOT, Server
 from namespaces import NetworkTest
 from supervised import LARDER
 
+# The programs that the script needs, and their packages. No test needs pngquant, so tools/deps.sh lacks it.
+PACKAGES = {"etcd": "etcd-server", "chromium": "chromium", "chromedriver": "chromium-driver",
+            "pngquant": "pngquant", "ip": "iproute2"}
 HOSTS = ["store1", "store2", "store3"]
 DISKS = ["/mnt/disk1", "/mnt/disk2"]
 WIDTH = 980
@@ -108,9 +113,13 @@ class Screenshots(NetworkTest):
         self.take("pictures/console-buckets.png", "/buckets", "photos")
         self.take("pictures/console-objects.png", "/keys?prefix=/photos/", "cat.jpg")
         self.take("pictures/console-keys.png", "/access-keys", "gallery")
+        self.take("pictures/console-policy.png", "/bucket-policy?prefix=/photos/&template=public", "template")
 
 
 if __name__ == "__main__":
+    if missing := [package for program, package in PACKAGES.items() if not shutil.which(program)]:
+        sys.exit("screenshots.py: some programs are missing. To install them, run: "
+                 "apt-get install --no-install-recommends " + " ".join(missing))
     if sys.argv[1:] != ["--in-namespace"]:  # The script needs its own /etc/hosts.
         os.execvp("unshare", ["unshare", "--mount", sys.executable, __file__, "--in-namespace"])
     sys.exit(not unittest.TextTestRunner().run(Screenshots()).wasSuccessful())
