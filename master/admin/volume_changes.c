@@ -294,9 +294,9 @@ static void give_up_unless_needed(struct volume_change *change)
     if (change->last.readable)
         change_finish(change, ST_CONFLICT,
                       "the volume is running, and has the last available replica of %" PRIu64
-                      " keys. Drain it first, or start the volumes that have their other replicas. "
+                      " key%s. Drain it first, or start the volumes that have the other replicas. "
                       "If an object is beyond repair, see 'larder help lost'",
-                      change->last.readable);
+                      change->last.readable, change->last.readable == 1 ? "" : "s");
     else
         submit(change);
 }

@@ -946,8 +946,8 @@ static void check_reloads(const struct master *master, struct health *health)
 }
 
 #define CLOCK_ADVICE                                                                               \
-    "If that clock is wrong, correct it. If it is right, run 'larder confirm-clock' with this "    \
-    "master's address in --master"
+    "If that clock is wrong, correct it. If it is right, run 'larder confirm-clock' on this "      \
+    "master's machine"
 
 static void check_clock(const struct master *master, struct health *health)
 {

@@ -121,6 +121,9 @@ class OpenStore(ServerTest):
             self.assertIn("there is no bucket 'dosc'", self.screen("ls", "-l", prefix)[0])
             self.assertEqual(self.larder("ls", prefix), ("", ""))
 
+    def test_rebuild_refers_to_the_procedure_for_this_store(self):
+        self.assertIn("'larder server' rebuilds", self.larder("rebuild", status=2)[1])
+
     def test_a_url_without_a_key(self):
         self.assertIn(b"GET /?list", self.expect(self.store.request("GET", "/"), 400).body)
         self.assertIn(b"invalid key", self.expect(self.store.request("GET", "/%00"), 400).body)

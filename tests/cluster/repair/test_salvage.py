@@ -235,7 +235,7 @@ class Replicas(SalvageTest):
         poll("the master knows that the replicas are corrupt", 60 * SLOW,
              lambda: c.admin("/admin/status")["repair"]["unrepairable"])
         refusal = self.expect(fetch("POST", c.url + "/admin/remove-volume?lost", c.names()[0].encode()), 409)
-        self.assertIn(b"last available replica of 1 keys", refusal.body)
+        self.assertIn(b"last available replica of 1 key.", refusal.body)
         self.assertEqual(md5(self.ok(self.s3.get(self.key)).body), md5(self.value))
 
     def test_a_volume_server_sends_only_intact_blocks(self):

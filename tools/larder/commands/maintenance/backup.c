@@ -466,8 +466,8 @@ static void explain_restore_error(const struct backup *backup, enum status st)
                      checkpoint_reader_error(backup->reader));
     else if (!st)
         output_error("%s is incomplete or is not a backup: it ends after %" PRIu64
-                     " keys. Nothing was restored",
-                     backup->file, backup->keys);
+                     " key%s. Nothing was restored",
+                     backup->file, backup->keys, backup->keys == 1 ? "" : "s");
     else if (st != ST_CLOSED && !backup->reported &&
              checkpoint_load_explain(newindex_load(backup->index), st, &why))
         output_error("%s", buf_text(&why));

@@ -41,6 +41,7 @@
 #include "tools/larder/terminal/arguments.h"
 #include "tools/larder/terminal/commands.h"
 #include "tools/larder/terminal/interrupt.h"
+#include "tools/larder/terminal/local_config.h"
 #include "tools/larder/terminal/output.h"
 
 enum { NOTES_SHOWN = 20 }; /* The maximum number of keys that the summary names. */
@@ -476,7 +477,10 @@ static bool is_complete(const struct rebuild *rebuild)
 static bool check_usage(const struct rebuild *rebuild)
 {
     const char *why = NULL;
-    if (!rebuild->db)
+    if (!rebuild->db && local_config_disk())
+        why = "'larder server' rebuilds the index of this store itself; see larder-recovery(7), "
+              "'Rebuild the index from the objects'. For a separate master, give --db DIR";
+    else if (!rebuild->db)
         why = "--db DIR is required; DIR is the master's index directory";
     else if (rebuild->shard && !rebuild->join)
         why = "--shard requires --join URL, the master of another shard";

@@ -164,8 +164,8 @@ static enum wait_result confirm_repaired(struct repair_task *task, const struct 
     *again = end == WAIT_DONE && (state.sweeping || state.sweep_finished != swept->sweep_finished);
     if (end != WAIT_DONE || *again || !state.under_replicated)
         return end;
-    output_error("%" PRIu64 " keys are under-replicated, and cannot be repaired now",
-                 state.under_replicated);
+    output_error("%" PRIu64 " %s under-replicated, and cannot be repaired now",
+                 state.under_replicated, state.under_replicated == 1 ? "key is" : "keys are");
     explain_problems(task->client);
     return WAIT_STUCK;
 }

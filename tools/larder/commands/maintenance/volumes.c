@@ -367,8 +367,8 @@ static bool wait_until_empty(struct change *drain, const char *command)
                      command, subject(drain), subject(drain));
     int64_t left = end == WAIT_DONE || end == WAIT_STUCK ? count_keys(drain) : -1;
     if (left > 0)
-        output_error("%" PRId64 " keys still have a replica on %s; run the command again", left,
-                     subject(drain));
+        output_error("%" PRId64 " %s a replica on %s; run the command again", left,
+                     left == 1 ? "key still has" : "keys still have", subject(drain));
     if (left > 0 && (state.unreadable || state.unrepairable))
         output_error(
             "objects that cannot be read cannot be moved. 'larder lost' lists them. If "
@@ -385,10 +385,10 @@ static void print_next_step(struct change *drain)
         add_leftovers(drain, drain->choice.items[i].name, &left);
     if (left.old > 0)
         say("no key has a replica on %s any more, but the old replicas of %" PRId64
-            " keys have not been deleted from it yet\n"
+            " key%s have not been deleted from it yet\n"
             "When they are gone, remove it with 'larder remove-volume %s'. If it is offline for "
             "good, add --lost.\n",
-            name, left.old, name);
+            name, left.old, left.old == 1 ? "" : "s", name);
     else
         say("no key has a replica on %s any more; remove it with 'larder remove-volume %s'\n", name,
             name);
