@@ -72,7 +72,8 @@ static void check_timeouts(struct http_conn *conn)
         else if (!conn->blocked && pause >= limits->body_timeout_ms)
             abort_paused(conn, "the client stopped sending the body");
     } else if (conn->phase == HTTP_PHASE_HEAD && conn->len) {
-        if (since >= limits->head_timeout_ms)
+        /* Input that still awaits its wakeup may complete the head. */
+        if (since >= limits->head_timeout_ms && !conn->wakeup.set)
             http_conn_refuse(conn, ST_TIMEOUT);
     } else if ((conn->phase == HTTP_PHASE_HEAD && since >= limits->idle_timeout_ms) ||
                (conn->phase == HTTP_PHASE_RESPONDED && !conn->blocked &&

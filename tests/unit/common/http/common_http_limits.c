@@ -23,6 +23,12 @@ static void start(void)
     client = client_new();
 }
 
+static void start_with_short_heads(void)
+{
+    start_server((struct http_server_options){.max_connections = 100, .head_timeout_ms = SHORT_MS});
+    client = client_new();
+}
+
 /* The usual limits, so that nothing ends by itself. */
 static void start_patient(void)
 {
@@ -91,6 +97,41 @@ START_TEST(slow_heads)
     client_send(client, "GET /hello HTTP/1.1\r\nHost:");
     expect_refusal(408);
     ck_assert_uint_eq(stat_of("requests "), 1); /* this one */
+}
+END_TEST
+
+static int stall_pipe[2];
+static struct loop_watch *stall_watch;
+
+static void stall(void *arg UNUSED, bool readable UNUSED, bool writable UNUSED)
+{
+    loop_watch_free(stall_watch);
+    (void)usleep(2 * SHORT_MS * 1000);
+}
+
+/* Makes the loop's next iteration read a request, stall, and check the timeouts, in that order. */
+static void send_and_stall(void *arg UNUSED)
+{
+    client_send(client, GET("/hello"));
+    stall_watch = loop_watch_new(server_loop, stall_pipe[0], true, false, stall, NULL);
+    ck_assert_ptr_nonnull(stall_watch);
+    ck_assert_int_eq(write(stall_pipe[1], "", 1), 1);
+    (void)usleep(SHORT_MS * 1000);
+}
+
+START_TEST(a_stalled_server_does_not_blame_the_client)
+{
+    struct loop_message message = {.fn = send_and_stall};
+    ck_assert_int_eq(pipe(stall_pipe), 0);
+    do
+        inspect_server();
+    while (!server_connections);
+    loop_post(server_loop, &message);
+    struct answer answer = client_answer(client);
+    ck_assert_int_eq(answer.status, 200);
+    answer_free(&answer);
+    (void)close(stall_pipe[0]);
+    (void)close(stall_pipe[1]);
 }
 END_TEST
 
@@ -480,6 +521,8 @@ int main(void)
                                 full_sinks_have_time, rests_of_bodies_that_do_not_come,
                                 clients_that_do_not_read, NULL},
          start},
+        {"stall", (const TTest *const[]){a_stalled_server_does_not_blame_the_client, NULL},
+         start_with_short_heads},
         {"many",
          (const TTest *const[]){too_many_connections, idle_connections_make_room,
                                 far_too_many_connections, NULL},
