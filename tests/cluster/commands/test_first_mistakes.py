@@ -113,6 +113,9 @@ class OpenStore(ServerTest):
         self.assertRegex(self.larder("ls", "-h", "--json")[0], r'"size": ?1536')
         for option in ("-h", "--h"):
             self.assertEqual(self.larder("ls", option), self.larder("ls", "--help"))
+        for options in (["-h"], ["-h", "docs/"]):
+            self.assertRegex(self.larder("du", *options)[0], r"^ 1\.5K +1 key  /docs/\n")
+        self.assertEqual(self.larder("du", "--h"), self.larder("du", "--help"))
 
     def test_an_empty_listing_is_explained_on_a_terminal(self):
         self.larder("bucket", "docs", "--create")
@@ -127,6 +130,11 @@ class OpenStore(ServerTest):
     def test_a_url_without_a_key(self):
         self.assertIn(b"GET /?list", self.expect(self.store.request("GET", "/"), 400).body)
         self.assertIn(b"invalid key", self.expect(self.store.request("GET", "/%00"), 400).body)
+
+    def test_only_the_local_store_is_called_open(self):
+        other = self.local_machine()
+        env = dict(os.environ, LARDER_STORE=str(self.store.home), LARDER_MASTER=f"{other.host}:{other.port}")
+        self.assertIn("Set LARDER_ACCESS_KEY", larder("key", "list", status=2, env=env)[1])
 
     def test_policies_need_a_first_access_key(self):
         self.larder(*advised(self.larder("key", "policy", "list", status=2)[1]))
@@ -150,7 +158,8 @@ class DefaultPorts(NetworkTest):
         self.store.launch("data")
         self.store.await_banner()
         for how in ({"prefix": self.host("other").prefix}, {"env": {"LARDER_CONFIG_DIR": ""}},
-                    {"env": {"LARDER_MASTER": "127.0.0.1:4000"}}):
+                    {"env": {"LARDER_MASTER": "127.0.0.1:4000"}},
+                    {"env": {"LARDER_PROXY": "127.0.0.1:4000"}}):
             self.larder("key", "add", "me", status=2, **how)
         self.assertIsNone(self.store.account())
 
@@ -161,6 +170,18 @@ class DefaultPorts(NetworkTest):
         self.assertIn("\nme ", self.larder("key", "list")[0])
         self.assertRegex(self.larder("ls", status=1)[1], f"401.*add --store {self.store.home},")
         self.assertNotIn("--store", self.larder("ls", "-m", "127.0.0.1:3000", status=1)[1])
+        # An access key would take precedence over the secret that --store provides.
+        self.assertNotIn("--store", self.larder("ls", status=1, env={
+            "LARDER_ACCESS_KEY": "me", "LARDER_SECRET_KEY": "mistyped"})[1])
+
+    def test_key_ignores_the_files_of_another_user(self):
+        self.store.launch("data")
+        self.store.await_banner()
+        for path in (self.store.home, self.store.home / "client.conf"):
+            os.chown(path, 1, -1)
+            self.assertIn("--store DIR", self.larder("key", "add", "me", status=2)[1])
+            os.chown(path, os.getuid(), -1)
+        self.larder("key", "add", "me")
 
     def test_key_ignores_a_store_on_another_port(self):
         self.store.launch("data", "--port", 4000)
@@ -194,6 +215,18 @@ class DefaultPorts(NetworkTest):
         self.assertIn(f"apply only to {url}", self.larder(*store, *other, status=1)[1])
         self.assertIn("401", self.larder(*store, *other, "--tls-ca", self.store.settings["tls-ca"],
                                          status=1)[1])
+
+    def test_the_secret_is_only_for_the_stores_own_address(self):
+        self.store.start("data", "--listen", "0.0.0.0")
+        env = {"LARDER_STORE": str(self.store.home), "LARDER_TLS_CA": self.store.settings["tls-ca"]}
+        # Without credentials, `key` refuses to send any request.
+        self.assertIn("Set LARDER_ACCESS_KEY", self.larder(
+            "key", "list", "-m", self.store.url, status=2, env=env | {"LARDER_PROXY": "127.0.0.1:4000"})[1])
+
+        # The advice for another address must not lead to the local store.
+        env.update(LARDER_MASTER="https://localhost:3000", LARDER_SECRET_FILE=self.store.settings["secret"])
+        notes = self.larder("key", "add", "me", "--bucket", "absent", env=env)[1]
+        self.assertIn("'larder bucket NAME --create'", notes)
 
     def test_an_error_of_get_has_no_signature(self):
         self.store.start("data", "--listen", "0.0.0.0")

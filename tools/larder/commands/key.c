@@ -35,6 +35,7 @@
 #include "tools/larder/terminal/commands.h"
 #include "tools/larder/terminal/local_config.h"
 #include "tools/larder/terminal/output.h"
+#include "tools/larder/terminal/proxy.h"
 #include "tools/larder/terminal/running_store.h"
 
 #define REGION "us-east-1"
@@ -778,7 +779,7 @@ static int connect_to(struct key_command *key, const char *master)
     if (!arguments_connect(master, key->ca, key->secret))
         return EXIT_TROUBLE;
     bool can_sign = secret_is_set() || access_key_is_set();
-    if (!can_sign && local_config_disk() && !local_config_secret())
+    if (!can_sign && local_config_lists(master) && local_config_disk() && !local_config_secret())
         return usage("the store is open to everyone, and so has no access keys or policies yet. "
                      "First run 'larder key add admin --permissions keys'");
     if (!can_sign)
@@ -817,7 +818,11 @@ static bool load_local_store(struct key_command *key, const char *store, bool na
     if (store && *store)
         return local_config_load_store(store);
     local_config_discover();
-    if (local_config_master() || names_master || !running_store_find(&key->found_store))
+    if (local_config_master() || names_master)
+        return true;
+    if (!proxy_setup(NULL))
+        return false;
+    if (proxy_is_used() || !running_store_find(&key->found_store))
         return true;
     key->used_store = buf_text(&key->found_store);
     return local_config_load_store(key->used_store);
@@ -833,17 +838,17 @@ static int choose_location(struct key_command *key, bool needs_store)
                                       : "'discard' applies to a store, not to a file");
     if (key->path)
         return *key->path ? EXIT_OK : usage("--credentials is empty");
-    if (key->master) {
-        local_config_load_for(key->master);
+    if (key->master)
         return connect_to(key, key->master);
-    }
     const char *store = key->store ? key->store : getenv("LARDER_STORE");
     const char *master = key->store ? NULL : getenv("LARDER_MASTER");
     if (!load_local_store(key, store, master && *master))
         return EXIT_TROUBLE;
     const char *local = local_config_master();
-    if (master && *master && !local_config_lists(master))
+    if (master && *master && !local_config_lists(master)) {
+        key->used_store = NULL;
         return connect_to(key, master);
+    }
     if (local && (needs_store || !local_config_accounts()))
         return connect_to(key, local);
     if ((key->path = local_config_accounts()))

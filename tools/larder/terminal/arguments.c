@@ -298,9 +298,13 @@ static bool set_up_signing(const struct option_program *program, const char *cre
 bool arguments_connect(const char *master, char *ca, const char *secret)
 {
     char why[SECRET_WHY];
+    if (!proxy_setup(NULL))
+        return false;
+    if (!local_config_master())
+        local_config_load_for(master);
     bool is_local = local_config_lists(master);
     bool prefers_secret = master == local_config_master();
-    if (!proxy_setup(NULL) || !set_up_tls(master, ca, is_local ? local_config_ca() : NULL))
+    if (!set_up_tls(master, ca, is_local ? local_config_ca() : NULL))
         return false;
     if (!secret_setup(path_option(secret, "LARDER_SECRET_FILE"), why)) {
         output_error("%s%s", secret ? "" : "LARDER_SECRET_FILE or ", why);

@@ -8,11 +8,14 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "common/access/secret.h"
 #include "common/base/buf.h"
 #include "common/base/durable.h"
 #include "common/base/options.h"
 #include "common/format/network/address.h"
+#include "tools/larder/terminal/access_key.h"
 #include "tools/larder/terminal/output.h"
+#include "tools/larder/terminal/proxy.h"
 #include "tools/larder/terminal/running_store.h"
 
 #define LOOPBACK "127.0.0.1"
@@ -275,7 +278,7 @@ bool local_config_lists(const char *masters)
 void local_config_load_for(const char *masters)
 {
     const char *dir = getenv("LARDER_STORE");
-    if (is_set(dir) && !load_disk(dir) && !local_config_lists(masters)) {
+    if (is_set(dir) && !proxy_is_used() && !load_disk(dir) && !local_config_lists(masters)) {
         buf_addf(&skipped,
                  ". The CA and the cluster secret in %s were not used, because they apply only to "
                  "%s",
@@ -389,7 +392,8 @@ void local_config_advise(struct buf *message)
 {
     struct buf dir = BUF_INIT;
     buf_adds(message, buf_text(&skipped));
-    if (has_searched && !master.len && running_store_find(&dir))
+    bool has_credentials = access_key_is_set() || secret_is_set();
+    if (has_searched && !master.len && !has_credentials && running_store_find(&dir))
         buf_addf(message,
                  ". On this machine, it is enough to add --store %s, or to set "
                  "LARDER_STORE to that directory",

@@ -18,7 +18,8 @@ struct buf;
  * the disks there. On failure, it prints an error and returns false. */
 bool local_config_load_store(const char *dir) MUST_CHECK;
 /* Loads the client.conf in LARDER_STORE if it lists each of the masters that the user has named.
- * Any other server must not get requests that are signed with that store's secret. */
+ * Any other server must not get requests that are signed with that store's secret. It loads
+ * nothing if a proxy is set up, because the same address may then lead to another machine. */
 void local_config_load_for(const char *masters);
 /* Loads the first of server.conf, master.conf and volume.conf that describes a store. It skips
  * files that are missing, unreadable or invalid. */
@@ -42,7 +43,8 @@ const char *local_config_s3(void);
 void local_config_skip(const char *path);
 /* Appends a sentence that names the skipped file, if there is one, to the message of a request that
  * failed for lack of an address, a certificate or credentials. If the store is one that
- * running_store_find() finds, the sentence names its directory. */
+ * running_store_find() finds, and the user has given no credentials, the sentence names its
+ * directory. */
 void local_config_advise(struct buf *message);
 
 #endif

@@ -36,14 +36,28 @@ static bool shares_namespace(const char *pid, const char *kind)
     return stat(path, &theirs) == 0 && ours.st_dev == theirs.st_dev && ours.st_ino == theirs.st_ino;
 }
 
-/* Another user's process does not count, even for root, because its client.conf could make this
+static bool is_own(int at, const char *path)
+{
+    struct stat info;
+    return fstatat(at, path, &info, 0) == 0 && info.st_uid == geteuid();
+}
+
+/* Returns whether the process is a supervisor of this user, in the same namespaces.
+ * Another user's process does not count, even for root, because its client.conf could make this
  * command write to any file. In a container, addresses and paths have another meaning. */
 static bool is_own_server(int proc, const char *pid)
 {
-    struct stat info;
-    return fstatat(proc, pid, &info, 0) == 0 && info.st_uid == geteuid() &&
-           contains(proc, pid, "comm", "larder-server\n") && shares_namespace(pid, "net") &&
-           shares_namespace(pid, "mnt");
+    return is_own(proc, pid) && contains(proc, pid, "comm", "larder-server\n") &&
+           shares_namespace(pid, "net") && shares_namespace(pid, "mnt");
+}
+
+/* Returns whether the directory and its client.conf belong to this user. The owner of the process
+ * does not prove that, because anyone can start a set-user-ID program with a directory open. */
+static bool is_own_directory(int at, const char *dir)
+{
+    char path[PATH_MAX];
+    (void)snprintf(path, sizeof path, "%s/client.conf", dir);
+    return is_own(at, dir) && is_own(at, path);
 }
 
 static bool find_open_directory(const char *pid, struct buf *dir)
@@ -55,7 +69,7 @@ static bool find_open_directory(const char *pid, struct buf *dir)
         return false;
     for (const struct dirent *fd; !dir->len && (fd = readdir(fds));) {
         ssize_t len = readlinkat(dirfd(fds), fd->d_name, path, sizeof path);
-        if (len > 0 &&
+        if (len > 0 && is_own_directory(dirfd(fds), fd->d_name) &&
             contains(dirfd(fds), fd->d_name, "client.conf", "\nmaster = http://127.0.0.1:3000\n"))
             buf_add(dir, path, (size_t)len);
     }

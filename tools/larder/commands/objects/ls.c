@@ -390,7 +390,7 @@ int ls_run(int argc, char **argv)
     const struct option_program program = {"larder ls", "[PREFIX] [OPTION]...", summary, options,
                                            sizeof options / sizeof options[0]};
     static char help[] = "--help";
-    if (argc == 2 && strcmp(argv[1], "-h") == 0) /* In every other command, -h means --help. */
+    if (argc == 2 && strcmp(argv[1], "-h") == 0) /* On its own, -h abbreviates --help. */
         argv[1] = help;
     return arguments_run(&program, argc, argv, 0, 1, resolve_url, &ls);
 }
