@@ -79,7 +79,8 @@ static const struct option_spec specs[] = {
     {"sync", 0, OPTION_CHOICE, &parsed.sync, 0, 0, "full|none", "full|none",
      "'none' skips fsync; use it only for benchmarks (default: full)"},
     {"fallback", 0, OPTION_TEXT, &parsed.fallback, 0, 0, NULL, "[https://]HOST[:PORT]",
-     "redirect a GET of a missing key to this server (default: respond with 404)"},
+     "redirect a GET of a missing key to this server; without a scheme, that means http://, even "
+     "if this master uses TLS (default: respond with 404)"},
     {"protect", 0, OPTION_FLAG, &parsed.protect, 0, 0, NULL, NULL,
      "require an UNLINK (a soft delete) before a DELETE (default: off)"},
     {"overwrite", 0, OPTION_SWITCH, &overwrite, 0, 0, NULL, NULL,
@@ -125,7 +126,7 @@ static const struct option_spec specs[] = {
      "defragment etcd and clear its alarm when it reaches its quota"},
     {"advertise", 0, OPTION_TEXT, &parsed.advertise, 0, 0, NULL, "HOST:PORT",
      "address at which clients and other masters reach this master (default: the listen address, "
-     "or the host name if that is 0.0.0.0)"},
+     "or the host name if the master listens on all addresses)"},
     {"session-ttl", 0, OPTION_DURATION, &parsed.session_ttl_ms, 2000, 600000, NULL, "TIME",
      "replace a leader that cannot reach etcd for this long (default: 3s)"},
     {"log-retain", 0, OPTION_SIZE, &parsed.log_retain_bytes, 0, 0, NULL, "SIZE",

@@ -145,7 +145,8 @@ class ForeignRuleTest(S3Test):
     def test_other_actions_stay_and_are_named(self):
         self.policy(self.allow("GetBucketLocation ListBucket"),
                     self.allow("GetObject PutObject", "/*", Sid="drop"))
-        self.assertIn('"drop" allows everyone s3:PutObject on', self.bucket("--public", "off", status=1))
+        self.assertRegex(self.bucket("--public", "off", status=1),
+                         '"drop" allows everyone s3:PutObject on.* in the console')
         self.assertEqual(self.anonymous(), [403] * 3)
         self.assertEqual(json.loads(self.stored("policy"))["Statement"],
                          [self.allow("GetBucketLocation"), self.allow("PutObject", "/*", Sid="drop")])
@@ -154,7 +155,7 @@ class ForeignRuleTest(S3Test):
 
     def test_a_deny_in_the_way_is_named(self):
         self.policy(self.allow("Get*", "/*", Effect="Deny", Sid="never"))
-        self.assertIn('"never" denies', self.bucket("--public", "on", status=1))
+        self.assertRegex(self.bucket("--public", "on", status=1), '"never" denies.* in the console')
         self.assertEqual(len(json.loads(self.stored("policy"))["Statement"]), 1)
 
     def test_public_acls_are_closed(self):

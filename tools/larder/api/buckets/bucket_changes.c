@@ -141,8 +141,8 @@ static bool check_rules(const struct change *change, enum bucket_field field,
     if (!is_clear) {
         buf_addf(why, "%s setting '%s: ", why->len ? ". The" : ": the", bucket_field_title(field));
         bucket_values_format(why, &change->wanted, field);
-        buf_addf(why, "' cannot take effect.%s Change or remove that with an S3 client",
-                 buf_text(&rules));
+        buf_addf(why, "' cannot take effect.%s Change or remove that %swith an S3 client",
+                 buf_text(&rules), field == BUCKET_PUBLIC ? "in the console or " : "");
     }
     buf_free(&rules);
     return is_clear;
@@ -291,7 +291,7 @@ static void explain_public(const struct change *change, const struct bucket_docu
     if (reasons & PUBLIC_BY_POLICY) {
         buf_adds(why, ". Its policy has another statement for everyone.");
         add_rules(why, change, BUCKET_PUBLIC, policy, RULES_IN_THE_WAY);
-        buf_adds(why, " Change the policy with an S3 client");
+        buf_adds(why, " Change the policy in the console or with an S3 client");
     }
     if (reasons & PUBLIC_BY_ACL)
         buf_adds(why, ". Its ACL is public; set the ACL 'private' with an S3 client");
