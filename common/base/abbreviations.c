@@ -23,7 +23,7 @@ static const struct {
     {"larder console", "n/o-open|p/ort|s/ecret|t/ls-ca"},
     {"larder cp", "s/ecret"},
     {"larder drain", "c/onfig|p/atience|s/top"},
-    {"larder du", "h/elp|s/ecret"},
+    {"larder du", "s/ecret"},
     {"larder follow", "a/llow-empty"},
     {"larder get", "c/onfig|n/o-raw|r/aw|s/ecret"},
     {"larder import", "m/aster|t/ls-ca"},

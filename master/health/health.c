@@ -822,11 +822,6 @@ static const char *code_of_shortage(const struct census_count *count, uint64_t s
     ". If they are gone for good, list them with 'larder lost', and run 'larder lost "             \
     "--acknowledge KEY'"
 
-static const char *has_or_have(uint64_t count)
-{
-    return count == 1 ? "has" : "have";
-}
-
 /* Any disk may have the one fragment that an object lacks, so this advice never says to delete. */
 static void report_fragments(const struct census_count *count, const char *what, unsigned wanted,
                              bool down, struct health *health)
@@ -841,8 +836,8 @@ static void report_fragments(const struct census_count *count, const char *what,
                    "not help, keep these keys and every old disk, and see "
                    "larder-recovery(7), 'Recover objects from an old disk'" ACKNOWLEDGE_ADVICE,
             "%" PRIu64 " of %" PRIu64
-            " %s %s no available replica, and too few fragments to be read",
-            none, count->keys, what, has_or_have(none));
+            " %s have no available replica, and too few fragments to be read",
+            none, count->keys, what);
     if (count->coded_below)
         health_add_labeled(
             health, CODE(code_of_shortage(count, census_below(count, wanted) - none)),
@@ -851,11 +846,8 @@ static void report_fragments(const struct census_count *count, const char *what,
             "has succeeded. Each fragment needs a volume of its own, so you may first have to "
             "replace a failed disk or add a volume. See also larder-recovery(7), "
             "'Before you erase an old disk'",
-            "%" PRIu64 " of %" PRIu64 " %s %s a fragment%s", count->coded_below, count->keys, what,
-            count->coded_below == 1 ? "lacks" : "lack",
-            !count->crowded           ? ""
-            : count->coded_below == 1 ? ", or has too many in one zone"
-                                      : ", or have too many in one zone");
+            "%" PRIu64 " of %" PRIu64 " %s lack a fragment%s", count->coded_below, count->keys,
+            what, count->crowded ? ", or have too many in one zone" : "");
 }
 
 static void report_replicas(const struct census_count *count, const char *what, unsigned wanted,
@@ -878,8 +870,7 @@ static void report_replicas(const struct census_count *count, const char *what, 
                    : "Bring back the volumes or disks that had them. If those were given up or "
                      "replaced, see larder-recovery(7), 'Recover objects from an old "
                      "disk'" ACKNOWLEDGE_ADVICE,
-            "%" PRIu64 " of %" PRIu64 " %s %s no available replica", none, count->keys, what,
-            has_or_have(none));
+            "%" PRIu64 " of %" PRIu64 " %s have no available replica", none, count->keys, what);
     if (below > none)
         health_add_labeled(
             health, CODE(code_of_shortage(count, below - none)), HEALTH_WARNING,
@@ -891,8 +882,8 @@ static void report_replicas(const struct census_count *count, const char *what, 
                 ? REPAIR_ADVICE
                 : "If a volume or disk stays down for longer than --down-after, its "
                   "replicas are recreated on volumes that do not have the object yet",
-            "%" PRIu64 " of %" PRIu64 " %s %s fewer than %u available replicas", below - none,
-            count->keys, what, has_or_have(below - none), wanted);
+            "%" PRIu64 " of %" PRIu64 " %s have fewer than %u available replicas", below - none,
+            count->keys, what, wanted);
 }
 
 /* The counts are used even if they cover only some of the keys, since a sample also reveals missing
@@ -918,10 +909,9 @@ void health_of_replicas(struct volumes *volumes, const struct census_report *cen
         health_add(health, HEALTH_WARNING,
                    "Do not erase or replace that machine. If the other machines are full, free "
                    "space or add a disk there. Then run 'larder repair --wait'",
-                   "%" PRIu64 " of %" PRIu64 " keys %s replicas on one machine or in "
+                   "%" PRIu64 " of %" PRIu64 " keys have all their replicas on one machine or in "
                    "one zone, and would be lost with it",
-                   confined, census->count.keys + census->internal.keys,
-                   confined == 1 ? "has all its" : "have all their");
+                   confined, census->count.keys + census->internal.keys);
 }
 
 static void check_accounts(const struct master *master, struct health *health)

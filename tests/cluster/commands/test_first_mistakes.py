@@ -113,9 +113,7 @@ class OpenStore(ServerTest):
         self.assertRegex(self.larder("ls", "-h", "--json")[0], r'"size": ?1536')
         for option in ("-h", "--h"):
             self.assertEqual(self.larder("ls", option), self.larder("ls", "--help"))
-        for options in (["-h"], ["-h", "docs/"]):
-            self.assertRegex(self.larder("du", *options)[0], r"^ 1\.5K +1 key  /docs/\n")
-        self.assertEqual(self.larder("du", "--h"), self.larder("du", "--help"))
+        self.assertEqual(self.larder("du", "-h"), self.larder("du", "--help"))
 
     def test_an_empty_listing_is_explained_on_a_terminal(self):
         self.larder("bucket", "docs", "--create")

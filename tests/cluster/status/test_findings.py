@@ -132,7 +132,7 @@ class VerifyTest(Checks, ClusterTest):
         self.run_tool(c, 1, "verify")
         repair = self.run_tool(c, 1, "repair", "--wait", "--patience", "1h")
         self.assertIn("no intact replica", repair)
-        self.assertIn("1 of 5 keys has no available replica", repair)
+        self.assertIn("1 of 5 keys have no available replica", repair)
         c.master.kill()
         c.start_master()
         self.wait_unreadable(c.master)

@@ -189,7 +189,7 @@ class CorruptTest(ClusterTest):
         poll("it counts as unreadable", 30,
              lambda: replicas.metric(c.master, "larder_keys_unreadable") == 1, every=0.1)
         status = c.larder("status").stdout.decode()
-        self.assertIn("1 of 1 keys has no available replica", status.splitlines()[0])
+        self.assertIn("1 of 1 keys have no available replica", status.splitlines()[0])
         self.assertNotIn("is copying", status)
         repair = c.larder("repair", "--wait", "--patience", "1s")
         self.assertEqual(repair.returncode, 1)

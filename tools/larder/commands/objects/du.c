@@ -19,7 +19,6 @@
 struct du {
     char *master;
     bool raw, in_bytes, versions, quick;
-    bool human_readable; /* It has no effect, because sizes have units by default. */
 };
 
 struct sum {
@@ -248,8 +247,6 @@ int du_run(int argc, char **argv)
     const struct option_spec options[] = {
         MASTER_OPTION(du.master),
         {"bytes", 'b', OPTION_FLAG, &du.in_bytes, 0, 0, NULL, NULL, "print sizes in bytes"},
-        {"human-readable", 'h', OPTION_FLAG, &du.human_readable, 0, 0, NULL, NULL,
-         "print sizes with units such as 1.5M (default: on, unless you give --bytes)"},
         {"versions", 0, OPTION_FLAG, &du.versions, 0, 0, NULL, NULL,
          "count noncurrent versions too"},
         {"quick", 0, OPTION_FLAG, &du.quick, 0, 0, NULL, NULL,
