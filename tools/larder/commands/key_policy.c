@@ -23,6 +23,9 @@ const char *key_policy_check(char *const *args, int count, bool json)
 {
     static const int counts[] = {[LIST] = 1, [SHOW] = 2, [REMOVE] = 2, [SET] = 3};
     int verb = count ? verb_of(args[0]) : -1;
+    if (count && strcmp(args[0], "attach") == 0)
+        return "there is no 'policy attach'. To set the policies of an access key, run 'larder key "
+               "add NAME --update --policy LIST'";
     if (verb < 0 || count != counts[verb])
         return "'policy' must be followed by 'set NAME FILE', 'show NAME', 'list' or 'remove NAME'";
     if (json && verb > SHOW)

@@ -47,6 +47,9 @@ static const struct {
     {"info|health|ready|ping|stats|df|node", "To see the state of the store, run 'larder status'"},
     {"heal", "To check and repair every object, run 'larder scrub --wait'"},
     {"decommission|decom", "To empty a disk, use 'larder drain'; for a machine, 'larder retire'"},
+    {"replace", "To replace a disk, follow 'Replace a disk' in larder-disks(7)"},
+    {"erasure", "To turn on erasure coding, give 'larder server' an option such as --erasure 4+2, "
+                "as described in larder-erasure(7)"},
     {"layout", "larder places objects automatically. 'larder status' shows the disks, and 'larder "
                "server' adds disks and machines"},
     {"alias|configure|config|login",

@@ -77,8 +77,9 @@ static bool add_path(struct inspection *inspection, const struct server_options 
             return true;
         }
         if (is_inside(dir->path, path) || is_inside(path, dir->path)) {
-            output_error("one of %s and %s is inside the other. Give separate directories",
-                         dir->path, path);
+            output_error("one of %s and %s is inside the other. %s", dir->path, path,
+                         replace ? "Give --replace the same path as in the list of directories"
+                                 : "Give separate directories");
             return false;
         }
     }
