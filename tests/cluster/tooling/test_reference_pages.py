@@ -5,7 +5,7 @@ import re
 import subprocess
 
 import minikeyvalue
-from harness import BIN, ROOT, SLOW, ClusterTest, Server, patience, server_command
+from harness import BIN, ROOT, SLOW, ClusterTest, Server, patience, poll, server_command
 
 
 def examples(page):
@@ -66,6 +66,8 @@ class ExamplesTest(ClusterTest):
             c.volumes[number].dir = nginx.dir
             c.volumes[number].start()
             c.settle()
+        poll("the master has noticed that nginx is gone", 60 * SLOW,
+             lambda: all(volume["kind"] == "larder" for volume in c.admin("/admin/volumes")["volumes"]))
         self.check(c, scrub, varying="(?!)")
         for volume in c.volumes:
             for file in pathlib.Path(volume.dir).glob("sv*/??/??/*"):
