@@ -181,6 +181,24 @@ class PolicyTest(ClusterTest):
             self.assertIn(MARKUP, text_of(response))
             self.assertNotIn(b"<script>", response.body)
 
+    def test_saving_keeps_the_meaning_of_invisible_characters(self):
+        folder = "a\u202a\u202e\u2066\u2069\x7f%E2\u202f/"
+        self.expect(self.s3.put(f"/team/{folder}plan", b"text"), 200)
+        parsed = json.loads(policy("s3:GetObject", f"team/{folder}*", Principal="*"))
+        self.store(json.dumps(parsed, ensure_ascii=False))
+        shown = document_of(self.owner.get(EDITOR))
+        self.assertIn(r"a\u202a\u202e\u2066\u2069\u007f%E2" + "\u202f/", shown)
+        self.assertIn(shown, text_of(self.owner.get("/bucket?prefix=/team/")))
+        self.expect(self.owner.post(EDITOR, document=shown), 303)
+        self.assertEqual(json.loads(self.stored()), parsed)
+        self.expect(self.client("guest").get(f"/team/{folder}plan"), 200)
+
+        del parsed["Statement"][0]["Principal"]
+        self.add_user("invisible", json.dumps(parsed, ensure_ascii=False))
+        shown = document_of(self.root.get("/policy?name=invisible"))
+        self.assertEqual(json.loads(shown), parsed)
+        self.assertNotIn("\u202e", shown)
+
     def test_an_outdated_form_does_not_undo_another_change(self):
         for seen in (PUBLIC, None):
             self.store(seen)
@@ -253,14 +271,15 @@ class PolicyTest(ClusterTest):
 
     def test_a_secret_key_can_be_chosen(self):
         secret, form = "a+b/<c>&'é=%41", {"name": "chooser", "permissions": "read"}
-        for bad in ("two words", "x" * 257, "'quoted'", "a\nb keys"):
+        for bad in ("two words", "x" * 257, "'quoted'", "a\nb keys", "abc", " 1234567 ", "é" * 7):
             refusal = self.expect(self.root.post("/add-access-key", secret=bad, **form), 400)
             self.assertIn("The field 'Secret key' is invalid", text_of(refusal))
         refusal = self.expect(self.root.post("/add-access-key", secret=secret, expires="soon", **form), 400)
         self.assertEqual(field_of(refusal, "secret"), secret)
         self.expect(self.owner.post("/add-access-key", secret=secret, **form), 403)
         self.expect(self.root.post("/add-access-key", secret=f" {secret} ", **form), 200)
-        self.expect(self.root.post("/add-access-key", secret="another", **form), 400)
+        self.expect(self.root.post("/add-access-key", secret="another-one", **form), 400)
+        self.expect(self.root.post("/add-access-key", secret="12345678", **form | {"name": "eight"}), 200)
         self.expect(fetch("GET", self.cluster.url + "/admin/account", None, basic("chooser:" + secret)), 200)
         self.assertNotIn(secret, html.unescape(self.root.get("/access-keys").body.decode()))
         self.assertNotIn(secret, self.console.log_text())

@@ -137,7 +137,8 @@ static void add_form(struct page *page, const struct json *list, const struct ac
          "<label><b>Name</b><input name=name value='$t' required autocapitalize=none "
          "autocomplete=off spellcheck=false><small>Applications use it as the access key "
          "ID.</small></label><label><b>Secret key</b><input name=secret value='$t' "
-         "placeholder=random autocapitalize=none autocomplete=off spellcheck=false><small>Leave it "
+         "placeholder=random minlength=8 autocapitalize=none autocomplete=off "
+         "spellcheck=false><small>Leave it "
          "empty, unless an application already has a secret key.</small></label>"
          "<label><b>Permissions</b>",
          page->token, form->name, form->secret);
@@ -199,7 +200,7 @@ void page_edit_access_key(struct page *page, const struct json *list, const stru
     if (!text.details[DETAIL_PARENT])
         add_policies_field(out, list, policies ? policies : "", !policies);
     if (text.details[DETAIL_DOCUMENT])
-        html(out, "<pre>$l</pre>", text.details[DETAIL_DOCUMENT]);
+        html(out, "<pre>$j</pre>", text.details[DETAIL_DOCUMENT]);
     html(out, "<p class=buttons><a href=/access-keys>Cancel</a> <button class='primary "
               "busy'>Save</button></p></form></section></main>\n");
     account_text_free(&text);

@@ -14,6 +14,8 @@
 #include "tools/larder/api/client.h"
 #include "tools/larder/console/visit.h"
 
+enum { CHOSEN_SECRET_MIN = 8 }; /* In characters. */
+
 /* Returns the master's list of accounts. Otherwise, it renders the reason and returns NULL. */
 static struct json *fetch_accounts(struct visit *visit)
 {
@@ -195,6 +197,13 @@ static bool parse_form(const struct access_key_form *form, const struct json *li
         fault = "policies replace the permissions and buckets, so leave those two as they were";
     if (fault) {
         buf_adds(why, fault);
+        return false;
+    }
+    if (*form->secret && text_characters(form->secret) < CHOSEN_SECRET_MIN) {
+        buf_addf(why,
+                 "the field 'Secret key' is invalid: enter at least %d characters, or leave it "
+                 "empty to get a random secret key",
+                 CHOSEN_SECRET_MIN);
         return false;
     }
     if (*form->secret && (fault = account_text_check_secret(form->secret))) {

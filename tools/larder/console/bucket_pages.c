@@ -316,7 +316,7 @@ static void add_policy(struct buf *out, const struct bucket_page *bucket)
         return;
     html(out, "<section id=bucket-policy><h2>Policy</h2><div class=card>");
     if (policy->document.len)
-        html(out, "<pre tabindex=0>$l</pre>", policy->document.data);
+        html(out, "<pre tabindex=0>$j</pre>", policy->document.data);
     html(out,
          "<div class=work><p>$t</p><a class=button href='/bucket-policy?prefix=$u'>$t policy</a>"
          "</div></div></section>\n",

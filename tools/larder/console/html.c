@@ -48,6 +48,26 @@ static void add_lines(struct buf *out, const char *text)
     }
 }
 
+/* JSON allows DEL and the bidirectional controls in a string. As %XX, they would be other text. */
+static void add_json(struct buf *out, const char *text)
+{
+    struct buf escaped = BUF_INIT;
+    for (size_t i = 0, len = strlen(text); i < len; i++) {
+        const unsigned char *at = (const unsigned char *)text + i;
+        if (len - i >= 3 && is_bidi_control(at)) {
+            buf_addf(&escaped, "\\u%04x", 0x2000 | (at[1] & 0x3f) << 6 | (at[2] & 0x3f));
+            i += 2;
+        } else if (*at == 0x7f) {
+            buf_adds(&escaped, "\\u007f");
+        } else {
+            buf_addc(&escaped, text[i]);
+        }
+    }
+    add_lines(out, buf_text(&escaped));
+    out->failed |= !buf_ok(&escaped);
+    buf_free(&escaped);
+}
+
 static void add_sentence(struct buf *out, const char *text)
 {
     const char *begin, *end;
@@ -91,7 +111,7 @@ void html(struct buf *out, const char *markup, ...)
     va_start(args, markup);
     for (const char *mark; (mark = strchr(markup, '$')); markup = mark + 2) {
         buf_add(out, markup, (size_t)(mark - markup));
-        if (strchr("tlsu", mark[1]))
+        if (strchr("tljsu", mark[1]))
             text = va_arg(args, const char *);
         else if (mark[1] != 'p')
             number = va_arg(args, uint64_t);
@@ -101,6 +121,9 @@ void html(struct buf *out, const char *markup, ...)
             break;
         case 'l':
             add_lines(out, text);
+            break;
+        case 'j':
+            add_json(out, text);
             break;
         case 's':
             add_sentence(out, text);

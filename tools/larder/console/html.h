@@ -12,6 +12,7 @@ struct buf;
  *
  *   $t  a string, escaped; unprintable bytes become %XX
  *   $l  like $t, but line breaks and tabs are kept
+ *   $j  a JSON document: like $l, but unprintable characters in its strings become \uXXXX
  *   $s  a sentence: like $t, but capitalized, and with 'larder …' formatted as code
  *   $u  a string, percent-encoded for a URL
  *   $i  a uint64_t, as in 1234567

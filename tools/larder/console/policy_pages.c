@@ -114,7 +114,7 @@ static void add_document(struct buf *out, const char *document, const char *buck
     buf_adds(&text, document);
     html(out,
          "<label>Document (JSON)<textarea name=document rows=20 required "
-         "spellcheck=false>\n$l</textarea></label>",
+         "spellcheck=false>\n$j</textarea></label>",
          buf_text(&text));
     out->failed |= !buf_ok(&text);
     buf_free(&text);
@@ -166,7 +166,7 @@ void page_bucket_policy(struct page *page, const struct bucket_policy *policy,
                   "the bucket has a policy, saving replaces it.</p>");
     if (policy->has_changed)
         html(out,
-             "<details open><summary>The policy that is now in force</summary><pre>$l</pre>"
+             "<details open><summary>The policy that is now in force</summary><pre>$j</pre>"
              "</details>",
              policy->document.len ? policy->document.data : "The bucket has no policy.");
     const struct policy_template *chosen =
@@ -188,7 +188,7 @@ void page_confirm_bucket_policy(struct page *page, const struct bucket_policy *p
     html(&page->out,
          "<section id=confirm class=panel><h1>Remove the policy of the bucket $t?</h1><p>Clients "
          "lose what it allows, and what it denies is no longer denied. larder keeps no copy of "
-         "it.</p><pre>$l</pre><form class=buttons method=post "
+         "it.</p><pre>$j</pre><form class=buttons method=post "
          "action='/bucket-policy?prefix=/$u/&amp;remove'><input type=hidden name=token value=$t>"
          "<input type=hidden name=was value='$t'><a href='/bucket?prefix=/$u/'>Cancel</a>"
          "<button class='primary bad'>Remove</button></form></section></main>\n",
