@@ -48,6 +48,24 @@ class UnknownCommands(unittest.TestCase):
                 "admin": "status", "help admin policy": "key policy list"}.items():
             self.assertIn(f"'larder {advice}'", self.refusal(line))
 
+    def test_tasks_that_have_no_command(self):
+        self.assertIn("'Replace a disk' in larder-disks(7)", self.refusal("replace /mnt/disk2"))
+        self.assertRegex(self.refusal("erasure"), r"'larder server' .*--erasure .*larder-erasure\(7\)")
+
+    def test_the_verbs_of_key(self):
+        for line, advice in {"create me": "add NAME", "ls": "list", "rm me": "remove NAME",
+                             "policy attach readonly me": "add NAME --update --policy LIST",
+                             "add me hush-hush": "add NAME --import-secret FILE"}.items():
+            self.assertIn(f"'larder key {advice}'", self.refusal("key " + line))
+        for line in ("key add me hush-hush", "key create me hush-hush"):
+            self.assertNotIn("hush", self.refusal(line))
+        self.assertTrue(self.refusal("key xyzzy").endswith("discard; see 'larder key --help'\n"))
+
+    def test_ls_is_always_recursive(self):
+        for option in ("--recursive", "-R"):
+            self.assertIn(f"subfolders, so leave out {option}\n", larder("ls", "docs/", option, status=2)[1])
+        self.assertNotIn("subfolders", larder("ls", "--xyzzy", status=2)[1])
+
     def test_typing_errors(self):
         for word, names in {"stauts": ["status"], "STATUS": ["status"], "bukcet": ["bucket"], "gte": ["get"],
                             "rebal": ["rebalance"], "sta": ["status", "stat"], "hlep": ["help"]}.items():
@@ -93,6 +111,24 @@ class OpenStore(ServerTest):
         self.assertIn("'larder put KEY FILE'", self.larder("put", "note.txt", status=1)[1])
         self.assertIn("needs -r", self.larder("get", "docs", status=1)[1])
         self.assertNotIn("needs -r", self.larder("get", "absent", status=1)[1])
+
+    def test_put_into_a_bucket_without_a_slash(self):
+        self.larder(*advised(self.larder("put", "note.txt", "photos", status=1)[1]))
+        self.assertEqual(self.larder("ls")[0], "/photos/note.txt\n")
+
+    def test_get_with_the_file_first(self):
+        self.larder("put", "note.txt", "docs/")
+        self.assertRegex(self.larder("get", "copy.txt", "docs/note.txt", status=1)[1],
+                         r"temporary file.*\n.*no local directory docs/\. .*'larder get KEY FILE'")
+        for file in ("copy.txt", "data/copy.txt", "-"):
+            self.assertNotIn("KEY FILE", self.larder("get", "docs/absent", file, status=1)[1])
+
+    def test_replace_with_a_mount_point(self):
+        self.store.stop()
+        (self.store / "mount/larder").mkdir(parents=True)
+        self.assert_refused(self.store, ["data", "mount/larder", "--replace", "mount"],
+                            "Give --replace the same path")
+        self.assert_refused(self.store, ["data", "mount/larder", "mount"], "Give separate directories")
 
     def test_only_a_terminal_gets_headings(self):
         self.larder("put", "note.txt", "docs/")
@@ -225,6 +261,22 @@ class DefaultPorts(NetworkTest):
         env.update(LARDER_MASTER="https://localhost:3000", LARDER_SECRET_FILE=self.store.settings["secret"])
         notes = self.larder("key", "add", "me", "--bucket", "absent", env=env)[1]
         self.assertIn("'larder bucket NAME --create'", notes)
+
+    def test_the_consoles_port(self):
+        self.store.start("data", "--listen", "0.0.0.0")
+        ca = ("--tls-ca", self.store.settings["tls-ca"])
+        for command in (["ls"], ["status"], ["get", "key"], ["put", "key", __file__]):
+            error = self.larder(*command, *ca, "-m", self.store.url.replace(":3000", ":3080"), status=1)[1]
+            self.assertIn("that is the console's port", error, command)
+        self.assertNotIn("console", self.larder("ls", *ca, "-m", self.store.url, status=1)[1])
+
+    def test_the_ca_of_an_earlier_store(self):
+        self.store.start("earlier", "--listen", "0.0.0.0")
+        env = {"LARDER_TLS_CA": self.store.settings["tls-ca"]}
+        self.store.stop()
+        self.store.start("data", "--listen", "0.0.0.0")
+        self.assertRegex(self.larder("ls", "-m", self.store.url, env=env, status=1)[1],
+                         r"another store responds.*--token and --replace.*set LARDER_TLS_CA or --tls-ca")
 
     def test_an_error_of_get_has_no_signature(self):
         self.store.start("data", "--listen", "0.0.0.0")

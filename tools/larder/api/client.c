@@ -726,6 +726,9 @@ static void explain_no_master(const struct client *client, struct buf *out)
     if (!proxy_failed && !running)
         buf_adds(out, advice_for(first));
     buf_adds(out, advice);
+    if (strstr(client->failures[0].why, "another store") &&
+        (getenv("LARDER_TLS_CA") || !local_config_lists(client->masters[0])))
+        buf_adds(out, ". If the store was restored, set LARDER_TLS_CA or --tls-ca to its new CA");
     size_t unadvised = out->len;
     if (running)
         local_config_advise(out);
@@ -762,7 +765,10 @@ void client_why(const struct client *client, enum status st, struct buf *out)
         buf_addf(out, ": %s responded with %d (%s)", master, http, status_reason(http));
         if (client_reason(client, &reason))
             buf_addf(out, ": %s", buf_text(&reason));
-        if (http == 401)
+        if (client_header(client, "Larder-Console"))
+            buf_adds(out, "; that is the console's port. This command needs the master's native "
+                          "port (3000 by default)");
+        else if (http == 401)
             local_config_advise(out);
         else if (http == 307 || http == 409)
             buf_adds(out, "; try again in a moment");

@@ -70,7 +70,7 @@ static enum status fetch_page(struct object_list *list, const char *start)
                                   : client_json(list->client);
     if (json_is_list(items_of(list)))
         return ST_OK;
-    if (!list->quiet && ok)
+    if (!list->quiet && ok && !client_header(list->client, "Larder-Console"))
         output_error("could not list the keys: this master is too old to report %s; upgrade it",
                      list->versions ? "versions" : "sizes");
     else if (!list->quiet)

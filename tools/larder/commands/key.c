@@ -22,6 +22,7 @@
 #include "common/base/json_writer.h"
 #include "common/base/loop.h"
 #include "common/base/options.h"
+#include "common/base/text.h"
 #include "common/format/network/address.h"
 #include "tools/larder/api/account_options.h"
 #include "tools/larder/api/accounts.h"
@@ -858,6 +859,21 @@ static int choose_location(struct key_command *key, bool needs_store)
                  "master with --master URL, or a file with --file FILE");
 }
 
+static int refuse_verb(const char *word)
+{
+    static const char *const synonyms[][2] = {
+        {"create|new", "add NAME"}, {"ls", "list"}, {"rm|delete", "remove NAME"}};
+    struct buf hint = BUF_INIT;
+    for (size_t i = 0; i < sizeof synonyms / sizeof *synonyms; i++)
+        if (text_choice(synonyms[i][0], word, strlen(word)) >= 0)
+            buf_addf(&hint, ". Did you mean 'larder key %s'?", synonyms[i][1]);
+    output_error("key: the first argument must be add, list, remove, policy or discard; see "
+                 "'larder key --help'%s",
+                 buf_text(&hint));
+    buf_free(&hint);
+    return EXIT_TROUBLE;
+}
+
 static int run(struct key_command *key, char *const *args, int count)
 {
     const char *word = count ? args[0] : "";
@@ -869,7 +885,13 @@ static int run(struct key_command *key, char *const *args, int count)
                                                         : NULL;
     int expected = action == list_accounts || action == discard_accounts ? 1 : 2;
     if (!action)
-        return usage("the first argument must be add, list, remove, policy or discard");
+        return refuse_verb(word);
+    if (action == add_account && count == 3) {
+        output_error(
+            "key: there are too many arguments; see 'larder key --help'. To choose the secret key, "
+            "write it to a file and run 'larder key add NAME --import-secret FILE'");
+        return EXIT_TROUBLE;
+    }
     if (action == manage_policies) {
         key->policy_args = args + 1;
         const char *fault = key_policy_check(key->policy_args, count - 1, key->json);

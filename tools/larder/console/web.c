@@ -285,6 +285,7 @@ static void begin_exchange(struct web *web, struct connection *connection)
 static void arrived(void *arg, struct connection *connection)
 {
     struct web *web = arg;
+    connection_add_header(connection, "Larder-Console", "true"); /* See client_why(). */
     connection_add_header(connection, "Cache-Control", "no-store");
     connection_add_header(connection, "X-Content-Type-Options", "nosniff");
     connection_add_header(connection, "Cross-Origin-Resource-Policy", "same-origin");

@@ -5,6 +5,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <stdatomic.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -66,6 +67,17 @@ static void add_destination(struct buf *path, const char *file, const struct key
         buf_adds(path, file[strlen(file) - 1] == '/' ? name + 1 : name);
 }
 
+/* In `larder get FILE KEY`, the key's bucket is mistaken for a local directory. */
+static void explain_missing_directory(const char *file)
+{
+    char *directory = strndup(file, (size_t)(tree_name(file) - file));
+    if (directory && *directory && access(directory, F_OK) != 0 && errno == ENOENT)
+        output_error("there is no local directory %s. Create it, or check that the key comes "
+                     "first, as in 'larder get KEY FILE'",
+                     directory);
+    free(directory);
+}
+
 /* Downloads one object and returns the exit status. `file` is NULL if the FILE argument was
  * omitted. */
 static int get_one(const struct get *get, const char *text, const char *file)
@@ -94,6 +106,8 @@ static int get_one(const struct get *get, const char *text, const char *file)
             (arguments_is_folder(key.bytes) ||
              object_list_find_folder(download.client, key.bytes, key.len) == OBJECT_FOUND))
             output_error("downloading a folder needs -r");
+        else if (result != EXIT_OK && file)
+            explain_missing_directory(file);
     }
     progress_free(share.progress);
     http_fetcher_free(download.fetcher);

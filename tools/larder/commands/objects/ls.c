@@ -392,5 +392,9 @@ int ls_run(int argc, char **argv)
     static char help[] = "--help";
     if (argc == 2 && strcmp(argv[1], "-h") == 0) /* On its own, -h abbreviates --help. */
         argv[1] = help;
-    return arguments_run(&program, argc, argv, 0, 1, resolve_url, &ls);
+    int result = arguments_run(&program, argc, argv, 0, 1, resolve_url, &ls);
+    for (int i = 1; result == EXIT_TROUBLE && i < argc; i++)
+        if (strcmp(argv[i], "--recursive") == 0 || strcmp(argv[i], "-R") == 0)
+            output_error("ls always includes all subfolders, so leave out %s", argv[i]);
+    return result;
 }

@@ -80,6 +80,10 @@ static void suggest_order(const char *first, const char *second)
         return;
     if (S_ISDIR(info.st_mode))
         output_error("to store a directory, run 'larder put -r %s %s/'", first, second);
+    else if (*second && !strchr(second + 1, '/'))
+        output_error("to store the file in the bucket %s, run 'larder put %s %s/'. Otherwise the "
+                     "key comes before the file, as in 'larder put BUCKET/NAME %s'",
+                     second, first, second, first);
     else
         output_error("the key comes before the file: run 'larder put %s %s'. To store the file "
                      "under its own name in a folder, end the folder's name with '/'",
