@@ -163,7 +163,9 @@ void account_text_compose(struct buf *line, const char *name, const struct accou
     struct account_text marked = {.permissions = permissions};
     buf_adds(&marked.prefixes, buf_text(wanted->prefixes.len ? &wanted->prefixes : &old->prefixes));
     account_text_mark_permissions(&marked);
-    buf_addf(line, "%s %s ", name, anonymous ? "-" : secret);
+    buf_addf(line, "%s ", name);
+    credentials_add_secret(line, anonymous ? "-" : secret);
+    buf_addc(line, ' ');
     credentials_add_permissions(line, marked.permissions & ~(unsigned)RIGHT_KEYS);
     add_expiry(line, ',', has_details ? DETAILS_GUARD_MS : expires_ms);
     buf_adds(line, buf_text(&marked.prefixes));
@@ -292,8 +294,8 @@ const char *account_text_parse_json(struct account_text *account, const struct j
         account->expires_ms = EXPIRES_NEVER;
     else if (json_member(json, "expires") && !credentials_parse_time(expires, &account->expires_ms))
         return "'expires' must be 'never', a date, or a time such as 2030-01-31T12:00:00Z";
-    if (json_member(json, "secret_key") && account_text_check_secret(secret))
-        return "'secret_key' must have 1 to 256 bytes, without spaces or surrounding quotes";
+    if (json_member(json, "secret_key") && account_text_check_any_secret(secret))
+        return "'secret_key' " SECRET_KEY_RULE;
     buf_adds(&account->secret, secret);
     return account_text_ok(account) ? NULL : status_text(ST_NO_MEMORY);
 }
@@ -311,15 +313,28 @@ const char *account_text_check_name(const char *name)
            "':', ',' or '#'";
 }
 
-const char *account_text_check_secret(const char *secret)
+const char *account_text_check_any_secret(const char *secret)
 {
     size_t len = strlen(secret);
     for (size_t i = 0; i < len; i++)
-        if ((unsigned char)secret[i] < ' ' || text_space(secret + i))
-            return "it must contain only the secret key, which cannot have spaces or line breaks";
+        if (secret[i] != ' ' && ((unsigned char)secret[i] < ' ' || text_space(secret + i)))
+            return "it must contain only the secret key, which cannot have line breaks, tabs or "
+                   "special spaces";
     if (!len || len > SECRET_LENGTH_MAX || strcmp(secret, "-") == 0)
         return "it must contain a secret key of at most 256 bytes";
+    if (*secret == ' ' || secret[len - 1] == ' ') /* The console's sign-in would drop that space. */
+        return "the secret key cannot start or end with a space";
+    if (credentials_is_encoded_secret(secret))
+        return "give the secret key itself, and not its form in the credentials file";
     return strchr("\"'", *secret) && secret[len - 1] == *secret
                ? "write the secret key without quotes"
                : NULL;
+}
+
+const char *account_text_check_secret(const char *secret)
+{
+    for (const char *at = secret; *at; at++)
+        if ((unsigned char)*at < ' ' || text_space(at))
+            return "it must contain only the secret key, which cannot have spaces or line breaks";
+    return account_text_check_any_secret(secret);
 }

@@ -165,7 +165,7 @@ class OneMaster(Case, ClusterTest):
                              (export(**ann, groups=None), "groups.json is missing"),
                              (export(**ann, groups={"g": {"status": "enabled", "members": "ann"}}),
                               "MinIO's format"),
-                             (export(users={"ann": {**USER, "secretKey": SECRET + " x"}}), "without spaces")):
+                             (export(users={"ann": {**USER, "secretKey": SECRET + " "}}), "without spaces")):
             self.assertIn(reason, self.run_import(path, status=1))
         self.assertEqual(self.accounts(), before)
 

@@ -103,7 +103,7 @@ class OneMaster(KeysTest, BackupTest):
         self.keys(m, "remove", "shop")
         self.assertEqual(self.status(m, rotated), 403)
 
-        for mistake in ({"prefix": "/a/"}, {"prefixes": "/a/"}, {"secret_key": "a admin"}, {"expires": 1},
+        for mistake in ({"prefix": "/a/"}, {"prefixes": "/a/"}, {"secret_key": "a\tadmin"}, {"expires": 1},
                         {"access_key": "a b"}, {"permissions": ["all"]}, {"action": "grant"}):
             self.expect(self.post(m, **{"action": "add", "access_key": "new", **mistake}), 400)
         with ThreadPoolExecutor(6) as pool:

@@ -172,7 +172,7 @@ class RootKeyTest(Checks, ServerTest):
                 (["MINIO_ROOT_PASSWORD=hidden"], [], "MINIO_ROOT_USER is empty or not set"),
                 (variables(("a b", "hidden")), [], "LARDER_ROOT_USER is not valid: a name must"),
                 (variables(("Anonymous", "hidden")), [], "stands for unsigned requests"),
-                (variables(("app", "hidden words")), [], "cannot have spaces"),
+                (variables(("app", "hidden\twords")), [], "tabs"),
                 (variables(("app", "hidden\nx y admin")), [], "line breaks"),
                 (variables(("app", '"hidden"')), [], "without quotes"),
                 (variables(("app", "hidden" * 50)), [], "at most 256 bytes"),

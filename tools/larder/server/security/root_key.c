@@ -98,7 +98,7 @@ static bool check_key(const struct root_key *key, const char *secret_origin, boo
         output_error("%s is not valid: that name stands for unsigned requests", key->origin);
     else if ((why = account_text_check_name(key->name)))
         output_error("%s is not valid: %s", key->origin, why);
-    else if ((why = buf_ok(&key->secret) ? account_text_check_secret(buf_text(&key->secret))
+    else if ((why = buf_ok(&key->secret) ? account_text_check_any_secret(buf_text(&key->secret))
                                          : status_text(ST_NO_MEMORY)))
         output_error("%s is not valid: %s", secret_origin, why);
     else
@@ -243,7 +243,9 @@ static bool replace_line(struct buf *content, unsigned number, const char *line,
 
 static void add_line(struct buf *line, const struct root_key *key, const char *mark)
 {
-    buf_addf(line, "%s %s admin " CREDENTIALS_KEYS_MARK " %s", key->name, key->secret.data, mark);
+    buf_addf(line, "%s ", key->name);
+    credentials_add_secret(line, key->secret.data);
+    buf_addf(line, " admin " CREDENTIALS_KEYS_MARK " %s", mark);
 }
 
 /* Sets `has_changed` for this edit, and adds to the other members of `outcome`. */
