@@ -1,4 +1,5 @@
 """What the image `minio` adds, without an image: bucket folders, the small mc, and the work of root."""
+import json
 import os
 import pathlib
 import re
@@ -149,6 +150,39 @@ class McTest(ServerTest):
         self.assertIn("another client", self.mc("anonymous set none store/site", status=1))
         self.assertEqual(rights(), ["r"] * 3)
 
+    def test_only_a_new_bucket_gets_its_permission(self):
+        names = ["old", "download", "upload", "public", "none", "private", "plain"]
+
+        def restart():
+            self.store.stop()
+            self.store.start("a", env=[*KEY, "LARDER_BUCKETS=old:public, plain;"
+                                       + ",".join(f"{name}:{name}" for name in names[1:-1])])
+
+        def rights():
+            """Returns where a stranger can list (l), read (r) and write (w)."""
+            return ["l" * (fetch("GET", f"{self.url}/{name}").status == 200)
+                    + "r" * (fetch("GET", f"{self.url}/{name}/x").status == 200)
+                    + "w" * (fetch("PUT", f"{self.url}/{name}/y", b"y").status == 200) for name in names]
+
+        def grants(name):
+            policy = json.loads(self.store.s3().request("GET", "/" + name, policy="").body)
+            return {(action, *statement["Resource"]) for statement in policy["Statement"]
+                    for action in statement["Action"]}
+        self.mc("mb store/old")
+        restart()
+        self.fill(self.store, {f"/{name}/x": b"x" for name in names})
+        self.assertEqual(rights(), ["", "lr", "w", "lrw", "", "", ""])
+        self.assertIn("cannot restrict", self.mc("anonymous set download store/public/a/", status=1))
+        self.assertIn("cannot restrict", self.mc("anonymous set none store/download/a/", status=1))
+        for name in names[1:4]:
+            initial = grants(name)
+            self.mc(f"anonymous set {name} store/{name}")
+            self.assertEqual(grants(name), initial)
+        self.mc("anonymous set none store/download")
+        self.mc("anonymous set download store/public")
+        restart()
+        self.assertEqual(rights(), ["", "", "w", "lr", "", "", ""])
+
 
 @unittest.skipUnless(os.geteuid() == 0, "needs root to change a file's owner")
 class RootTest(unittest.TestCase):
@@ -203,8 +237,7 @@ class RootTest(unittest.TestCase):
         shutil.copy(PACKAGE / "minio/default-command.sh", self.dir / "bin")
         said = self.enter("default-command.sh", [*KEY, "MINIO_DATA_DIR=data",
                                                  "MINIO_DEFAULT_BUCKETS=one:download, two;three:none"])
-        self.assertIn("\nLARDER_BUCKETS=one two three\n", said)
-        self.assertEqual(re.findall("'mc (.*)'", said), ["anonymous set download ALIAS/one"])
+        self.assertIn("\nLARDER_BUCKETS=one:download, two;three:none\n", said)
 
     def test_root_does_not_act_on_what_user_900_can_change(self):
         make_folders(self.top, "volume/inner", "system")

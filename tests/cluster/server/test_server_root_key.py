@@ -185,7 +185,9 @@ class RootKeyTest(Checks, ServerTest):
                  "LARDER_ROOT_USER_FILE is set, but LARDER_ROOT_PASSWORD is empty"),
                 (variables(("a" * 600, "hidden")), [], "LARDER_ROOT_USER is not valid"),
                 *((["LARDER_BUCKETS=good," + name], [], f"LARDER_BUCKETS: '{name[:64]}' cannot be a bucket")
-                  for name in ("Uploads", "my_files", "admin", "media:public", "ab", "x" * 100))):
+                  for name in ("Uploads", "my_files", "admin", "ab", "x" * 100)),
+                *((["LARDER_BUCKETS=good,media:" + permission], [], "media has an unknown permission")
+                  for permission in ("custom", "Public", "down", "download:upload"))):
             store.env = env
             self.assertIn(message, store.run("a", *args, status=2))
             self.assertEqual(snapshot(store.top), {})

@@ -3,21 +3,18 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <stdio.h>
 #include <string.h>
 #include <unistd.h>
 
 #include "common/base/json.h"
 #include "common/base/loop.h"
-#include "common/format/bucket_name.h"
-#include "common/format/objects/key.h"
-#include "tools/larder/api/buckets/buckets.h"
 #include "tools/larder/api/client.h"
 #include "tools/larder/server/disks/bucket_folders.h"
 #include "tools/larder/server/disks/directories.h"
 #include "tools/larder/server/files.h"
 #include "tools/larder/server/network/master_client.h"
 #include "tools/larder/server/processes/child.h"
+#include "tools/larder/server/security/initial_buckets.h"
 #include "tools/larder/terminal/output.h"
 
 #define PENDING_FILE "pending"
@@ -33,15 +30,10 @@ enum {
 static bool parse_buckets(const char *origin, const char *list, struct buf *buckets)
 {
     for (list += strspn(list, SEPARATORS); *list; list += strspn(list, SEPARATORS)) {
-        char name[KEY_BUCKET_MAX + 2];
         size_t len = strcspn(list, SEPARATORS);
-        (void)snprintf(name, sizeof name, "%.*s", (int)len, list);
-        const char *why = bucket_name_check(name);
-        if (why) {
-            output_error("%s: '%s' cannot be a bucket: %s", origin, options_redact(name), why);
+        if (!initial_bucket_check(origin, list, len))
             return false;
-        }
-        buf_addf(buckets, "%s\n", name);
+        buf_addf(buckets, "%.*s\n", (int)len, list);
         list += len;
     }
     if (!buf_ok(buckets))
@@ -110,20 +102,15 @@ static bool create_buckets(struct machine *machine, struct buf *why)
         return true;
     uint64_t until_ms = loop_now_ms() + TURN_MS;
     struct client *client = client_new(machine->master);
-    struct buf reason = BUF_INIT;
     bool ok = client != NULL;
     if (!ok)
         buf_adds(why, "the master cannot be contacted");
     while (ok && provisions->created < provisions->buckets.len && loop_now_ms() < until_ms) {
-        char name[KEY_BUCKET_MAX + 1];
         const char *line = provisions->buckets.data + provisions->created;
-        (void)snprintf(name, sizeof name, "%.*s", (int)strcspn(line, "\n"), line);
-        if ((ok = buckets_make(client, name, &reason)))
-            provisions->created += strlen(name) + 1;
-        else
-            buf_addf(why, "cannot create the bucket %s%s", name, buf_text(&reason));
+        size_t len = strcspn(line, "\n");
+        if ((ok = initial_bucket_create(client, line, len, &provisions->was_missing, why)))
+            provisions->created += len + 1;
     }
-    buf_free(&reason);
     client_free(client);
     return ok;
 }

@@ -18,8 +18,9 @@ struct child;
 struct machine;
 
 struct provisions {
-    struct buf buckets; /* The names, each followed by a newline. */
+    struct buf buckets; /* The entries (initial_buckets.h), each followed by a newline. */
     size_t created;     /* The length of the part of `buckets` that has been handled. */
+    bool was_missing;   /* This start has found that the next bucket did not exist. */
     bool has_any;       /* This start has something to provide. */
     bool is_pending;    /* The store has yet to confirm it. */
     uint64_t failing_since_ms;

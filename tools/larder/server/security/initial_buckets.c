@@ -1,0 +1,116 @@
+/* Checks and creates the buckets of --buckets; see initial_buckets.h. */
+#include "tools/larder/server/security/initial_buckets.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "common/base/buf.h"
+#include "common/base/options.h"
+#include "common/format/bucket_name.h"
+#include "common/format/objects/key.h"
+#include "common/format/xml.h"
+#include "tools/larder/api/buckets/bucket_route.h"
+#include "tools/larder/api/buckets/buckets.h"
+#include "tools/larder/api/client.h"
+#include "tools/larder/terminal/output.h"
+
+static const struct permission {
+    const char *suffix;
+    bool downloads, uploads;
+} permissions[] = {{"", false, false},         {":", false, false},        {":none", false, false},
+                   {":private", false, false}, {":download", true, false}, {":upload", false, true},
+                   {":public", true, true}};
+
+enum { NAME_SIZE = KEY_BUCKET_MAX + 2 }; /* A name that is too long stays too long. */
+
+/* Sets `name`, and returns the permission, or NULL if that is unknown. */
+static const struct permission *split(const char *entry, size_t len, char name[NAME_SIZE])
+{
+    const char *colon = memchr(entry, ':', len);
+    size_t name_len = colon ? (size_t)(colon - entry) : len;
+    (void)snprintf(name, NAME_SIZE, "%.*s", (int)name_len, entry);
+    for (size_t i = 0; i < sizeof permissions / sizeof *permissions; i++)
+        if (strlen(permissions[i].suffix) == len - name_len &&
+            !memcmp(permissions[i].suffix, entry + name_len, len - name_len))
+            return &permissions[i];
+    return NULL;
+}
+
+bool initial_bucket_check(const char *origin, const char *entry, size_t len)
+{
+    char name[NAME_SIZE];
+    const struct permission *permission = split(entry, len, name);
+    const char *why = bucket_name_check(name);
+    if (why)
+        output_error("%s: '%s' cannot be a bucket: %s", origin, options_redact(name), why);
+    else if (!permission)
+        output_error("%s: the bucket %s has an unknown permission. After the colon, write none, "
+                     "private, download, upload or public",
+                     origin, name);
+    return !why && permission;
+}
+
+static void add_statement(struct buf *out, const char *actions, const char *bucket,
+                          const char *objects)
+{
+    buf_addf(out,
+             "%s{\"Effect\":\"Allow\",\"Principal\":{\"AWS\":[\"*\"]},\"Action\":[%s],"
+             "\"Resource\":[\"arn:aws:s3:::%s%s\"]}",
+             buf_text(out)[out->len ? out->len - 1 : 0] == '}' ? "," : "", actions, bucket,
+             objects);
+}
+
+/* The first line, and the single line for all statements, are those of tools/package/mc.sh. That
+ * script can change only a policy with this layout. */
+static void add_policy(struct buf *out, const char *bucket, const struct permission *permission)
+{
+    buf_adds(out, "{\"Version\":\"2012-10-17\", \"Statement\":[\n");
+    add_statement(out, "\"s3:GetBucketLocation\"", bucket, "");
+    if (permission->downloads) {
+        add_statement(out, "\"s3:ListBucket\"", bucket, "");
+        add_statement(out, "\"s3:GetObject\"", bucket, "/*");
+    }
+    if (permission->uploads) {
+        add_statement(out, "\"s3:ListBucketMultipartUploads\"", bucket, "");
+        add_statement(out,
+                      "\"s3:AbortMultipartUpload\",\"s3:DeleteObject\","
+                      "\"s3:ListMultipartUploadParts\",\"s3:PutObject\"",
+                      bucket, "/*");
+    }
+    buf_adds(out, "\n]}");
+}
+
+/* Sets *is_missing. Only an explicit NoSuchBucket counts, because a mistake would open a bucket. */
+static bool look_up(struct client *client, const char *name, bool *is_missing, struct buf *why)
+{
+    struct xml *root = NULL;
+    enum status st = bucket_route_get(client, name, "versioning", &root);
+    *is_missing = !st && xml_has_text(root, "Code", "NoSuchBucket");
+    bool ok = *is_missing || (!st && client_status(client) == 200);
+    if (!ok)
+        bucket_route_why(client, st, root, why);
+    xml_free(root);
+    return ok;
+}
+
+bool initial_bucket_create(struct client *client, const char *entry, size_t len, bool *was_missing,
+                           struct buf *why)
+{
+    char name[NAME_SIZE];
+    struct buf reason = BUF_INIT, policy = BUF_INIT;
+    const struct permission *permission = split(entry, len, name);
+    bool opens = permission && (permission->downloads || permission->uploads);
+    bool ok = (!opens || *was_missing || look_up(client, name, was_missing, &reason)) &&
+              buckets_make(client, name, &reason);
+    if (ok && opens && *was_missing) {
+        add_policy(&policy, name, permission);
+        ok = bucket_route_change(client, "PUT", name, "policy", &policy, &reason);
+    }
+    if (ok)
+        *was_missing = false;
+    else
+        buf_addf(why, "cannot create the bucket %s%s", name, buf_text(&reason));
+    buf_free(&reason);
+    buf_free(&policy);
+    return ok;
+}
