@@ -1,6 +1,6 @@
 #!/bin/bash
 # The images' `mc`. It has the few commands of MinIO's client that services run inside the server's
-# container, in health checks and to create their buckets. It refuses all others.
+# container, in health checks and to create buckets and users. It refuses all others.
 set -euo pipefail
 umask 077
 
@@ -10,7 +10,13 @@ mc ping --count N ALIAS
 mc ls ALIAS
 mc mb [--ignore-existing] [--with-versioning] [--with-lock] ALIAS/BUCKET...
 mc version enable ALIAS/BUCKET
-mc anonymous set private|download|upload|public ALIAS/BUCKET[/PREFIX]"
+mc anonymous set private|download|upload|public ALIAS/BUCKET[/PREFIX]
+mc admin info ALIAS
+mc admin user add ALIAS USER SECRET_KEY
+mc admin user svcacct add --access-key KEY --secret-key KEY [--policy FILE] ALIAS USER
+mc admin policy create ALIAS POLICY FILE
+mc admin policy attach ALIAS POLICY... --user USER"
+readonly WITH_VALUE='-@(api|path|region|count|c|config-dir|C|user|u|access-key|secret-key|policy|name|description)'
 readonly ADVICE="Run MinIO's own mc in another container, or use 'larder help'; see larder-containers(7)"
 
 fail()
@@ -33,8 +39,15 @@ read_arguments()
     local name
     while (($#)); do
         name=${1%%=*}
-        [[ $1 != -*=* || ${name/#--/-} == -@(api|path|region|count|c|config-dir|C) ]] ||
-            refuse "a value for the option $name"
+        # shellcheck disable=SC2053 # WITH_VALUE is a pattern.
+        if [[ ${name/#--/-} == $WITH_VALUE ]]; then
+            [[ $1 == *=* ]] || { (($# > 1)) && shift && set -- "=$1" "${@:2}"; } || fail "$name needs a value"
+            case $name in -c) name=count ;; -C) name='config-dir' ;; -u) name=user ;; esac
+            options[${name#"${name%%[!-]*}"}]=${1#*=}
+            shift
+            continue
+        fi
+        [[ $1 != -*=* ]] || refuse "a value for the option $name"
         case ${name/#--/-} in
         -q | -quiet | -no-color | -disable-pager | -dp) ;;
         -json | -insecure | -debug | -ignore-existing | -with-versioning | -with-lock | -exit)
@@ -43,11 +56,6 @@ read_arguments()
         -p) options[ignore-existing]=1 ;;
         -l) options[with-lock]=1 ;;
         -x) options[exit]=1 ;;
-        -api | -path | -region | -count | -c | -config-dir | -C)
-            [[ $1 == *=* ]] || { (($# > 1)) && shift && set -- "=$1" "${@:2}"; } || fail "$name needs a value"
-            case $name in -c) name=count ;; -C) name=config-dir ;; esac
-            options[${name#"${name%%[!-]*}"}]=${1#*=}
-            ;;
         -h | -help) exec echo "$USAGE" ;;
         -v | -version)
             ((${#words[@]} == 0 && $# == 1)) || refuse "the option $name in a command"
@@ -109,22 +117,33 @@ resolve_bucket()
     [[ $bucket ]] || fail "'$1' names no bucket. Write ALIAS/BUCKET"
 }
 
+# Prints $1 as a string of JSON, which curl's configuration understands too.
+quote()
+{
+    local text=${1//\\/\\\\}
+    text=${text//\"/\\\"} text=${text//$'\n'/\\n} text=${text//$'\r'/\\r}
+    printf '"%s"' "${text//$'\t'/\\t}"
+}
+
 # request METHOD PATH [CURL_OPTION]...: sets `body`, and succeeds if the response does. Otherwise, it sets
-# `problem`. It waits for a server that is still starting. The secret key stays out of curl's arguments.
+# `problem`. It waits for a server that is still starting. The secret key stays out of curl's arguments,
+# and so does a body in `secret_body`.
 request()
 {
-    local status attempt user=${key//\\/\\\\} flags=(--silent --show-error --globoff --max-time 60)
+    local status attempt config= flags=(--silent --show-error --globoff --max-time 60)
+    [[ ! $key ]] || config="user = $(quote "$key")"
+    [[ ! $secret_body ]] || config+=$'\n'"data-raw = $(quote "$secret_body")"
     [[ ! $key ]] || flags+=(--aws-sigv4 aws:amz:us-east-1:s3 -H "x-amz-content-sha256: UNSIGNED-PAYLOAD")
     [[ ! ${options[insecure]-} ]] || flags+=(--insecure)
     for ((attempt = 1; ; attempt++)); do
         body=$(curl --disable "${flags[@]}" --config - --request "$1" --write-out '\n%{http_code}' "${@:3}" \
-            --url "$url$2" <<<"${key:+user = \"${user//\"/\\\"}\"}" 2>&1) || true
+            --url "$url$2" <<<"$config" 2>&1) || true
         status=${body##*$'\n'} body=${body%$'\n'*}
         [[ $status == @(000|503) ]] && ((attempt < ${attempts:-10})) || break
         sleep 1
     done
     problem=${body:-the response has the status $status}
-    [[ ! $body =~ \<Message\>(.*)\</Message\> ]] || problem=${BASH_REMATCH[1]}
+    ! [[ $body =~ \<Message\>(.*)\</Message\> || $body =~ \"Message\":\"([^\"]*) ]] || problem=${BASH_REMATCH[1]}
     [[ $status == 2?? ]]
 }
 
@@ -289,10 +308,179 @@ set_anonymous()
     report "Access permission for \`${words[1]}\` is set to \`$permission\`"
 }
 
+# --- mc admin ---
+
+resolve_store()
+{
+    resolve "$1"
+    [[ ! $bucket ]] || fail "'$1' names a bucket. Write only the alias"
+}
+
+# Prints $1 as the value of a parameter in a URL.
+encode()
+{
+    local LC_ALL=C at byte
+    for ((at = 0; at < ${#1}; at++)); do
+        byte=${1:at:1}
+        if [[ $byte == [A-Za-z0-9._~-] ]]; then printf %s "$byte"; else printf %%%02X "'$byte"; fi
+    done
+}
+
+# admin METHOD PATH [CURL_OPTION]...: sends a request to MinIO's admin API. Older releases of curl sign the
+# parameters in the given order, so they must be sorted. curl 8.14 signs a plus sign in them wrongly.
+admin()
+{
+    [[ $2 != *%2B* ]] || refuse "a name with a plus sign"
+    request "$1" "/minio/admin/v3/$2" --user-agent "larder-mc madmin-go" "${@:3}"
+}
+
+# Sets `document` to the content of the file $1. An inherited descriptor may belong to root, so that this
+# user could not open it again.
+read_document()
+{
+    local path=${1/#\/dev\/stdin//dev/fd/0}
+    if [[ $path =~ ^/dev/fd/([0-9]+)$ ]]; then
+        document=$(cat <&"${BASH_REMATCH[1]}")
+    else
+        document=$(cat <"$1")
+    fi || fail "cannot read the policy in $1. Let user $EUID read that file"
+    [[ $document ]] || fail "the policy in $1 is empty"
+}
+
+# Sets `native` to the address and port of the native API of the master that serves `url`. That master must
+# be a process of this user, whose arguments name both ports.
+find_native_api()
+{
+    local ends address port own process arguments
+    ends=$(curl --disable --silent --insecure --noproxy '*' --max-time 60 --output /dev/null \
+        --write-out '%{remote_ip} %{remote_port} %{local_ip}' --url "$url/minio/health/live") ||
+        fail "cannot connect to $url"
+    read -r address port own <<<"$ends"
+    for process in /proc/[0-9]*; do
+        [[ -O $process && ($address == "$own" || $address == 127.*) ]] || continue
+        mapfile -d '' arguments 2>/dev/null <"$process/cmdline" || continue
+        [[ ${arguments[0]-} == *larder-master && "${arguments[*]} " == *" --s3=$port "* &&
+            ${arguments[*]} =~ \ --listen=\[?([^] ]+)\]?\ --port=([0-9]+) ]] || continue
+        # Without TLS, the master accepts secret keys only over loopback.
+        case ${BASH_REMATCH[1]} in
+        "$address") native=$address ;;
+        0.0.0.0) [[ $address != *:* ]] && native=127.0.0.1 || continue ;;
+        ::) [[ $address == *:* ]] && native=::1 || native=127.0.0.1 ;;
+        *) continue ;;
+        esac
+        [[ $native != *:* ]] || native=[$native]
+        native+=:${BASH_REMATCH[2]}
+        return
+    done
+    fail "'mc $command' works only for the store in this container, and $url leads elsewhere. $ADVICE"
+}
+
+# store_key ACTION ACCESS_KEY SECRET_KEY MEMBERS: adds or updates an access key. MinIO's admin API needs an
+# encrypted body for that, so this sends the same change to the native API, with the alias's access key.
+store_key()
+{
+    local native
+    ((${#2} >= 3 && ${#3} >= 8)) || fail "an access key needs at least 3 characters, and a secret key at least 8"
+    find_native_api
+    secret_body="{\"action\":\"$1\",\"access_key\":$(quote "$2"),\"secret_key\":$(quote "$3"),$4}" \
+        request POST /admin/accounts --noproxy '*' --connect-to "::$native" -H 'Content-Type: application/json'
+}
+
+show_server()
+{
+    accept 1
+    resolve_store "${words[0]}"
+    admin GET info && [[ $body =~ \"uptime\":([0-9]+).*\"version\":\"([^\"]*) ]] ||
+        fail "cannot get the state of $url: $problem"
+    report "$url is online"$'\n'"   Uptime: ${BASH_REMATCH[1]} seconds"$'\n'"   Version: ${BASH_REMATCH[2]}" \
+        "\"info\":$body"
+}
+
+# As on MinIO, an existing user gets the secret key, is enabled, and keeps its policies.
+add_user()
+{
+    accept 3
+    resolve_store "${words[0]}"
+    if admin GET "user-info?accessKey=$(encode "${words[1]}")"; then
+        store_key update "${words[@]:1}" '"status":"enabled"'
+    else
+        [[ $body == *XMinioAdminNoSuchUser* ]] && store_key add "${words[@]:1}" '"policies":[]'
+    fi || fail "cannot add the user: $problem"
+    report "Added user \`${words[1]}\` successfully." "\"accessKey\":$(quote "${words[1]}")"
+}
+
+# As on MinIO, this fails if the access key exists. Unlike MinIO's mc, it does not print the secret key.
+add_service_account()
+{
+    local members name document access_key=${options[access-key]-}
+    accept 2 access-key secret-key policy name description
+    [[ $access_key && ${options[secret-key]-} ]] || refuse "'mc $command' without --access-key and --secret-key"
+    [[ ${words[1]} ]] || fail "the name of the user is empty"
+    resolve_store "${words[0]}"
+    members="\"parent\":$(quote "${words[1]}")"
+    for name in name description; do
+        [[ ! ${options[$name]-} ]] || members+=",\"$name\":$(quote "${options[$name]}")"
+    done
+    if [[ ${options[policy]-} ]]; then
+        read_document "${options[policy]}"
+        members+=",\"dialect\":\"minio\",\"document\":$(quote "$document")"
+    fi
+    # This waits for a store that is still starting.
+    admin GET "info-canned-policy?name=readonly" || fail "cannot add the service account: $problem"
+    store_key add "$access_key" "${options[secret-key]}" "$members" ||
+        fail "cannot add the service account: ${problem%%. To change it*}"
+    report "Access Key: $access_key" "\"accessKey\":$(quote "$access_key")"
+}
+
+create_policy()
+{
+    local document
+    accept 3
+    resolve_store "${words[0]}"
+    read_document "${words[2]}"
+    admin PUT "add-canned-policy?name=$(encode "${words[1]}")" --data-raw "$document" ||
+        fail "cannot create the policy ${words[1]}: $problem"
+    report "Created policy \`${words[1]}\` successfully."
+}
+
+# assign_policies USER LIST: replaces the policies of a user. Commas separate the names.
+assign_policies()
+{
+    admin PUT "set-user-or-group-policy?isGroup=false&policyName=$(encode "$2")&userOrGroup=$(encode "$1")" \
+        --data-raw '' || fail "cannot change the policies of $1: $problem"
+}
+
+# The admin API's own request for this is encrypted, so this extends the user's list instead.
+attach_policies()
+{
+    local user=${options[user]-} list= name
+    accept $((${#words[@]} > 2 ? ${#words[@]} : 2)) user
+    [[ $user ]] || refuse "'mc $command' without --user"
+    resolve_store "${words[0]}"
+    admin GET "user-info?accessKey=$(encode "$user")" || fail "cannot read the policies of $user: $problem"
+    [[ ! $body =~ \"policyName\":\"([^\"]*) ]] || list=${BASH_REMATCH[1]}
+    for name in "${words[@]:1}"; do
+        [[ $name ]] || fail "the name of a policy is empty"
+        list+=${list:+,}$name
+    done
+    assign_policies "$user" "$list"
+    report "Attached Policies: [${words[*]:1}]"$'\n'"To User: $user"
+}
+
+set_policies()
+{
+    accept 3
+    [[ ${words[2]} == user=?* ]] || refuse "'mc $command' without user=USER"
+    resolve_store "${words[0]}"
+    assign_policies "${words[2]#user=}" "${words[1]}"
+    report "Policy \`${words[1]}\` is set on user \`${words[2]#user=}\`"
+}
+
 declare -A options=()
-words=()
+words=() secret_body=
 read_arguments "$@"
-for command in "alias set" "config host add" ready ping ls mb "version enable" "anonymous set" "policy set" ''; do
+for command in "alias set" "config host add" ready ping ls mb "version enable" "anonymous set" "policy set" \
+    "admin "{info,"user add","user svcacct add","policy "{create,add,attach,set}} ''; do
     read -ra name <<<"$command"
     [[ ${words[*]:0:${#name[@]}} != "$command" ]] || break
 done
@@ -306,5 +494,11 @@ ping) ping_server ;;
 ls) list_buckets ;;
 mb) make_buckets ;;
 "version enable") accept 1 && resolve_bucket "${words[0]}" && enable_versioning && report "$bucket has versioning" ;;
+"admin info") show_server ;;
+"admin user add") add_user ;;
+"admin user svcacct add") add_service_account ;;
+"admin policy create" | "admin policy add") create_policy ;;
+"admin policy attach") attach_policies ;;
+"admin policy set") set_policies ;;
 *) set_anonymous ;;
 esac

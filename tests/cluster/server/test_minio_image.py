@@ -1,4 +1,5 @@
 """What the image `minio` adds, without an image: bucket folders, the small mc, and the work of root."""
+import itertools
 import json
 import os
 import pathlib
@@ -108,7 +109,7 @@ class McTest(ServerTest):
                 ("mb store", "names no bucket"), ("mb ../x/one", "not an alias"),
                 ("anonymous set download store/absent", "cannot read the policy"),
                 ("mb store/four --region", "needs a value"), ("mb -p=false store/four", "only a small mc"),
-                ("admin user add store user hidden-key", "only a small mc"), ("", "only a small mc"),
+                ("admin user rm store hidden-key", "only a small mc"), ("", "only a small mc"),
                 ("rb store/one", "only a small mc"), ("ls store/one", "only a small mc"),
                 ("ls --recursive store", "only a small mc"), ("ls -p store", "only a small mc"),
                 ("mb store/four/folder", "only a small mc"), ("ping store", "only a small mc"),
@@ -149,6 +150,40 @@ class McTest(ServerTest):
         self.store.larder("bucket", "site", "--public", "on")
         self.assertIn("another client", self.mc("anonymous set none store/site", status=1))
         self.assertEqual(rights(), ["r"] * 3)
+
+    def test_admin_commands_have_only_the_rights_of_the_alias(self):
+        policy = self.store.root / "policy"
+        policy.write_text('{"Version": "2012-10-17", "Statement": [{"Effect": "Allow", "Action": "s3:*", '
+                          '"Resource": "arn:aws:s3:::*"}]}')
+        # This curl records its arguments, which every user of a machine can see.
+        make_folders(self.store.root, "bin")
+        spy, seen = self.store.root / "bin/curl", self.store.root / "arguments"
+        spy.write_text(f'#!/bin/sh\necho "$@" >>{seen}\nexec {shutil.which("curl")} "$@"\n')
+        spy.chmod(0o755)
+        env = [f"PATH={spy.parent}:{os.environ['PATH']}", f"LARDER_STORE={self.store / 'a'}",
+               "MC_HOST_user=" + self.url.replace("//", f"//user:{PASSWORD}@"), "MC_HOST_nobody=" + self.url]
+        self.mc(shlex.join(["admin", "user", "add", "store", "user", PASSWORD]), env=env)
+        self.mc("admin policy attach store readwrite -u user")
+        self.mc("mb user/one", env=env)
+        before = self.store.larder("key", "list", "--json")
+        commands = ["info ALIAS", "user add ALIAS other hidden-key", f"policy create ALIAS all {policy}",
+                    "policy attach ALIAS all --user user", "policy set ALIAS readonly user=user",
+                    "user svcacct add ALIAS app --access-key service --secret-key hidden-key"]
+        for command, alias in itertools.product(commands, ("user", "nobody")):
+            self.assertIn("cannot", self.mc("admin " + command.replace("ALIAS", alias), status=1, env=env))
+        for command in ("policy attach store readonly --group staff", "policy set store readonly group=staff",
+                        "policy attach store readonly", "user svcacct add store user", "user add store other",
+                        "user add store a+b hidden-key",
+                        "user svcacct add store app --access-key one --secret-key hidden-key --expiry 2040"):
+            self.assertIn("only a small mc", self.mc("admin " + command, status=1))
+        self.mc("admin user add store app hidden-key", status=1)
+        self.mc("admin user svcacct add store app --access-key one --secret-key hidden-key "
+                "--policy /dev/null", status=1)
+        self.assertEqual(self.store.larder("key", "list", "--json"), before)
+        for command in commands:
+            self.mc("admin " + command.replace("ALIAS", "store"), env=env)
+        self.assertIn("/admin/accounts", seen.read_text())
+        self.assertNotIn("hidden", seen.read_text())
 
     def test_only_a_new_bucket_gets_its_permission(self):
         names = ["old", "download", "upload", "public", "none", "private", "plain"]
