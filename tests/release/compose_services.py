@@ -36,6 +36,10 @@ SERVICES = {
     "mc_ls": Service(check=f"{ALIAS} && mc --insecure --no-color --json ls s3"),
     "mc_ls_with_the_syntax_of_bash": Service(
         check=f'{ALIAS} && [[ "$(mc ls s3 --debug 2>&1)" =~ "HTTP/1.1 200 OK" ]]'),
+    "mc_admin": Service(
+        check=f"{ALIAS} && mc admin info s3", buckets="own",
+        inside="mc admin user add s3 user its-secret && mc admin policy attach s3 readwrite --user user && "
+               "mc alias set user http://localhost:9000 user its-secret && mc mb user/own"),
     "wget": Service(check="wget -q --spider http://localhost:9000/minio/health/ready"),
     "tcp_from_bash": Service(check="timeout 60 bash -c ':> /dev/tcp/127.0.0.1/9000'"),
     "tcp_from_sh": Service(check="exec 3<>/dev/tcp/localhost/9000"),
@@ -69,7 +73,7 @@ SERVICES = {
     "no_command": Service(KEY + " -e MINIO_DEFAULT_BUCKETS=one,two -v ./data:/bitnami/minio/data", "",
                           inside="test -e /bitnami/minio/data/members.json", buckets="one two"),
     "default_bucket_with_a_permission": Service(KEY + " -e MINIO_DEFAULT_BUCKETS=one:public,two", "",
-                                                buckets="one two"),
+                                                buckets="one two", public="one/a"),
     "own_mc_and_entry_point": Service(
         KEY + " -v ./own:/usr/bin/mc:ro -v ./own:/usr/bin/docker-entrypoint.sh:ro",
         host="printf '#!/bin/sh\\necho own\\n' >own; chmod +x own", inside='test "$(mc)" = own'),
