@@ -12,7 +12,7 @@ static bool may_have(struct import_job *job, const char *query, const char *elem
     struct remote *source = &job->source;
     if (remote_get(source, job->bucket, NULL, query))
         return strstr(buf_text(&source->body), element) != NULL;
-    return source->http != 404 && source->http != 405 && source->http != 501;
+    return !remote_lacks_setting(source);
 }
 
 void history_begin(struct import_job *job)

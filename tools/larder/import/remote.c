@@ -194,6 +194,11 @@ static bool learn_region(struct remote *remote)
     return true;
 }
 
+bool remote_lacks_setting(const struct remote *remote)
+{
+    return remote->http == 404 || remote->http == 405 || remote->http == 501;
+}
+
 bool remote_failed_temporarily(const struct remote *remote)
 {
     if (remote->st)

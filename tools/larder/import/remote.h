@@ -62,6 +62,8 @@ const char *remote_header(const struct remote *remote, const char *name);
 /* Records that the last response cannot be used, and returns false. */
 bool remote_reject(struct remote *remote, const char *why);
 bool remote_failed_temporarily(const struct remote *remote) MUST_CHECK;
+/* Returns whether the last response says that a bucket's setting is absent or unsupported. */
+bool remote_lacks_setting(const struct remote *remote) MUST_CHECK;
 /* If the last failure is worth another attempt, pauses and returns true. *since_ms starts at 0. */
 bool remote_should_retry(const struct remote *remote, uint64_t *since_ms) MUST_CHECK;
 

@@ -164,7 +164,7 @@ static bool fetch(struct import_job *job, struct remote *remote, const struct se
     if (remote->endpoint.is_minio && !strcmp(setting->query, "quota="))
         return fetch_minio_quota(job, out);
     if (!remote_get(remote, job->bucket, NULL, setting->query))
-        return remote->http == 404 || remote->http == 405 || remote->http == 501;
+        return remote_lacks_setting(remote);
     if (xml_parse(&root, buf_text(&remote->body), remote->body.len)) {
         buf_adds(out, buf_text(&remote->body));
     } else if (setting->root && !strcmp(root->name, setting->root) && root->first) {
