@@ -14,6 +14,7 @@
 #include "tools/larder/import/bucket.h"
 #include "tools/larder/import/drives.h"
 #include "tools/larder/import/job.h"
+#include "tools/larder/import/settings.h"
 #include "tools/larder/import/users.h"
 #include "tools/larder/terminal/access_key.h"
 #include "tools/larder/terminal/arguments.h"
@@ -210,8 +211,10 @@ static bool import_buckets(struct import_job *job, const struct xml *own, char *
                      job->larder.endpoint.url);
         return false;
     }
+    void (*import_one)(struct import_job *, const char *) =
+        job->import->is_policies_only ? import_policy : import_bucket;
     for (int i = 0; i < count; i++)
-        import_bucket(job, buckets[i]);
+        import_one(job, buckets[i]);
     if (count)
         return true;
     struct xml *root = list_buckets(
@@ -225,7 +228,7 @@ static bool import_buckets(struct import_job *job, const struct xml *own, char *
     if (!first)
         output_error("warning: the source shows no buckets to this access key");
     for (const struct xml *bucket = first; bucket; bucket = xml_next(bucket))
-        import_bucket(job, xml_text(bucket, "Name") ? xml_text(bucket, "Name") : "");
+        import_one(job, xml_text(bucket, "Name") ? xml_text(bucket, "Name") : "");
     compare_buckets(job->import, root, own);
     xml_free(root);
     return true;
@@ -253,11 +256,27 @@ static bool import_objects(struct import *import, const struct endpoint *source,
     return ok;
 }
 
+static bool check_options(const struct import_command *command)
+{
+    const struct import *import = &command->import;
+    const char *other = command->users              ? "--users"
+                        : command->minio_data.count ? "--minio-data"
+                        : import->deletes           ? "--delete"
+                        : import->overwrites        ? "--overwrite"
+                                                    : NULL;
+    if (!import->is_policies_only || !other)
+        return true;
+    output_error("%s cannot be combined with --bucket-policies-only", other);
+    return false;
+}
+
 static int run(void *arg, char *const *args, int count)
 {
     struct import_command *command = arg;
     struct endpoint source, larder;
     struct client *client;
+    if (!check_options(command))
+        return EXIT_TROUBLE;
     if (command->users && access(command->users, R_OK)) {
         output_file_error("cannot read", command->users, strerror(errno));
         return EXIT_FAILED;
@@ -319,6 +338,9 @@ int import_run(int argc, char **argv)
          "also replace objects that were changed in larder"},
         {"replace-settings", 0, OPTION_FLAG, &import->replaces_settings, 0, 0, NULL, NULL,
          "also replace or remove bucket settings that differ"},
+        {"bucket-policies-only", 0, OPTION_FLAG, &import->is_policies_only, 0, 0, NULL, NULL,
+         "only correct the bucket policies that an earlier release imported; change no object, "
+         "and create no bucket"},
         {"delete", 0, OPTION_FLAG, &import->deletes, 0, 0, NULL, NULL,
          "delete imported objects that the source no longer has"},
         {"leave-locked-versions", 0, OPTION_FLAG, &import->leaves_locked, 0, 0, NULL, NULL,

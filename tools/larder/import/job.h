@@ -31,6 +31,7 @@ enum import_count {
 struct import {
     unsigned jobs;
     bool is_dry_run, overwrites, replaces_settings, deletes, ignores_etags, leaves_locked;
+    bool is_policies_only;
     bool trusts_source_ip; /* larder sees the same client addresses as the source did. */
     bool is_from_minio;
     bool has_read_source;      /* The source has accepted the access key. */
@@ -67,7 +68,7 @@ struct import_job {
 };
 
 bool import_is_stopping(const struct import *import) MUST_CHECK;
-/* Prints the summary, and returns whether every object has arrived. */
+/* Prints the summary, and returns whether every object, or every policy, has arrived. */
 bool import_report(const struct import *import) MUST_CHECK;
 
 /* Prints "WHAT /BUCKET/KEY" and `more` as a line of standard output. */

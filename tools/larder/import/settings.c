@@ -98,8 +98,9 @@ static void report_translation(struct import_job *job, struct policy_translation
     output_error(
         "could not copy the whole policy of /%s/: it depends on aws:SourceIp, and behind a proxy "
         "larder may see the proxy's address for every client. Name any proxy in larder's "
-        "--trusted-proxy, and then run this again with --trust-source-ip --replace-settings",
-        job->bucket);
+        "--trusted-proxy, and then run 'larder import --bucket-policies-only --replace-settings "
+        "--trust-source-ip %s %s'. Give --trust-source-ip to any later import too",
+        job->bucket, job->source.endpoint.url, job->bucket);
 }
 
 /* Replaces a policy of MinIO with its translation. Returns false after an error. */
@@ -370,14 +371,20 @@ static bool copy_setting(struct import_job *job, const struct setting *setting,
     return ok;
 }
 
+static const struct setting *policy_setting(void)
+{
+    const struct setting *setting = settings;
+    while (setting->root)
+        setting++;
+    return setting;
+}
+
 /* Whatever cannot be read here, or differs from MinIO, is reported by copy_setting(). */
 bool import_replace_denying_policy(struct import_job *job)
 {
-    const struct setting *setting = settings;
+    const struct setting *setting = policy_setting();
     struct buf wanted = BUF_INIT, present = BUF_INIT;
     bool ok = true;
-    while (setting->root)
-        setting++;
     if (job->import->replaces_settings && !job->import->is_dry_run &&
         job->source.endpoint.is_minio && fetch(job, &job->larder, setting, &present) &&
         present.len && fetch(job, &job->source, setting, &wanted) &&
@@ -409,4 +416,83 @@ bool import_settings(struct import_job *job, enum import_phase phase)
         if (import_is_stopping(job->import) || !copy_setting(job, &settings[i], phase))
             return false;
     return true;
+}
+
+/* --- Copying only the policy, into a store that is in use --- */
+
+/* Unlike fetch(), this fails for a missing bucket, and for a store that has no policies. */
+static bool fetch_policy(struct import_job *job, struct remote *remote, struct buf *out)
+{
+    return fetch(job, remote, policy_setting(), out) &&
+           (out->len || xml_has_text(remote->error, "Code", "NoSuchBucketPolicy") ||
+            (remote->http / 100 == 2 && remote_reject(remote, "its response is not a policy")));
+}
+
+/* A policy that larder refuses is an error, and leaves the present policy in force. */
+static void replace_policy(struct import_job *job, const struct buf *wanted,
+                           const struct buf *present)
+{
+    struct import *import = job->import;
+    const struct remote_request request = {.method = wanted->len ? "PUT" : "DELETE",
+                                           .bucket = job->bucket,
+                                           .query = policy_setting()->query,
+                                           .body = wanted->len ? wanted : NULL};
+    if (!import->is_dry_run && !remote_send(&job->larder, &request)) {
+        (void)import_fail(job, "replace the policy of", "", &job->larder);
+        return;
+    }
+    import_print(job, import->is_dry_run ? "would replace the policy of" : "replaced the policy of",
+                 "", "");
+    say("  old: %s\n  new: %s\n", present->len ? buf_text(present) : "none",
+        wanted->len ? buf_text(wanted) : "none");
+    import->counts[COUNT_UPDATED]++;
+}
+
+/* Release 1.3.0 copied policies as they were. If larder's policy is neither that nor the
+ * translation, someone has changed or removed it, perhaps to close the bucket. */
+static void correct_policy(struct import_job *job, struct buf *original, const struct buf *present)
+{
+    struct import *import = job->import;
+    struct buf wanted = BUF_INIT;
+    bool may_replace = import->replaces_settings || digest(present) == digest(original);
+    buf_adds(&wanted, buf_text(original));
+    if (!buf_ok(&wanted)) {
+        (void)remote_reject(&job->source, status_text(ST_NO_MEMORY));
+        (void)import_fail(job, "translate the policy of", "", &job->source);
+    } else if (!translate_policy(job, &wanted, may_replace)) {
+        /* The error has been reported. */
+    } else if (digest(present) == digest(&wanted)) {
+        import->counts[COUNT_UNCHANGED]++;
+        if (!may_replace) /* A second run reports the same differences from MinIO. */
+            (void)translate_policy(job, original, true);
+    } else if (may_replace) {
+        replace_policy(job, &wanted, present);
+    } else {
+        import_print(job, "kept the policy of", "",
+                     !present->len    ? ": only the source has one, so the bucket may have been "
+                                        "closed on purpose"
+                     : !original->len ? ": only larder has one"
+                                      : ": it differs from the source's, and may have been changed "
+                                        "on purpose");
+        import->counts[COUNT_KEPT]++;
+    }
+    buf_free(&wanted);
+}
+
+void import_policy(struct import_job *job, const char *bucket)
+{
+    struct buf original = BUF_INIT, present = BUF_INIT;
+    job->bucket = bucket;
+    if (import_is_stopping(job->import))
+        return;
+    if (!fetch_policy(job, &job->source, &original))
+        (void)import_fail(job, "read the source's policy of", "", &job->source);
+    else if (fetch_policy(job, &job->larder, &present))
+        correct_policy(job, &original, &present);
+    else if (xml_has_text(job->larder.error, "Code", "NoSuchBucket"))
+        import_print(job, "skipped", "", ": larder has no such bucket");
+    else
+        (void)import_fail(job, "read larder's policy of", "", &job->larder);
+    buf_free(&original);
+    buf_free(&present);
 }

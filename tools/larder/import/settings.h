@@ -19,5 +19,8 @@ bool import_replace_denying_policy(struct import_job *job);
 /* With --replace-settings, removes larder's quota if the source's can replace it after the objects.
  * Returns whether it has done so. */
 bool import_lift_quota(struct import_job *job);
+/* Does the work of --bucket-policies-only for one bucket, and counts the result like an object's.
+ */
+void import_policy(struct import_job *job, const char *bucket);
 
 #endif

@@ -1,0 +1,123 @@
+"""`larder import --bucket-policies-only` corrects what 1.3.0 copied from a real MinIO, and nothing else."""
+
+import json
+
+from harness import build_release
+from imported_users import policy, statement
+from importing import ImportTest, tagging
+from real_minio import Minio
+from s3 import S3, texts
+from s3_stores import ROOT, credentials
+
+ONLY, REPLACE = "--bucket-policies-only", "--replace-settings"
+VERSIONING = b"<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>"
+EXPIRY = (b"<LifecycleConfiguration><Rule><ID>r</ID><Status>Enabled</Status>"
+          b"<Filter><Prefix></Prefix></Filter><Expiration><Days>1</Days></Expiration></Rule>"
+          b"</LifecycleConfiguration>")
+
+
+def for_all(effect, actions, resource, **more):
+    return statement(effect, actions, resource, Principal={"AWS": ["*"]}, **more)
+
+
+def document(*statements):
+    return json.dumps(policy(*statements)).encode()
+
+
+class Policies(ImportTest):
+    def setUp(self):
+        self.minio = Minio(self)
+        self.source = self.minio.s3
+        self.master_url = self.store(*credentials(self), account=ROOT, volumes=1).url
+        self.anonymous = S3(self.s3.port)
+
+    def give_bucket(self, name, *statements):
+        self.give("/" + name)
+        self.give(f"/{name}/key", b"v")
+        if statements:
+            self.give("/" + name, document(*statements), policy="")
+
+    def import_earlier(self):
+        self.run_import(*self.minio.import_options, programs=build_release("bcd1197c"))
+
+    def policy_of(self, bucket):
+        response = self.s3.get(bucket, policy="")
+        return response.status == 200 and response.body
+
+    def test_a_store_that_is_in_use(self):
+        self.give_bucket("site", for_all("Allow", "GetObject GetObjectVersion", "site/*"),
+                         for_all("Deny", "GetObject", "site/private"))
+        self.give("/site", VERSIONING, versioning="")
+        self.give("/site/private", b"secret")
+        self.give_bucket("locked", for_all("Deny", "*", "locked/*"))
+        self.give_bucket("named", statement("Allow", "GetObject", "named/*", Principal={"AWS": ["ann"]}))
+        for name in "closed", "edited", "gone":
+            self.give_bucket(name, for_all("Allow", "GetObject", name + "/*"))
+        for name in "own", "plain":
+            self.give_bucket(name)
+        self.import_earlier()
+        version = texts(self.s3.get("/site", versions="", prefix="private"), "Version/VersionId")[0]
+        self.ok(self.anonymous.get("/site/private", versionId=version))
+        self.expect(self.s3.get("/locked/key"), 403)
+
+        for path in "/plain/key", "/gone/key", "/gone":
+            self.expect(self.s3.delete(path), 204)
+        self.expect(self.s3.delete("/closed", policy=""), 204)
+        for name in "edited", "own":
+            self.expect(self.s3.put("/" + name, document(for_all("Allow", "GetObject", name + "/public/*")),
+                                    policy=""), 204)
+        self.expect(self.s3.put("/own", tagging(b"ours"), tagging=""), 200, 204)
+        self.give("/site/key", b"newer")
+        self.give("/plain", EXPIRY, lifecycle="")
+        kept, replaced = ("/closed", "/edited", "/own"), ("/site", "/locked", "/named")
+        before, versions = {name: self.policy_of(name) for name in kept + replaced}, self.versions("/site")
+
+        output = self.run_import(ONLY, "--dry-run", status=1, to_replace=3, kept=3, unchanged=1)
+        self.assertIn("would replace the policy of /site/\n  old: " + before["/site"].decode(), output)
+        self.assertRegex(self.run_import(ONLY, REPLACE, "--dry-run", to_replace=6),
+                         "would replace the policy of /closed/\n  old: none\n  new: .*Allow")
+        self.assertEqual({name: self.policy_of(name) for name in before}, before)
+
+        self.assertIn("skipped /gone/", self.run_import(ONLY, status=1, replaced=3, kept=3, errors=0))
+        self.run_import(ONLY, "site", "locked", "named", replaced=0, unchanged=3)
+        self.expect(self.anonymous.get("/site/private", versionId=version), 403)
+        self.ok(self.anonymous.get("/site/key"))
+        self.ok(self.s3.get("/locked/key"))
+        self.assertFalse(self.policy_of("/named"))
+        for name in kept:
+            self.assertEqual(self.policy_of(name), before[name])
+
+        self.run_import(ONLY, REPLACE, replaced=3)
+        self.ok(self.anonymous.get("/closed/key"))
+        self.assertEqual(self.versions("/site"), versions)
+        self.expect(self.s3.head("/gone"), 404)
+        self.expect(self.s3.head("/plain/key"), 404)
+        self.expect(self.s3.get("/plain", lifecycle=""), 404)
+        self.ok(self.s3.get("/own", tagging=""))
+
+    def test_the_advice_about_addresses(self):
+        local = {"IpAddress": {"aws:SourceIp": ["127.0.0.0/8"]}}
+        self.give_bucket("lan", for_all("Allow", "GetObject", "lan/*", Condition=local))
+        self.import_earlier()
+        self.run_import(ONLY, status=1, replaced=1, errors=1)
+        self.expect(self.anonymous.get("/lan/key"), 403)
+        advice = self.run_import(ONLY, status=1, errors=1).partition("run 'larder import ")[2]
+        *options, url, bucket = advice.partition("'")[0].split()
+        self.assertIn(ONLY, options)
+        self.run_import(*options, bucket, url=url, replaced=1)
+        self.ok(self.anonymous.get("/lan/key"))
+
+    def test_a_failure_leaves_the_policy(self):
+        self.give_bucket("blocked", for_all("Allow", "GetObject", "blocked/*"),
+                         for_all("Deny", "GetObject", "blocked/private"))
+        self.import_earlier()
+        self.ok(self.s3.put("/blocked", b"<PublicAccessBlockConfiguration><BlockPublicPolicy>true"
+                            b"</BlockPublicPolicy></PublicAccessBlockConfiguration>", publicAccessBlock=""))
+        self.ok(self.s3.put("/ours"))
+        self.expect(self.s3.put("/ours", document(for_all("Deny", "DeleteObject", "ours/*")), policy=""), 204)
+        for name in "blocked", "ours":
+            before = self.policy_of("/" + name)
+            self.run_import(ONLY, REPLACE, name, status=1, replaced=0, errors=1)
+            self.assertEqual(self.policy_of("/" + name), before)
+        for option in "--delete", "--overwrite", "--users=/dev/null", "--minio-data=/dev/null":
+            self.assertIn("cannot be combined", self.run_import(ONLY, option, status=2))
