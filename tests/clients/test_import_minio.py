@@ -215,9 +215,17 @@ class FromMinio(ImportTest):
             self.assertIn(words, output)
         omitted = [
             "photos: notifications about reads",
+            "photos: anonymous requests for versions: allow their own actions, such as "
+            "s3:GetObjectVersion and s3:ListBucketVersions",
             "vault: the version IDs",
             "vault: the effect of 'mc anonymous set none': to close this bucket, use "
             "'larder bucket NAME --public off'",
+            "vault: anonymous downloads of missing objects: they get 403 instead of 404, unless you allow "
+            "s3:ListBucket, which reveals all keys",
+            "vault: anonymous copies of tagged objects: allow s3:GetObjectTagging for the original, and "
+            "s3:PutObjectTagging for the copy",
+            "vault: anonymous requests that set a lock: allow s3:PutObjectRetention and "
+            "s3:PutObjectLegalHold, or use an access key",
         ]
         self.assertEqual(re.findall(r"(?:photos|vault): .*", output), omitted)
         for anonymous in (S3(self.source.port), S3(self.s3.port)):

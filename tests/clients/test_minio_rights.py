@@ -21,6 +21,7 @@ from s3_stores import ROOT
 
 SEEDS = os.environ.get("RIGHTS_SEEDS", "1-12")
 ADMIN = "/minio/admin/v3/"
+WITH_LOCK = {"x-amz-bucket-object-lock-enabled": "true"}
 
 ACTIONS = [
     *["*", "GetObject", "GetObject", "PutObject", "DeleteObject", "ListBucket"] * 3,
@@ -28,6 +29,7 @@ ACTIONS = [
     *"GetObjectTagging GetObjectVersionTagging PutObjectTagging DeleteObjectTagging".split(),
     *"GetObjectAttributes GetObjectVersionAttributes GetBucketPolicy PutBucketPolicy".split(),
     *"GetBucketLocation ListBucketMultipartUploads GetBucketVersioning GetObjectAcl".split(),
+    *"PutObjectLegalHold PutObjectRetention".split(),
 ]
 OBJECTS = ["/*", "/*", "/*", "/open/*", "/private/*", "/*/a", "/${aws:username}/*", "/priv?te/a"]
 SITE = "https://example.org/"
@@ -68,18 +70,19 @@ BY_TAG = [
     for key, value in (("s3:ExistingObjectTag/k", "1"), ("s3:RequestObjectTag/a", "b"))
 ]
 
-# larder may refuse these requests although MinIO allows them. Each row has patterns for the sender
-# and the request, a pattern for the sender's policies, and the reason.
+# larder may refuse a request that MinIO allows only if the import has named it. Each row has a
+# pattern for the sender and the request, the import's words, and the reason for the difference.
 INTENDED = [
-    (".* (ACL|logging)", "", "These need their own actions. MinIO checks those for the policy instead."),
-    ("anonymous: upload with tags", "", "As on AWS, the tags need s3:PutObjectTagging."),
-    ("anonymous: detect a missing", "", "As on AWS, only a client that may list learns what is missing."),
-    (".* version", "Version[A-Zs\"]|NotAction", "MinIO ignores most of the actions for versions."),
-    (".*: list versions", '"Deny"', "A Deny of listing also covers the listing of versions."),
-    (".* version of", "s3:versionid", "A condition does not see the version in a copy or bulk delete."),
-    (".*: (put tags|get attributes)", "ObjectTag/", "The stores see different tags in these requests."),
-    ("user: get", "RequestObjectTag/", "On AWS, a download has no tags of its own, and both meanings count."),
-    ("user", "Referer|NumericNotEquals", "Without the key, a condition must hold on MinIO and on AWS."),
+    (".* (ACL|logging)", "requests for ACLs", "MinIO checks the actions for the policy instead."),
+    ("anonymous: upload with tags", "uploads with tags", "As on AWS, the tags need s3:PutObjectTagging."),
+    ("anonymous: copy tagged", "copies of tagged objects", "As on AWS, a copy reads and sets the tags."),
+    ("anonymous: detect a missing", "missing objects", "As on AWS, only a listing reveals what is missing."),
+    (".* (legal hold|retention)", "that set a lock", "Nobody may be able to undo a lock."),
+    (".* version", "requests for versions", "MinIO ignores most of the actions for versions."),
+    ("anonymous: (put tags|get attributes|copy)", "condition on tags", "The stores see different tags."),
+    ("user", "condition on tags", "The policy must allow a request with MinIO's and with AWS's meaning."),
+    ("user: (?!get with referer)", "lack a value", "The condition must hold on MinIO and on AWS."),
+    ("anonymous", "cannot evaluate", "The import leaves out such an Allow, and widens such a Deny."),
 ]
 
 
@@ -115,6 +118,10 @@ def delete_one(s3, bucket, name, more=""):
     return s3.post(bucket, body, {"content-md5": b64(bytes.fromhex(md5(body)))}, delete="")
 
 
+def is_locked(bucket):
+    return bucket[-1] in "13579"
+
+
 def send_requests(s3, bucket, versions):
     """Yields names and responses. Only the last two requests can change a later verdict."""
     attributes, public = {"x-amz-object-attributes": "ETag"}, {"x-amz-acl": "public-read"}
@@ -136,6 +143,13 @@ def send_requests(s3, bucket, versions):
     yield "upload with tags", s3.put(new, b"", {"x-amz-tagging": "a=b", **public})
     yield "upload to home", s3.put(f"{bucket}/user-{bucket[1:]}/a", b"")
     yield "copy", s3.copy(key, new)
+    yield "copy tagged", s3.copy(bucket + "/open/a", new)
+    if is_locked(bucket):
+        checksum, until = {"content-md5": b64(bytes.fromhex(md5(b"")))}, "2099-01-01T00:00:00Z"
+        hold = {"x-amz-object-lock-legal-hold": "ON"}
+        retention = {"x-amz-object-lock-mode": "GOVERNANCE", "x-amz-object-lock-retain-until-date": until}
+        yield "upload with legal hold", s3.put(bucket + "/open/held", b"", checksum | hold)
+        yield "upload with retention", s3.put(bucket + "/open/held", b"", checksum | retention)
     yield "delete tags", s3.delete(bucket + "/open/b", tagging="")
     yield "bulk delete", delete_one(s3, bucket, "private/new")
     yield "delete version of a list", delete_one(s3, bucket, "private/new", "<VersionId>null</VersionId>")
@@ -184,6 +198,11 @@ def send_tag_requests(root):
     return send
 
 
+def differences(output):
+    """Returns the subject and the requests of each line that names refused requests."""
+    return re.findall(r"^  (.*?): (.*?(?:anonymous|requests|uploads) .*?): ", output, re.MULTILINE)
+
+
 class Rights(ImportsUsers, ClusterTest):
     def put_accepted(self, draw, path, **query):
         """Draws policies until MinIO accepts one, and returns it."""
@@ -193,12 +212,13 @@ class Rights(ImportsUsers, ClusterTest):
                 return policy
         self.fail("MinIO accepts none of the policies")
 
-    def furnish(self, seed, draw=draw_policy):
+    def furnish(self, seed, draw=draw_policy, has_versions=True):
         """Makes a bucket and a user's policy on MinIO, and returns the policies by sender."""
         rng, name = random.Random(seed), f"seed{seed}"
         versioning = b"<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>"
-        self.expect(self.source.put("/" + name), 200)
-        self.expect(self.source.put("/" + name, versioning, versioning=""), 200)
+        self.expect(self.source.put("/" + name, b"", WITH_LOCK if is_locked(name) else {}), 200)
+        if has_versions:
+            self.expect(self.source.put("/" + name, versioning, versioning=""), 200)
         self.expect(self.source.put(f"/{name}/open/a", b"a", {"x-amz-tagging": "k=1"}), 200)
         for key in "open/b", "private/a":
             self.expect(self.source.put(f"/{name}/{key}", b"a"), 200)
@@ -210,11 +230,12 @@ class Rights(ImportsUsers, ClusterTest):
             "root": "",
         }
 
-    def add_users(self, buckets):
+    def add_users(self, buckets, policies=()):
         """Gives each bucket a user, and returns the path of MinIO's export."""
+        attached = {name: "of-" + name for name in buckets} | dict(policies)
         parts = {
             "users": {"user-" + name: {"secretKey": SECRET, "status": "enabled"} for name in buckets},
-            "user_mappings": {"user-" + name: {"version": 1, "policy": "of-" + name} for name in buckets},
+            "user_mappings": {"user-" + name: {"version": 1, "policy": attached[name]} for name in buckets},
         }
         content = io.BytesIO()
         with zipfile.ZipFile(content, "w") as archive:
@@ -225,7 +246,8 @@ class Rights(ImportsUsers, ClusterTest):
 
     def verdicts(self, root, bucket, send=send_requests):
         keys = [f"/{bucket}/{folder}/a" for folder in ("open", "private")]
-        versions = {key: self.expect(root.head(key), 200).headers["x-amz-version-id"] for key in keys}
+        versions = {key: self.expect(root.head(key), 200).headers.get("x-amz-version-id", "null")
+                    for key in keys}
         senders = {"anonymous": None, "user": ("user-" + bucket, SECRET), "root": root.account}
         verdicts = {}
         for sender, account in senders.items():
@@ -234,20 +256,17 @@ class Rights(ImportsUsers, ClusterTest):
                 verdicts[f"{sender}: {name}"] = b"<Code>AccessDenied" not in response.body
         return verdicts
 
-    def is_explained(self, request, policy, bucket, output):
-        if request.startswith("anonymous"):
-            named = f"{bucket}: part of the policy: .* cannot evaluate"
-            if " version" in request:
-                named += f"|{bucket}: anonymous requests for versions"
-        else:
-            named = f"'user-{bucket}'.* was not imported"
-        return not request.startswith("root") and (
-            re.search(named, output)
-            or any(re.match(which, request) and re.search(text, policy) for which, text, _ in INTENDED)
-        )
+    def is_named(self, request, bucket, output, policy=None):
+        if request.startswith("user") and re.search(f"'user-{bucket}'.* was not imported", output):
+            return True
+        subject = {"anonymous": bucket, "user": f"the policy '{policy or 'of-' + bucket}'"}
+        subject = subject.get(request.split(":")[0])
+        return subject and any(re.match(which, request) and re.search(f"  {subject}: .*{words}", output)
+                               for which, words, _ in INTENDED)
 
     def start(self):
-        self.source = Minio(self).s3
+        self.minio = Minio(self)
+        self.source = self.minio.s3
         self.master = self.new_cluster(**self.options("--s3", str(free_port()))).master
         self.larder = endpoint_of(self.master, account=ROOT)
 
@@ -257,7 +276,9 @@ class Rights(ImportsUsers, ClusterTest):
         setups = {f"seed{seed}": self.furnish(seed) for seed in range(first, last + 1)}
         export = self.add_users(setups)
         status = int(any("aws:groups" in policies["user"] for policies in setups.values()))
+        planned = self.run_import(export, "--trust-source-ip", "--dry-run", status=status)
         output = self.run_import(export, "--trust-source-ip", status=status)
+        self.assertEqual(differences(planned), differences(output))
         self.assertNotIn(": the policy:", output)
         self.assertNotIn(": the policy:", self.run_import(export, "--trust-source-ip", status=status))
         faults, agreed = [], set()
@@ -268,7 +289,7 @@ class Rights(ImportsUsers, ClusterTest):
                 for request in (name for name in on_minio if name.startswith(sender)):
                     if on_larder[request] == on_minio[request]:
                         agreed.add((sender, on_larder[request]))
-                    elif on_larder[request] or not self.is_explained(request, policy, bucket, output):
+                    elif on_larder[request] or not self.is_named(request, bucket, output):
                         wrong.append(("GRANTS " if on_larder[request] else "refuses ") + request)
                 if wrong:
                     faults.append(f"{bucket}: {wrong}\n{policy}")
@@ -282,14 +303,38 @@ class Rights(ImportsUsers, ClusterTest):
                                        ("Existing", "Request")))
         for seed, case in enumerate(cases):
             self.furnish(seed, policy_by_tag(*case))
-        self.run_import(self.add_users([f"seed{seed}" for seed in range(len(cases))]))
+        output = self.run_import(self.add_users([f"seed{seed}" for seed in range(len(cases))]))
         for seed, case in enumerate(cases):
             on_minio, on_larder = (self.verdicts(root, f"seed{seed}", send_tag_requests(root))
                                    for root in (self.source, self.larder))
             with self.subTest(case):
                 self.assertEqual([name for name in on_minio if on_larder[name] > on_minio[name]], [])
-                # A user's policy must also pass with AWS's meaning, so it may allow less.
                 self.assertEqual([name for name in on_minio if on_larder[name] < on_minio[name]
-                                  and not re.match("user|anonymous: put tags", name)], [])
+                                  and not self.is_named(name, f"seed{seed}", output)], [])
                 self.assertEqual({on_minio[name] for name in on_minio if name.startswith("user")},
                                  {False, True})
+
+    def test_everyday_setups_name_only_what_differs(self):
+        self.maxDiff = None
+        self.start()
+        setups = {"seed0": ("download", "readonly"), "seed1": ("none", "readwrite"),
+                  "seed2": ("public", "readwrite"), "seed3": ("upload", "writeonly")}
+        for seed, (bucket, (access, _)) in enumerate(setups.items()):
+            self.furnish(seed, has_versions=False)
+            self.expect(self.source.delete("/" + bucket, policy=""), 204)
+            self.minio.mc("anonymous", "set", access, "store/" + bucket)
+        output = self.run_import(self.add_users(setups, {name: setups[name][1] for name in setups}))
+        refused = set()
+        for bucket, (_, policy) in setups.items():
+            on_minio, on_larder = self.verdicts(self.source, bucket), self.verdicts(self.larder, bucket)
+            for request in (name for name in on_minio if on_larder[name] != on_minio[name]):
+                self.assertTrue(on_minio[request] and self.is_named(request, bucket, output, policy),
+                                (bucket, request, output))
+                subject = bucket if request.startswith("anonymous") else f"the policy '{policy}'"
+                refused |= {(subject, words) for which, words, _ in INTENDED if re.match(which, request)}
+        # An anonymous client cannot read seed3, so the test has no copy that could differ there.
+        refused.add(("seed3", "copies of tagged objects"))
+        self.assertEqual([line for line in differences(output)
+                          if not any(line[0] == subject and words in line[1] for subject, words in refused)], [])
+        self.assertEqual([line for line in differences(output) if re.search("seed[01]|'read", line[0])],
+                         [("seed0", "anonymous requests for versions")])

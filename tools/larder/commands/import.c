@@ -293,11 +293,14 @@ static int run(void *arg, char *const *args, int count)
         (!command->users || import_users_check(client, command->users, import->trusts_source_ip)) &&
         import_objects(import, &source, &larder, args + 1, count - 1);
     if (command->users && import->has_read_source && !interrupt_seen()) {
-        ok = import_users(client, command->users, import->is_dry_run) && ok;
+        ok = import_users(client, command->users, import->is_dry_run,
+                          buf_text(&import->locked_buckets)) &&
+             ok;
     } else if (command->users) {
         output_error("no users were imported, because the import ended early");
         ok = false;
     }
+    buf_free(&import->locked_buckets);
     drives_free(import->drives);
     client_free(client);
     return output_flush() && ok ? EXIT_OK : EXIT_FAILED;

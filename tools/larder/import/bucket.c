@@ -292,6 +292,7 @@ void import_bucket(struct import_job *job, const char *bucket)
     job->bucket = bucket;
     job->has_only_imports = job->has_checked_permissions = false;
     buf_clear(&job->settings);
+    history_begin(job);
     if (!survey(job, &bytes) || !import_replace_denying_policy(job) || !prepare_bucket(job) ||
         !import_settings(job, BEFORE_OBJECTS))
         return;
@@ -302,7 +303,6 @@ void import_bucket(struct import_job *job, const char *bucket)
     run_pass(job, copy_objects);
     progress_free(import->progress);
     import->progress = NULL;
-    history_begin(job);
     if (job->has_versions)
         run_pass(job, count_versions);
     if ((import->drives || job->search) && !import_is_stopping(import))

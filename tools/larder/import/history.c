@@ -19,6 +19,8 @@ void history_begin(struct import_job *job)
 {
     job->has_versions = may_have(job, "versioning=", "<Status>");
     job->has_locks = job->has_versions && may_have(job, "object-lock=", "<ObjectLockEnabled>");
+    if (job->has_locks)
+        buf_addf(&job->import->locked_buckets, "%s,", job->bucket);
     job->left = (struct left_behind){.locked_before = job->import->counts[COUNT_LOCKED]};
 }
 

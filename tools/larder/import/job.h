@@ -39,6 +39,7 @@ struct import {
     struct drives *drives;     /* NULL without --minio-data. */
     struct progress *progress; /* May be NULL. */
     struct buf buckets;        /* The imported buckets and their settings, as lines. */
+    struct buf locked_buckets; /* The buckets that may have object lock, each with a comma. */
     struct buf omissions;      /* What was not carried, as lines. Only the main thread uses it. */
     _Atomic uint64_t counts[IMPORT_COUNTS];
     _Atomic unsigned outages; /* The failures in a row that were not specific to an object. */

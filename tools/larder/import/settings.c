@@ -81,14 +81,8 @@ static void adapt_acl(struct import_job *job UNUSED, const struct xml *root, str
 
 static void report_translation(struct import_job *job, struct policy_translation *translation)
 {
-    struct remote *source = &job->source;
     for (char *rest = translation->differences.data, *line; (line = strsep(&rest, "\n")) && *line;)
         import_omit(job, "part of the policy", line);
-    if (translation->lacks_versions && translation->policy.len &&
-        (!remote_get(source, job->bucket, NULL, "versioning=") ||
-         strstr(buf_text(&source->body), "<Status>")))
-        import_omit(job, "anonymous requests for versions",
-                    "larder needs their own actions in the policy, such as s3:GetObjectVersion");
     if (translation->hides_allow)
         import_omit(job, "the effect of 'mc anonymous set none'",
                     "to close this bucket, use 'larder bucket NAME --public off'");
@@ -103,6 +97,16 @@ static void report_translation(struct import_job *job, struct policy_translation
         job->bucket, job->source.endpoint.url, job->bucket);
 }
 
+static bool report_refusals(struct import_job *job, const struct buf *policy)
+{
+    struct buf lines = BUF_INIT;
+    bool ok = policy_name_refusals(policy, false, job->has_locks ? job->bucket : "", &lines);
+    for (char *rest = lines.data, *line; (line = strsep(&rest, "\n")) && *line;)
+        import_omit(job, line, NULL);
+    buf_free(&lines);
+    return ok;
+}
+
 /* Replaces a policy of MinIO with its translation. Returns false after an error. */
 static bool translate_policy(struct import_job *job, struct buf *policy, bool reports)
 {
@@ -112,6 +116,8 @@ static bool translate_policy(struct import_job *job, struct buf *policy, bool re
     bool ok = policy_translate(policy, job->import->trusts_source_ip, &translation);
     if (ok && reports)
         report_translation(job, &translation);
+    if (ok && reports && translation.policy.len)
+        ok = report_refusals(job, policy);
     buf_free(&translation.differences);
     buf_free(policy);
     *policy = translation.policy;

@@ -10,6 +10,7 @@
 #include "tools/larder/import/users.h"
 
 #include <inttypes.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -23,6 +24,7 @@
 #include "tools/larder/api/client.h"
 #include "tools/larder/import/users_canonical.h"
 #include "tools/larder/import/users_export.h"
+#include "tools/larder/import/users_refusals.h"
 #include "tools/larder/import/users_size.h"
 #include "tools/larder/terminal/access_key.h"
 #include "tools/larder/terminal/output.h"
@@ -519,15 +521,19 @@ bool import_users_check(struct client *client, const char *path, bool trusts_sou
     return ok;
 }
 
-bool import_users(struct client *client, const char *path, bool is_dry_run)
+bool import_users(struct client *client, const char *path, bool is_dry_run,
+                  const char *locked_buckets)
 {
     struct run run = {.client = client, .is_dry_run = is_dry_run};
+    (void)fflush(stdout); /* In a log, an error must not split a line of the summary. */
     bool ok = load(&run, path);
     if (ok) {
         for (size_t part = EXPORT_USER_POLICIES; part <= EXPORT_EXTERNAL_POLICIES; part++)
             json_each(run.file.parts[part], report_external, &run);
         import_parts(&run);
         report_surplus(&run);
+        if (!run.has_stopped && !users_report_refusals(&run.file, run.policies, locked_buckets))
+            stop(&run, status_text(ST_NO_MEMORY));
     }
     run_free(&run);
     return ok && !run.is_incomplete && !run.has_stopped;

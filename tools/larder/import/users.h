@@ -14,7 +14,9 @@ bool import_users_check(struct client *client, const char *path, bool trusts_sou
 
 /* Imports the file that `mc admin cluster iam export` has written, and prints a report. Returns
  * false if anything was not carried over. The source must have accepted the access key in
- * AWS_ACCESS_KEY_ID, because that is how MinIO's root user is recognized. */
-bool import_users(struct client *client, const char *path, bool is_dry_run) MUST_CHECK;
+ * AWS_ACCESS_KEY_ID, because that is how MinIO's root user is recognized.
+ * `locked_buckets` names the buckets with object lock, separated by commas. */
+bool import_users(struct client *client, const char *path, bool is_dry_run,
+                  const char *locked_buckets) MUST_CHECK;
 
 #endif
