@@ -60,6 +60,13 @@ read_secret()
     }
 }
 
+# Prints a word if the file $1 exists, and nothing if it does not. Fails if root cannot enter its directory.
+look_as_root()
+(
+    ((EUID == 0)) && enter "${1%/*}" || exit
+    [[ ! -e ${1##*/} && ! -L ${1##*/} ]] || echo present
+)
+
 # Sets `file` to the path in $1. As in MinIO, that may also be the name of a Docker secret.
 find_secret()
 {

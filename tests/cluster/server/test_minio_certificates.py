@@ -1,0 +1,131 @@
+"""MinIO's command with certificates. The scripts of the image `minio` run the real programs, in namespaces
+that stand for a container whose service is named `storage`."""
+import os
+import pathlib
+import shutil
+import subprocess
+import tempfile
+import time
+import unittest
+
+from harness import BIN, ROOT, patience
+
+PACKAGE = pathlib.Path(ROOT, "tools/package")
+NEW_KEY = "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes"
+# There is no DNS. `elsewhere` has an address that is not the container's.
+CONTAINER = """set -e
+ip link set lo up; ip link add eth0 type veth peer name eth1; ip link set eth0 up; ip link set eth1 up
+ip address add 192.0.2.2/24 dev eth0
+printf '127.0.0.1 localhost\n192.0.2.2 storage\n192.0.2.3 elsewhere\n' >hosts; mount --bind hosts /etc/hosts
+echo 'hosts: files' >nsswitch; mount --bind nsswitch /etc/nsswitch.conf
+mount -t tmpfs -o mode=711 none /root; mount -t tmpfs none /dev/shm
+echo ready; exec cat"""
+
+
+@unittest.skipUnless(os.geteuid() == 0, "needs root for namespaces, and to switch to user 900")
+class CertificateTest(unittest.TestCase):
+    def setUp(self):
+        # User 900 cannot enter the runner's temporary directory.
+        self.dir = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory(dir="/var/tmp"))).resolve()
+        self.addCleanup(os.umask, os.umask(0o022))
+        self.dir.chmod(0o755)
+        lib = self.dir / "lib"
+        (lib / "programs").mkdir(parents=True)
+        for source, name in (("entrypoint.sh", "minio"), ("mc.sh", "mc"),
+                             ("minio/unprivileged.sh", "unprivileged"),
+                             ("minio/preparation.sh", "preparation.sh")):
+            shutil.copy(PACKAGE / source, lib / name)
+            (lib / name).chmod(0o755)
+        for name in "larder", "larder-master", "larder-volume":
+            shutil.copy(f"{BIN}/{name}", lib / "programs")
+            (lib / name).symlink_to("unprivileged")
+        holder = self.enterContext(subprocess.Popen(
+            ["unshare", "--net", "--mount", "sh", "-c", CONTAINER], cwd=self.dir, stdin=subprocess.PIPE,
+            stdout=subprocess.PIPE))
+        self.assertEqual(holder.stdout.readline(), b"ready\n")
+        self.inside = ["nsenter", f"--target={holder.pid}", "--net", "--mount", "--wd", "env", "-i",
+                       f"PATH={lib}:/usr/bin:/bin", "HOME=/root", "MINIO_ROOT_USER=app",
+                       "MINIO_ROOT_PASSWORD=hidden-password", "LARDER_BUCKETS=photos", "bash", "-ec"]
+        self.server = None
+        self.addCleanup(self.stop)
+
+    def shell(self, script, status=0):
+        done = subprocess.run([*self.inside, script], stdin=subprocess.DEVNULL, capture_output=True,
+                              text=True, timeout=120 * patience())
+        self.assertEqual(done.returncode, status, done)
+        self.assertNotIn("PRIVATE KEY", done.stdout + done.stderr)
+        return done.stdout + done.stderr
+
+    def certify(self, directory, names, options=""):
+        self.shell(f"mkdir -p {directory}; {NEW_KEY} -subj /O=test -addext subjectAltName={names} {options} "
+                   f"-out {directory}/public.crt -keyout {directory}/private.key")
+
+    def stop(self):
+        if self.server:
+            self.server.terminate()
+            self.server.wait(120 * patience())
+
+    def serve(self, options, url, trust=""):
+        """Restarts the store, and checks all that a service needs. `trust` has options for curl."""
+        self.stop()
+        log = self.dir / "log"
+        with log.open("w") as output:
+            self.server = subprocess.Popen(
+                [*self.inside, f"exec minio server data --console-address :9001 {options}"],
+                stdin=subprocess.DEVNULL, stdout=output, stderr=output)
+        scheme, deadline = url.partition(":")[0], time.monotonic() + 120 * patience()
+        while not self.shell(f"""curl -fsk {scheme}://localhost:9000/minio/health/cluster -o /dev/null &&
+                curl -fsk {scheme}://localhost:9001/minio/health/live -o /dev/null &&
+                larder status --store data 2>&1 || true""").startswith("ready"):
+            self.assertTrue(self.server.poll() is None and time.monotonic() < deadline, log.read_text())
+            time.sleep(0.2)
+        s3 = f"curl -fsS {trust} --aws-sigv4 aws:amz:us-east-1:s3 -u app:hidden-password {url}:9000/photos/a"
+        if not (self.dir / "stored").exists():
+            self.shell(f"echo kept >stored; {s3} -T stored -H x-amz-content-sha256:UNSIGNED-PAYLOAD")
+        self.assertEqual(self.shell(s3), "kept\n")
+        self.shell(f"""curl -fsk {scheme}://localhost:9000/minio/health/live
+            curl -fsS {trust} {url}:9001/minio/health/live
+            MC_HOST_local={scheme}://localhost:9000 mc ready --insecure local""")
+
+    def test_one_store_follows_its_certificates(self):
+        self.shell("mkdir -m 700 /root/.minio")
+        self.serve("", "http://localhost")
+
+        # This certificate is self-signed, and only root can enter its directory.
+        self.certify("/root/.minio/certs", "DNS:elsewhere,DNS:storage")
+        self.serve("", "https://storage", "--cacert /root/.minio/certs/public.crt")
+        self.assertEqual(self.shell("grep -rl 'PRIVATE KEY' data log /dev/shm | xargs stat -c '%a %u %m'"),
+                         "600 900 /dev/shm\n")
+
+        # The store is not given the CA of this one.
+        self.shell(f"{NEW_KEY} -subj /CN=ca -out ca.crt -keyout ca.key")
+        self.certify("config", "DNS:storage", "-CA ca.crt -CAkey ca.key -addext basicConstraints=CA:FALSE")
+        self.serve("--config-dir config", "https://storage", "--cacert ca.crt")
+
+        self.certify("local", "DNS:localhost")
+        self.shell("chown 900 local/private.key")
+        self.serve("-C config --certs-dir=local", "https://localhost", "--cacert local/public.crt")
+        self.assertIn(f"--tls-key={self.dir}/local/private.key", (self.dir / "log").read_text())
+
+        self.serve("-S absent", "http://localhost")
+
+    def test_a_certificate_that_cannot_be_used_prevents_the_start(self):
+        self.certify("good", "DNS:storage")
+        self.certify("foreign", "DNS:elsewhere,DNS:*.test.example")
+        self.shell("""for name in keyless garbled mismatched linked replaceable; do cp -a good $name; done
+            rm keyless/private.key; echo text >garbled/public.crt; cp foreign/private.key mismatched
+            ln -sf ../good/private.key linked; chown 900 replaceable
+            mkdir volume; ln -s ../good volume/certs; chown 900 volume
+            cp -a good closed; chmod 700 closed; ln -s ../closed volume/closed""")
+        for name in "linked", "replaceable", "volume/certs":
+            self.assertRegex(self.shell(f"minio server data -S {name}", 2), "cannot read .*/private.key")
+        self.assertEqual(self.shell("ls /dev/shm"), "")
+        for name, message in (("volume/closed", "cannot look"), ("keyless", "no private.key"),
+                              ("garbled", "not a certificate"), ("foreign", "extra_hosts")):
+            self.assertIn(message, self.shell(f"minio server data -S {name}", 2))
+        for name, message in ("good", "cannot read"), ("closed", "cannot look"):
+            self.assertIn(message, self.shell(f"unprivileged minio server data -S {name}", 2))
+        self.assertIn("does not match", self.shell("minio server data -S mismatched", 2))
+
+        self.shell("echo 127.0.0.1 s3.test.example >>hosts")
+        self.serve("-S foreign", "https://s3.test.example", "--cacert foreign/public.crt")
