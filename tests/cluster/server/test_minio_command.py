@@ -72,8 +72,9 @@ class TranslationTest(unittest.TestCase):
         self.enter("sh -c 'exit 7'", status=7)
 
     def test_spellings_of_one_command(self):
-        expected = ["server", "--no-tls", "--relay", "--zone=larder", "--listen=0.0.0.0",
-                    "--advertise=localhost", "--s3=9000", "--console=9001", "--", "/data"]
+        expected = ["server", "--relay", "--zone=larder", "--no-tls", "--tls-cert=", "--tls-key=",
+                    "--tls-ca=", "--listen=0.0.0.0", "--advertise=localhost", "--s3=9000", "--console=9001",
+                    "--", "/data"]
         for command in ("server /data --console-address :9001", "minio server --console-address=:9001 /data",
                         """server --address "':9000'" '--console-address=":9001"' /data""",
                         "--quiet server -address=0.0.0.0:9000 --json -console-address 0.0.0.0:9001 -- /data"):
@@ -140,7 +141,7 @@ class TranslationTest(unittest.TestCase):
                 ("gateway s3", "accepts only"),
                 ("server http://node{1...4}/data", "--machines"), ("server /d{1...999999}", "too many"),
                 ("server /d{4...1}", "invalid range"), ("server /d{1..4}", "invalid range"),
-                ("server " + "{1...1}" * 200, "too long"), ("server /d -S /certs", "--tls-cert"),
+                ("server " + "{1...1}" * 200, "too long"), ("server /d -S", "needs a value"),
                 ("server /d --sftp=hidden", "--sftp is not supported"),
                 ("server /d --address", "needs a value"),
                 ("server /d --address 9000", "not valid"), ("server /d --address :65536", "not valid"),
