@@ -167,7 +167,7 @@ class ImageTest(StoreTest):
                 -e MINIO_ACCESS_KEY=app -e MINIO_SECRET_KEY=change-me \\
                 larder -c 'exec minio server --address=:3001 /data{1...4}'""")
         self.await_store()
-        self.assertRegex(self.shell("docker logs larder 2>&1"), "(?s)--no-tls.*with 4 disks")
+        self.assertRegex(self.shell("docker logs larder 2>&1"), "(?s)certs are ignored.*with 4 disks")
         self.s3("app:change-me", "-X", "PUT", "http://127.0.0.1:9000/photos")
         self.stop()
 

@@ -100,110 +100,6 @@ split_address()
 
 is_wildcard() { [[ $1 == 0.0.0.0 || $1 == '[::]' ]]; }
 
-# Succeeds if the file $1 exists, even as a broken link, and refuses to start if that cannot be determined.
-is_present()
-{
-    local answer
-    answer=$(LC_ALL=C unprivileged stat -- "$1" 2>&1) && return
-    [[ $answer != *': No such file or directory' ]] || return 1
-    if answer=$(look_as_root "$1"); then
-        [[ $answer ]]
-    else
-        is_present "${1%/*}" &&
-            refuse "cannot look for a certificate in ${1%/*}. Let user $(unprivileged id -u) read that directory"
-    fi
-}
-
-# Sets `certs_dir` to the directory in which MinIO would look, and succeeds if that has a certificate.
-find_certificate()
-{
-    local home=${HOME:-/root}
-    [[ $home != /var/lib/larder ]] || home=/root
-    certs_dir=${certs_dir:-$config_dir}
-    if [[ ! $certs_dir ]]; then
-        # In the images, every user can enter /root.
-        unprivileged test -x "$home" || grep -qsE '/\.minio[/ ]' /proc/self/mounts || return 1
-        certs_dir=${home%/}/.minio/certs
-    fi
-    [[ $certs_dir == /* ]] || certs_dir=${PWD%/}/$certs_dir
-    if ! is_present "$certs_dir/public.crt"; then
-        ! unprivileged test -e "$certs_dir/private.key" -o -e "$certs_dir/certs/public.crt" ||
-            say "warning: there is no $certs_dir/public.crt, so the store serves plain HTTP"
-        return 1
-    fi
-    is_present "$certs_dir/private.key" ||
-        refuse "$certs_dir has a public.crt but no private.key. Add the key, or remove the certificate" \
-            "to serve plain HTTP"
-}
-
-# make_readable VARIABLE: if only root can read the file in VARIABLE, replaces the path with that of a copy.
-# The copy is in memory, in a new directory that only the store's user can enter.
-make_readable()
-{
-    local file=${!1} text copy
-    unprivileged test -f "$file" -a -r "$file" && return
-    text=$(read_secret "$file" 2>/dev/null) ||
-        refuse "cannot read $file. Let user $(unprivileged id -u) read it; see $MANUAL"
-    copy=$(unprivileged mktemp -d /dev/shm/larder.XXXXXXXX)/${file##*/} &&
-        (umask 077 && printf '%s\n' "$text" | unprivileged dd "of=$copy" conv=excl status=none) ||
-        refuse "cannot copy $file to /dev/shm. Let user $(unprivileged id -u) read the original"
-    say "only root can read $file, so the store uses a copy. Restart the container after you renew it"
-    printf -v "$1" %s "$copy"
-}
-
-# Succeeds if the host $1 has IP addresses, and the store listens on all of them.
-leads_here()
-{
-    local found ip own database=ahostsv4
-    [[ $listen != \[* ]] || database=ahosts
-    found=$(getent --no-addrconfig "$database" "$1") || return
-    if is_wildcard "$listen"; then
-        own="::1 $(hostname -I)"
-    else
-        own=$(getent --no-addrconfig ahosts "${listen//[][]/}" | cut -d ' ' -f 1 | xargs)
-    fi
-    while read -r ip _; do
-        [[ " $own " == *" $ip "* ]] || { [[ $ip == 127.* ]] && is_wildcard "$listen"; } || return
-    done <<<"$found"
-}
-
-# Sets `advertise` to a host that is in the certificate and leads to this container, because larder's servers
-# verify the certificate when they connect to each other. The names in /etc/hosts may match a wildcard.
-choose_certified_host()
-{
-    local text name check names
-    text=$(unprivileged openssl x509 -in "$certificate" -noout -subject -nameopt multiline -ext subjectAltName) ||
-        refuse "$certs_dir/public.crt is not a certificate in PEM format"
-    read -rd '' -a names <<<"${advertise//[][]/} 127.0.0.1 $(getent hosts)
-        $(grep -oP '(DNS:|IP Address:|commonName *= )\K[^, ]+' <<<"$text")" || true
-    for name in "${names[@]}"; do
-        [[ $name =~ ^[[:alnum:]][[:alnum:]._-]*$ ]] || continue
-        if [[ $name == *[!0-9.]* ]]; then check=-checkhost; else check=-checkip; fi
-        text=$(unprivileged openssl x509 -in "$certificate" -noout "$check" "$name" 2>&1) || continue
-        [[ $text == *' does match '* ]] && leads_here "$name" && advertise=$name && return
-    done
-    refuse "no name in $certs_dir/public.crt leads to this container, and larder's servers need one to reach" \
-        "each other. Add 'extra_hosts: [\"NAME:127.0.0.1\"]' to the service, with a name for which the" \
-        "certificate is valid; see $MANUAL"
-}
-
-# Appends the options for TLS to `options`. The servers trust the certificate itself, so they need no CA.
-# The store remembers these options, and empty values make it forget a certificate that was removed.
-choose_tls()
-{
-    local private_key=
-    certificate=
-    if find_certificate; then
-        certificate=$certs_dir/public.crt private_key=$certs_dir/private.key
-        make_readable certificate
-        make_readable private_key
-        options+=(--tls)
-    else
-        options+=(--no-tls)
-    fi
-    options+=("--tls-cert=$certificate" "--tls-key=$private_key" "--tls-ca=$certificate")
-}
-
 # Appends the addresses and ports to `options`. All of larder's servers listen on the same address.
 choose_addresses()
 {
@@ -266,15 +162,19 @@ if [[ ${0##*/} != minio ]]; then
     esac
 fi
 
+scripts=$(dirname "$(realpath "${BASH_SOURCE[0]}")")
+# shellcheck source=tools/package/certificates.sh
+. "$scripts/certificates.sh"
+
 # Only the image `minio` has preparation.sh, which replaces these functions.
 unprivileged() { "$@"; }
+choose_default_certs_dir() { false; }
 look_as_root() { false; }
 read_secret() { false; }
 read_variables() { :; }
 prepare() { :; }
-preparation=$(dirname "$(realpath "${BASH_SOURCE[0]}")")/preparation.sh
 # shellcheck source=tools/package/minio/preparation.sh
-[[ ! -e $preparation ]] || . "$preparation"
+[[ ! -e $scripts/preparation.sh ]] || . "$scripts/preparation.sh"
 
 read_arguments "$@"
 read_variables
@@ -293,9 +193,10 @@ done
 # MinIO's image starts in /, so `server data` means the volume on /data.
 [[ $PWD != /var/lib/larder ]] || cd /
 
-# The default zone is the host name, which changes with every container.
-options=(--relay --zone=larder)
+options=()
 choose_tls
+# The default zone is the host name, which changes with every container.
+options+=(--relay --zone=larder)
 choose_addresses
 require_root_key
 export MINIO_API_CORS_ALLOW_ORIGIN=${MINIO_API_CORS_ALLOW_ORIGIN:-*}

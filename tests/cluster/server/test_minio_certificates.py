@@ -32,6 +32,7 @@ class CertificateTest(unittest.TestCase):
         lib = self.dir / "lib"
         (lib / "programs").mkdir(parents=True)
         for source, name in (("entrypoint.sh", "minio"), ("mc.sh", "mc"),
+                             ("certificates.sh", "certificates.sh"),
                              ("minio/unprivileged.sh", "unprivileged"),
                              ("minio/preparation.sh", "preparation.sh")):
             shutil.copy(PACKAGE / source, lib / name)
@@ -94,13 +95,14 @@ class CertificateTest(unittest.TestCase):
         # This certificate is self-signed, and only root can enter its directory.
         self.certify("/root/.minio/certs", "DNS:elsewhere,DNS:storage")
         self.serve("", "https://storage", "--cacert /root/.minio/certs/public.crt")
-        self.assertEqual(self.shell("grep -rl 'PRIVATE KEY' data log /dev/shm | xargs stat -c '%a %u %m'"),
-                         "600 900 /dev/shm\n")
 
         # The store is not given the CA of this one.
         self.shell(f"{NEW_KEY} -subj /CN=ca -out ca.crt -keyout ca.key")
         self.certify("config", "DNS:storage", "-CA ca.crt -CAkey ca.key -addext basicConstraints=CA:FALSE")
         self.serve("--config-dir config", "https://storage", "--cacert ca.crt")
+        # Both starts have copied a key.
+        self.assertEqual(self.shell("grep -rl 'PRIVATE KEY' data log /dev/shm | xargs stat -c '%a %u %m'"),
+                         "600 900 /dev/shm\n")
 
         self.certify("local", "DNS:localhost")
         self.shell("chown 900 local/private.key")
@@ -108,11 +110,32 @@ class CertificateTest(unittest.TestCase):
         self.assertIn(f"--tls-key={self.dir}/local/private.key", (self.dir / "log").read_text())
 
         self.serve("-S absent", "http://localhost")
+        self.assertRegex((self.dir / "log").read_text(), "warning: .*absent/public.crt, so .* plain HTTP")
+
+    def test_only_the_image_minio_looks_for_certificates_unasked(self):
+        (self.dir / "lib/programs/larder").write_text("#!/bin/sh\n")
+        self.certify("certs", "DNS:localhost")
+        self.shell("mkdir -p /root/.minio; cp -a certs /root/.minio; chmod 700 /root")
+        self.assertIn("server --tls ", self.shell("minio server data"))
+        self.assertIn("plain HTTP", self.shell("rm /root/.minio/certs/public.crt; minio server data"))
+
+        self.shell("rm lib/preparation.sh; chown -R 900 certs; mount --bind certs /root/.minio/certs")
+        for mode in 700, 755:
+            self.assertRegex(self.shell(f"chmod {mode} /root; unprivileged minio server data"),
+                             "(?s)certs are ignored.*server --no-tls --relay ")
+        for option in "--certs-dir", "--config-dir":
+            said = self.shell(f"unprivileged minio server data {option} /root/.minio/certs")
+            self.assertIn("server --tls --tls-cert=/root/.minio/certs/public.crt ", said)
+            self.assertNotIn("ignored", said)
 
     def test_a_certificate_that_cannot_be_used_prevents_the_start(self):
         self.certify("good", "DNS:storage")
         self.certify("foreign", "DNS:elsewhere,DNS:*.test.example")
         self.shell("""for name in keyless garbled mismatched linked replaceable; do cp -a good $name; done
+            mkdir -p unmounted/{public.crt,private.key} encrypted expired
+            cp good/public.crt encrypted; cp good/private.key expired
+            openssl pkey -in good/private.key -aes256 -passout pass:word -out encrypted/private.key
+            openssl x509 -in good/public.crt -key good/private.key -days 0 -out expired/public.crt
             rm keyless/private.key; echo text >garbled/public.crt; cp foreign/private.key mismatched
             ln -sf ../good/private.key linked; chown 900 replaceable
             mkdir volume; ln -s ../good volume/certs; chown 900 volume
@@ -121,7 +144,9 @@ class CertificateTest(unittest.TestCase):
             self.assertRegex(self.shell(f"minio server data -S {name}", 2), "cannot read .*/private.key")
         self.assertEqual(self.shell("ls /dev/shm"), "")
         for name, message in (("volume/closed", "cannot look"), ("keyless", "no private.key"),
-                              ("garbled", "not a certificate"), ("foreign", "extra_hosts")):
+                              ("garbled", "not a certificate"), ("foreign", "extra_hosts"),
+                              ("unmounted", "not a regular file"), ("expired", "has expired"),
+                              ("encrypted", "is encrypted")):
             self.assertIn(message, self.shell(f"minio server data -S {name}", 2))
         for name, message in ("good", "cannot read"), ("closed", "cannot look"):
             self.assertIn(message, self.shell(f"unprivileged minio server data -S {name}", 2))

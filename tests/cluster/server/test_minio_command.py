@@ -72,9 +72,8 @@ class TranslationTest(unittest.TestCase):
         self.enter("sh -c 'exit 7'", status=7)
 
     def test_spellings_of_one_command(self):
-        expected = ["server", "--relay", "--zone=larder", "--no-tls", "--tls-cert=", "--tls-key=",
-                    "--tls-ca=", "--listen=0.0.0.0", "--advertise=localhost", "--s3=9000", "--console=9001",
-                    "--", "/data"]
+        expected = ["server", "--no-tls", "--relay", "--zone=larder", "--listen=0.0.0.0",
+                    "--advertise=localhost", "--s3=9000", "--console=9001", "--", "/data"]
         for command in ("server /data --console-address :9001", "minio server --console-address=:9001 /data",
                         """server --address "':9000'" '--console-address=":9001"' /data""",
                         "--quiet server -address=0.0.0.0:9000 --json -console-address 0.0.0.0:9001 -- /data"):

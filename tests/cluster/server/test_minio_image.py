@@ -232,6 +232,7 @@ class RootTest(unittest.TestCase):
         self.top, lib = self.dir / "top", self.dir / "lib"
         shutil.copy(PACKAGE / "entrypoint.sh", lib / "entrypoint")
         shutil.copy(PACKAGE / "minio/unprivileged.sh", lib / "unprivileged")
+        shutil.copy(PACKAGE / "certificates.sh", lib)
         shutil.copy(PACKAGE / "minio/preparation.sh", lib)
         (self.dir / "bin/minio").symlink_to(lib / "entrypoint")
         for name in "larder", "mc":
@@ -241,8 +242,8 @@ class RootTest(unittest.TestCase):
             path.chmod(0o755)
 
     def enter(self, command, env=KEY, status=0):
-        done = run(["env", "-i", f"PATH={self.dir}/bin:/usr/bin:/bin", *env, "sh", "-c", command],
-                   cwd=self.top)
+        done = run(["env", "-i", f"PATH={self.dir}/bin:/usr/bin:/bin", f"HOME={self.dir}", *env,
+                    "sh", "-c", command], cwd=self.top)
         self.assertEqual(done.returncode, status, done)
         return done.stdout + done.stderr
 

@@ -60,6 +60,17 @@ read_secret()
     }
 }
 
+# Sets `certs_dir` to the directory in which MinIO looks by default. Fails if a user other than root cannot
+# enter the home directory, and nothing is mounted there. In this image, every user can enter /root.
+# shellcheck disable=SC2034 # for certificates.sh
+choose_default_certs_dir()
+{
+    local home=${HOME:-/root}
+    [[ $home != /var/lib/larder ]] || home=/root
+    certs_dir=${home%/}/.minio/certs
+    ((EUID == 0)) || [[ -x $home ]] || grep -qsE '/\.minio[/ ]' /proc/self/mounts
+}
+
 # Prints a word if the file $1 exists, and nothing if it does not. Fails if root cannot enter its directory.
 look_as_root()
 (
