@@ -53,6 +53,8 @@ SERVICES = {
     "former_variables": Service(OLD_KEY + " -v ./data:/data", "server --compat /data"),
     "configuration_volume": Service(OLD_KEY + " -v ./data:/data -v ./config:/root/.minio",
                                     "minio -C /root/.minio/ server /data", host="mkdir config"),
+    "no_certificate_yet": Service(KEY + " -v named:/data -v ./certs:/certs:ro",
+                                  SERVER + " --certs-dir /certs", host="mkdir -m 700 certs"),
     "directory_without_a_volume": Service(KEY, "server /objects --address :9100", port=9100,
                                           check="curl -f localhost:9100/minio/health/live"),
     "user_of_the_host": Service(KEY + " --user 1000:1000 -v ./data:/data", host="chown 1000:1000 data",
