@@ -224,7 +224,7 @@ static const char *check_request(const struct account_request *request)
     if (policy && (!document || !*document || wanted->secret.len || wanted->expires_ms))
         return "a policy must have a document, and cannot have a secret key or expire";
     if ((wanted->secret.len || (adds_key && strcmp(name, ANONYMOUS) != 0)) &&
-        account_text_check_any_secret(buf_text(&wanted->secret)))
+        account_text_check_secret(buf_text(&wanted->secret)))
         return "a secret key " SECRET_KEY_RULE;
     return adds_key || policy ? account_text_check_name(policy ? policy : name) : NULL;
 }

@@ -294,7 +294,7 @@ const char *account_text_parse_json(struct account_text *account, const struct j
         account->expires_ms = EXPIRES_NEVER;
     else if (json_member(json, "expires") && !credentials_parse_time(expires, &account->expires_ms))
         return "'expires' must be 'never', a date, or a time such as 2030-01-31T12:00:00Z";
-    if (json_member(json, "secret_key") && account_text_check_any_secret(secret))
+    if (json_member(json, "secret_key") && account_text_check_secret(secret))
         return "'secret_key' " SECRET_KEY_RULE;
     buf_adds(&account->secret, secret);
     return account_text_ok(account) ? NULL : status_text(ST_NO_MEMORY);
@@ -313,7 +313,7 @@ const char *account_text_check_name(const char *name)
            "':', ',' or '#'";
 }
 
-const char *account_text_check_any_secret(const char *secret)
+const char *account_text_check_secret(const char *secret)
 {
     size_t len = strlen(secret);
     for (size_t i = 0; i < len; i++)
@@ -329,12 +329,4 @@ const char *account_text_check_any_secret(const char *secret)
     return strchr("\"'", *secret) && secret[len - 1] == *secret
                ? "write the secret key without quotes"
                : NULL;
-}
-
-const char *account_text_check_secret(const char *secret)
-{
-    for (const char *at = secret; *at; at++)
-        if ((unsigned char)*at < ' ' || text_space(at))
-            return "it must contain only the secret key, which cannot have spaces or line breaks";
-    return account_text_check_any_secret(secret);
 }

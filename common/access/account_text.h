@@ -61,9 +61,6 @@ const char *account_text_time(uint64_t ms, char text[ISO_TIME_TEXT]);
 /* These checks are stricter than the parser of the credentials file. They refuse what clients
  * cannot send, and what would add words or lines to the file. They return NULL, or the reason. */
 const char *account_text_check_name(const char *name) MUST_CHECK;
-const char *account_text_check_any_secret(const char *secret) MUST_CHECK;
-/* This also refuses spaces. It is for a secret key that a person pastes, perhaps with other words.
- */
 const char *account_text_check_secret(const char *secret) MUST_CHECK;
 
 #define SECRET_KEY_RULE                                                                            \

@@ -29,6 +29,9 @@ class Spaces(ImportsUsers, ClusterTest):
 
         self.add_accounts("store", "ann", "of-ann")
         self.minio.mc("admin", "cluster", "iam", "export", "store")
+        self.minio.mc("admin", "user", "add", "store", "importer", FIRST)
+        self.minio.mc("admin", "policy", "attach", "store", "consoleAdmin", "--user", "importer")
+        self.source = S3(self.source.port, ("importer", FIRST))
         for _ in range(2):
             self.run_import(self.minio.dir + "/store-iam-info.zip")
         for alias, port in ("store", self.source.port), ("larder", ours):

@@ -76,6 +76,11 @@ SERVICES = {
                           inside="test -e /bitnami/minio/data/members.json", buckets="one two"),
     "default_bucket_with_a_permission": Service(KEY + " -e MINIO_DEFAULT_BUCKETS=one:public,two", "",
                                                 buckets="one two", public="one/a"),
+    "password_with_spaces": Service(
+        "-e MINIO_ROOT_USER=owner -e 'MINIO_ROOT_PASSWORD=open  sesame 100%' -v named:/data",
+        check="mc alias set s3 http://localhost:9000 owner 'open  sesame 100%'", buckets="cave",
+        inside="mc mb s3/cave; mc admin user add s3 app change-me; "
+               "mc admin policy attach s3 readwrite --user app"),
     "own_mc_and_entry_point": Service(
         KEY + " -v ./own:/usr/bin/mc:ro -v ./own:/usr/bin/docker-entrypoint.sh:ro",
         host="printf '#!/bin/sh\\necho own\\n' >own; chmod +x own", inside='test "$(mc)" = own'),

@@ -142,6 +142,12 @@ class OneMaster(Case, ClusterTest):
         self.expect(fetch("POST", self.master.url + "/admin/accounts", json.dumps(large).encode(),
                           basic(ROOT)), 413)
 
+    def test_the_size_includes_the_stored_form_of_spaces(self):
+        for filler, status in ("x", 0), (" ", 1):
+            many = {f"u{n}": {**USER, "secretKey": f"a{filler * 254}z"} for n in range(500)}
+            output = self.run_import(export(users=many), "--dry-run", status=status)
+        self.assertIn("the limit is 380 KiB", output)
+
     def test_a_policy_that_tests_addresses_needs_the_option(self):
         condition = {"IpAddress": {"aws:SourceIp": "127.0.0.0/8"}}
         local = policy(statement("Allow", "GetObject", Condition=condition))

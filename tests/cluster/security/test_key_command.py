@@ -103,7 +103,7 @@ class KeyCommandTest(unittest.TestCase):
                 ("--prefix", "100%", "%25"), ("--bucket", "a/b", "--prefix"),
                 ("--permissions", "rw", "not a permission")):
             self.refused(2, message, "add", "new", option, value)
-        for secret in (b"", b"hush admin", b"hush\nb c admin", b'"hush"', b"hush" * 100):
+        for secret in (b"", b"hush\tadmin", b"hush\nb c admin", b'"hush"', b"hush" * 100):
             self.refused(2, "--import-secret", "add", "new", "--import-secret", "-", data=secret)
         self.refused(2, "too many arguments", "add", "new", "hush")
         self.refused(2, "what becomes public", "add", "anonymous")

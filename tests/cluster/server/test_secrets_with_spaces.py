@@ -1,10 +1,15 @@
 """Secret keys with spaces work, can be revoked, and survive release 1.3.0."""
+import hmac
 import json
+import os
+import subprocess
 import types
 
 from access import basic
 from console_user import User
-from harness import build_release, fetch
+from harness import build_release, curl, fetch
+from s3 import b64
+from sessions import ask
 from supervised import LARDER, Endpoint, ServerTest
 
 EARLIER = "bcd1197c"
@@ -58,6 +63,69 @@ class SecretsWithSpaces(ServerTest):
         store.start("a", env=variables(("root", "other words")))
         self.assertEqual((self.status(ROOT), self.status(("root", "other words"))), (403, 200))
         self.assertNotIn("sesame", store.logs())
+
+    def command(self, *args, program=LARDER, **env):
+        return subprocess.run([program, *args, "-m", self.store.url], env={**os.environ, **env},
+                              capture_output=True, text=True, timeout=60, check=False)
+
+    def signs_in(self, name, secret, **options):
+        return self.command("ls", LARDER_ACCESS_KEY=name, LARDER_SECRET_KEY=secret, **options).returncode == 0
+
+    def test_the_larder_command(self):
+        store, phrase, longest = self.store, "open  sesame 100%20 é", "a" + " %" * 127 + "z"
+        store.start("a", env=variables(ROOT))
+        for name, secret in ("phrase", phrase), ("longest", longest), ("word", "one-word"), APP:
+            store.larder("key", "add", name, "--import-secret", "-", data=f" {secret}\n".encode())
+            self.assertEqual(self.status((name, secret)), 200)
+        self.assertEqual(self.status(APP, "/admin/accounts"), 403)
+        for secret in longest + "z", APP_WORD:
+            store.larder("key", "add", "new", "--import-secret", "-", data=secret.encode(), status=2)
+
+        for account in (("phrase", phrase), ("phrase", f"\t {phrase} \r\n"), ("longest", longest),
+                        ("app", APP_WORD), ("app", APP_WORD + " read,write")):
+            self.assertTrue(self.signs_in(*account), account)
+        self.assertFalse(self.signs_in("phrase", "open sesame 100%20 é"))
+        for program in build_release(EARLIER) + "/larder", LARDER:
+            for rest in " \r\n", "\u00a0", " # a comment", " read,write /a/", "  admin", "\tx", " \nx y":
+                self.assertTrue(self.signs_in("word", " one-word" + rest, program=program), (program, rest))
+
+        self.await_mirror("longest with-spaces:")
+        own = store / "own"
+        own.write_text(next(line for line in self.mirror.read_text().splitlines() if "longest" in line))
+        self.expect(Endpoint(store.settings["s3"], ROOT).put("/photos/a", b"x"), 200)
+        shared = self.command("share", "photos/a", "--credentials", own)
+        self.assertEqual(shared.returncode, 0, shared)
+        self.assertEqual(fetch("GET", shared.stdout.strip()).body, b"x")
+
+    def test_sts_forms_and_the_console(self):
+        store = self.store
+        store.start("a", env=variables(ROOT))
+        console = types.SimpleNamespace(url=f"http://{store.host}:{store.port + 11}")
+        self.expect(User(console, *ROOT).post("/add-access-key", name="app", secret=APP[1],
+                                              permissions="read,write"), 200)
+        self.assertEqual(self.status(APP, "/admin/accounts"), 403)
+        rules = b64(b'{"expiration":"2100-01-01T00:00:00Z","conditions":[{"bucket":"photos"},{"key":"a"}]}')
+        for secret, works in (APP[1], True), (APP_WORD, False), ("secret", False):
+            signature = b64(hmac.digest(secret.encode(), rules.encode(), "sha1"))
+            fields = "key=a", "AWSAccessKeyId=app", "policy=" + rules, "signature=" + signature
+            self.expect(curl(*(word for field in fields for word in ("--form-string", field)),
+                             "-F", "file=@-", store.settings["s3"] + "/photos", data=b"x"),
+                        204 if works else 403)
+            s3 = Endpoint(store.settings["s3"], ("app", secret))
+            self.expect(s3.get("/photos/a", expires=60), 200 if works else 403)
+            self.expect(ask(s3), 200 if works else 403)
+
+    def test_the_banner_explains_the_stored_form(self):
+        self.store.start("a", env=variables(("root", "one-word")))
+        self.store.stop()
+        self.store.env = []
+        self.assertNotIn("with-spaces:", self.store.start("a"))
+        self.store.larder("key", "add", "app", "--import-secret", "-", data=APP[1].encode())
+        self.await_mirror(APP_WORD)
+        self.store.stop()
+        banner = self.store.start("a")
+        self.assertIn("starts with 'with-spaces:', omit that, and type a space for %20 and % for %25", banner)
+        self.assertNotIn(APP_WORD, banner)
 
     def test_the_earlier_release_preserves_them(self):
         store, leaver = self.store, ("leaver", "soon to be rotated")

@@ -270,8 +270,8 @@ class PolicyTest(ClusterTest):
             self.assertEqual(self.allowed("picker"), granted)
 
     def test_a_secret_key_can_be_chosen(self):
-        secret, form = "a+b/<c>&'é=%41", {"name": "chooser", "permissions": "read"}
-        for bad in ("two words", "x" * 257, "'quoted'", "a\nb keys", "abc", " 1234567 ", "é" * 7):
+        secret, form = "a+b /<c>&'é=%41", {"name": "chooser", "permissions": "read"}
+        for bad in ("two\twords", "x" * 257, "'quoted'", "a\nb keys", "abc", " 1234567 ", "é" * 7):
             refusal = self.expect(self.root.post("/add-access-key", secret=bad, **form), 400)
             self.assertIn("The field 'Secret key' is invalid", text_of(refusal))
         refusal = self.expect(self.root.post("/add-access-key", secret=secret, expires="soon", **form), 400)

@@ -204,7 +204,7 @@ static bool check_credentials(struct step *step, const struct json *entry)
     const char *fault = account_text_check_name(step->name);
     if (strcmp(step->name, ANONYMOUS) == 0)
         fault = "larder reserves this name for requests without a signature";
-    if (!fault && account_text_check_any_secret(string_member(entry, "secretKey")))
+    if (!fault && account_text_check_secret(string_member(entry, "secretKey")))
         fault = "a secret key " SECRET_KEY_RULE;
     if (fault)
         buf_addf(&step->why, "%s. Create a new access key with 'larder key add'", fault);

@@ -1,9 +1,8 @@
 /* See users_size.h. Each entry is composed here as the master would compose it. */
 #include "tools/larder/import/users_size.h"
 
-#include <string.h>
-
 #include "common/access/account_request.h"
+#include "common/access/credentials.h"
 #include "common/base/durable.h"
 #include "common/base/json.h"
 #include "tools/larder/terminal/output.h"
@@ -27,7 +26,8 @@ static size_t size_of(const struct json *entry, const char *secret)
              string_member(entry, is_policy ? "policy" : "access_key"));
     buf_clear(&account.secret);
     account_text_compose(&line, buf_text(&name), &account, &(struct account_text){0});
-    size_t size = LINE_OVERHEAD + line.len + (*secret ? strlen(secret) : IDENTITY_SIZE);
+    credentials_add_secret(&line, secret);
+    size_t size = LINE_OVERHEAD + line.len + (*secret ? 0 : IDENTITY_SIZE);
     account_text_free(&account);
     buf_free(&name);
     buf_free(&line);

@@ -54,6 +54,12 @@ static const char *read_word(char word[WORD_SIZE], const char *text, char stop)
     return text + len + (text[len] != 0);
 }
 
+static void decode_secret(void)
+{
+    const char *decoded = credentials_decode_secret(secret);
+    memmove(secret, decoded, strlen(decoded) + 1);
+}
+
 /* Reads the first access key in a credentials file. It skips comments, and also lines that have "-"
  * as their secret key. It ignores further columns, so a line from the master's credentials file
  * works too. */
@@ -70,6 +76,7 @@ static bool read_file(const char *path)
         found = *name && *name != '#' && strcmp(secret, "-") != 0;
     }
     found = found && *secret;
+    decode_secret();
     if (!found)
         output_error("--credentials or LARDER_CREDENTIALS: cannot use %s: %s", path, why);
     buf_free(&raw);
@@ -77,10 +84,29 @@ static bool read_file(const char *path)
     return found;
 }
 
+/* Reads a secret key that may have spaces, and ends at any other white space. If the second word is
+ * a permission or starts a comment, the text is the rest of a line from a credentials file or an
+ * environment file. Then only the first word counts, as in earlier releases. */
+static void read_secret(const char *text)
+{
+    char second[WORD_SIZE];
+    (void)read_word(second, read_word(secret, text, 0), ',');
+    if (*second && *second != '#' && !credentials_permission(second)) {
+        while (text_space(text))
+            text += text_space(text);
+        size_t len = 0;
+        for (size_t i = 0; text[i] == ' ' || (text[i] && !text_space(text + i)); i++)
+            len = text[i] == ' ' ? len : i + 1;
+        (void)snprintf(secret, sizeof secret, "%.*s", (int)len, text);
+    }
+    decode_secret();
+}
+
 static bool read_environment(void)
 {
     (void)read_word(name, getenv("LARDER_ACCESS_KEY"), 0);
-    (void)read_word(secret, getenv("LARDER_SECRET_KEY"), 0);
+    const char *given = getenv("LARDER_SECRET_KEY");
+    read_secret(given ? given : "");
     if (!*name == !*secret)
         return true;
     output_error("LARDER_ACCESS_KEY and LARDER_SECRET_KEY must be set together, but %s is not set",

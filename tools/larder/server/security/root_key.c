@@ -98,7 +98,7 @@ static bool check_key(const struct root_key *key, const char *secret_origin, boo
         output_error("%s is not valid: that name stands for unsigned requests", key->origin);
     else if ((why = account_text_check_name(key->name)))
         output_error("%s is not valid: %s", key->origin, why);
-    else if ((why = buf_ok(&key->secret) ? account_text_check_any_secret(buf_text(&key->secret))
+    else if ((why = buf_ok(&key->secret) ? account_text_check_secret(buf_text(&key->secret))
                                          : status_text(ST_NO_MEMORY)))
         output_error("%s is not valid: %s", secret_origin, why);
     else
