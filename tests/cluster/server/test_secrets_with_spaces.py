@@ -81,12 +81,16 @@ class SecretsWithSpaces(ServerTest):
         for secret in longest + "z", APP_WORD:
             store.larder("key", "add", "new", "--import-secret", "-", data=secret.encode(), status=2)
 
-        for account in (("phrase", phrase), ("phrase", f"\t {phrase} \r\n"), ("longest", longest),
+        word, longest_word = ("with-spaces:" + text.replace("%", "%25").replace(" ", "%20")
+                              for text in (phrase, longest))
+        for account in (("phrase", word), ("phrase", f"\t {word} \r\n"), ("longest", longest_word),
                         ("app", APP_WORD), ("app", APP_WORD + " read,write")):
             self.assertTrue(self.signs_in(*account), account)
-        self.assertFalse(self.signs_in("phrase", "open sesame 100%20 é"))
+        refused = self.command("ls", LARDER_ACCESS_KEY="phrase", LARDER_SECRET_KEY=phrase)
+        self.assertEqual(refused.returncode, 1)
+        self.assertIn("write it as with-spaces:", refused.stderr)
         for program in build_release(EARLIER) + "/larder", LARDER:
-            for rest in " \r\n", "\u00a0", " # a comment", " read,write /a/", "  admin", "\tx", " \nx y":
+            for rest in " \r\n", "\u00a0", " # a comment", " read,write /a/", " other", "\tx", " \nx y":
                 self.assertTrue(self.signs_in("word", " one-word" + rest, program=program), (program, rest))
 
         self.await_mirror("longest with-spaces:")

@@ -84,29 +84,22 @@ static bool read_file(const char *path)
     return found;
 }
 
-/* Reads a secret key that may have spaces, and ends at any other white space. If the second word is
- * a permission or starts a comment, the text is the rest of a line from a credentials file or an
- * environment file. Then only the first word counts, as in earlier releases. */
+/* Only the first word counts, so that a comment or the rest of a credentials line may follow. Any
+ * other second word is probably part of the secret key. */
 static void read_secret(const char *text)
 {
     char second[WORD_SIZE];
     (void)read_word(second, read_word(secret, text, 0), ',');
-    if (*second && *second != '#' && !credentials_permission(second)) {
-        while (text_space(text))
-            text += text_space(text);
-        size_t len = 0;
-        for (size_t i = 0; text[i] == ' ' || (text[i] && !text_space(text + i)); i++)
-            len = text[i] == ' ' ? len : i + 1;
-        (void)snprintf(secret, sizeof secret, "%.*s", (int)len, text);
-    }
+    if (*second && *second != '#' && !credentials_permission(second))
+        output_error("only the first word of LARDER_SECRET_KEY is used. If the secret key is 'open "
+                     "sesame', write it as with-spaces:open%%20sesame");
     decode_secret();
 }
 
 static bool read_environment(void)
 {
     (void)read_word(name, getenv("LARDER_ACCESS_KEY"), 0);
-    const char *given = getenv("LARDER_SECRET_KEY");
-    read_secret(given ? given : "");
+    read_secret(getenv("LARDER_SECRET_KEY"));
     if (!*name == !*secret)
         return true;
     output_error("LARDER_ACCESS_KEY and LARDER_SECRET_KEY must be set together, but %s is not set",
