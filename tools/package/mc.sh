@@ -33,6 +33,14 @@ report()
     if [[ ${options[json]-} ]]; then echo "{\"status\":\"success\"${2:+,$2}}"; else echo "$1"; fi
 }
 
+# refuse_option NAME TEXT: omits the name where it may be a secret key that starts with a dash.
+refuse_option()
+{
+    [[ ${words[*]} != @(alias set|config host add|admin user add)\ *\ * ]] ||
+        fail "an argument is an unsupported option. If it is a secret key, write '--' before it. $ADVICE"
+    refuse "$2 $1"
+}
+
 # Sets `words`, and `options` by their long names.
 read_arguments()
 {
@@ -47,7 +55,7 @@ read_arguments()
             shift
             continue
         fi
-        [[ $1 != -*=* ]] || refuse "a value for the option $name"
+        [[ $1 != -*=* ]] || refuse_option "$name" "a value for the option"
         case ${name/#--/-} in
         -q | -quiet | -no-color | -disable-pager | -dp) ;;
         -json | -insecure | -debug | -ignore-existing | -with-versioning | -with-lock | -exit)
@@ -62,7 +70,7 @@ read_arguments()
             exec echo "mc from larder's image"
             ;;
         -) words+=("${@:2}") && break ;;
-        -*) refuse "the option $name" ;;
+        -*) refuse_option "$name" "the option" ;;
         *) words+=("$1") ;;
         esac
         shift
@@ -137,7 +145,8 @@ request()
     [[ ! ${options[insecure]-} ]] || flags+=(--insecure)
     for ((attempt = 1; ; attempt++)); do
         body=$(curl --disable "${flags[@]}" --config - --request "$1" --write-out '\n%{http_code}' "${@:3}" \
-            --url "$url$2" <<<"$config" 2>&1) || true
+            --url "$url$2" <<<"$config" 2>&1) ||
+            body=$(grep -o 'curl: (.*' <<<"$body" || true)$'\n000' # Even a 200 may have been cut off.
         status=${body##*$'\n'} body=${body%$'\n'*}
         [[ $status == @(000|503) ]] && ((attempt < ${attempts:-10})) || break
         sleep 1
