@@ -1,4 +1,5 @@
 """What the image `minio` adds, without an image: bucket folders, the small mc, and the work of root."""
+import http.server
 import itertools
 import json
 import os
@@ -8,10 +9,11 @@ import shlex
 import shutil
 import subprocess
 import tempfile
+import threading
 import unittest
 
 from harness import ROOT, fetch, patience
-from supervised import ServerTest
+from supervised import Endpoint, ServerTest
 
 PACKAGE = pathlib.Path(ROOT, "tools/package")
 PASSWORD = 'hidden"\\$x:@password'
@@ -185,12 +187,67 @@ class McTest(ServerTest):
         self.assertIn("/admin/accounts", seen.read_text())
         self.assertNotIn("hidden", seen.read_text())
 
+    def test_secret_keys_with_spaces_or_a_dash(self):
+        for number, secret in enumerate(("hidden  with %20 spaces", "-hidden-dash", "-hidden=dash")):
+            user = f"user{number}"
+            for command in ["admin", "user", "add", "store"], ["alias", "set", "own", self.url]:
+                if secret.startswith("-"):
+                    self.assertIn("write '--'", self.mc(shlex.join([*command, user, secret]), status=1))
+                self.mc(shlex.join([*command, user, "--", secret]))
+            self.mc(f"admin policy attach store readwrite --user {user}")
+            self.mc(f"mb own/{user}")
+            self.expect(Endpoint(self.url, (user, secret)).request("GET", "/" + user), 200)
+
+    def test_a_response_that_is_cut_off_does_not_shorten_a_list_of_policies(self):
+        paths = []
+
+        class Handler(http.server.BaseHTTPRequestHandler):
+            def do_GET(self):
+                paths.append(self.path)
+                body = b'{"policyName":"first,denial"}'
+                self.wfile.write(b"HTTP/1.0 200 OK\r\nContent-Length: %d\r\n\r\n" % len(body)
+                                 + (body if paths[1:] else body[:5]))
+            do_PUT = do_GET
+        server = self.enterContext(http.server.HTTPServer(("127.0.0.1", 0), Handler))
+        threading.Thread(target=server.serve_forever).start()
+        self.addCleanup(server.shutdown)
+        self.mc("admin policy attach mock second --user user",
+                env=[f"MC_HOST_mock=http://127.0.0.1:{server.server_port}"])
+        self.assertIn("policyName=first%2Cdenial%2Csecond&", paths[-1])
+
+    def test_a_bucket_that_a_client_creates_between_two_attempts_stays_private(self):
+        def folders():
+            return set((self.store / "a/volume").glob("[0-9a-f][0-9a-f]/[0-9a-f][0-9a-f]"))
+
+        def pause():
+            """During an attempt, the supervisor has a second connection to its master."""
+            self.store.server.pause()
+            sockets = run(["ss", "-Htnp", "dst", f"{self.store.host}:{self.store.port}"], check=True).stdout
+            return sockets.count(f"pid={self.store.server.pid},") == 1 or self.store.server.resume()
+        before = folders()
+        self.mc("mb store/photos")
+        (obstacle,) = folders() - before
+        self.store.larder("bucket", "photos", "--remove")
+        self.store.stop()
+        # A file in place of the folder of the bucket's marker makes each attempt fail.
+        shutil.rmtree(obstacle, ignore_errors=True)
+        obstacle.touch()
+        self.store.launch("a", env=[*KEY, "LARDER_BUCKETS=photos:public"])
+        self.store.await_output("cannot create the bucket photos")
+        self.store.until("the supervisor stands between two attempts", pause)
+        obstacle.unlink()
+        self.mc("mb -p store/photos")
+        self.store.server.resume()
+        self.store.await_banner()
+        self.store.until("the start is complete", lambda: not (self.store / "a/pending").exists())
+        self.expect(fetch("GET", self.url + "/photos"), 403)
+        self.assertIn("its permission is not applied", self.store.output())
+
     def test_only_a_new_bucket_gets_its_permission(self):
         names = ["old", "download", "upload", "public", "none", "private", "plain"]
 
-        def restart():
-            self.store.stop()
-            self.store.start("a", env=[*KEY, "LARDER_BUCKETS=old:public, plain;"
+        def start():
+            self.store.start("a", env=[*KEY, "LARDER_BUCKETS=old:public,native:public, plain;"
                                        + ",".join(f"{name}:{name}" for name in names[1:-1])])
 
         def rights():
@@ -204,7 +261,10 @@ class McTest(ServerTest):
             return {(action, *statement["Resource"]) for statement in policy["Statement"]
                     for action in statement["Action"]}
         self.mc("mb store/old")
-        restart()
+        self.fill(self.store, {"/native/x": b"x"})
+        self.store.stop()
+        start()
+        self.expect(fetch("GET", self.url + "/native/x"), 403)
         self.fill(self.store, {f"/{name}/x": b"x" for name in names})
         self.assertEqual(rights(), ["", "lr", "w", "lrw", "", "", ""])
         self.assertIn("cannot restrict", self.mc("anonymous set download store/public/a/", status=1))
@@ -215,7 +275,13 @@ class McTest(ServerTest):
             self.assertEqual(grants(name), initial)
         self.mc("anonymous set none store/download")
         self.mc("anonymous set download store/public")
-        restart()
+        self.store.stop()
+        start()
+        self.assertEqual(rights(), ["", "", "w", "lr", "", "", ""])
+        self.store.stop()
+        shutil.rmtree(self.store / "a/index")
+        self.store.run("a", "--setup-only", "--replace", "a")
+        start()
         self.assertEqual(rights(), ["", "", "w", "lr", "", "", ""])
 
 
@@ -274,6 +340,26 @@ class RootTest(unittest.TestCase):
         said = self.enter("default-command.sh", [*KEY, "MINIO_DATA_DIR=data",
                                                  "MINIO_DEFAULT_BUCKETS=one:download, two;three:none"])
         self.assertIn("\nLARDER_BUCKETS=one:download, two;three:none\n", said)
+
+    def test_the_default_command_uses_the_certificate_in_certs(self):
+        certs, script = self.top / "certs", self.dir / "bin/default-command.sh"
+        script.write_text((PACKAGE / "minio/default-command.sh").read_text().replace("=/certs", f"={certs}"))
+        script.chmod(0o755)
+
+        def start(scheme, status=0):
+            return self.enter(script.name, [*KEY, "MINIO_DATA_DIR=data", "MINIO_SCHEME=" + scheme], status)
+        self.assertIn("must be http or https", start("tls", 2))
+        self.assertIn("public.crt is missing", start("https", 2))
+        certs.mkdir()
+        self.assertIn("public.crt is missing", start("HTTPS", 2))
+        self.assertIn(" --no-tls ", start("http"))
+        self.enter("openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /O=test "
+                   "-addext subjectAltName=IP:127.0.0.1 -out certs/public.crt -keyout certs/private.key")
+        (certs / "private.key").chmod(0o644)
+        for scheme in "https", "":
+            said = start(scheme)
+            self.assertIn(f" --tls --tls-cert={certs}/public.crt ", said)
+            self.assertNotIn("MINIO_SCHEME", said)
 
     def test_root_does_not_act_on_what_user_900_can_change(self):
         make_folders(self.top, "volume/inner", "system")

@@ -360,7 +360,8 @@ int server_run(int argc, char **argv)
          "file with the secret key of --root-user (default: the secret key in "
          "LARDER_ROOT_PASSWORD)"},
         {"buckets", 0, OPTION_LIST, &buckets, 0, 0, NULL, "LIST",
-         "buckets to create if they are missing, separated by commas (default: LARDER_BUCKETS)"},
+         "buckets to create if they are missing, separated by commas; NAME:download, NAME:upload "
+         "or NAME:public opens a new bucket to everyone (default: LARDER_BUCKETS)"},
         {"webhooks", 0, OPTION_TEXT, &o.webhooks, 0, 0, NULL, "FILE",
          "file with the targets for event notifications, one NAME URL [TOKEN] per line (default: "
          "none)"},

@@ -93,21 +93,42 @@ static bool look_up(struct client *client, const char *name, bool *is_missing, s
     return ok;
 }
 
-bool initial_bucket_create(struct client *client, const char *entry, size_t len, bool *was_missing,
-                           struct buf *why)
+/* Creates a bucket that is to be opened, unless it exists. Every attempt repeats the lookup,
+ * because a client may have created a private bucket of this name since the last one. */
+static bool create_if_missing(struct client *client, const char *name,
+                              enum initial_bucket_state *state, struct buf *why)
+{
+    bool is_missing = false;
+    if (!look_up(client, name, &is_missing, why))
+        return false;
+    if (!is_missing && *state == INITIAL_BUCKET_MISSING)
+        output_error("warning: the bucket %s has appeared since a failed attempt to create it, so "
+                     "its permission is not applied",
+                     name);
+    *state = is_missing ? INITIAL_BUCKET_MISSING : INITIAL_BUCKET_UNKNOWN;
+    if (!buckets_make(client, name, why))
+        return false;
+    if (is_missing)
+        *state = INITIAL_BUCKET_CREATED;
+    return true;
+}
+
+bool initial_bucket_create(struct client *client, const char *entry, size_t len,
+                           enum initial_bucket_state *state, struct buf *why)
 {
     char name[NAME_SIZE];
     struct buf reason = BUF_INIT, policy = BUF_INIT;
     const struct permission *permission = split(entry, len, name);
     bool opens = permission && (permission->downloads || permission->uploads);
-    bool ok = (!opens || *was_missing || look_up(client, name, was_missing, &reason)) &&
-              buckets_make(client, name, &reason);
-    if (ok && opens && *was_missing) {
+    bool ok = opens && *state != INITIAL_BUCKET_CREATED
+                  ? create_if_missing(client, name, state, &reason)
+                  : buckets_make(client, name, &reason);
+    if (ok && opens && *state == INITIAL_BUCKET_CREATED) {
         add_policy(&policy, name, permission);
         ok = bucket_route_change(client, "PUT", name, "policy", &policy, &reason);
     }
     if (ok)
-        *was_missing = false;
+        *state = INITIAL_BUCKET_UNKNOWN;
     else
         buf_addf(why, "cannot create the bucket %s%s", name, buf_text(&reason));
     buf_free(&reason);

@@ -108,7 +108,7 @@ static bool create_buckets(struct machine *machine, struct buf *why)
     while (ok && provisions->created < provisions->buckets.len && loop_now_ms() < until_ms) {
         const char *line = provisions->buckets.data + provisions->created;
         size_t len = strcspn(line, "\n");
-        if ((ok = initial_bucket_create(client, line, len, &provisions->was_missing, why)))
+        if ((ok = initial_bucket_create(client, line, len, &provisions->next_bucket, why)))
             provisions->created += len + 1;
     }
     client_free(client);
