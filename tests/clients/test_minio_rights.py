@@ -11,6 +11,7 @@ import random
 import re
 import zipfile
 
+import imported_users
 from access import file_with
 from harness import ClusterTest, free_port, md5
 from imported_users import SECRET, ImportsUsers
@@ -338,3 +339,27 @@ class Rights(ImportsUsers, ClusterTest):
                           if not any(line[0] == subject and words in line[1] for subject, words in refused)], [])
         self.assertEqual([line for line in differences(output) if re.search("seed[01]|'read", line[0])],
                          [("seed0", "anonymous requests for versions")])
+
+    def test_several_policies_and_service_accounts(self):
+        self.start()
+        self.furnish(1)
+        self.expect(self.source.delete("/seed1", policy=""), 204)
+        documents = {"locks": ("PutObjectLegalHold PutObjectRetention", "*"), "other": ("PutObject", "other/*"),
+                     "job": ("PutObject", "seed1/*")}
+        paths = {name: file_with(json.dumps(imported_users.policy(imported_users.statement("Allow", *parts))))
+                 for name, parts in documents.items()}
+        for name in "locks", "other":
+            self.minio.mc("admin", "policy", "create", "store", name, paths[name])
+        attached = {"a": "writeonly,locks", "b": "other", "c": "writeonly", "d": "writeonly"}
+        self.add_users(attached, attached)
+        self.minio.mc("admin", "user", "svcacct", "add", "store", "user-a", "--access-key", "job",
+                      "--secret-key", SECRET, "--policy", paths["job"])
+        output = self.run_import(file_with(self.expect(self.source.get(ADMIN + "export-iam"), 200).body))
+        self.assertEqual(differences(output), [
+            ("the policy 'writeonly'", "uploads that set a lock"),
+            ("the policy of the service account 'job'", "uploads that set a lock"),
+        ])
+        headers = {"content-md5": b64(bytes.fromhex(md5(b""))), "x-amz-object-lock-legal-hold": "ON"}
+        for key, status in ("user-a", 200), ("user-c", 403), ("job", 403):
+            self.expect(S3(self.source.port, (key, SECRET)).put("/seed1/held", b"", headers), 200)
+            self.expect(S3(self.larder.port, (key, SECRET)).put("/seed1/held", b"", headers), status)
