@@ -20,7 +20,7 @@ from real_minio import Minio
 from s3 import S3, b64, endpoint_of
 from s3_stores import ROOT
 
-SEEDS = os.environ.get("RIGHTS_SEEDS", "1-12")
+SEEDS = os.environ.get("RIGHTS_SEEDS", "1-12,332,374,416")
 ADMIN = "/minio/admin/v3/"
 WITH_LOCK = {"x-amz-bucket-object-lock-enabled": "true"}
 
@@ -85,6 +85,8 @@ INTENDED = [
     ("user: (?!get with referer)", "lack a value", "The condition must hold on MinIO and on AWS."),
     ("anonymous", "cannot evaluate", "The import leaves out such an Allow, and widens such a Deny."),
 ]
+# This is the only request that larder may allow although MinIO refuses it.
+GRANTED = [(".*: copy tagged", "readable because of their tags", "MinIO does not see the original's tags.")]
 
 
 def draw_statement(rng, bucket, effect, has_principal):
@@ -139,7 +141,9 @@ def send_requests(s3, bucket, versions):
     key, new = bucket + "/private/a", bucket + "/open/new"
     yield "get presigned", s3.get(key, expires=60)
     missing = s3.get(bucket + "/open/missing")
-    yield "detect a missing object", missing if missing.status == 404 else s3.get(bucket)
+    listings = s3.get(bucket), s3.get(bucket, prefix="open/missing")
+    listing = min(listings, key=lambda response: response.status)
+    yield "detect a missing object", missing if missing.status == 404 else listing
     yield "put tags", s3.put(bucket + "/open/b", tagging(b"2"), tagging="")
     yield "upload with tags", s3.put(new, b"", {"x-amz-tagging": "a=b", **public})
     yield "upload to home", s3.put(f"{bucket}/user-{bucket[1:]}/a", b"")
@@ -257,13 +261,13 @@ class Rights(ImportsUsers, ClusterTest):
                 verdicts[f"{sender}: {name}"] = b"<Code>AccessDenied" not in response.body
         return verdicts
 
-    def is_named(self, request, bucket, output, policy=None):
+    def is_named(self, request, bucket, output, policy=None, table=INTENDED):
         if request.startswith("user") and re.search(f"'user-{bucket}'.* was not imported", output):
-            return True
+            return table is INTENDED
         subject = {"anonymous": bucket, "user": f"the policy '{policy or 'of-' + bucket}'"}
         subject = subject.get(request.split(":")[0])
         return subject and any(re.match(which, request) and re.search(f"  {subject}: .*{words}", output)
-                               for which, words, _ in INTENDED)
+                               for which, words, _ in table)
 
     def start(self):
         self.minio = Minio(self)
@@ -273,8 +277,9 @@ class Rights(ImportsUsers, ClusterTest):
 
     def test_random_policies(self):
         self.start()
-        first, last = map(int, SEEDS.split("-"))
-        setups = {f"seed{seed}": self.furnish(seed) for seed in range(first, last + 1)}
+        ranges = [list(map(int, part.split("-"))) for part in SEEDS.split(",")]
+        seeds = [seed for bounds in ranges for seed in range(bounds[0], bounds[-1] + 1)]
+        setups = {f"seed{seed}": self.furnish(seed) for seed in seeds}
         export = self.add_users(setups)
         status = int(any("aws:groups" in policies["user"] for policies in setups.values()))
         planned = self.run_import(export, "--trust-source-ip", "--dry-run", status=status)
@@ -290,7 +295,8 @@ class Rights(ImportsUsers, ClusterTest):
                 for request in (name for name in on_minio if name.startswith(sender)):
                     if on_larder[request] == on_minio[request]:
                         agreed.add((sender, on_larder[request]))
-                    elif on_larder[request] or not self.is_named(request, bucket, output):
+                    elif not self.is_named(request, bucket, output,
+                                           table=GRANTED if on_larder[request] else INTENDED):
                         wrong.append(("GRANTS " if on_larder[request] else "refuses ") + request)
                 if wrong:
                     faults.append(f"{bucket}: {wrong}\n{policy}")
@@ -335,8 +341,8 @@ class Rights(ImportsUsers, ClusterTest):
                 refused |= {(subject, words) for which, words, _ in INTENDED if re.match(which, request)}
         # An anonymous client cannot read seed3, so the test has no copy that could differ there.
         refused.add(("seed3", "copies of tagged objects"))
-        self.assertEqual([line for line in differences(output)
-                          if not any(line[0] == subject and words in line[1] for subject, words in refused)], [])
+        for line in differences(output):
+            self.assertTrue(any(line[0] == subject and words in line[1] for subject, words in refused), line)
         self.assertEqual([line for line in differences(output) if re.search("seed[01]|'read", line[0])],
                          [("seed0", "anonymous requests for versions")])
 
@@ -344,8 +350,8 @@ class Rights(ImportsUsers, ClusterTest):
         self.start()
         self.furnish(1)
         self.expect(self.source.delete("/seed1", policy=""), 204)
-        documents = {"locks": ("PutObjectLegalHold PutObjectRetention", "*"), "other": ("PutObject", "other/*"),
-                     "job": ("PutObject", "seed1/*")}
+        documents = {"locks": ("PutObjectLegalHold PutObjectRetention", "*"),
+                     "other": ("PutObject", "other/*"), "job": ("PutObject", "seed1/*")}
         paths = {name: file_with(json.dumps(imported_users.policy(imported_users.statement("Allow", *parts))))
                  for name, parts in documents.items()}
         for name in "locks", "other":

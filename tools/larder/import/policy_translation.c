@@ -651,12 +651,24 @@ static bool separates(const struct review *review, const char *action, const cha
     return false;
 }
 
+/* Returns whether read_actions() drops an action for versions that has an effect on MinIO. */
+static bool drops(const struct review *review, const struct action *action)
+{
+    for (size_t i = 0; i < review->count; i++)
+        if (is_allow(review->statements[i]) && covers(review->statements[i], action->name) &&
+            !covers(review->statements[i], action->also))
+            return may_allow(review, action->also, OBJECTS);
+    return false;
+}
+
 /* A user's Allow also covers versions. But larder applies every Deny and every exception to them,
  * whereas MinIO ignores most of those that name only one action of a pair. */
 static bool may_lack_versions(const struct review *review)
 {
     for (const struct action *at = actions; at < actions + ACTIONS; at++) {
         enum scope scope = strstr(at->name, "Bucket") ? BUCKET : OBJECTS;
+        if (at->also && !review->is_of_user && scope == OBJECTS && drops(review, at))
+            return true;
         if (at->also &&
             (review->is_of_user
                  ? separates(review, at->name, at->also) && may_allow(review, at->also, scope)
@@ -696,6 +708,16 @@ static void review_conditions(void *arg, const char *comparison, const struct js
     json_each(keys, review_condition, review);
 }
 
+#define COPIES_BY_TAG                                                                              \
+    "copies of objects that are readable because of their tags: larder allows them, but MinIO "    \
+    "does not; to prevent them, take away s3:PutObject\n"
+
+/* MinIO does not see the stored tags of a copy's original, but larder does. */
+static bool may_copy_more(const struct review *review)
+{
+    return review->tests_tags && may_allow(review, "s3:GetObject", OBJECTS);
+}
+
 static void name_anonymous_refusals(const struct review *review, const char *locked_buckets,
                                     struct buf *out)
 {
@@ -720,6 +742,8 @@ static void name_anonymous_refusals(const struct review *review, const char *loc
     if (review->tests_tags)
         buf_adds(out, "some anonymous requests under a condition on tags: larder may test other "
                       "tags, so try your clients; see larder-policies(7)\n");
+    if (may_copy_more(review))
+        buf_adds(out, COPIES_BY_TAG);
 }
 
 static void name_user_refusals(const struct review *review, const char *locked_buckets,
@@ -738,6 +762,8 @@ static void name_user_refusals(const struct review *review, const char *locked_b
     if (review->tests_tags)
         buf_adds(out, "some requests under a condition on tags: use s3:ExistingObjectTag only for "
                       "reading, and s3:RequestObjectTag only for uploads\n");
+    if (may_copy_more(review))
+        buf_adds(out, COPIES_BY_TAG);
     if (review->tests_absent)
         buf_adds(out, "requests that lack a value which a condition tests: have clients send the "
                       "Referer, User-Agent or max-keys, or remove the condition\n");

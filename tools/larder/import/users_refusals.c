@@ -75,7 +75,7 @@ bool users_report_refusals(const struct users_export *file, const struct json *i
     json_each(file->parts[EXPORT_SERVICE_ACCOUNTS], review_service_account, &report);
     bool ok = buf_ok(&report.lines);
     if (report.lines.len)
-        say("Requests that MinIO allows, but larder may refuse:\n%s"
+        say("Requests that larder may refuse or treat differently:\n%s"
             "If your applications send these, change the policy; see larder-policies(7).\n",
             buf_text(&report.lines));
     buf_free(&report.lines);
