@@ -4,7 +4,7 @@ import json
 
 from harness import build_release
 from imported_users import policy, statement
-from importing import ImportTest, tagging
+from importing import WITH_LOCK, ImportTest, tagging
 from real_minio import Minio
 from s3 import S3, texts
 from s3_stores import ROOT, credentials
@@ -104,8 +104,41 @@ class Policies(ImportTest):
         advice = self.run_import(ONLY, status=1, errors=1).partition("run 'larder import ")[2]
         *options, url, bucket = advice.partition("'")[0].split()
         self.assertIn(ONLY, options)
+        self.assertIn("skip it if you have closed the bucket", advice)
         self.run_import(*options, bucket, url=url, replaced=1)
         self.ok(self.anonymous.get("/lan/key"))
+
+    def test_a_public_access_block_still_closes_the_bucket(self):
+        self.give_bucket("shut", for_all("Allow", "GetObject", "shut/*"),
+                         for_all("Deny", "GetObject", "shut/private"))
+        self.import_earlier()
+        self.ok(self.s3.put("/shut", b"<PublicAccessBlockConfiguration><RestrictPublicBuckets>true"
+                            b"</RestrictPublicBuckets></PublicAccessBlockConfiguration>",
+                            publicAccessBlock=""))
+        self.run_import(ONLY, replaced=1)
+        self.expect(self.anonymous.get("/shut/key"), 403)
+
+    def test_a_policy_whose_bucket_has_left_the_source(self):
+        self.give_bucket("left", for_all("Allow", "*", "left/*"))
+        self.import_earlier()
+        self.minio.mc("rb", "--force", "store/left")
+        self.ok(self.s3.put("/ours"))
+        before = self.policy_of("/left")
+        for options in (), (REPLACE,):
+            output = self.run_import(ONLY, *options, status=1, not_checked=1, replaced=0, errors=0)
+            self.assertIn("could not check the policy of /left/", output)
+        self.assertEqual(self.policy_of("/left"), before)
+        self.expect(self.s3.delete("/left", policy=""), 204)
+        self.run_import(ONLY, not_checked=0)
+
+    def test_it_names_the_same_differences_as_a_full_import(self):
+        self.give("/vault", b"", WITH_LOCK)
+        self.give("/vault", document(for_all("Allow", "PutObject", "vault/*")), policy="")
+        self.import_earlier()
+        full, only = ({line for line in self.run_import(*options).splitlines() if " vault: anonymous" in line}
+                      for options in (("--dry-run", *self.minio.import_options), (ONLY,)))
+        self.assertIn("requests that set a lock", "".join(full))
+        self.assertEqual(only, full)
 
     def test_a_failure_leaves_the_policy(self):
         self.give_bucket("blocked", for_all("Allow", "GetObject", "blocked/*"),

@@ -185,14 +185,19 @@ static bool check_is_listed(void *arg, const char *name)
 }
 
 /* Names the buckets that only MinIO's drives or only larder have. */
-static void compare_buckets(struct import *import, const struct xml *listed, const struct xml *own)
+static void compare_buckets(struct import_job *job, const struct xml *listed, const struct xml *own)
 {
+    struct import *import = job->import;
     struct bucket_check check = {import, listed};
     if (import->drives && !drives_find_buckets(import->drives, check_is_listed, &check))
         import->counts[COUNT_ERRORS]++;
     for (const struct xml *bucket = first_bucket(own); bucket; bucket = xml_next(bucket)) {
         const char *name = xml_text(bucket, "Name");
-        if (name && !has_bucket(listed, name))
+        if (!name || has_bucket(listed, name))
+            continue;
+        if (import->is_policies_only)
+            import_report_unchecked_policy(job, name);
+        else
             buf_addf(&import->buckets,
                      "  /%s/ is only in larder, and keeps its objects and any public access\n",
                      name);
@@ -229,7 +234,7 @@ static bool import_buckets(struct import_job *job, const struct xml *own, char *
         output_error("warning: the source shows no buckets to this access key");
     for (const struct xml *bucket = first; bucket; bucket = xml_next(bucket))
         import_one(job, xml_text(bucket, "Name") ? xml_text(bucket, "Name") : "");
-    compare_buckets(job->import, root, own);
+    compare_buckets(job, root, own);
     xml_free(root);
     return true;
 }

@@ -85,14 +85,14 @@ static bool report_policies(const struct import *import)
 {
     const _Atomic uint64_t *counts = import->counts;
     bool is_finished = !import_is_stopping(import) && !counts[COUNT_ERRORS];
-    if (import->buckets.len)
-        say("Buckets:\n%s", buf_text(&import->buckets));
     say("Bucket policies:\n");
     progress_row(LABEL_WIDTH, import->is_dry_run ? "to replace" : "replaced", counts[COUNT_UPDATED],
                  "");
     progress_row(LABEL_WIDTH, "unchanged", counts[COUNT_UNCHANGED], "");
     progress_row(LABEL_WIDTH, "kept", counts[COUNT_KEPT],
                  "to replace one, name its bucket and add --replace-settings");
+    progress_row(LABEL_WIDTH, "not checked", counts[COUNT_UNCHECKED_POLICIES],
+                 "if one was imported, remove or rewrite it with an S3 client");
     progress_row(LABEL_WIDTH, "errors", counts[COUNT_ERRORS], "see the messages above");
     print_omissions(import);
     if (import->is_dry_run)
@@ -101,7 +101,7 @@ static bool report_policies(const struct import *import)
         say("The import is incomplete. Correct any errors, and run the same command again.\n");
     else
         say("No object, and no other setting, was compared or changed.\n");
-    return is_finished && !counts[COUNT_KEPT];
+    return is_finished && !counts[COUNT_KEPT] && !counts[COUNT_UNCHECKED_POLICIES];
 }
 
 bool import_report(const struct import *import)

@@ -16,6 +16,7 @@ enum import_count {
     COUNT_DELETED,
     COUNT_ONLY_IN_LARDER,
     COUNT_DIFFERENT,
+    COUNT_UNCHECKED_POLICIES,
     COUNT_ERRORS,
     /* These count the copied objects that have lost something. */
     COUNT_NEW_ETAG,

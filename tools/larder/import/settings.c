@@ -10,6 +10,7 @@
 #include "common/base/json.h"
 #include "common/format/network/url.h"
 #include "common/format/xml.h"
+#include "tools/larder/import/history.h"
 #include "tools/larder/import/job.h"
 #include "tools/larder/import/policy_translation.h"
 
@@ -93,7 +94,8 @@ static void report_translation(struct import_job *job, struct policy_translation
         "could not copy the whole policy of /%s/: it depends on aws:SourceIp, and behind a proxy "
         "larder may see the proxy's address for every client. Name any proxy in larder's "
         "--trusted-proxy, and then run 'larder import --bucket-policies-only --replace-settings "
-        "--trust-source-ip %s %s'. Give --trust-source-ip to any later import too",
+        "--trust-source-ip %s %s'. That also undoes any change to this policy in larder, so skip "
+        "it if you have closed the bucket. Give --trust-source-ip to any later import too",
         job->bucket, job->source.endpoint.url, job->bucket);
 }
 
@@ -461,6 +463,8 @@ static void correct_policy(struct import_job *job, struct buf *original, const s
     struct import *import = job->import;
     struct buf wanted = BUF_INIT;
     bool may_replace = import->replaces_settings || digest(present) == digest(original);
+    if (original->len)
+        history_begin(job); /* The differences from MinIO depend on object lock. */
     buf_adds(&wanted, buf_text(original));
     if (!buf_ok(&wanted)) {
         (void)remote_reject(&job->source, status_text(ST_NO_MEMORY));
@@ -476,7 +480,7 @@ static void correct_policy(struct import_job *job, struct buf *original, const s
     } else {
         import_print(job, "kept the policy of", "",
                      !present->len    ? ": only the source has one, so the bucket may have been "
-                                        "closed on purpose"
+                                        "closed on purpose, or its policy was never imported"
                      : !original->len ? ": only larder has one"
                                       : ": it differs from the source's, and may have been changed "
                                         "on purpose");
@@ -500,5 +504,21 @@ void import_policy(struct import_job *job, const char *bucket)
     else
         (void)import_fail(job, "read larder's policy of", "", &job->larder);
     buf_free(&original);
+    buf_free(&present);
+}
+
+void import_report_unchecked_policy(struct import_job *job, const char *bucket)
+{
+    struct buf present = BUF_INIT;
+    job->bucket = bucket;
+    if (import_is_stopping(job->import))
+        return;
+    if (!fetch_policy(job, &job->larder, &present)) {
+        (void)import_fail(job, "read larder's policy of", "", &job->larder);
+    } else if (present.len) {
+        import_print(job, "could not check the policy of", "",
+                     ": the source does not list that bucket");
+        job->import->counts[COUNT_UNCHECKED_POLICIES]++;
+    }
     buf_free(&present);
 }

@@ -22,5 +22,8 @@ bool import_lift_quota(struct import_job *job);
 /* Does the work of --bucket-policies-only for one bucket, and counts the result like an object's.
  */
 void import_policy(struct import_job *job, const char *bucket);
+/* Names and counts the policy, if any, of a bucket that the source does not list. An earlier
+ * release may have imported that policy too. */
+void import_report_unchecked_policy(struct import_job *job, const char *bucket);
 
 #endif
