@@ -44,6 +44,12 @@ class Policies(ImportTest):
         response = self.s3.get(bucket, policy="")
         return response.status == 200 and response.body
 
+    def test_the_summary_names_refused_locks(self):
+        self.expect(self.source.put("/vault", b"", {"x-amz-bucket-object-lock-enabled": "true"}), 200)
+        self.give("/vault", document(for_all("Allow", "PutObject", "vault/*")), policy="")
+        self.run_import()
+        self.assertIn("vault: anonymous requests that set a lock", self.run_import(ONLY, unchanged=1))
+
     def test_a_store_that_is_in_use(self):
         self.give_bucket("site", for_all("Allow", "GetObject GetObjectVersion", "site/*"),
                          for_all("Deny", "GetObject", "site/private"))

@@ -14,6 +14,7 @@ struct report {
     const struct json *imported;
     const char *locked_buckets;
     struct buf lines;
+    struct buf reviewed; /* The subjects so far, including those that have no line. */
 };
 
 /* Adds the lines about a JSON array of policies, unless another user has the same `subject`. */
@@ -21,8 +22,9 @@ static void review(struct report *report, const struct buf *subject, const struc
 {
     struct buf found = BUF_INIT;
     report->lines.failed |= !buf_ok(subject) || !buf_ok(policies);
-    if (strstr(buf_text(&report->lines), buf_text(subject)))
+    if (strstr(buf_text(&report->reviewed), buf_text(subject)))
         return;
+    buf_adds(&report->reviewed, buf_text(subject));
     report->lines.failed |= !policy_name_refusals(policies, true, report->locked_buckets, &found);
     for (char *rest = found.data, *line; (line = strsep(&rest, "\n")) && *line;)
         buf_addf(&report->lines, "%s%s\n", buf_text(subject), line);
@@ -75,9 +77,10 @@ bool users_report_refusals(const struct users_export *file, const struct json *i
     json_each(file->parts[EXPORT_SERVICE_ACCOUNTS], review_service_account, &report);
     bool ok = buf_ok(&report.lines);
     if (report.lines.len)
-        say("Requests that larder may refuse or treat differently:\n%s"
+        say("Requests that larder may refuse, although MinIO allows them:\n%s"
             "If your applications send these, change the policy; see larder-policies(7).\n",
             buf_text(&report.lines));
     buf_free(&report.lines);
+    buf_free(&report.reviewed);
     return ok;
 }
