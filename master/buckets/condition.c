@@ -698,22 +698,33 @@ static enum truth test_absent_on_minio(const struct condition *condition,
     return test_value(condition, request, "", ABSENT);
 }
 
-/* MinIO has one set of tags for both keys. It is the stored set when an object is read or its tags
- * are read or deleted, and otherwise the set that the request sends. */
-static enum truth test_tag_on_minio(const struct condition *condition,
-                                    const struct policy_request *request)
+static enum truth test_tags(const struct condition *condition, const struct policy_request *request,
+                            const char *tags, size_t tags_len)
 {
     char value[VALUE_MAX];
-    const char *tags = request->new_tags ? request->new_tags : requested_tags(request);
-    size_t tags_len = tags ? strlen(tags) : 0;
-    if (minio_reads_stored_tags(request->action)) {
-        if (!(tags = request->tags))
-            return TRUTH_UNDECIDED;
-        tags_len = request->tags_len;
-    }
     long len = tags ? read_tag(value, tags, tags_len, condition->tag.data) : ABSENT;
     return len == ABSENT ? test_absent_on_minio(condition, request)
                          : test_value(condition, request, value, len);
+}
+
+/* MinIO has one set of tags for both keys. It is the stored set when an object is read or its tags
+ * are read or deleted, and otherwise the set that the request sends. For the source of a copy,
+ * MinIO also tests the sent set. A sender can choose those tags, so the stored ones must agree. */
+static enum truth test_tag_on_minio(const struct condition *condition,
+                                    const struct policy_request *request)
+{
+    char source[VALUE_MAX];
+    const char *sent = request->new_tags ? request->new_tags : requested_tags(request);
+    if (!minio_reads_stored_tags(request->action))
+        return test_tags(condition, request, sent, sent ? strlen(sent) : 0);
+    if (!request->tags)
+        return TRUTH_UNDECIDED;
+    enum truth stored = test_tags(condition, request, request->tags, request->tags_len);
+    if (read_copy_source(source, request) == ABSENT)
+        return stored;
+    sent = request->native ? NULL : http_head_header(request->head, "x-amz-tagging");
+    return test_tags(condition, request, sent, sent ? strlen(sent) : 0) == stored ? stored
+                                                                                  : TRUTH_UNDECIDED;
 }
 
 /* Release 1.3.0 gave AWS's result in MinIO's dialect too. If the two differ, a condition that it

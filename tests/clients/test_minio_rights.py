@@ -85,8 +85,6 @@ INTENDED = [
     ("user: (?!get with referer)", "lack a value", "The condition must hold on MinIO and on AWS."),
     ("anonymous", "cannot evaluate", "The import leaves out such an Allow, and widens such a Deny."),
 ]
-# This is the only request that larder may allow although MinIO refuses it.
-GRANTED = [(".*: copy tagged", "readable because of their tags", "MinIO does not see the original's tags.")]
 
 
 def draw_statement(rng, bucket, effect, has_principal):
@@ -176,7 +174,9 @@ def policy_by_tag(effect, comparison, key):
         everything = {"Effect": "Allow", "Action": "s3:*", "Resource": f"arn:aws:s3:::{bucket}/*"}
         everything |= {"Principal": "*"} if has_principal else {}
         by_tag = everything | {"Effect": effect, "Condition": {comparison: {f"s3:{key}ObjectTag/k": "1"}}}
-        statements = [by_tag, everything] if effect == "Deny" else [by_tag]
+        copies = everything | {"Resource": f"arn:aws:s3:::{bucket}/copy"}
+        by_tag["Resource"] = f"arn:aws:s3:::{bucket}/tagged"
+        statements = [by_tag, everything if effect == "Deny" else copies]
         return json.dumps({"Version": "2012-10-17", "Statement": statements})
     return draw
 
@@ -184,15 +184,21 @@ def policy_by_tag(effect, comparison, key):
 def send_tag_requests(root):
     """Returns a function that works like send_requests(). `root` restores the tags for each request."""
     def send(s3, bucket, _):
-        key = bucket + "/tagged"
+        key, replace = bucket + "/tagged", {"x-amz-tagging-directive": "REPLACE"}
+
+        def copy(headers):
+            return s3.put(bucket + "/copy", None, {"x-amz-copy-source": key} | headers)
+
         requests = {"get": lambda: s3.get(key), "get tags": lambda: s3.get(key, tagging=""),
                     "delete tags": lambda: s3.delete(key, tagging=""), "delete": lambda: s3.delete(key),
-                    "upload": lambda: s3.put(key, b"")}
+                    "upload": lambda: s3.put(key, b""), "copy": lambda: copy({})}
         for value in "12":
             tags = {"x-amz-tagging": "k=" + value}
             body = f"<Tagging><TagSet><Tag><Key>k</Key><Value>{value}</Value></Tag></TagSet></Tagging>"
             requests |= {
                 "upload " + value: lambda tags=tags: s3.put(key, b"", tags),
+                "copy ignoring " + value: lambda tags=tags: copy(tags),
+                "copy setting " + value: lambda tags=tags: copy(tags | replace),
                 "begin upload " + value: lambda tags=tags: s3.post(key, b"", tags, uploads=""),
                 "put tags " + value: lambda body=body: s3.put(key, body.encode(), tagging=""),
             }
@@ -261,13 +267,13 @@ class Rights(ImportsUsers, ClusterTest):
                 verdicts[f"{sender}: {name}"] = b"<Code>AccessDenied" not in response.body
         return verdicts
 
-    def is_named(self, request, bucket, output, policy=None, table=INTENDED):
+    def is_named(self, request, bucket, output, policy=None):
         if request.startswith("user") and re.search(f"'user-{bucket}'.* was not imported", output):
-            return table is INTENDED
+            return True
         subject = {"anonymous": bucket, "user": f"the policy '{policy or 'of-' + bucket}'"}
         subject = subject.get(request.split(":")[0])
         return subject and any(re.match(which, request) and re.search(f"  {subject}: .*{words}", output)
-                               for which, words, _ in table)
+                               for which, words, _ in INTENDED)
 
     def start(self):
         self.minio = Minio(self)
@@ -295,8 +301,7 @@ class Rights(ImportsUsers, ClusterTest):
                 for request in (name for name in on_minio if name.startswith(sender)):
                     if on_larder[request] == on_minio[request]:
                         agreed.add((sender, on_larder[request]))
-                    elif not self.is_named(request, bucket, output,
-                                           table=GRANTED if on_larder[request] else INTENDED):
+                    elif on_larder[request] or not self.is_named(request, bucket, output):
                         wrong.append(("GRANTS " if on_larder[request] else "refuses ") + request)
                 if wrong:
                     faults.append(f"{bucket}: {wrong}\n{policy}")

@@ -20,7 +20,8 @@
 #include "common/base/json.h"
 #include "common/base/json_writer.h"
 
-#define TAG_KEY "ObjectTag/"
+#define TAG_KEY     "ObjectTag/"
+#define COPY_SOURCE "s3:x-amz-copy-source"
 
 /* The actions that an unsigned request can use on both stores. `also` is the action that MinIO
  * checks for such a request, if that is another one. */
@@ -70,7 +71,8 @@ static const struct action {
 #undef BOTH
 };
 
-enum { ACTIONS = sizeof actions / sizeof *actions, CONDITIONS_MAX = 32 };
+enum { ACTIONS = sizeof actions / sizeof *actions, CONDITIONS_MAX = 33 };
+enum { DOWNLOADS = 3 }; /* The set of the first two actions. */
 _Static_assert(ACTIONS <= 64, "a set of actions must fit in 64 bits");
 
 /* These lists of patterns end with NULL. MinIO gives the first keys an empty value if a request
@@ -87,7 +89,7 @@ static const char *const other_keys[] = {"aws:SourceIp",
                                          "s3:delimiter",
                                          "s3:max-keys",
                                          "s3:signatureAge",
-                                         "s3:x-amz-copy-source",
+                                         COPY_SOURCE,
                                          "s3:x-amz-metadata-directive",
                                          "s3:x-amz-server-side-encryption",
                                          "s3:x-amz-storage-class",
@@ -118,7 +120,7 @@ struct statement {
     const struct json *json;
     bool deny;
     bool is_void; /* It has no effect on MinIO, or has been left out. */
-    bool tests_address, tests_sender, tests_tags, has_odd_resource;
+    bool tests_address, tests_sender, tests_tags, tests_copy_source, has_odd_resource;
     uint64_t actions;       /* One bit for each of the translated statement's actions. */
     const char *unknown;    /* Something that cannot be translated, or NULL. */
     const char *comparison; /* The operator whose keys are being read. */
@@ -217,8 +219,8 @@ static void add_condition(struct statement *statement, struct condition conditio
                 statement->unknown = condition.key;
             return;
         }
-    /* The last place is kept for aws:PrincipalType. */
-    if (statement->count < CONDITIONS_MAX - 1)
+    /* The last two places are kept for aws:PrincipalType and COPY_SOURCE. */
+    if (statement->count < CONDITIONS_MAX - 2)
         statement->conditions[statement->count++] = condition;
     else
         statement->unknown = condition.key;
@@ -244,6 +246,7 @@ static void read_condition(void *arg, const char *key, const struct json *values
     const char *name = colon ? colon + 1 : statement->comparison;
     bool has_default = is_one_of(keys_with_default, key);
     statement->tests_address |= !strcmp(key, "aws:SourceIp");
+    statement->tests_copy_source |= !strcmp(key, COPY_SOURCE);
     statement->tests_sender |= is_one_of(sender_keys, key);
     if (!is_one_of(operators, name)) {
         statement->unknown = name;
@@ -301,6 +304,9 @@ static void read_statement(struct statement *statement, size_t index,
                                   !text_at(json, "Resource", 0) == !text_at(json, "NotResource", 0);
     if (statement->has_odd_resource)
         statement->unknown = "resources";
+    else if (statement->tests_copy_source && statement->tests_tags && !statement->deny &&
+             statement->actions & DOWNLOADS)
+        statement->unknown = COPY_SOURCE; /* put_split_statement() needs this key. */
     if (statement->unknown && !statement->is_void)
         note(out, index,
              statement->deny ? "denies more than on MinIO, because larder cannot evaluate its "
@@ -408,15 +414,34 @@ static void put_statement(struct buf *out, struct statement *statement, const ch
     json_close_object(out);
 }
 
-/* A statement that tests tags becomes one for the stored tags and one for the request's tags. */
+/* Makes a Deny apply to the source of every copy, whatever its tags are. */
+static void put_denial_of_copies(struct buf *out, struct statement deny)
+{
+    size_t kept = 0;
+    for (const struct condition *at = deny.conditions; at < deny.conditions + deny.count; at++)
+        if (!is_tag(at->key) && strcmp(at->key, COPY_SOURCE) != 0)
+            deny.conditions[kept++] = *at;
+    deny.conditions[kept] = (struct condition){"Null", COPY_SOURCE, NULL, "false"};
+    deny.count = kept + 1;
+    deny.actions &= DOWNLOADS;
+    put_statement(out, &deny, "");
+}
+
+/* A statement that tests tags becomes one for the stored tags and one for the request's tags.
+ * MinIO does not see the stored tags of a copy's source, so those tags never allow a copy. */
 static void put_split_statement(struct buf *out, struct statement statement)
 {
     uint64_t all = statement.actions, stored = 0;
     for (size_t i = 0; statement.tests_tags && i < ACTIONS; i++)
         if (is_one_of(actions_with_stored_tags, actions[i].name))
             stored |= (uint64_t)1 << i;
-    statement.actions = all & stored;
-    put_statement(out, &statement, "s3:Existing");
+    struct statement reading = statement;
+    reading.actions = all & stored;
+    if (reading.actions & DOWNLOADS && !reading.deny)
+        reading.conditions[reading.count++] = (struct condition){"Null", COPY_SOURCE, NULL, "true"};
+    put_statement(out, &reading, "s3:Existing");
+    if (reading.deny && reading.actions)
+        put_denial_of_copies(out, reading);
     statement.actions = all & ~stored;
     put_statement(out, &statement, "s3:Request");
 }
@@ -708,16 +733,6 @@ static void review_conditions(void *arg, const char *comparison, const struct js
     json_each(keys, review_condition, review);
 }
 
-#define COPIES_BY_TAG                                                                              \
-    "copies of objects that are readable because of their tags: larder allows them, but MinIO "    \
-    "does not; to prevent them, take away s3:PutObject\n"
-
-/* MinIO does not see the stored tags of a copy's original, but larder does. */
-static bool may_copy_more(const struct review *review)
-{
-    return review->tests_tags && may_allow(review, "s3:GetObject", OBJECTS);
-}
-
 static void name_anonymous_refusals(const struct review *review, const char *locked_buckets,
                                     struct buf *out)
 {
@@ -740,10 +755,8 @@ static void name_anonymous_refusals(const struct review *review, const char *loc
         buf_adds(out, "anonymous requests for ACLs and for settings such as logging: use an access "
                       "key\n");
     if (review->tests_tags)
-        buf_adds(out, "some anonymous requests under a condition on tags: larder may test other "
-                      "tags, so try your clients; see larder-policies(7)\n");
-    if (may_copy_more(review))
-        buf_adds(out, COPIES_BY_TAG);
+        buf_adds(out, "some anonymous requests under a condition on tags: larder may refuse "
+                      "copies and changes of tags, so try your clients; see larder-policies(7)\n");
 }
 
 static void name_user_refusals(const struct review *review, const char *locked_buckets,
@@ -762,8 +775,6 @@ static void name_user_refusals(const struct review *review, const char *locked_b
     if (review->tests_tags)
         buf_adds(out, "some requests under a condition on tags: use s3:ExistingObjectTag only for "
                       "reading, and s3:RequestObjectTag only for uploads\n");
-    if (may_copy_more(review))
-        buf_adds(out, COPIES_BY_TAG);
     if (review->tests_absent)
         buf_adds(out, "requests that lack a value which a condition tests: have clients send the "
                       "Referer, User-Agent or max-keys, or remove the condition\n");

@@ -1,6 +1,5 @@
 /* Translates a bucket policy of MinIO into AWS's language; see larder-policies(7), 'Policies from
- * MinIO'. The result allows no request that MinIO refuses, except a copy of an object that the
- * client may download because of its tags. */
+ * MinIO'. The result never allows a request that MinIO refuses. */
 #ifndef LARDER_TOOLS_IMPORT_POLICY_TRANSLATION_H
 #define LARDER_TOOLS_IMPORT_POLICY_TRANSLATION_H
 
@@ -26,8 +25,7 @@ bool policy_translate(const struct buf *text, bool trusts_source_ip,
  * false if the text is not JSON, or if memory runs out. */
 bool policy_keep_denials(const struct buf *text, struct buf *out) MUST_CHECK;
 /* Appends a line "REQUESTS: ADVICE" for each kind of request that MinIO may allow, but larder may
- * refuse, and for those copies by tags that only larder allows.
- * `text` is MinIO's policy of a bucket, or a JSON array of all policies of a user.
+ * refuse. `text` is MinIO's policy of a bucket, or a JSON array of all policies of a user.
  * `locked_buckets` names the buckets with object lock, separated by commas. Returns false if the
  * text is not JSON, or if memory runs out. */
 bool policy_name_refusals(const struct buf *text, bool is_of_user, const char *locked_buckets,
