@@ -215,8 +215,8 @@ class FromMinio(ImportTest):
             self.assertIn(words, output)
         omitted = [
             "photos: notifications about reads",
-            "photos: anonymous requests for versions: allow their own actions, such as "
-            "s3:GetObjectVersion and s3:ListBucketVersions",
+            "photos: anonymous requests for versions: they get 403, unless you allow "
+            "s3:GetObjectVersion or a similar action",
             "vault: the version IDs",
             "vault: the effect of 'mc anonymous set none': to close this bucket, use "
             "'larder bucket NAME --public off'",

@@ -737,8 +737,8 @@ static void name_anonymous_refusals(const struct review *review, const char *loc
                                     struct buf *out)
 {
     if (may_lack_versions(review))
-        buf_adds(out, "anonymous requests for versions: allow their own actions, such as "
-                      "s3:GetObjectVersion and s3:ListBucketVersions\n");
+        buf_adds(out, "anonymous requests for versions: they get 403, unless you allow "
+                      "s3:GetObjectVersion or a similar action\n");
     if (may_lack(review, (struct need){"s3:GetObject", "s3:ListBucket", OBJECTS, BUCKET}, "*"))
         buf_adds(out, "anonymous downloads of missing objects: they get 403 instead of 404, unless "
                       "you allow s3:ListBucket, which reveals all keys\n");
