@@ -29,8 +29,9 @@ bool accounts_check_policy(const char *document, const char *dialect, struct buf
     return !*problem;
 }
 
-/* The waiting edits of the mirror do not fit, so only the one for the request's account is stored.
- * The mirror's other accounts are in force on this master, and become `others`. */
+/* Copies only the account `name` from the mirror (SOURCE_MIRROR) into the table, because the table
+ * is too full for all of the mirror's unsaved edits. The remaining accounts go into `others`,
+ * because they are in force on this master. */
 static enum status merge_one_account(const struct master *master, const char *name,
                                      struct account_table *table, struct account_table *others)
 {
@@ -40,8 +41,9 @@ static enum status merge_one_account(const struct master *master, const char *na
     return st;
 }
 
-/* The request first stores the edits of a mirror that are still waiting. An imported file has no
- * stamp, so this master's copy of it could undo a newer import. */
+/* Applies the request to the table. If the --credentials file is a mirror, its unsaved edits are
+ * merged into the table first. An imported file is not merged: it has no stamp, so this master's
+ * copy could undo a newer import. */
 static enum status apply(const struct master *master, struct account_table *table,
                          const struct account_request *request, struct buf *why)
 {
@@ -75,7 +77,8 @@ static enum status check_document(const struct master *master, const char *docum
     return st;
 }
 
-/* A document is stored without its white space. */
+/* If the request has a policy document, this validates it and removes its white space before
+ * applying the request. */
 enum status accounts_apply_request(const struct master *master, struct account_table *table,
                                    const struct account_request *request, struct buf *why)
 {

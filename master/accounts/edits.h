@@ -6,8 +6,9 @@
 
 struct master;
 
-/* Fills a zeroed table with the stored entries and those of this master's file. Returns NULL, or
- * why they are not available. The caller frees the table in both cases. */
+/* Fills a zeroed table with the stored entries and the entries of this master's --credentials file.
+ * Returns NULL on success, and otherwise the reason for the failure. The caller frees the table in
+ * both cases. */
 const char *accounts_read_all(const struct master *master, struct account_table *table) MUST_CHECK;
 
 /* Returns false, and appends the reason to `why`, if the policy cannot be enforced. For the other
