@@ -16,8 +16,8 @@ static const struct json *part_of(const struct shard_responses *all, size_t shar
     return json_member(all->list[shard].json, "erasure");
 }
 
-/* The next three functions take this master's own value, and combine it with those of the shards.
- */
+/* The next three functions combine the member `name` of all shards' statuses. The last argument is
+ * this master's value, which is used alone if `all` is NULL. */
 
 static code_set join_codes(const struct shard_responses *all, const char *name, code_set codes)
 {

@@ -1,4 +1,4 @@
-/* Decides for each key what remains without the volumes that leave; see last_replicas.h. */
+/* Checks whether each key would survive without the leaving volumes; see last_replicas.h. */
 #include "master/admin/last_replicas.h"
 
 #include <string.h>
@@ -71,8 +71,9 @@ static bool may_have_block_checksums(const struct master *master, const struct k
     return may;
 }
 
-/* Returns the bad files that the object needs, because too few files are intact. A repair can use
- * them if there is a file to spare, and a read if they have block checksums. */
+/* Returns a bit for each corrupt or quarantined file that the object needs because too few files
+ * are intact. Such files are useful in two cases: a repair can use them if there is one file more
+ * than the minimum, and a read can use them if they have block checksums. */
 static uint64_t needed_bad_files(const struct master *master, const struct key *key,
                                  const struct record *rec)
 {
@@ -84,8 +85,8 @@ static uint64_t needed_bad_files(const struct master *master, const struct key *
     return strength > 1 || (strength && may_have_block_checksums(master, key, rec)) ? bad : 0;
 }
 
-/* Returns what the leaving volumes have of the object. A surplus replica on the garbage list may
- * have outlived the others. */
+/* Returns whether the leaving volumes hold a useful file of the object, and whether it is readable.
+ * A surplus replica on the garbage list also counts, because it may be the only replica left. */
 static enum holding leaving_holding(const struct last_replicas *last, struct volumes *volumes,
                                     const struct record *rec, uint64_t needed_bad)
 {
@@ -102,8 +103,9 @@ static enum holding leaving_holding(const struct last_replicas *last, struct vol
     return holding;
 }
 
-/* A replica that can be saved does not rely on a draining volume, which another command may be
- * giving up at the same time. */
+/* Counts the key in `last` if its object would be unreadable without the leaving volumes. If the
+ * leaving replica can still be copied, replicas on draining volumes are ignored, because another
+ * command may be removing those volumes at the same time. */
 static void count_record(struct last_replicas *last, struct volumes *volumes,
                          const struct record *rec, uint64_t needed_bad)
 {
@@ -127,7 +129,8 @@ static void count_record(struct last_replicas *last, struct volumes *volumes,
     last->unreadable += holding == HOLDS_UNREADABLE;
 }
 
-/* Adds the key's work, unless another version has taken the record's place since the scan began. */
+/* Reads `rec` again, together with the key's work entry. Leaves `rec` unchanged if the object has
+ * been replaced or deleted since the scan began. */
 static enum status add_work(const struct master *master, const struct key *key, struct record *rec)
 {
     struct record now;
@@ -139,7 +142,8 @@ static enum status add_work(const struct master *master, const struct key *key, 
     return st;
 }
 
-/* A key counts by its record if that names a leaving volume, and otherwise by its work entry. */
+/* A key can have both a record and a work entry, but must be counted only once. It is counted at
+ * its record if the record names a leaving volume, and otherwise at its work entry. */
 enum status last_replicas_add(struct last_replicas *last, const struct master *master,
                               const char *name, size_t len, const char *value, size_t value_len)
 {

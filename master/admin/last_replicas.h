@@ -1,8 +1,9 @@
 /*
- * Counts the keys that depend on volumes which are about to be given up. Another replica counts
- * only if its disk is readable, and the index has no doubt about it. A fragment is treated as a
- * last replica if its object cannot be read from the files that count. So is a corrupt file whose
- * intact blocks the object needs.
+ * Counts the keys whose last replica is on the "leaving" volumes, which are about to be removed. A
+ * replica elsewhere counts only if its disk is readable, and the index does not suspect that it is
+ * missing or corrupt. A fragment is treated as a last replica if its object cannot be read from the
+ * files that count. A corrupt file is also treated as a last replica if the object needs its intact
+ * blocks.
  */
 #ifndef LARDER_MASTER_LAST_REPLICAS_H
 #define LARDER_MASTER_LAST_REPLICAS_H
@@ -21,8 +22,8 @@ enum { LEAVING_SIZE = 4096 };
 
 struct last_replicas {
     char leaving[LEAVING_SIZE]; /* The names of the volumes or disks, separated by commas. */
-    uint64_t readable;          /* Keys whose last replica can still be copied from there. */
-    uint64_t unreadable;        /* Keys whose last replica cannot. */
+    uint64_t readable;          /* Keys whose last replica is leaving, and can be copied. */
+    uint64_t unreadable;        /* Keys whose last replica is leaving, and is unreadable. */
 };
 
 /* Counts one entry of the index, if it is a record or a work entry. It may block on the index. */
@@ -31,8 +32,8 @@ enum status last_replicas_add(struct last_replicas *last, const struct master *m
                               size_t value_len) MUST_CHECK;
 
 /* Returns a bit for each of the record's files that may exist, even if it is corrupt. The record
- * calls a quarantined file missing, so such a file counts if its disk has anything in quarantine.
- */
+ * marks a quarantined file as missing, so a missing file is included if its disk has any file in
+ * quarantine. */
 uint64_t last_replicas_existing(struct volumes *volumes, const struct record *rec) MUST_CHECK;
 
 #endif

@@ -1,11 +1,13 @@
 /*
  * Handles POST /admin/acknowledge-loss?key=K, which sets `loss_acknowledged` in the record of a
  * lost object (record.h). K may be a version key. The object counts as lost only if a repair fails
- * for lack of a source, so the request attempts one:
+ * for lack of a source, so the request attempts a repair:
  *
- * 1. try_lock() locks the key, and has a purge take back any surplus file that the object needs.
+ * 1. try_lock() locks the key, and starts a purge. If the object needs a surplus file on the
+ *    garbage list, the purge returns that file to the record.
  * 2. purged() starts the repair.
- * 3. repair_ended() decides, and commits what the repair has found or achieved in either case.
+ * 3. repair_ended() decides whether the object is lost. In either case, it commits the repair's
+ *    changes to the record.
  * 4. finish() responds with 204, or with 409 and the reason for a refusal.
  */
 #include <stdio.h>
@@ -27,7 +29,8 @@
 #include "master/shards/route.h"
 #include "master/volumes/volumes.h"
 
-enum { TRIES = 200, PAUSE_MS = 50 }; /* The janitor locks a lost key again and again. */
+/* The request makes many attempts to lock the key, because the janitor often locks a lost key. */
+enum { TRIES = 200, PAUSE_MS = 50 };
 
 struct loss {
     struct locked_record entry;
@@ -128,7 +131,8 @@ static void repair_ended(void *arg, enum status st, size_t copied UNUSED, uint64
                        "files remain from which the object may be repaired. Fix the other problems "
                        "in 'larder status', run 'larder scrub --wait', and try again");
     } else {
-        /* The record alone must show the loss. A repair clears these bits if a volume returns. */
+        /* Mark the files on removed volumes as missing, so that the record alone shows the loss. A
+         * repair clears these bits if a volume returns. */
         rec->bad.missing |= removed & ~rec->bad.corrupt;
         rec->loss_acknowledged = rec->suspect = true;
     }
@@ -155,7 +159,7 @@ static void try_lock(void *arg)
     enum status st = locked_record_open(entry);
     if (!entry->locked && locked_record_retry(entry, &loss->retry, TRIES, PAUSE_MS))
         return;
-    /* A record that may be outdated must not be used to delete anything. */
+    /* Refuse a record that may be outdated, because the purge deletes files based on it. */
     if (!st && entry->rec.term == INDEX_NO_TERM)
         st = ST_NOT_LEADER;
     if (!st && !entry->rec.location_count)
