@@ -1,4 +1,4 @@
-/* Implements bucket_check.h. s3/names.h describes the marker. */
+/* Implements bucket_check.h. s3/names.h describes the bucket marker. */
 #include "master/api/bucket_check.h"
 
 #include <stdio.h>

@@ -6,7 +6,8 @@
 
 #include "master/http/authorize.h"
 
-/* Calls `done` once, with ST_DENIED if the bucket "/NAME/" has neither a marker nor a key. */
+/* Calls `done` once. The status is ST_DENIED if the bucket does not exist, which means that it has
+ * neither a bucket marker nor any key. `bucket` has the form "/NAME/". */
 void bucket_check_eager(struct worker *worker, const char *bucket, size_t len, authorized *done,
                         void *arg);
 

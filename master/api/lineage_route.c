@@ -21,7 +21,7 @@
 
 enum { BROADCAST_MS = 4000 };
 
-/* `items` has the elements of the array, and is freed. */
+/* Responds with `items` as the elements of the array "lineage", and frees `items`. */
 static void respond(struct http_request *req, struct buf *items)
 {
     struct buf text = BUF_INIT;
@@ -120,7 +120,9 @@ static void start_reading(struct worker *worker, struct http_request *req, const
     }
 }
 
-/* A new leader may apply changes that the recorded end of the previous epoch will not include. */
+/* Returns true if this master has become the leader, but has no epoch yet. It must not report its
+ * lineage then, because it may apply changes that the recorded end of the previous epoch will not
+ * include. */
 static bool is_between_epochs(struct master *master)
 {
     struct epoch epoch;

@@ -6,9 +6,11 @@
  *     {"lineage":[{"shard":N,"store":ID,"index":ID,"reconciled":MS,"epoch":ID,"sequence":N,
  *                  "restored":BOOLEAN,"reached":N},...]}
  *
- * "reached" is the last sequence number of the earlier epoch ID, and is absent if the index never
- * had it. "restored" is true while the index awaits reconciliation. Older releases respond with a
- * listing, and the array is empty while any shard does.
+ * "reached" is the last sequence number of the earlier epoch that the query names. It is absent if
+ * the index never had that epoch. "restored" is true while the index awaits reconciliation.
+ *
+ * Older releases respond with an ordinary listing. The array is empty if any shard runs such a
+ * release.
  */
 #ifndef LARDER_MASTER_LINEAGE_ROUTE_H
 #define LARDER_MASTER_LINEAGE_ROUTE_H
