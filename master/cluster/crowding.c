@@ -16,24 +16,30 @@
 
 enum {
     HOLDER_MAX = sizeof(struct volume_facts){0}.address,
-    /* Kubernetes takes up to 18 seconds to notice a failing probe, and a pod that it evicts at the
-     * last moment runs for up to 15 more. The rest is for noticing that its volumes have stopped.
-     */
+    /* How long a warned master must have failed the probe before an upload is published. Kubernetes
+     * takes up to 18 seconds to notice a failing probe, and a pod that it evicts at the last moment
+     * runs for up to 15 more. The remaining time lets the leader notice that the pod's volumes have
+     * stopped. */
     FAILING_MS = 38000,
-    WAIT_MAX_MS = 55000, /* Many clients give up after a minute. */
-    WARNING_MS = 10000,  /* The warning outlasts an upload, so that the next one need not wait. */
-    /* Masters check each other every two seconds. A warning counts for longer than the reply. */
+    /* An upload fails after waiting this long, because many clients give up after a minute. */
+    WAIT_MAX_MS = 55000,
+    /* The warning continues this long after an upload, so that the next upload need not wait. */
+    WARNING_MS = 10000,
+    /* A reply to a warning is valid for REPLY_MS, and a received warning for WARNED_MS, which is
+     * longer. Masters check each other every two seconds. */
     REPLY_MS = 3000,
     WARNED_MS = 6000
 };
 
 static struct {
     pthread_mutex_t lock;
-    char holder[HOLDER_MAX]; /* A volume of the crowded machine. */
-    size_t uploads;          /* The number of uploads that keep the warning. */
+    /* The address of a volume on the only machine that has stored the uploads. */
+    char holder[HOLDER_MAX];
+    size_t uploads; /* The number of uploads that keep the warning active. */
     uint64_t since_ms, until_ms;
     bool has_reply;
-    uint64_t noticed_until_ms; /* Until this time, a probe is known to have failed long enough. */
+    /* Until this time, a warned master is known to have failed the probe for FAILING_MS. */
+    uint64_t noticed_until_ms;
 } warning = {.lock = PTHREAD_MUTEX_INITIALIZER};
 
 static _Atomic uint64_t warned_until_ms, failing_since_ms;
@@ -82,7 +88,7 @@ static bool find_holder(struct volumes *volumes, const char *const *locations, s
     return is_alone;
 }
 
-/* The caller holds the warning's lock. */
+/* Returns true if the warning is in force. The caller holds the warning's lock. */
 static bool is_active(void)
 {
     return warning.uploads || loop_now_ms() < warning.until_ms;
@@ -102,8 +108,9 @@ static uint64_t stamp_of(struct volumes *volumes, const char *const *locations, 
     return stamp;
 }
 
-/* Returns false if the warning is needed for uploads on another machine. The replies to that
- * warning say nothing about this machine, because they may come from the machine itself. */
+/* Adds an upload to the warning about the machine of `holder`, and starts that warning if
+ * necessary. Returns false if uploads on another machine are using the warning. The upload cannot
+ * share that warning, because the replies to it may come from the machine of `holder` itself. */
 static bool keep_warning(const char holder[HOLDER_MAX])
 {
     (void)pthread_mutex_lock(&warning.lock);
@@ -126,7 +133,9 @@ static bool keep_warning(const char holder[HOLDER_MAX])
     return is_same || begins;
 }
 
-/* Masters of earlier releases do not reply, so the upload then only waits for the same time. */
+/* Returns true if a warned master has failed the probe long enough for an orchestrator to notice.
+ * Masters of earlier releases do not reply, so if there is no reply, this returns true once the
+ * warning has lasted for FAILING_MS. */
 static bool is_noticed(const char *holder)
 {
     (void)pthread_mutex_lock(&warning.lock);
@@ -148,12 +157,13 @@ enum crowding_verdict crowding_judge(const struct master *master, struct crowded
         return CROWDING_PUBLISH;
     for (size_t i = 0; i < count; i++)
         is_readable |= volume_readable(volumes_state(master->volumes, locations[i]));
-    /* The machine may have been wiped and started again since the last call. */
+    /* Fail if a disk has changed since the last call, because the machine may have been wiped and
+     * restarted. */
     uint64_t stamp = stamp_of(master->volumes, locations, count);
     if (!is_readable || (upload->keeps_warning && stamp != upload->stamp))
         return CROWDING_FAIL;
-    /* A machine without a running master holds up the orchestrator, and searches its index before
-     * it passes again. */
+    /* Publish at once if there is no master to warn. A machine without a running master already
+     * blocks the orchestrator, and it searches its index before it passes the probe again. */
     if (!has_reporter(master, holder))
         return CROWDING_PUBLISH;
     if (!upload->keeps_warning)

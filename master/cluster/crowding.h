@@ -1,17 +1,17 @@
 /*
  * Warns the other machines before an upload is stored on one machine alone. That happens if the
- * others are full, and that machine has several disks.
+ * other machines are full, and the remaining machine has several disks.
  *
- * The other machines fail the probe once such an object is in the index (replica_risk.h). But an
- * orchestrator acts on a probe that is some seconds old, so it could wipe the machine after the
- * upload was acknowledged. These steps prevent that:
+ * The other machines fail the readiness probe once such an object is in the index (replica_risk.h).
+ * But an orchestrator acts on a result that is some seconds old, so it could wipe the machine with
+ * the replicas after the upload was acknowledged. These steps prevent that:
  *
  * 1. The upload waits, and the leader warns the other masters in its responses to their checks
  *    (peer_check.h).
  * 2. A warned master fails the probe, and says in its next checks for how long it has been failing.
  * 3. Once that is long enough for an orchestrator to have noticed, the upload is published.
  * 4. The warning ends after the last such upload. Each warned master then searches its index again,
- *    before it passes (rejoining.h).
+ *    before it passes the probe (rejoining.h).
  *
  * A process has one warning, for one machine. All functions may be called from any thread.
  */
@@ -34,14 +34,15 @@ enum crowding_verdict {
     CROWDING_FAIL
 };
 
-/* An upload's share of the warning. It must be zeroed at first. */
+/* The state of one upload that may have to wait. It must be zeroed at first. */
 struct crowded_upload {
-    bool keeps_warning; /* The warning lasts until crowding_release(). */
+    bool keeps_warning; /* The upload keeps the warning active until crowding_release(). */
     uint64_t since_ms;
-    uint64_t stamp; /* It identifies the disks that had the replicas at that time. */
+    uint64_t stamp; /* Identifies the disks that had the replicas at `since_ms`. */
 };
 
-/* Judges an upload whose replicas are at these locations. The master must be in a cluster. */
+/* Decides whether an upload whose replicas are at these locations may be published. The master must
+ * be in a cluster. */
 enum crowding_verdict crowding_judge(const struct master *master, struct crowded_upload *upload,
                                      const char *const *locations, size_t count);
 /* Call this when an upload with `keeps_warning` has ended. */
@@ -56,7 +57,7 @@ void crowding_note_reply(uint64_t failing_ms);
 
 /* Records that another master has warned this one. */
 void crowding_note_warning(void);
-/* Returns true if that has happened within the last seconds. */
+/* Returns true if another master has warned this one within the last few seconds. */
 bool crowding_is_warned(void);
 
 /* Records whether this master passes the probe. Call it at least once a second. */

@@ -52,7 +52,8 @@ static void closed(void *arg, bool readable UNUSED, bool writable UNUSED)
     finish(knock, recv(knock->fd, &byte, 1, 0) >= 0);
 }
 
-/* If the connection was refused, shutdown() fails. */
+/* Closes the sending side once connect() has ended. This also detects a refused connection, because
+ * shutdown() then fails. */
 static void connected(void *arg, bool readable UNUSED, bool writable UNUSED)
 {
     struct knock *knock = arg;

@@ -12,8 +12,9 @@
 struct knock;
 struct loop;
 
-/* Knocks at HOST:PORT, and calls `done` later, when the knock has been freed. Returns NULL if it
- * cannot begin at once, as when the host's address is not in the cache. */
+/* Starts a knock at HOST:PORT. When the knock ends, it is freed, and then `done` is called. Returns
+ * NULL if the knock cannot start at once, for example if the host's address is not in the DNS
+ * cache. */
 struct knock *knock_start(struct loop *loop, const char *address, unsigned timeout_ms,
                           void (*done)(void *arg, bool accepted), void *arg) MUST_CHECK;
 /* Frees a knock without calling `done`. Accepts NULL. */

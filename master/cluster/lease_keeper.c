@@ -15,11 +15,14 @@
 enum {
     LEADER_MS = 300,    /* the pause between rounds on the leader */
     FOLLOWER_MS = 2000, /* the same on a follower */
-    REQUEST_MS = 5000,  /* longer than the lease, because a timeout costs the connection */
-    /* A connection is used this often, because there is no time to open one once it is needed. */
+    /* The timeout is longer than the lease, because a timeout closes the connection. */
+    REQUEST_MS = 5000,
+    /* The leader sends a request this often to keep each connection open, because there is no time
+     * to open a connection once the network is congested. */
     KEEP_OPEN_MS = 30000,
-    /* A leader whose polls have failed for this long gets no more help, as it may be stuck. Its
-     * default lease then ends within the 20 seconds that are promised for a sick leader. */
+    /* These threads stop renewing the lease if the leader's polls of etcd have failed for this
+     * long, because the leader may be stuck. The default lease then ends within the 20 seconds that
+     * are promised for replacing an unhealthy leader. */
     STUCK_MS = 15000
 };
 
@@ -29,8 +32,9 @@ struct lease_keeper {
     struct thread thread;
 };
 
-/* Failures are left to the election thread. Like that thread, this one uses 90% of the time to
- * live. A late response cannot extend the next lease, which was requested after `sent_ms`. */
+/* Sends one keepalive. If it succeeds, the lease counts as valid for 90% of its time to live, as in
+ * the election thread. Failures are ignored, because the election thread handles them. A late
+ * response cannot extend a newer lease, because that lease was requested after `sent_ms`. */
 static void renew(struct lease_keeper *keeper)
 {
     struct cluster *cluster = keeper->cluster;

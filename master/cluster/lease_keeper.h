@@ -4,7 +4,7 @@
  * The election thread sends its keepalives and polls one after the other on one connection, so a
  * few lost packets can outlast the lease. During congestion, one thread for each member of etcd
  * therefore sends further keepalives, and any of them suffices. The lease does not get longer, so a
- * dead leader is replaced as soon as ever.
+ * dead leader is replaced just as quickly.
  */
 #ifndef LARDER_MASTER_LEASE_KEEPER_H
 #define LARDER_MASTER_LEASE_KEEPER_H
