@@ -47,7 +47,9 @@ void health_of_lasting_codes(const struct master *master, const char *consequenc
     }
 }
 
-/* The probes show a finding to anyone, so only the member "erasure" of the status names the key. */
+/* Adds a finding if a conversion has failed its proof, or could not reach a volume server. The
+ * finding omits the key, because the health probes show findings to anyone. The member "erasure" of
+ * the status names the key. */
 static void check_conversion(const struct master *master, struct health *health)
 {
     struct conversion_report report;
