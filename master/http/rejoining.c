@@ -26,37 +26,40 @@ enum {
     PASSING_TICK_MS = 1000,
     ASK_EVERY_MS = 500,
     ASK_TIMEOUT_MS = 2000,
-    /* An orchestrator is slow to notice that a machine no longer passes. So the leader gives
-     * machines that have started together with it this long to pass, before it stands in. */
+    /* The leader stands in only after no other master has passed the probe for this long. That
+     * gives machines that started together with it time to pass. Standing in too early is harmful,
+     * because an orchestrator is slow to notice that a machine no longer passes. */
     STAND_IN_MS = 10000,
-    /* The previous leader may have stood in, and Kubernetes takes up to 18 seconds to notice that
-     * it has stopped. A master must have led for longer than that before it stands in. */
+    /* A master must have been the leader for this long before it stands in. The previous leader may
+     * have stood in too, and Kubernetes takes up to 18 seconds to notice that it has stopped. */
     LEAD_MS = 20000
 };
 
 struct rejoining {
     struct timed_job timed;
     bool (*can_serve)(struct master *master);
-    uint64_t served_ms;               /* When that was last true. */
+    uint64_t served_ms;               /* When `can_serve` last returned true. */
     char leader[CLUSTER_ADDRESS_MAX]; /* The leader at that time, or "" for this master. */
     struct risk_search search;
     struct pool_job roster_job;
     bool reads_roster;
     enum status roster_status; /* It belongs to the thread pool while `reads_roster` is set. */
-    /* The leader probes the other masters in turn, and stays with one that passes. */
+    /* The leader probes the other masters in turn. If a master passes, the leader keeps probing
+     * that master. */
     struct http_call *call;
     size_t peer;       /* A position in the list of running masters. */
     uint64_t round_ms; /* When `peer` last returned to the start of the list. */
     uint64_t asked_ms; /* When the last round ended, or a master last passed. */
     uint64_t alone_ms; /* Since when this master has led without seeing another one pass. */
     uint64_t led_ms;   /* Since when this master has led. */
-    size_t machines;   /* How many were running or gone when `fails_for_others` was last false. */
+    size_t machines;   /* The machines running or gone when `fails_for_others` was last false. */
 };
 
 static _Atomic enum replica_risk last_risk = RISK_UNKNOWN;
 static atomic_bool has_passed, is_absent, stands_in, was_warned;
-/* Whether this follower searches in the place of machines that are gone, and whether such a search
- * made it fail the probe. Only the job uses these. */
+/* `reports_for_others` is true while this follower searches for risks on behalf of machines that
+ * are gone. `fails_for_others` is true if such a search has made it fail the probe. Only the
+ * background job uses these variables. */
 static bool reports_for_others, fails_for_others;
 
 static const char *const risk_texts[] = {
@@ -98,8 +101,9 @@ static bool awaits_own_etcd(struct cluster *cluster)
     return has_member && !works;
 }
 
-/* One volume is enough, so that a dead disk does not keep the whole machine out. Every machine of
- * `larder server` has a volume, even if the store does not know it yet. */
+/* Returns true if this machine has volumes, but none is readable yet. One readable volume is
+ * enough, so that a dead disk does not keep the machine out of service. Every machine of `larder
+ * server` has a volume, so such a machine also waits if the store does not know its volume yet. */
 static bool awaits_own_volume(const struct master *master)
 {
     struct volumes *volumes = master->volumes;
@@ -146,7 +150,8 @@ static void roster_read(void *arg)
     job->reads_roster = false;
 }
 
-/* Returns true once the index has shown that this master does not belong to `larder server`. */
+/* Returns true once the index is known to have no roster, which means that this master does not
+ * belong to `larder server`. Until then, it starts a read of the roster in the background. */
 static bool lacks_roster(struct rejoining *job)
 {
     struct worker *worker = job->timed.worker;
@@ -180,8 +185,8 @@ static size_t count_running_masters(struct cluster *cluster)
     return count;
 }
 
-/* Counts up to two machines that have a volume that is down, and no master to report it. A rolling
- * restart causes only one. */
+/* Counts the machines that are "gone": they have a volume that is down, and no running master to
+ * report it. The count stops at 2. During a rolling restart, only one machine is gone. */
 static unsigned count_gone_machines(const struct master *master)
 {
     struct volume_facts facts;
@@ -199,8 +204,10 @@ static unsigned count_gone_machines(const struct master *master)
     return *first ? 1 : 0;
 }
 
-/* Kubernetes lets the only unready pod be evicted. So one follower alone could protect nothing, and
- * more than two need not leave the service. */
+/* Returns true if at least two followers are running, and this follower has one of the two lowest
+ * addresses. Those two report for a machine that is gone. One follower would protect nothing,
+ * because Kubernetes lets the only unready pod be evicted. More than two would leave the service
+ * needlessly. */
 static bool is_one_of_two_reporters(struct cluster *cluster)
 {
     struct cluster_master peer;
@@ -235,16 +242,18 @@ static void track_gone_machines(struct rejoining *job, bool leads)
     unsigned gone = leads ? 0 : count_gone_machines(master);
     size_t running = count_running_masters(master->cluster);
     reports_for_others = gone > 1 || (gone && is_one_of_two_reporters(master->cluster));
-    /* A machine that has returned reports its own files, however long its refill takes. One that
-     * was given up reports nothing. */
+    /* Stop failing for the other machines once they have all returned, or this master has become
+     * the leader. A machine that has returned reports its own files, however long its refill takes.
+     * A machine that was removed reports nothing, so its absence alone does not end the failure. */
     if (!fails_for_others)
         job->machines = running + gone;
     else if (leads || (!gone && running >= job->machines))
         searched(RISKS_ALL, RISK_NONE);
 }
 
-/* A volume counts as up until its first check, even if it is empty. A machine without volumes has
- * no replicas to wait for. */
+/* Continues the search for objects at risk. The search waits until every volume has been checked,
+ * because an unchecked volume counts as up even if it is empty. A machine without volumes passes
+ * without a search, because it has no replicas to wait for. */
 static void check_replicas(struct rejoining *job)
 {
     const struct master *master = job->timed.worker->master;
@@ -257,7 +266,8 @@ static void check_replicas(struct rejoining *job)
         checked &= volume->facts.removed || volume->checked;
     }
     (void)pthread_rwlock_unlock(&volumes->lock);
-    /* With one replica, no wipe is ever safe, so failing again would not help. */
+    /* With one replica and no fragments, stop searching once the probe has passed. No wipe is ever
+     * safe in such a store, so failing the probe again would not help. */
     bool is_final =
         has_passed && master->config->replicas == 1 && !index_has_fragments(master->index);
     if (is_final || (!has_volume && lacks_roster(job)))
@@ -315,8 +325,9 @@ static void ask_next_peer(struct rejoining *job)
     buf_free(&url);
 }
 
-/* A master must rejoin if the leader may have begun to stand in while it could not serve. An
- * election is too short for that. */
+/* Makes this master search for all risks again if it was unable to serve for a long time, because
+ * the leader may have begun to stand in meanwhile. The limit is STAND_IN_MS, or LEAD_MS if the
+ * leader has changed. An ordinary election is shorter than these limits. */
 static void track_absence(struct rejoining *job, bool serves)
 {
     uint64_t absence_ms = loop_now_ms() - job->served_ms;
@@ -332,7 +343,8 @@ static void track_absence(struct rejoining *job, bool serves)
     is_absent = !serves && absence_ms >= STAND_IN_MS;
 }
 
-/* A search that began during the warning may have missed the uploads that it was about. */
+/* Restarts the search when a warning (crowding.h) ends. A search that began during the warning may
+ * have missed the uploads that caused the warning. */
 static void track_warning(struct rejoining *job)
 {
     const struct master *master = job->timed.worker->master;
@@ -345,7 +357,9 @@ static void track_warning(struct rejoining *job)
     was_warned = warned;
 }
 
-/* A search can let the probe pass between two ticks, so `passed` is its result before this tick. */
+/* Tells crowding.h whether this master passes the probe. `passed` is the probe's result at the
+ * start of this tick. It also counts, because a search can finish and let the probe pass between
+ * two ticks. */
 static void track_failing(const struct master *master, bool passed)
 {
     crowding_note_probe(passed || !rejoining_obstacle(master));
@@ -383,7 +397,8 @@ const char *rejoining_obstacle(const struct master *master)
 {
     if (!master->cluster || (stands_in && cluster_may_write(master->cluster)))
         return NULL;
-    /* Read this before `last_risk`, which track_warning() sets before it clears this. */
+    /* Read `was_warned` before `last_risk`, because track_warning() sets `last_risk` before it
+     * clears `was_warned`. */
     bool warned = was_warned;
     const char *why = missing_part(master);
     if (!why)

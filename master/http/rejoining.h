@@ -1,23 +1,30 @@
 /*
  * Decides when a machine that has started is a full member of its cluster again, so that the next
- * one may be restarted or wiped. Its parts must work, and no object may be at risk
- * (replica_risk.h). From then on, the machine looks only for RISKS_OWN. If it finds one, it must
- * rejoin again, although its parts need not all work. It also fails the probe while the leader
- * warns that an upload is about to be at risk (crowding.h).
+ * machine may be restarted or wiped. Until then, the machine fails the readiness probe,
+ * /admin/ready?serving.
  *
- * An orchestrator does not probe the machines that it has scaled away. So while two machines are
- * gone, the followers look for RISKS_ALL in their place. The leader does not, and stays in service.
- * With two replicas or a code, one absent machine can leave no margin, so two followers do that for
- * it. If only one follower is left, the chart's disruption budget already allows no eviction.
+ * To pass the probe, the machine's etcd and one of its volumes must work, the other masters must
+ * have reached it, and no object may be at risk (replica_risk.h). After it has passed, the machine
+ * searches only for RISKS_OWN. If it finds such a risk, it must rejoin again, but only the replicas
+ * are checked this time. It also fails the probe while the leader warns that an upload is about to
+ * be at risk (crowding.h).
  *
- * If every machine were waiting, clients would reach none, and could not even free the space that
- * repair needs. The leader therefore "stands in" while no other master passes the probe.
+ * An orchestrator does not probe the machines that it has removed by scaling down. So while two
+ * machines are gone, the followers search for RISKS_ALL on their behalf. The leader does not, and
+ * stays in service. With two replicas or an erasure code, even one absent machine can leave no
+ * redundancy, so two followers search on its behalf. If only one follower is left, the Helm chart's
+ * disruption budget already allows no eviction.
  *
- * An orchestrator takes the leader for ready until some time after it has stood back. That is safe,
- * because each of the others looks for RISKS_ALL before it passes. So if an object is on only one
- * machine, a third machine holds up the orchestrator, unless it stands in next; see LEAD_MS.
+ * While no other master passes the probe, the leader "stands in": it passes although it has not
+ * rejoined. Otherwise clients would reach no machine, and could not even free the space that repair
+ * needs. The leader "stands back" as soon as another master passes.
  *
- * This is a background job on the first event loop. A process has only one.
+ * An orchestrator still considers the leader ready for some time after it has stood back. That is
+ * safe, because every other master searches for RISKS_ALL before it passes. So if an object is on
+ * only one machine, a third machine fails the probe and blocks the orchestrator. LEAD_MS covers the
+ * case in which that third machine is the next to stand in.
+ *
+ * This is a background job on the first event loop. A process has only one such job.
  */
 #ifndef LARDER_MASTER_REJOINING_H
 #define LARDER_MASTER_REJOINING_H
