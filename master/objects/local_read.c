@@ -12,7 +12,8 @@
 
 enum { SMALL_WEIGHT = 1, LARGE_WEIGHT = 4, BUSY_LOAD = 6 * LARGE_WEIGHT, SLOTS = 1024 };
 
-/* Volumes whose names hash alike share a counter, which only makes them seem busier. */
+/* Returns the load counter of the location's volume. Volumes whose names hash to the same slot
+ * share a counter, which only makes them seem busier. */
 static atomic_uint *load_of(const char *location)
 {
     static atomic_uint loads[SLOTS];

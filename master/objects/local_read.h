@@ -1,10 +1,10 @@
 /*
- * Lets a master read the replica, or use the gatherer, on its own machine. That saves a trip across
- * the network.
+ * Lets a master prefer the replica on its own machine, which saves a trip across the network. For
+ * an erasure-coded object, it prefers the local volume server as the gatherer (gatherers.h).
  *
- * Behind a floating address, one master gets all clients, and only its disks would work. A local
- * volume is therefore preferred only while few reads are waiting for it. A read that waits for its
- * client does not count, so a full network link never causes more remote reads.
+ * A local volume is preferred only while few reads are waiting for it. Behind a floating address,
+ * one master gets all clients, so its disks would otherwise serve every read. A read that waits for
+ * its client does not count, so a saturated network link never causes more remote reads.
  */
 #ifndef LARDER_MASTER_LOCAL_READ_H
 #define LARDER_MASTER_LOCAL_READ_H
@@ -24,8 +24,9 @@ struct local_read {
     bool is_waiting;
 };
 
-/* Works like stored_next_file(), but returns only a local file that should be preferred. The read
- * then counts as waiting. */
+/* Chooses a file on a local volume that is not busy, and adds its bit to `*tried`, like
+ * stored_next_file(). The read then counts as waiting for that volume. If there is no such file,
+ * the location of the result is NULL. */
 struct object_file local_read_begin(struct local_read *read, const struct master *master,
                                     const struct record *rec, bool small, uint64_t *tried);
 /* Says whether the read is waiting for its volume server. The last call must pass false. */

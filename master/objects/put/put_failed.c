@@ -1,5 +1,5 @@
 /*
- * Releases the files of a PUT that has failed after a pause.
+ * Lets the janitor remove the files of a PUT that has failed after a pause.
  *
  * put_yield.c has given the intent a due time, which is minutes away. Until then, the janitor would
  * keep the intent, and its volumes could not be removed from the store. The PUT may end without its
@@ -40,7 +40,8 @@ static bool clear_due_time(struct release *job)
     return found;
 }
 
-/* The client's next attempt may have locked the key, and may keep it for a long upload. */
+/* Locks the key and clears the due time. If the key is busy, this retries until the intent is due
+ * anyway, because the client's next attempt may hold the lock throughout a long upload. */
 static void release_try(void *arg)
 {
     struct release *job = arg;
