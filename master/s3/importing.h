@@ -6,8 +6,9 @@
 #include "master/s3/allows.h"
 #include "master/s3/s3.h"
 
-/* Returns whether the request is marked as an import, and its sender could also remove the two
- * settings that an import skips. */
+/* Returns whether the request is marked as an import, and its sender may change the bucket's
+ * notification and object lock settings. Those permissions are required because an import bypasses
+ * notifications and default retention. */
 static inline bool s3_may_import(const struct s3 *s3)
 {
     return s3_nonempty_header(s3, IMPORT_HEADER) &&

@@ -1,5 +1,5 @@
-/* The kinds of bodies have different names for the same fields, so one table describes all of them.
- */
+/* Implements mc_body.h. One table maps the JSON members of every kind of body to fields, because
+ * the kinds use different names for the same fields. */
 #include "master/s3/mc_admin/mc_body.h"
 
 #include <string.h>
@@ -61,7 +61,7 @@ const char *mc_status(const char *word)
     return !strcmp(word, "disabled") || !strcmp(word, "off") ? STATUS_DISABLED : NULL;
 }
 
-/* Clients send null, "" or [] for what they leave out. */
+/* Returns true for null, "" and [], which clients send for a member that is not set. */
 static bool is_blank(const struct json *value)
 {
     struct buf text = BUF_INIT;
@@ -99,7 +99,7 @@ static bool read_document(struct mc_body *body, const struct json *value)
     return json_is_map(value) && buf_ok(&body->document);
 }
 
-/* The start of 1970 and of the year 1 both mean "never". */
+/* Parses an expiry time. The start of 1970 and the start of the year 1 both mean "never". */
 static bool read_expiry(uint64_t *ms, const char *text)
 {
     if (strcmp(text, "0001-01-01T00:00:00Z") != 0 && !iso_time_parse(text, ms))
@@ -109,7 +109,8 @@ static bool read_expiry(uint64_t *ms, const char *text)
     return true;
 }
 
-/* The size has two members, which must agree unless one is 0. */
+/* Reads the member "quota" or "size". Both give the quota in bytes, so they must agree unless one
+ * of them is 0. */
 static bool read_quota(uint64_t *quota, int64_t bytes)
 {
     if (bytes > 0 && !*quota)

@@ -16,25 +16,27 @@ enum mc_body_kind {
     MC_BODY_KINDS
 };
 
-/* What the body leaves out is NULL, 0 or empty. */
+/* A field that the body omits is NULL, 0 or empty. */
 struct mc_body {
     struct json *json; /* Owns the strings. */
     const char *access_key, *secret_key, *user, *group, *name, *description;
     const char *status;  /* STATUS_ENABLED or STATUS_DISABLED. */
     struct buf policies; /* Names, separated by commas. */
-    bool has_document;   /* If `document` is empty nevertheless, the inline policy is removed. */
+    bool has_document;   /* If true while `document` is empty, the inline policy is removed. */
     struct buf document;
     uint64_t expires_ms; /* It may be EXPIRES_NEVER. */
     uint64_t quota;
 };
 
-/* Fills in a zeroed struct. Returns false and appends to `why` if the text is malformed, or has a
- * member that the kind lacks, which might be a restriction. Call mc_body_free() in both cases. */
+/* Fills in a zeroed struct. Returns false and appends to `why` if the text is malformed, or sets a
+ * member that is unknown for this kind of body. Such a member is not ignored, because it might be a
+ * restriction. Call mc_body_free() in both cases. */
 bool mc_body_parse(struct mc_body *body, enum mc_body_kind kind, const struct buf *text,
                    struct buf *why) MUST_CHECK;
 void mc_body_free(struct mc_body *body);
 
-/* Returns STATUS_ENABLED or STATUS_DISABLED for one of MinIO's words, and otherwise NULL. */
+/* Returns STATUS_ENABLED for "enabled" or "on", STATUS_DISABLED for "disabled" or "off", and
+ * otherwise NULL. */
 const char *mc_status(const char *word);
 
 #endif

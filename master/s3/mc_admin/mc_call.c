@@ -1,9 +1,9 @@
 /*
- * Runs a command. For a change, this master is the leader.
+ * Runs a command of MinIO's admin API. A command that changes anything runs on the leader.
  *
  * 1. mc_start() makes sure that the request is not meant for a bucket named "minio". begin() checks
  *    that the sender may run the command, and reads the body.
- * 2. If the request or the response is encrypted, derive() computes the key on a thread.
+ * 2. If the request or the response is encrypted, derive() computes the encryption key on a thread.
  * 3. perform() translates the command. A change of the accounts is translated within
  *    accounts_change(), so that concurrent commands cannot undo each other.
  * 4. respond() sends the result.
@@ -92,7 +92,8 @@ static enum status translate(struct run *run, struct buf *why)
     struct master *master = call->s3->worker->master;
     forget_result(call);
     const char *unavailable = is_on_accounts(run) ? accounts_read_all(master, &call->table) : NULL;
-    /* The sender's access key may have been removed while the request waited. */
+    /* Check the sender's access key again, because it may have been removed while the request
+     * waited. */
     accounts_refresh(master);
     if (call->s3->signer.account &&
         !credentials_still_have(master->credentials, call->s3->signer.account))
@@ -108,8 +109,9 @@ static enum status translate(struct run *run, struct buf *why)
     return run->error ? ST_BAD_REQUEST : ST_OK;
 }
 
-/* A command that succeeds without a change stores the table too. This shard's copy may be outdated,
- * or an earlier attempt may not have reached the other shards. */
+/* Translates the command, and applies its change to the table. The table is stored even if a
+ * successful command changes nothing, because this shard's copy may be outdated, or an earlier
+ * attempt may not have reached the other shards. */
 static enum status edit(void *arg, struct account_table *table, struct buf *why)
 {
     struct run *run = arg;
@@ -176,7 +178,7 @@ static void perform(struct run *run)
     buf_free(&why);
 }
 
-/* --- 2. The key --- */
+/* --- 2. The encryption key --- */
 
 static void derive(void *arg)
 {
@@ -229,8 +231,9 @@ static void body_ended(void *arg, enum status st)
         respond(run, ST_BUSY, NULL);
 }
 
-/* Returns false if it has refused the request. TLS is not required, because secret keys are sent
- * only in encrypted bodies. Signature Version 2 would not cover the parameters. */
+/* Checks that the sender may run the command. If not, it responds with an error and returns false.
+ * TLS is not required, because secret keys are sent only in encrypted bodies. Signature Version 2
+ * is refused, because it does not sign the query parameters. */
 static bool check_sender(struct s3 *s3, bool for_status)
 {
     const struct signer *signer = &s3->signer;
@@ -252,7 +255,8 @@ static bool check_sender(struct s3 *s3, bool for_status)
                     "grants. Use the root access key");
 }
 
-/* No command accepts more than one name for the subject, or for the value. */
+/* Reads call->subject and call->value from the query. Their parameters have different names in
+ * different commands, but no command accepts more than one name for each. */
 static bool read_query(struct mc_call *call)
 {
     static const char *const subjects[] = {"accessKey", "name", "user", "userOrGroup"};

@@ -1,4 +1,5 @@
-/* One request of mc_commands.h, and the functions that translate it. */
+/* Declares the state of one admin request (mc_commands.h), and the functions that translate MinIO's
+ * commands into larder's accounts and settings. */
 #ifndef LARDER_MASTER_S3_MC_CALL_H
 #define LARDER_MASTER_S3_MC_CALL_H
 
@@ -11,10 +12,10 @@ struct mc_call {
     struct s3 *s3;
     /* The request. */
     struct buf subject; /* The user, service account or policy that the query names. */
-    struct buf value;   /* The status or the policies that the query gives it. */
+    struct buf value;   /* The subject's new status or policies, from the query. */
     struct buf text;    /* The body, decrypted. */
     struct mc_body body;
-    /* All accounts and policies, and the one that was last looked up. */
+    /* `table` has all accounts and policies. `found` is the entry that was last looked up. */
     struct account_table table;
     struct account_text found;
     /* The result. */
@@ -35,7 +36,8 @@ enum mc_flags {
 };
 
 struct mc_command {
-    struct s3_operation operation; /* It comes first, so that s3->operation leads to the command. */
+    /* This member must be first, so that s3->operation can be cast to the command. */
+    struct s3_operation operation;
     const char *path;
     mc_translation *translate;
     enum mc_body_kind body;

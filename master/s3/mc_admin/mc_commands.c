@@ -15,7 +15,7 @@
         ON_STORE, HTTP_##method, name, MC_COMMAND | NO_BUCKET, S3_NO_ACTION, mc_start, parameters, \
             ""                                                                                     \
     }
-/* A change also needs the admin permission; see s3_check_quota_change(). */
+/* Setting a quota also needs the admin permission; see s3_check_quota_change(). */
 #define ON_QUOTA(method, name)                                                                     \
     {                                                                                              \
         ON_BUCKET, HTTP_##method, name, MC_COMMAND, ACTION_GetBucketQuota, mc_start, "bucket ", "" \

@@ -1,7 +1,8 @@
 /*
- * The part of MinIO's admin API that init scripts use through `mc admin` and `mc quota`. Each
- * command is an operation of the S3 endpoint, which authenticates, forwards and logs it like any
- * other. Errors are S3's XML with MinIO's codes, because mc reads that as well as JSON.
+ * Implements the part of MinIO's admin API that init scripts use through `mc admin` and `mc quota`.
+ * Each command is an operation of the S3 endpoint, which authenticates, forwards and logs it like
+ * any other operation. Errors are sent as S3's XML with MinIO's error codes, because mc accepts XML
+ * as well as JSON.
  */
 #ifndef LARDER_MASTER_S3_MC_COMMANDS_H
 #define LARDER_MASTER_S3_MC_COMMANDS_H

@@ -83,7 +83,8 @@ enum s3_error mc_list_policies(struct mc_call *call)
 
 /* --- The policies of a user --- */
 
-/* Calls `visit` for each name in a list with commas. The list may belong to call->found. */
+/* Calls `visit` for each name in a comma-separated list. It works on a copy, so the list may belong
+ * to call->found, which `visit` may replace. */
 static void each_name(struct mc_call *call, const char *list,
                       void (*visit)(struct mc_call *call, const char *name, struct buf *result),
                       struct buf *result)
@@ -154,7 +155,7 @@ static enum s3_error assign(struct mc_call *call, const char *user, struct buf *
     return mc_change_key(call, ACCOUNT_UPDATE, user);
 }
 
-/* Older releases of mc have `policy set` instead of `policy attach`. */
+/* Translates `mc admin policy set`, which older releases of mc have instead of `policy attach`. */
 enum s3_error mc_set_policies(struct mc_call *call)
 {
     const char *user = buf_text(&call->subject);
@@ -166,7 +167,8 @@ enum s3_error mc_set_policies(struct mc_call *call)
     return assign(call, user, &list);
 }
 
-/* These two functions build the user's new list, and add the differences to the response. */
+/* attach() and detach_or_keep() build the user's new list of policies. They add each attached or
+ * detached name to the response. */
 static void attach(struct mc_call *call, const char *name, struct buf *list)
 {
     if (!policy_list_has(list->data, name))

@@ -1,4 +1,5 @@
-/* Translates `mc quota`. The endpoint checks the same permissions as for ?quota. */
+/* Translates `mc quota`. The S3 endpoint checks the same permissions as for a request with
+ * ?quota. */
 #include <inttypes.h>
 
 #include "common/base/json_writer.h"

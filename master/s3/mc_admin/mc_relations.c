@@ -1,5 +1,6 @@
-/* Translates `mc admin accesskey ls` and `mc admin policy entities`. Both collect pairs of names
- * from the accounts, sort them, and respond with one list for each first name. */
+/* Translates `mc admin accesskey ls` and `mc admin policy entities`. Both collect pairs of an owner
+ * and a member, such as a user and one of its policies. They sort the pairs, and respond with one
+ * list of members for each owner. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -71,7 +72,8 @@ static bool asks_for(const struct mc_call *call, const char *name, const char *v
 
 /* --- Access keys --- */
 
-/* An empty member only makes sure that the user is listed. */
+/* Appends one user and its service accounts. A pair with an empty member stands for the user
+ * itself, so that a user without service accounts is listed too. */
 static void put_access_keys(struct buf *out, const struct pair *group, size_t count)
 {
     size_t first = *group->member ? 0 : 1;

@@ -13,15 +13,15 @@ static const char *user_or_sender(const struct mc_call *call, const char *user)
     return user && *user ? user : account_name(call->s3->signer.account);
 }
 
-/* mc shows the start of 1970 as "no-expiry". */
+/* "Never" is written as the start of 1970, which mc shows as "no-expiry". */
 void mc_put_expiry(struct buf *out, uint64_t ms)
 {
     char time[ISO_TIME_TEXT];
     json_put_text(out, "expiration", account_text_time(ms == EXPIRES_NEVER ? 0 : ms, time));
 }
 
-/* What the body leaves out stays as it is. That includes the inline policy, which some releases of
- * MinIO remove with every edit. */
+/* Fills in call->change for a service account. A field that the body omits keeps its value. That
+ * includes the inline policy, although some releases of MinIO remove it with every edit. */
 static enum s3_error change_service(struct mc_call *call, enum account_action action,
                                     const char *name)
 {

@@ -1,5 +1,6 @@
-/* Translates `mc admin user`. An access key with permissions is treated like MinIO's root user: it
- * can have service accounts, but is neither listed nor changed. */
+/* Translates `mc admin user`. An access key that has permissions instead of policies is treated
+ * like MinIO's root user: it can have service accounts, but these commands neither list nor change
+ * it. */
 #include <string.h>
 
 #include "common/base/json_writer.h"
@@ -53,7 +54,8 @@ enum s3_error mc_change_key(struct mc_call *call, enum account_action action, co
     return S3_OK;
 }
 
-/* An existing user gets the secret key and the status, and keeps its policies. */
+/* Creates a user. If the user exists, this updates its secret key and status, and keeps its
+ * policies. */
 enum s3_error mc_add_user(struct mc_call *call)
 {
     const char *name = buf_text(&call->subject);

@@ -1,10 +1,10 @@
 /*
  * The follower's part of a deposit (deposit.h):
  *
- * 1. s3_deposit() chooses the candidates, and streams the verified body to them.
+ * 1. s3_deposit() chooses the candidate disks, and streams the verified body to them.
  * 2. deposited() forwards the request with a receipt.
- * 3. deposit_free() discards the files after a failure. That is safe even if the leader is still at
- *    work, because a volume server either adopts a deposit or discards it.
+ * 3. deposit_free() discards the files after a failure. That is safe even if the leader is still
+ *    running the PUT, because a volume server either adopts a deposit or discards it, never both.
  */
 #include "master/s3/objects/deposit.h"
 
@@ -32,9 +32,10 @@
 #include "master/volumes/reach.h"
 
 enum {
-    DEPOSIT_MIN = 256 * 1024, /* A smaller body is not worth the further requests. */
-    /* After a failure on the servers' side, this master forwards bodies for this long. Retries here
-     * then succeed even if only deposits fail, as when the leader cannot reach a candidate. */
+    DEPOSIT_MIN = 256 * 1024, /* A smaller body is not worth the extra requests. */
+    /* After a deposit has failed because of a server, this master forwards bodies to the leader for
+     * this long. A client's retry then succeeds even if only deposits are broken, for example if
+     * the leader cannot reach a candidate. */
     PAUSE_MS = 30000,
     HANG_UP_MS = 1000, /* See may_be_abandoned(). */
     LATE_MS = 45000,
@@ -47,7 +48,7 @@ static _Atomic uint64_t paused_until_ms;
 struct deposit {
     struct s3 *s3;
     struct receipt receipt;
-    struct buf path; /* It selects no file, but the volume servers log it. */
+    struct buf path; /* The volume servers only log this path. It selects no file. */
     struct ranked *ranked;
     const char *candidates[SPREAD_MAX];
     size_t zones[SPREAD_MAX];
@@ -57,7 +58,8 @@ struct deposit {
     struct replicate *rep; /* NULL once the volumes have responded. */
     enum {
         UNFINISHED, /* The client has not sent a complete and valid body. */
-        FAILED,     /* This holds from then on, unless the leader's response says otherwise. */
+        /* The body is complete, but the leader has neither adopted nor refused the deposit. */
+        FAILED,
         REFUSED,
         ADOPTED
     } outcome;
@@ -127,8 +129,9 @@ static size_t count_zones(const struct spread *spread)
     return zones;
 }
 
-/* The leader may reach more volumes than this master does. This therefore fails if the deposit
- * would lack a replica or a zone. */
+/* Chooses the disks for the deposit. Returns false if they would give too few replicas, or fewer
+ * zones than the leader might use. The body is then forwarded, because the leader may reach volumes
+ * that this master cannot. */
 static bool choose_candidates(struct deposit *deposit)
 {
     const struct master *master = deposit->s3->worker->master;
@@ -182,9 +185,14 @@ static void fail(struct deposit *deposit, enum status st)
     buf_free(&why);
 }
 
-/* A deposit holds no lock, so one that the volumes have delayed could replace what its client wrote
- * after giving up. A prompt one continues, because some clients close their direction after the
- * body. A very late one never does, because a proxy can hide that the client is gone. */
+/*
+ * Returns true if the volumes have delayed the deposit so long that the client may have given up. A
+ * deposit holds no lock, so it could then overwrite an object that the client wrote later.
+ *
+ * If the client has hung up, the limit is HANG_UP_MS. It is not 0, because some clients close their
+ * sending side after the body. Otherwise the limit is LATE_MS, because a proxy can hide that the
+ * client is gone.
+ */
 static bool may_be_abandoned(const struct deposit *deposit)
 {
     uint64_t delay_ms = loop_now_ms() - deposit->body_ended_ms;
@@ -274,7 +282,7 @@ void deposit_note_response(struct deposit *deposit, int http, const char *text)
         deposit->outcome = http < 300 ? ADOPTED : REFUSED;
 }
 
-/* A deposit that cannot be discarded expires. */
+/* Ignores the result, because a deposit that cannot be discarded expires anyway. */
 static void discarded(void *arg UNUSED, struct http_call *call UNUSED, enum status st UNUSED)
 {
 }

@@ -29,7 +29,7 @@ void s3_deposit(struct s3 *s3, const struct key *key);
 void deposit_add_receipt(struct deposit *deposit, struct buf *out);
 /* Notes the status and the body of the leader's response. */
 void deposit_note_response(struct deposit *deposit, int http, const char *text);
-/* Discards the files, unless the leader has stored the object. Accepts NULL. */
+/* Frees the deposit, and discards the files that the leader has not adopted. Accepts NULL. */
 void deposit_free(struct deposit *deposit);
 
 #endif

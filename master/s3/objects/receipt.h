@@ -12,7 +12,8 @@
 
 struct receipt {
     char id[DEPOSIT_ID + 1];
-    /* How long ago the request reached the follower. Unlike a time, that needs no common clock. */
+    /* How long ago the request reached the follower. Unlike a timestamp, an age does not require
+     * synchronized clocks. */
     uint64_t age_ms;
     struct http_source body;        /* It has only a length. */
     struct checksum_value checksum; /* The verified S3 checksum, if any. */
@@ -26,8 +27,9 @@ struct receipt *receipt_parse(const char *text) MUST_CHECK;
 /* Frees the result of receipt_parse(). Accepts NULL. */
 void receipt_free(struct receipt *receipt);
 
-/* Returns 0 for NULL. Whatever expires is judged as of the request's arrival, or a long upload
- * could never succeed. */
+/* Returns the age of the request, or 0 if `receipt` is NULL. The leader uses it to check signatures
+ * and retention dates as of the request's arrival. Otherwise they could expire during a long
+ * upload. */
 static inline uint64_t receipt_age_ms(const struct receipt *receipt)
 {
     return receipt ? receipt->age_ms : 0;
