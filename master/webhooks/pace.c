@@ -2,7 +2,8 @@
 #include "master/webhooks/pace.h"
 
 enum {
-    SLOW_MS = PACE_TIMEOUT_MS * 45 / 100, /* POSTs may take twice as long without timing out. */
+    /* A POST that takes this long is slow. It could still take twice as long without timing out. */
+    SLOW_MS = PACE_TIMEOUT_MS * 45 / 100,
     QUICK_MS = SLOW_MS / PACE_MAX,
     PROBE_PAUSE_MS = 5 * 60 * 1000
 };
@@ -12,9 +13,14 @@ void pace_init(struct pace *pace)
     *pace = (struct pace){.limit = PACE_FIRST, .fastest_ms = PACE_TIMEOUT_MS};
 }
 
-/* One more POST is safe if a single worker would finish all in SLOW_MS, assuming that this POST
- * waited for those before it. A receiver with many slow workers never meets that condition, so the
- * limit also grows if a POST that reached it found a free worker. */
+/*
+ * Records a successful POST, and raises the limit by one in either of two cases:
+ *
+ * - A higher limit is safe: a receiver with a single worker would finish that many POSTs within
+ *   SLOW_MS. The estimate assumes that this POST waited for all those that were in progress.
+ * - This POST was sent at the limit and was nearly as fast as the fastest, so it found a free
+ *   worker. A receiver with many slow workers needs this case, because it never meets the first.
+ */
 void pace_accepted(struct pace *pace, struct pace_post post, uint64_t now)
 {
     uint64_t took_ms = now - post.began_ms;
@@ -28,7 +34,8 @@ void pace_accepted(struct pace *pace, struct pace_post post, uint64_t now)
         pace->limit++;
 }
 
-/* If a later POST was quick, the failure is due to the event, and not to the load. */
+/* Halves the limit if the target was busy or the POST was slow. The limit is kept if a later POST
+ * succeeded quickly, because the failure was then caused by the event, and not by the load. */
 bool pace_failed(struct pace *pace, struct pace_post post, bool is_busy, uint64_t now)
 {
     if ((!is_busy && now - post.began_ms < SLOW_MS) || pace->quick_began_ms > post.began_ms)
