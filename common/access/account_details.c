@@ -30,7 +30,8 @@ bool account_details_parse_word(char *details[DETAIL_COUNT], char *word)
     return false;
 }
 
-/* key_encode() would double the size of a policy. */
+/* Encodes only '%' and the bytes that are not visible ASCII, because key_encode() on the complete
+ * text would double the size of a policy. */
 void account_details_add_words(struct buf *line, char *const details[DETAIL_COUNT])
 {
     for (enum account_detail i = 0; i < DETAIL_COUNT; i++) {

@@ -1,14 +1,15 @@
 /*
- * The details of an account say what permissions and prefixes cannot. They make its line one of:
+ * The *details* of an account are the settings that its permissions and prefixes cannot express. A
+ * line of the credentials file that has details describes one of these:
  *
  * - a user, which has a list of named policies instead of permissions;
  * - a service account, which has a parent, and may have a policy that narrows the parent's access;
  * - a named policy, which is not an access key at all;
- * - an access key with permissions that is disabled.
+ * - a disabled access key that has ordinary permissions.
  *
- * The details start the line's comment, so releases that do not know them preserve them. Such a
- * line expires at DETAILS_GUARD_MS, so those releases refuse the access key. The real expiry time
- * is among the details:
+ * The details are stored at the start of the line's comment, so that earlier releases preserve
+ * them. The line's `expires` is set to DETAILS_GUARD_MS, which is in the past, so that those
+ * releases refuse the access key. The real expiry time is stored among the details. For example:
  *
  *   app s3cr3t download,expires=1970-01-01T00:00:01Z /admin/policy #+iam policies=a,b
  */
@@ -23,7 +24,8 @@ struct buf;
 
 #define DETAILS_MARK     "#+iam"
 #define DETAILS_GUARD_MS 1000
-/* With "download", this prefix stands for RIGHT_POLICY. No key starts with /admin/. */
+/* RIGHT_POLICY is written as the permission "download" with this prefix. That grants nothing by
+ * itself, because no object's key starts with /admin/. */
 #define DETAILS_PREFIX "/admin/policy"
 
 #define POLICY_ENTRY    "policy#" /* The name of a policy's entry starts with this. */
@@ -49,7 +51,7 @@ extern const char *const account_detail_names[DETAIL_COUNT];
 
 /* Decodes the word NAME=VALUE in place. Returns false if it is unknown, malformed or repeated. */
 bool account_details_parse_word(char *details[DETAIL_COUNT], char *word) MUST_CHECK;
-/* Appends the words, each preceded by a space. */
+/* Appends a space and the word NAME=VALUE for each detail that is present. */
 void account_details_add_words(struct buf *line, char *const details[DETAIL_COUNT]);
 /* Returns NULL, or why the entry `name` cannot have these details. */
 const char *account_details_check(const char *name, char *const details[DETAIL_COUNT]) MUST_CHECK;
@@ -59,13 +61,13 @@ bool account_details_replace_permissions(char *const details[DETAIL_COUNT]) MUST
 const char *policy_entry_name(const char *entry_name);
 
 enum { POLICY_ENTRY_SIZE = sizeof POLICY_ENTRY + POLICY_NAME_MAX + 1 };
-/* Writes the name of the entry for the first policy in `*list`, which may be NULL, and advances the
- * list. Returns false at its end. */
+/* Writes the entry name ("policy#NAME") of the first policy in the comma-separated `*list`, and
+ * advances `*list` past that policy. Returns false if `*list` is empty or NULL. */
 bool policy_list_next(const char **list, char entry[POLICY_ENTRY_SIZE]) MUST_CHECK;
 bool policy_list_has(const char *list, const char *name) MUST_CHECK;
 
-/* These exist unless a stored policy has the same name. They have MinIO's dialect. The list ends
- * with a NULL name. */
+/* The built-in policies, which are in MinIO's dialect. A stored policy with the same name overrides
+ * a built-in policy. The list ends with a NULL name. */
 extern const struct builtin_policy {
     const char *name, *document;
 } builtin_policies[];
