@@ -1,7 +1,7 @@
 /*
- * Lets periodic jobs run at the same moments, because waking up costs an idle process more than its
- * jobs do. The beats follow the wall clock, so the checks from several machines arrive together
- * too.
+ * A *beat* is a moment at which the wall clock is a multiple of a period. Periodic jobs run on
+ * beats so that they share one wakeup, because waking up costs an idle process more than its jobs
+ * do. The periodic checks from several machines then arrive together too.
  */
 #ifndef LARDER_COMMON_BEAT_H
 #define LARDER_COMMON_BEAT_H
