@@ -1,7 +1,8 @@
 /*
- * Fragments are numbered from 1. The IV of a fragment is the nonce, followed by its number in
- * little-endian order. Its associated data is a byte that marks the last fragment, followed by the
- * tag of an empty fragment 0, which has no associated data and is not sent.
+ * Implements mc_cipher.h. The fragments of a message are numbered from 1. The IV of a fragment is
+ * the nonce, followed by its number in little-endian order. Its associated data is a byte that
+ * marks the last fragment, followed by the tag of an empty fragment 0, which has no associated data
+ * and is not sent.
  */
 #include "common/format/mc_cipher.h"
 
@@ -34,7 +35,7 @@ bool mc_key_derive(struct mc_key *key, const char *password)
     if (key->suite == MC_PBKDF2_AES)
         return PKCS5_PBKDF2_HMAC(password, -1, key->salt, MC_SALT_SIZE, PBKDF2_ROUNDS, EVP_sha256(),
                                  MC_KEY_SIZE, key->bytes) == 1;
-    /* argon2id_hash_raw() would start a thread for each lane. */
+    /* Use argon2id_ctx(), because argon2id_hash_raw() would start a thread for each lane. */
     argon2_context context = {.out = key->bytes,
                               .outlen = MC_KEY_SIZE,
                               .pwd = (uint8_t *)password,

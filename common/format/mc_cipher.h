@@ -22,16 +22,18 @@ struct mc_key {
 bool mc_key_read(struct mc_key *key, const struct buf *message) MUST_CHECK;
 /* Chooses a random salt, and a suite that every client can read. */
 bool mc_key_choose(struct mc_key *key) MUST_CHECK;
-/* Computes `bytes`. Argon2id needs 64 MiB and about 0.1 s, so never call this on an event loop. */
+/* Derives key->bytes from the password. Argon2id needs 64 MiB and about 0.1 s, so never call this
+ * on an event loop. */
 bool mc_key_derive(struct mc_key *key, const char *password) MUST_CHECK;
 
 /* These functions append to `out`, which must not be used after a failure. Each message gets a
- * random nonce, so a response can use the key of its request. */
+ * random nonce, so a response can reuse the encryption key of its request. */
 bool mc_encrypt(const struct mc_key *key, const struct buf *text, struct buf *out) MUST_CHECK;
 bool mc_decrypt(const struct mc_key *key, const struct buf *message, struct buf *out) MUST_CHECK;
 
-/* Decrypts a response of inspect-data as it arrives. Its header is the byte 1 and the key itself,
- * and its nonce is zero. The caller sets the first two members, and zeroes the rest. */
+/* Decrypts a response of inspect-data as it arrives. The response starts with the byte 1 and the
+ * encryption key, and its nonce is zero. The caller sets the first two members, and zeroes the
+ * rest. */
 struct mc_download {
     bool (*write)(void *arg, const char *text, size_t len);
     void *arg;
@@ -40,7 +42,7 @@ struct mc_download {
     char bytes[1 + MC_KEY_SIZE + MC_FRAGMENT + MC_TAG_SIZE]; /* The header, and one fragment. */
 };
 
-/* These return false if the response is damaged or truncated, or if `write` did. */
+/* These functions return false if the response is corrupt or truncated, or if `write` fails. */
 bool mc_download_add(struct mc_download *download, const char *data, size_t len) MUST_CHECK;
 bool mc_download_end(struct mc_download *download) MUST_CHECK;
 

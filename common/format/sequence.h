@@ -1,9 +1,10 @@
-/* How an index continues the sequence numbers of a lost one, if the clock does not help. */
+/* An index that replaces a lost index must continue above the lost index's sequence numbers. This
+ * limit gives it a safe start even if the clock is slow. */
 #ifndef LARDER_COMMON_SEQUENCE_H
 #define LARDER_COMMON_SEQUENCE_H
 
-/* Each disk records a sequence number of its owner (owner.h). The lost index is assumed to have
- * made at most this many changes after the highest of them. */
+/* Each disk records a sequence number of the index that owns it (owner.h). The lost index is
+ * assumed to have made at most this many changes after the highest number on any disk. */
 enum { SEQUENCE_UNREPORTED_MAX = 1 << 24 };
 
 #endif

@@ -1,8 +1,10 @@
 /*
- * An object's *form* is its replicas, or its fragments of one code. A record normally lists one
- * form, but may list several. This module answers what the labels alone can tell.
+ * A *form* of an object is either the set of its replicas, or the set of its fragments of one code.
+ * A record normally lists one form, but may list several. This module groups and counts an object's
+ * files by their labels alone.
  *
- * `labels` and `count` are those of a record or a view. In a set of files, bit N stands for file N.
+ * `labels` has the labels of the `count` files in a record or a view. A set of files is a bit mask,
+ * in which bit N stands for labels[N].
  */
 #ifndef LARDER_COMMON_FORM_H
 #define LARDER_COMMON_FORM_H
@@ -28,8 +30,9 @@ uint64_t form_next(const struct label *labels, size_t count, uint64_t *files,
 unsigned form_count(const struct label *labels, size_t count, uint64_t files,
                     struct code code) MUST_CHECK;
 
-/* Returns how many replicas the best form among `files` is worth: K different fragments are worth
- * one, and each further fragment one more. */
+/* Returns the strength of the strongest form among `files`, which is how many of its files must be
+ * lost to make it unreadable. Each replica adds 1. K different fragments have the strength 1, and
+ * each further fragment adds 1. */
 unsigned form_strength(const struct label *labels, size_t count, uint64_t files) MUST_CHECK;
 
 /* Returns true if `files` include a replica, or K different fragments of one code. */

@@ -1,9 +1,9 @@
 /*
  * This module defines the terms of erasure coding and their text (larder-files(5), 'Fragments').
  *
- * The *code* K+M cuts an object into K data fragments, and adds M parity fragments. Any K of them
- * give the object back. A *label* says which of these a file is. A *manifest* has the MD5s of an
- * object and of its fragments in one code.
+ * The *code* K+M cuts an object into K data fragments, and adds M parity fragments. Any K fragments
+ * are enough to reconstruct the object. A *label* says which fragment a file is, or that it is a
+ * replica. A *manifest* has the MD5s of an object and of its fragments in one code.
  */
 #ifndef LARDER_COMMON_FRAGMENT_H
 #define LARDER_COMMON_FRAGMENT_H
@@ -73,7 +73,7 @@ bool label_parse(const char *text, size_t len, struct label *label) MUST_CHECK;
 const char *label_text(struct label label, char text[LABEL_TEXT]);
 
 /* Returns the size of a parity fragment, which is the object's size divided by K, rounded up. Data
- * fragment N begins at N - 1 times this width. */
+ * fragment N begins at the offset (N - 1) * width in the object. */
 uint64_t fragment_width(struct code code, uint64_t object_size);
 /* Returns the size of the file with this label, which may be a replica. */
 uint64_t label_file_size(struct label label, uint64_t object_size);

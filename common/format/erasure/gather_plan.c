@@ -1,6 +1,7 @@
 /*
- * Writes and parses plans (gather_plan.h). A ticket signs the query as it is spelled, so the fields
- * are separated by '-', which no client encodes when it follows a redirect.
+ * Writes and parses plans (gather_plan.h). The parts of a parameter are separated by '-', which no
+ * client encodes when it follows a redirect. Encoding would invalidate the ticket, which signs the
+ * exact spelling of the query.
  */
 #include "common/format/erasure/gather_plan.h"
 
@@ -81,7 +82,8 @@ static bool parse_object(const char *query, size_t len, struct manifest *manifes
            copy_md5(text, manifest->md5);
 }
 
-/* An address becomes part of a URL, and must not be able to add a user, a query or a header. */
+/* Checks a source's address. It becomes part of a URL, so this rejects the characters with which it
+ * could add a user name, a query or a header to the request. */
 static bool is_address(const char *text, size_t len)
 {
     for (size_t i = 0; i < len; i++)

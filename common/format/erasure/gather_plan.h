@@ -4,20 +4,22 @@
  *
  *   ?gather=K-M-SIZE&md5=MD5&from=N-MD5-ADDRESS&from=...[&fragment=N | &proof][&vote=N]
  *
- * Each `from` is a source: a fragment's number, its own MD5, and its location. Sources need not be
- * sealed. Other parameters, such as `avoid` and a ticket, may follow. The responses are:
+ * Each `from` is a *source*: a fragment's number, the fragment's MD5, and its location. Sources
+ * need not be sealed. Other parameters, such as `avoid` and a ticket, may follow. The responses
+ * are:
  *
  * - For the object: the same as for a replica.
  * - For a fragment: its bytes, with the object's time and stored headers, but without an MD5.
- * - For a proof: 200 and an empty line each second, so that the caller can detect a stall. The last
- *   line is the MD5 of what was read, or the reason why reading failed.
+ * - For a *proof*, which checks that the fragments yield the object: 200 and an empty line each
+ *   second, so that the caller can detect a stall. The last line is the MD5 of what was read, or
+ *   the reason why reading failed.
  *
  * The code 1-0 (REPLICAS_AS_CODE) says that the sources are replicas, all with the number 1. Such a
  * plan assembles the object from the intact blocks of corrupt replicas.
  *
- * With `vote`, a whole replica or fragment is guessed from sources that cannot be verified
+ * With `vote`, a complete replica or fragment is guessed from sources that cannot be verified
  * (volume/gather/vote.h). N numbers the attempts from 1. If the result has the wrong MD5, the next
- * attempt may give another.
+ * attempt may give a different result.
  *
  * With too few usable sources, the status is 503, and the body says what is wrong with each. A
  * client that asked for the object is redirected to a master instead, as for a missing replica.
@@ -61,8 +63,8 @@ struct gather_plan {
     enum gather_goal goal;
     unsigned fragment; /* The number of the fragment, for GATHER_FRAGMENT. */
     unsigned vote;     /* The number of the attempt, or 0 if the sources are verified. */
-    /* The first K different fragments that work are used. Healthy data fragments therefore belong
-     * first, then healthy parity, and then the rest. */
+    /* The gatherer uses the first K different fragments that it can read. List the healthy data
+     * fragments first, then the healthy parity fragments, and then the rest. */
     struct gather_source sources[GATHER_SOURCES_MAX];
     size_t count;
 };

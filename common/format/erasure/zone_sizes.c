@@ -12,7 +12,8 @@ void zone_sizes_add(struct zone_sizes *sizes, unsigned volumes)
         sizes->above[n]++;
 }
 
-/* Placement deals the fragments out in rounds, to each zone that still has a volume. */
+/* Simulates placement, which gives one fragment per round to each zone that has a volume left. Then
+ * counts how many of the fullest zones must fail to lose more than M fragments. */
 unsigned zone_sizes_redundancy(const struct zone_sizes *sizes, struct code code)
 {
     unsigned in_zone[FRAGMENTS_MAX] = {0}, left = code_fragments(code), zones = 0;
@@ -31,7 +32,8 @@ bool zone_sizes_accept(const struct zone_sizes *usable, const struct zone_sizes 
     return zone_sizes_redundancy(usable, code) >= (all->above[0] > 1 ? 2 : 1);
 }
 
-/* Less parity is the last resort, because the store would survive less. */
+/* Returns the acceptable code that is most like `code`, or NO_CODE. It prefers fewer data fragments
+ * to fewer parity fragments, because with less parity the store survives fewer failures. */
 static struct code similar_code(const struct zone_sizes *usable, const struct zone_sizes *all,
                                 struct code code, unsigned replicas)
 {

@@ -21,7 +21,8 @@ void zone_sizes_add(struct zone_sizes *sizes, unsigned volumes);
 unsigned zone_sizes_redundancy(const struct zone_sizes *sizes, struct code code) MUST_CHECK;
 
 /* Returns true if objects may be converted to `code` on the volumes `usable`, in a store that has
- * the volumes `all`. */
+ * the volumes `all`. There must be a volume for each fragment. If the store has several zones, an
+ * object must also survive the loss of any one zone. */
 bool zone_sizes_accept(const struct zone_sizes *usable, const struct zone_sizes *all,
                        struct code code) MUST_CHECK;
 
@@ -30,8 +31,9 @@ bool zone_sizes_accept(const struct zone_sizes *usable, const struct zone_sizes 
 void zone_sizes_advise(const struct zone_sizes *usable, const struct zone_sizes *all,
                        struct code code, unsigned replicas, struct buf *out);
 
-/* Returns true if the volumes that are `left` of `all` cannot hold a complete form of `code`, and
- * then appends the reason to `why`. */
+/* Returns true, and appends the reason to `why`, if the volumes `left`, a subset of `all`, cannot
+ * hold the fragments of `code`. Either they are too few, or an object on them would not survive the
+ * loss of a zone, although it would on `all`. */
 bool zone_sizes_lack(const struct zone_sizes *left, const struct zone_sizes *all, struct code code,
                      struct buf *why) MUST_CHECK;
 

@@ -1,9 +1,10 @@
 /*
- * A size tag is an entity tag for an edit's `match` that also requires a size. It has the form
- * "size=BYTES" or "size=BYTES;ETAG", including the quotes.
+ * A *size tag* is an entity tag that makes an edit depend on the object's size. It goes into the
+ * edit's `match`. It has the form "size=BYTES" or "size=BYTES;ETAG", including the quotes.
  *
  * The size is part of the tag because a shard of an earlier release would ignore a new header, and
- * delete the object whatever its size. Such a shard finds that this tag does not match.
+ * delete the object whatever its size. With a size tag, such a shard finds that the ETag does not
+ * match, and refuses the edit.
  */
 #ifndef LARDER_COMMON_SIZE_TAG_H
 #define LARDER_COMMON_SIZE_TAG_H
