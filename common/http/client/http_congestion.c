@@ -11,19 +11,22 @@
 
 enum {
     SLOTS = 4096,
-    /* How long a packet counts as a sign of life. It is shorter than the leader's default lease, so
-     * the extensions for a dead leader have ended before its successor is elected. */
+    /* How long after its last packet a host counts as alive. This is shorter than the leader's
+     * default lease, so that timeouts for a dead leader are no longer extended when its successor
+     * is elected. */
     ALIVE_MS = 2000
 };
 
 struct link {
     _Atomic uint64_t congested_until_ms;
-    /* The shortest round trip of all connections, or 0. One that was opened while the link was full
-     * has never seen a short one. */
+    /* The shortest round-trip time of any connection to the host, or 0. It is kept per host,
+     * because a connection that was opened on a congested link has never measured a short time. */
     _Atomic uint32_t shortest_us;
 };
 
-/* If two hosts share a slot, or two threads race, a timeout is merely extended more or less. */
+/* Returns the host's slot, without locking or handling collisions. If two hosts share a slot, or
+ * two threads race, the only effect is that a timeout is extended more or less than it should
+ * be. */
 static struct link *link_to(const char *host)
 {
     static struct link slots[SLOTS];
