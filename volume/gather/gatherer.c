@@ -2,25 +2,27 @@
  * Chooses the sources for a read, and combines their bytes (gatherer.h).
  *
  * The range is divided into *pieces*, one for each fragment that it overlaps. A piece's *inputs*
- * are either one stream of its own fragment, or streams of K other fragments. All streams of a
- * piece are at the piece's offset.
+ * are either one stream of the fragment that contains the piece, or streams of K other fragments.
+ * All streams of a piece are at the piece's offset.
  *
- * If an input stalls, further streams are opened, and the first set of inputs that has bytes wins.
- * The stalled stream stays open until then, because it may be the only way to continue. A source
- * that is known to be slow (slow_sources.h) is tried last, and counts as stalled much sooner.
+ * If an input stalls, further streams are opened, and the first complete set of inputs that has
+ * bytes is used. The stalled stream stays open until then, because it may be the only way to
+ * continue. A source that is known to be slow (slow_sources.h) is tried last, and counts as stalled
+ * much sooner.
  *
- * The inputs of all pieces are opened before the first byte is delivered, so the read survives the
- * removal of the files. An open stream fills its sockets, which speeds up the read but takes
- * memory. Later pieces therefore get held streams (stream.h) if the memory budget is used up. If
- * the receiver stalls, the read is *parked*: each stream gets a held successor, and is closed once
- * the successor has opened the file.
+ * When an object is read, the inputs of all pieces are opened before the first byte is delivered,
+ * so that the read survives the removal of the files. An open stream fills its sockets, which
+ * speeds up the read but takes memory. Later pieces therefore get held streams (stream.h) if the
+ * memory budget is used up. If the receiver stalls, the read is *parked*: each stream gets a held
+ * successor, and is closed once the successor has opened the file.
  *
- * Each held stream occupies a connection, so their number is limited too. Beyond both limits, each
- * piece is opened when its turn comes, and is closed again while the receiver stalls.
+ * Each held stream occupies a connection, so their number is limited too. If both the memory budget
+ * and that limit are used up, each piece is opened only when its turn comes, and is closed again
+ * while the receiver stalls.
  *
  * In a vote (vote.h), the inputs are all sources that have not failed.
  *
- * A set of sources has a bit for each position in the plan.
+ * A set of sources is a bit mask, in which bit N stands for source N of the plan.
  */
 #include "volume/gather/gatherer.h"
 
@@ -46,11 +48,13 @@ enum {
     STREAM_BYTES = 256 * 1024, /* The memory of a stream on a busy server, including libcurl's. */
     DECODE_MAX = 256 * 1024,
     CHECK_MS = 125, /* How often the streams are checked for stalls. */
-    /* A slow source has stalled after this wait. If it has recovered, a shorter limit would open
-     * and cancel K streams whenever its socket is empty for a moment. */
+    /* A source that is known to be slow counts as stalled after this wait. With a shorter limit, a
+     * source that has recovered would cause K streams to be opened and cancelled whenever its
+     * socket is empty for a moment. */
     SLOW_STALL_MS = 60,
-    /* Parking discards the bytes in the sockets. The delay before it therefore doubles each time,
-     * so that a client that reads in bursts does not cause each byte to be fetched repeatedly. */
+    /* How long the receiver must stall before the read is parked. Parking discards the bytes in the
+     * sockets, so the delay doubles each time. Otherwise, a client that reads in bursts would cause
+     * each byte to be fetched repeatedly. */
     PARK_AFTER_MS = 1000,
     PARK_AFTER_MAX_MS = 32000
 };
@@ -61,7 +65,7 @@ struct piece {
     struct stream *streams[GATHER_SOURCES_MAX];
     struct stream *successors[GATHER_SOURCES_MAX]; /* These exist only while the read is paused. */
     unsigned open;                                 /* The sources that have a stream. */
-    unsigned funded;  /* Those of them for which the budget had memory. */
+    unsigned funded;  /* The open sources whose streams have memory from the budget. */
     unsigned failed;  /* The sources that have failed at this offset. */
     unsigned retried; /* The sources that begin_salvaging() has let try again at this offset. */
     struct parity parity;
@@ -128,8 +132,9 @@ static unsigned flowing(const struct piece *piece)
     return sources;
 }
 
-/* Goes through the sets in order, until it has found inputs for the piece. Returns 0 if there are
- * too few. */
+/* Chooses inputs for the piece from `sets`, which are sets of sources in order of preference.
+ * Returns one source of the piece's fragment or K sources of different other fragments, whichever
+ * it finds first. Returns 0 if there are too few sources. */
 static unsigned choose(const struct gatherer *gatherer, const struct piece *piece,
                        const unsigned *sets, size_t count)
 {
@@ -180,7 +185,8 @@ static void close_pieces(struct gatherer *gatherer, size_t first)
         close_streams(gatherer, &gatherer->pieces[i], ~0U);
 }
 
-/* Held streams may take half of the connections, assuming that the sources have the same limit. */
+/* Returns true if another held stream may be opened. Held streams may use half as many connections
+ * as this server accepts, on the assumption that the sources' servers have the same limit. */
 static bool may_hold(const struct gatherer *gatherer)
 {
     const struct service *service = gatherer->context.service;
@@ -204,9 +210,9 @@ static enum status open_streams(struct gatherer *gatherer, struct piece *piece, 
     return ST_OK;
 }
 
-/* Lets the failed sources that may be corrupt be tried again, for their intact blocks. Returns
- * false if there are none. A proof must show that its sources are intact, so it salvages nothing.
- */
+/* Allows another attempt at the failed sources that may be corrupt, which asks only for their
+ * intact blocks. Returns false if there are no such sources. A proof never salvages, because it
+ * must show that its sources are intact. A vote salvages from the start. */
 static bool begin_salvaging(struct gatherer *gatherer, struct piece *piece)
 {
     struct stream_context *context = &gatherer->context;
@@ -227,15 +233,17 @@ static unsigned best_inputs(const struct gatherer *gatherer, const struct piece 
         return gatherer->allowed & ~piece->failed;
     unsigned untried = gatherer->allowed & ~piece->open & ~piece->failed;
     unsigned trusted = untried & ~gatherer->doubted & ~slow;
-    /* A fragment that is wanted for itself is copied if possible, wherever the plan lists it. */
+    /* If the goal is a fragment, prefer copying it to computing it, even if it is late in the
+     * plan. */
     unsigned copies =
         gatherer->context.plan.goal == GATHER_FRAGMENT ? sources_of(gatherer, piece->number) : 0;
     const unsigned sets[] = {piece->open & ~stalled, trusted & copies, trusted, untried, stalled};
     return choose(gatherer, piece, sets, sizeof sets / sizeof *sets);
 }
 
-/* Returns the slow sources, if K others are likely to work. Avoiding a source costs K times as many
- * reads, which is worthwhile only for an object, because a client may be waiting for it. */
+/* Returns the slow sources to avoid, or 0 unless K other sources are likely to work. Avoiding a
+ * source costs K times as many reads, so it is done only when the goal is an object, for which a
+ * client may be waiting. */
 static unsigned avoidable_slow_sources(const struct gatherer *gatherer)
 {
     const struct gather_plan *plan = &gatherer->context.plan;
@@ -246,8 +254,9 @@ static unsigned avoidable_slow_sources(const struct gatherer *gatherer)
     return __builtin_popcount(others) >= plan->manifest.code.data ? slow : 0;
 }
 
-/* Replaces the streams that have ended or stalled. A source that has yielded bytes is simply asked
- * again, because it may only have timed out on a slow receiver. */
+/* Opens the streams that the piece needs, in place of those that have failed, ended or stalled. A
+ * source that ended after yielding bytes is asked again, because it may only have timed out on a
+ * slow receiver. */
 static enum status supply(struct gatherer *gatherer, struct piece *piece)
 {
     unsigned failed = in_state(piece, STREAM_FAILED), stalled = in_state(piece, STREAM_STALLED);
@@ -286,8 +295,9 @@ static void park(struct gatherer *gatherer)
         gatherer->park_after_ms *= 2;
 }
 
-/* Replaces each stream whose successor is ready. If a successor has failed, its file may have been
- * removed, so the stream stays. A waiting successor is kept only during the pause. */
+/* Replaces each stream whose successor is ready. If the successor has failed, the old stream is
+ * kept, because the file may have been removed. A successor that is still waiting is closed when
+ * the pause ends. */
 static void adopt_successors(struct gatherer *gatherer, struct piece *piece)
 {
     for (unsigned rest = piece->open; rest; rest &= rest - 1) {
@@ -325,7 +335,8 @@ static void deliver(struct gatherer *gatherer, struct piece *piece, const void *
 {
     assert(len && len <= piece->end - piece->offset);
     piece->offset += len;
-    /* A vote waits for all sources, so it retries only those that may have a bad sector. */
+    /* Let the failed sources be tried again at the new offset. A vote waits for every source that
+     * it tries, so it retries only the sources that may have a bad sector. */
     piece->failed &= gatherer->context.plan.vote ? ~gatherer->context.may_be_corrupt : 0;
     piece->retried = 0;
     if (!gatherer->sink->data(gatherer->arg, data, len)) {
@@ -334,7 +345,8 @@ static void deliver(struct gatherer *gatherer, struct piece *piece, const void *
     }
 }
 
-/* While nothing has to be decoded, bytes go straight from the HTTP client to the receiver. */
+/* Passes bytes straight from the HTTP client to the receiver, if they need no decoding. Returns
+ * false if the stream must buffer them instead. */
 static bool deliver_at_once(void *arg, const struct stream *stream, const char *data, size_t len)
 {
     struct gatherer *gatherer = arg;
@@ -349,7 +361,7 @@ static bool deliver_at_once(void *arg, const struct stream *stream, const char *
     return true;
 }
 
-/* Delivers as many bytes as all of the piece's streams have. */
+/* Delivers the bytes that have arrived in every stream of the piece, decoding them if necessary. */
 static enum status deliver_unread(struct gatherer *gatherer, struct piece *piece)
 {
     unsigned char *inputs[GATHER_SOURCES_MAX] = {NULL};
@@ -448,7 +460,7 @@ static void step_delivering(struct gatherer *gatherer)
         if (gatherer->phase == PAUSED)
             return;
         if (piece->offset == piece->end) {
-            if (in_state(piece, STREAM_WAITING)) /* Cancelling would cost the connection. */
+            if (in_state(piece, STREAM_WAITING)) /* Let responses end, to reuse connections. */
                 return;
             close_streams(gatherer, piece, ~0U);
             gatherer->current++;
@@ -492,7 +504,8 @@ static void allow_sources(struct gatherer *gatherer)
     for (size_t i = 0; i < plan->count; i++) {
         if (plan->goal == GATHER_PROOF && plan->sources[i].number <= plan->manifest.code.parity)
             continue;
-        /* With a secret, the plan is covered by the request's signature or ticket. */
+        /* With a cluster secret, allow any source, because the request's signature or ticket covers
+         * the plan. Otherwise, allow only the servers in the member list. */
         if (secret_is_set() ||
             peers_include(gatherer->context.service->peers, plan->sources[i].address))
             gatherer->allowed |= 1U << i;

@@ -1,8 +1,8 @@
 /*
  * A gatherer reads an object, or one of its fragments, from the sources of a plan (gather_plan.h).
  * It computes whatever is missing, corrupt or stalled from K other fragments. If too few are
- * intact, it also uses the intact blocks of corrupt ones (volume/requests/salvage.c). It runs on
- * one event loop, and its memory does not depend on the object's size.
+ * intact, it also uses the intact blocks of corrupt fragments (volume/requests/salvage.c). It runs
+ * on one event loop, and its memory does not depend on the object's size.
  */
 #ifndef LARDER_VOLUME_GATHERER_H
 #define LARDER_VOLUME_GATHERER_H
@@ -39,7 +39,8 @@ enum status gatherer_new(struct gatherer **gatherer, struct service *service,
                          const struct gather_plan *plan) MUST_CHECK;
 void gatherer_free(struct gatherer *gatherer); /* Cancels all requests. Accepts NULL. */
 
-/* Describes what is read, as if it were a file. Only its size and MD5 are known before `opened`. */
+/* Describes the object or fragment as if it were a file. Before `opened`, only the size is known,
+ * and for an object also the MD5. */
 const struct store_object *gatherer_object(const struct gatherer *gatherer);
 
 /* Starts to read a range, and abandons any earlier read. */

@@ -1,9 +1,11 @@
 /*
- * Tells a master about an object with a missing fragment, so that it is repaired. The master learns
- * of a missing replica from the client, but a gatherer hides the loss from the client.
+ * Reports an object with a missing fragment to a master, so that the object is repaired. A master
+ * learns of a missing replica from the client, but a client never notices a missing fragment,
+ * because the gatherer computes it.
  *
- * A reporter belongs to one event loop, and sends one report at a time. It drops the others and
- * retries none, because a later read or the audit finds the same loss.
+ * A reporter belongs to one event loop, and sends one report at a time. It drops a report if
+ * another is in progress or has just been sent, and never retries, because a later read or the
+ * audit finds the same loss.
  */
 #ifndef LARDER_VOLUME_MISSING_H
 #define LARDER_VOLUME_MISSING_H

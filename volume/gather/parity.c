@@ -1,6 +1,7 @@
 /*
  * Computes fragments with ISA-L (parity.h). The matrix of gf_gen_rs_matrix() is part of the stored
- * format. Not every choice of K rows is invertible for larger codes than fragment.h allows.
+ * format. It suits only codes within the limits of fragment.h: for larger codes, some choices of K
+ * rows cannot be inverted.
  */
 #include "volume/gather/parity.h"
 
@@ -24,7 +25,9 @@ bool parity_prepare(struct parity *parity, struct code code, const unsigned *num
     }
     if (gf_invert_matrix(rows, inverse, code.data))
         return false;
-    /* The inverse turns the inputs into the data, and the wanted row turns that into the result. */
+    /* Multiply the wanted fragment's row by the inverse, to get each input's weight. The inverse
+     * turns the inputs into the data fragments, and the row turns those into the wanted
+     * fragment. */
     for (size_t i = 0; i < k; i++)
         for (size_t d = 0; d < k; d++)
             weights[i] ^= gf_mul(matrix[(wanted - 1) * k + d], inverse[d * k + i]);

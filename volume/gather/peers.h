@@ -1,7 +1,7 @@
 /*
- * The peers are the volume servers in the member list, which the master saves on each volume.
- * Without a cluster secret, any client can write a plan, so a gatherer connects only to its peers.
- * The functions may be called on any thread.
+ * The peers are the volume servers in the member list, which the master saves on each volume. If
+ * there is no cluster secret, a gatherer connects only to peers, because any client could then
+ * write a plan with any address. The functions may be called on any thread.
  */
 #ifndef LARDER_VOLUME_PEERS_H
 #define LARDER_VOLUME_PEERS_H

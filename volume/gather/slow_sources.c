@@ -1,4 +1,5 @@
-/* Keeps the waits in a hash table, in which a source displaces any other (slow_sources.h). */
+/* Keeps each source's waits in a hash table (slow_sources.h). If two sources share a slot, the
+ * newer entry replaces the older entry. */
 #include "volume/gather/slow_sources.h"
 
 #include <pthread.h>
@@ -106,7 +107,9 @@ unsigned slow_sources_find(struct slow_sources *slow, const struct gather_plan *
         size_t source = (size_t)__builtin_ctz(candidates), faster = 0;
         for (size_t i = 0; i < plan->count; i++)
             faster += average_ms[i] * FACTOR <= average_ms[source];
-        /* Parity looks fast while it is not read, so K equally slow sources count as a load. */
+        /* A source is slow if at least K sources are much faster, and fewer than K are not. K
+         * equally slow sources indicate a general load, under which the parity fragments seem fast
+         * only because they are not being read. */
         if (faster >= plan->manifest.code.data && plan->count - faster < plan->manifest.code.data)
             found |= 1U << source;
     }

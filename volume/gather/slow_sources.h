@@ -2,7 +2,8 @@
  * Remembers which sources have recently kept a server's gatherers waiting, so that reads can avoid
  * a slow disk. A source is *slow* if it has caused two long waits in a row, and if most sources of
  * the plan are much faster. A single delay, or a load on all disks, therefore makes no source slow.
- * Waits are forgotten half a minute after the last, and an avoided source is then tried again.
+ * A source's waits are forgotten 30 seconds after its last wait, and the source is then tried
+ * again.
  *
  * The functions may be called on any thread. `now_ms` is the monotonic time.
  */
@@ -26,7 +27,7 @@ void slow_sources_note_wait(struct slow_sources *slow, const char *address, uint
 void slow_sources_note_response(struct slow_sources *slow, const char *address,
                                 uint64_t longest_ms);
 
-/* Returns the plan's slow sources, with a bit for each position. */
+/* Returns the plan's slow sources as a bit mask, in which bit N stands for source N. */
 unsigned slow_sources_find(struct slow_sources *slow, const struct gather_plan *plan,
                            uint64_t now_ms) MUST_CHECK;
 

@@ -37,7 +37,7 @@ struct stream {
     uint64_t hold;             /* The number of the source's hold, or 0 if the source has none. */
     uint64_t offset;           /* The position in the fragment of the first unread byte. */
     uint64_t expected;         /* The bytes that the source has yet to send. */
-    size_t padding;            /* The zeros that follow those. */
+    size_t padding;            /* The number of zeros to append after the source's bytes. */
     struct buf bytes;
     size_t read;      /* The bytes at the start of `bytes` that have been read. */
     uint64_t read_ms; /* The loop_coarse_ms() at which the stream was opened or last read. */
@@ -145,7 +145,9 @@ static bool header_is(const struct stream *stream, const char *name, const char 
     return found && !strcmp(found, value);
 }
 
-/* Two objects that had the same name can have an equal fragment, but with different headers. */
+/* Returns true if the fragment's manifest describes a different object. The fragment's MD5 cannot
+ * show that: two objects with the same name can have an identical fragment, but different
+ * headers. */
 static bool is_sealed_for_another(const struct stream *stream)
 {
     const struct manifest *wanted = &stream->context->plan.manifest;
@@ -166,7 +168,9 @@ static void accept_short_response(struct stream *stream)
     }
 }
 
-/* A source that does not know a file's MD5 sends it unverified, but with another kind of ETag. */
+/* Checks that the response has the requested range of the right fragment, and that the source
+ * verifies the bytes. The ETag must be the fragment's MD5. A source that does not know the MD5
+ * sends the file unverified, with a different kind of ETag. */
 static bool check_response(const struct stream *stream)
 {
     char etag[MD5_HEX + 3], range[80];
@@ -233,7 +237,8 @@ static void advance(struct stream *stream, size_t len)
     stream_release(stream);
 }
 
-/* The call stays paused during a hold, because it would otherwise time out. */
+/* Resumes receiving if few bytes are unread, or if all bytes have arrived. The call stays paused
+ * during a hold, because it would otherwise time out. */
 static void resume_if_short(const struct stream *stream)
 {
     if (stream->call && !keeps_hold(stream) && (unread(stream) < ENOUGH || !stream->expected))
@@ -249,7 +254,8 @@ static bool source_data(void *arg, const char *data, size_t len)
         accept_short_response(stream);
     if (is_first && !(check_response(stream) && take_metadata(stream)))
         return false;
-    /* Any later bytes show that the hold has ended. */
+    /* Take the hold's number from the response. If more bytes follow the first, the hold has
+     * ended. */
     if (!is_first || !decimal_parse(http_call_header(stream->call, HEADER_HOLD), &stream->hold))
         stream->hold = 0;
     note_wait(stream);

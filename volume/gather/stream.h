@@ -1,9 +1,10 @@
 /*
- * A stream fetches a range of one fragment from one source of a plan. It yields only bytes that the
- * source has verified, of a file with the plan's MD5. Only the bytes for a vote are not verified.
- * It stops receiving while it has enough unread bytes, and the source then keeps the file open. A
- * *held* stream receives only its first byte, until that has been read (volume/requests/hold.h). A
- * stream belongs to one event loop.
+ * A stream fetches a range of one fragment from one source of a plan. The stream yields only bytes
+ * that the source has verified, from a file with the MD5 in the plan. The exception is a vote
+ * (vote.h), whose bytes are not verified. The stream stops receiving while it has enough unread
+ * bytes, and the source then keeps the file open. A *held* stream receives only its first byte, and
+ * gets the rest after that byte has been read (volume/requests/hold.h). A stream belongs to one
+ * event loop.
  */
 #ifndef LARDER_VOLUME_STREAM_H
 #define LARDER_VOLUME_STREAM_H
@@ -29,8 +30,8 @@ struct stream_context {
     enum naming naming;
     struct service *service;
     struct http_client *client;
-    /* Offers new bytes of a stream that has no unread ones. If it returns true, they count as read,
-     * and are not copied. Neither callback may close a stream. */
+    /* Receives new bytes directly if the stream has no unread bytes. If it returns true, the bytes
+     * count as read, and are not copied. Neither `offer` nor `changed` may close a stream. */
     bool (*offer)(void *arg, const struct stream *stream, const char *data, size_t len);
     void (*changed)(void *arg); /* A stream has more unread bytes, or has ended. */
     void *arg;
@@ -40,8 +41,9 @@ struct stream_context {
     /* The last failure of each source, or "". */
     char failures[GATHER_SOURCES_MAX][160];
     const char *unreachable; /* The address of a source that accepted no connection, or NULL. */
-    /* Each set has a bit for each source. A source may be corrupt if its server has refused the
-     * file or has broken off. The streams of the salvaged ones ask only for intact blocks. */
+    /* These are bit masks of sources. A source is in `may_be_corrupt` if its server has refused the
+     * file or has broken off the response. Streams ask a source in `salvaged` only for its intact
+     * blocks. */
     unsigned may_be_corrupt, salvaged;
     bool found_missing; /* A source has responded that it lacks its fragment. */
 };
@@ -70,8 +72,9 @@ bool stream_is_flowing(const struct stream *stream);
 unsigned char *stream_peek(const struct stream *stream, uint64_t offset, size_t *len);
 /* Marks `len` of those bytes as read. */
 void stream_consume(struct stream *stream, size_t len);
-/* Asks the source to end its hold, if the first byte has been read. Reading that byte does so too,
- * but the request may fail, for example if the source has no free connection. */
+/* Asks the source to end its hold, if the first byte has been read. Reading that byte sends the
+ * same request automatically. This function is for retrying, because that request may fail, for
+ * example if the source has no free connection. */
 void stream_release(struct stream *stream);
 
 #endif

@@ -6,7 +6,9 @@
 #include "common/format/erasure/gather_plan.h"
 #include "volume/gather/parity.h"
 
-enum { TIE_GAP = 512 }; /* A corrupt sector is one tie, although some of its bytes are right. */
+/* Undecided bytes this close form one tie, so a corrupt sector is one tie even if some bytes
+ * agree. */
+enum { TIE_GAP = 512 };
 
 struct ballots {
     const unsigned char *list[GATHER_SOURCES_MAX];
@@ -18,8 +20,10 @@ static unsigned wanted_number(const struct gather_plan *plan)
     return plan->goal == GATHER_FRAGMENT ? plan->fragment : 1;
 }
 
-/* Each group is K consecutive other fragments, wrapping around. With more than K of them, every
- * fragment is left out of at least one group. `space` has inputs->len bytes for each input. */
+/* Collects one ballot from each source of the wanted fragment, and computes one from each group of
+ * other fragments. A group is K consecutive fragments, wrapping around. If there are more than K
+ * other fragments, each is therefore left out of at least one group. `space` receives the computed
+ * ballots, and has inputs->len bytes for each input. */
 static bool collect(struct ballots *ballots, const struct gather_plan *plan,
                     const struct vote_inputs *inputs, unsigned char *space)
 {
@@ -50,7 +54,8 @@ static bool collect(struct ballots *ballots, const struct gather_plan *plan,
     return ballots->count;
 }
 
-/* Returns a ballot whose byte at this position another ballot shares, or NULL. */
+/* Returns a ballot that agrees with another ballot at this position, or the only ballot. Returns
+ * NULL if the byte is undecided. */
 static const unsigned char *find_winner(const struct ballots *ballots, size_t at)
 {
     for (size_t i = 1; i < ballots->count; i++)
@@ -60,7 +65,8 @@ static const unsigned char *find_winner(const struct ballots *ballots, size_t at
     return ballots->count == 1 ? ballots->list[0] : NULL;
 }
 
-/* Bit N of `choices` decides tie N. Returns false if there are too many ties. */
+/* Writes the winning bytes to `out`. In tie N, bit N of `choices` selects the first or the second
+ * ballot. Returns false if there are too many ties. */
 static bool choose(struct vote *vote, const struct ballots *ballots, unsigned choices,
                    const struct vote_inputs *inputs, unsigned char *out)
 {

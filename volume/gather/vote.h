@@ -3,12 +3,13 @@
  * small, or an earlier release has quarantined them. The result may be wrong, so only a repair asks
  * for it, and the repair checks the MD5 of the new file.
  *
- * Each source with the wanted number casts a ballot for each byte. So does each group of K other
- * fragments, with the byte that it computes. Corrupt inputs rarely give equal ballots, so a value
- * that has two ballots wins.
+ * A *ballot* is a proposed value for a byte. Each source of the wanted fragment casts a ballot for
+ * each byte. Each group of K other fragments also casts a ballot, with the byte that is computed
+ * from the group. Corrupt inputs rarely give equal ballots, so a value that has two ballots wins.
  *
- * Bytes that have no such value form a *tie*, if each is near the previous one. The attempts at a
- * repair go through all ways of deciding the ties, for either the first or the second ballot.
+ * If no value has two ballots, the byte is undecided. Undecided bytes that are close together form
+ * one *tie*. A tie is decided for either the first or the second ballot, and each attempt at a
+ * repair tries a different combination of these decisions.
  */
 #ifndef LARDER_VOLUME_VOTE_H
 #define LARDER_VOLUME_VOTE_H
