@@ -18,7 +18,7 @@ struct entry {
     struct entry *next;
     char id[DEPOSIT_ID + 1];
     struct deposited upload;
-    struct store_op op; /* It owns the write between the two requests. */
+    struct store_op op; /* Owns the write from the upload until the adoption. */
     uint64_t until_ms;
     struct pool *pool; /* The threads of the deposit's disk. */
     struct pool_job removal;

@@ -13,8 +13,8 @@
 
 enum {
     DEPOSITS_MAX = 1024, /* Each keeps up to three files open. */
-    /* This covers the follower's waits for the slowest volume server and for a leader, and the
-     * leader's wait for the key's lock. */
+    /* How long a deposit waits to be adopted. This covers the follower's waits for the slowest
+     * volume server and for a leader, and the leader's wait for the key's lock. */
     DEPOSIT_KEEP_MS = 90000
 };
 
@@ -35,8 +35,8 @@ struct deposits *deposits_new(void) MUST_CHECK;
 /* Removes the remaining deposits. Accepts NULL. */
 void deposits_free(struct deposits *deposits);
 
-/* Keeps a write that `op` has begun, and takes it over whatever the result. Returns ST_BUSY if
- * there are too many deposits. */
+/* Keeps a write that `op` has begun as the deposit `id`. Takes ownership of the write, even on
+ * failure. Returns ST_BUSY if there are too many deposits. */
 enum status deposits_add(struct deposits *deposits, const char *id, const struct store_op *op,
                          const struct deposited *upload) MUST_CHECK;
 /* Hands the deposit's write over to `op`. Returns false if the disk of `op` has no such deposit. */

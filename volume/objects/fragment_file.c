@@ -29,8 +29,9 @@ enum status fragment_file_read_seal(struct subvolume *sub, int fd, const struct 
     return st;
 }
 
-/* Two objects can have a fragment with the same name and bytes. A seal is never replaced, so that a
- * late request for the earlier object cannot take the fragment from the later one. */
+/* Seals the fragment, unless it is already sealed. A seal is never replaced, because two objects
+ * can have a fragment with the same name and bytes. A late request for the earlier object could
+ * otherwise take the fragment from the later object. */
 static enum status add_seal(struct subvolume *sub, const struct store_op *op,
                             const struct store_object *object, const char *manifest)
 {
@@ -56,7 +57,7 @@ enum status fragment_file_seal(const struct store_op *op, const char *manifest)
     return store_update(op, seal, manifest);
 }
 
-/* The disk has its own mark, because it may be moved to another volume. */
+/* Marks the disk as well as the volume, because the disk may be moved to another volume. */
 enum status fragment_file_mark_volume(const struct store_op *op)
 {
     enum status st = subvolume_mark_fragments(subvolumes_find(op->disks, 0), op->request);

@@ -1,12 +1,13 @@
 /*
  * A fragment (common/format/erasure/fragment.h) is an ordinary file with its own MD5. This module
- * has what sets it apart on a disk: its seal, and the mark that keeps earlier releases away from
- * it.
+ * manages the two things that only fragments need on a disk: the fragment's seal, and the mark that
+ * keeps earlier releases from using a disk with fragments.
  *
- * A fragment is *sealed* if it has a manifest that agrees with its label, MD5 and size. A corrupt
- * manifest thus leaves a fragment that no longer counts, but from which a repair can still read.
- * Until its first seal, a fragment is a *draft*. Recovery must tell the two cases apart, because a
- * draft can outlast a deleted object.
+ * A fragment is *sealed* if it has a manifest that agrees with its label, MD5 and size. If the
+ * manifest is corrupt, the fragment is no longer sealed and no longer counts, but a repair can
+ * still read from it. A fragment that has never been sealed is a *draft*. Recovery must distinguish
+ * a draft from a fragment with a corrupt manifest, because a draft can remain after its object was
+ * deleted.
  *
  * All functions but fragment_file_matches() block.
  */
@@ -28,7 +29,8 @@
 bool fragment_file_matches(const char *manifest, struct label label, const char *md5,
                            uint64_t size) MUST_CHECK;
 
-/* Adds `manifest` and `is_draft` to the other attributes of an open file. */
+/* Reads the seal of an open file into the members `manifest` and `is_draft`. The other members of
+ * `attributes` must already be filled in. `manifest` is "" if it does not match the file. */
 enum status fragment_file_read_seal(struct subvolume *sub, int fd, const struct store_op *op,
                                     struct label label,
                                     struct store_attributes *attributes) MUST_CHECK;
@@ -41,8 +43,8 @@ enum status fragment_file_seal(const struct store_op *op, const char *manifest) 
 /* Marks the operation's volume and disk as having fragments (volume/disk/identity.h). */
 enum status fragment_file_mark_volume(const struct store_op *op) MUST_CHECK;
 
-/* Must succeed before a fragment is written to the disk `sub`. Returns ST_NOT_IMPLEMENTED if that
- * has no extended attributes, because the fragment could never be sealed. */
+/* Must succeed before a fragment is written to the disk `sub`. Returns ST_NOT_IMPLEMENTED if the
+ * disk has no extended attributes, because the fragment could never be sealed. */
 enum status fragment_file_prepare(struct subvolume *sub, const struct store_op *op) MUST_CHECK;
 
 #endif
