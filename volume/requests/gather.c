@@ -2,8 +2,9 @@
  * Handles a GET or HEAD whose query is a plan (common/format/erasure/gather_plan.h). A gatherer
  * supplies the bytes, which are either sent to the client, or hashed for a proof.
  *
- * The request uses no disk of its own, and fetches even local fragments over HTTP. A request for a
- * fragment's file never gathers, so servers cannot wait for each other in a circle.
+ * The request does not access a disk directly, and fetches even local fragments over HTTP. A
+ * request for a fragment's file never gathers, so servers cannot deadlock by waiting for each
+ * other.
  */
 #include "volume/requests/gather.h"
 
@@ -18,7 +19,8 @@
 
 enum {
     HEARTBEAT_MS = 1000,
-    /* The socket should take a whole read from a source, because the rest has to be copied. */
+    /* The limit for unsent bytes in the client's socket. It lets the socket accept all bytes of one
+     * read from a source, because any bytes that it does not accept have to be copied. */
     UNSENT_MAX = 384 * 1024
 };
 
@@ -86,8 +88,10 @@ static void send_opened(void *arg);
 static bool send_data(void *arg, const char *data, size_t len);
 static void send_ended(void *arg, enum status st);
 
-/* Only the fragments have the object's time, on which the request's conditions may depend. The
- * first range is therefore a guess. A response without a body reads one byte, for the metadata. */
+/* Starts to read the range that the response will probably need. The request's conditions may
+ * depend on the object's time, which is unknown until a fragment is open, so send_opened() starts
+ * again if the range was wrong. For a response without a body, one byte is read to get the
+ * metadata. */
 static void send_start(struct gather *gather)
 {
     static const struct gatherer_sink sink = {send_opened, send_data, send_ended};
@@ -166,7 +170,8 @@ static void send_ended(void *arg, enum status st)
 
 /* --- The proof --- */
 
-/* Runs whenever the socket is free for another line. Without a gatherer, the result is known. */
+/* Schedules the next heartbeat, or sends the last line if the gatherer has finished and has been
+ * freed. Runs whenever the socket is free for another line. */
 static void proof_continue(void *arg, bool alive)
 {
     struct gather *gather = arg;
@@ -179,7 +184,8 @@ static void proof_continue(void *arg, bool alive)
         http_reply_piece(gather->flow.req, gather->unsent.data, gather->unsent.len, finish, gather);
 }
 
-/* The empty line also reveals whether the caller has left. */
+/* Sends an empty line to show that the proof is still in progress. Sending also reveals whether the
+ * caller has disconnected. */
 static void proof_heartbeat(void *arg)
 {
     struct gather *gather = arg;

@@ -37,7 +37,7 @@ struct holds {
 struct holds *holds_new(void)
 {
     struct holds *holds = malloc(sizeof *holds);
-    if (holds) /* With a random start, a release from before a restart matches no hold. */
+    if (holds) /* Start at random, so that a release from before a restart matches no hold. */
         *holds = (struct holds){.lock = PTHREAD_MUTEX_INITIALIZER, .last_number = hash_seed() / 4};
     return holds;
 }
@@ -77,7 +77,8 @@ static void end(void *arg)
     free(hold);
 }
 
-/* A server that is stopping accepts no more requests, so it releases its holds itself. */
+/* Ends the hold if its gatherer has gone, or if the server is stopping. A server that is stopping
+ * accepts no more requests, so no release could arrive. */
 static void check(void *arg)
 {
     struct hold *hold = arg;

@@ -7,9 +7,10 @@
  * saved for that size and MD5, so the response never has wrong bytes.
  *
  * The request needs a Range. The response is a 206 that begins where that range does, and ends
- * before the first corrupt block, or after at most CHUNK bytes. It is complete, because the reset
- * that ends an incomplete response could discard intact blocks. If the first block is corrupt, or
- * if the file has no block checksums, the status is 404.
+ * before the first corrupt block, or after at most CHUNK bytes. The server sends a short but
+ * complete response instead of breaking off at the corrupt block, because resetting the connection
+ * could discard intact blocks that are still in transit. If the first block is corrupt, or if the
+ * file has no block checksums, the status is 404.
  *
  * For a vote (volume/gather/vote.h), another server adds `&unverified`, and gets the file's bytes
  * as they are.
@@ -76,7 +77,8 @@ static enum status read_intact_blocks(struct salvage *salvage, int checksums)
     return ST_OK;
 }
 
-/* A file with another MD5 belongs to another object, whose headers must not be sent. */
+/* Plans the response, and reads its blocks. A file with a different MD5 counts as missing, because
+ * it belongs to another object, whose headers must not be sent. */
 static enum status read_open_file(struct salvage *salvage)
 {
     struct store_object *object = &salvage->object;
@@ -100,7 +102,8 @@ static enum status read_open_file(struct salvage *salvage)
     return st;
 }
 
-/* A file and its checksums move only into the quarantine, so the quarantine is tried second. */
+/* Opens the file at its normal path, or otherwise in the quarantine, and reads it. Files and their
+ * checksums move only into the quarantine, so this order also finds a file that is being moved. */
 static void salvage_work(void *arg)
 {
     struct salvage *salvage = arg;

@@ -2,7 +2,7 @@
  * Handles POST with Larder-Manifest, which seals a fragment (volume/objects/fragment_file.h). The
  * response is 204 once the seal is durable, and the request may be repeated. It is 404 if there is
  * no such file, 422 if the file does not match the manifest, 409 if it has another seal, and 431 if
- * its attributes have no room for the manifest.
+ * its attributes have no space for the manifest.
  */
 #include <string.h>
 
