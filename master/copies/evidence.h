@@ -1,6 +1,6 @@
 /*
- * This module asks the volumes about the files of a record's version, and says what each response
- * shows. In a set of files, bit N stands for the record's file N.
+ * This module asks the volumes about the files of a record's version, and decides what each
+ * response proves about its file. In a set of files, bit N stands for the record's file N.
  */
 #ifndef LARDER_MASTER_EVIDENCE_H
 #define LARDER_MASTER_EVIDENCE_H
@@ -14,7 +14,8 @@ static inline uint64_t file_bit(size_t i)
     return (uint64_t)1 << i;
 }
 
-/* Returns the files whose disks pass a test such as volume_readable(). */
+/* Returns the set of files whose disks are in a state that passes `test`, such as
+ * volume_readable(). */
 uint64_t evidence_files_on(struct volumes *volumes, const struct record *rec,
                            bool (*test)(enum volume_state state)) MUST_CHECK;
 
@@ -31,12 +32,14 @@ enum evidence {
     EVIDENCE_PROVEN
 };
 
-/* Judges the response to a HEAD of a file with this label, which the record need not list. */
+/* Returns what the response to a HEAD proves about the file with this label. The record need not
+ * list that file. */
 enum evidence evidence_of(const struct record *rec, struct label label,
                           const struct fanout_response *response) MUST_CHECK;
 
-/* Returns true if readers can rely on the record's file `i`. A HEAD cannot refute a report of
- * corruption, and a fragment cannot be gathered unless the record has its manifest. */
+/* Returns true if readers can rely on the record's file `i`, given the evidence `found`. A file
+ * that was reported as corrupt is never confirmed, because a HEAD does not read its data. A
+ * fragment is confirmed only if the record has its manifest, because reading it requires that. */
 bool evidence_confirms(const struct record *rec, size_t i, enum evidence found) MUST_CHECK;
 
 #endif

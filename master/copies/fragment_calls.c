@@ -1,7 +1,7 @@
 /*
- * Builds the requests of fragment_calls.h, and interprets their responses. A file is created by a
- * pull (common/format/erasure/fragment_pull.h). If it must be computed, its server pulls it from
- * itself, so that the bytes cross the network only once.
+ * Builds the requests of fragment_calls.h, and interprets their responses. A volume server creates
+ * a file by pulling it from a URL (common/format/erasure/fragment_pull.h). If the file must be
+ * computed, the URL names that same server, so that the bytes cross the network only once.
  */
 #include "master/copies/fragment_calls.h"
 
@@ -25,17 +25,22 @@
 
 enum {
     WATCH_MS = 250,
-    /* A call may take this long in addition to its transfer. A pull gives up sooner, so that its
-     * server has time to respond. */
+    /* A call may take this long in addition to the time for its transfer. The timeout of a pull
+     * leaves out this margin, so that the volume server can still report the pull's failure. */
     RESPONSE_MS = 60000,
     DEADLINE_MAX_MS = 1 << 30,
-    BYTES_PER_MS = 1024, /* The slowest rates at which a server transfers and verifies a file. */
+    /* The slowest expected rates at which a server transfers and verifies a file. */
+    BYTES_PER_MS = 1024,
     VERIFY_BYTES_PER_MS = 16 * 1024,
-    FAILOVER_MS = 15000, /* A server that gathers may first wait for several stalled sources. */
-    /* The bytes that headers and a manifest may take, of the 4 KiB that ext4 has for attributes.
-     * The rest is for the names, the other attributes and a later UNLINK. */
+    /* Extra time for a server that gathers fragments, which may first have to wait for several
+     * stalled sources. */
+    FAILOVER_MS = 15000,
+    /* The most bytes that an object's headers and a manifest may take together. ext4 has 4 KiB for
+     * a file's extended attributes. The rest of that is needed for the attributes' names, the other
+     * attributes, and the mark of a later UNLINK. */
     ATTRIBUTE_BYTES = 3600,
-    OWN_HEADERS_MAX = 6, /* The most lines that a request has in addition to the object's. */
+    /* The most headers that a request has in addition to the object's headers. */
+    OWN_HEADERS_MAX = 6,
     WHY_SIZE = 1024
 };
 _Static_assert(OWN_HEADERS_MAX + STORED_LINES_MAX <= REACH_CALLER_HEADERS,
@@ -52,7 +57,8 @@ static const struct {
 
 struct fragment_call {
     enum fragment_task task;
-    bool votes; /* The file is the result of a vote, so a wrong MD5 is to be expected. */
+    /* The file is guessed by a vote (gather_plan.h), so a wrong MD5 is logged only as a warning. */
+    bool votes;
     struct volumes *volumes;
     struct http_call *http; /* NULL once the request has ended. */
     struct loop_timer *watch;
@@ -90,7 +96,8 @@ static void finish(struct fragment_call *call, const struct fragment_result *res
     fragment_call_cancel(call);
 }
 
-/* Only the first line of `cause` that is not empty is used. */
+/* Logs the failure and ends the call. The message includes only the first non-empty line of
+ * `cause`. */
 static void fail(struct fragment_call *call, enum fragment_outcome outcome, enum status st,
                  const char *cause)
 {
@@ -109,7 +116,7 @@ static void refused(struct fragment_call *call, int status, const char *body)
     static const struct {
         enum status st;
         enum fragment_outcome outcome;
-        const char *cause; /* NULL if the response explains it. */
+        const char *cause; /* If NULL, the response's body is used as the cause. */
     } refusals[] = {
         {ST_DIGEST, FRAGMENT_WRONG, "the data does not have the expected MD5"},
         {ST_PEER, FRAGMENT_NO_SOURCE, "a source is missing or corrupt"},
@@ -130,7 +137,8 @@ static void refused(struct fragment_call *call, int status, const char *body)
     fail(call, FRAGMENT_FAILED, ST_PEER, body[0] ? body : status_reason(status));
 }
 
-/* Returns true if the response reports success, and then copies the MD5 that it vouches for. */
+/* Returns true if the response reports success, and then sets `md5` to the MD5 of the file, or of
+ * the proven object. */
 static bool read_md5(const struct fragment_call *call, const struct http_call *http,
                      char md5[MD5_HEX + 1])
 {
@@ -164,7 +172,8 @@ static void responded(struct fragment_call *call, const struct http_call *http)
         refused(call, status, body);
 }
 
-/* A timeout does not mark the volume as down, because a source may be at fault. */
+/* Handles the end of the HTTP request. If the volume was unavailable, it is marked as down. A
+ * timeout does not mark it as down, because a source may have caused the delay. */
 static void call_ended(void *arg, struct http_call *http, enum status st)
 {
     struct fragment_call *call = arg;
@@ -203,7 +212,8 @@ static bool makes_unsealed_fragment(const struct fragment_call_spec *spec)
     return spec->task == FRAGMENT_CUT || spec->task == FRAGMENT_ENCODE;
 }
 
-/* A source without block checksums reads its whole file before it responds. */
+/* Returns how long a transfer may make no progress. The time grows with the object's size, because
+ * a source without block checksums reads its entire file before it responds. */
 static unsigned stall_ms(const struct fragment_call_spec *spec)
 {
     uint64_t ms =
@@ -282,8 +292,9 @@ static bool index_headers_fit(const struct fragment_call_spec *spec)
     return spec->meta && fragment_headers_fit(spec->meta, spec->manifest->code);
 }
 
-/* If the index's headers have grown too large since the conversion, the file gets those of its
- * source. Only properties can grow, and the sidecar has those. */
+/* Adds the headers that set the new file's attributes. If the object's headers in the index have
+ * grown too large since the conversion, they are left out, and the file gets the headers of its
+ * source. That loses nothing, because only properties can grow, and the sidecar stores them. */
 static void add_attributes(struct buf *lines, const struct fragment_call_spec *spec)
 {
     if (spec->unlinked)
@@ -337,7 +348,8 @@ static void send_request(struct fragment_call *call, const struct fragment_call_
     buf_free(&lines);
 }
 
-/* An earlier volume server would ignore the headers that make a pull safe. */
+/* Returns an error if the call must not be sent. A volume server without FEATURE_FRAGMENTS is
+ * refused, because it would ignore the headers that make a pull safe. */
 static enum status check_spec(const struct fragment_call_spec *spec)
 {
     assert(spec->number <= code_fragments(spec->manifest->code));

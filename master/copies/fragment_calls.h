@@ -2,8 +2,9 @@
  * This module asks volume servers to create, prove and seal the files of a coded object. Each call
  * is one request, and no data passes through the master.
  *
- * The caller holds the key's lock, and has committed an intent for any file that it creates. After
- * a call has failed or was cancelled, its file may exist or still appear.
+ * The caller holds the key's lock. Before it creates a file, it must commit an intent, which lists
+ * the file in the record as garbage. After a call has failed or was cancelled, the file may exist,
+ * or may still appear later.
  */
 #ifndef LARDER_MASTER_FRAGMENT_CALLS_H
 #define LARDER_MASTER_FRAGMENT_CALLS_H
@@ -22,24 +23,24 @@ struct key;
 struct meta;
 struct worker;
 
-/* CUT, ENCODE and DECODE may be abandoned at any time, because they never replace a different file.
- * They succeed if an earlier attempt has left the same one. */
+/* CUT, ENCODE and DECODE may be abandoned at any time, because they never replace a file that has
+ * different contents. They succeed if an earlier attempt has already stored an identical file. */
 enum fragment_task {
     FRAGMENT_CUT,    /* Store an unsealed data fragment. The only source is a replica. */
     FRAGMENT_ENCODE, /* Store an unsealed parity fragment. The sources are the data fragments. */
     /* Read the object from the sources alone, and compare its MD5 with the manifest's. */
     FRAGMENT_PROVE,
     FRAGMENT_SEAL, /* Give a fragment its manifest, durably. There are no sources. */
-    /* Store a sealed fragment if it matches the manifest, and replace any file with its name. It is
-     * copied if a source has the same number, and otherwise computed. */
+    /* Store a sealed fragment if it matches the manifest, and replace any file with its name. The
+     * fragment is copied if a source has the same number, and otherwise computed. */
     FRAGMENT_RESTORE,
-    FRAGMENT_DECODE /* Store a replica if it has the object's MD5. */
+    FRAGMENT_DECODE /* Compute a replica from fragments, and store it if it has the object's MD5. */
 };
 
 enum fragment_outcome {
     FRAGMENT_DONE,
     FRAGMENT_WRONG,       /* The bytes do not have the expected MD5. */
-    FRAGMENT_UNREACHABLE, /* The volume server cannot reach another one. */
+    FRAGMENT_UNREACHABLE, /* The volume server cannot reach a source's server. */
     FRAGMENT_NO_SOURCE,   /* The sources are missing, corrupt or stalled. */
     FRAGMENT_NO_ROOM,     /* The file system cannot store the headers and the manifest. */
     FRAGMENT_FULL,
@@ -49,9 +50,10 @@ enum fragment_outcome {
 
 struct fragment_result {
     enum fragment_outcome outcome;
-    enum status st;        /* The nearest status, which is ST_OK only for FRAGMENT_DONE. */
+    enum status st;        /* The closest matching status. It is ST_OK only for FRAGMENT_DONE. */
     char md5[MD5_HEX + 1]; /* After success, the MD5 of the file, or of the proven object. */
-    const char *why;       /* After a failure, which has been logged, the location and the cause. */
+    /* After a failure, the location and the cause. The failure has already been logged. */
+    const char *why;
 };
 
 struct fragment_source {
@@ -72,11 +74,14 @@ struct fragment_call_spec {
     bool unlinked; /* RESTORE and DECODE give the new file the mark of an unlinked key. */
     /* For CUT and ENCODE, the MD5s of fragments that are not sources may be "". */
     const struct manifest *manifest;
-    const char *location; /* Where the file is to be, or whose volume server does the proof. */
-    unsigned number;      /* The fragment to store or seal, or 0 for PROVE and DECODE. */
+    /* The file's location. For PROVE, the location whose server reads the fragments. */
+    const char *location;
+    unsigned number; /* The fragment to store or seal, or 0 for PROVE and DECODE. */
     const struct fragment_source *sources; /* In order of preference. */
     size_t source_count;
-    bool salvages; /* RESTORE gathers the fragment even if a source has its number. */
+    /* RESTORE computes the fragment from all sources, even if it could copy a source that has the
+     * same number. */
+    bool salvages;
     unsigned vote; /* For RESTORE and DECODE, the number of the vote (gather_plan.h), or 0. */
     /* Called once, from the event loop. The call and the result are freed when it returns. */
     void (*done)(void *arg, const struct fragment_result *result);
@@ -89,16 +94,16 @@ struct fragment_call_spec {
 enum status fragment_call_start(const struct fragment_call_spec *spec,
                                 struct fragment_call **call) MUST_CHECK;
 
-/* Returns the number of the vote that follows a failed attempt to salvage a file, or 0 if no
- * further attempt can succeed. `vote` is the failed attempt's number, which is 0 before the first
- * vote. */
+/* After a failed attempt to salvage a file, returns the number of the vote (gather_plan.h) to try
+ * next, or 0 if no further attempt can succeed. `vote` is the number of the vote that failed, or 0
+ * if the failed attempt was not a vote. */
 static inline unsigned fragment_next_vote(const struct fragment_result *result, unsigned vote)
 {
     bool may_succeed = result->outcome == (vote ? FRAGMENT_WRONG : FRAGMENT_NO_SOURCE);
     return may_succeed && vote < GATHER_VOTES_MAX ? vote + 1 : 0;
 }
 
-/* Frees a call whose `done` has not been called, and never will be. Accepts NULL. */
+/* Cancels and frees a call that is in progress. Its `done` is not called. Accepts NULL. */
 void fragment_call_cancel(struct fragment_call *call);
 
 /* Returns whether the object's headers leave room for a manifest among a file's attributes. */

@@ -35,7 +35,8 @@ static bool accepts_fragment(const struct choice *choice, const struct ranked *l
            volumes_support(choice->volumes, location->location, FEATURE_FRAGMENTS);
 }
 
-/* A full disk may use its reserve for a missing fragment, but not for one that is being moved. */
+/* Returns true if the location is full, but could store a fragment in its reserve. The reserve may
+ * be used for a missing fragment, but not for a fragment that is being moved. */
 static bool accepts_missing_fragment(const struct choice *choice, const struct ranked *location)
 {
     return location->state == VOLUME_FULL &&
@@ -62,7 +63,7 @@ static void choose(struct choice *choice, const struct ranked *ranked, size_t co
     spread_choose(&choice->spread, code_fragments(choice->code));
 }
 
-/* --- Giving them fragments --- */
+/* --- Assigning fragments to the locations --- */
 
 static bool assign(struct choice *choice, size_t position, unsigned number)
 {
@@ -73,8 +74,9 @@ static bool assign(struct choice *choice, size_t position, unsigned number)
     return true;
 }
 
-/* Lets each chosen location keep one of its fragments, and returns those files. Locations that have
- * fewer to choose from go first. */
+/* Lets each chosen location keep one of the fragments that it already has, and returns the set of
+ * those files. Locations with fewer fragments choose first, because they have fewer
+ * alternatives. */
 static uint64_t keep_in_place(struct choice *choice)
 {
     const struct record *rec = choice->rec;
@@ -91,8 +93,9 @@ static uint64_t keep_in_place(struct choice *choice)
     return staying;
 }
 
-/* A location is of no use if it has only duplicates, and accepts nothing else. Returns true if such
- * a location was chosen, and keeps it from being chosen again. */
+/* Finds the chosen locations that have only fragments that stay elsewhere, and that are not
+ * writable. Removes their files from `may_stay`, so that those files no longer make the locations
+ * eligible. Returns true if there were any, in which case the caller must choose again. */
 static bool rule_out_useless(struct choice *choice)
 {
     uint64_t useless = 0;
@@ -105,11 +108,14 @@ static bool rule_out_useless(struct choice *choice)
     return useless;
 }
 
-/* A fragment preferably replaces its own bad file, or else goes where a conversion would put it,
- * because an unlisted file may be there. Neither leaves a file behind. */
+/* The locations to try for a fragment, best first. OWN_FILE is a location at which the record lists
+ * a bad file of that fragment. OWN_POSITION is where a conversion would put the fragment, so an
+ * unlisted file may be there. In both cases the new file replaces the old file, which leaves
+ * nothing to clean up. */
 enum preference { OWN_FILE, OWN_POSITION, ANYWHERE };
 
-/* Gives the free locations to the fragments whose bits are set in `numbers`. */
+/* Assigns unused locations that match `preference` to the fragments whose bits are set in
+ * `numbers`, and adds them to the layout's targets. */
 static void add_targets(struct choice *choice, uint64_t numbers, enum preference preference,
                         struct fragment_layout *layout)
 {

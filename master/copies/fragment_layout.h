@@ -2,8 +2,9 @@
  * This module decides where an object's fragments belong. It sends no requests, and may be called
  * from any thread. In a set of files, bit N stands for the record's file N.
  *
- * The locations are the K+M that spread.h chooses. Their order does not matter: a fragment stays
- * where it is while that location is among them, so a new volume moves at most one per object.
+ * spread.h chooses K+M locations for the object. Their order does not matter: a fragment stays
+ * where it is as long as its location is among them. Adding a volume therefore moves at most one
+ * fragment per object.
  */
 #ifndef LARDER_MASTER_FRAGMENT_LAYOUT_H
 #define LARDER_MASTER_FRAGMENT_LAYOUT_H
@@ -12,8 +13,9 @@
 #include "master/volumes/forms.h"
 #include "master/volumes/volumes.h"
 
-/* What a repair can make of an existing form now. A fragment either stays, or has a target, or must
- * wait for another volume. No two of these files share a volume. */
+/* The layout that a repair can give an existing form now. Each fragment either stays where it is
+ * (`staying`), is written to a new file (`targets`), or must wait for another volume. No two of the
+ * staying and new files share a volume. */
 struct fragment_layout {
     uint64_t staying;
     struct fragment_target {
@@ -23,7 +25,8 @@ struct fragment_layout {
     size_t target_count;
 };
 
-/* `existing` has the files that are known or assumed to be intact. */
+/* Fills in the layout for the fragments of `code`. `existing` is the set of files that are known or
+ * assumed to be intact. */
 enum status fragment_layout_choose(struct volumes *volumes, const struct key *key,
                                    const struct record *rec, struct code code, uint64_t existing,
                                    struct fragment_layout *layout) MUST_CHECK;
@@ -33,10 +36,12 @@ uint64_t fragments_kept(struct volumes *volumes, struct file_list files) MUST_CH
 
 /* The remaining functions are for records that have fragments. */
 
-/* Returns false if the files are one complete form, on volumes that keep them, and nothing else. */
+/* Returns true unless the files are exactly the K+M fragments of one complete form (forms.h), and
+ * volumes_keeps() is true for all their locations. */
 bool fragments_need_repair(struct volumes *volumes, struct file_list files) MUST_CHECK;
 
-/* Returns true if they are also at the locations from volumes_wanted(), in any order. */
+/* Returns true if the fragments need no repair, and are at the locations from volumes_wanted(), in
+ * any order. */
 bool fragments_are_placed(struct volumes *volumes, const struct key *key,
                           const struct record *rec) MUST_CHECK;
 

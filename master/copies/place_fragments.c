@@ -3,10 +3,10 @@
  *
  * 1. place_fragments_start() sends a HEAD for each of the record's files.
  * 2. files_checked() chooses the form and its layout, and commits the intent for the new files.
- * 3. restore_next() has the targets store their fragments, one after the other. Each is added to
- *    the record.
+ * 3. restore_next() asks the target locations to store their fragments, one after the other. Each
+ *    new file is added to the record.
  * 4. If the form is now complete, update_record() turns all other files into garbage. Until then,
- *    the record loses no file that may exist.
+ *    the record keeps every file that may exist.
  *
  * In a set of files, bit N stands for the record's file N.
  */
@@ -41,15 +41,16 @@ struct place_fragments {
     const struct key *key;
     struct record *rec;
     uint64_t asked, answered, confirmed, absent;
-    /* Fragments that claim the right MD5, but are unsealed or were reported as corrupt. They are
-     * sources of last resort, because the manifest keeps wrong bytes from spreading. */
+    /* Fragments that report the right MD5, but are unsealed or were reported as corrupt. They are
+     * used as sources only as a last resort. That is safe, because a new fragment is stored only if
+     * it matches the manifest. */
     uint64_t doubtful;
-    uint64_t quarantined; /* Absent files whose intact blocks can be salvaged. */
+    uint64_t quarantined; /* Files in quarantine, whose intact blocks can be salvaged. */
     bool learned_md5; /* The record got its MD5 from a fragment, and that is not committed yet. */
     struct code code;
     struct fragment_layout layout;
-    size_t target;      /* The current one of `layout.targets`. */
-    enum method method; /* The next one to try for that target. */
+    size_t target;      /* The index of the current item of `layout.targets`. */
+    enum method method; /* The next method to try for that target. */
     unsigned vote;      /* The number of the vote, while SALVAGE is repeated. */
     enum status error;  /* Why the last failed attempt failed. */
     size_t stored;
@@ -72,7 +73,8 @@ static void job_free(struct place_fragments *job)
 
 static void finish(struct place_fragments *job, enum status st)
 {
-    if (job->learned_md5) { /* The caller would commit it without the metadata. */
+    /* Forget the MD5, or the caller would commit it without the matching metadata entry. */
+    if (job->learned_md5) {
         job->rec->md5[0] = 0;
         job->rec->manifest_count = 0;
     }
@@ -97,7 +99,7 @@ static struct form_state assess(const struct place_fragments *job, uint64_t file
 
 /* --- Step 4 --- */
 
-/* Makes all other files garbage. Those that remain are sorted by their numbers. */
+/* Keeps `files` in the record, sorted by fragment number, and makes all other files garbage. */
 static enum status keep_only(struct place_fragments *job, uint64_t files)
 {
     struct record *rec = job->rec;
@@ -119,7 +121,9 @@ static enum status keep_only(struct place_fragments *job, uint64_t files)
     return st;
 }
 
-/* An absent fragment stays in the record as missing, until it has been restored. */
+/* Returns the absent files that the record can drop: those of another form, and those whose
+ * fragment is confirmed at another location. Any other absent fragment stays in the record, marked
+ * as missing, until it has been restored. Nothing is dropped while the form is unreadable. */
 static uint64_t obsolete_files(const struct place_fragments *job)
 {
     const struct record *rec = job->rec;
@@ -131,8 +135,9 @@ static uint64_t obsolete_files(const struct place_fragments *job)
     return assess(job, job->confirmed, job->code).readable ? files & job->absent : 0;
 }
 
-/* As for the removal rule, only disks that this master has claimed make a form complete. A suspect
- * key stays so until each of its files that counts has been checked. */
+/* Updates the record's files and flags. As in the removal rule (surplus.h), a form counts as
+ * complete only on disks that this master has claimed. A suspect key stays suspect until every
+ * remaining file for which volumes_keeps() is true has been checked. */
 static enum status update_record(struct place_fragments *job)
 {
     struct record *rec = job->rec;
@@ -192,7 +197,7 @@ static void restored(void *arg, const struct fragment_result *result)
                                               result->outcome == FRAGMENT_WRONG);
     if (st)
         job->error = is_beyond_salvage ? ST_CORRUPT : st;
-    /* With only K files, nothing could outvote a corrupt byte. */
+    /* Vote only with more than K fragments, because a corrupt byte cannot be outvoted otherwise. */
     bool can_vote = has_salvaged && form_strength(job->rec->labels, job->rec->location_count,
                                                   files_with_blocks(job)) > 1;
     job->vote = can_vote ? fragment_next_vote(result, job->vote) : 0;
@@ -204,14 +209,15 @@ static void restored(void *arg, const struct fragment_result *result)
     restore_next(job);
 }
 
-/* Returns 0 if salvaging has no source that the other methods lacked. */
+/* Returns the files to salvage from. `same` is the set of files with the target's label. Returns 0
+ * if there are too few files, or if salvaging would only repeat what COMPUTE has tried. */
 static uint64_t salvage_sources(const struct place_fragments *job, uint64_t same)
 {
     struct form_state form = assess(job, files_with_blocks(job), job->code);
     return form.readable && form.files & (~job->confirmed | same) ? form.files : 0;
 }
 
-/* Returns 0 if the method cannot work. */
+/* Returns the source files for the current target, or 0 if the method cannot work. */
 static uint64_t choose_sources(const struct place_fragments *job, enum method method)
 {
     uint64_t same = files_with_label(job->rec, target_file(job, job->target).label);
@@ -254,7 +260,9 @@ static enum status start_restore(struct place_fragments *job, enum method method
     return fragment_call_start(&spec, NULL);
 }
 
-/* As with replicas, the job succeeds if any target does. The flags then show what is left to do. */
+/* Starts the next attempt to store a fragment. If none is left, updates the record and finishes. As
+ * with replicas, the job succeeds if any file was stored, and the record's flags show what is left
+ * to do. */
 static void restore_next(struct place_fragments *job)
 {
     for (; job->target < job->layout.target_count; job->target++, job->method = COPY)
@@ -286,7 +294,9 @@ static void intent_saved(void *arg, enum status st)
     restore_next(job);
 }
 
-/* The metadata entry names the MD5 of its object, so it must change together with the record. */
+/* Commits the record with the new files listed as garbage, so that they are removed if the job does
+ * not finish. If the record has just got its MD5, the metadata entry is rewritten in the same
+ * commit, because that entry names the MD5 of its object. */
 static enum status save_intent(struct place_fragments *job)
 {
     struct record *rec = job->rec;
@@ -304,8 +314,10 @@ static enum status save_intent(struct place_fragments *job)
     return ST_OK;
 }
 
-/* A record lacks a manifest if its fragments had no attributes during a rebuild, or were taken back
- * before it had an MD5. They supply the MD5 only if no replica can. */
+/* Stores a fragment's manifest in the record. A record lacks the manifest if its fragments had no
+ * attributes during a rebuild, or were taken back before it had an MD5. If the record has no MD5
+ * either, it takes the manifest's MD5. But if a replica is confirmed, the record stays unchanged,
+ * because the replica should supply the MD5. */
 static enum status learn_manifest(struct place_fragments *job, const struct manifest *manifest)
 {
     struct record *rec = job->rec;
@@ -349,7 +361,8 @@ static enum status apply_response(struct place_fragments *job, size_t i,
     return st;
 }
 
-/* Applies the responses for those of the asked files that are among `files`. */
+/* Calls apply_response() for each of `files` that was asked. `response` points to the responses of
+ * all asked files, in the record's order. */
 static enum status apply_responses(struct place_fragments *job, uint64_t files,
                                    const struct fanout_response *response)
 {
@@ -362,8 +375,10 @@ static enum status apply_responses(struct place_fragments *job, uint64_t files,
     return st;
 }
 
-/* Chooses among the forms that can be read now. They are compared by their `lasting` files, so that
- * the restart of a volume changes no object's form. Of two complete forms, --erasure decides. */
+/* Chooses the form to complete, among those that can be read now. The forms are compared by their
+ * `lasting` files, which include files on volumes that are only temporarily down. The restart of a
+ * volume therefore changes no object's form. If the form that --erasure asks for is complete, it is
+ * preferred. */
 static struct form_state choose_form(const struct place_fragments *job, uint64_t lasting)
 {
     const struct config *config = job->worker->master->config;
@@ -387,7 +402,8 @@ static struct form_state choose_form(const struct place_fragments *job, uint64_t
     return form;
 }
 
-/* A file that could not be checked is assumed to exist for as long as its volume counts. */
+/* Chooses the form and its layout from the responses. A file that could not be checked is assumed
+ * to exist if volumes_keeps() is true for its location, and it is not marked as bad. */
 static void files_checked(void *arg, const struct fanout_response *responses, size_t count UNUSED)
 {
     struct place_fragments *job = arg;
@@ -447,7 +463,8 @@ enum status place_fragments_start(struct worker *worker, const char *request, co
     return st;
 }
 
-/* With exactly K+M volumes, the loss of one flags every coded key, and none can be helped. */
+/* This test avoids useless repairs. In a store with exactly K+M volumes, the loss of one volume
+ * flags every coded key, but there is nowhere to put the missing fragments. */
 bool place_fragments_would_help(struct worker *worker, const struct key *key,
                                 const struct record *rec)
 {

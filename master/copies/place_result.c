@@ -4,7 +4,8 @@
 #include "common/base/loop.h"
 #include "master/volumes/volumes.h"
 
-/* The garbage is added first, so that no file is forgotten if memory runs out. */
+/* The dropped files are listed as garbage before the record's files are replaced, so that no file
+ * is forgotten if memory runs out. */
 enum status place_result_files(struct record *rec, const struct object_file *list, size_t count,
                                uint64_t grace_ms)
 {
@@ -33,7 +34,8 @@ bool place_result_resolves_doubts(struct volumes *volumes, const struct record *
         const char *location = rec->locations[i];
         if (!(files >> i & 1) || !volumes_in_doubt(volumes, location, record_suspect_since(rec)))
             continue;
-        /* The sweep may not have ended yet. */
+        /* With a time of 0, volumes_in_doubt() is true only while the disk's sweep has not
+         * ended. */
         if (!(confirmed >> i & 1) || volumes_in_doubt(volumes, location, 0))
             return false;
         any = true;

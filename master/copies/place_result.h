@@ -12,9 +12,10 @@ enum status place_result_files(struct record *rec, const struct object_file *lis
 
 struct volumes;
 
-/* A suspect key's file on a replaced disk counts as missing if the key was flagged before that
- * disk's sweep ended (disks.h). Returns true if there are such files among `files`, and all of them
- * are `confirmed`. If the key stays suspect, the caller then starts the suspicion again. */
+/* Returns true if some of `files` are in doubt, all of those are `confirmed`, and the sweeps of
+ * their disks have ended. A file on a replaced disk is in doubt, and counts as missing, if its key
+ * became suspect before the disk's sweep ended (disks.h). If the result is true and the key stays
+ * suspect, the caller sets `rec->since` to the current time, so that the files count again. */
 bool place_result_resolves_doubts(struct volumes *volumes, const struct record *rec, uint64_t files,
                                   uint64_t confirmed) MUST_CHECK;
 

@@ -2,13 +2,14 @@
  * Decides whether surplus files may be removed. See surplus.h. The steps are:
  *
  * 1. surplus_check() sends a HEAD for each recorded file, and recorded_checked() judges the forms.
- * 2. If none is complete, files_checked() finds out what the surplus files are, and takes back
- *    those that the object may need.
- * 3. If the key is unlinked, mark_recorded() marks what remains. A surplus file may have the only
- *    mark, without which a rebuild would make the key visible.
+ * 2. If that makes no file removable, files_checked() examines the surplus files themselves. It
+ *    takes those that the object may need back into the record.
+ * 3. If the key is unlinked, mark_recorded() marks the recorded files as unlinked. A surplus file
+ *    may be the only file with that mark, and without a mark, a rebuild would make the key visible.
  *
- * After any failure, no file is removable. Nor is any while a recorded fragment lacks its
- * attributes, because nothing shows that it has the right bytes, and a rebuild could not use it.
+ * After any failure, no file is removable. No file is removable either while a recorded fragment
+ * has lost its attributes. Nothing shows that such a fragment has the right bytes, and a rebuild
+ * could not use it.
  */
 #include "master/copies/surplus.h"
 
@@ -38,9 +39,9 @@ struct surplus {
     struct record *rec;
     const struct replica_file *files;
     size_t count;
-    /* These four have a bit for each of the record's files. */
+    /* These three sets and `unknown` have a bit for each of the record's files. */
     uint64_t asked, claimed, confirmed;
-    uint64_t unknown;       /* The file may still exist, but its volume has not said so. */
+    uint64_t unknown;       /* The file may still exist, but its volume has not confirmed that. */
     struct form_state safe; /* See best_safe_form(). */
     uint64_t removable;
     bool has_unverified;
@@ -71,8 +72,10 @@ static enum status ask_recorded(struct surplus *job, const char *method, fanout_
 
 /* --- What a response shows --- */
 
-/* If there are no MD5s to compare, the object's size must match. An older index may lack the MD5 of
- * an object that has since been converted, so a fragment is then recognized by its time. */
+/* Works like evidence_of(), but consults the object's metadata if there are no MD5s to compare. A
+ * file with the wrong object size is then EVIDENCE_DIFFERENT. A fragment with the right size and
+ * time is EVIDENCE_PROVEN, because an older index may lack the MD5 of an object that has since been
+ * converted. */
 static enum evidence examine(const struct surplus *job, struct label label,
                              const struct fanout_response *response)
 {
@@ -91,7 +94,8 @@ static enum evidence examine(const struct surplus *job, struct label label,
     return found;
 }
 
-/* A record has one naming for all files, so it cannot list a file with another name. */
+/* Returns true if the file has the name that the record would give it. A record has one naming for
+ * all its files, so it cannot list a file with another name. */
 static bool can_be_listed(const struct surplus *job, const struct replica_file *file)
 {
     return record_names_file(job->rec, job->key, file->generation, file->naming, file->label);
@@ -110,7 +114,8 @@ static void make_suspect(struct record *rec)
 
 /* --- Step 3 --- */
 
-/* One mark is enough. A volume without extended attributes responds with 501. */
+/* Allows the removal if at least one recorded file was marked as unlinked, or if none can be
+ * marked. A volume without extended attributes cannot mark files, and responds with 501. */
 static void recorded_marked(void *arg, const struct fanout_response *responses, size_t count)
 {
     struct surplus *job = arg;
@@ -137,7 +142,9 @@ static void mark_recorded(struct surplus *job)
 
 /* --- Step 2 --- */
 
-/* A record without an MD5 can have no manifest. It gets both from the repair that follows. */
+/* Adds a surplus file to the record's files, and makes the key suspect. A fragment's manifest is
+ * stored only if the record has an MD5, because a manifest requires one. Otherwise, the repair that
+ * follows stores both. */
 static void take_back(struct surplus *job, const struct replica_file *file,
                       const struct fanout_response *response)
 {
@@ -154,9 +161,11 @@ static void take_back(struct surplus *job, const struct replica_file *file,
               file->location, label_text(file->label, label));
 }
 
-/* Without an MD5, a file is taken back only if no recorded replica is expected to return. Names of
- * generation 0 are reused, so such a file may hold an earlier object, unless the record lists it as
- * garbage. A larder-volume notices that when it compares the file with the record's MD5. */
+/* Returns the evidence that is needed to take a file back while the object is unreadable. A
+ * matching MD5 is always enough. A file whose MD5 cannot be compared is accepted only if no
+ * recorded file is expected to return. Names of generation 0 are reused, so such a file may hold an
+ * earlier object. It must therefore also be listed as garbage, or be on a larder-volume that will
+ * later compare it with the record's MD5. */
 static enum evidence evidence_needed(const struct surplus *job, const struct replica_file *file)
 {
     bool is_checked_later =
@@ -207,8 +216,8 @@ static void check_files(struct surplus *job)
 
 /* --- Step 1 --- */
 
-/* Considers only files that were confirmed after this master had claimed their disks. Until then, a
- * deposed leader may still delete them. */
+/* Returns the best form among the files that were confirmed after this master had claimed their
+ * disks. Other files do not count, because a former leader can delete files until the claim. */
 static struct form_state best_safe_form(const struct surplus *job)
 {
     uint64_t safe =
@@ -238,7 +247,7 @@ static void recorded_checked(void *arg, const struct fanout_response *response, 
         bool was_asked = job->asked & file_bit(i);
         job->has_unverified |= was_asked && response->is_unverified;
         enum evidence found = was_asked ? examine(job, rec->labels[i], response++) : EVIDENCE_NONE;
-        if (rec->bad.corrupt & file_bit(i)) /* A HEAD cannot refute that. */
+        if (rec->bad.corrupt & file_bit(i)) /* A HEAD cannot show that the data is intact. */
             continue;
         if (evidence_confirms(rec, i, found))
             job->confirmed |= file_bit(i);

@@ -1,8 +1,8 @@
 /*
  * This module applies the removal rule (larder-design(7), 'Invariants'). A *surplus file* belongs
- * to the live or unlinked version of a record, but is not among its files. It may be garbage or
- * an orphan. The recorded files may have been lost since it became surplus, so nothing may
- * remove it without this check.
+ * to the live or unlinked version of a record, but is not among the record's files. It may be
+ * garbage or an orphan. Nothing may remove a surplus file without this check, because the recorded
+ * files may have been lost in the meantime.
  */
 #ifndef LARDER_MASTER_SURPLUS_H
 #define LARDER_MASTER_SURPLUS_H
@@ -45,14 +45,16 @@ bool surplus_is_garbage(const struct record *rec, const struct replica_file *fil
 typedef void surplus_done(void *arg, uint64_t removable);
 
 /*
- * Asks the volumes for the recorded files, and decides about the surplus ones:
+ * Asks the volumes whether the recorded files exist, and decides what happens to the surplus
+ * `files`:
  *
- * - If a complete form (forms.h) is confirmed, they may be removed.
- * - Otherwise, the object's replicas and sealed fragments are *taken back* into the record. Other
- *   files may be removed if the object is readable without them.
- * - If no fragment is involved and a replica is confirmed, a file simply stays until a repair has
- *   made up the number. A fresh copy is verified, whereas a file may have become surplus because it
- *   is corrupt.
+ * - If a complete form (forms.h) is confirmed, the surplus files may be removed.
+ * - Otherwise, surplus files that are replicas or sealed fragments of the object are *taken back*
+ *   into the record. Other files may be removed if the object is readable without them.
+ * - As an exception, if no fragment is involved and a replica is confirmed, a surplus file is
+ *   neither removed nor taken back. It stays until a repair has restored the number of replicas. A
+ *   repair verifies its new replica, whereas the file may have become surplus because it is
+ *   corrupt.
  *
  * The key becomes suspect if a recorded file is missing or a file is taken back. The caller holds
  * the key's lock, and commits `rec` afterwards. All arguments must stay valid until `done` is
