@@ -25,7 +25,8 @@ static void drop_free(struct drop *drop)
     free(drop);
 }
 
-/* Locks a key, and fails unless its current record has no use for a tombstone. */
+/* Locks a key and reads its record. Fails if the record may be outdated, or still lists a
+ * tombstone. */
 static enum status lock_if_unneeded(struct locked_record *entry)
 {
     enum status st = locked_record_open(entry);
@@ -51,7 +52,8 @@ enum status stray_tombstone_drop(struct worker *worker, const struct key *key, c
     char name[VOLUME_NAME_MAX + 1];
     if (!volumes_find(volumes, location, name) && !disks_find(volumes, location, name))
         return ST_BAD_REQUEST;
-    /* A WebDAV server would ignore the header, and delete the object's file. */
+    /* Send the request only to a larder-volume. A WebDAV server would ignore the Larder-Tombstone
+     * header, and delete the object's file. */
     if (!volumes_has_responded(volumes, location) ||
         volumes_kind(volumes, location) != VOLUME_LARDER ||
         !volume_erasable(volumes_state(volumes, location)))

@@ -1,7 +1,7 @@
 /*
- * Removes a tombstone file that another index has left on a volume, such as that of the lost side
- * of a takeover. No record lists the file, so it would otherwise stay for good, and a rebuild would
- * apply it to whatever object the key has by then.
+ * Removes a tombstone file that another index has left on a volume, for example the index that a
+ * takeover replaced. No record lists the file, so nothing else would ever remove it. A rebuild
+ * would then apply the tombstone to whatever object the key has by that time.
  */
 #ifndef LARDER_MASTER_STRAY_TOMBSTONE_H
 #define LARDER_MASTER_STRAY_TOMBSTONE_H

@@ -77,7 +77,8 @@ static enum status check_replicas(struct removal *job)
                         replicas_checked, job);
 }
 
-/* Rules out most files without a lock. Nothing is removed while keys move between shards. */
+/* Returns true if the file may be superseded. This test takes no lock, and rules out most files. It
+ * returns false while keys move between shards. */
 static bool is_candidate(const struct master *master, const struct key *key,
                          const struct replica_file *file, uint64_t written_ms)
 {

@@ -1,7 +1,8 @@
 /* Locks the record of an unlisted file, applies the removal rule, and commits the result. */
 #include "master/repair/audit/unlisted.h"
 
-/* The janitor keeps retrying a key that has no replica left, so its lock is worth waiting for. */
+/* Wait up to 10 seconds for the key's lock. The janitor keeps locking a key that has no replica
+ * left, and that is the key that most needs an unlisted file. */
 enum { TRIES = 200, PAUSE_MS = 50 };
 
 bool unlisted_is_known(const struct record *rec, const struct replica_file *file)
@@ -21,7 +22,8 @@ static void committed(void *arg, enum status st)
     job->done(job->arg, st ? UNLISTED_FAILED : UNLISTED_KEPT);
 }
 
-/* The check changes only records that are suspect afterwards. */
+/* Commits the record if it is suspect, because surplus_check() may then have changed it. Otherwise,
+ * the file is removable if the check allows that and the key needs no repair. */
 static void checked(void *arg, uint64_t removable)
 {
     struct unlisted *job = arg;
@@ -57,7 +59,9 @@ static enum unlisted_case classify(const struct unlisted *job, enum status st, s
     return found;
 }
 
-/* Nearly every file is listed, so these reads take no lock, and the first leaves out the work. */
+/* Classifies the file without taking the key's lock, because nearly every file is listed. For the
+ * same reason, the key's work entry, which lists the garbage, is read only if the current version
+ * does not list the file. */
 enum unlisted_case unlisted_start(struct unlisted *job)
 {
     struct worker *worker = job->entry->worker;

@@ -27,8 +27,8 @@ struct unlisted {
 };
 
 /* Returns true if the record lists the file as current or as garbage. The naming (name.h) is not
- * compared. Generation 0 may have two files, and keeping both is safer than deleting the wrong
- * one. */
+ * compared. Generation 0 may have a file under each of two namings, and keeping both is safer than
+ * deleting the wrong file. */
 bool unlisted_is_known(const struct record *rec, const struct replica_file *file) MUST_CHECK;
 
 enum unlisted_case {
