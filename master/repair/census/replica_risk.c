@@ -19,24 +19,27 @@
 #include "master/volumes/placement/machine_layout.h"
 #include "master/volumes/volumes_state.h"
 
-/* A store that grows may raise its number of replicas. After this long, a sweep has queued keys. */
+/* For this long after a volume of this machine was added, a search for RISKS_ALL reads all keys. A
+ * store that grows may raise its number of replicas, and a sweep needs time to put the affected
+ * keys into the repair queue. */
 enum { NEW_VOLUME_MS = 10 * 60 * 1000 };
-/* The pause after a search, as a multiple of its reading time. A search that finds nothing is
- * repeated for as long as the master runs. */
+/* The pause after a search, as a multiple of its reading time. The long pause is for searches that
+ * are repeated for as long as the master runs: those that find nothing, and those for RISKS_OWN. */
 enum { PAUSE_FACTOR = 9, LONG_PAUSE_FACTOR = 99 };
 
 /* --- One key, on the thread pool --- */
 
 /* What a key's record says about its replicas on readable disks. */
 struct holdings {
-    bool has_source; /* At least one has not been found missing or corrupt. */
+    bool has_source; /* Some replica has not been found missing or corrupt. */
     bool may_return; /* Another replica is on a disk that is down, but not lost yet. */
-    bool is_here;    /* This machine has an intact one. */
-    bool is_spread;  /* Two machines have an intact one. */
+    bool is_here;    /* This machine has an intact replica. */
+    bool is_spread;  /* At least two machines have an intact replica. */
     uint64_t space;  /* The usable bytes of a disk of this machine that lacks its replica, or 0. */
 };
 
-/* A new disk is read-only until it has been claimed, so that state does not rule out a refill. */
+/* Returns the usable bytes of a disk, or 0 if repair cannot store files on it. A read-only disk
+ * counts, because a new disk is read-only until it has been claimed. */
 static uint64_t space_for_refill(const struct volume *volume, const char *disk)
 {
     const struct subvolume_report *report = volumes_disk_report(volume, disk);
@@ -93,8 +96,10 @@ static bool is_confined(const struct risk_search *search, const struct record *r
                    .zones == 1;
 }
 
-/* For a key that is at risk. If its record lists two other machines, one of them has lost its
- * replica, and is either down or reports the key itself. */
+/* Returns true if this machine should report a key that is at risk. It does so if the record lists
+ * this machine. It also does so if the record lists at most one machine, and repair is expected to
+ * add a replica. If the record lists two other machines, one of them has lost its replica, and that
+ * machine either is down or reports the key itself. */
 static bool is_own_to_report(const struct risk_search *search, const struct record *rec)
 {
     const struct master *master = search->walk.worker->master;
@@ -122,8 +127,8 @@ struct file_sets {
     uint64_t listed;  /* On a volume that was not removed. */
     uint64_t own;     /* On this machine. */
     uint64_t sources; /* On a readable disk, and not found missing or corrupt. */
-    /* On a disk that is unreadable, however long, but not given up. Such a fragment would be
-     * useless if the others were wiped meanwhile. */
+    /* On a disk that is unreadable, for however long, but has not been given up. Such a fragment
+     * may return, but would be useless if the other fragments were wiped in the meantime. */
     uint64_t may_return;
     uint64_t refillable; /* This machine's disk has space for the file, and repair would try. */
     uint64_t machines[RECORD_REPLICAS_MAX]; /* Item N has the files on the machine of file N. */
@@ -162,15 +167,17 @@ static void find_files(const struct risk_search *search, const struct record *re
     (void)pthread_rwlock_unlock(&volumes->lock);
 }
 
-/* Fragments count as complete only if they are spread well enough, but replicas always do. */
+/* Returns true if the form is complete and spread over the zones. Only replicas need the test for
+ * zones, because `complete` already includes it for fragments. */
 static bool is_well_placed(const struct risk_search *search, const struct record *rec,
                            const struct form_state *form)
 {
     return form->complete && (form->code.data || !is_confined(search, rec, form->files));
 }
 
-/* Each machine reports the files that it has lost. If the record itself lacks some, the machines
- * that could hold more report that. */
+/* Returns true if this machine should report a coded key. It does so if one of its own files is not
+ * intact. It also does so if the recorded files would not be well placed even if all were intact,
+ * and this machine has fewer than its share: M fragments, or one replica. */
 static bool is_own_fragment_missing(const struct risk_search *search, const struct record *rec,
                                     const struct file_sets *sets, uint64_t intact)
 {
@@ -219,7 +226,8 @@ static enum replica_risk risk_of(const struct risk_search *search, const struct 
         master->volumes, (const char *const *)rec->locations, rec->location_count, rec);
     if (record_has_fragments(rec))
         return risk_of_coded(search, rec, counts.candidates);
-    /* If --replicas or the zones keep such a key on one machine, no wait would change that. */
+    /* A key that has all its replicas and needs no spreading is not reported. If --replicas or the
+     * zones keep it on one machine, waiting would not change that. */
     if (counts.intact >= master->config->replicas && !rec->under_replicated &&
         !is_confined(search, rec, counts.candidates) &&
         !volumes_spreading(master->volumes, key, (const char *const *)rec->locations,
@@ -237,7 +245,8 @@ static enum replica_risk risk_of(const struct risk_search *search, const struct 
     return found.is_here || found.is_spread ? RISK_NONE : RISK_ONE_MACHINE;
 }
 
-/* Most work entries of a busy store only list garbage. */
+/* Returns true if a work entry shows that its key may need repair, or cannot be decoded. This saves
+ * reading most records, because most work entries of a busy store only list garbage. */
 static bool may_need_repair(const struct index_cursor *entry)
 {
     struct record work = {0};
@@ -247,7 +256,8 @@ static bool may_need_repair(const struct index_cursor *entry)
     return may;
 }
 
-/* A corrupt record counts as a lost object. */
+/* Stores the key's risk in `search->found`, unless a risk has already been found. A corrupt record
+ * is skipped, because it counts as an object that is already lost. */
 static unsigned examine_key(void *arg, const struct index_cursor *entry)
 {
     struct risk_search *search = arg;
@@ -278,7 +288,8 @@ static uint64_t unreadable_disks(const struct volume *volume)
     return hash;
 }
 
-/* A volume is impaired if it may lack replicas whose keys are not in the repair queue. */
+/* A summary of the volumes' states. A volume is *impaired* if it has a disk that is unreadable or
+ * awaits a sweep. It may then lack replicas whose keys are not in the repair queue. */
 struct survey {
     uint64_t own_reach;
     bool own_is_impaired, own_is_new;
@@ -351,7 +362,9 @@ static bool needs_all_keys(const struct risk_search *search, const struct survey
 
 /* --- The search, on the event loop --- */
 
-/* A change on another machine does not restart a long walk, because that machine reports it. */
+/* Returns true if the volumes have changed so that the current search must be repeated. That is so
+ * if this machine's disks have changed, or if a search for RISKS_ALL must now read a different set
+ * of keys. Other changes do not restart a long walk, because the affected machine reports them. */
 static bool is_outdated(const struct risk_search *search)
 {
     struct survey survey = survey_volumes(search);
@@ -369,7 +382,8 @@ static void search_ended(void *arg, enum status st)
         search->found_in_all = search->found == RISK_ONE_MACHINE;
     uint64_t *due_ms = is_own && search->reads_all ? &search->all_due_ms : &search->due_ms;
     unsigned factor = is_own || !search->found ? LONG_PAUSE_FACTOR : PAUSE_FACTOR;
-    /* While only one zone accepts uploads, each new object may be at risk. */
+    /* Use the short pause while only one zone accepts uploads, because each new object may be at
+     * risk. */
     if (search->expects_crowding && !survey_volumes(search).has_two_open_zones)
         factor = PAUSE_FACTOR;
     *due_ms = loop_now_ms() + factor * search->walk.reading_ms;
@@ -396,8 +410,8 @@ void risk_search_tick(struct risk_search *search, const char *own_address, enum 
     search->expects_crowding = may_be_crowded(search, &survey);
     search->reads_all = needs_all_keys(search, &survey);
     if (scope == RISKS_OWN) {
-        /* After a change, the queue comes first, because it has the keys with the fewest replicas.
-         */
+        /* After a change, read the repair queue before all keys, because it has the keys with the
+         * fewest replicas. */
         bool has_read_queue = search->due_ms != 0;
         search->reads_all &= has_read_queue && loop_now_ms() >= search->all_due_ms;
         bool is_still_empty =

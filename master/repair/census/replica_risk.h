@@ -2,20 +2,22 @@
  * Searches this master's index for a reason why no other machine should be wiped yet. A machine is
  * the host in a volume's address.
  *
- * The census cannot decide that. It is never current under load, it leaves out unlinked keys, and
- * it must read every key after a start. This search usually reads only the repair queue.
+ * The census (census.h) is not suitable for this purpose. It is never current under load, it leaves
+ * out unlinked keys, and it must read every key after a start. This search usually reads only the
+ * repair queue.
  *
- * The machine that has an object's last readable replica never reports that object, because
- * Kubernetes lets the only unready pod be evicted. The machines that have lost their replicas
- * report it.
+ * An object at risk is reported by the machines that have lost their replicas of it. The machine
+ * that has its last readable replica never reports it. Reporting a risk makes a pod unready, and
+ * Kubernetes allows the only unready pod to be evicted.
  *
  * While the other machines are full, one machine may get all the files of an object. The machines
- * without a file report it, unless the store's layout is the cause (machine_layout.h). A write puts
- * such a key into the queue. But the key may be older than the layout, or than this release, so the
- * search reads all keys if there is a sign of such an object.
+ * without a file then report the object, unless the store is not set up to use several machines
+ * (machine_layout.h). A write puts such a key into the repair queue. But a key that is older than
+ * the layout, or than this release, may not be in the queue. The search therefore reads all keys if
+ * there is a sign of such an object.
  *
- * A coded object that has no margin depends on several machines. Those that have lost fragments
- * report it, and so does any other that is rejoining.
+ * A coded object that cannot lose another fragment depends on several machines. The machines that
+ * have lost fragments report it, and so does any other machine that is rejoining.
  */
 #ifndef LARDER_MASTER_REPLICA_RISK_H
 #define LARDER_MASTER_REPLICA_RISK_H
@@ -36,9 +38,9 @@ enum replica_risk {
 
 enum risk_scope {
     RISKS_ALL,
-    /* Only RISK_ONE_MACHINE, and only if it is not another machine's to report. So one machine's
-     * restart or failure does not take the others out of service, unless its volumes are given up.
-     */
+    /* Finds only RISK_ONE_MACHINE, and leaves out objects that another machine should report. One
+     * machine's restart or failure therefore does not take the other machines out of service,
+     * unless its volumes are given up. */
     RISKS_OWN
 };
 
@@ -49,16 +51,17 @@ struct risk_search {
     struct key_walk walk;
     const char *own_address;
     enum risk_scope scope;
-    uint64_t reach;        /* volumes_reach_stamp() when the search began. */
-    uint64_t own_reach;    /* A similar number for this machine's disks alone. */
-    bool spreads;          /* The member of struct machine_layout, when the search began. */
-    bool expects_crowding; /* One machine may have had too many files of an object at that time. */
-    bool reads_all;        /* The walk covers all keys, and not only the repair queue. */
-    bool found_in_all;     /* The last such walk that had a result found RISK_ONE_MACHINE. */
-    uint64_t due_ms;       /* The earliest time for the next search, from loop_now_ms(). */
-    uint64_t all_due_ms;   /* Likewise, for the next search of all keys for RISKS_OWN. */
-    uint64_t version;      /* census_index_version() when the search began. */
-    bool saw_no_keys;      /* The last search came across no key that may need repair. */
+    uint64_t reach;     /* volumes_reach_stamp() when the search began. */
+    uint64_t own_reach; /* A similar number for this machine's disks alone. */
+    bool spreads;       /* machine_layout_get().spreads when the search began. */
+    /* When the search began, one machine may have had too many files of an object. */
+    bool expects_crowding;
+    bool reads_all;      /* The walk covers all keys, and not only the repair queue. */
+    bool found_in_all;   /* The last conclusive walk over all keys found RISK_ONE_MACHINE. */
+    uint64_t due_ms;     /* The earliest time for the next search, from loop_now_ms(). */
+    uint64_t all_due_ms; /* Likewise, for the next search of all keys for RISKS_OWN. */
+    uint64_t version;    /* census_index_version() when the search began. */
+    bool saw_no_keys;    /* The last search came across no key that may need repair. */
     _Atomic enum replica_risk found;
 };
 
