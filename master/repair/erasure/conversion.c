@@ -15,7 +15,8 @@
 #include "master/repair/janitor.h"
 #include "master/volumes/placement/code_fit.h"
 
-/* This covers the pause between passes, and the time until the freed space has been measured. */
+/* How long conversion_frees_space() stays true, in addition to the grace period. It covers the
+ * pause between passes, and the time until the freed space has been measured. */
 enum { FREEING_MS = 10000 };
 
 struct conversion {
@@ -69,8 +70,9 @@ bool conversion_repairs_wait(const struct master *master)
            (census_awaits_repair(&census.internal) && census.internal.coded_below);
 }
 
-/* The backlog shows how far uploads outrun conversion. It is urgent once its replicas take a
- * quarter as much space as is left, and at least half of the store is full. */
+/* Conversion is urgent if the replicas of the waiting objects take more than a quarter as much
+ * space as is still usable, and more than half of the store is full. The size of this backlog shows
+ * how far uploads are ahead of conversion. */
 bool conversion_is_urgent(const struct master *master)
 {
     struct census_report census;
@@ -127,7 +129,8 @@ void conversion_note(struct conversion *conversion, const struct key *key,
     char failure[CONVERSION_TEXT] = "";
     if (result->outcome >= CONVERSION_FAILED)
         describe_failure(key, result, failure);
-    /* The fragments that other disks have accepted take the space of the next attempt. */
+    /* Wake the janitor to remove the fragments that other disks have accepted, because they occupy
+     * space that the next attempt needs. */
     if (result->outcome == CONVERSION_REFUSED)
         janitor_wake(conversion->master->janitor);
     (void)pthread_mutex_lock(&conversion->lock);

@@ -1,7 +1,8 @@
 /*
- * The state of conversion as a whole: whether the store allows it, and how it has gone on this
- * master. *Conversion* gives an object the form that --erasure asks for. conversion_need.h selects
- * the objects, convert_key.h converts one, and conversion_job.h does so in the background.
+ * *Conversion* gives an object the form that --erasure asks for. This module says whether the store
+ * allows conversion, and keeps the results of this master's conversions. conversion_need.h selects
+ * the objects, convert_key.h converts one object, and conversion_job.h converts objects in the
+ * background.
  *
  * These functions are thread-safe.
  */
@@ -20,24 +21,26 @@ struct master;
 /* The size of an explanation, which is one line without a final period. */
 enum { CONVERSION_TEXT = 1024 };
 
-/* These are ordered by how serious they are. */
+/* The outcomes are ordered from least to most serious. */
 enum conversion_outcome {
     CONVERSION_DONE, /* The object does not await conversion, or no longer does. */
     /* Other work on the key comes first, and another attempt should soon succeed. */
     CONVERSION_YIELDED,
     CONVERSION_BLOCKED, /* conversion_is_possible() is false. */
     CONVERSION_WAITS,   /* The disks that this object needs are down or nearly full. */
-    /* A disk is full, or has a leftover in the way. The janitor may soon change that. */
+    /* A disk is full, a leftover file has the name of a new file, or a replaced disk's space is
+     * needed for repairs. The janitor may soon resolve that. */
     CONVERSION_REFUSED,
     /* The remaining outcomes are failures. */
     CONVERSION_FAILED,
     CONVERSION_UNREACHABLE, /* One volume server could not reach another. */
-    CONVERSION_WRONG_PROOF  /* The new fragments did not give the object back. */
+    CONVERSION_WRONG_PROOF  /* The object that was read from the new fragments had the wrong MD5. */
 };
 
 struct conversion_result {
     enum conversion_outcome outcome;
-    bool is_contended;         /* An edit or a shard move was waiting for the key at the end. */
+    /* When the conversion ended, an edit or a shard move was waiting for the key's lock. */
+    bool is_contended;
     uint64_t bytes;            /* The size of the new files that were committed. */
     char why[CONVERSION_TEXT]; /* It is "" for CONVERSION_DONE. */
 };
@@ -79,7 +82,7 @@ void conversion_note_repair(struct conversion *conversion, bool yields);
 void conversion_note_freeing(struct conversion *conversion);
 void conversion_clear_failure(struct conversion *conversion);
 
-/* Makes all conversions yield from now on, because the master is stopping. */
+/* Makes all conversions end with CONVERSION_YIELDED from now on. Call it when the master stops. */
 void conversion_stop(struct conversion *conversion);
 bool conversion_is_stopped(const struct conversion *conversion) MUST_CHECK;
 

@@ -3,9 +3,10 @@
  * await it, two at a time. No pass begins if the last one left nothing to do, and the index has not
  * changed since.
  *
- * While clients send requests, conversions run for --repair-share of the time. repair_pace.h would
- * measure their loss instead. But it needs many requests per second, and limits a pause to seconds,
- * which suits neither the clients of large objects nor work that is seldom urgent.
+ * While clients send requests, conversions run for --repair-share of the time. The job does not use
+ * repair_pace.h, which measures how much the clients are slowed down. That method needs many
+ * requests per second, which clients of large objects do not send. It also limits a pause to
+ * seconds, which is too short for work that is seldom urgent.
  *
  * If space runs short (conversion_is_urgent()), the share does not apply, and passes follow each
  * other sooner. Otherwise, uploads would be refused although their objects fit as fragments.
@@ -31,14 +32,16 @@ enum {
     TICK_MS = 100,
     PAUSE_FACTOR = 20,   /* The pause after a pass, as a multiple of its reading time. */
     URGENT_DIVISOR = 20, /* That pause is this many times shorter if conversion is urgent. */
-    /* The pause doubles after each pass that only had setbacks, up to this many times. */
+    /* A *setback* is an attempt that neither succeeds nor yields. The pause doubles after each pass
+     * that had setbacks and converted nothing, up to this many times. */
     DOUBLINGS_MAX = 6,
-    /* Each setback in a row delays the next object by this much more, up to a limit. */
+    /* Each refusal or failure in a row delays the next object by this much more, up to a limit. */
     SETBACK_MS = 250,
     SETBACK_MAX_MS = 5000,
-    STUCK_SETBACKS = 8, /* After this many in a row, uploads no longer count on freed space. */
-    CLIENT_MS = 500,    /* Clients count as active for this long after a request. */
-    GONE_MS = 5000      /* After this long without a request, nothing is owed to them. */
+    /* After this many in a row, the job stops calling conversion_note_freeing(). */
+    STUCK_SETBACKS = 8,
+    CLIENT_MS = 500, /* Clients count as active for this long after a request. */
+    GONE_MS = 5000   /* After this long without a request, `owed_ms` is reset to 0. */
 };
 
 struct pass {
@@ -61,7 +64,8 @@ struct conversion_job {
     bool is_urgent;                /* conversion_is_urgent() at the last tick. */
     uint64_t resume_ms;            /* No conversion begins before this time, after a setback. */
     uint64_t requests, request_ms; /* master_requests(), and when it last changed. */
-    uint64_t owed_ms, charged_ms;  /* The pause that clients are owed, and its last update. */
+    /* How long conversions must pause to keep to --repair-share, and when that was last updated. */
+    uint64_t owed_ms, charged_ms;
 };
 
 /* --- Selecting keys, on the thread pool --- */
@@ -93,7 +97,9 @@ static unsigned select_key(void *arg, const struct index_cursor *entry)
 
 /* --- The pace --- */
 
-/* Accounts for the time since the last call. Call it before conversions begin or end. */
+/* Updates `owed_ms` for the time since the last call. It grows while conversions run and clients
+ * are active, and shrinks while no conversion runs. Call this before a conversion begins or
+ * ends. */
 static void charge(struct conversion_job *job, uint64_t now)
 {
     const struct config *config = job->master->config;
@@ -120,7 +126,8 @@ static void set_concurrency(struct conversion_job *job)
     conversion_note_repair(job->master->conversion, repairing);
     bool pauses = repairing || job->owed_ms > TICK_MS || now < job->resume_ms ||
                   !conversion_is_possible(job->master, why);
-    /* On a full disk, two conversions can keep taking the space that one alone would need. */
+    /* After a setback, convert only one object at a time. On a full disk, two conversions can keep
+     * failing because each takes space that the other needs. */
     unsigned most = job->pass.setbacks_in_a_row || job->doublings ? 1 : CONCURRENCY;
     job->walk.concurrency = pauses ? 0 : most;
 }
@@ -130,14 +137,16 @@ static uint64_t shortest_pause_ms(const struct conversion_job *job)
     return MAX(job->master->config->erasure_pause_ms, (unsigned)TICK_MS);
 }
 
-/* A backlog that cannot be converted is not worth a hurry. */
+/* Returns true if the pause after the last pass is over. The pause is shorter if conversion is
+ * urgent, unless so many passes in a row have converted nothing that hurrying would not help. */
 static bool is_pass_due(const struct conversion_job *job)
 {
     bool hurries = job->is_urgent && job->doublings < DOUBLINGS_MAX;
     return loop_now_ms() - job->ended_ms >= job->pause_ms / (hurries ? URGENT_DIVISOR : 1);
 }
 
-/* Between passes, the ticks notice if coding has become urgent. */
+/* Returns the time until the next tick. With an erasure code, ticks come more often than passes, so
+ * that the job notices when conversion becomes urgent. */
 static uint64_t tick_interval_ms(const struct conversion_job *job)
 {
     uint64_t divisor = job->master->config->erasure.data ? URGENT_DIVISOR : 1;
@@ -158,7 +167,8 @@ static void key_ended(void *arg, const struct conversion_result *result)
     } else {
         pass->setbacks++;
     }
-    /* These attempts have cost a commit and requests, and the next may well end in the same way. */
+    /* Delay the next object after a refusal or a failure. Such an attempt usually costs a commit
+     * and several requests, and the next attempt is likely to end in the same way. */
     if (result->outcome >= CONVERSION_REFUSED) {
         pass->setbacks_in_a_row++;
         job->resume_ms = loop_now_ms() + MIN(pass->setbacks_in_a_row * SETBACK_MS, SETBACK_MAX_MS);

@@ -10,7 +10,7 @@ struct worker;
 
 /* Returns NULL if out of memory. Without --erasure, the job never runs. */
 struct conversion_job *conversion_job_new(struct worker *worker) MUST_CHECK;
-/* Also ends the conversions that REBALANCE has started. */
+/* Stops the job, and also ends the conversions that REBALANCE has started. */
 void conversion_job_stop(void *arg);
 void conversion_job_free(void *arg);
 

@@ -9,7 +9,8 @@
 #include "master/copies/fragment_calls.h"
 #include "master/index/index.h"
 
-/* Noncurrent versions are clients' objects, although their keys are internal. */
+/* Returns true if the key holds a client's object, and not a sidecar or another internal object.
+ * Noncurrent versions count as clients' objects, although their keys are internal. */
 static bool is_client_object(const char *key, size_t len)
 {
     struct version_parts parts;

@@ -19,7 +19,8 @@ bool conversion_wants_view(const struct config *config, const char *key, size_t 
  * waits for the MD5. */
 bool conversion_wants_record(const struct config *config, const struct key *key,
                              const struct record *rec, const struct meta *meta) MUST_CHECK;
-/* Also reads the metadata. If that fails, it returns true, and the conversion reports the error. */
+/* Works like conversion_wants_record(), but reads the metadata from the index. If the read fails,
+ * this returns true, so that the conversion reports the error. */
 bool conversion_wants(const struct master *master, const struct key *key,
                       const struct record *rec) MUST_CHECK;
 

@@ -23,7 +23,8 @@ static bool refuse(struct conversion_result *result, enum conversion_outcome out
 
 /* --- The sources --- */
 
-/* Data fragments come first, because they need no arithmetic. */
+/* Makes `files` the plan's sources, in the order of their numbers. Data fragments thus come first,
+ * which is best because they can be read without decoding. */
 static void set_sources(struct conversion_plan *plan, const struct record *rec, uint64_t files)
 {
     for (unsigned number = 0; number <= FRAGMENTS_MAX; number++)
@@ -33,7 +34,8 @@ static void set_sources(struct conversion_plan *plan, const struct record *rec, 
                     (struct fragment_source){rec->locations[i], number};
 }
 
-/* Finds a readable form to decode, other than the wanted one. */
+/* Sets the plan's manifest and sources to those of a readable form whose code is not `wanted`.
+ * Leaves the plan without sources if there is no such form. */
 static void choose_fragments(struct conversion_plan *plan, const struct record *rec, uint64_t files,
                              struct code wanted)
 {
@@ -52,7 +54,7 @@ static void choose_fragments(struct conversion_plan *plan, const struct record *
 
 struct demand {
     struct volumes *volumes;
-    bool uses_reserve; /* A full disk will do. */
+    bool uses_reserve; /* Full disks may be chosen too. */
 };
 
 static enum spread_fit fit(const void *arg, const struct ranked *at)
@@ -64,7 +66,7 @@ static enum spread_fit fit(const void *arg, const struct ranked *at)
     return fits ? SPREAD_FIT : SPREAD_UNFIT;
 }
 
-/* Returns true if the chosen locations make a complete form. */
+/* Chooses the plan's locations, and returns true if they make a complete form. */
 static bool spread_files(struct conversion_plan *plan, const struct master *master,
                          struct spread *spread)
 {
@@ -93,7 +95,9 @@ static bool relieves(const struct conversion_plan *plan, const struct record *re
            plan->locations[i].state == VOLUME_FULL;
 }
 
-/* A new disk looks empty, but its space belongs to the fragments that are yet to be restored. */
+/* Returns false, and sets `result`, if the plan uses a replaced disk while fragments await repair.
+ * Such a disk looks empty, but its space is needed for the fragments that are yet to be restored. A
+ * full disk is exempt if the conversion frees space on it. */
 static bool leaves_space_for_repair(const struct conversion_plan *plan,
                                     const struct locked_record *entry,
                                     struct conversion_result *result)

@@ -1,5 +1,5 @@
-/* Chooses the next form of an object that awaits conversion, its locations, and the files to make
- * it from. This module sends no requests. */
+/* Plans the conversion of an object: its next form, the locations of the new files, and the
+ * existing files to create them from. This module sends no requests. */
 #ifndef LARDER_MASTER_CONVERSION_PLAN_H
 #define LARDER_MASTER_CONVERSION_PLAN_H
 
@@ -16,15 +16,17 @@ struct conversion_plan {
     struct code code; /* The new form. It is NO_CODE if the object is to be decoded. */
     struct ranked locations[CONVERSION_FILES_MAX];
     size_t count;
-    /* The manifest of the fragments to decode, or of the new ones, whose MD5s are "" at first. */
+    /* The manifest of the fragments to decode, or of the new fragments, whose MD5s are "" at
+     * first. */
     struct manifest manifest;
     /* The available files of one readable form, best first. They point into the record. */
     struct fragment_source sources[RECORD_REPLICAS_MAX];
     size_t source_count;
 };
 
-/* Plans a complete form. `size` is the object's, and is needed only if it has no fragments. If the
- * object cannot be converted now, this returns false and sets the result's outcome and cause. */
+/* Plans a complete form. `size` is the object's size, and is needed only if the object has no
+ * fragments. If the object cannot be converted now, this returns false and sets the result's
+ * outcome and cause. */
 bool conversion_plan_make(struct conversion_plan *plan, const struct locked_record *entry,
                           uint64_t size, struct conversion_result *result) MUST_CHECK;
 

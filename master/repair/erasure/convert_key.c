@@ -1,16 +1,17 @@
 /*
  * Converts one object, under a background lock. Replicas become fragments in these steps:
  *
- * 1. INTENT commits the K+M new files as garbage.
- * 2. CUT has each data fragment pulled from a replica.
- * 3. ENCODE has each parity fragment computed from the data fragments.
- * 4. PROVE has the object read without its first M data fragments, and its MD5 compared with the
- *    record's. The parity was computed from those fragments, so the proof covers them too.
+ * 1. INTENT lists the K+M new files in the record as garbage, and commits the record.
+ * 2. CUT asks each data fragment's server to pull its range from a replica.
+ * 3. ENCODE asks each parity fragment's server to compute it from the data fragments.
+ * 4. PROVE asks a server to read the object without its first M data fragments, and compares the
+ *    result with the record's MD5. The parity was computed from the skipped fragments, so the proof
+ *    covers them too.
  * 5. SEAL gives each fragment the manifest.
- * 6. COMMIT makes the new files the record's, and the old ones garbage.
+ * 6. COMMIT lists the new files as the record's files, and the old files as garbage.
  *
- * Fragments become replicas by INTENT, DECODE and COMMIT. A change of code does one after the
- * other.
+ * Fragments become replicas by INTENT, DECODE and COMMIT. To change an object's code, the object is
+ * first decoded to replicas, which are then converted to the new fragments.
  *
  * This file never removes a file, because a commit that seemed to fail may have taken effect. The
  * janitor does that, by the removal rule (surplus.h). A conversion can therefore end after any
@@ -129,8 +130,9 @@ static bool volumes_changed(const struct convert *convert)
     return convert->loss_count != volumes_loss_count(convert->master->volumes);
 }
 
-/* After the loss of a volume, the sweep and the janitor may need the key, and the new files may be
- * among those that were lost. */
+/* Returns true, and sets the outcome, if the conversion must stop for something more urgent. With
+ * `checks_volumes`, that includes the loss of a volume: the sweep and the janitor may then need the
+ * key, and the new files may have been lost too. */
 static bool must_yield(struct convert *convert, bool checks_volumes)
 {
     const struct master *master = convert->master;
@@ -146,8 +148,10 @@ static bool must_yield(struct convert *convert, bool checks_volumes)
     return why != NULL;
 }
 
-/* No file appears after its intent has been cleared. A volume server ends a pull if its connection
- * is reset, or if a DELETE names its file. If it is too late for that, the DELETE fails. */
+/* Cancels the requests in progress, and ends the conversion. A cancelled request cannot create its
+ * file after the janitor has cleared the intent. A volume server ends a pull if the connection is
+ * reset, or if a DELETE names the pull's file. If it is too late to end the pull, the DELETE fails,
+ * so the intent remains. */
 static void abandon(struct convert *convert)
 {
     for (size_t i = 0; i < convert->plan.count; i++)
@@ -168,8 +172,9 @@ static void watch(void *arg)
 
 /* --- The requests of one step --- */
 
-/* Returns the next replica to cut from. The first is on the target's own disk if there is one, and
- * otherwise differs between the fragments. */
+/* Returns the next replica to cut a data fragment from. The first choice is a replica on the
+ * target's own disk. If there is none, the fragments start with different replicas, to spread the
+ * load. */
 static struct fragment_source next_replica(struct target *target)
 {
     const struct conversion_plan *plan = &target->convert->plan;
@@ -247,8 +252,10 @@ static enum conversion_outcome outcome_of(enum step step, const struct fragment_
     }
 }
 
-/* After a failure, the step's other requests still run to their end, so that none of their files
- * appears after the janitor has cleared the intent. */
+/* Handles the result of one request, and begins the next step once all requests have ended. A CUT
+ * that failed because of its source is repeated with the next replica. After a failure, the step's
+ * other requests still run to their end, so that none of their files appears after the janitor has
+ * cleared the intent. */
 static void call_ended(void *arg, const struct fragment_result *result)
 {
     struct target *target = arg;
@@ -277,7 +284,7 @@ static bool takes_part(enum step step, struct label label)
         return label.number <= label.code.data;
     case ENCODE:
         return label.number > label.code.data;
-    case PROVE: /* This server has one of the fragments that the proof reads. */
+    case PROVE: /* The last fragment's server does the proof, because it has one of the sources. */
         return label.number == code_fragments(label.code);
     default:
         return true;
@@ -314,7 +321,8 @@ static void committed(void *arg, enum status st)
     }
     if (!code_equal(convert->plan.code, convert->master->config->erasure))
         set_outcome(convert, CONVERSION_YIELDED, VOLUMES_CHANGED);
-    /* A sweep that began during the commit may have seen the old locations. */
+    /* Make the key suspect, because a sweep that began during the commit may have seen only the old
+     * locations. */
     place_result_flags(&convert->entry.rec, false, true);
     locked_record_commit(&convert->entry, false, finish, convert);
 }
