@@ -1,8 +1,10 @@
 /*
  * Judges the forms of an object; see forms.h.
  *
- * A record may list the same fragment at several locations, and loses it only with all of them. So
- * the margin comes from trying each set of fragments whose loss is fatal. There are at most 792.
+ * The margin of a coded form is found by trying each set of M+1 fragments, whose loss would make
+ * the object unreadable. There are at most 792 such sets. Simple counting would not work, because a
+ * record may list a fragment at several locations, and the fragment is lost only if all of them
+ * fail.
  */
 #include "master/volumes/forms.h"
 
@@ -25,8 +27,9 @@ static unsigned next_subset(unsigned subset)
     return carried | (subset ^ carried) >> (2 + __builtin_ctz(subset));
 }
 
-/* Returns the fewest domains whose failure leaves fewer than K fragments. Item N - 1 of `holders`
- * has the domains that hold fragment N. A fragment that is already missing has none. */
+/* Returns the smallest number of domains (volumes, disks or zones) whose failure leaves fewer than
+ * K fragments. Item N - 1 of `holders` is the set of domains that hold fragment N. That set is
+ * empty if the fragment is already missing. */
 static unsigned fewest_fatal(const uint64_t holders[FRAGMENTS_MAX], struct code code)
 {
     unsigned fewest = UINT_MAX;

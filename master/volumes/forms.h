@@ -2,10 +2,11 @@
  * This module judges the forms of an object (common/format/erasure/form.h) by where their files
  * are.
  *
- * A form is *complete* with --replicas replicas, or with all K+M fragments, on different volumes.
- * No zone may have more than M fragments if the store's volumes allow that, including those that
- * are down or draining. A form's *margin* is the number of volumes, disks or zones that it can
- * lose. An object has the margin of its best form.
+ * A form is *complete* if it has --replicas replicas, or all K+M fragments, on different volumes.
+ * In addition, no zone may have more than M fragments, unless the store's volumes make that
+ * unavoidable. Volumes that are down or draining count as available for that test. A form's
+ * *margin* is the number of volumes, disks or zones that it can lose. An object has the margin of
+ * its best form.
  *
  * The caller decides which files count: bit N of `usable` stands for file N. `replicas` is the
  * option of that name. The functions allocate nothing, and may be called from any thread.
@@ -31,7 +32,9 @@ struct form_state {
     uint64_t files;   /* The usable files of this form. */
     unsigned pieces;  /* The number of replicas, or of different fragments, among them. */
     bool readable, complete;
-    bool crowded; /* It has all fragments, but depends on one zone although it need not. */
+    /* The form has all fragments, but would not survive the loss of one zone, although a better
+     * placement would. */
+    bool crowded;
     struct redundancy redundancy; /* The margin plus one, or 0 if the form is not readable. */
 };
 
@@ -40,8 +43,9 @@ struct form_state forms_assess(struct volumes *volumes, struct file_list files, 
                                struct code code, unsigned replicas);
 
 /* Returns the best of the forms that `files` lists. A complete form is better than any other, so
- * the result also says whether there is one. Next comes the widest margin, and then the replicas.
- * If no form is readable, the best one has the most pieces. */
+ * the result also says whether there is a complete form. Otherwise, the form with the wider margin
+ * is better, and replicas win a tie. If no form is readable, the form with the most pieces is
+ * returned. */
 struct form_state forms_best(struct volumes *volumes, struct file_list files, uint64_t usable,
                              unsigned replicas);
 

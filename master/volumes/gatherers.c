@@ -10,8 +10,9 @@
 /* What a reader can expect of a file, from best to worst. */
 enum prospect { PROMPT, IN_DOUBT, LAGGING, DOWN, PROSPECTS };
 
-/* Sorts `files` into one set for each prospect. A file in doubt precedes one that lags, because it
- * takes no time to find it missing, and its MD5 keeps it from being mistaken. */
+/* Sorts `files` into one set for each prospect. A file in doubt, which may be missing or corrupt,
+ * ranks above a file on a lagging volume. Trying it costs little: a missing file is noticed at
+ * once, and a wrong file is recognized by its MD5. */
 static void sort_files(struct volumes *volumes, const struct record *rec, uint64_t files,
                        uint64_t sets[PROSPECTS])
 {
@@ -97,7 +98,8 @@ uint64_t gatherers_find(struct volumes *volumes, const struct record *rec, uint6
 size_t gatherers_choose(struct worker *worker, const struct record *rec, uint64_t gatherers,
                         uint64_t offset, uint64_t length)
 {
-    /* A random point of the range spreads the reads of a popular object. */
+    /* Prefer the fragment that holds a random point of the range, so that the reads of a popular
+     * object are spread over several servers. */
     enum { POINTS = 1024 };
     offset += length / POINTS * worker_random(worker, POINTS);
     for (size_t i = 0; i < rec->location_count; i++) {

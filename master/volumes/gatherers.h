@@ -17,22 +17,24 @@
 struct volumes;
 struct worker;
 
-/* Appends the path and the query with which any location returns the object. The sources are the
- * files of the manifest's code, or the replicas if it is from gather_describe_replicas(). Those
- * that are lagging, in doubt or down come last, and there may be fewer than K. Returns
- * ST_UNAVAILABLE if `manifest` is NULL, or ST_NO_MEMORY. */
+/* Appends the path and the query that make any volume server gather and return the object. The
+ * plan's sources are the fragments of the manifest's code, or the replicas if the manifest is from
+ * gather_describe_replicas(). Sources that are in doubt, lagging or down come last, and there may
+ * be fewer than K sources. Returns ST_UNAVAILABLE if `manifest` is NULL, or ST_NO_MEMORY. */
 enum status gatherers_add_path(struct buf *url, struct volumes *volumes, const struct key *key,
                                const struct record *rec,
                                const struct manifest *manifest) MUST_CHECK;
 
-/* Returns the fragments whose servers are best suited to gather the object, each from its own code.
- * `failed` has those that were tried in vain. Returns 0 if another attempt is pointless: fewer than
- * K fragments are available, or more than M gatherers have failed. */
+/* Returns the set of fragments whose servers are best suited to gather the object. Each server
+ * would use the code of its own fragment. `failed` is the set of fragments whose servers have
+ * already failed to gather it. Returns 0 if another attempt is pointless: fewer than K fragments
+ * are available, or more than M gatherers have failed. */
 uint64_t gatherers_find(struct volumes *volumes, const struct record *rec,
                         uint64_t failed) MUST_CHECK;
 
-/* Returns the position of one of `gatherers`, which must not be empty. If possible, that fragment
- * has a part of the range to be read, which then saves a trip across the network. */
+/* Chooses a fragment from the set `gatherers`, which must not be empty, and returns its position in
+ * the record. It prefers a fragment that holds part of the range to be read, because that part then
+ * crosses the network one time less. */
 size_t gatherers_choose(struct worker *worker, const struct record *rec, uint64_t gatherers,
                         uint64_t offset, uint64_t length);
 

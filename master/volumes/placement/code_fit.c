@@ -16,7 +16,8 @@ static bool is_old(const struct volume *volume)
            !(volume->features & FEATURE_FRAGMENTS);
 }
 
-/* A lost volume may never respond again, and must not hold up conversions for ever. */
+/* Returns true if conversions must wait for the volume's first response. They do not wait for a
+ * lost volume, because it may never respond again. */
 static bool is_awaited(const struct volume *volume)
 {
     return !volume->responded && !volume->lost;

@@ -11,7 +11,8 @@ struct volumes;
 
 enum { CODE_FIT_WHY = 512 };
 
-/* Each set is part of the previous one. None has a volume that is known to lack the feature. */
+/* Selects the volumes that code_fit_zones() counts in each zone. Each set is a subset of the
+ * previous set. No set includes a volume that is known to lack FEATURE_FRAGMENTS. */
 enum fragment_volumes {
     FRAGMENT_MEMBERS,  /* Those that were not removed, even if they are down or draining. */
     FRAGMENT_KEEPING,  /* Those for which volumes_keeps() is true. */
@@ -19,14 +20,15 @@ enum fragment_volumes {
 };
 struct zone_sizes code_fit_zones(struct volumes *volumes, enum fragment_volumes which);
 
-/* Returns true if some volume has responded without FEATURE_FRAGMENTS, and then explains that. */
+/* Returns true if some volume has responded without FEATURE_FRAGMENTS, and then writes the volume's
+ * name and what to do to `why`. */
 bool code_fit_has_old_volume(struct volumes *volumes, char why[CODE_FIT_WHY]) MUST_CHECK;
 
 /* Returns true if the store could hold `code` with all its volumes up. Otherwise, it writes the
  * reason and what to do. */
 bool code_fit_is_possible(struct volumes *volumes, struct code code, unsigned replicas,
                           char why[CODE_FIT_WHY]) MUST_CHECK;
-/* Likewise, for whether objects can be converted now. */
+/* Works like code_fit_is_possible(), but returns true only if objects can be converted now. */
 bool code_fit_check(struct volumes *volumes, struct code code, unsigned replicas,
                     char why[CODE_FIT_WHY]) MUST_CHECK;
 

@@ -1,4 +1,4 @@
-/* Compares what an erasure code and the replicas survive; see code_warning.h. */
+/* Compares the failures that fragments and replicas survive; see code_warning.h. */
 #include "master/volumes/placement/code_warning.h"
 
 #include <stdio.h>

@@ -1,4 +1,4 @@
-/* Warns if --erasure lets objects survive less than their replicas did. */
+/* Warns if the code of --erasure lets objects survive fewer failures than their replicas do. */
 #ifndef LARDER_MASTER_CODE_WARNING_H
 #define LARDER_MASTER_CODE_WARNING_H
 
@@ -8,8 +8,8 @@ struct master;
 
 enum { CODE_WARNING_SIZE = 256 };
 
-/* Writes the warning or "", and returns whether there is one. It holds for a store whose volumes
- * are all up. May be called from any thread. */
+/* Writes the warning or "", and returns whether there is a warning. The comparison assumes that all
+ * volumes are up. May be called from any thread. */
 bool code_warning(const struct master *master, char text[CODE_WARNING_SIZE]);
 
 /* Logs the warning if there is one and the volumes have been checked. Returns whether it did. */

@@ -11,13 +11,14 @@ struct volumes;
 
 /* Draining volumes are left out, but those that are full or down are not. */
 struct machine_layout {
-    /* There are several replicas and zones, and each machine is in one zone. Given enough space,
-     * repair therefore takes a replica of every object to a second machine. */
+    /* True if --replicas is above 1, there are several zones, every volume has a named zone, and
+     * each machine is in only one zone. Given enough space, repair then puts a replica of every
+     * object on a second machine. */
     bool spreads;
     unsigned most_volumes; /* The largest number of volumes on one machine. */
 };
 
-/* `replicas` is the option of that name. It may be called from any thread. */
+/* `replicas` is the value of --replicas. This function may be called from any thread. */
 struct machine_layout machine_layout_get(struct volumes *volumes, unsigned replicas);
 
 #endif
