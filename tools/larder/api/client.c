@@ -595,6 +595,14 @@ enum status client_request(struct client *client, const char *method, const char
     return client_send(client, &spec, path);
 }
 
+struct json *client_get_json(struct client *client, const char *path, enum status *st)
+{
+    enum status result = client_request(client, "GET", path);
+    if (st)
+        *st = result;
+    return !result && client_status(client) == 200 ? client_json(client) : NULL;
+}
+
 void client_set_post_header(struct client *client, const char *header)
 {
     client->post_headers[0] = header;

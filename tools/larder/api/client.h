@@ -50,6 +50,10 @@ enum status client_request(struct client *client, const char *method, const char
 /* Like client_request(), for the path of `key`. `query` is "" or begins with '?'. */
 enum status client_key_request(struct client *client, const char *method, const struct key *key,
                                const char *query) MUST_CHECK;
+/* Sends a GET, and returns the parsed body, which the caller frees with json_free(). Returns NULL
+ * if the request fails, the HTTP status is not 200, or the body is not JSON. It prints nothing.
+ * Unless `st` is NULL, *st receives the result of client_request(), for client_explain(). */
+struct json *client_get_json(struct client *client, const char *path, enum status *st) MUST_CHECK;
 /* Sends a POST with a short text as its body. If `text` is NULL, the request has no body, which the
  * master distinguishes from an empty one. */
 enum status client_post(struct client *client, const char *path, const char *text) MUST_CHECK;

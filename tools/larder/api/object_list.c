@@ -142,9 +142,7 @@ enum object_lookup object_list_find_folder(struct client *client, const char *pa
     struct buf target = BUF_INIT;
     key_encode(&target, path, len);
     buf_adds(&target, "/?list&limit=1");
-    bool listed = buf_ok(&target) && !client_request(client, "GET", target.data) &&
-                  client_status(client) == 200;
-    struct json *page = listed ? client_json(client) : NULL;
+    struct json *page = buf_ok(&target) ? client_get_json(client, target.data, NULL) : NULL;
     const struct json *keys = json_member(page, "keys");
     enum object_lookup found = !json_is_list(keys)  ? OBJECT_UNKNOWN
                                : json_item(keys, 0) ? OBJECT_FOUND

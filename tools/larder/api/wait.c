@@ -76,9 +76,7 @@ enum status wait_fetch_json(struct client *client, const char *path, struct json
     enum status st;
     *json = NULL;
     while (!interrupt_seen()) {
-        st = client_request(client, "GET", path);
-        if (!st && client_status(client) == 200)
-            *json = client_json(client);
+        *json = client_get_json(client, path, &st);
         if (*json)
             return ST_OK;
         /* Retrying cannot fix a 4xx response. */

@@ -86,8 +86,8 @@ struct reconciler {
 
 static enum status fetch_status(struct client *client, struct json **status)
 {
-    enum status st = client_request(client, "GET", "/admin/status?own");
-    *status = !st && client_status(client) == 200 ? client_json(client) : NULL;
+    enum status st;
+    *status = client_get_json(client, "/admin/status?own", &st);
     if (*status)
         return ST_OK;
     client_explain(client, st, "get the master's status", NULL);

@@ -27,15 +27,9 @@ enum {
 
 /* --- Fetching --- */
 
-static struct json *fetch(struct client *client, const char *path, enum status *st)
-{
-    *st = client_request(client, "GET", path);
-    return !*st && client_status(client) == 200 ? client_json(client) : NULL;
-}
-
 static struct roster *fetch_roster(struct client *client, enum status *st)
 {
-    struct json *json = fetch(client, ROSTER_PATH, st);
+    struct json *json = client_get_json(client, ROSTER_PATH, st);
     struct roster *roster = roster_read(json);
     json_free(json);
     return roster;
@@ -45,14 +39,14 @@ enum status departure_fetch_volumes(struct departure *departure, struct client *
 {
     enum status st;
     json_free(departure->response);
-    departure->response = fetch(client, "/admin/volumes", &st);
+    departure->response = client_get_json(client, "/admin/volumes", &st);
     departure->volumes = json_member(departure->response, "volumes");
     return st;
 }
 
 bool departure_fetch_rest(struct departure *departure, struct client *client, enum status *st)
 {
-    struct json *status = fetch(client, "/admin/status", st);
+    struct json *status = client_get_json(client, "/admin/status", st);
     bool ok = status != NULL;
     bool has_roster = json_count(json_member(json_member(status, "availability"), "machines")) > 0;
     departure->replicas = json_unsigned(status, "replicas");
@@ -204,9 +198,8 @@ void departure_await_checks(struct client *client)
 {
     uint64_t began_ms = loop_now_ms();
     for (bool waits = true; waits;) {
-        enum status st;
         uint64_t elapsed_ms = loop_now_ms() - began_ms;
-        struct json *page = fetch(client, "/admin/volumes", &st);
+        struct json *page = client_get_json(client, "/admin/volumes", NULL);
         waits = elapsed_ms < CHECK_WAIT_MS && !interrupt_seen() &&
                 awaits_check(json_member(page, "volumes"), elapsed_ms);
         json_free(page);
@@ -217,14 +210,14 @@ void departure_await_checks(struct client *client)
 
 struct last_keys departure_count_last(const struct volume_choice *choice, struct client *client)
 {
-    enum status st;
     struct buf names = BUF_INIT, path = BUF_INIT;
     for (size_t i = 0; i < choice->count; i++)
         add_recorded_name(&names, &choice->items[i]);
     buf_adds(&path, "/admin/volume-keys");
     url_put_text(&path, "volume", choice->items[0].name);
     url_put_text(&path, "leaving", buf_text(&names));
-    struct json *json = buf_ok(&names) && buf_ok(&path) ? fetch(client, path.data, &st) : NULL;
+    struct json *json =
+        buf_ok(&names) && buf_ok(&path) ? client_get_json(client, path.data, NULL) : NULL;
     struct last_keys last = {.is_known = json_member(json, "last_readable") != NULL,
                              .readable = json_unsigned(json, "last_readable"),
                              .unreadable = json_unsigned(json, "last_unreadable")};

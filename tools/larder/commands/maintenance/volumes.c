@@ -227,18 +227,17 @@ static int64_t count_keys_on(struct change *change, const char *volume)
 {
     struct buf path = BUF_INIT;
     add_count_path(&path, volume);
-    enum status st;
+    enum status st = ST_NO_MEMORY;
+    struct json *json;
     unsigned tries = 0;
     /* With shards, retry, because a count fails if a move between shards starts or ends during
      * it. */
     do {
-        st = buf_ok(&path) ? client_request(change->client, "GET", buf_text(&path)) : ST_NO_MEMORY;
+        json = buf_ok(&path) ? client_get_json(change->client, buf_text(&path), &st) : NULL;
     } while (!st && client_map_number(change->client) &&
              client_should_retry(change->client, st, &tries));
     buf_free(&path);
 
-    struct json *json =
-        !st && client_status(change->client) == 200 ? client_json(change->client) : NULL;
     int64_t count = json_int(json_member(json, "keys"), -1);
     if (count < 0)
         client_explain(change->client, st, "count the keys on the volume", NULL);
@@ -290,9 +289,7 @@ static void add_leftovers(struct change *change, const char *volume, struct left
     struct buf path = BUF_INIT;
     add_count_path(&path, volume);
     url_put_flag(&path, "work");
-    bool ok = buf_ok(&path) && !client_request(change->client, "GET", buf_text(&path)) &&
-              client_status(change->client) == 200;
-    struct json *json = ok ? client_json(change->client) : NULL;
+    struct json *json = buf_ok(&path) ? client_get_json(change->client, path.data, NULL) : NULL;
     left->old += json_int(json_member(json, "work"), 0);
     left->remnants += json_int(json_member(json, "remnants"), 0);
     json_free(json);

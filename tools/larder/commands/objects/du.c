@@ -161,9 +161,9 @@ static enum status fetch_totals(const struct du *du, struct client *client, stru
         key_encode(&path, total->prefix.data, total->prefix.len);
         buf_addf(&path, "?list&totals%s&limit=1&start=%s", du->versions ? "&versions" : "",
                  buf_text(&totals->next));
-        st = buf_ok(&path) ? client_request(client, "GET", path.data) : ST_NO_MEMORY;
+        st = ST_NO_MEMORY;
+        struct json *page = buf_ok(&path) ? client_get_json(client, path.data, &st) : NULL;
         buf_free(&path);
-        struct json *page = !st && client_status(client) == 200 ? client_json(client) : NULL;
         read_page(du, page, totals, total);
         json_free(page);
     } while (totals->next.len && (du->quick ? totals->whole : are_exact(totals)));
