@@ -495,7 +495,6 @@ void import_policy(struct import_job *job, const char *bucket)
     job->bucket = bucket;
     if (import_is_stopping(job->import))
         return;
-    history_begin(job); /* The report on the policy depends on object lock. */
     if (!fetch_policy(job, &job->source, &original))
         (void)import_fail(job, "read the source's policy of", "", &job->source);
     else if (fetch_policy(job, &job->larder, &present))
