@@ -186,7 +186,7 @@ static void fail(struct deposit *deposit, enum status st)
 }
 
 /*
- * Returns true if the volumes have delayed the deposit so long that the client may have given up. A
+ * Returns true if the client may have stopped waiting, because the volumes have been too slow. A
  * deposit holds no lock, so it could then overwrite an object that the client wrote later.
  *
  * If the client has hung up, the limit is HANG_UP_MS. It is not 0, because some clients close their
