@@ -233,3 +233,8 @@ int text_choice(const char *choices, const char *word, size_t len)
     }
     return -1;
 }
+
+bool text_is_one_of(const char *choices, const char *word)
+{
+    return word && text_choice(choices, word, strlen(word)) >= 0;
+}

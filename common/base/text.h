@@ -128,5 +128,7 @@ char *text_trim(char *text) MUST_CHECK;
 /* Returns the position of `word` in a list such as "full|none", ignoring case, or -1 if the word is
  * not in the list. */
 int text_choice(const char *choices, const char *word, size_t len) MUST_CHECK;
+/* Returns whether text_choice() finds `word`, which may be NULL. */
+bool text_is_one_of(const char *choices, const char *word) MUST_CHECK;
 
 #endif

@@ -225,19 +225,14 @@ static bool read_changes(struct job *job)
     return valid;
 }
 
-static bool is_one_of(const char *words, const char *word)
-{
-    return text_choice(words, word, strlen(word)) >= 0;
-}
-
 /* Returns the option for a subcommand that other programs have, as in `garage bucket create NAME`,
  * or NULL. */
 static const char *option_for(const char *subcommand)
 {
-    return is_one_of("create|add|new|make", subcommand) ? " --create"
-           : is_one_of("delete|remove|rm", subcommand)  ? " --remove"
-           : is_one_of("info|show", subcommand)         ? ""
-                                                        : NULL;
+    return text_is_one_of("create|add|new|make", subcommand) ? " --create"
+           : text_is_one_of("delete|remove|rm", subcommand)  ? " --remove"
+           : text_is_one_of("info|show", subcommand)         ? ""
+                                                             : NULL;
 }
 
 static bool check_options(const struct job *job, char *const *args, int count)
@@ -275,7 +270,8 @@ static bool keep_trying(struct job *job, bool (*attempt)(struct job *job))
 static bool means_list(const struct job *job)
 {
     return !job->options->create && !job->options->remove && !job->has_changes &&
-           is_one_of("list|ls", job->bucket) && s3_url_bucket_is_missing(job->client, job->bucket);
+           text_is_one_of("list|ls", job->bucket) &&
+           s3_url_bucket_is_missing(job->client, job->bucket);
 }
 
 static int run_job(struct job *job)

@@ -865,7 +865,7 @@ static int refuse_verb(const char *word)
         {"create|new", "add NAME"}, {"ls", "list"}, {"rm|delete", "remove NAME"}};
     struct buf hint = BUF_INIT;
     for (size_t i = 0; i < sizeof synonyms / sizeof *synonyms; i++)
-        if (text_choice(synonyms[i][0], word, strlen(word)) >= 0)
+        if (text_is_one_of(synonyms[i][0], word))
             buf_addf(&hint, ". Did you mean 'larder key %s'?", synonyms[i][1]);
     output_error("key: the first argument must be add, list, remove, policy or discard; see "
                  "'larder key --help'%s",

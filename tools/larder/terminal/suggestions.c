@@ -62,15 +62,10 @@ static const struct {
     {"s3|s3api", "The commands for objects need no prefix, as in 'larder ls s3://BUCKET/'"},
 };
 
-static bool is_one_of(const char *words, const char *word)
-{
-    return word && text_choice(words, word, strlen(word)) >= 0;
-}
-
 static const char *advice_for(const char *word)
 {
     for (size_t i = 0; i < sizeof equivalents / sizeof *equivalents; i++)
-        if (is_one_of(equivalents[i].words, word))
+        if (text_is_one_of(equivalents[i].words, word))
             return equivalents[i].advice;
     return NULL;
 }
@@ -78,7 +73,7 @@ static const char *advice_for(const char *word)
 /* In `mc admin info` and `aws s3 mb`, the first word only names a group of commands. */
 const char *suggestions_equivalent(char *const *words)
 {
-    const char *advice = is_one_of("admin|s3|s3api", words[0]) ? advice_for(words[1]) : NULL;
+    const char *advice = text_is_one_of("admin|s3|s3api", words[0]) ? advice_for(words[1]) : NULL;
     return advice ? advice : advice_for(words[0]);
 }
 

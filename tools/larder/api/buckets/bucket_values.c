@@ -26,15 +26,11 @@ const char *bucket_field_title(enum bucket_field field)
 
 /* --- Parsing. Each function returns NULL, or a phrase that follows the quoted text. --- */
 
-static bool is_one_of(const char *choices, const char *text)
-{
-    return text_choice(choices, text, strlen(text)) >= 0;
-}
-
 static const char *parse_switch(const char *text, bool *on)
 {
-    *on = is_one_of("on|yes|true|enable|enabled|1", text);
-    return *on || is_one_of(OFF "|suspend|suspended|0", text) ? NULL : "is neither 'on' nor 'off'";
+    *on = text_is_one_of("on|yes|true|enable|enabled|1", text);
+    return *on || text_is_one_of(OFF "|suspend|suspended|0", text) ? NULL
+                                                                   : "is neither 'on' nor 'off'";
 }
 
 static const char *parse_quota(const char *text, uint64_t *quota)
@@ -55,8 +51,9 @@ static const char *parse_period(const char *text, unsigned *days, unsigned *year
         number = UINT64_MAX;
     while (text_space(text))
         text += text_space(text);
-    bool in_years = is_one_of("y|year|years", text), in_weeks = is_one_of("w|week|weeks", text);
-    if (*text && !in_years && !in_weeks && !is_one_of("d|day|days", text))
+    bool in_years = text_is_one_of("y|year|years", text),
+         in_weeks = text_is_one_of("w|week|weeks", text);
+    if (*text && !in_years && !in_weeks && !text_is_one_of("d|day|days", text))
         return "is not a whole number of days, weeks or years, such as 30, 30d, 2w or 1y";
     if (!number)
         return "is less than one day; to turn the setting off, use 'off'";
@@ -151,7 +148,7 @@ static const char *parse_targets(char *text, char targets[BUCKET_TARGETS_SIZE])
         const char *word = text_trim(strsep(&text, ",; \t\r\n"));
         if (!*word)
             continue;
-        if (!webhook_name_parse(name, word, strlen(word)) || is_one_of(OFF, name))
+        if (!webhook_name_parse(name, word, strlen(word)) || text_is_one_of(OFF, name))
             return "is neither 'off' nor a list of webhook targets. Give their names, as 'larder "
                    "status' shows them, and no URL or ARN";
         size_t at = 0;
@@ -170,7 +167,7 @@ static const char *parse_targets(char *text, char targets[BUCKET_TARGETS_SIZE])
 
 static const char *parse_field(struct bucket_values *values, enum bucket_field field, char *text)
 {
-    bool off = is_one_of(OFF, text);
+    bool off = text_is_one_of(OFF, text);
     unsigned *days = field == BUCKET_EXPIRE ? &values->expire_days : &values->expire_old_days;
     switch (field) {
     case BUCKET_QUOTA:
