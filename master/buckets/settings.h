@@ -82,6 +82,9 @@ bool bucket_settings_incomplete(const struct master *master);
  * have been changed since, so they may deny access but must not grant any. */
 bool bucket_settings_trusted(const struct master *master);
 
+/* Returns true if the settings have a policy or an ACL. */
+bool bucket_settings_grant(const struct bucket_settings *settings);
+
 /* Keeps settings valid until bucket_settings_release(), for use in a later callback or on another
  * thread. Returns its argument. */
 const struct bucket_settings *bucket_settings_hold(const struct bucket_settings *settings);

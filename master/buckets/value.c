@@ -17,6 +17,11 @@ const struct bucket_settings *bucket_settings_hold(const struct bucket_settings 
     return settings;
 }
 
+bool bucket_settings_grant(const struct bucket_settings *settings)
+{
+    return settings->text[SETTING_POLICY] || settings->text[SETTING_ACL];
+}
+
 void bucket_settings_release(const struct bucket_settings *settings)
 {
     struct bucket_settings *owned = (struct bucket_settings *)settings;

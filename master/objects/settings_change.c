@@ -50,10 +50,31 @@ struct changing {
     struct buf value; /* The new stored form, or the body for another shard. */
 };
 
-static void changing_free(struct changing *changing)
+enum status settings_change_copy(struct settings_change *to, const struct settings_change *from)
+{
+    enum status st = ST_OK;
+    *to = *from;
+    for (enum setting i = 0; i < SETTING_COUNT; i++)
+        if (from->text[i] && !(to->text[i] = strdup(from->text[i])))
+            st = ST_NO_MEMORY;
+    return st;
+}
+
+void settings_change_free(struct settings_change *copy)
 {
     for (enum setting i = 0; i < SETTING_COUNT; i++)
-        free((char *)changing->change.text[i]);
+        free((char *)copy->text[i]);
+}
+
+bool settings_change_grants(const struct settings_change *change)
+{
+    const char *policy = change->text[SETTING_POLICY], *acl = change->text[SETTING_ACL];
+    return (policy && *policy) || (acl && *acl);
+}
+
+static void changing_free(struct changing *changing)
+{
+    settings_change_free(&changing->change);
     loop_timer_free(changing->timer);
     buf_free(&changing->value);
     free(changing);
@@ -110,7 +131,8 @@ static bool always_advances(const struct settings_change *change,
                             const struct bucket_settings *before)
 {
     const char *policy = change->text[SETTING_POLICY];
-    return change->is_conditional || (before->number && (change->clear || (policy && !*policy)));
+    return (change->is_conditional && !settings_change_grants(change)) ||
+           (before->number && (change->clear || (policy && !*policy)));
 }
 
 /* --- The PUT --- */
@@ -256,6 +278,12 @@ static void passed_on(void *arg, struct http_call *call, enum status st)
     SCOPED_JSON *json = json_parse(body, len, NULL);
     (void)setting_refuse(&changing->error, string_member(json, "code"), "%s",
                          string_member(json, "message"));
+    if (status == 400 && !changing->error.code[0] && changing->change.is_conditional &&
+        changing->change.may_ignore_if) {
+        changing->change.is_conditional = false;
+        schedule(changing, route);
+        return;
+    }
     finish(changing, status == 204               ? ST_OK
                      : changing->error.code[0]   ? ST_BAD_REQUEST
                      : status == 507             ? ST_NO_SPACE
@@ -347,17 +375,10 @@ enum status settings_change(struct worker *worker, const char *request_id, const
     if (!changing)
         return ST_NO_MEMORY;
     *changing = (struct changing){.worker = worker,
-                                  .change = {.clear = change->clear,
-                                             .hops = change->hops,
-                                             .is_conditional = change->is_conditional,
-                                             .if_number = change->if_number},
                                   .done = done,
                                   .arg = arg,
                                   .timer = loop_timer_new(worker->loop, run_step, changing)};
-    bool allocated = changing->timer != NULL;
-    for (enum setting i = 0; allocated && i < SETTING_COUNT; i++)
-        allocated = !change->text[i] || (changing->change.text[i] = strdup(change->text[i]));
-    if (!allocated) {
+    if (settings_change_copy(&changing->change, change) || !changing->timer) {
         changing_free(changing);
         return ST_NO_MEMORY;
     }

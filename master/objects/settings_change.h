@@ -15,13 +15,16 @@ struct worker;
 #define SETTINGS_CONDITIONAL "conditional"
 /* The error code of a conditional change that finds another number. */
 #define SETTINGS_OVERTAKEN "PreconditionFailed"
+/* How often a request may be overtaken, and what it is told after that. */
+enum { SETTINGS_ATTEMPTS_MAX = 100 };
+#define SETTINGS_CONTESTED "Other requests keep changing the bucket's settings. Try again later"
 
 /* One atomic change of any number of a bucket's settings.
  *
  * A change without effect usually stores nothing. It still advances the number if it is
- * conditional, or if it removes the policy or all settings of a bucket whose number is not 0. That
- * stops a conditional change in progress from opening the bucket. A failure to advance the number
- * is ignored, so that deletes still work on a full store. */
+ * conditional and grants nothing, or if it removes the policy or all settings of a bucket whose
+ * number is not 0. That stops a conditional change in progress from opening the bucket. A failure
+ * to advance the number is ignored, so that deletes still work on a full store. */
 struct settings_change {
     /* The new document of each setting. NULL leaves the setting as it is, and "" removes it. */
     const char *text[SETTING_COUNT];
@@ -30,7 +33,15 @@ struct settings_change {
     /* A conditional change is refused unless the settings still have the number `if_number`. */
     bool is_conditional;
     uint64_t if_number;
+    bool may_ignore_if; /* A shard that does not know conditions gets the change without one. */
 };
+
+/* Copies a change with its strings. Free the copy even after an error. */
+enum status settings_change_copy(struct settings_change *to,
+                                 const struct settings_change *from) MUST_CHECK;
+void settings_change_free(struct settings_change *copy);
+/* Returns true if the change stores a policy or an ACL. */
+bool settings_change_grants(const struct settings_change *change);
 
 /* Returns true if the change would leave these settings as they are. */
 bool settings_change_is_void(const struct settings_change *change,

@@ -38,7 +38,8 @@
     "key-marker version-id-marker upload-id-marker max-uploads metadata allow-unordered "          \
     "format=xml "
 
-#define CONDITIONS "If-Match If-None-Match If-Unmodified-Since "
+#define CONDITIONS        "If-Match If-None-Match If-Unmodified-Since "
+#define POLICY_CONDITIONS "If-Match If-None-Match "
 /* An operation that accepts these headers verifies the checksum, or refuses an unknown
  * algorithm. */
 #define CHECKSUMS "x-amz-checksum-* x-amz-trailer "
@@ -125,7 +126,7 @@ static const struct s3_operation operations[] = {
     {ON_BUCKET, HTTP_PUT, "acl", 0, ACTION_PutBucketAcl, s3_put_bucket_acl, "",
      CHECKSUMS S3_GRANTS},
     {ON_BUCKET, HTTP_PUT, "policy", 0, ACTION_PutBucketPolicy, s3_put_policy, "",
-     CHECKSUMS "x-amz-confirm-remove-self-bucket-access "},
+     CHECKSUMS POLICY_CONDITIONS "x-amz-confirm-remove-self-bucket-access "},
     {ON_BUCKET, HTTP_PUT, "publicAccessBlock", 0, ACTION_PutBucketPublicAccessBlock, s3_put_setting,
      "", CHECKSUMS},
     {ON_BUCKET, HTTP_PUT, "ownershipControls", 0, ACTION_PutBucketOwnershipControls, s3_put_setting,
@@ -141,7 +142,7 @@ static const struct s3_operation operations[] = {
      "prefix continuation-token max-buckets bucket-region ", ""},
 };
 
-/* These two operations are selected by the name of any bucket setting, and settings.c has their
+/* These three operations are selected by the name of any bucket setting, and settings.c has their
  * actions. mc sends withUpdatedAt to ask for a header that only MinIO has, and works without it. */
 static const struct s3_operation get_setting = {.target = ON_BUCKET,
                                                 .method = HTTP_GET,
@@ -156,6 +157,13 @@ static const struct s3_operation delete_setting = {.target = ON_BUCKET,
                                                    .parameters = "",
                                                    .headers = ""};
 
+static const struct s3_operation delete_policy = {.target = ON_BUCKET,
+                                                  .method = HTTP_DELETE,
+                                                  .start = s3_delete_setting,
+                                                  .action = S3_NO_ACTION,
+                                                  .parameters = "",
+                                                  .headers = POLICY_CONDITIONS};
+
 /* Returns the operation for the request, or NULL if there is none. Sets `*selector` to the
  * parameter that selected it, if any. */
 static const struct s3_operation *choose(const struct s3 *s3, const char **selector)
@@ -165,7 +173,9 @@ static const struct s3_operation *choose(const struct s3 *s3, const char **selec
                                                             : ON_OBJECT;
     if (target == ON_BUCKET && (s3_reads(s3) || s3->head->method == HTTP_DELETE) &&
         (*selector = s3_named_setting(s3)))
-        return s3_reads(s3) ? &get_setting : &delete_setting;
+        return s3_reads(s3)                  ? &get_setting
+               : strcmp(*selector, "policy") ? &delete_setting
+                                             : &delete_policy;
     for (size_t i = 0; i < sizeof operations / sizeof operations[0]; i++) {
         const struct s3_operation *op = &operations[i];
         if (op->target != target ||

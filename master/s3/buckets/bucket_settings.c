@@ -14,7 +14,7 @@
 #include "common/format/xml.h"
 #include "master/context.h"
 #include "master/s3/buckets/buckets.h"
-#include "master/s3/buckets/leftovers.h"
+#include "master/s3/buckets/grants.h"
 #include "master/s3/checksums.h"
 #include "master/s3/operations.h"
 #include "master/s3/s3.h"
@@ -22,6 +22,11 @@
 const struct bucket_settings *s3_settings(const struct s3 *s3)
 {
     return bucket_settings_of(s3->worker->master, s3->key.bytes, s3->bucket_len);
+}
+
+bool s3_has_grants(const struct s3 *s3)
+{
+    return bucket_settings_grant(s3_settings(s3));
 }
 
 enum setting s3_setting_of(const struct s3 *s3)
@@ -49,6 +54,23 @@ void s3_refuse_setting(struct s3 *s3, const struct setting_error *error)
 
 /* --- Changing settings --- */
 
+bool s3_start_settings_change(struct s3 *s3, const struct settings_change *change,
+                              settings_changed *done, void *arg)
+{
+    char bucket[KEY_BUCKET_MAX + 1];
+    s3_bucket_name(s3, bucket);
+    return s3_check(
+        s3, settings_change(s3->worker, http_request_id(s3->req), bucket, change, done, arg), NULL);
+}
+
+bool s3_check_settings_change(struct s3 *s3, enum status st, const struct setting_error *error)
+{
+    if (!error->code[0])
+        return s3_check(s3, st, error->why[0] ? error->why : NULL);
+    s3_refuse_setting(s3, error);
+    return false;
+}
+
 struct pending {
     struct s3 *s3;
     void (*then)(struct s3 *s3);
@@ -58,9 +80,7 @@ static void changed(void *arg, enum status st, const struct setting_error *error
 {
     const struct pending pending = *(struct pending *)arg;
     free(arg);
-    if (error->code[0])
-        s3_refuse_setting(pending.s3, error);
-    else if (s3_check(pending.s3, st, error->why[0] ? error->why : NULL))
+    if (s3_check_settings_change(pending.s3, st, error))
         pending.then(pending.s3);
 }
 
@@ -79,18 +99,15 @@ bool s3_check_quota_change(struct s3 *s3, const struct settings_change *change)
 void s3_change_settings_then(struct s3 *s3, const struct settings_change *change,
                              void (*then)(struct s3 *s3))
 {
-    char bucket[KEY_BUCKET_MAX + 1];
     if (!s3_check_quota_change(s3, change))
         return;
     struct pending *pending = malloc(sizeof *pending);
-    enum status st = ST_NO_MEMORY;
-    s3_bucket_name(s3, bucket);
-    if (pending) {
-        *pending = (struct pending){s3, then};
-        st =
-            settings_change(s3->worker, http_request_id(s3->req), bucket, change, changed, pending);
+    if (!pending) {
+        s3_fail(s3, ST_NO_MEMORY, NULL);
+        return;
     }
-    if (!s3_check(s3, st, NULL))
+    *pending = (struct pending){s3, then};
+    if (!s3_start_settings_change(s3, change, changed, pending))
         free(pending);
 }
 
@@ -99,25 +116,13 @@ static void respond(struct s3 *s3)
     s3_respond_to_change(s3, s3->status);
 }
 
-static void respond_if_found(struct s3 *s3, enum status st)
-{
-    if (st == ST_NOT_FOUND)
-        s3_refuse(s3, S3_NoSuchBucket, NULL);
-    else if (s3_check(s3, st, NULL))
-        respond(s3);
-}
-
-static void grants_stored(struct s3 *s3)
-{
-    s3_end_without_leftovers(s3, respond_if_found);
-}
-
 void s3_change_settings(struct s3 *s3, const struct settings_change *change, int status)
 {
-    const char *policy = change->text[SETTING_POLICY], *acl = change->text[SETTING_ACL];
-    bool may_grant = (policy && *policy) || (acl && *acl);
     s3->status = status;
-    s3_change_settings_then(s3, change, may_grant ? grants_stored : respond);
+    if (settings_change_grants(change) || (change->text[SETTING_POLICY] && s3_is_conditional(s3)))
+        s3_change_grants(s3, change, respond);
+    else
+        s3_change_settings_then(s3, change, respond);
 }
 
 /* --- Reading a document from the request --- */
@@ -260,6 +265,9 @@ void s3_send_setting(struct s3 *s3, enum setting setting)
     else
         buf_addf(&body, S3_DECLARATION "%.*s xmlns=\"http://s3.amazonaws.com/doc/2006-03-01/\"%s",
                  root, text, text + root);
+    char etag[POLICY_ETAG_SIZE];
+    if (setting == SETTING_POLICY && !policy_etag(text, etag))
+        http_reply_header(s3->req, "ETag", etag);
     if (s3_check(s3, buf_ok(&body) ? ST_OK : ST_NO_MEMORY, NULL)) {
         http_reply_header(s3->req, "Content-Type",
                           setting == SETTING_POLICY ? "application/json" : "application/xml");

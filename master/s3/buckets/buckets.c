@@ -4,7 +4,7 @@
  * A bucket is the first path component of a key. It exists if it has a bucket marker (names.h) or
  * contains any key, so objects stored through the native API are visible without a CreateBucket.
  * The first successful change through S3 writes the marker, so that the bucket does not vanish with
- * its last key.
+ * its last key. A policy or an ACL keeps a bucket visible too (leftovers.h).
  *
  * The marker may belong to another shard. In that case, any key of the bucket in the local index
  * also proves that the bucket exists. Such a key is called a witness. It saves a request to the
@@ -31,6 +31,7 @@
 #include "master/s3/acls.h"
 #include "master/s3/allows.h"
 #include "master/s3/buckets/bucket_settings.h"
+#include "master/s3/buckets/grants.h"
 #include "master/s3/buckets/leftovers.h"
 #include "master/s3/document.h"
 #include "master/s3/host.h"
@@ -453,7 +454,7 @@ struct deletion {
     struct catalog uploads;
     struct removal removal;
     bool had_uploads;
-    enum status st; /* The last error from aborting an upload, or the second search's result. */
+    enum status st; /* The last error from aborting an upload. */
 };
 
 static void deletion_clear(void *state)
@@ -518,9 +519,16 @@ static void marker_deleted(void *s3, enum status st, const char *why, const char
         s3_end_without_leftovers(s3, deletion_ended);
 }
 
-static void settings_restored(struct s3 *s3)
+static void refuse_not_empty(struct s3 *s3)
 {
-    refuse_deletion(s3, ((const struct deletion *)s3->state)->st);
+    refuse_deletion(s3, ST_OK);
+}
+
+static void refuse_unsearchable(struct s3 *s3)
+{
+    s3_fail(s3, ST_UNAVAILABLE,
+            "The bucket was not deleted, because the master could not check that it is empty. Try "
+            "again later");
 }
 
 static void searched_again(struct s3 *s3, enum status st)
@@ -533,8 +541,7 @@ static void searched_again(struct s3 *s3, enum status st)
     }
     for (enum setting i = 0; i < SETTING_COUNT; i++)
         restore.text[i] = deletion->settings->text[i];
-    deletion->st = st;
-    s3_change_settings_then(s3, &restore, settings_restored);
+    s3_change_grants(s3, &restore, st ? refuse_unsearchable : refuse_not_empty);
 }
 
 static void settings_cleared(struct s3 *s3)
@@ -604,10 +611,17 @@ void s3_delete_bucket(struct s3 *s3)
         search_contents(s3, delete_empty);
 }
 
+static void absence_confirmed(struct s3 *s3, enum status st)
+{
+    if (st == ST_NOT_FOUND || s3_check(s3, st, NULL))
+        s3_refuse(s3, S3_NoSuchBucket, NULL);
+}
+
+/* An earlier deletion may have failed before its last step. */
 static void absence_recorded(void *s3, enum status st, const char *why, const char *md5 UNUSED)
 {
     if (st == ST_NOT_FOUND || st == ST_CONDITION || s3_check(s3, st, why))
-        s3_refuse(s3, S3_NoSuchBucket, NULL);
+        s3_end_without_leftovers(s3, absence_confirmed);
 }
 
 /* The edit completes an earlier deletion that has stored no tombstone (objects/failed_write.h). Its

@@ -1,11 +1,13 @@
 /*
- * Removes leftovers, which are the policy and the ACL of a bucket that does not exist. They would
- * open the next bucket of that name.
+ * Removes leftovers, which are the policy and the ACL of a bucket that has neither a marker nor a
+ * key. They would open the next bucket of that name.
  *
  * A bucket's marker and its settings have separate locks, so a request can store a policy after a
- * DeleteBucket has cleared the settings. Each of the two requests therefore checks for leftovers
- * after its last write, and at least one of them sees both writes. CreateBucket checks too, in case
- * that request has failed or is still in progress.
+ * DeleteBucket has cleared the settings. The DeleteBucket therefore ends by removing leftovers and
+ * advancing the settings' number, which stops such requests that are in progress (grants.h).
+ *
+ * If the master fails before that step, the deletion is incomplete. Clients then still see the
+ * bucket and its policy, until a DeleteBucket or a CreateBucket removes the leftovers.
  *
  * Other settings stay, because CreateBucket stores them, such as an object lock, before the marker.
  */
@@ -26,6 +28,7 @@ typedef void leftovers_done(struct s3 *s3, enum status st);
 struct leftovers {
     struct s3 *s3;
     bool needs_number; /* A missing bucket that has never had settings gets empty ones. */
+    bool advances;     /* A missing bucket's number is advanced, unless it is 0. */
     /* The remaining members are private. */
     uint64_t number; /* The number of the settings before the bucket was looked up. */
     unsigned attempts;
@@ -35,7 +38,7 @@ struct leftovers {
 /* Removes the leftovers of the request's bucket. The request's state (s3_state()) must begin with a
  * struct leftovers. If the removal fails, the request is refused, and `done` is not called. */
 void s3_remove_leftovers(struct s3 *s3, leftovers_done *done);
-/* Works like s3_remove_leftovers(), but replaces the request's state. */
+/* The last step of DeleteBucket. It replaces the request's state, and sets `advances`. */
 void s3_end_without_leftovers(struct s3 *s3, leftovers_done *done);
 
 #endif

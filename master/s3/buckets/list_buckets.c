@@ -10,6 +10,8 @@
  * needs. The third is necessary because folders sort differently from bucket names: "a-b/" comes
  * before "a/". If the second phase stops at "a-b/", the bucket "a" may still belong in the
  * response.
+ *
+ * Buckets that have a policy or an ACL are added at the end (leftovers.h).
  */
 #include "master/s3/buckets/list_buckets.h"
 
@@ -18,6 +20,7 @@
 #include <string.h>
 
 #include "common/format/bucket_name.h"
+#include "master/buckets/table.h"
 #include "master/context.h"
 #include "master/http/input.h"
 #include "master/objects/catalog.h"
@@ -67,13 +70,12 @@ static bool matches_request(const struct listing *listing, const char *name)
            strcmp(name, buf_text(&listing->after)) > 0;
 }
 
-/* Adds the bucket that a catalog entry names, if the name is valid, matches the request, and is
- * visible to the caller. */
-static void add_bucket(struct listing *listing, const struct catalog_entry *entry)
+/* Adds a bucket if its name is valid, matches the request, and is visible to the caller. A slash
+ * ends the name. */
+static void add_bucket(struct listing *listing, const char *name, uint64_t created_ms)
 {
-    struct listed_bucket bucket = {.created_ms = entry->time_ms};
+    struct listed_bucket bucket = {.created_ms = created_ms};
     char keys[KEY_BUCKET_MAX + 3];
-    const char *name = entry->key + strlen(listing->root);
     size_t len = strcspn(name, "/");
     if (!len || len > KEY_BUCKET_MAX || strspn(name, BUCKET_NAME_LISTED) != len)
         return;
@@ -96,8 +98,19 @@ static int compare_buckets(const void *a, const void *b)
     return order ? order : !one->created_ms - !other->created_ms;
 }
 
+static void add_buckets_with_grants(struct listing *listing)
+{
+    const struct bucket_list *list = listing->s3->worker->master->buckets->list;
+    listing->bucket_count = 0;
+    for (size_t i = bucket_list_position(list, buf_text(&listing->after), listing->after.len);
+         i < list->count && listing->bucket_count <= listing->max_buckets; i++)
+        if (bucket_settings_grant(list->entries[i]))
+            add_bucket(listing, list->entries[i]->bucket, 0);
+}
+
 static void finish(struct listing *listing)
 {
+    add_buckets_with_grants(listing);
     struct listed_bucket *all = (void *)listing->found.data;
     size_t count = listing->found.len / sizeof *all, distinct = 0;
     if (count)
@@ -178,7 +191,8 @@ static void page_read(void *arg, enum status st)
     }
     for (size_t i = 0; i < page->count; i++)
         if (page->entries[i].kind != CATALOG_NAME)
-            add_bucket(listing, &page->entries[i]);
+            add_bucket(listing, page->entries[i].key + strlen(listing->root),
+                       page->entries[i].time_ms);
     if (needs_next_page(listing)) {
         buf_clear(&page->start);
         buf_add(&page->start, page->next.data, page->next.len);

@@ -168,6 +168,8 @@ void s3_delete_setting(struct s3 *s3)
                   "the 'anonymous' line in the master's --credentials file");
     else if (setting != SETTING_COUNT && s3_allows_fully(s3))
         s3_change_settings(s3, &change, 204); /* Some shards may lack an earlier deletion. */
+    else if (s3_header(s3, "If-Match"))
+        s3_refuse(s3, S3_PreconditionFailed, "The bucket has no policy");
     else
         s3_respond(s3, 204);
 }

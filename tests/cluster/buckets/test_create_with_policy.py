@@ -1,4 +1,5 @@
 """PUT /BUCKET?create-with-policy opens only the bucket that it creates. `larder server --buckets` uses it."""
+import hashlib
 import json
 import os
 import re
@@ -29,6 +30,14 @@ def policy(bucket, prefix=""):
     return json.dumps({"Version": "2012-10-17", "Statement": [{
         "Effect": "Allow", "Principal": "*", "Action": "s3:GetObject",
         "Resource": f"arn:aws:s3:::{bucket[1:]}/{prefix}*"}]}).encode()
+
+
+def settings_number(store, bucket):
+    numbers = [0]
+    for path in files_of(store, "/admin/s3/c" + bucket):
+        with suppress(FileNotFoundError):  # An overwritten file is deleted in the background.
+            numbers.append(int(re.search(rb'"number": ?(\d+)', Path(path).read_bytes())[1]))
+    return max(numbers)
 
 
 def create(s3, bucket, prefix=""):
@@ -65,19 +74,25 @@ class CreationTest(S3Test):
         self.assertEqual(sorted(statuses), [200] + [409] * 5)
         self.assertEqual(endpoints[0].get(bucket, policy="").body, policy(bucket, str(statuses.index(200))))
 
-    def check_late_grants(self, master, bucket):
+    def check_late_grants(self, store, bucket):
         """A DeleteBucket overtakes a request that has found the bucket, and waits for its body."""
+        master = store.master
         port = int(master.argv[master.argv.index("--s3") + 1].split(":")[-1])
         for setting, body in ("policy", policy(bucket)), ("acl", PUBLIC_ACL):
             self.ok(self.s3.put(bucket))
+            if setting == "acl":  # The first round has left settings.
+                self.assertTrue(settings_number(store, bucket))
             held = socket.create_connection(("127.0.0.1", port), 30 * SLOW)
             with held, held.makefile("rb") as reply:
                 held.sendall(f"PUT {bucket}?{setting} HTTP/1.1\r\nHost: 127.0.0.1\r\n"
                              f"Expect: 100-continue\r\nContent-Length: {len(body)}\r\n\r\n".encode())
                 self.assertIn(b" 100 ", reply.readline() + reply.readline())
                 self.expect(self.s3.delete(bucket), 204)
+                deleted = settings_number(store, bucket)
                 held.sendall(body)
                 status = reply.readline()
+            if deleted:  # The grant was never stored, so a crash cannot have left it behind.
+                self.assertEqual(settings_number(store, bucket), deleted)
             self.expect(fetch("PUT", master.url + bucket + "/key", b"v", follow=True), 201)
             self.assert_private(bucket)
             self.assertIn(b" 404 ", status)
@@ -95,14 +110,56 @@ class CreationTest(S3Test):
         self.ok(self.s3.put(bucket))
         self.assertEqual(self.s3.get(bucket, policy="").body, policy(bucket))
 
+    def check_incomplete_deletion(self, store, bucket):
+        """A master has crashed before the last step of a DeleteBucket that a PutBucketPolicy overlapped."""
+        left = json.dumps({"policy": policy(bucket).decode()}).encode()
+        listed = f"<Name>{bucket[1:]}</Name>".encode()
+        self.expect(fetch("PUT", store.master.url + "/admin/settings" + bucket, left), 204)
+        self.ok(self.s3.head(bucket))
+        self.assertEqual(self.ok(self.s3.get("/")).body.count(listed), 1)
+        self.assertEqual(self.s3.get(bucket, policy="").body, policy(bucket))
+
+        self.expect(self.s3.delete(bucket), 204)
+        self.expect(self.s3.head(bucket), 404)
+        self.assertNotIn(listed, self.ok(self.s3.get("/")).body)
+        # A repeated deletion also stops the requests that found the bucket before the first one.
+        before = settings_number(store, bucket)
+        self.refused(self.s3.delete(bucket), 404, "NoSuchBucket")
+        self.assertGreater(settings_number(store, bucket), before)
+        self.expect(fetch("PUT", store.master.url + bucket + "/key", b"v", follow=True), 201)
+        self.assert_private(bucket)
+
+    def check_conditions(self, endpoints, bucket):
+        def put(prefix, name, value, s3=self.s3):
+            return s3.request("PUT", bucket, policy(bucket, prefix), {name: value}, policy="").status
+
+        def delete(name, value):
+            return self.s3.request("DELETE", bucket, None, {name: value}, policy="").status
+
+        def etag():
+            return self.ok(self.s3.get(bucket, policy="")).headers["etag"]
+
+        self.ok(self.s3.put(bucket))
+        self.assertEqual([put("a", "If-Match", "*"), delete("If-Match", "*"), delete("If-None-Match", "*"),
+                          put("a", "If-None-Match", "*"), put("b", "If-None-Match", "*"),
+                          delete("If-None-Match", "*")], [412, 412, 204, 204, 412, 412])
+        first = etag()
+        self.assertEqual(first, f'"{hashlib.md5(policy(bucket, "a")).hexdigest()}"')
+        with ThreadPoolExecutor(6) as pool:
+            statuses = list(pool.map(
+                lambda i: put(str(i), "If-Match", first, endpoints[i % len(endpoints)]), range(6)))
+            self.assertEqual(sorted(statuses), [204] + [412] * 5)
+            self.assertEqual(self.s3.get(bucket, policy="").body, policy(bucket, str(statuses.index(204))))
+            # Requests without a condition all succeed, although they overtake each other.
+            self.assertEqual(list(pool.map(lambda i: endpoints[i % len(endpoints)].put(
+                bucket, policy(bucket, str(i)), policy="").status, range(12))), [204] * 12)
+        self.assertEqual([delete("If-Match", first), delete("If-Match", etag())], [412, 204])
+        self.assert_no_policy(self.s3, bucket)
+
     def check_removals_overtake(self, store, bucket):
         """Replays the last step of a creation after a removal that has found nothing to remove."""
         def number():
-            numbers = []
-            for path in files_of(store, "/admin/s3/c" + bucket):
-                with suppress(FileNotFoundError):  # An overwritten file is deleted in the background.
-                    numbers.append(int(re.search(rb'"number": ?(\d+)', Path(path).read_bytes())[1]))
-            return max(numbers)
+            return settings_number(store, bucket)
 
         def store_if(expected, **settings):
             body = json.dumps({"number": expected, "conditional": True, **settings}).encode()
@@ -125,7 +182,14 @@ class CreationTest(S3Test):
 
 class OneMaster(CreationTest):
     def test_a_deleted_bucket_gets_no_grants(self):
-        self.check_late_grants(self.store(volumes=1).master, "/photos")
+        self.check_late_grants(self.store(volumes=1), "/photos")
+
+    def test_a_bucket_is_visible_while_its_policy_is_in_force(self):
+        self.check_incomplete_deletion(self.store(volumes=1), "/photos")
+
+    def test_a_policy_can_be_changed_on_condition(self):
+        self.store(volumes=1)
+        self.check_conditions([self.s3], "/photos")
 
     def test_a_new_bucket_inherits_no_policy(self):
         self.check_leftovers(self.store(volumes=1).master, "/photos")
@@ -181,7 +245,9 @@ class Sharded(CreationTest, ShardsTest):
                      if owner("/admin/s3/c" + name, [1, 2]) == shard)
             for s3 in endpoints:
                 self.check_life_of(s3, next(names))
-            self.check_late_grants(store.master, next(names))
+            self.check_late_grants(store, next(names))
+            self.check_incomplete_deletion(store, next(names))
+            self.check_conditions(endpoints, next(names))
             self.check_leftovers(store.master, next(names))
             self.check_removals_overtake(store, next(names))
             bucket = next(names)
@@ -198,6 +264,25 @@ class Sharded(CreationTest, ShardsTest):
         self.expect(create(self.s3, "/later"), 503)
         second.start()
         poll("the bucket to be created", 20 * SLOW, lambda: create(self.s3, "/later").status == 200)
+
+    def test_a_shard_of_1_3_0_still_stores_policies(self):
+        store = self.new_store(**with_endpoint(volumes=1))
+        self.enter(store.master)
+        second = store.join(["--s3", str(free_port())])
+        second.stop()
+        second.argv[0] = f"{build_release('bcd1197c')}/larder-master"
+        second.start()
+        bucket = next(name for name in map("/old-{}".format, range(999))
+                      if owner("/admin/s3/c" + name, [1, 2]) == 2)
+        poll("both shards to serve", 20 * SLOW, lambda: self.s3.put(bucket).status == 200)
+        poll("the policy to be stored", 20 * SLOW,
+             lambda: self.s3.put(bucket, policy(bucket), policy="").status == 204)
+        # That shard cannot honour a condition.
+        self.expect(self.s3.request("PUT", bucket, policy(bucket, "a"), {"If-Match": "*"}, policy=""), 503)
+        self.assertEqual(self.s3.get(bucket, policy="").body, policy(bucket))
+        self.expect(self.s3.delete(bucket), 204)
+        self.ok(self.s3.put(bucket))
+        self.assert_private(bucket)
 
 
 class Followers(CreationTest, MastersTest):

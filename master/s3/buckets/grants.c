@@ -1,0 +1,131 @@
+#include "master/s3/buckets/grants.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "common/http/conditions.h"
+#include "master/s3/buckets/bucket_settings.h"
+#include "master/s3/buckets/leftovers.h"
+#include "master/s3/operations.h"
+#include "master/s3/s3.h"
+
+struct granting {
+    struct leftovers leftovers;
+    struct settings_change change; /* Owns its strings. */
+    bool may_repeat;
+    unsigned attempts;
+    void (*then)(struct s3 *s3);
+};
+
+static void granting_clear(void *state)
+{
+    settings_change_free(&((struct granting *)state)->change);
+}
+
+enum status policy_etag(const char *text, char etag[POLICY_ETAG_SIZE])
+{
+    unsigned char digest[MD5_SIZE] = {0};
+    char hex[MD5_HEX + 1];
+    enum status st = md5_pair(text, strlen(text), NULL, 0, digest);
+    md5_hex(digest, hex);
+    (void)snprintf(etag, POLICY_ETAG_SIZE, "\"%s\"", hex);
+    return st;
+}
+
+/* Returns false if it has refused the request. */
+static bool check_conditions(struct s3 *s3)
+{
+    const char *policy = s3_settings(s3)->text[SETTING_POLICY];
+    const char *match = s3_quoted(s3_header(s3, "If-Match"), s3->match);
+    const char *none_match = s3_quoted(s3_header(s3, "If-None-Match"), s3->none_match);
+    char etag[POLICY_ETAG_SIZE];
+    if (policy && !s3_check(s3, policy_etag(policy, etag), NULL))
+        return false;
+    if ((!match || (policy && conditions_match(match, etag, false))) &&
+        !(none_match && policy && conditions_match(none_match, etag, true)))
+        return true;
+    s3_refuse(s3, S3_PreconditionFailed,
+              "The bucket's policy is not the one that the request expects. Read the policy again");
+    return false;
+}
+
+static void end_if_found(struct s3 *s3, enum status st)
+{
+    if (st == ST_NOT_FOUND)
+        s3_refuse(s3, S3_NoSuchBucket, NULL);
+    else if (s3_check(s3, st, NULL))
+        ((struct granting *)s3->state)->then(s3);
+}
+
+static void refuse_missing(struct s3 *s3, enum status st)
+{
+    end_if_found(s3, st ? st : ST_NOT_FOUND);
+}
+
+static void attempt(struct granting *granting);
+
+static void stored(void *arg, enum status st, const struct setting_error *error)
+{
+    struct granting *granting = arg;
+    struct s3 *s3 = granting->leftovers.s3;
+    if (granting->may_repeat && !strcmp(error->code, SETTINGS_OVERTAKEN))
+        attempt(granting);
+    else if (s3_check_settings_change(s3, st, error))
+        s3_remove_leftovers(s3, end_if_found);
+}
+
+static void store_if_found(struct s3 *s3, enum status st)
+{
+    struct granting *granting = s3->state;
+    if (st == ST_NOT_FOUND)
+        s3_remove_leftovers(s3, refuse_missing);
+    else if (s3_check(s3, st, NULL))
+        (void)s3_start_settings_change(s3, &granting->change, stored, granting);
+}
+
+static void attempt(struct granting *granting)
+{
+    struct s3 *s3 = granting->leftovers.s3;
+    granting->change.if_number = s3_settings(s3)->number;
+    if (granting->attempts++ == SETTINGS_ATTEMPTS_MAX)
+        s3_refuse(s3, S3_SlowDown, SETTINGS_CONTESTED);
+    else if (check_conditions(s3))
+        s3_find_bucket_eager(s3, &s3->key, false, store_if_found);
+}
+
+static void numbered(void *arg, enum status st, const struct setting_error *error)
+{
+    struct granting *granting = arg;
+    if (!strcmp(error->code, SETTINGS_OVERTAKEN) ||
+        s3_check_settings_change(granting->leftovers.s3, st, error))
+        attempt(granting);
+}
+
+void s3_change_grants(struct s3 *s3, const struct settings_change *change,
+                      void (*then)(struct s3 *s3))
+{
+    static const struct settings_change nothing = {.is_conditional = true, .may_ignore_if = true};
+    const struct bucket_settings *settings = s3_settings(s3);
+    struct settings_change copy; /* The strings of `change` may belong to the current state. */
+    struct granting *granting = NULL;
+    if (!s3_check_quota_change(s3, change))
+        return;
+    if (s3_check(s3, settings_change_copy(&copy, change), NULL))
+        granting = s3_state(s3, sizeof *granting, granting_clear);
+    if (!granting) {
+        settings_change_free(&copy);
+        return;
+    }
+    granting->change = copy;
+    granting->then = then;
+    if (copy.is_conditional) {
+        (void)s3_start_settings_change(s3, &copy, stored, granting);
+        return;
+    }
+    granting->may_repeat = granting->change.is_conditional = true;
+    granting->change.may_ignore_if = !s3_is_conditional(s3);
+    if (!settings->number && !settings->unknown && settings_change_grants(&copy))
+        (void)s3_start_settings_change(s3, &nothing, numbered, granting);
+    else
+        attempt(granting);
+}

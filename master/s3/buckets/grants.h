@@ -1,0 +1,35 @@
+/*
+ * Stores a bucket's policy or ACL only while the bucket exists. leftovers.h explains the race with
+ * DeleteBucket. A change takes these steps:
+ *
+ * 1. If the bucket has never had settings, it gets empty ones, so that they have a number.
+ * 2. The number is noted, and then the bucket is looked up.
+ * 3. The change is stored if the settings still have that number. Otherwise, step 2 is repeated.
+ * 4. If the bucket has been deleted meanwhile, the change is removed again.
+ *
+ * A DeleteBucket advances the number after it has deleted the marker, so step 3 cannot succeed
+ * after that request has ended. Step 4 covers a DeleteBucket that could not advance the number,
+ * because the store was full or a master is of release 1.3.0.
+ */
+#ifndef LARDER_MASTER_S3_GRANTS_H
+#define LARDER_MASTER_S3_GRANTS_H
+
+#include <stdbool.h>
+
+#include "common/base/hashes/md5.h"
+#include "master/objects/settings_change.h"
+
+struct s3;
+
+enum { POLICY_ETAG_SIZE = MD5_HEX + 3 };
+
+/* Writes the ETag of a policy, which is its MD5 in quotes. */
+enum status policy_etag(const char *text, char etag[POLICY_ETAG_SIZE]) MUST_CHECK;
+
+/* Works like s3_change_settings_then(), and replaces the request's state. The request's If-Match
+ * and If-None-Match apply to the policy. A change that is conditional already is tried only once,
+ * with its own number. */
+void s3_change_grants(struct s3 *s3, const struct settings_change *change,
+                      void (*then)(struct s3 *s3));
+
+#endif
