@@ -18,6 +18,7 @@ mc admin policy create ALIAS POLICY FILE
 mc admin policy attach ALIAS POLICY... --user USER"
 readonly WITH_VALUE='-@(api|path|region|count|c|config-dir|C|user|u|access-key|secret-key|policy|name|description)'
 readonly ADVICE="Run MinIO's own mc in another container, or use 'larder help'; see larder-containers(7)"
+readonly TOO_OLD="this mc needs a release of larder after 1.3.0 on every master. $ADVICE"
 
 fail()
 {
@@ -287,18 +288,14 @@ check_other_prefix()
     [[ $other != "$prefix"* ]] || echo "mc: warning: $bucket/$other keeps its own permission. $advice" >&2
 }
 
-# The policy has a line for each prefix, so that this can change it without parsing JSON.
-set_anonymous()
+# rewrite_policy PERMISSION: the policy has a line for each prefix, so that this can change it without parsing
+# JSON. The write is conditional, because it could otherwise restore a line that another command has removed.
+rewrite_policy()
 {
-    local permission=${words[0]-} first='{"Version":"2012-10-17", "Statement":[' lines=() line kept=
-    accept 2
-    [[ $permission == @(none|private|download|upload|public) ]] || refuse "the permission '$permission'"
-    resolve_bucket "${words[1]}"
-    [[ $prefix != *[\"\\[:cntrl:]]* ]] || refuse "a prefix with quotes, backslashes or control characters"
-    # A simultaneous command could write back a line that this one removes, so commands wait for each other.
-    # They lock this script, because all of them can open it, whatever their user or MC_CONFIG_DIR.
-    { exec 9<"${BASH_SOURCE[0]}" && flock 9; } || fail "cannot lock ${BASH_SOURCE[0]}"
+    local permission=$1 first='{"Version":"2012-10-17", "Statement":[' lines=() line kept=
+    local condition='If-None-Match: *'
     if request GET "/$bucket?policy="; then
+        condition="If-Match: \"$(printf %s "$body" | md5sum | cut -c -32)\""
         mapfile -t lines <<<"$body"
         [[ ${lines[0]} == "$first" && ${lines[-1]} == ']}' ]] ||
             fail "cannot change the policy of $bucket, because another client has written it. $ADVICE"
@@ -313,10 +310,24 @@ set_anonymous()
     done
     [[ $permission == @(none|private) ]] || kept+=$(statements "$permission"),$'\n'
     if [[ $kept ]]; then
-        request PUT "/$bucket?policy=" --data-raw "$first"$'\n'"${kept%,?}"$'\n]}'
+        request PUT "/$bucket?policy=" -H "$condition" --data-raw "$first"$'\n'"${kept%,?}"$'\n]}'
     else
-        request DELETE "/$bucket?policy="
-    fi || fail "cannot change the policy of $bucket: $problem"
+        request DELETE "/$bucket?policy=" -H "$condition"
+    fi
+}
+
+set_anonymous()
+{
+    local permission=${words[0]-} tries=0
+    accept 2
+    [[ $permission == @(none|private|download|upload|public) ]] || refuse "the permission '$permission'"
+    resolve_bucket "${words[1]}"
+    [[ $prefix != *[\"\\[:cntrl:]]* ]] || refuse "a prefix with quotes, backslashes or control characters"
+    until rewrite_policy "$permission"; do
+        [[ $body != *'<Code>NotImplemented<'*If-*Match* ]] || problem=$TOO_OLD
+        [[ $body == *'<Code>PreconditionFailed<'* ]] && ((++tries < 100)) ||
+            fail "cannot change the policy of $bucket: $problem"
+    done
     report "Access permission for \`${words[1]}\` is set to \`$permission\`"
 }
 
@@ -469,7 +480,7 @@ attach_policies()
     done
     if ! admin POST "add-user-policies?policyName=$(encode "$list")&user=$(encode "$user")" --data-raw ''; then
         [[ $body != *@("does not have this part"|XMinioAdminVersionMismatch)* ]] ||
-            problem="this mc needs a release of larder after 1.3.0 on every master. $ADVICE"
+            problem=$TOO_OLD
         fail "cannot change the policies of $user: $problem"
     fi
     report "Attached Policies: [${words[*]:1}]"$'\n'"To User: $user"

@@ -220,6 +220,14 @@ class McTest(ServerTest):
         self.mc("anonymous set none mock/site", env=env)
         self.assertEqual(requests, [("GET", b""), ("GET", b""), ("PUT", body)])
 
+    def test_a_master_without_conditions_keeps_its_policy(self):
+        missing = b"HTTP/1.0 404 Not Found\r\n\r\n<Code>NoSuchBucketPolicy</Code>"
+        refusal = (b"HTTP/1.0 501 Not Implemented\r\n\r\n<Code>NotImplemented</Code>"
+                   b"<Message>The header 'If-None-Match' asks for something else</Message>")
+        env, requests = self.mock(lambda count: refusal if count > 1 else missing)
+        self.assertIn("after 1.3.0", self.mc("anonymous set download mock/site", status=1, env=env))
+        self.assertEqual([method for method, _ in requests], ["GET", "PUT"])
+
     def test_a_master_that_cannot_attach_is_not_asked_to_replace_the_policies(self):
         body = b"""{"Message":"larder does not have this part of MinIO's admin API."}"""
         env, requests = self.mock(lambda _: b"HTTP/1.0 501 Not Implemented\r\n\r\n" + body)
