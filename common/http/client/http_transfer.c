@@ -39,6 +39,7 @@
 #include "common/http/client/http_congestion.h"
 #include "common/http/client/http_sockets.h"
 #include "common/http/http_tls.h"
+#include "common/http/tls_records.h"
 
 enum {
     /* libcurl allocates its buffers for each request. They are smaller than the master's
@@ -587,6 +588,10 @@ static size_t on_read(char *to, size_t size, size_t count, void *arg)
         return CURL_READFUNC_ABORT;
     }
     now->unread -= len;
+    const struct curl_tlssessioninfo *tls = NULL;
+    if (!curl_easy_getinfo(transfer->easy, CURLINFO_TLS_SSL_PTR, &tls) &&
+        tls->backend == CURLSSLBACKEND_OPENSSL && tls->internals)
+        tls_records_expect(tls->internals, len);
     return len;
 }
 

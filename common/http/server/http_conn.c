@@ -46,9 +46,6 @@ enum {
     SINK_READ_MAX = 256 * 1024
 };
 
-static_assert((int)HTTP_READ_MAX >= (int)HTTP_TLS_RECEIVE_MAX,
-              "the read buffer must fit a TLS read");
-
 /* --- Changing phase and closing --- */
 
 #define BIT(phase) (1U << HTTP_PHASE_##phase)
@@ -211,15 +208,17 @@ static size_t read_limit(const struct http_conn *conn)
 static char *sink_space(const struct http_conn *conn, size_t *limit)
 {
     const struct http_request *req = &conn->request;
-    if (conn->phase != HTTP_PHASE_REQUEST || !req->space || conn->tls || req->head.chunked ||
-        !req->left)
+    if (conn->phase != HTTP_PHASE_REQUEST || !req->space || req->head.chunked || !req->left)
         return NULL;
     size_t len = 0;
     char *space = req->space(req->sink_arg, &len);
     if (len > SINK_READ_MAX)
         len = SINK_READ_MAX;
-    if (space)
-        *limit = len < req->left ? len : (size_t)req->left;
+    if (len > req->left)
+        len = (size_t)req->left;
+    if (!space || (conn->tls && len < HTTP_READ_MAX))
+        return NULL;
+    *limit = len;
     return space;
 }
 
@@ -231,10 +230,12 @@ static size_t receive(struct http_conn *conn, char **bytes)
     char *space = limit ? sink_space(conn, &limit) : NULL;
     if (space)
         *bytes = space;
+    else if (limit && conn->tls)
+        limit = limit < HTTP_TLS_RECORD ? HTTP_TLS_RECEIVE_MIN : limit + HTTP_TLS_RECORD;
     ssize_t got = !limit      ? -1
-                  : conn->tls ? http_tls_receive(conn->tls, *bytes)
+                  : conn->tls ? http_tls_receive(conn->tls, *bytes, limit)
                               : recv(conn->socket, *bytes, limit, 0);
-    if (got == 0)
+    if (got == 0 || (got > 0 && conn->tls && http_tls_has_ended(conn->tls)))
         conn->eof = true;
     else if (got < 0 && limit && errno != EAGAIN && errno != EINTR)
         http_conn_abort(conn);

@@ -158,8 +158,8 @@ struct http_server {
     unsigned number;  /* Distinguishes the request IDs of the servers in one process. */
     /* When `common` was last formatted. */
     time_t common_time;
-    char common[160];          /* The headers that every response has. */
-    char bytes[HTTP_READ_MAX]; /* The read buffer that all connections share. */
+    char common[160];                            /* The headers that every response has. */
+    char bytes[HTTP_READ_MAX + HTTP_TLS_RECORD]; /* The read buffer that all connections share. */
 };
 
 static inline bool http_conn_is_embedded(const struct http_conn *conn)

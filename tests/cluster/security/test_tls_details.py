@@ -1,13 +1,18 @@
-"""Bytes that stay inside OpenSSL, the spelling of host names, and the manual's example certificate."""
+"""Batches of records, the order of ciphers, the spelling of host names, and the manual's example certificate."""
 import os
 import re
+import socket
+import ssl
 import subprocess
+import time
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
 from pathlib import Path
 from unittest import mock
 
 import http11
 from certificates import Authority, openssl
-from harness import HERE, ROOT, ClusterTest, Raw, file_path
+from harness import HERE, ROOT, SLOW, ClusterTest, Raw, file_path
 
 CA = Authority()
 TLS = CA.options()
@@ -28,6 +33,65 @@ class TlsDetailsTest(ClusterTest):
             self.expect(connection.answer(), 201)
             connection.send(b"GET %s HTTP/1.1\r\nHost: x\r\nX: %s\r\n\r\n" % (path, b"x" * 3000))
             self.assertTrue(connection.answer().body == value)
+
+    def test_a_request_and_the_end_in_one_packet(self):
+        c = self.new_cluster(volumes=1, volume_options=TLS, master_options=TLS)
+        received, to_send = ssl.MemoryBIO(), ssl.MemoryBIO()
+        tls = http11.TLS.wrap_bio(received, to_send, server_hostname="127.0.0.1")
+        with socket.create_connection(("127.0.0.1", c.port), 20 * SLOW) as connection:
+            while not tls.version():
+                try:
+                    tls.do_handshake()
+                except ssl.SSLWantReadError:
+                    connection.sendall(to_send.read())
+                    received.write(connection.recv(65536))
+            tls.write(b"PUT /a HTTP/1.1\r\nHost: x\r\nContent-Length: 5\r\n\r\nvalue")
+            with suppress(ssl.SSLWantReadError):
+                tls.unwrap()
+            connection.sendall(to_send.read())
+            while data := connection.recv(65536):  # The server closes first.
+                received.write(data)
+        self.assertIn(b" 201 ", tls.read(65536))
+        self.assertEqual(c.get("/a").body, b"value")
+
+    def test_a_slow_reader_gets_a_whole_listing(self):
+        c = self.new_cluster(volumes=1, volume_options=[*TLS, "--sync", "none"], master_options=TLS)
+        for i in range(700):
+            self.expect(c.put(f"/{i:0170}", b"v"), 201)
+        listing = self.expect(c.request("GET", "/", query="list"), 200).body
+        self.assertGreater(len(listing), 100000)
+        with Raw(c.port, rcvbuf=4096, tls=True) as slow:
+            slow.send(b"GET /?list HTTP/1.1\r\nHost: x\r\n\r\n" * 40)
+            for _ in range(40):
+                time.sleep(0.02)
+                self.assertTrue(slow.answer().body == listing)
+
+    def test_only_allowed_ciphers_are_reordered(self):
+        def offer(listener):
+            connection, _ = listener.accept()
+            with connection:
+                hello = connection.recv(65536)
+            suites = hello[46 + hello[43]:]  # They follow the session ID and their length.
+            return re.findall(b"\x13(.)", re.match(b"(\x13.)*", suites).group(0))
+
+        c = self.new_cluster(volumes=1, start=False)
+        aes128, aes256, chacha = b"\1", b"\2", b"\3"
+        names = {aes128: "AES_128_GCM_SHA256", aes256: "AES_256_GCM_SHA384", chacha: "CHACHA20_POLY1305_SHA256"}
+        for allowed, offered in (([aes256, chacha, aes128], [aes128, aes256, chacha]),
+                                 ([aes256, chacha], [aes256, chacha]),
+                                 ([chacha, aes256, aes128], [chacha, aes256, aes128])):
+            Path(c.path("openssl.cnf")).write_text(
+                "openssl_conf = a\n[a]\nssl_conf = b\n[b]\nsystem_default = c\n[c]\nCiphersuites = "
+                + ":".join("TLS_" + names[suite] for suite in allowed) + "\n")
+            listener = socket.create_server(("127.0.0.1", 0))
+            listener.settimeout(60 * SLOW)
+            with listener, ThreadPoolExecutor() as pool, \
+                    mock.patch.dict(os.environ, OPENSSL_CONF=c.path("openssl.cnf")):
+                command = pool.submit(c.larder, "ls", "-m", f"https://127.0.0.1:{listener.getsockname()[1]}")
+                suites = offer(listener)
+                listener.close()
+                self.assertNotEqual(command.result().returncode, 0)
+            self.assertEqual(suites, offered)
 
     def test_a_host_name_in_another_case_or_with_a_final_dot(self):
         c = self.new_cluster(volumes=1, volume_options=TLS, master_options=TLS)

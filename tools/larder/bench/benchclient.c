@@ -565,7 +565,7 @@ static bool receive(struct benchclient *client)
     struct http_tls *tls = client->conn->tls;
     bool drop = !tls && left > 0 && !is_object(client) && !is_list(client);
     size_t max = drop && left < BENCHCLIENT_SCRATCH ? (size_t)left : BENCHCLIENT_SCRATCH;
-    ssize_t got = tls ? http_tls_receive(tls, scratch)
+    ssize_t got = tls ? http_tls_receive(tls, scratch, BENCHCLIENT_SCRATCH)
                       : recv(client->conn->fd, scratch, max, drop ? MSG_TRUNC : 0);
     if (got < 0 && errno == EINTR)
         return true;
