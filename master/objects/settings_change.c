@@ -279,7 +279,7 @@ static void passed_on(void *arg, struct http_call *call, enum status st)
     (void)setting_refuse(&changing->error, string_member(json, "code"), "%s",
                          string_member(json, "message"));
     if (status == 400 && !changing->error.code[0] && changing->change.is_conditional &&
-        changing->change.may_ignore_if) {
+        changing->change.may_drop_condition) {
         changing->change.is_conditional = false;
         schedule(changing, route);
         return;

@@ -33,7 +33,7 @@ struct settings_change {
     /* A conditional change is refused unless the settings still have the number `if_number`. */
     bool is_conditional;
     uint64_t if_number;
-    bool may_ignore_if; /* A shard that does not know conditions gets the change without one. */
+    bool may_drop_condition; /* A shard of release 1.3.0 gets the change without the condition. */
 };
 
 /* Copies a change with its strings. Free the copy even after an error. */

@@ -12,7 +12,7 @@
 struct granting {
     struct leftovers leftovers;
     struct settings_change change; /* Owns its strings. */
-    bool may_repeat;
+    bool may_repeat;               /* An overtaken change is tried again with the new number. */
     unsigned attempts;
     void (*then)(struct s3 *s3);
 };
@@ -74,11 +74,25 @@ static void stored(void *arg, enum status st, const struct setting_error *error)
         s3_remove_leftovers(s3, end_if_found);
 }
 
+static void restore(struct granting *granting)
+{
+    struct s3 *s3 = granting->leftovers.s3;
+    const struct bucket_settings *current = s3_settings(s3);
+    struct settings_change change = granting->change;
+    if (current->text[SETTING_POLICY])
+        change.text[SETTING_POLICY] = current->text[SETTING_POLICY];
+    if (current->text[SETTING_ACL])
+        change.text[SETTING_ACL] = current->text[SETTING_ACL];
+    (void)s3_start_settings_change(s3, &change, stored, granting);
+}
+
 static void store_if_found(struct s3 *s3, enum status st)
 {
     struct granting *granting = s3->state;
     if (st == ST_NOT_FOUND)
         s3_remove_leftovers(s3, refuse_missing);
+    else if (granting->change.clear)
+        restore(granting);
     else if (s3_check(s3, st, NULL))
         (void)s3_start_settings_change(s3, &granting->change, stored, granting);
 }
@@ -93,6 +107,7 @@ static void attempt(struct granting *granting)
         s3_find_bucket_eager(s3, &s3->key, false, store_if_found);
 }
 
+/* If the first step was overtaken, another request has given the settings a number. */
 static void numbered(void *arg, enum status st, const struct setting_error *error)
 {
     struct granting *granting = arg;
@@ -104,7 +119,8 @@ static void numbered(void *arg, enum status st, const struct setting_error *erro
 void s3_change_grants(struct s3 *s3, const struct settings_change *change,
                       void (*then)(struct s3 *s3))
 {
-    static const struct settings_change nothing = {.is_conditional = true, .may_ignore_if = true};
+    static const struct settings_change nothing = {.is_conditional = true,
+                                                   .may_drop_condition = true};
     const struct bucket_settings *settings = s3_settings(s3);
     struct settings_change copy; /* The strings of `change` may belong to the current state. */
     struct granting *granting = NULL;
@@ -123,7 +139,7 @@ void s3_change_grants(struct s3 *s3, const struct settings_change *change,
         return;
     }
     granting->may_repeat = granting->change.is_conditional = true;
-    granting->change.may_ignore_if = !s3_is_conditional(s3);
+    granting->change.may_drop_condition = !s3_is_conditional(s3);
     if (!settings->number && !settings->unknown && settings_change_grants(&copy))
         (void)s3_start_settings_change(s3, &nothing, numbered, granting);
     else

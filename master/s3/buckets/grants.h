@@ -8,8 +8,9 @@
  * 4. If the bucket has been deleted meanwhile, the change is removed again.
  *
  * A DeleteBucket advances the number after it has deleted the marker, so step 3 cannot succeed
- * after that request has ended. Step 4 covers a DeleteBucket that could not advance the number,
- * because the store was full or a master is of release 1.3.0.
+ * after that request has ended. Step 4 covers a DeleteBucket that did not advance the number,
+ * because the store was full, its master is of release 1.3.0, or its shard had not yet received the
+ * bucket's first settings. Step 4 fails if a shard of release 1.3.0 stores the settings.
  */
 #ifndef LARDER_MASTER_S3_GRANTS_H
 #define LARDER_MASTER_S3_GRANTS_H
@@ -28,7 +29,11 @@ enum status policy_etag(const char *text, char etag[POLICY_ETAG_SIZE]) MUST_CHEC
 
 /* Works like s3_change_settings_then(), and replaces the request's state. The request's If-Match
  * and If-None-Match apply to the policy. A change that is conditional already is tried only once,
- * with its own number. */
+ * with its own number.
+ *
+ * A change with `clear` restores the settings that a failed DeleteBucket has removed. It keeps a
+ * policy or an ACL that has been stored since. It also proceeds if the bucket cannot be looked up,
+ * because the settings would otherwise be lost. */
 void s3_change_grants(struct s3 *s3, const struct settings_change *change,
                       void (*then)(struct s3 *s3));
 

@@ -27,7 +27,7 @@ static void remove_if_missing(struct s3 *s3, enum status st)
     if (s3_has_grants(s3))
         change.text[SETTING_POLICY] = change.text[SETTING_ACL] = "";
     else
-        change.may_ignore_if = leftovers->advances;
+        change.may_drop_condition = leftovers->advances;
     if (st == ST_NOT_FOUND)
         (void)s3_start_settings_change(s3, &change, removed, leftovers);
     else
