@@ -11,7 +11,8 @@
  * connection after they have sent the corrupt bytes. Continuing from another replica would hide
  * that corruption from the sink.
  *
- * If no replica is left, a server that has a fragment gathers the object (volumes/gatherers.h). Its
+ * If no replica is left, the master reads the fragments itself (direct_read.h). If that is not
+ * possible or fails, a server that has a fragment gathers the object (volumes/gatherers.h). Its
  * response is the same as for a replica. As a last resort, a server gathers the intact blocks of
  * corrupt replicas.
  */
@@ -35,6 +36,7 @@
 #include "master/cluster/cluster.h"
 #include "master/config.h"
 #include "master/context.h"
+#include "master/objects/direct_read.h"
 #include "master/objects/shard_client.h"
 #include "master/objects/stored.h"
 #include "master/repair/flag.h"
@@ -52,11 +54,7 @@ enum {
     /* A read is not sent in a batch if the volume may need longer than this to verify the object,
      * because it would delay the batch's other requests. */
     VERIFY_IN_BATCH_MS = 1000,
-    VERIFY_MAX_MS = 5 * 60 * 1000,
-    /* A read of this size gets a new connection. A used one may have advertised a window that its
-     * limited receive buffer (http_sockets.c) cannot hold, and TCP then needs 200 ms to recover
-     * from the dropped packets. For a shorter read, a TLS handshake would cost too much. */
-    NEW_CONNECTION_BYTES = 32 * 1024 * 1024
+    VERIFY_MAX_MS = 5 * 60 * 1000
 };
 
 /*
@@ -83,6 +81,8 @@ struct reader {
     struct loop_timer *timer; /* calls advance() */
     /* The members from here to `moved` describe the object that is being read. */
     struct http_call *call;
+    struct direct_read *direct; /* While this is set, there is no call. */
+    bool tried_direct;
     struct object_file file; /* The replica, or the fragment whose server gathers. */
     bool salvages; /* The server of that replica gathers the intact blocks of all replicas. */
     struct local_read local;
@@ -175,6 +175,7 @@ void reader_free(struct http_source *source)
         return;
     if (reader->call)
         http_call_cancel(reader->call);
+    direct_read_free(reader->direct);
     local_read_set_waiting(&reader->local, false);
     loop_timer_free(reader->timer);
     md5_free(reader->md5);
@@ -232,6 +233,18 @@ static bool verify_md5(struct reader *reader, const char *data, size_t len)
     return !strcmp(hex, reader->spec.object->rec.md5);
 }
 
+/* Passes bytes to the sink, and keeps those that it does not take. Returns true if it took all. */
+static bool deliver(struct reader *reader, const char *data, size_t len)
+{
+    reader->received += len;
+    reader->remaining -= len;
+    size_t taken = reader->pending.len ? 0 : send_to_sink(reader, data, len);
+    local_read_set_waiting(&reader->local, taken == len);
+    if (taken < len)
+        buf_add(&reader->pending, data + taken, len - taken);
+    return taken == len;
+}
+
 static bool data_received(void *arg, const char *data, size_t len)
 {
     struct reader *reader = arg;
@@ -251,13 +264,7 @@ static bool data_received(void *arg, const char *data, size_t len)
         reader->resumable = false;
         return false;
     }
-    reader->received += len;
-    reader->remaining -= len;
-    size_t taken = reader->pending.len ? 0 : send_to_sink(reader, data, len);
-    local_read_set_waiting(&reader->local, taken == len);
-    if (taken < len)
-        buf_add(&reader->pending, data + taken, len - taken);
-    else
+    if (deliver(reader, data, len))
         http_call_resume(reader->call);
     return !reader->freed && buf_ok(&reader->pending);
 }
@@ -358,9 +365,42 @@ static bool follow_move(struct reader *reader)
     if (has_moved) {
         reader->spec.object = reader->moved = now;
         reader->tried = reader->gatherers = reader->absent = 0;
-        reader->salvages = false;
+        reader->salvages = reader->tried_direct = false;
     }
     return has_moved;
+}
+
+static bool direct_data(void *arg, const char *data, size_t len)
+{
+    struct reader *reader = arg;
+    reader->resumable = true;
+    bool has_space = deliver(reader, data, len);
+    if (!reader->freed && buf_ok(&reader->pending))
+        return has_space;
+    loop_timer_set(reader->timer, 0); /* The read cannot be freed from here. */
+    return false;
+}
+
+/* A failure is not reported here, because the server that gathers the rest finds its cause. */
+static void direct_ended(void *arg)
+{
+    struct reader *reader = arg;
+    direct_read_free(reader->direct);
+    reader->direct = NULL;
+    advance(reader);
+}
+
+/* An object in a sequence is not read directly, because only a call's bytes go to verify_md5(). */
+static bool start_direct(struct reader *reader)
+{
+    static const struct direct_read_sink sink = {direct_data, direct_ended};
+    const struct reader_spec *spec = &reader->spec;
+    if (reader->tried_direct || spec->next)
+        return false;
+    reader->tried_direct = true;
+    reader->direct = direct_read_start(spec->worker, spec->object, spec->offset + reader->received,
+                                       spec->length - reader->received, &sink, reader);
+    return reader->direct;
 }
 
 static bool choose_gatherer(struct reader *reader)
@@ -402,7 +442,8 @@ static bool choose_salvager(struct reader *reader)
     return reader->salvages;
 }
 
-/* Sets reader->file. Returns false if all replicas and gatherers have been tried. */
+/* Sets reader->file, or starts a direct read. Returns false if all replicas and gatherers have been
+ * tried. */
 static bool choose_file(struct reader *reader, bool small)
 {
     const struct reader_spec *spec = &reader->spec;
@@ -412,7 +453,7 @@ static bool choose_file(struct reader *reader, bool small)
         local_read_begin(&reader->local, spec->worker->master, rec, small, &reader->tried);
     if (!reader->file.location)
         reader->file = stored_next_file(spec->worker, spec->object, small, &reader->tried);
-    return reader->file.location || choose_gatherer(reader);
+    return reader->file.location || start_direct(reader) || choose_gatherer(reader);
 }
 
 static struct http_call *call_gatherer(const struct reader *reader, struct http_call_spec spec)
@@ -457,6 +498,8 @@ static enum status request_next_replica(struct reader *reader)
         if (!(follow_move(reader) && choose_file(reader, spec.small)) && !choose_salvager(reader))
             return give_up(reader);
     }
+    if (reader->direct)
+        return ST_OK;
     reader->call = reader->salvages || label_is_fragment(reader->file.label)
                        ? call_gatherer(reader, spec)
                        : stored_call(read->worker, read->object, reader->file, &spec);
@@ -483,7 +526,7 @@ static enum status continue_reading(struct reader *reader)
 static bool flush_pending(struct reader *reader)
 {
     struct buf *pending = &reader->pending;
-    if (reader->pending_sent < pending->len)
+    if (!reader->freed && reader->pending_sent < pending->len)
         reader->pending_sent += send_to_sink(reader, pending->data + reader->pending_sent,
                                              pending->len - reader->pending_sent);
     if (reader->freed) {
@@ -515,10 +558,12 @@ static void advance(void *arg)
     enum status st = buf_ok(&reader->pending) ? reader->md5_error : ST_NO_MEMORY;
     if (reader->call)
         http_call_resume(reader->call);
+    else if (!st && reader->direct)
+        direct_read_resume(reader->direct);
     else if (!st && reader->remaining)
         st = continue_reading(reader);
     local_read_set_waiting(&reader->local, reader->call != NULL);
-    if (reader->fresh)
+    if (reader->fresh || (reader->direct && !st))
         return;
     if (!reader->call) {
         const struct http_body_sink *sink = reader->sink;

@@ -6,12 +6,24 @@
  * request for a fragment's file never gathers, so servers cannot deadlock by waiting for each
  * other.
  */
+#include <stdio.h>
+#include <string.h>
+
+#include "common/access/secret.h"
 #include "common/base/log.h"
 #include "common/format/erasure/gather_plan.h"
+#include "common/format/network/url.h"
+#include "common/gather/gatherer.h"
+#include "common/gather/host.h"
+#include "common/http/client/http_client.h"
+#include "common/http/client/last_modified.h"
 #include "common/http/server/http_server.h"
 #include "common/http/server/http_unsent.h"
 #include "common/protocol/headers.h"
-#include "volume/gather/gatherer.h"
+#include "volume/config.h"
+#include "volume/gather/missing.h"
+#include "volume/gather/peers.h"
+#include "volume/objects/memory_budget.h"
 #include "volume/requests/flow.h"
 #include "volume/requests/response.h"
 #include "volume/service.h"
@@ -27,6 +39,10 @@ struct gather {
     struct flow flow;
     const struct service_lane *lane;
     struct gatherer *gatherer;
+    /* Describes the object or fragment as if it were a file. Until a fragment is open, only the
+     * size is known, and for an object also the MD5. */
+    struct store_object object;
+    const char *name; /* The part "aa/bb/NAME" of the request's path. */
     enum gather_goal goal;
     bool votes;
     bool started;      /* True once the response headers have been sent. */
@@ -42,6 +58,9 @@ struct gather {
 
 static void gather_free(struct gather *gather)
 {
+    if (gather->gatherer && gather->goal == GATHER_OBJECT &&
+        gatherer_found_missing(gather->gatherer))
+        missing_report(gather->lane->missing, gather->name);
     gatherer_free(gather->gatherer);
     buf_free(&gather->unsent);
     md5_free(gather->md5);
@@ -57,8 +76,9 @@ static void finish(void *arg, bool complete)
     gather_free(gather);
 }
 
-static void explain_and_log(const struct gather *gather, enum status st, struct buf *why)
+static void record_failure(const struct gather *gather, enum status st, struct buf *why)
 {
+    atomic_fetch_add(&gather->flow.service->counters.gathers_failed, 1);
     gatherer_explain(gather->gatherer, st, why);
     log_event(LOG_WARN, "gather", "request=%s path=\"%s\" error=\"%s\"",
               http_request_id(gather->flow.req), gather->flow.path->text, buf_text(why));
@@ -69,7 +89,7 @@ static void fail(struct gather *gather, enum status st)
     struct http_request *req = gather->flow.req;
     const char *unreachable = gatherer_unreachable(gather->gatherer);
     SCOPED_BUF why = BUF_INIT;
-    explain_and_log(gather, st, &why);
+    record_failure(gather, st, &why);
     if (gather->started) {
         http_reply_end(req, false);
     } else if (gather->goal != GATHER_OBJECT || !redirect_to_replica(&gather->flow)) {
@@ -93,7 +113,7 @@ static void send_ended(void *arg, enum status st);
 static void send_start(struct gather *gather)
 {
     static const struct gatherer_sink sink = {send_opened, send_data, send_ended};
-    const struct store_object *object = gatherer_object(gather->gatherer);
+    const struct store_object *object = &gather->object;
     struct response_plan plan;
     plan_response(&plan, gather->flow.req, object);
     gather->offset = plan.sends ? plan.offset : 0;
@@ -105,7 +125,7 @@ static void send_opened(void *arg)
 {
     struct gather *gather = arg;
     struct http_request *req = gather->flow.req;
-    const struct store_object *object = gatherer_object(gather->gatherer);
+    const struct store_object *object = &gather->object;
     struct response_plan plan;
     plan_response(&plan, req, object);
     if (plan.sends && (plan.offset != gather->offset || plan.length != gather->length)) {
@@ -218,7 +238,7 @@ static void proof_ended(void *arg, enum status st)
     if (!st)
         st = md5_finish_hex(gather->md5, md5);
     if (st)
-        explain_and_log(gather, st, &gather->unsent);
+        record_failure(gather, st, &gather->unsent);
     else
         buf_adds(&gather->unsent, md5);
     buf_addc(&gather->unsent, '\n');
@@ -235,9 +255,100 @@ static void proof_start(struct gather *gather)
     gather->md5 = md5_new();
     gather->heartbeat = loop_timer_new(gather->lane->loop, proof_heartbeat, gather);
     if (gather->md5 && gather->heartbeat)
-        gatherer_read(gather->gatherer, 0, gatherer_object(gather->gatherer)->size, &sink, gather);
+        gatherer_read(gather->gatherer, 0, gather->object.size, &sink, gather);
     else
         fail(gather, ST_NO_MEMORY);
+}
+
+/* --- The gatherer's host (common/gather/host.h) --- */
+
+static struct http_call *call_source(void *arg, const char *address, const char *path,
+                                     const struct http_call_spec *spec)
+{
+    const struct gather *gather = arg;
+    const char *headers[4] = {HEADER_INTERNAL ": 1"};
+    for (size_t i = 0; i < 2 && spec->headers && spec->headers[i]; i++)
+        headers[i + 1] = spec->headers[i];
+    SCOPED_BUF url = BUF_INIT;
+    url_begin(&url, address, path);
+    struct http_call_spec full = *spec;
+    full.url = buf_text(&url);
+    full.headers = headers;
+    return buf_ok(&url) ? http_call_start(gather->lane->client, &full) : NULL;
+}
+
+/* With a cluster secret, any source is allowed, because the request's signature or ticket covers
+ * the plan. Otherwise, only the servers in the member list are allowed. */
+static const char *refuse_source(void *arg, const char *address)
+{
+    const struct gather *gather = arg;
+    return secret_is_set() || peers_include(gather->flow.service->peers, address)
+               ? NULL
+               : "its server is not in this volume's member list";
+}
+
+static bool take_metadata(void *arg, const struct http_call *call)
+{
+    struct store_object *object = &((struct gather *)arg)->object;
+    SCOPED_BUF headers = BUF_INIT;
+    const char *type = http_call_header(call, "Content-Type");
+    http_call_each_header(call, stored_headers_collect, &headers);
+    (void)snprintf(object->headers, sizeof object->headers, "%s", buf_text(&headers));
+    (void)snprintf(object->attributes.type, sizeof object->attributes.type, "%s", type ? type : "");
+    object->modified = (time_t)(last_modified_ms(call) / 1000);
+    return buf_ok(&headers);
+}
+
+static bool take_memory(void *arg, size_t bytes)
+{
+    return memory_budget_take(((struct gather *)arg)->flow.service->budget, bytes);
+}
+
+static void release_memory(void *arg, size_t bytes)
+{
+    memory_budget_release(((struct gather *)arg)->flow.service->budget, bytes);
+}
+
+/* Returns ST_BAD_REQUEST unless the request's path names a replica. */
+static enum status create_gatherer(struct gather *gather, const struct gather_plan *plan)
+{
+    struct service *service = gather->flow.service;
+    const struct path *path = gather->flow.path;
+    struct key key;
+    uint64_t generation;
+    enum naming naming;
+    struct label label;
+    size_t prefix;
+    enum status st = path_key(path, &key, &prefix);
+    if (!st)
+        st =
+            name_parse(path->text + prefix, path->len - prefix, &key, &generation, &naming, &label);
+    if (st)
+        return st == ST_NOT_FOUND ? ST_BAD_REQUEST : st;
+    if (path->directory || label_is_fragment(label) || naming_is_marker(naming))
+        return ST_BAD_REQUEST;
+    if (plan->goal == GATHER_FRAGMENT)
+        label = (struct label){plan->manifest.code, (uint8_t)plan->fragment};
+    else
+        memcpy(gather->object.attributes.md5, plan->manifest.md5, sizeof plan->manifest.md5);
+    gather->object.size = label_file_size(label, plan->manifest.size);
+    gather->object.fd = -1;
+    gather->name = path->text + prefix + 1;
+    /* Held streams may use half as many connections as this server accepts, on the assumption that
+     * the sources' servers have the same limit. */
+    const struct gather_host host = {.loop = gather->lane->loop,
+                                     .slow = service->slow,
+                                     .streams_held = &service->counters.streams_held,
+                                     .bytes_computed = &service->counters.bytes_computed,
+                                     .streams_held_max = service->config->max_connections / 2,
+                                     .call = call_source,
+                                     .refuse = refuse_source,
+                                     .take_metadata = take_metadata,
+                                     .take_memory = take_memory,
+                                     .release_memory = release_memory,
+                                     .arg = gather};
+    gather->gatherer = gatherer_new(&host, plan, &key, generation, naming);
+    return gather->gatherer ? ST_OK : ST_NO_MEMORY;
 }
 
 /* --- The request --- */
@@ -256,7 +367,7 @@ void gather_start(struct service *service, struct http_request *req, struct path
         (plan.goal != GATHER_PROOF || http_request_method(req) == HTTP_GET) &&
         (!plan.vote ||
          (http_request_header(req, HEADER_INTERNAL) && !http_request_header(req, "Range"))))
-        st = gatherer_new(&gather->gatherer, service, gather->lane, path, &plan);
+        st = create_gatherer(gather, &plan);
     if (st) {
         http_reply_status(req, st,
                           st == ST_BAD_REQUEST
@@ -266,6 +377,7 @@ void gather_start(struct service *service, struct http_request *req, struct path
         gather_free(gather);
         return;
     }
+    atomic_fetch_add(&service->counters.gathers, 1);
     gather->goal = plan.goal;
     gather->votes = plan.vote;
     if (plan.goal == GATHER_PROOF)

@@ -1,7 +1,7 @@
 /*
  * Handles a GET with `?salvage=SIZE&md5=MD5`, which *salvages* a corrupt file: it returns intact
  * blocks of the file, even if the file is in the quarantine. Gatherers ask for that as a last
- * resort (volume/gather/gatherer.h).
+ * resort (common/gather/gatherer.h).
  *
  * SIZE and MD5 describe the intact file. A block is sent only if it matches a checksum that was
  * saved for that size and MD5, so the response never has wrong bytes.
@@ -12,7 +12,7 @@
  * could discard intact blocks that are still in transit. If the first block is corrupt, or if the
  * file has no block checksums, the status is 404.
  *
- * For a vote (volume/gather/vote.h), another server adds `&unverified`, and gets the file's bytes
+ * For a vote (common/gather/vote.h), another server adds `&unverified`, and gets the file's bytes
  * as they are.
  */
 #include <stdlib.h>

@@ -18,7 +18,7 @@
  * plan assembles the object from the intact blocks of corrupt replicas.
  *
  * With `vote`, a complete replica or fragment is guessed from sources that cannot be verified
- * (volume/gather/vote.h). N numbers the attempts from 1. If the result has the wrong MD5, the next
+ * (common/gather/vote.h). N numbers the attempts from 1. If the result has the wrong MD5, the next
  * attempt may give a different result.
  *
  * With too few usable sources, the status is 503, and the body says what is wrong with each. A

@@ -177,7 +177,8 @@ class Downloads(ReadTest):
             volume.argv += ["--listen", f"127.0.0.{number}"]
             volume.address = f"127.0.0.{number}:{volume.port}"
             volume.url = "http://" + volume.address
-        c.master = c.new_master([*c.master_options, "--advertise", c.master.address])
+        few = "--max-connections", "31"  # This leaves too few for the master to read fragments itself.
+        c.master = c.new_master([*c.master_options, *few, "--advertise", c.master.address])
         start_together(c.volumes)
         c.start_master()
         self.enter(c.master)

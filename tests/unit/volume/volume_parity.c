@@ -3,8 +3,8 @@
 #include <string.h>
 
 #include "common/base/text.h"
+#include "common/gather/parity.h"
 #include "tests/unit/suite.h"
-#include "volume/gather/parity.h"
 
 enum { WIDTH = 200 }; /* ISA-L has other code for fewer than 16, 32 or 64 bytes. */
 

@@ -1,7 +1,7 @@
 /* Which waits make a source slow. Each source's address is its position, as a digit. */
 #include "common/format/erasure/gather_plan.h"
+#include "common/gather/slow_sources.h"
 #include "tests/unit/suite.h"
-#include "volume/gather/slow_sources.h"
 
 static struct slow_sources *slow;
 static struct gather_plan plan;

@@ -3,8 +3,8 @@
  * data fragment d, in GF(256) modulo 0x11d. Every fragment is therefore a weighted sum of any K
  * others, byte by byte, and encoding and decoding are the same operation.
  */
-#ifndef LARDER_VOLUME_PARITY_H
-#define LARDER_VOLUME_PARITY_H
+#ifndef LARDER_COMMON_PARITY_H
+#define LARDER_COMMON_PARITY_H
 
 #include <stddef.h>
 

@@ -3,7 +3,7 @@
  * format. It suits only codes within the limits of fragment.h: for larger codes, some choices of K
  * rows cannot be inverted.
  */
-#include "volume/gather/parity.h"
+#include "common/gather/parity.h"
 
 #include <assert.h>
 #include <isa-l/erasure_code.h>

@@ -2,10 +2,10 @@
  * A gatherer reads an object, or one of its fragments, from the sources of a plan (gather_plan.h).
  * It computes whatever is missing, corrupt or stalled from K other fragments. If too few are
  * intact, it also uses the intact blocks of corrupt fragments (volume/requests/salvage.c). It runs
- * on one event loop, and its memory does not depend on the object's size.
+ * on one event loop of its host (host.h), and its memory does not depend on the object's size.
  */
-#ifndef LARDER_VOLUME_GATHERER_H
-#define LARDER_VOLUME_GATHERER_H
+#ifndef LARDER_COMMON_GATHERER_H
+#define LARDER_COMMON_GATHERER_H
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -13,14 +13,12 @@
 
 #include "common/base/attr.h"
 #include "common/base/status.h"
+#include "common/format/objects/name.h"
 
 struct buf;
+struct gather_host;
 struct gather_plan;
 struct gatherer;
-struct path;
-struct service;
-struct service_lane;
-struct store_object;
 
 /* `opened` and `ended` may free the gatherer, or start another read. */
 struct gatherer_sink {
@@ -32,16 +30,12 @@ struct gatherer_sink {
     void (*ended)(void *arg, enum status st);
 };
 
-/* Creates a gatherer, and copies the plan. `path` must outlive it. Returns ST_BAD_REQUEST unless
- * that path names a replica. */
-enum status gatherer_new(struct gatherer **gatherer, struct service *service,
-                         const struct service_lane *lane, const struct path *path,
-                         const struct gather_plan *plan) MUST_CHECK;
+/* Creates a gatherer for the object with this key, generation and naming. It copies all arguments.
+ * Returns NULL if there is no memory. */
+struct gatherer *gatherer_new(const struct gather_host *host, const struct gather_plan *plan,
+                              const struct key *key, uint64_t generation,
+                              enum naming naming) MUST_CHECK;
 void gatherer_free(struct gatherer *gatherer); /* Cancels all requests. Accepts NULL. */
-
-/* Describes the object or fragment as if it were a file. Before `opened`, only the size is known,
- * and for an object also the MD5. */
-const struct store_object *gatherer_object(const struct gatherer *gatherer);
 
 /* Starts to read a range, and abandons any earlier read. */
 void gatherer_read(struct gatherer *gatherer, uint64_t offset, uint64_t length,
@@ -52,5 +46,7 @@ void gatherer_resume(struct gatherer *gatherer);
 void gatherer_explain(const struct gatherer *gatherer, enum status st, struct buf *out);
 /* Returns the address of a source that accepted no connection, or NULL. */
 const char *gatherer_unreachable(const struct gatherer *gatherer);
+/* Returns true if a source has responded that it lacks its fragment. */
+bool gatherer_found_missing(const struct gatherer *gatherer);
 
 #endif

@@ -7,8 +7,8 @@
  *
  * The functions may be called on any thread. `now_ms` is the monotonic time.
  */
-#ifndef LARDER_VOLUME_SLOW_SOURCES_H
-#define LARDER_VOLUME_SLOW_SOURCES_H
+#ifndef LARDER_COMMON_SLOW_SOURCES_H
+#define LARDER_COMMON_SLOW_SOURCES_H
 
 #include <stdint.h>
 

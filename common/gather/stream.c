@@ -4,7 +4,7 @@
  * Every fragment is fetched over HTTP, even if it is on this server. The volume servers must
  * therefore be able to connect to each other, and to themselves, at their addresses in the store.
  */
-#include "volume/gather/stream.h"
+#include "common/gather/stream.h"
 
 #include <assert.h>
 #include <inttypes.h>
@@ -12,15 +12,13 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/hashes/block_digest.h"
 #include "common/base/text.h"
 #include "common/format/network/url.h"
+#include "common/gather/slow_sources.h"
 #include "common/http/client/http_client.h"
-#include "common/http/client/last_modified.h"
 #include "common/protocol/features.h"
 #include "common/protocol/headers.h"
-#include "volume/gather/slow_sources.h"
-#include "volume/objects/checksums.h"
-#include "volume/service.h"
 
 enum {
     STALL_MS = 1000,
@@ -83,22 +81,30 @@ static void note_wait(struct stream *stream)
     uint64_t wait_ms = stream_wait_ms(stream);
     if (wait_ms > stream->longest_wait_ms)
         stream->longest_wait_ms = wait_ms;
-    slow_sources_note_wait(context->service->slow, context->plan.sources[stream->source].address,
+    slow_sources_note_wait(context->host.slow, context->plan.sources[stream->source].address,
                            wait_ms, loop_coarse_ms());
 }
 
-static enum status add_url(const struct stream *stream, struct buf *url)
+static enum status add_path(const struct stream *stream, struct buf *path)
 {
     const struct stream_context *context = stream->context;
-    url_begin(url, context->plan.sources[stream->source].address, "");
-    return name_path(url, &context->key, context->generation, context->naming, stream->label);
+    return name_path(path, &context->key, context->generation, context->naming, stream->label);
+}
+
+static struct http_call *call_source(const struct stream *stream, const struct buf *path,
+                                     const struct http_call_spec *spec)
+{
+    const struct stream_context *context = stream->context;
+    const char *address = context->plan.sources[stream->source].address;
+    return buf_ok(path) ? context->host.call(context->host.arg, address, buf_text(path), spec)
+                        : NULL;
 }
 
 /* --- Holds --- */
 
 static void set_held(struct stream *stream, bool held)
 {
-    atomic_uint_least64_t *count = &stream->context->service->counters.streams_held;
+    atomic_uint_least64_t *count = stream->context->host.streams_held;
     if (held && !stream->is_held)
         atomic_fetch_add(count, 1);
     else if (!held && stream->is_held)
@@ -124,17 +130,16 @@ void stream_release(struct stream *stream)
 {
     if (!stream->hold || keeps_hold(stream) || stream->release || !stream->call)
         return;
-    SCOPED_BUF url = BUF_INIT;
-    enum status st = add_url(stream, &url);
-    url_put_uint(&url, RELEASE_PARAMETER, stream->hold);
+    SCOPED_BUF path = BUF_INIT;
+    enum status st = add_path(stream, &path);
+    url_put_uint(&path, RELEASE_PARAMETER, stream->hold);
     const struct http_call_spec spec = {.method = "GET",
-                                        .url = buf_text(&url),
                                         .done = release_ended,
                                         .arg = stream,
                                         .connect_timeout_ms = CONNECT_TIMEOUT_MS,
                                         .timeout_ms = TIMEOUT_MS};
-    if (!st && buf_ok(&url))
-        stream->release = http_call_start(stream->context->client, &spec);
+    if (!st)
+        stream->release = call_source(stream, &path, &spec);
 }
 
 /* --- The response --- */
@@ -195,16 +200,10 @@ static bool check_response(const struct stream *stream)
 static bool take_metadata(const struct stream *stream)
 {
     struct stream_context *context = stream->context;
-    struct store_object *object = &context->object;
-    SCOPED_BUF headers = BUF_INIT;
-    if (context->has_metadata)
-        return true;
-    const char *type = http_call_header(stream->call, "Content-Type");
-    http_call_each_header(stream->call, stored_headers_collect, &headers);
-    (void)snprintf(object->headers, sizeof object->headers, "%s", buf_text(&headers));
-    (void)snprintf(object->attributes.type, sizeof object->attributes.type, "%s", type ? type : "");
-    object->modified = (time_t)(last_modified_ms(stream->call) / 1000);
-    context->has_metadata = buf_ok(&headers);
+    const struct gather_host *host = &context->host;
+    if (!context->has_metadata)
+        context->has_metadata =
+            !host->take_metadata || host->take_metadata(host->arg, stream->call);
     return context->has_metadata || fail(stream, status_text(ST_NO_MEMORY));
 }
 
@@ -288,7 +287,7 @@ static void source_ended(void *arg, struct http_call *call, enum status st)
         (void)fail(stream, status_text(st ? st : ST_PEER));
     }
     if (!stream->expected)
-        slow_sources_note_response(context->service->slow,
+        slow_sources_note_response(context->host.slow,
                                    context->plan.sources[stream->source].address,
                                    stream->longest_wait_ms);
     stream->call = NULL;
@@ -300,20 +299,18 @@ static void source_ended(void *arg, struct http_call *call, enum status st)
 static bool request(struct stream *stream)
 {
     const struct stream_context *context = stream->context;
-    SCOPED_BUF url = BUF_INIT;
+    SCOPED_BUF path = BUF_INIT;
     char range[64];
     (void)snprintf(range, sizeof range, "Range: bytes=%" PRIu64 "-%" PRIu64, stream->offset,
                    stream->offset + stream->expected - 1);
-    enum status st = add_url(stream, &url);
-    url_put_text(&url, "md5", fragment_md5(stream));
+    enum status st = add_path(stream, &path);
+    url_put_text(&path, "md5", fragment_md5(stream));
     if (stream->salvages)
-        url_put_uint(&url, SALVAGE_PARAMETER, fragment_size(stream));
+        url_put_uint(&path, SALVAGE_PARAMETER, fragment_size(stream));
     if (context->plan.vote)
-        url_put_flag(&url, UNVERIFIED_PARAMETER);
-    const char *const headers[] = {HEADER_INTERNAL ": 1", range,
-                                   stream->is_held ? HEADER_HOLD ": 1" : NULL, NULL};
+        url_put_flag(&path, UNVERIFIED_PARAMETER);
+    const char *const headers[] = {range, stream->is_held ? HEADER_HOLD ": 1" : NULL, NULL};
     const struct http_call_spec spec = {.method = "GET",
-                                        .url = buf_text(&url),
                                         .headers = headers,
                                         .write = source_data,
                                         .pause_after_write = true,
@@ -321,8 +318,8 @@ static bool request(struct stream *stream)
                                         .arg = stream,
                                         .connect_timeout_ms = CONNECT_TIMEOUT_MS,
                                         .stall_ms = TIMEOUT_MS};
-    if (!st && buf_ok(&url))
-        stream->call = http_call_start(context->client, &spec);
+    if (!st)
+        stream->call = call_source(stream, &path, &spec);
     return stream->call;
 }
 

@@ -1,6 +1,6 @@
 /* Keeps each source's waits in a hash table (slow_sources.h). If two sources share a slot, the
  * newer entry replaces the older entry. */
-#include "volume/gather/slow_sources.h"
+#include "common/gather/slow_sources.h"
 
 #include <pthread.h>
 #include <stdlib.h>

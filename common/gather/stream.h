@@ -6,8 +6,8 @@
  * gets the rest after that byte has been read (volume/requests/hold.h). A stream belongs to one
  * event loop.
  */
-#ifndef LARDER_VOLUME_STREAM_H
-#define LARDER_VOLUME_STREAM_H
+#ifndef LARDER_COMMON_STREAM_H
+#define LARDER_COMMON_STREAM_H
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -17,9 +17,8 @@
 #include "common/base/buf.h"
 #include "common/format/erasure/gather_plan.h"
 #include "common/format/objects/name.h"
-#include "volume/objects/store.h"
+#include "common/gather/host.h"
 
-struct service;
 struct stream;
 
 /* What all streams of one object share. */
@@ -28,16 +27,13 @@ struct stream_context {
     struct key key;
     uint64_t generation;
     enum naming naming;
-    struct service *service;
-    struct http_client *client;
+    struct gather_host host;
     /* Receives new bytes directly if the stream has no unread bytes. If it returns true, the bytes
      * count as read, and are not copied. Neither `offer` nor `changed` may close a stream. */
     bool (*offer)(void *arg, const struct stream *stream, const char *data, size_t len);
     void (*changed)(void *arg); /* A stream has more unread bytes, or has ended. */
     void *arg;
-    /* The first usable response supplies the object's time, type and stored headers. */
-    struct store_object object;
-    bool has_metadata;
+    bool has_metadata; /* The host has taken it from a response. */
     /* The last failure of each source, or "". */
     char failures[GATHER_SOURCES_MAX][160];
     const char *unreachable; /* The address of a source that accepted no connection, or NULL. */

@@ -24,25 +24,18 @@
  *
  * A set of sources is a bit mask, in which bit N stands for source N of the plan.
  */
-#include "volume/gather/gatherer.h"
+#include "common/gather/gatherer.h"
 
 #include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/access/secret.h"
 #include "common/base/loop.h"
-#include "volume/config.h"
-#include "volume/disk/path.h"
-#include "volume/gather/missing.h"
-#include "volume/gather/parity.h"
-#include "volume/gather/peers.h"
-#include "volume/gather/slow_sources.h"
-#include "volume/gather/stream.h"
-#include "volume/gather/vote.h"
-#include "volume/objects/memory_budget.h"
-#include "volume/service.h"
+#include "common/gather/parity.h"
+#include "common/gather/slow_sources.h"
+#include "common/gather/stream.h"
+#include "common/gather/vote.h"
 
 enum {
     STREAM_BYTES = 256 * 1024, /* The memory of a stream on a busy server, including libcurl's. */
@@ -76,8 +69,6 @@ enum phase { OPENING, DELIVERING, PAUSED };
 
 struct gatherer {
     struct stream_context context;
-    const struct service_lane *lane;
-    const char *name; /* The part "aa/bb/NAME" of the request's path. */
     struct loop_later step;
     struct loop_timer *timer;
     const struct gatherer_sink *sink;
@@ -167,13 +158,14 @@ static unsigned ready_inputs(const struct gatherer *gatherer, const struct piece
 
 static void close_streams(struct gatherer *gatherer, struct piece *piece, unsigned sources)
 {
+    const struct gather_host *host = &gatherer->context.host;
     for (unsigned rest = sources & piece->open; rest; rest &= rest - 1) {
         size_t source = first_of(rest);
         stream_close(piece->streams[source]);
         stream_close(piece->successors[source]);
         piece->streams[source] = piece->successors[source] = NULL;
-        if (piece->funded & 1U << source)
-            memory_budget_release(gatherer->context.service->budget, STREAM_BYTES);
+        if (piece->funded & 1U << source && host->release_memory)
+            host->release_memory(host->arg, STREAM_BYTES);
     }
     piece->open &= ~sources;
     piece->funded &= ~sources;
@@ -185,20 +177,20 @@ static void close_pieces(struct gatherer *gatherer, size_t first)
         close_streams(gatherer, &gatherer->pieces[i], ~0U);
 }
 
-/* Returns true if another held stream may be opened. Held streams may use half as many connections
- * as this server accepts, on the assumption that the sources' servers have the same limit. */
+/* Returns true if another held stream may be opened. */
 static bool may_hold(const struct gatherer *gatherer)
 {
-    const struct service *service = gatherer->context.service;
+    const struct gather_host *host = &gatherer->context.host;
     return gatherer->context.plan.goal == GATHER_OBJECT && !gatherer->context.plan.vote &&
-           atomic_load(&service->counters.streams_held) < service->config->max_connections / 2;
+           atomic_load(host->streams_held) < host->streams_held_max;
 }
 
 static enum status open_streams(struct gatherer *gatherer, struct piece *piece, unsigned sources)
 {
+    const struct gather_host *host = &gatherer->context.host;
     for (unsigned rest = sources & ~piece->open; rest; rest &= rest - 1) {
         size_t source = first_of(rest);
-        bool funded = memory_budget_take(gatherer->context.service->budget, STREAM_BYTES);
+        bool funded = !host->take_memory || host->take_memory(host->arg, STREAM_BYTES);
         bool held = !funded && piece != &gatherer->pieces[gatherer->current] && may_hold(gatherer);
         piece->streams[source] =
             stream_open(&gatherer->context, source, piece->offset, piece->end, held);
@@ -249,7 +241,7 @@ static unsigned avoidable_slow_sources(const struct gatherer *gatherer)
     const struct gather_plan *plan = &gatherer->context.plan;
     if (plan->goal != GATHER_OBJECT)
         return 0;
-    unsigned slow = slow_sources_find(gatherer->context.service->slow, plan, loop_coarse_ms());
+    unsigned slow = slow_sources_find(gatherer->context.host.slow, plan, loop_coarse_ms());
     unsigned others = gatherer->allowed & ~gatherer->doubted & ~slow;
     return __builtin_popcount(others) >= plan->manifest.code.data ? slow : 0;
 }
@@ -328,7 +320,7 @@ static void step_parking(struct gatherer *gatherer)
 static void schedule(void *arg)
 {
     struct gatherer *gatherer = arg;
-    loop_later(gatherer->lane->loop, &gatherer->step);
+    loop_later(gatherer->context.host.loop, &gatherer->step);
 }
 
 static void deliver(struct gatherer *gatherer, struct piece *piece, const void *data, size_t len)
@@ -392,7 +384,7 @@ static enum status deliver_unread(struct gatherer *gatherer, struct piece *piece
         if (!bytes)
             return ST_NO_MEMORY;
         parity_compute(&piece->parity, inputs, bytes, len);
-        atomic_fetch_add(&gatherer->context.service->counters.bytes_computed, len);
+        atomic_fetch_add(gatherer->context.host.bytes_computed, len);
     }
     deliver(gatherer, piece, bytes, len);
     for (unsigned rest = piece->open; rest; rest &= rest - 1)
@@ -405,15 +397,13 @@ static enum status deliver_unread(struct gatherer *gatherer, struct piece *piece
 static void stop(struct gatherer *gatherer)
 {
     close_pieces(gatherer, 0);
-    loop_later_clear(gatherer->lane->loop, &gatherer->step);
+    loop_later_clear(gatherer->context.host.loop, &gatherer->step);
     loop_timer_clear(gatherer->timer);
 }
 
 static void end(struct gatherer *gatherer, enum status st)
 {
     stop(gatherer);
-    if (st)
-        atomic_fetch_add(&gatherer->context.service->counters.gathers_failed, 1);
     gatherer->sink->ended(gatherer->arg, st);
 }
 
@@ -501,69 +491,38 @@ static void allow_sources(struct gatherer *gatherer)
 {
     struct stream_context *context = &gatherer->context;
     const struct gather_plan *plan = &context->plan;
+    const struct gather_host *host = &context->host;
     for (size_t i = 0; i < plan->count; i++) {
         if (plan->goal == GATHER_PROOF && plan->sources[i].number <= plan->manifest.code.parity)
             continue;
-        /* With a cluster secret, allow any source, because the request's signature or ticket covers
-         * the plan. Otherwise, allow only the servers in the member list. */
-        if (secret_is_set() ||
-            peers_include(gatherer->context.service->peers, plan->sources[i].address))
-            gatherer->allowed |= 1U << i;
+        const char *why = host->refuse ? host->refuse(host->arg, plan->sources[i].address) : NULL;
+        if (why)
+            (void)snprintf(context->failures[i], sizeof *context->failures, "%s", why);
         else
-            (void)snprintf(context->failures[i], sizeof *context->failures,
-                           "its server is not in this volume's member list");
+            gatherer->allowed |= 1U << i;
     }
 }
 
-static enum status identify_object(struct gatherer *gatherer, const struct path *path)
-{
-    struct stream_context *context = &gatherer->context;
-    const struct gather_plan *plan = &context->plan;
-    struct label label;
-    size_t prefix;
-    enum status st = path_key(path, &context->key, &prefix);
-    if (!st)
-        st = name_parse(path->text + prefix, path->len - prefix, &context->key,
-                        &context->generation, &context->naming, &label);
-    if (st)
-        return st == ST_NOT_FOUND ? ST_BAD_REQUEST : st;
-    if (path->directory || label_is_fragment(label) || naming_is_marker(context->naming))
-        return ST_BAD_REQUEST;
-    if (plan->goal == GATHER_FRAGMENT)
-        label = (struct label){plan->manifest.code, (uint8_t)plan->fragment};
-    else
-        memcpy(context->object.attributes.md5, plan->manifest.md5, sizeof plan->manifest.md5);
-    context->object.size = label_file_size(label, plan->manifest.size);
-    context->object.fd = -1;
-    gatherer->name = path->text + prefix + 1;
-    return ST_OK;
-}
-
-enum status gatherer_new(struct gatherer **gatherer, struct service *service,
-                         const struct service_lane *lane, const struct path *path,
-                         const struct gather_plan *plan)
+struct gatherer *gatherer_new(const struct gather_host *host, const struct gather_plan *plan,
+                              const struct key *key, uint64_t generation, enum naming naming)
 {
     struct gatherer *new = calloc(1, sizeof *new);
-    if (!new)
-        return ST_NO_MEMORY;
-    new->lane = lane;
+    if (!new || !(new->timer = loop_timer_new(host->loop, timer_fired, new))) {
+        free(new);
+        return NULL;
+    }
     new->step = (struct loop_later){.fn = step, .arg = new};
-    new->context.plan = *plan;
     new->park_after_ms = PARK_AFTER_MS;
-    new->context.service = service;
-    new->context.client = lane->client;
+    new->context.plan = *plan;
+    new->context.key = *key;
+    new->context.generation = generation;
+    new->context.naming = naming;
+    new->context.host = *host;
     new->context.offer = deliver_at_once;
     new->context.changed = schedule;
     new->context.arg = new;
-    enum status st = identify_object(new, path);
-    if (st || !(new->timer = loop_timer_new(lane->loop, timer_fired, new))) {
-        free(new);
-        return st ? st : ST_NO_MEMORY;
-    }
     allow_sources(new);
-    atomic_fetch_add(&service->counters.gathers, 1);
-    *gatherer = new;
-    return ST_OK;
+    return new;
 }
 
 void gatherer_free(struct gatherer *gatherer)
@@ -571,16 +530,9 @@ void gatherer_free(struct gatherer *gatherer)
     if (!gatherer)
         return;
     stop(gatherer);
-    if (gatherer->context.found_missing && gatherer->context.plan.goal == GATHER_OBJECT)
-        missing_report(gatherer->lane->missing, gatherer->name);
     loop_timer_free(gatherer->timer);
     buf_free(&gatherer->decoded);
     free(gatherer);
-}
-
-const struct store_object *gatherer_object(const struct gatherer *gatherer)
-{
-    return &gatherer->context.object;
 }
 
 void gatherer_read(struct gatherer *gatherer, uint64_t offset, uint64_t length,
@@ -589,7 +541,7 @@ void gatherer_read(struct gatherer *gatherer, uint64_t offset, uint64_t length,
     const struct gather_plan *plan = &gatherer->context.plan;
     uint64_t width = fragment_width(plan->manifest.code, plan->manifest.size);
     unsigned first = plan->goal == GATHER_FRAGMENT ? plan->fragment : 1;
-    assert(offset + length <= gatherer->context.object.size);
+    assert(offset + length <= (plan->goal == GATHER_FRAGMENT ? width : plan->manifest.size));
     stop(gatherer);
     gatherer->current = gatherer->count = 0;
     while (length) {
@@ -637,4 +589,9 @@ void gatherer_explain(const struct gatherer *gatherer, enum status st, struct bu
 const char *gatherer_unreachable(const struct gatherer *gatherer)
 {
     return gatherer->context.unreachable;
+}
+
+bool gatherer_found_missing(const struct gatherer *gatherer)
+{
+    return gatherer->context.found_missing;
 }

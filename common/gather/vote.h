@@ -11,8 +11,8 @@
  * one *tie*. A tie is decided for either the first or the second ballot, and each attempt at a
  * repair tries a different combination of these decisions.
  */
-#ifndef LARDER_VOLUME_VOTE_H
-#define LARDER_VOLUME_VOTE_H
+#ifndef LARDER_COMMON_VOTE_H
+#define LARDER_COMMON_VOTE_H
 
 #include <stddef.h>
 #include <stdint.h>

@@ -1,10 +1,10 @@
 /* Collects the ballots for a part of a file, and chooses each byte (vote.h). */
-#include "volume/gather/vote.h"
+#include "common/gather/vote.h"
 
 #include <stdlib.h>
 
 #include "common/format/erasure/gather_plan.h"
-#include "volume/gather/parity.h"
+#include "common/gather/parity.h"
 
 /* Undecided bytes this close form one tie, so a corrupt sector is one tie even if some bytes
  * agree. */

@@ -1,0 +1,147 @@
+"""The master reads healthy data fragments itself, and leaves other reads to a volume server."""
+import os
+import signal
+import time
+
+from coding import LARGE, CodedTest, files_of, labels_of, wait_labels
+from harness import SLOW, Raw, build_release, from_release, md5, poll
+from replicas import metric
+from s3 import MIB
+
+HUGE = 48 * MIB  # The sockets' buffers cannot hold a fragment of this object.
+EARLIER = "bcd1197c"
+
+
+def corrupt(path, offset):
+    with open(path, "r+b") as file:
+        byte = os.pread(file.fileno(), 1, offset)
+        os.pwrite(file.fileno(), bytes([byte[0] ^ 1]), offset)
+
+
+class DirectReads(CodedTest):
+    def prepare(self, size, *master_options, **options):
+        self.c = self.coded_store("2+1", *master_options, **options)
+        self.name = self.b + "/k"
+        self.value = self.put_coded(self.c, self.name, size)
+        self.files = files_of(self.c, self.name)
+        self.c.wait_idle()
+
+    def gathers(self, files=None):
+        return sum(metric(file.volume, "larder_volume_gathers_total") for file in files or self.files)
+
+    def begin_download(self):
+        connection = Raw(self.s3.port, 60 * SLOW, rcvbuf=65536).send(self.s3.request_head("GET", self.name))
+        self.addCleanup(connection.close)
+        connection.buffer = connection.sock.recv(1)
+        return connection
+
+    def complete(self, download):
+        self.assertEqual(md5(self.ok(download.answer()).body), md5(self.value))
+
+    def overwrite(self):
+        self.ok(self.s3.put(self.name, b"new"))
+        wait_labels(self.c, self.name, ["replica"] * 3)
+
+    def has_range(self, first, last):
+        response = self.s3.get(self.name, {"Range": f"bytes={first}-{last}"})
+        self.assertEqual(md5(self.expect(response, 206).body), md5(self.value[first:last + 1]))
+
+    def reads_directly(self):
+        before, size = self.gathers(), len(self.value)
+        width = (size + 1) // 2
+        self.has(self.name, self.value)
+        for first, last in (0, 0), (1, width - 1), (width - 1, width), (width, size - 1), (size - 1, size - 1):
+            self.has_range(first, last)
+        copy = self.b + "/copy"
+        self.ok(self.s3.put(copy, b"", {"x-amz-copy-source": self.name}))
+        self.has(copy, self.value)
+        return self.gathers() - before
+
+    def test_fragments_without_block_checksums(self):
+        self.prepare(LARGE)
+        self.assertEqual(self.reads_directly(), 0)
+
+    def test_volumes_of_an_earlier_release(self):
+        self.prepare(HUGE + 1)
+        for volume in self.c.volumes:
+            volume.stop()
+            volume.argv = from_release(build_release(EARLIER), volume.argv)
+            volume.start()
+        self.c.catch_up()
+        poll("the reads are direct", 30 * SLOW, lambda: self.reads_directly() == 0)
+
+    def test_a_slow_reader_outlasts_the_idle_timeout_and_an_overwrite(self):
+        self.prepare(HUGE, volume_options=["--download-pause", "1s"])
+        before = self.gathers()
+        download = self.begin_download()
+        self.overwrite()
+        for pause in [0.1] * 20 + [3]:
+            download.buffer += download.sock.recv(65536)
+            time.sleep(pause)
+        self.complete(download)
+        self.assertEqual(self.gathers(), before)
+
+    def test_a_volume_that_hangs_or_dies_during_a_download(self):
+        self.prepare(HUGE)
+        first, second, parity = self.files
+        before = self.gathers([second, parity])
+        downloads = [self.begin_download() for _ in range(2)]
+        os.kill(first.volume.pid, signal.SIGSTOP)
+        try:
+            self.complete(downloads[0])
+        finally:
+            first.volume.kill()
+        self.complete(downloads[1])
+        self.assertEqual(self.gathers([second, parity]), before)
+
+    def test_a_volume_server_decodes_only_the_ranges_of_a_volume_that_is_down(self):
+        self.prepare(LARGE)
+        lost = self.files.pop(0).volume
+        lost.kill()
+        poll("the volume is down", 30 * SLOW, lambda: any(
+            v["name"] == lost.address and v["state"] == "down"
+            for v in self.c.admin("/admin/volumes")["volumes"]))
+        before = self.gathers()
+        self.has_range(LARGE // 2 + 1, LARGE - 1)
+        self.assertEqual(self.gathers(), before)
+        self.has_range(LARGE // 2, LARGE - 1)
+        self.assertEqual(self.gathers(), before + 1)
+
+    def is_repaired_after_reads(self, file, harm):
+        with open(file.path, "rb") as intact:
+            expected = intact.read()
+        harm(file.path)
+
+        def is_repaired():
+            self.has(self.name, self.value)
+            try:
+                with open(file.path, "rb") as found:
+                    return found.read() == expected
+            except FileNotFoundError:
+                return False
+        poll("the fragment is repaired", 60 * SLOW, is_repaired, every=0.5)
+        wait_labels(self.c, self.name, labels_of(self.code))
+
+    def test_a_missing_fragment_is_repaired(self):
+        self.prepare(LARGE)
+        self.is_repaired_after_reads(self.files[1], os.remove)
+
+    def test_a_corrupt_block_is_bridged_and_repaired(self):
+        self.prepare(8 * MIB)
+        self.is_repaired_after_reads(self.files[1], lambda path: corrupt(path, 3 * MIB))
+
+    def test_downloads_beyond_the_limit_go_through_a_volume_server(self):
+        self.prepare(HUGE, "--max-connections", "64")  # This allows two direct reads.
+        before = self.gathers()
+        downloads = [self.begin_download() for _ in range(3)]
+        self.assertEqual(self.gathers(), before + 1)
+        downloads.pop(0).close()
+
+        def is_direct():
+            count = self.gathers()
+            self.has_range(0, 0)
+            return self.gathers() == count
+        poll("the abandoned download has made way", 30 * SLOW, is_direct, every=0.1)
+        self.overwrite()
+        for download in downloads:
+            self.complete(download)
