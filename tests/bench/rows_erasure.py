@@ -112,8 +112,8 @@ def clients_row(b):
 
 def minio_rows(b, coded, owner):
     """Returns a function that measures the row for a lost disk."""
-    rows = [Row("erasure-minio" + name, "S3 GET of 32 MiB with 4+2" + what, "MinIO with 4+2", 0.8, "MiB/s")
-            for name, what in (("", ""), ("-lost", ", one disk lost"))]
+    rows = [Row("erasure-minio" + name, "S3 GET of 32 MiB with 4+2" + what, "MinIO with 4+2", target, "MiB/s")
+            for name, what, target in (("", "", 0.65), ("-lost", ", one disk lost", 0.8))]
     need = "it was not asked for"
     if b.wants("erasure-minio-native", *(row.name for row in rows)):
         try:

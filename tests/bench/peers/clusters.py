@@ -7,15 +7,17 @@ import os
 import secrets
 import shutil
 import ssl
+import subprocess
 from pathlib import Path
 
 from measure import xfs
-from servers import ACCESS_KEY, CLUSTER_SECRET, KIB, SECRET_KEY, Failure, Store, retry, run
+from servers import ACCESS_KEY, CLUSTER_SECRET, KIB, SECRET_KEY, Failure, Store, family, retry, run
 from stores import MINIO_SETTINGS
 from workload import exactly
 
 MACHINES = 3
 S3_PORT, NATIVE_PORT = 9000, 3000
+CODE, FRAGMENTS = "4+2", 6  # larder-erasure(7) recommends this for three machines with two disks each.
 
 
 class Cluster(Store):
@@ -54,6 +56,13 @@ class Cluster(Store):
             raise Failure(f"{host} responded to {path} with {response.status}: {body[:200]}")
         return body
 
+    def machine_pids(self):
+        return [list(family(process.pid)) for process in self.processes]
+
+    def encode(self, count, size):
+        """Makes sure that the store's large objects, `count` of `size` bytes, are erasure-coded.
+        Only a store that writes replicas needs this."""
+
     def sync(self):
         run("sync", "-f", self.directory, *filter(os.path.ismount, self.all_disks()), timeout=300)
 
@@ -65,15 +74,44 @@ class Cluster(Store):
 class LarderCluster(Cluster):
     """The setup of larder-production(7)."""
 
+    def start_machine(self, machine, log, *options):
+        self.spawn(log, "larder", "server", "--machines", ",".join(self.hosts), "--secret", "secret",
+                   "--root-user", ACCESS_KEY, "--root-password-file", "password", *options,
+                   *(disk / "larder" for disk in self.disks[machine.host]), prefix=machine.prefix)
+
     def launch(self):
-        options = ["--machines", ",".join(self.hosts), "--secret", self.write("secret", CLUSTER_SECRET),
-                   "--root-user", ACCESS_KEY, "--root-password-file", self.write("password", SECRET_KEY)]
+        self.write("secret", CLUSTER_SECRET)
+        self.write("password", SECRET_KEY)
         for machine in self.machines:
-            self.spawn(machine.host, "larder", "server", *options,
-                       *(disk / "larder" for disk in self.disks[machine.host]), prefix=machine.prefix)
+            self.start_machine(machine, machine.host)
         self.ca = self.all_disks()[0] / "larder/security/ca.pem"
-        retry("the cluster", 180, self.require_failover, pause=0.5)
-        self.leader = self.find_leader()
+        retry("the cluster", 180, self.require_failover, pause=0.2)
+        self.leader = retry("a leader", 30, self.find_leader)
+
+    def encode(self, count, size):
+        """Restarts a follower with the code. If the store had it from the start, it would convert objects
+        during the other rows."""
+        self.check()
+        n = next(n for n, host in enumerate(self.hosts) if host != self.leader)
+        self.processes[n].terminate()
+        try:
+            self.processes[n].wait(60)
+        except subprocess.TimeoutExpired:
+            raise Failure(f"{self.hosts[n]} did not stop") from None
+        self.start_machine(self.machines[n], self.hosts[n] + "-coded", "--erasure", CODE)
+        self.processes[n] = self.processes.pop()
+        retry("the restart", 180, self.require_failover, pause=0.2)
+        self.leader = retry("a leader", 30, self.find_leader)  # The restart may have caused an election.
+        retry("the conversion", 120, lambda: self.convert(count, size), pause=0.5)
+
+    def convert(self, count, size):
+        run(self.programs / "larder", "rebalance", "--master", f"https://{self.leader}:{NATIVE_PORT}",
+            "--tls-ca", self.ca, "--secret", "secret", cwd=self.directory, env=self.env, timeout=300)
+        files = [file for disk in self.all_disks() for file in disk.glob("larder/**/??/??/*")]
+        fragments = sum(file.name.endswith("of" + CODE) for file in files)
+        replicas = sum(file.stat().st_size == size for file in files)
+        if replicas or fragments != count * FRAGMENTS:
+            raise Failure(f"{count} objects have {fragments} fragments and {replicas} replicas")
 
     def admin(self, host, page):
         account = base64.b64encode(f"{ACCESS_KEY}:{SECRET_KEY}".encode()).decode()
@@ -89,8 +127,11 @@ class LarderCluster(Cluster):
                 raise Failure(f"{host} lacks failover or a disk")
 
     def find_leader(self):
-        url = json.loads(self.admin(self.hosts[0], "status"))["cluster"].get("writer")
-        return next((host for host in self.hosts if url == f"https://{host}:{NATIVE_PORT}"), None)
+        address = json.loads(self.admin(self.hosts[0], "status"))["cluster"].get("writer") or ""
+        for host in self.hosts:
+            if address.removeprefix("https://") == f"{host}:{NATIVE_PORT}":
+                return host
+        raise Failure(f"the leader '{address}' is none of the machines")
 
     def check(self):
         self.require_failover()

@@ -16,6 +16,7 @@ import limits
 import load
 import stores
 import switch
+import usage
 import workload
 from clusters import CLUSTERS, MACHINES
 from measure import measure_store, xfs
@@ -91,7 +92,12 @@ class Comparison:
                 raise Failure(f"no row starts with '{prefix}'. The rows are: {known}.")
         self.programs = find_programs(CLUSTERS if self.switch else STORES, self.notes)
         columns = [(name, setup) for setup in setups for name in self.programs]
-        self.results = Results(columns, workload.select(rows, prefixes), workload.select(xfs_rows, prefixes))
+        rows = workload.select(rows, prefixes)
+        if any(row.counts_calls for row in rows) and not usage.syscall_counter():
+            self.notes.append("The row `syscalls` is left out, because it needs `perf` or `strace`.")
+            print(self.notes[-1], file=sys.stderr)
+            rows = [row for row in rows if not row.counts_calls]
+        self.results = Results(columns, rows, workload.select(xfs_rows, prefixes))
 
     def describe(self, data):
         versions = [f"{STORES[name].title} {stores.version(name, programs, data)}"

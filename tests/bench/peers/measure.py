@@ -4,7 +4,8 @@ import os
 import shutil
 import time
 
-from servers import KIB, Failure, retry, run
+import usage
+from servers import KIB, Failure, cpu_seconds_of, retry, run
 from workload import exactly
 
 
@@ -22,10 +23,15 @@ def start(store, load):
 
 
 def measure_idle(store, seconds):
+    def read_clocks():
+        return retry("the CPU time of the machines", 1, pause=0.001,
+                     attempt=lambda: [sum(map(cpu_seconds_of, pids)) for pids in store.machine_pids()])
+
     time.sleep(seconds)  # The work that follows the start and the first writes does not count.
-    before = store.cpu_seconds()
+    before = read_clocks()
     time.sleep(seconds)
-    return {"cpu": store.cpu_seconds() - before, "seconds": seconds}
+    used = [new - old for new, old in zip(read_clocks(), before)]
+    return {"cpu": sum(used), "machine_cpu": used, "seconds": seconds}
 
 
 def measure_row(store, load, row):
@@ -33,13 +39,22 @@ def measure_row(store, load, row):
         return measure_idle(store, row.job["Seconds"])
     if row.before:
         load.run(store, row.before)
+    if row.coded:
+        store.encode(row.job["Keys"], row.job["Size"])
+        load.run(store, row.job | {"Range": 64 * KIB})  # The restarted servers connect on demand.
+        store.settle()
     if row.cold:
         store.evict()
-    cpu_before = store.cpu_seconds()
-    result = load.run(store, row.job)
-    if row.job["Op"] in ("put", "multipart", "copy", "delete"):
-        store.settle()
-    result["cpu"] = store.cpu_seconds() - cpu_before
+    with usage.watch_memory(store.machine_pids()) as peaks:
+        cpu_before = store.cpu_seconds()
+        if row.counts_calls:
+            result = usage.syscall_counter()(store.pids(), lambda: load.run(store, row.job))
+        else:
+            result = load.run(store, row.job)
+        if row.job["Op"] in ("put", "multipart", "copy", "delete"):
+            store.settle()
+        result["cpu"] = store.cpu_seconds() - cpu_before
+    result["machine_memory"] = peaks
     if row.check:
         load.run(store, row.check)
     return result
@@ -56,7 +71,10 @@ def measure_store(store, load, rows, logs):
             except Failure as error:
                 results[row.name] = {"error": str(error)}
         store.check()
-        results["store"] = {"memory": store.peak_memory()}
+        peaks = [max(peaks) for peaks in zip(*(r["machine_memory"] for r in results.values()
+                                               if "machine_memory" in r))]
+        results["store"] = ({"machine_memory": peaks} if store.machine_pids()
+                            else {"memory": store.peak_memory()})
     except (Failure, OSError) as error:
         results = {"store": {"error": str(error)}}  # The rates of a store that misbehaved do not count.
     finally:

@@ -156,6 +156,10 @@ class Store:
     def peak_memory(self):
         return self.total(peak_memory_of)
 
+    def machine_pids(self):
+        """Returns the process IDs of each simulated machine."""
+        return []
+
     def sync(self):
         run("sync", "-f", self.directory, timeout=300)
 

@@ -4,10 +4,11 @@ import statistics
 from clusters import MACHINES
 from servers import MIB
 from stores import STORES
-from workload import MEMORY_TARGET, MULTIPART_TARGET, PUT_CPU_TARGET, XFS_TARGET
+from workload import (CLUSTER_TARGETS, MEMORY_TARGET, MULTIPART_TARGET, PUT_CPU_TARGET, SYSCALL_TARGET,
+                      XFS_TARGET)
 
 SETUPS = ("one", "redundant")
-CLUSTER = "cluster"  # This setup has its own rows, and no targets.
+CLUSTER = "cluster"  # This setup has its own rows and targets.
 
 
 def figure(number):
@@ -60,6 +61,19 @@ class Results:
     def memory(self, column):
         return self.values(column, "store", lambda r: r["memory"] / MIB)
 
+    def per_machine(self, column, row, figures, pick):
+        """Sorts each turn's machines by their figures, because any of them can be the leader."""
+        turns = self.values(column, row, lambda r: sorted(figures(r), reverse=True))
+        return " / ".join(figure(pick(values)) for values in zip(*turns)) or "-"
+
+    def idle_per_machine(self, column):
+        return self.per_machine(column, "idle",
+                                lambda r: [100 * cpu / r["seconds"] for cpu in r["machine_cpu"]],
+                                statistics.median)
+
+    def memory_per_machine(self, column):
+        return self.per_machine(column, "store", lambda r: [peak / MIB for peak in r["machine_memory"]], max)
+
     def measurements(self):
         def line(title, unit, cell):
             return [title, unit, *map(cell, self.columns)]
@@ -72,14 +86,19 @@ class Results:
             lines.append(line(f"**{row.title}** (`{row.name}`)", row.unit,
                               lambda c, row=row: self.rate_with_spread(c, row)))
             if row.job["Op"] == "idle":
+                lines.append(line("", "each machine", self.idle_per_machine))
+            if not row.is_timed:
                 continue
             if row.job.get("Max") != 1:
                 lines.append(milliseconds(row, "p99, ms", lambda r: r["p99"]))
             if row.job["Op"] == "multipart":
                 lines.append(milliseconds(row, "Complete, ms", lambda r: r["complete"]))
             lines.append(milliseconds(row, "CPU, ms/op", lambda r: r["cpu"] / r["ops"]))
-        lines.append(line("**peak memory**", "MiB", lambda c: figure(max(self.memory(c), default=None))))
-        lines.append(line("turns", "", lambda c: str(len(self.memory(c)))))
+        if self.columns[0][1] == CLUSTER:
+            lines.append(line("**peak memory of each machine**", "MiB", self.memory_per_machine))
+        else:
+            lines.append(line("**peak memory**", "MiB", lambda c: figure(max(self.memory(c), default=None))))
+        lines.append(line("turns", "", lambda c: str(len(self.values(c, "store", bool)))))
         return table(["Row", "Unit", *(heading(*column) for column in self.columns)], lines)
 
     def ratio(self, row, store, setup):
@@ -89,7 +108,7 @@ class Results:
 
     def ratios(self, others):
         lines = [[f"`{row.name}`", *(figure(self.ratio(row, *column)) for column in others)]
-                 for row in self.rows if row.job["Op"] != "idle"]
+                 for row in self.rows if row.is_timed]
         return table(["Row", *(heading(*column) for column in others)], lines)
 
     def limit_lines(self):
@@ -103,10 +122,16 @@ class Results:
             return [title, heading(*column), figure(value), target, verdict]
 
         for row in self.rows:
-            target = row.targets[SETUPS.index(column[1])]
+            target = (CLUSTER_TARGETS.get(row.name) if column[1] == CLUSTER
+                      else row.targets[SETUPS.index(column[1])])
             if target:
                 yield line(f"{row.title}, ratio to MinIO", self.ratio(row, "minio", column[1]),
                            f"at least {target}", lambda ratio, target=target: ratio >= target)
+            if row.counts_calls:
+                yield line(f"{row.title}, {row.unit}", self.median(column, row.name, row.rate),
+                           f"at most {SYSCALL_TARGET}", lambda calls: calls <= SYSCALL_TARGET)
+        if column[1] == CLUSTER:
+            return
         rows = {row.name: row for row in self.rows}
         if "put-large" in rows and column[1] == "redundant":
             own, minio = (self.median((name, column[1]), "put-large", lambda r: r["cpu"])
@@ -134,8 +159,7 @@ class Results:
         others = [c for c in self.columns if c[0] != "larder" and ("larder", c[1]) in self.columns]
         if self.rows and others:
             parts += ["## larder's rate divided by the other store's", self.ratios(others)]
-        targets = [line for c in self.columns if c[0] == "larder" and c[1] != CLUSTER
-                   for line in self.target_lines(c)]
+        targets = [line for c in self.columns if c[0] == "larder" for line in self.target_lines(c)]
         if targets:
             parts += ["## Targets", table(["Row", "Store", "Result", "Target", "Outcome"], targets)]
         if self.limits:

@@ -7,6 +7,9 @@ MEMORY_TARGET = 128 * MIB
 PUT_CPU_TARGET = 1.5  # times MinIO's, for the redundant put-large
 MULTIPART_TARGET = 0.85  # of put-large, on XFS
 XFS_TARGET = 0.5  # seconds
+# The lowest ratios to MinIO on three machines.
+CLUSTER_TARGETS = {"put-large": 1.0, "get-large": 2.0, "multipart": 1.0, "get-coded": 0.65}
+SYSCALL_TARGET = 350  # per uploaded MiB, on three machines
 
 
 @dataclass
@@ -20,8 +23,16 @@ class Row:
     cold: bool = False  # Whether to evict the store's files from the page cache first.
     before: dict = None  # A job that runs first and is not measured.
     check: dict = None  # A job that verifies the outcome and is not measured.
+    coded: bool = False  # Whether to convert the large objects to fragments first.
+    counts_calls: bool = False  # Whether the result is the system calls per MiB, instead of a rate.
+
+    @property
+    def is_timed(self):
+        return self.job["Op"] != "idle" and not self.counts_calls
 
     def rate(self, result):
+        if self.counts_calls:
+            return result["calls"] / (result["ops"] * self.job["Size"] / MIB)
         if self.job["Op"] == "idle":
             return 100 * result["cpu"] / result["seconds"]
         amount = {"/s": 1, "MiB/s": self.job["Size"] / MIB, "keys/s": self.job["Keys"]}[self.unit]
@@ -90,7 +101,13 @@ def cluster_rows(seconds, keys, size, machines):
         row.before = row.job | exactly(requests)  # The servers connect to each other on demand.
         if row.job["Op"] == "put":
             row.before["Name"] = "before-" + row.name
-    return [idle, *small, *select(large_rows(seconds, size, machines), ["get-large", "multipart"])]
+    put, get, multipart = select(large_rows(seconds, size, machines), ["get-large", "multipart"])
+    # This upload replaces the multipart objects, and the last row deletes them, so that it converts less.
+    spare = {"Name": multipart.job["Name"]}
+    calls = Row("syscalls", f"system calls of {put.title}", "per MiB", put.job | spare, counts_calls=True)
+    coded = Row("get-coded", f"{get.title}, erasure-coded", get.unit, get.job, put.name, cold=True,
+                coded=True, before=put.job | spare | {"Op": "delete"} | exactly(1))
+    return [idle, *small, put, get, multipart, calls, coded]
 
 
 def xfs_rows(size):
