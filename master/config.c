@@ -41,6 +41,9 @@ static const struct option_spec specs[] = {
      "TLS private key (default: read from the certificate file)"},
     {"tls-ca", 0, OPTION_TEXT, &parsed.tls.ca, 0, 0, NULL, "FILE",
      "CA certificates to trust (default: the system's)"},
+    {"socket-dir", 0, OPTION_TEXT, &parsed.socket_dir, 0, 0, NULL, "DIR",
+     "directory with the Unix sockets of this machine's volume servers; requires --secret "
+     "(default: use only TCP)"},
     {"max-connections", 0, OPTION_UNSIGNED, &parsed.max_connections, 1, 1000000, NULL, "N",
      "maximum connections per port; further clients get 503 (default: 4096)"},
     {"upload-pause", 0, OPTION_DURATION, &parsed.upload_pause_ms, 1, 86400000, NULL, "TIME",
@@ -439,6 +442,8 @@ static bool finish_config(struct config *config)
     if (!secret_setup(config->secret, secret_error) ||
         !secret_setup_previous(config->previous_secret, secret_error))
         return usage_error(secret_error);
+    if (drop_if_empty(&config->socket_dir) && !secret_is_set())
+        return usage_error("--socket-dir requires --secret");
     char why[HTTP_TLS_WHY_SIZE];
     if (!http_tls_setup(&config->tls, why))
         return usage_error(why);

@@ -35,6 +35,7 @@ struct config {
     unsigned grace_ms; /* How long an old version's files are kept for redirected readers. */
     unsigned long long max_value; /* The maximum object size in bytes, or 0 for no limit. */
     struct http_tls_files tls;
+    char *socket_dir; /* The directory of Unix sockets (http_local.h), or NULL. */
     unsigned max_connections;
     unsigned upload_pause_ms;   /* The idle timeout for uploads. */
     unsigned download_pause_ms; /* The idle timeout for downloads. */

@@ -26,6 +26,7 @@
 #include "common/format/network/address.h"
 #include "common/format/network/scheme.h"
 #include "common/http/client/http_client.h"
+#include "common/http/http_local.h"
 #include "master/access_log/access_log.h"
 #include "master/config.h"
 #include "master/server.h"
@@ -234,6 +235,7 @@ static int serve(struct config *config, const char *self, bool rebalance)
     log_start();
     raise_descriptor_limit();
     keep_memory_small();
+    http_local_use_directory(config->socket_dir);
     http_tls_reload_if_changed(&config->tls); /* The first check starts to track writers. */
     if (!access_log_start(config) || server_start(&server, config))
         return EXIT_FAILURE;

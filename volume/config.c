@@ -39,6 +39,9 @@ static const struct option_spec specs[] = {
     {"secret", 0, OPTION_TEXT, &parsed.secret, 0, 0, NULL, "FILE",
      "file with the cluster secret, with which requests must be signed (default: accept every "
      "request)"},
+    {"socket-dir", 0, OPTION_TEXT, &parsed.socket_dir, 0, 0, NULL, "DIR",
+     "private directory for Unix sockets, through which this machine's servers exchange objects; "
+     "requires --secret (default: use only TCP)"},
     {"dir", 'd', OPTION_TEXT, &parsed.dir, 0, 0, NULL, "DIR",
      "directory for the objects, created if necessary (required)"},
     {"master", 'm', OPTION_LIST, &parsed.masters, 0, 0, NULL, "HOST:PORT,...",
@@ -177,6 +180,14 @@ static bool validate(struct config *c)
     char why[SECRET_WHY + HTTP_TLS_WHY_SIZE];
     if (!secret_setup(c->secret, why) || !http_tls_setup(&c->tls, why)) {
         (void)fprintf(stderr, "%s: %s\n", name, why);
+        return false;
+    }
+    if (c->socket_dir && !*c->socket_dir) {
+        free(c->socket_dir);
+        c->socket_dir = NULL;
+    }
+    if (c->socket_dir && !secret_is_set()) {
+        (void)fprintf(stderr, "%s: --socket-dir requires --secret\n", name);
         return false;
     }
     address_trim_host(c->listen);

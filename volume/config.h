@@ -33,7 +33,8 @@ struct config {
     unsigned pool_threads;       /* number of I/O threads per disk */
     unsigned log_level;          /* enum log_level */
     struct http_tls_files tls;
-    char *secret; /* path of the cluster secret's file, or NULL */
+    char *secret;     /* path of the cluster secret's file, or NULL */
+    char *socket_dir; /* directory for Unix sockets (http_local.h), or NULL */
     unsigned max_connections;
     unsigned upload_pause_ms;     /* idle timeout for uploads */
     unsigned download_pause_ms;   /* idle timeout for downloads */

@@ -17,6 +17,7 @@
 #include "common/base/log.h"
 #include "common/base/notify.h"
 #include "common/base/reload.h"
+#include "common/http/http_local.h"
 #include "volume/config.h"
 #include "volume/disk/disk.h"
 #include "volume/server.h"
@@ -85,6 +86,7 @@ static int run(const struct config *config, const sigset_t *wanted)
     struct server *server;
     const struct disk *disk = config->sync == CONFIG_SYNC_FULL ? &disk_real : &disk_unsynced;
     http_tls_reload_if_changed(&config->tls); /* The first check starts to track writers. */
+    http_local_use_directory(config->socket_dir);
     if (server_start(&server, config, disk))
         return EXIT_FAILED;
     notify_manager("READY=1");

@@ -16,9 +16,11 @@
  */
 #include "volume/server.h"
 
+#include <errno.h>
 #include <pthread.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 #include <time.h>
 
 #include "common/base/beat.h"
@@ -28,6 +30,7 @@
 #include "common/base/thread.h"
 #include "common/gather/slow_sources.h"
 #include "common/http/client/http_client.h"
+#include "common/http/http_local.h"
 #include "common/http/server/http_latency.h"
 #include "common/http/server/http_server.h"
 #include "volume/config.h"
@@ -198,6 +201,29 @@ static enum status start_lane(struct server *server, unsigned i, uint16_t port)
     return http_server_start(&lane->shared.http, &options);
 }
 
+/* Gives each lane a Unix socket. A volume whose --base has a path gets none, because it may share
+ * its HOST:PORT with other volumes behind a proxy. */
+static enum status listen_locally(struct server *server)
+{
+    const struct config *config = server->service.config;
+    if (!config->socket_dir || *config->base_path)
+        return ST_OK;
+    char *base = config_base(config, server_port(server));
+    if (!base)
+        return ST_NO_MEMORY;
+    int fd = 0;
+    for (unsigned i = 0; i < server->lanes && (fd = http_local_listen(base, i)) >= 0; i++)
+        http_server_add_local(server->lane[i].shared.http, fd);
+    if (fd < 0)
+        log_event(LOG_INFO, "volume",
+                  "socket_dir=\"%s\" error=\"cannot listen there, so TCP is used: %s\"",
+                  config->socket_dir,
+                  errno == EPERM ? "it must be a directory to which only this user can write"
+                                 : strerror(errno));
+    free(base);
+    return ST_OK;
+}
+
 static void stop_if_idle(void *arg);
 
 static enum status make_lanes(struct server *server)
@@ -222,7 +248,7 @@ static enum status make_lanes(struct server *server)
         if (st)
             return st;
     }
-    return ST_OK;
+    return listen_locally(server);
 }
 
 static void *run_lane(void *arg)

@@ -17,6 +17,7 @@
  * 128 KiB, libcurl's reads are short, and a relay needs a third more CPU time. At a round-trip time
  * of NEARBY_RTT_US, one connection can still receive about 600 MB per second. */
 enum { RECEIVE_BUFFER = 208 * 1024, NEARBY_RTT_US = 500 };
+enum { NO_PORT = 65536 }; /* Stands for the port of a Unix socket, and matches no real one. */
 
 struct http_socket {
     struct http_sockets *sockets;
@@ -70,7 +71,7 @@ int http_sockets_open(struct http_sockets *sockets, int family, int type, int pr
     /* libcurl may have closed an earlier socket with this descriptor without its close callback. */
     http_sockets_forget(sockets, fd);
     entry->ours = true;
-    entry->port = 0;
+    entry->port = family == AF_UNIX ? NO_PORT : 0;
     sockets->open_count++;
     return fd;
 }

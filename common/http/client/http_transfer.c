@@ -4,6 +4,7 @@
  * steps:
  *
  *   http_transfer_start  the request is handed to libcurl as options
+ *   set_route            the call is pointed at a Unix socket (http_local.h), or at the network
  *   resolve              the addresses of the host are looked up, without blocking
  *   try_next_address     libcurl reuses or opens a connection to one of them
  *   on_*                 libcurl reports progress, reads the request body, returns the response
@@ -35,11 +36,14 @@
 #include <unistd.h>
 
 #include "common/format/network/address.h"
+#include "common/format/objects/key.h"
 #include "common/http/client/http_call.h"
 #include "common/http/client/http_congestion.h"
 #include "common/http/client/http_sockets.h"
+#include "common/http/http_local.h"
 #include "common/http/http_tls.h"
 #include "common/http/tls_records.h"
+#include "common/protocol/routes.h"
 
 enum {
     /* libcurl allocates its buffers for each request. They are smaller than the master's
@@ -87,6 +91,8 @@ struct progress {
     uint64_t sampled_ms; /* When the call began, or was last sampled for congestion. */
     uint64_t unacked_ms; /* When the overdue call last had unacknowledged packets, or 0. */
     bool only_reads;     /* The method is GET or HEAD. */
+    bool is_local;       /* The call uses a Unix socket. */
+    int opened_fd;       /* The socket that was last opened for the call. */
     char addresses[HTTP_NAMES_ADDRESSES];
     const char *address, *next_address; /* These point into `addresses`, or are NULL. */
     int fd;                             /* The socket that libcurl last used, or -1. */
@@ -130,6 +136,7 @@ struct http_transfer {
 struct http_transfers {
     struct loop *loop;
     CURLM *multi;
+    CURLU *local_url; /* The URL of all calls through Unix sockets. It turns TLS off. */
     struct http_sockets sockets;
     struct loop_timer *timer; /* Runs libcurl's timeout. */
     struct loop_later later;  /* Replaces `timer` if the timeout is zero. */
@@ -159,6 +166,13 @@ void http_client_limit_receive_buffers(void)
 #define SET(option, value) (curl_easy_setopt(transfer->easy, CURLOPT_##option, value) == CURLE_OK)
 
 static void try_next_address(struct http_transfer *transfer);
+static void fall_back_to_tcp(struct http_transfer *transfer);
+
+/* Returns the server's HOST:PORT. */
+static const char *authority(const struct http_transfer *transfer)
+{
+    return strchr(transfer->origin, '/') + 2;
+}
 
 /* Returns whether an HTTP proxy forwards the request itself. HTTPS requests and SOCKS proxies use a
  * tunnel instead. */
@@ -203,7 +217,8 @@ static void leave_libcurl(struct http_transfer *transfer)
 
 /* Makes the connection end with a TCP reset, which discards unsent data. After a normal close, the
  * kernel would keep sending the request for minutes. A failed write could then reach a volume
- * server long after the master has cleaned up after it. */
+ * server long after the master has cleaned up after it. A Unix socket has no unsent data, because
+ * a write puts it straight into the server's queue. */
 static void reset_on_close(const struct http_transfer *transfer)
 {
     const struct linger reset = {.l_onoff = 1, .l_linger = 0};
@@ -217,8 +232,9 @@ bool http_transfer_has_reached_server(const struct http_transfer *transfer)
     int unacknowledged;
     (void)curl_easy_getinfo(transfer->easy, CURLINFO_SIZE_UPLOAD_T, &sent);
     return transfer->now.stage == EXCHANGING && sent >= transfer->call->spec.body_length &&
-           has_socket(transfer) && !ioctl(transfer->now.fd, SIOCOUTQ, &unacknowledged) &&
-           !unacknowledged;
+           has_socket(transfer) &&
+           (transfer->now.is_local || /* SIOCOUTQ would count what the server has not read yet. */
+            (!ioctl(transfer->now.fd, SIOCOUTQ, &unacknowledged) && !unacknowledged));
 }
 
 static void drop_received(struct http_transfer *transfer)
@@ -355,6 +371,8 @@ static void handle_result(struct http_transfer *transfer, CURLcode code)
         finish(transfer, code == CURLE_OPERATION_TIMEDOUT ? ST_PEER_TIMEOUT
                          : code || !call->response.status ? ST_PEER
                                                           : ST_OK);
+    } else if (now->is_local) { /* The connection has failed before anything was sent on it. */
+        fall_back_to_tcp(transfer);
     } else if (now->stage == CONNECTING && now->next_address &&
                loop_now_ms() < now->connect_deadline_ms) {
         try_next_address(transfer);
@@ -501,7 +519,13 @@ static curl_socket_t on_open_socket(void *arg, curlsocktype kind UNUSED, struct 
     unsigned timeout_ms = transfer->call->spec.connect_timeout_ms;
     if (!may_send(transfer))
         return CURL_SOCKET_BAD;
+    /* libcurl connects to the changed address, but pools the connection under the first one. */
+    if (now->is_local && !http_local_choose((void *)&to->addr, authority(transfer))) {
+        enter(transfer, CONNECTING);
+        return CURL_SOCKET_BAD;
+    }
     int fd = http_sockets_open(&transfer->all->sockets, to->family, to->socktype, to->protocol);
+    now->opened_fd = fd;
     bool exhausted =
         fd < 0 && (errno == EMFILE || errno == ENFILE || errno == ENOMEM || errno == ENOBUFS);
     now->socket_error = exhausted ? errno : 0;
@@ -542,7 +566,7 @@ static CURLcode on_tls_setup(CURL *easy UNUSED, void *context, void *arg)
 static bool is_stale(struct http_transfer *transfer, int local_port)
 {
     return transfer->now.stage == QUEUED && !transfer->call->repeatable &&
-           strncmp(transfer->origin, "https:", 6) == 0 &&
+           !transfer->now.is_local && strncmp(transfer->origin, "https:", 6) == 0 &&
            http_sockets_is_stale(&transfer->all->sockets, local_port);
 }
 
@@ -554,6 +578,8 @@ static int on_connected(void *arg, char *address, char *local_address UNUSED, in
     now->stale = is_stale(transfer, local_port);
     if (now->stale || !may_send(transfer))
         return CURL_PREREQFUNC_ABORT;
+    if (now->is_local && now->stage == CONNECTING && !http_local_approve(now->opened_fd))
+        return CURL_PREREQFUNC_ABORT; /* libcurl closes the connection. */
     if (now->address && now->connect_deadline_ms)
         http_names_prefer(transfer->host, address);
     now->connect_deadline_ms = 0;
@@ -850,7 +876,8 @@ static void resolve(struct http_transfer *transfer)
     struct progress *now = &transfer->now;
     struct in_addr numeric;
     int error;
-    if (proxy || strchr(transfer->host, ':') || inet_pton(AF_INET, transfer->host, &numeric) == 1) {
+    if (proxy || now->is_local || strchr(transfer->host, ':') ||
+        inet_pton(AF_INET, transfer->host, &numeric) == 1) {
         try_next_address(transfer);
         return;
     }
@@ -866,6 +893,33 @@ static void resolve(struct http_transfer *transfer)
                        gai_strerror(name == HTTP_NAME_PENDING ? EAI_AGAIN : error));
         fail_later(transfer, ST_UNAVAILABLE);
     }
+}
+
+/* Selects the server's Unix socket if `may_be_local` is set and there is one, otherwise TCP. */
+static bool set_route(struct http_transfer *transfer, bool may_be_local)
+{
+    struct sockaddr_un name;
+    bool is_local = may_be_local && http_local_find(&name, authority(transfer));
+    transfer->now.is_local = is_local;
+    return SET(CURLU, is_local ? transfer->all->local_url : transfer->url) &&
+           SET(UNIX_SOCKET_PATH, is_local ? name.sun_path : NULL);
+}
+
+static void fall_back_to_tcp(struct http_transfer *transfer)
+{
+    leave_libcurl(transfer);
+    transfer->now.connect_deadline_ms = 0;
+    if (set_route(transfer, false))
+        resolve(transfer);
+    else
+        fail_later(transfer, ST_NO_MEMORY);
+}
+
+/* Only requests for objects may use a Unix socket. Health checks stay on the network, because they
+ * vouch for the address and the certificate that clients get. */
+static bool is_for_objects(const char *target)
+{
+    return !key_is_admin(target, strlen(target)) || strcmp(target, ROUTE_BATCH) == 0;
 }
 
 /* Sets libcurl's URL to the origin. The path is set separately as the request target, because
@@ -964,7 +1018,8 @@ static bool set_request(struct http_transfer *transfer)
     transfer->now.only_reads = !strcmp(method, "GET") || !strcmp(method, "HEAD");
     transfer->now.buffer_size = download_buffer_size(transfer);
     bool fresh = spec->new_connection || (is_forwarded(transfer) && !transfer->call->repeatable);
-    return SET(FRESH_CONNECT, (long)fresh) && set_target(transfer, target) &&
+    return set_route(transfer, !proxy && !spec->no_signing && is_for_objects(target)) &&
+           SET(FRESH_CONNECT, (long)fresh) && set_target(transfer, target) &&
            set_headers(transfer, strchr(rest, '\n') + 1) && SET(CUSTOMREQUEST, method) &&
            SET(POSTFIELDS, NULL) && SET(HTTPGET, 1L) &&
            SET(BUFFERSIZE, (long)transfer->now.buffer_size) &&
@@ -976,15 +1031,15 @@ static bool set_request(struct http_transfer *transfer)
  * certificates come from http_tls_trust(), because libcurl would load them for each connection. */
 static bool set_fixed_options(struct http_transfer *transfer)
 {
-    return SET(PRIVATE, transfer) && SET(CURLU, transfer->url) &&
-           SET(ERRORBUFFER, transfer->error) && SET(NOSIGNAL, 1L) && SET(QUICK_EXIT, 1L) &&
-           SET(PROTOCOLS_STR, "http,https") && SET(HTTP_VERSION, (long)CURL_HTTP_VERSION_1_1) &&
-           SET(PROXY, proxy ? proxy : "") && SET(NOPROXY, "") &&
-           SET(SUPPRESS_CONNECT_HEADERS, 1L) && SET(MAXAGE_CONN, (long)IDLE_SECONDS) &&
-           SET(CAINFO, NULL) && SET(CAPATH, NULL) && SET(SSL_SESSIONID_CACHE, 0L) &&
-           SET(SSLVERSION, (long)CURL_SSLVERSION_TLSv1_2) && SET(SSL_CTX_FUNCTION, on_tls_setup) &&
-           SET(SSL_CTX_DATA, transfer) && SET(OPENSOCKETFUNCTION, on_open_socket) &&
-           SET(OPENSOCKETDATA, transfer) && SET(CLOSESOCKETFUNCTION, on_close_socket) &&
+    return SET(PRIVATE, transfer) && SET(ERRORBUFFER, transfer->error) && SET(NOSIGNAL, 1L) &&
+           SET(QUICK_EXIT, 1L) && SET(PROTOCOLS_STR, "http,https") &&
+           SET(HTTP_VERSION, (long)CURL_HTTP_VERSION_1_1) && SET(PROXY, proxy ? proxy : "") &&
+           SET(NOPROXY, "") && SET(SUPPRESS_CONNECT_HEADERS, 1L) &&
+           SET(MAXAGE_CONN, (long)IDLE_SECONDS) && SET(CAINFO, NULL) && SET(CAPATH, NULL) &&
+           SET(SSL_SESSIONID_CACHE, 0L) && SET(SSLVERSION, (long)CURL_SSLVERSION_TLSv1_2) &&
+           SET(SSL_CTX_FUNCTION, on_tls_setup) && SET(SSL_CTX_DATA, transfer) &&
+           SET(OPENSOCKETFUNCTION, on_open_socket) && SET(OPENSOCKETDATA, transfer) &&
+           SET(CLOSESOCKETFUNCTION, on_close_socket) &&
            SET(CLOSESOCKETDATA, &transfer->all->sockets) && SET(PREREQFUNCTION, on_connected) &&
            SET(PREREQDATA, transfer) && SET(READFUNCTION, on_read) && SET(READDATA, transfer) &&
            SET(HEADERFUNCTION, on_header) && SET(HEADERDATA, transfer) &&
@@ -1061,7 +1116,9 @@ struct http_transfers *http_transfers_new(struct loop *loop, unsigned max_idle)
     all->later = (struct loop_later){.fn = run_timeouts, .arg = all};
     all->timer = loop_timer_new(loop, run_timeouts, all);
     all->multi = curl_multi_init();
-    if (all->timer && all->multi &&
+    all->local_url = curl_url();
+    if (all->timer && all->multi && all->local_url &&
+        !curl_url_set(all->local_url, CURLUPART_URL, "http://localhost", 0) &&
         !curl_multi_setopt(all->multi, CURLMOPT_SOCKETFUNCTION, on_watch_socket) &&
         !curl_multi_setopt(all->multi, CURLMOPT_SOCKETDATA, all) &&
         !curl_multi_setopt(all->multi, CURLMOPT_TIMERFUNCTION, on_set_timer) &&
@@ -1083,6 +1140,7 @@ void http_transfers_free(struct http_transfers *all)
         transfer_free(transfer);
     }
     (void)curl_multi_cleanup(all->multi);
+    curl_url_cleanup(all->local_url);
     http_sockets_free(&all->sockets);
     loop_later_clear(all->loop, &all->later);
     loop_timer_free(all->timer);

@@ -30,6 +30,7 @@
 #include "common/base/log.h"
 #include "common/format/network/scheme.h"
 #include "common/format/objects/key.h"
+#include "common/http/http_local.h"
 #include "common/protocol/headers.h"
 
 enum {
@@ -45,6 +46,11 @@ enum {
     /* A read into a sink's own memory leaves nothing to keep, so it may be larger. */
     SINK_READ_MAX = 256 * 1024
 };
+
+bool http_peer_needs_tls(const char *peer)
+{
+    return url_scheme_is_tls() && strcmp(peer, HTTP_LOCAL_PEER) != 0;
+}
 
 /* --- Changing phase and closing --- */
 
@@ -376,7 +382,7 @@ static void begin_request(struct http_conn *conn, size_t len, enum status refusa
         log_event(LOG_DEBUG, "http", "request=%s peer=%s refused=\"%s\"", req->id, conn->peer,
                   status_text(st));
         req->body = HTTP_BODY_BROKEN;
-        bool plain = !conn->tls && url_scheme_is_tls() && !http_conn_is_embedded(conn);
+        bool plain = !conn->tls && http_peer_needs_tls(conn->peer) && !http_conn_is_embedded(conn);
         if (plain)
             http_reply_header(req, HEADER_TLS, "required");
         const char *why = st == ST_BAD_REQUEST ? http_malformed_why(&req->head) : NULL;
@@ -547,7 +553,7 @@ bool http_conn_new(struct http_server *server, int socket, const char *peer, boo
     struct http_conn *conn = calloc(1, sizeof *conn);
     if (!conn)
         return false;
-    if (url_scheme_is_tls() && !(conn->tls = http_tls_accept(socket))) {
+    if (http_peer_needs_tls(peer) && !(conn->tls = http_tls_accept(socket))) {
         free(conn);
         return false;
     }

@@ -143,15 +143,22 @@ struct http_conn {
     char peer[64]; /* "address:port" */
 };
 
+struct http_listener {
+    struct http_server *server;
+    int socket;               /* -1 if there is none, or once the server is draining. */
+    struct loop_watch *watch; /* NULL while accepting is suspended. */
+};
+
+enum { HTTP_LISTENER_LOCAL, HTTP_LISTENER_TCP, HTTP_LISTENERS };
+
 /* Only the loop's thread uses a server, so nothing is locked. Other threads may read `stats`. */
 struct http_server {
     struct http_server_options options;
     struct http_server_stats stats;
     TAILQ_HEAD(, http_conn) conns;
-    bool draining;                   /* Every connection closes after its current response. */
-    int listener;                    /* The listening socket, or -1 once the server is draining. */
-    struct loop_watch *accept_watch; /* NULL while accepting is suspended. */
-    bool accept_failing;             /* A failure to accept has been logged and still persists. */
+    bool draining; /* Every connection closes after its current response. */
+    struct http_listener listeners[HTTP_LISTENERS];
+    bool accept_failing; /* A failure to accept has been logged and still persists. */
     struct loop_timer *sweep;
     unsigned sweep_ms;
     uint64_t last_id; /* The counter for request IDs. */
@@ -175,6 +182,8 @@ static inline bool http_conn_is_open(const struct http_conn *conn)
 
 /* --- http_conn.c --- */
 
+/* Returns whether the server uses TLS, and the peer is not on a Unix socket (http_local.h). */
+bool http_peer_needs_tls(const char *peer);
 /* Creates a connection that takes ownership of the socket. Returns false if memory runs out, and
  * the caller must then close the socket. */
 bool http_conn_new(struct http_server *server, int socket, const char *peer,

@@ -14,7 +14,7 @@
 #include <unistd.h>
 
 #include "common/base/log.h"
-#include "common/format/network/scheme.h"
+#include "common/http/http_local.h"
 #include "common/http/server/http_conn.h"
 #include "common/http/server/http_listen.h"
 
@@ -85,6 +85,21 @@ static void check_timeouts(struct http_conn *conn)
 
 static void accept_some(void *arg, bool readable UNUSED, bool writable UNUSED);
 
+/* Watches every listening socket that is not watched yet. Returns false if memory runs out. */
+static bool resume_accepting(struct http_server *server)
+{
+    bool ok = true;
+    for (size_t i = 0; i < HTTP_LISTENERS; i++) {
+        struct http_listener *listener = &server->listeners[i];
+        if (listener->socket < 0 || listener->watch)
+            continue;
+        listener->watch = loop_watch_new(server->options.loop, listener->socket, true, false,
+                                         accept_some, listener);
+        ok = ok && listener->watch;
+    }
+    return ok;
+}
+
 /* Checks the timeouts of all connections. One timer is enough, because the timeouts need not be
  * precise. Also resumes accepting if that was suspended; new clients wait in the kernel's queue
  * meanwhile. */
@@ -94,11 +109,7 @@ static void sweep(void *arg)
     struct http_conn *conn;
     for (conn = TAILQ_FIRST(&server->conns); conn; conn = TAILQ_NEXT(conn, entry))
         check_timeouts(conn);
-    if (!server->accept_watch && !server->draining)
-        server->accept_watch = loop_watch_new(server->options.loop, server->listener, true, false,
-                                              accept_some, server);
-    loop_timer_set(server->sweep,
-                   server->accept_watch || server->draining ? server->sweep_ms : RETRY_MS);
+    loop_timer_set(server->sweep, resume_accepting(server) ? server->sweep_ms : RETRY_MS);
 }
 
 /* --- Evicting connections --- */
@@ -163,8 +174,9 @@ static void admit(struct http_server *server, int socket, const struct sockaddr_
     static const char busy[] = "HTTP/1.1 503 Service Unavailable\r\nConnection: close\r\n"
                                "Retry-After: 1\r\nContent-Length: 0\r\n\r\n";
     uint64_t limit = server->options.max_connections;
-    char peer[64];
-    write_peer(peer, sizeof peer, address);
+    char peer[64] = HTTP_LOCAL_PEER;
+    if (address->sin6_family != AF_UNIX)
+        write_peer(peer, sizeof peer, address);
     if (server->stats.connections >= limit)
         (void)evict_connection(server);
     if (server->stats.connections < limit + server->options.admin_reserve) {
@@ -176,30 +188,35 @@ static void admit(struct http_server *server, int socket, const struct sockaddr_
     }
     server->stats.refused++;
     /* The 503 is sent only if that needs no waiting and no TLS handshake. */
-    if (!url_scheme_is_tls())
+    if (!http_peer_needs_tls(peer))
         (void)send(socket, busy, sizeof busy - 1, MSG_NOSIGNAL | MSG_DONTWAIT);
     (void)close(socket);
 }
 
-static int next_socket(struct http_server *server, struct sockaddr_in6 *address)
+static int next_socket(const struct http_listener *listener, struct sockaddr_in6 *address)
 {
-    socklen_t len = sizeof *address; /* This also fits an IPv4 address. */
-    return accept4(server->listener, (struct sockaddr *)address, &len,
+    socklen_t len =
+        sizeof *address; /* This also fits an IPv4 address, and the family of a Unix socket. */
+    return accept4(listener->socket, (struct sockaddr *)address, &len,
                    SOCK_NONBLOCK | SOCK_CLOEXEC);
 }
 
 /* Accepts one connection, and returns whether to try another. Returns false if none is waiting, or
  * if descriptors or memory have run out. Other errors of accept4() concern only a single
  * connection, and are ignored. */
-static bool accept_one(struct http_server *server)
+static bool accept_one(struct http_listener *listener)
 {
+    struct http_server *server = listener->server;
     struct sockaddr_in6 address = {0};
-    int fd = next_socket(server, &address);
+    int fd = next_socket(listener, &address);
     if (fd < 0 && (errno == EMFILE || errno == ENFILE) && evict_connection(server))
-        fd = next_socket(server, &address);
+        fd = next_socket(listener, &address);
     if (fd >= 0) {
         server->accept_failing = false;
-        admit(server, fd, &address);
+        if (address.sin6_family != AF_UNIX || http_local_approve(fd))
+            admit(server, fd, &address);
+        else
+            (void)close(fd);
         return true;
     }
     if (errno != EMFILE && errno != ENFILE && errno != ENOBUFS && errno != ENOMEM)
@@ -209,8 +226,8 @@ static bool accept_one(struct http_server *server)
                   "port=%u error=\"cannot accept connections, so they stay queued: %s\"",
                   server->options.port, strerror(errno));
     server->accept_failing = true;
-    loop_watch_free(server->accept_watch);
-    server->accept_watch = NULL;
+    loop_watch_free(listener->watch);
+    listener->watch = NULL;
     loop_timer_set(server->sweep, RETRY_MS);
     return false;
 }
@@ -258,19 +275,23 @@ enum status http_server_start(struct http_server **started,
     TAILQ_INIT(&server->conns);
     server->number = atomic_fetch_add(&servers, 1) + 1;
     server->sweep = loop_timer_new(options->loop, sweep, server);
-    server->listener =
+    int tcp =
         http_listen(options->listen, options->port, options->exclusive, &server->options.port);
-    if (server->listener >= 0)
-        server->accept_watch =
-            loop_watch_new(options->loop, server->listener, true, false, accept_some, server);
-    if (!server->sweep || !server->accept_watch) {
-        enum status st = server->listener < 0 ? ST_IO : ST_NO_MEMORY;
+    server->listeners[HTTP_LISTENER_TCP] = (struct http_listener){.server = server, .socket = tcp};
+    server->listeners[HTTP_LISTENER_LOCAL] = (struct http_listener){.server = server, .socket = -1};
+    if (tcp < 0 || !server->sweep || !resume_accepting(server)) {
         http_server_free(server);
-        return st;
+        return tcp < 0 ? ST_IO : ST_NO_MEMORY;
     }
     loop_timer_set(server->sweep, server->sweep_ms);
     *started = server;
     return ST_OK;
+}
+
+void http_server_add_local(struct http_server *server, int socket)
+{
+    server->listeners[HTTP_LISTENER_LOCAL].socket = socket;
+    (void)resume_accepting(server); /* After a failure, sweep() tries again. */
 }
 
 uint16_t http_server_port(const struct http_server *server)
@@ -295,6 +316,21 @@ void http_stats_add(struct http_server_stats *sum, const struct http_server_stat
         sum->responses[i] += stats->responses[i];
 }
 
+/* The Unix socket is removed while this process still has the TCP port. After that, the file might
+ * belong to a successor. */
+static void stop_listening(struct http_server *server)
+{
+    if (server->listeners[HTTP_LISTENER_LOCAL].socket >= 0)
+        http_local_unlink(server->listeners[HTTP_LISTENER_LOCAL].socket);
+    for (size_t i = 0; i < HTTP_LISTENERS; i++) {
+        struct http_listener *listener = &server->listeners[i];
+        loop_watch_free(listener->watch);
+        if (listener->socket >= 0)
+            (void)close(listener->socket);
+        *listener = (struct http_listener){.server = server, .socket = -1};
+    }
+}
+
 void http_server_drain(struct http_server *server)
 {
     struct http_conn *conn;
@@ -302,13 +338,13 @@ void http_server_drain(struct http_server *server)
         return;
     /* Closing the listener would reset the queued connections, although their clients are already
      * connected. So they are accepted first. */
-    for (int i = 0; i < SOMAXCONN && accept_one(server); i++)
-        continue;
+    for (size_t i = 0; i < HTTP_LISTENERS; i++) {
+        struct http_listener *listener = &server->listeners[i];
+        for (int n = 0; n < SOMAXCONN && listener->socket >= 0 && accept_one(listener); n++)
+            continue;
+    }
     server->draining = true;
-    loop_watch_free(server->accept_watch);
-    server->accept_watch = NULL;
-    (void)close(server->listener);
-    server->listener = -1;
+    stop_listening(server);
     for (conn = TAILQ_FIRST(&server->conns); conn; conn = TAILQ_NEXT(conn, entry))
         http_conn_drain(conn);
 }
@@ -327,9 +363,7 @@ void http_server_free(struct http_server *server)
 {
     if (!server)
         return;
-    loop_watch_free(server->accept_watch);
-    if (server->listener >= 0)
-        (void)close(server->listener);
+    stop_listening(server);
     while (!TAILQ_EMPTY(&server->conns))
         http_conn_free(TAILQ_FIRST(&server->conns));
     loop_timer_free(server->sweep);

@@ -3,7 +3,7 @@
  * Handlers use http_request.h. Everything runs on the loop's thread.
  *
  * The process must ignore SIGPIPE, because sendfile() can raise it. If the process has a
- * certificate (http_tls.h), all of its servers require TLS.
+ * certificate (http_tls.h), all of its servers require TLS on their TCP ports.
  *
  * larder-design(7), 'HTTP', explains why the server does not use evhttp. It does not use
  * bufferevents either. In libevent 2.1, they read 4 KiB at a time, call FIONREAD before each read,
@@ -73,6 +73,9 @@ struct http_server_stats {
  * runs. */
 enum status http_server_start(struct http_server **started,
                               const struct http_server_options *options) MUST_CHECK;
+/* Makes the server also accept connections from a socket of http_local_listen(), which it then
+ * owns. They count towards the same limits. Call this at most once, before the loop runs. */
+void http_server_add_local(struct http_server *server, int socket);
 /* Returns the port on which the server listens, even if port 0 was requested. */
 uint16_t http_server_port(const struct http_server *server);
 /* Returns the live counters, which any thread may read. */

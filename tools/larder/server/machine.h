@@ -34,6 +34,7 @@
 #include "tools/larder/server/network/network.h"
 #include "tools/larder/server/network/peers.h"
 #include "tools/larder/server/options/variables.h"
+#include "tools/larder/server/processes/socket_dir.h"
 #include "tools/larder/server/security/access_keys.h"
 #include "tools/larder/server/security/provisions.h"
 #include "tools/larder/server/security/root_key.h"
@@ -134,6 +135,7 @@ struct machine {
     struct root_key root_key;
     struct provisions provisions;
     char webhooks[FILE_PATH_SIZE]; /* The master's file of webhook targets, or "". */
+    struct socket_dir sockets;
 
     struct http_fetcher *fetcher; /* The client for requests to the master, or NULL. */
 };

@@ -435,11 +435,14 @@ enum supervisor_end supervisor_run(struct machine *machine)
     supervisor.services = (struct services){.machine = machine, .parts = supervisor.parts};
     supervisor.failover.services = supervisor.failover.returning.services = &supervisor.services;
     supervisor.parts->home = directories_home(machine);
+    if (machine->paths.secret[0])
+        socket_dir_create(&machine->sockets);
     bool started = start_servers(&supervisor) && await_store(&supervisor);
     bool again = started && keep_running(&supervisor);
     disk_watch_free(&supervisor.disk_watch);
     announcer_free(supervisor.failover.announcer);
     parts_stop(supervisor.parts);
+    socket_dir_remove(&machine->sockets);
     again = again || supervisor.parts->is_covered;
     if (supervisor.parts->is_covered)
         output_error("another disk has appeared at %s, so this machine has stopped using the "

@@ -111,6 +111,7 @@ void programs_master(const struct machine *machine, struct child *child)
         add_text(child, "access-log-dir", options->access_log_dir);
     else
         child_add(child, "--access-log-dir=%s/access-log", directories_home(machine)->path);
+    add_text(child, "socket-dir", machine->sockets.path);
     add_text(child, "config", options->master_config);
     add_listener_options(machine, child, machine->port);
     add_client_options(machine, child);
@@ -174,6 +175,7 @@ void programs_volume(const struct machine *machine, const struct disk *disk, str
     if (machine->options->encrypted_disks)
         child_add(child, "--encrypted-disks");
     add_text(child, "log-level", machine->options->log_level);
+    add_text(child, "socket-dir", machine->sockets.path);
     add_text(child, "config", machine->options->volume_config);
     add_listener_options(machine, child, addresses_port(machine, disk));
     add_client_options(machine, child);

@@ -1,0 +1,88 @@
+/* Creates and removes the directory for Unix sockets; see socket_dir.h. */
+#include "tools/larder/server/processes/socket_dir.h"
+
+#include <dirent.h>
+#include <fcntl.h>
+#include <glob.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/file.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "tools/larder/server/processes/child.h"
+
+#define PREFIX "/dev/shm/larder-sockets."
+
+enum { PROBE_TIMEOUT_MS = 10000, ATTEMPTS = 3 };
+
+/* Releases up to 1.3.0 refuse the option, and quote it, before they come to --version. */
+static bool knows_option(const char *program)
+{
+    struct child child = {0};
+    child_set_program(&child, program, program);
+    if (!buf_ok(&child.arguments) || access(child.arguments.data, X_OK)) {
+        child_free(&child);
+        return false; /* This is reported when the program is needed. */
+    }
+    child_add(&child, "--socket-dir=/");
+    child_add(&child, "--version");
+    const char *output = child_read_output(&child, PROBE_TIMEOUT_MS);
+    bool knows = *output && !strstr(output, "socket-dir");
+    child_free(&child);
+    return knows;
+}
+
+/* Returns a locked descriptor, or -1 if the directory is in use, is gone, or is another user's. */
+static int lock_directory(const char *path)
+{
+    struct stat info;
+    int fd = open(path, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+    if (fd < 0 || (!flock(fd, LOCK_EX | LOCK_NB) && !fstat(fd, &info) && info.st_nlink &&
+                   info.st_uid == geteuid()))
+        return fd;
+    (void)close(fd);
+    return -1;
+}
+
+/* Takes ownership of `fd`, which may be -1. */
+static void remove_locked(const char *path, int fd)
+{
+    if (fd < 0)
+        return;
+    DIR *files = fdopendir(fd);
+    for (const struct dirent *file; files && (file = readdir(files));)
+        if (file->d_type == DT_SOCK)
+            (void)unlinkat(fd, file->d_name, 0);
+    (void)rmdir(path);
+    (void)(files ? closedir(files) : close(fd));
+}
+
+static void remove_abandoned(void)
+{
+    glob_t found = {0};
+    if (!glob(PREFIX "??????", GLOB_NOSORT, NULL, &found))
+        for (size_t i = 0; i < found.gl_pathc; i++)
+            remove_locked(found.gl_pathv[i], lock_directory(found.gl_pathv[i]));
+    globfree(&found);
+}
+
+void socket_dir_create(struct socket_dir *dir)
+{
+    remove_abandoned();
+    bool is_usable = knows_option("larder-volume") && knows_option("larder-master");
+    /* Another supervisor may take the new directory for an abandoned one before it is locked. */
+    for (int i = 0; is_usable && i < ATTEMPTS; i++) {
+        (void)stpcpy(dir->path, PREFIX "XXXXXX");
+        if (mkdtemp(dir->path) && (dir->fd = lock_directory(dir->path)) >= 0)
+            return;
+    }
+    dir->path[0] = '\0';
+}
+
+void socket_dir_remove(struct socket_dir *dir)
+{
+    if (dir->path[0])
+        remove_locked(dir->path, dir->fd);
+    dir->path[0] = '\0';
+}
