@@ -1,7 +1,10 @@
 """With FAULTS_SECURE=1 every store has credentials, a secret and TLS. Its clients have an access key,
 and follow redirects by their tickets alone; what inspects a store signs with the secret."""
+import atexit
 import http.client
 import os
+import shutil
+import tempfile
 
 import means  # noqa: F401  first: it says where the harness is
 import access
@@ -22,6 +25,14 @@ if ON:
     _accounts = "%s %s read,write\n%s %s admin\n" % (*CLIENT, *ADMIN)
     MASTER = VOLUME + ["--credentials", access.file_with(_accounts)]
     os.environ.update(LARDER_TLS_CA=_ca.cert, LARDER_SECRET_FILE=_secret.path)
+    _sockets = tempfile.mkdtemp(prefix="larder-faults.", dir="/dev/shm")
+    atexit.register(shutil.rmtree, _sockets, ignore_errors=True)
+
+
+def socket_options(name, argv):
+    """Returns the options with which a server uses Unix sockets, as under `larder server`. The first
+    volume server stays on TCP, so that the faults hit both paths, and a proxy can stand before it."""
+    return ["--socket-dir=" + _sockets] if ON and "--secret" in argv and name != "volume1" else []
 
 
 def let_in(argv):

@@ -49,6 +49,8 @@ class Store(Cluster):
     def _command(self, name, argv):
         """What is really run: with an environment, in a namespace."""
         secure.let_in(argv)
+        if not self.hosts:  # Unix sockets would bypass the faults of the links between hosts.
+            argv = argv + secure.socket_options(name, argv)
         argv = ["env"] + ["%s=%s" % pair for pair in self.environment.items()] + argv
         return self.hosts.command(name, argv) if self.hosts else argv
 

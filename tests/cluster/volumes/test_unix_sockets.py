@@ -1,0 +1,320 @@
+"""The servers of one machine exchange objects through Unix sockets, and use TCP if they cannot."""
+import os
+import re
+import shutil
+import signal
+import socket
+import subprocess
+import tempfile
+import unittest
+from contextlib import contextmanager
+from pathlib import Path
+
+import http11
+import timing
+from access import Secret
+from certificates import Authority
+from harness import BIN, SLOW, ClusterTest, Raw, fetch, file_path, poll
+from supervised import ServerTest
+
+MIB = 1 << 20
+LARGE = os.urandom(3 * MIB)
+NOBODY = 65534
+KEY = ["LARDER_ROOT_USER=root", "LARDER_ROOT_PASSWORD=root-password"]
+needs_root = unittest.skipIf(os.getuid(), "only root can act as another user")
+
+
+def ss(*arguments):
+    return subprocess.run(["ss", "-Hn", *arguments], check=True, capture_output=True, text=True).stdout
+
+
+def tcp_bytes(volume):
+    """Returns the bytes that have passed through the open TCP connections of a volume server."""
+    listing = ss("-ti", "sport", "=", f":{volume.port}")
+    return sum(map(int, re.findall(r"bytes_(?:received|acked):(\d+)", listing)))
+
+
+def accepted(directory):
+    """Returns the name, the unread bytes and the unsent bytes of each accepted connection."""
+    rows = map(str.split, ss("-x", "state", "established").splitlines())
+    return [(row[3], int(row[1]), int(row[2])) for row in rows if row[3].startswith(f"{directory}/")]
+
+
+@contextmanager
+def as_nobody():
+    os.seteuid(NOBODY)
+    try:
+        yield
+    finally:
+        os.seteuid(0)
+
+
+class Local(Raw):
+    def __init__(self, path):
+        self.sock, self.buffer = socket.socket(socket.AF_UNIX), b""
+        self.sock.settimeout(30 * SLOW)
+        self.sock.connect(str(path))
+
+
+@unittest.skipUnless(shutil.which("ss"), "needs ss")
+class SocketTest(ClusterTest):
+    @classmethod
+    def setUpClass(cls):
+        cls.secret, cls.tls = Secret(), Authority().options()
+
+    def start(self, volumes=1, master=(), volume=(), subdirectory="", sockets=True):
+        top = Path(tempfile.mkdtemp(prefix="larder-test.", dir="/dev/shm"))
+        self.addCleanup(shutil.rmtree, top, ignore_errors=True)
+        self.dir = top / subdirectory
+        self.dir.mkdir(0o700, exist_ok=True)
+        options = [*self.tls, *self.secret.options, f"--socket-dir={self.dir if sockets else ''}"]
+        with timing.racing():
+            self.store = self.new_cluster(volumes=volumes, subvolumes=1, start=False,
+                                          master_options=[*options, "--relay", *master],
+                                          volume_options=[*options, "--threads=1", *volume])
+        for server in self.store.servers():
+            http11.SIGNERS[server.port] = self.secret.sign
+        for server in self.store.volumes:
+            server.start()
+        self.store.start_master()
+        self.volume = self.store.volumes[0]
+        self.path = self.dir / f"{self.volume.address}.0"
+
+    def round_trip(self):
+        """Stores and reads objects, and returns the way by which they have travelled."""
+        before = tcp_bytes(self.volume)
+        for body in b"small", LARGE:
+            key = self.key()
+            self.expect(self.store.put(key, body), 201)
+            self.assertEqual(self.expect(self.store.request("GET", key, follow=False), 200).body, body)
+        return "tcp" if tcp_bytes(self.volume) - before > MIB else "unix"
+
+    def signed(self, server, method, target, body=b""):
+        headers = {"Host": server.address, "Content-Length": len(body),
+                   **self.secret.sign(method, server.address, target, {})}
+        lines = "".join(f"{name}: {value}\r\n" for name, value in headers.items())
+        return f"{method} {target} HTTP/1.1\r\n{lines}\r\n".encode() + body
+
+    def replace_socket(self):
+        self.path.unlink()
+        listener = self.enterContext(socket.socket(socket.AF_UNIX))
+        listener.bind(str(self.path))
+        return listener
+
+    def restart_master(self):
+        """Ends the master's open connections."""
+        self.store.client.close()
+        self.store.master.stop()
+        self.store.start_master()
+
+
+class Routes(SocketTest):
+    def test_objects_use_the_socket_and_health_checks_do_not(self):
+        self.start()
+        self.assertEqual(self.round_trip(), "unix")
+        before = tcp_bytes(self.volume)
+        poll("a health check arrives over TCP", 30 * SLOW, lambda: tcp_bytes(self.volume) > before)
+        for _ in range(20):
+            self.expect(self.store.put(self.key(), b"x"), 201)
+        self.assertIn(len(accepted(self.dir)), range(1, 20), "connections are not reused")
+        self.volume.stop()
+        self.assertEqual(list(self.dir.iterdir()), [])
+
+    def test_every_event_loop_gets_connections(self):
+        self.start(volume=["--threads=2"])
+
+        def uses_both():
+            self.restart_master()
+            self.expect(self.store.put(self.key(), b"x"), 201)
+            names.update(name for name, _, _ in accepted(self.dir))
+            return len(names) == 2
+        names = set()
+        poll("both sockets have been used", 120 * SLOW, uses_both)
+
+    def test_a_repair_pulls_through_the_socket(self):
+        self.start(volumes=2)
+        self.expect(self.store.put("/pulled", LARGE), 201)
+        source, target = self.store.volumes
+        (file,) = self.store.files(target)
+        Path(target.dir, file).unlink()
+        self.expect(self.store.request("REBALANCE", "/pulled"), 204)
+        self.assertEqual(Path(target.dir, file).read_bytes(), LARGE)
+        self.assertLess(tcp_bytes(source), MIB)
+        self.store.master.stop()
+        self.assertIn(str(self.path), [name for name, _, _ in accepted(self.dir)])
+
+    def test_a_missing_or_stale_socket_falls_back(self):
+        self.start()
+        self.replace_socket().close()
+        self.restart_master()
+        self.assertEqual(self.round_trip(), "tcp")
+        self.volume.kill()
+        self.volume.start()
+        self.assertEqual(self.round_trip(), "unix")
+        self.path.unlink()
+        self.assertEqual(self.round_trip(), "tcp")
+
+    def test_a_full_backlog_falls_back(self):
+        self.start()
+        self.replace_socket().listen(0)
+        self.enterContext(Local(self.path))
+        self.restart_master()
+        self.assertEqual(self.round_trip(), "tcp")
+
+    def test_a_long_path_falls_back(self):
+        self.start(subdirectory="d" * 100)
+        self.assertEqual(self.round_trip(), "tcp")
+        self.assertEqual(list(self.dir.iterdir()), [])
+
+    def test_a_slow_reader_gets_every_byte(self):
+        self.start()
+        body = os.urandom(24 * MIB)
+        self.expect(self.store.put("/slow", body), 201)
+        master = self.store.master
+        with Raw(master.port, 60 * SLOW, rcvbuf=4096, tls=True) as reader:
+            reader.send(self.signed(master, "GET", "/slow"))
+            self.assertEqual(reader.head()[0], 200)
+            while len(reader.buffer) < len(body) // 2:
+                held = poll("the volume server waits for the reader", 30 * SLOW,
+                            lambda: max(unsent for _, _, unsent in accepted(self.dir)))
+                self.assertLess(held, 512 * 1024)
+                self.assertTrue(reader._fill(len(reader.buffer) + 3 * MIB))
+            reader._fill(len(body))
+            self.assertTrue(reader.buffer == body)
+
+
+class Guards(SocketTest):
+    def test_the_option_requires_the_secret(self):
+        for program, option in ("larder-master", "--db"), ("larder-volume", "--dir"):
+            done = subprocess.run([f"{BIN}/{program}", option, "/dev/null/none", "--socket-dir=/dev/shm"],
+                                  capture_output=True, text=True, timeout=60)
+            self.assertEqual(done.returncode, 2)
+            self.assertIn("--socket-dir requires --secret", done.stderr)
+
+    def test_requests_must_be_signed(self):
+        self.start()
+        with Local(self.path) as client:
+            client.send(b"PUT /aa/bb/YQ== HTTP/1.1\r\nHost: x\r\nContent-Length: 1\r\n\r\nx")
+            self.expect(client.answer(), 403)
+
+    def test_the_connection_limit_counts_both_kinds(self):
+        self.start(volume=["--max-connections=4"])
+        self.store.master.stop()
+        unfinished = self.signed(self.volume, "GET", file_path("/absent"))[:-2]
+        for _ in range(4):
+            self.enterContext(Local(self.path)).send(unfinished)
+        with Local(self.path) as client:
+            self.expect(client.send(unfinished + b"\r\n").answer(), 503)
+        self.expect(fetch("GET", self.volume.url + file_path("/absent")), 503)
+
+    def test_a_directory_that_others_can_write_to_is_not_used(self):
+        self.start()
+        self.dir.chmod(0o777)
+        self.restart_master()
+        self.assertEqual(self.round_trip(), "tcp")
+        self.volume.kill()
+        self.path.unlink()
+        self.volume.start()
+        self.assertFalse(self.path.exists())
+
+    @needs_root
+    def test_another_user_cannot_use_the_socket(self):
+        self.start()
+        self.dir.chmod(0o755)
+        self.path.chmod(0o777)
+        request = self.signed(self.volume, "GET", "/admin/health")
+        with as_nobody():
+            stranger = Local(self.path)
+        with stranger, Local(self.path) as owner:
+            self.assertIsNone(stranger.send(request).answer())
+            self.expect(owner.send(request).answer(), 200)
+
+    @needs_root
+    def test_another_user_cannot_impersonate_the_socket(self):
+        self.start()
+        listener = self.replace_socket()
+        with as_nobody():
+            listener.listen(100)  # Clients see the user who has made this call.
+        self.restart_master()
+        self.assertEqual(self.round_trip(), "tcp")
+        self.store.master.stop()
+        listener.setblocking(False)
+        received = []
+        with self.assertRaises(BlockingIOError):
+            while True:
+                with listener.accept()[0] as connection:
+                    received.append(connection.recv(100))
+        self.assertEqual(set(received), {b""})
+
+
+class AbandonedWrites(SocketTest):
+    # With one event loop, the master sends the second write on the connection of the first.
+    ONE_LOOP = ["--threads=1", "--voltimeout=3s"]
+
+    def test_a_write_in_the_backlog_is_dropped_if_its_client_has_left(self):
+        self.start()
+        self.store.master.stop()
+        self.volume.pause()
+        with Local(self.path) as gone:
+            gone.send(self.signed(self.volume, "PUT", file_path("/abandoned"), b"x"))
+        with Local(self.path) as waiting:
+            waiting.send(self.signed(self.volume, "PUT", file_path("/awaited"), b"x"))
+            self.volume.resume()
+            self.expect(waiting.answer(), 201)
+        self.volume.stop()  # This finishes every request that the server has begun.
+        self.assertEqual(self.store.files(self.volume), [file_path("/awaited")[1:]])
+
+    def check_cleanup(self, unread):
+        """An open connection keeps a complete request after the master has closed it, and so does
+        TCP after a reset. The volume server reads it as soon as it continues, and the janitor waits
+        longer than that."""
+        self.expect(self.store.put("/kept", b"x"), 201)
+        self.store.wait_idle()
+        kept = self.store.files(self.volume)
+        self.volume.pause()
+        master = self.store.master
+        with Raw(master.port, 120 * SLOW, tls=True) as client:
+            client.send(self.signed(master, "PUT", "/abandoned", b"y" * 5000))
+            poll("the write is in the volume server's socket", 30 * SLOW, lambda: unread() > 5000)
+            self.assertGreaterEqual(client.answer().status, 500)
+        self.assertTrue(self.store.work_left())
+        self.volume.resume()
+        self.store.wait_idle()
+        self.expect(self.store.get("/abandoned"), 404)
+        self.volume.stop()
+        self.assertEqual(self.store.files(self.volume), kept)
+
+    def test_a_write_on_an_open_socket_is_cleaned_up(self):
+        self.start(master=self.ONE_LOOP)
+        self.check_cleanup(lambda: max(unread for _, unread, _ in accepted(self.dir)))
+
+    def test_a_write_on_an_open_tcp_connection_is_cleaned_up_alike(self):
+        def unread():
+            rows = ss("-t", "state", "established", "sport", "=", f":{self.volume.port}").splitlines()
+            return max(int(row.split()[0]) for row in rows)
+        self.start(master=self.ONE_LOOP, sockets=False)
+        self.check_cleanup(unread)
+
+
+class Supervisor(ServerTest):
+    def directory_of(self, machine):
+        lines = [Path(f"/proc/{machine.parts()[name]}/cmdline").read_text() for name in ("master", "a", "b")]
+        (path,) = {re.search("--socket-dir=([^\0]+)", line)[1] for line in lines}
+        return Path(path)
+
+    def test_each_store_has_a_private_directory_until_it_stops(self):
+        first, second = self.local_machine(), self.local_machine()
+        first.start("a", "b", env=KEY)
+        second.start("a", "b", env=KEY)
+        own, other = self.directory_of(first), self.directory_of(second)
+        self.assertNotEqual(own, other)
+        self.assertEqual(own.stat().st_mode & 0o777, 0o700)
+        self.expect(first.request("PUT", "/photos/a", LARGE), 201)
+        self.assertEqual(len({name.rpartition(".")[0] for name, _, _ in accepted(own)}), 2)
+
+        first.stop(signal.SIGKILL)
+        first.start("a", "b", env=KEY)
+        self.assertFalse(own.exists())
+        self.assertTrue(list(other.iterdir()))
+        second.stop()
+        self.assertFalse(other.exists())
