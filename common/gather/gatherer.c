@@ -350,6 +350,8 @@ static bool deliver_at_once(void *arg, const struct stream *stream, const char *
     if (piece->streams[source] != stream || number_of(gatherer, source) != piece->number)
         return false;
     deliver(gatherer, piece, data, len);
+    if (gatherer->phase == PAUSED)
+        stream_pause(piece->streams[source]);
     return true;
 }
 
@@ -563,6 +565,9 @@ void gatherer_resume(struct gatherer *gatherer)
     assert(gatherer->phase == PAUSED);
     gatherer->phase = DELIVERING;
     step_parking(gatherer);
+    struct piece *piece = &gatherer->pieces[gatherer->current];
+    for (unsigned rest = piece->open; rest; rest &= rest - 1)
+        stream_resume(piece->streams[first_of(rest)]);
     timer_fired(gatherer);
 }
 

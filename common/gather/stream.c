@@ -44,6 +44,7 @@ struct stream {
     bool has_yielded;
     bool salvages;
     bool is_held;
+    bool is_paused;
 };
 
 static size_t unread(const struct stream *stream)
@@ -72,7 +73,7 @@ static bool fail(const struct stream *stream, const char *why)
 
 uint64_t stream_wait_ms(const struct stream *stream)
 {
-    return unread(stream) ? 0 : loop_coarse_ms() - stream->read_ms;
+    return unread(stream) || stream->is_paused ? 0 : loop_coarse_ms() - stream->read_ms;
 }
 
 static void note_wait(struct stream *stream)
@@ -239,7 +240,8 @@ static void advance(struct stream *stream, size_t len)
  * during a hold, because it would otherwise time out. */
 static void resume_if_short(const struct stream *stream)
 {
-    if (stream->call && !keeps_hold(stream) && (unread(stream) < ENOUGH || !stream->expected))
+    bool is_short = unread(stream) < ENOUGH && !stream->is_paused;
+    if (stream->call && !keeps_hold(stream) && (is_short || !stream->expected))
         http_call_resume(stream->call);
 }
 
@@ -392,5 +394,19 @@ void stream_consume(struct stream *stream, size_t len)
     assert(len && len <= unread(stream));
     stream->read += len;
     advance(stream, len);
+    resume_if_short(stream);
+}
+
+void stream_pause(struct stream *stream)
+{
+    stream->is_paused = true;
+}
+
+void stream_resume(struct stream *stream)
+{
+    if (!stream->is_paused)
+        return;
+    stream->is_paused = false;
+    stream->read_ms = loop_coarse_ms();
     resume_if_short(stream);
 }

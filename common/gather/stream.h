@@ -68,6 +68,10 @@ bool stream_is_flowing(const struct stream *stream);
 unsigned char *stream_peek(const struct stream *stream, uint64_t offset, size_t *len);
 /* Marks `len` of those bytes as read. */
 void stream_consume(struct stream *stream, size_t len);
+/* Stops receiving until stream_resume(), so that the next bytes can be offered instead of copied.
+ * The pause does not count as a wait. */
+void stream_pause(struct stream *stream);
+void stream_resume(struct stream *stream); /* Does nothing unless the stream is paused. */
 /* Asks the source to end its hold, if the first byte has been read. Reading that byte sends the
  * same request automatically. This function is for retrying, because that request may fail, for
  * example if the source has no free connection. */
