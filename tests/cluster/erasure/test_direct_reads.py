@@ -1,4 +1,5 @@
 """The master reads healthy data fragments itself, and leaves other reads to a volume server."""
+import contextlib
 import os
 import signal
 import time
@@ -106,6 +107,20 @@ class DirectReads(CodedTest):
         self.assertEqual(self.gathers(), before)
         self.has_range(LARGE // 2, LARGE - 1)
         self.assertEqual(self.gathers(), before + 1)
+
+    def test_a_volume_server_is_asked_before_a_download_is_cut_off(self):
+        self.prepare(HUGE)
+        before = self.gathers()
+        download = self.begin_download()
+        for file in self.files[1:]:
+            corrupt(file.path, 20 * MIB)
+        received = bytearray(download.buffer)
+        with contextlib.suppress(ConnectionResetError):
+            while data := download.sock.recv(MIB):
+                received += data
+        body = received.partition(b"\r\n\r\n")[2]
+        self.assertTrue(HUGE // 2 < len(body) < HUGE and self.value.startswith(body), len(body))
+        self.assertGreater(self.gathers(), before)
 
     def is_repaired_after_reads(self, file, harm):
         with open(file.path, "rb") as intact:
