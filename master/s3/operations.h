@@ -13,7 +13,7 @@
 struct http_request;
 struct s3;
 
-/* --- buckets.c, list_buckets.c --- */
+/* --- buckets.c, delete_bucket.c, list_buckets.c --- */
 void s3_list_buckets(struct s3 *s3);
 void s3_create_bucket(struct s3 *s3);
 void s3_create_with_policy(struct s3 *s3);

@@ -1,5 +1,5 @@
 /*
- * Creates, finds and deletes buckets.
+ * Finds and creates buckets. delete_bucket.c deletes them.
  *
  * A bucket is the first path component of a key. It exists if it has a bucket marker (names.h) or
  * contains any key, so objects stored through the native API are visible without a CreateBucket.
@@ -18,35 +18,26 @@
 
 #include "common/format/bucket_name.h"
 #include "common/format/xml.h"
-#include "common/protocol/headers.h"
-#include "common/protocol/refusals.h"
 #include "master/buckets/settings.h"
 #include "master/context.h"
 #include "master/index/index_prefetch.h"
 #include "master/index/trust.h"
 #include "master/objects/catalog.h"
 #include "master/objects/put/put.h"
-#include "master/objects/shard_client.h"
 #include "master/objects/stored.h"
 #include "master/s3/acls.h"
 #include "master/s3/allows.h"
 #include "master/s3/buckets/bucket_settings.h"
-#include "master/s3/buckets/grants.h"
 #include "master/s3/buckets/leftovers.h"
 #include "master/s3/document.h"
 #include "master/s3/host.h"
-#include "master/s3/multipart/expiry.h"
 #include "master/s3/names.h"
 #include "master/s3/objects/properties.h"
 #include "master/s3/objects/versions.h"
 #include "master/s3/operations.h"
-#include "master/s3/removal.h"
 #include "master/s3/s3.h"
 
-enum {
-    WITNESSES = 61, /* The number of witnesses that each event loop caches. */
-    UPLOADS_PAGE = 1000
-};
+enum { WITNESSES = 61 }; /* The number of witnesses that each event loop caches. */
 
 void s3_change_marker(struct s3 *s3, bool exists, edit_done *done)
 {
@@ -226,6 +217,13 @@ void s3_find_bucket_eager(struct s3 *s3, const struct key *key, bool will_mark,
         marker_prefetched(waiting);
 }
 
+void s3_search_contents(struct s3 *s3, void (*found)(struct s3 *s3, enum status st))
+{
+    struct search *search = search_new(s3, &s3->key, false, found);
+    if (search)
+        catalog_start(&search->page, s3->worker, searched, search);
+}
+
 static void refuse_missing(struct s3 *s3, enum status st)
 {
     s3_refuse(s3, st == ST_NOT_FOUND ? S3_NoSuchBucket : S3_NoSuchKey, NULL);
@@ -274,7 +272,7 @@ void s3_head_bucket(struct s3 *s3)
     s3_respond(s3, 200);
 }
 
-/* --- CreateBucket, DeleteBucket --- */
+/* --- CreateBucket --- */
 
 void s3_bucket_name(const struct s3 *s3, char name[KEY_BUCKET_MAX + 1])
 {
@@ -313,9 +311,24 @@ static void created(void *arg, enum status st, const char *why, const char *md5 
     s3_respond_to_change(s3, 200);
 }
 
+/* An ACL makes the bucket visible before its marker, so a DeleteBucket may have removed the lock.
+ */
+static void marked(void *arg, enum status st, const char *why, const char *md5)
+{
+    struct s3 *s3 = arg;
+    const struct creation *creation = s3->state;
+    if (!st && creation->settings.text[SETTING_OBJECT_LOCK] &&
+        !s3_settings(s3)->text[SETTING_OBJECT_LOCK])
+        s3_fail(s3, ST_UNAVAILABLE,
+                "The bucket has no object lock, because another request deleted it during its "
+                "creation. Delete the bucket, and create it again");
+    else
+        created(s3, st, why, md5);
+}
+
 static void mark_created(struct s3 *s3)
 {
-    s3_change_marker(s3, true, created);
+    s3_change_marker(s3, true, marked);
 }
 
 /* The settings are written first, so that the bucket never exists without them. Even an empty
@@ -439,202 +452,4 @@ void s3_create_bucket(struct s3 *s3)
         s3_read_document(s3, &document);
     else if (creation)
         configuration_read(creation);
-}
-
-/* The state of DeleteBucket. Open uploads are aborted first, then the settings are cleared, and the
- * bucket marker is deleted last. If the request fails halfway, the bucket therefore still exists,
- * and the client can repeat the request.
- *
- * Writes are not stopped meanwhile. The bucket is therefore searched again once its settings are
- * gone, and gets them back unless it is still empty. A PUT that began with versioning and ends
- * after that point fails (objects/put/put_publish.c). */
-struct deletion {
-    struct s3 *s3;
-    const struct bucket_settings *settings; /* The settings before they were cleared, or NULL. */
-    struct catalog uploads;
-    struct removal removal;
-    bool had_uploads;
-    enum status st; /* The last error from aborting an upload. */
-};
-
-static void deletion_clear(void *state)
-{
-    struct deletion *deletion = state;
-    catalog_free(&deletion->uploads);
-    bucket_settings_release(deletion->settings);
-}
-
-static void upload_aborted(void *arg, const char *key, enum status st, const char *why UNUSED)
-{
-    struct deletion *deletion = arg;
-    struct key upload;
-    deletion->had_uploads = true;
-    if (st)
-        deletion->st = st;
-    if (!key_from_bytes(&upload, key, strlen(key)))
-        expiry_upload_ended(deletion->s3->worker->master->expiry, &upload);
-}
-
-static void uploads_listed(void *arg, enum status st)
-{
-    struct deletion *deletion = arg;
-    if (!s3_check(deletion->s3, st, catalog_why(&deletion->uploads)))
-        return;
-    for (size_t i = 0; i < deletion->uploads.count; i++)
-        removal_add(&deletion->removal, deletion->uploads.entries[i].key, "");
-    removal_start(&deletion->removal);
-}
-
-/* Searches for any object, version or delete marker in the request's bucket. */
-static void search_contents(struct s3 *s3, void (*found)(struct s3 *s3, enum status st))
-{
-    struct search *search = search_new(s3, &s3->key, false, found);
-    if (search)
-        catalog_start(&search->page, s3->worker, searched, search);
-}
-
-/* Refuses the request after a search that has found something, or has failed. */
-static void refuse_deletion(struct s3 *s3, enum status st)
-{
-    if (!s3_check(s3, st, NULL))
-        return;
-    bool is_versioned = s3_is_versioned(s3, &s3->key);
-    http_reply_header(
-        s3->req, HEADER_ERROR,
-        refusal_code(is_versioned ? REFUSAL_BUCKET_HAS_VERSIONS : REFUSAL_BUCKET_HAS_OBJECTS));
-    s3_refuse(s3, S3_BucketNotEmpty,
-              is_versioned
-                  ? "The bucket is not empty. Delete all of its versions and delete markers first"
-                  : NULL);
-}
-
-static void deletion_ended(struct s3 *s3, enum status st)
-{
-    s3_deleted(s3, st, NULL, NULL);
-}
-
-static void marker_deleted(void *s3, enum status st, const char *why, const char *md5 UNUSED)
-{
-    if (st == ST_NOT_FOUND || s3_check(s3, st, why))
-        s3_end_without_leftovers(s3, deletion_ended);
-}
-
-static void refuse_not_empty(struct s3 *s3)
-{
-    refuse_deletion(s3, ST_OK);
-}
-
-static void refuse_unsearchable(struct s3 *s3)
-{
-    s3_fail(s3, ST_UNAVAILABLE,
-            "The bucket was not deleted, because the master could not check that it is empty. Try "
-            "again later");
-}
-
-static void searched_again(struct s3 *s3, enum status st)
-{
-    struct deletion *deletion = s3->state;
-    struct settings_change restore = {.clear = true};
-    if (st == ST_NOT_FOUND) {
-        s3_change_marker(s3, false, marker_deleted);
-        return;
-    }
-    for (enum setting i = 0; i < SETTING_COUNT; i++)
-        restore.text[i] = deletion->settings->text[i];
-    s3_change_grants(s3, &restore, st ? refuse_unsearchable : refuse_not_empty);
-}
-
-static void settings_cleared(struct s3 *s3)
-{
-    const struct deletion *deletion = s3->state;
-    if (deletion->settings->number)
-        search_contents(s3, searched_again);
-    else
-        s3_change_marker(s3, false, marker_deleted);
-}
-
-static void clear_settings(struct s3 *s3, enum status st)
-{
-    struct deletion *deletion = s3->state;
-    if (st != ST_NOT_FOUND) {
-        refuse_deletion(s3, st);
-        return;
-    }
-    deletion->settings = bucket_settings_hold(s3_settings(s3));
-    s3_change_settings_then(s3, &(struct settings_change){.clear = true}, settings_cleared);
-}
-
-static void page_aborted(void *arg, enum status st)
-{
-    struct deletion *deletion = arg;
-    struct catalog *page = &deletion->uploads;
-    if (st || deletion->st) {
-        s3_fail(deletion->s3, st ? st : deletion->st, NULL);
-    } else if (page->next.len) {
-        buf_clear(&page->start);
-        buf_add(&page->start, page->next.data, page->next.len);
-        catalog_start(page, deletion->s3->worker, uploads_listed, deletion);
-    } else if (deletion->had_uploads) { /* Time has passed since the bucket was found empty. */
-        search_contents(deletion->s3, clear_settings);
-    } else {
-        clear_settings(deletion->s3, ST_NOT_FOUND);
-    }
-}
-
-static void abort_uploads(struct s3 *s3)
-{
-    struct deletion *deletion = s3_state(s3, sizeof *deletion, deletion_clear);
-    if (!deletion)
-        return;
-    deletion->removal = (struct removal){.worker = s3->worker,
-                                         .request = http_request_id(s3->req),
-                                         .each = upload_aborted,
-                                         .done = page_aborted,
-                                         .arg = deletion};
-    deletion->uploads =
-        (struct catalog){.limit = UPLOADS_PAGE, .names_only = true, .internal = true};
-    buf_addf(&deletion->uploads.prefix, NAMES_UPLOADS "%s", s3->key.bytes);
-    catalog_start(&deletion->uploads, s3->worker, uploads_listed, deletion);
-}
-
-static void delete_empty(struct s3 *s3, enum status st)
-{
-    if (st == ST_NOT_FOUND)
-        abort_uploads(s3);
-    else
-        refuse_deletion(s3, st);
-}
-
-void s3_delete_bucket(struct s3 *s3)
-{
-    if (s3_check_quota_change(s3, &(struct settings_change){.clear = true}))
-        search_contents(s3, delete_empty);
-}
-
-static void absence_confirmed(struct s3 *s3, enum status st)
-{
-    if (st == ST_NOT_FOUND || s3_check(s3, st, NULL))
-        s3_refuse(s3, S3_NoSuchBucket, NULL);
-}
-
-/* An earlier deletion may have failed before its last step. */
-static void absence_recorded(void *s3, enum status st, const char *why, const char *md5 UNUSED)
-{
-    if (st == ST_NOT_FOUND || st == ST_CONDITION || s3_check(s3, st, why))
-        s3_end_without_leftovers(s3, absence_confirmed);
-}
-
-/* The edit completes an earlier deletion that has stored no tombstone (objects/failed_write.h). Its
- * condition never holds, so it spares a bucket that has just been created. */
-void s3_delete_missing_bucket(struct s3 *s3)
-{
-    const struct edit_operation op = {.request_id = http_request_id(s3->req),
-                                      .match = "\"none\"",
-                                      .done = absence_recorded,
-                                      .arg = s3};
-    struct key marker;
-    names_bucket_marker(&marker, &s3->key);
-    enum status st = shard_edit_submit(s3->worker, &marker, &op);
-    if (st)
-        s3_fail(s3, st, NULL);
 }

@@ -12,5 +12,7 @@ void s3_change_marker(struct s3 *s3, bool exists, edit_done *done);
 bool s3_is_valid_bucket_name(const struct s3 *s3);
 /* Writes the name of the request's bucket, without its slashes. */
 void s3_bucket_name(const struct s3 *s3, char name[KEY_BUCKET_MAX + 1]);
+/* Searches for any object, version or delete marker in the request's bucket. */
+void s3_search_contents(struct s3 *s3, void (*found)(struct s3 *s3, enum status st));
 
 #endif

@@ -74,25 +74,11 @@ static void stored(void *arg, enum status st, const struct setting_error *error)
         s3_remove_leftovers(s3, end_if_found);
 }
 
-static void restore(struct granting *granting)
-{
-    struct s3 *s3 = granting->leftovers.s3;
-    const struct bucket_settings *current = s3_settings(s3);
-    struct settings_change change = granting->change;
-    if (current->text[SETTING_POLICY])
-        change.text[SETTING_POLICY] = current->text[SETTING_POLICY];
-    if (current->text[SETTING_ACL])
-        change.text[SETTING_ACL] = current->text[SETTING_ACL];
-    (void)s3_start_settings_change(s3, &change, stored, granting);
-}
-
 static void store_if_found(struct s3 *s3, enum status st)
 {
     struct granting *granting = s3->state;
     if (st == ST_NOT_FOUND)
         s3_remove_leftovers(s3, refuse_missing);
-    else if (granting->change.clear)
-        restore(granting);
     else if (s3_check(s3, st, NULL))
         (void)s3_start_settings_change(s3, &granting->change, stored, granting);
 }
@@ -107,7 +93,7 @@ static void attempt(struct granting *granting)
         s3_find_bucket_eager(s3, &s3->key, false, store_if_found);
 }
 
-/* If the first step was overtaken, another request has given the settings a number. */
+/* The first step is overtaken if the settings have a number already. */
 static void numbered(void *arg, enum status st, const struct setting_error *error)
 {
     struct granting *granting = arg;
@@ -140,7 +126,7 @@ void s3_change_grants(struct s3 *s3, const struct settings_change *change,
     }
     granting->may_repeat = granting->change.is_conditional = true;
     granting->change.may_drop_condition = !s3_is_conditional(s3);
-    if (!settings->number && !settings->unknown && settings_change_grants(&copy))
+    if (!settings->unknown && settings_change_grants(&copy))
         (void)s3_start_settings_change(s3, &nothing, numbered, granting);
     else
         attempt(granting);

@@ -2,15 +2,16 @@
  * Stores a bucket's policy or ACL only while the bucket exists. leftovers.h explains the race with
  * DeleteBucket. A change takes these steps:
  *
- * 1. If the bucket has never had settings, it gets empty ones, so that they have a number.
+ * 1. If the bucket has never had settings, it gets empty ones, so that they have a number. In
+ *    either case, all shards receive the number.
  * 2. The number is noted, and then the bucket is looked up.
  * 3. The change is stored if the settings still have that number. Otherwise, step 2 is repeated.
  * 4. If the bucket has been deleted meanwhile, the change is removed again.
  *
  * A DeleteBucket advances the number after it has deleted the marker, so step 3 cannot succeed
  * after that request has ended. Step 4 covers a DeleteBucket that did not advance the number,
- * because the store was full, its master is of release 1.3.0, or its shard had not yet received the
- * bucket's first settings. Step 4 fails if a shard of release 1.3.0 stores the settings.
+ * because the store was full, or its master is of release 1.3.0. Step 4 fails if a shard of that
+ * release stores the settings.
  */
 #ifndef LARDER_MASTER_S3_GRANTS_H
 #define LARDER_MASTER_S3_GRANTS_H
@@ -29,11 +30,7 @@ enum status policy_etag(const char *text, char etag[POLICY_ETAG_SIZE]) MUST_CHEC
 
 /* Works like s3_change_settings_then(), and replaces the request's state. The request's If-Match
  * and If-None-Match apply to the policy. A change that is conditional already is tried only once,
- * with its own number.
- *
- * A change with `clear` restores the settings that a failed DeleteBucket has removed. It keeps a
- * policy or an ACL that has been stored since. It also proceeds if the bucket cannot be looked up,
- * because the settings would otherwise be lost. */
+ * with its own number. */
 void s3_change_grants(struct s3 *s3, const struct settings_change *change,
                       void (*then)(struct s3 *s3));
 

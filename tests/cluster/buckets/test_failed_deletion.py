@@ -1,4 +1,4 @@
-"""A DeleteBucket that fails after it has cleared the bucket's settings puts them back."""
+"""A DeleteBucket that finds it cannot proceed leaves the bucket's settings as clients have set them."""
 import contextlib
 import re
 import select
@@ -13,6 +13,7 @@ from s3 import S3Test, endpoint_of, with_endpoint
 from shards import ShardsTest, owner
 from timing import racing
 
+VERSIONING = b"<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>"
 LOOKUP = re.compile(rb"(GET|HEAD|POST) /(?!admin/shards)")
 
 
@@ -23,7 +24,7 @@ def policy(bucket, prefix=""):
 
 class Gate(socketserver.ThreadingTCPServer):
     """Relays connections to a shard's `port`. Once `admit` is set and the shard has received settings
-    without a policy, each lookup or listing is refused unless admit() returns true."""
+    without versioning, each lookup or listing is refused unless admit() returns true."""
     daemon_threads = True
 
     def __init__(self):
@@ -39,7 +40,7 @@ class Relay(socketserver.BaseRequestHandler):
             other = {self.request: upstream, upstream: self.request}
             while data := (ready := select.select(list(other), [], [])[0][0]).recv(1 << 16):
                 admit = gate.admit
-                if admit and data.startswith(b"PUT /admin/settings-copies") and b'"policy"' not in data:
+                if admit and data.startswith(b"PUT /admin/settings-copies") and b'"versioning"' not in data:
                     gate.cleared = True
                 if admit and gate.cleared and LOOKUP.match(data) and not admit():
                     self.request.sendall(b"HTTP/1.1 500 Failed\r\nContent-Length: 0\r\n"
@@ -65,17 +66,28 @@ class FailedDeletionTest(S3Test, ShardsTest):
                       if [owner("/admin/s3/" + kind + name, [1, 2]) for kind in "cb"] == [1, marker_shard])
         self.ok(self.s3.put(bucket))
         self.expect(self.s3.put(bucket, policy(bucket), policy=""), 204)
+        self.ok(self.s3.put(bucket, VERSIONING, versioning=""))
         return store, gate, bucket
 
-    def test_the_policy_returns_although_the_bucket_cannot_be_looked_up(self):
+    def test_the_settings_remain_although_the_bucket_cannot_be_looked_up(self):
         _, gate, bucket = self.start(marker_shard=2)
         gate.admit = lambda: False
         self.expect(self.s3.delete(bucket), 503)
         gate.admit = None
         self.assertTrue(gate.cleared)
         self.assertEqual(self.ok(self.s3.get(bucket, policy="")).body, policy(bucket))
+        self.assertIn(b"Enabled", self.ok(self.s3.get(bucket, versioning="")).body)
 
     def test_a_policy_that_was_stored_meanwhile_stays(self):
+        bucket = self.interrupt(lambda bucket: self.s3.put(bucket, policy(bucket, "narrower/"), policy=""))
+        self.assertEqual(self.ok(self.s3.get(bucket, policy="")).body, policy(bucket, "narrower/"))
+
+    def test_a_policy_that_was_deleted_meanwhile_does_not_return(self):
+        bucket = self.interrupt(lambda bucket: self.s3.delete(bucket, policy=""))
+        self.refused(self.s3.get(bucket, policy=""), 404, "NoSuchBucketPolicy")
+
+    def interrupt(self, change):
+        """Makes the change during the last search of a DeleteBucket, which then fails."""
         store, gate, bucket = self.start(marker_shard=1)
         searching, stored = threading.Event(), threading.Event()
 
@@ -87,11 +99,12 @@ class FailedDeletionTest(S3Test, ShardsTest):
         with ThreadPoolExecutor() as pool:
             deletion = pool.submit(endpoint_of(store.master).delete, bucket)
             self.assertTrue(searching.wait(60 * SLOW))
-            response = self.s3.put(bucket, policy(bucket, "narrower/"), policy="")
+            response = change(bucket)
             stored.set()
         self.expect(response, 204)
         self.expect(deletion.result(), 503)
-        self.assertEqual(self.ok(self.s3.get(bucket, policy="")).body, policy(bucket, "narrower/"))
+        self.assertIn(b"Enabled", self.ok(self.s3.get(bucket, versioning="")).body)
+        return bucket
 
 
 if __name__ == "__main__":

@@ -1,4 +1,4 @@
-"""Batches of records, the order of ciphers, the spelling of host names, and the manual's example certificate."""
+"""Batches of records, the order of ciphers, the spelling of host names, and the manual's certificate."""
 import os
 import re
 import socket
@@ -76,7 +76,8 @@ class TlsDetailsTest(ClusterTest):
 
         c = self.new_cluster(volumes=1, start=False)
         aes128, aes256, chacha = b"\1", b"\2", b"\3"
-        names = {aes128: "AES_128_GCM_SHA256", aes256: "AES_256_GCM_SHA384", chacha: "CHACHA20_POLY1305_SHA256"}
+        names = {aes128: "AES_128_GCM_SHA256", aes256: "AES_256_GCM_SHA384",
+                 chacha: "CHACHA20_POLY1305_SHA256"}
         for allowed, offered in (([aes256, chacha, aes128], [aes128, aes256, chacha]),
                                  ([aes256, chacha], [aes256, chacha]),
                                  ([chacha, aes256, aes128], [chacha, aes256, aes128])):
