@@ -48,10 +48,10 @@ class DirectReads(CodedTest):
         self.assertEqual(md5(self.expect(response, 206).body), md5(self.value[first:last + 1]))
 
     def reads_directly(self):
-        before, size = self.gathers(), len(self.value)
-        width = (size + 1) // 2
+        before, end = self.gathers(), len(self.value) - 1
+        width = end // 2 + 1
         self.has(self.name, self.value)
-        for first, last in (0, 0), (1, width - 1), (width - 1, width), (width, size - 1), (size - 1, size - 1):
+        for first, last in (0, 0), (1, width - 1), (width - 1, width), (width, end), (end, end):
             self.has_range(first, last)
         copy = self.b + "/copy"
         self.ok(self.s3.put(copy, b"", {"x-amz-copy-source": self.name}))
