@@ -1,6 +1,7 @@
 """The servers of one machine exchange objects through Unix sockets, and use TCP if they cannot."""
 import os
 import re
+import resource
 import shutil
 import signal
 import socket
@@ -206,6 +207,27 @@ class Guards(SocketTest):
         with Local(self.path) as client:
             self.expect(client.send(unfinished + b"\r\n").answer(), 503)
         self.expect(fetch("GET", self.volume.url + file_path("/absent")), 503)
+
+    def test_a_connection_waits_while_descriptors_are_exhausted(self):
+        self.start()
+        self.store.master.stop()
+        limits = resource.prlimit(self.volume.pid, resource.RLIMIT_NOFILE)
+        resource.prlimit(self.volume.pid, resource.RLIMIT_NOFILE, (3, limits[1]))
+        with Local(self.path) as client:
+            client.send(self.signed(self.volume, "GET", "/admin/metrics"))
+            poll("accepting fails", 30 * SLOW, lambda: "cannot accept connections" in self.volume.log_text())
+            resource.prlimit(self.volume.pid, resource.RLIMIT_NOFILE, limits)
+            self.expect(client.answer(), 200)
+
+    def test_a_stopping_server_finishes_an_upload(self):
+        self.start()
+        self.store.master.stop()
+        request = self.signed(self.volume, "PUT", file_path("/last"), LARGE)
+        with Local(self.path) as client:
+            client.send(request[:-1])
+            self.volume.ask_to_end()
+            poll("the socket is removed", 30 * SLOW, lambda: not self.path.exists())
+            self.expect(client.send(request[-1:]).answer(), 201)
 
     def test_a_directory_that_others_can_write_to_is_not_used(self):
         self.start()
