@@ -19,6 +19,11 @@
 #include "master/context.h"
 
 enum { SLICE = HASHER_RING / 4, SLICES_PER_JOB = 32, SPARE_RINGS = 8 };
+/* While there are few uploads, a large one gets a larger ring, so that its stages wait less for
+ * each other. Every ring is mapped in that size, but pages take memory only once they are used. */
+enum { LARGE_RING = 2 * HASHER_RING, LARGE_UPLOAD = 4 * 1024 * 1024, FEW_HASHERS = 8 };
+
+static atomic_uint hasher_count;
 
 struct hasher {
     struct worker *worker;
@@ -26,6 +31,7 @@ struct hasher {
     void (*advanced)(void *arg); /* NULL once the caller has freed the hasher. */
     void *arg;
     char *ring;
+    size_t ring_size;
     struct md5 *md5;
     struct block_digest *digest;
     _Atomic uint64_t end, position;
@@ -48,7 +54,7 @@ static char *take_ring(void)
         if (ring)
             return ring;
     }
-    return malloc(HASHER_RING);
+    return malloc(LARGE_RING);
 }
 
 static void return_ring(char *ring)
@@ -77,7 +83,7 @@ static void hash_slices(void *arg)
     for (int i = 0; i < SLICES_PER_JOB && (len = next_slice(hasher)); i++) {
         if (i && !atomic_exchange(&hasher->posted, true))
             loop_post(hasher->worker->loop, &hasher->progress);
-        const char *slice = hasher->ring + atomic_load(&hasher->position) % HASHER_RING;
+        const char *slice = hasher->ring + atomic_load(&hasher->position) % hasher->ring_size;
         md5_update(hasher->md5, slice, len);
         block_digest_add(hasher->digest, slice, len);
         atomic_fetch_add(&hasher->position, len);
@@ -124,12 +130,14 @@ struct hasher *hasher_new(struct worker *worker, uint64_t length, void (*advance
     struct hasher *hasher = malloc(sizeof *hasher);
     if (!hasher)
         return NULL;
+    bool is_large = atomic_fetch_add(&hasher_count, 1) < FEW_HASHERS && length >= LARGE_UPLOAD;
     *hasher = (struct hasher){
         .worker = worker,
         .length = length,
         .advanced = advanced,
         .arg = arg,
         .ring = take_ring(),
+        .ring_size = is_large ? LARGE_RING : HASHER_RING,
         .md5 = md5_new(),
         .digest = block_digest_new(),
         .job = {.run = hash_slices, .done = on_job_done, .arg = hasher, .loop = worker->loop},
@@ -148,14 +156,16 @@ void hasher_free(struct hasher *hasher)
     hasher->advanced = NULL;
     if (hasher->working)
         return; /* on_job_done() frees it. */
+    atomic_fetch_sub(&hasher_count, 1);
     return_ring(hasher->ring);
     md5_free(hasher->md5);
     block_digest_free(hasher->digest);
     free(hasher);
 }
 
-char *hasher_ring(const struct hasher *hasher)
+char *hasher_ring(const struct hasher *hasher, size_t *size)
 {
+    *size = hasher->ring_size;
     return hasher->ring;
 }
 

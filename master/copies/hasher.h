@@ -4,12 +4,13 @@
  * the caller fills. The ring belongs to the hasher, because a thread may still be reading it when
  * the upload is aborted.
  *
- * Positions count from the start of the object. The byte at position P is at P % HASHER_RING.
+ * Positions count from the start of the object. The byte at position P is at P % the ring's size.
  */
 #ifndef LARDER_MASTER_HASHER_H
 #define LARDER_MASTER_HASHER_H
 
 #include <stdbool.h>
+#include <stddef.h>
 #include <stdint.h>
 
 #include "common/base/attr.h"
@@ -19,7 +20,7 @@ struct hasher;
 struct trailer;
 struct worker;
 
-enum { HASHER_RING = 512 * 1024 };
+enum { HASHER_RING = 512 * 1024 }; /* The usual size of a ring, and the smallest. */
 
 /* Creates a hasher for an object of `length` bytes. `advanced` is called on the worker's loop when
  * hasher_position() has grown, and may free the hasher. Returns NULL if memory runs out. */
@@ -28,7 +29,7 @@ struct hasher *hasher_new(struct worker *worker, uint64_t length, void (*advance
 /* Frees the hasher and its ring. `advanced` is not called afterwards. Accepts NULL. */
 void hasher_free(struct hasher *hasher);
 
-char *hasher_ring(const struct hasher *hasher);
+char *hasher_ring(const struct hasher *hasher, size_t *size);
 /* Declares that the ring has been filled up to position `end`. */
 void hasher_supply(struct hasher *hasher, uint64_t end);
 /* Returns the position up to which the bytes have been hashed and may be overwritten. */
