@@ -82,10 +82,12 @@ bool http_local_find(struct sockaddr_un *first, const char *address)
 bool http_local_choose(struct sockaddr_un *chosen, const char *address)
 {
     unsigned count = 0, random = 0;
+    if (!is_directory_private()) /* Another user could create any number of names. */
+        return false;
     while (exists(chosen, address, count))
         count++;
     (void)!getrandom(&random, sizeof random, GRND_NONBLOCK);
-    return count && is_directory_private() && make_name(chosen, address, random % count);
+    return count && make_name(chosen, address, random % count);
 }
 
 /* A client can send a whole request before the server accepts the connection, which a TLS handshake

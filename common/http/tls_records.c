@@ -34,7 +34,8 @@ static int pass_on(BIO *bio, const char *data, size_t len)
     return sent;
 }
 
-/* If the socket is full, OpenSSL repeats the write with the same record. */
+/* Adds a record to the batch, and sends the batch if it is full or if no more bytes are expected.
+ * If the socket is full, OpenSSL repeats the call with the same record, which is added once. */
 static int collector_write(BIO *bio, const char *record, int length)
 {
     struct batch *batch = BIO_get_data(bio);

@@ -195,8 +195,8 @@ static void admit(struct http_server *server, int socket, const struct sockaddr_
 
 static int next_socket(const struct http_listener *listener, struct sockaddr_in6 *address)
 {
-    socklen_t len =
-        sizeof *address; /* This also fits an IPv4 address, and the family of a Unix socket. */
+    /* This also fits an IPv4 address. Of a Unix socket's address, only the family is needed. */
+    socklen_t len = sizeof *address;
     return accept4(listener->socket, (struct sockaddr *)address, &len,
                    SOCK_NONBLOCK | SOCK_CLOEXEC);
 }

@@ -239,6 +239,20 @@ class Guards(SocketTest):
         self.volume.start()
         self.assertFalse(self.path.exists())
 
+    def test_the_names_in_such_a_directory_are_not_counted(self):
+        """Another user could create enough names to stall the master's event loops."""
+        self.start()
+        self.dir.chmod(0o777)
+        link = self.path.with_suffix(".1")
+        link.symlink_to(self.path)
+        os.utime(link, (0, 0), follow_symlinks=False)
+        if not (link.exists() and link.lstat().st_atime):
+            self.skipTest("needs a /dev/shm that records access times")
+        os.utime(link, (0, 0), follow_symlinks=False)
+        self.restart_master()
+        self.assertEqual(self.round_trip(), "tcp")
+        self.assertEqual(link.lstat().st_atime, 0)
+
     @needs_root
     def test_another_user_cannot_use_the_socket(self):
         self.start()
