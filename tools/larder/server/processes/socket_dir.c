@@ -2,6 +2,7 @@
 #include "tools/larder/server/processes/socket_dir.h"
 
 #include <dirent.h>
+#include <errno.h>
 #include <fcntl.h>
 #include <glob.h>
 #include <stdlib.h>
@@ -11,6 +12,7 @@
 #include <unistd.h>
 
 #include "tools/larder/server/processes/child.h"
+#include "tools/larder/terminal/output.h"
 
 #define PREFIX "/dev/shm/larder-sockets."
 
@@ -77,6 +79,10 @@ void socket_dir_create(struct socket_dir *dir)
         if (mkdtemp(dir->path) && (dir->fd = lock_directory(dir->path)) >= 0)
             return;
     }
+    if (is_usable)
+        output_error("cannot create a directory in /dev/shm: %s. The servers of this machine use "
+                     "TCP instead of Unix sockets, which takes more CPU time",
+                     strerror(errno));
     dir->path[0] = '\0';
 }
 
