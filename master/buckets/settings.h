@@ -82,8 +82,11 @@ bool bucket_settings_incomplete(const struct master *master);
  * have been changed since, so they may deny access but must not grant any. */
 bool bucket_settings_trusted(const struct master *master);
 
-/* Returns true if the settings have a policy or an ACL. */
-bool bucket_settings_grant(const struct bucket_settings *settings);
+/* Returns true if the setting keeps a bucket visible that has neither a marker nor a key
+ * (s3/buckets/leftovers.h). */
+bool setting_keeps_bucket(enum setting setting);
+/* Returns true if such a setting is configured. */
+bool bucket_settings_keep_bucket(const struct bucket_settings *settings);
 
 /* Keeps settings valid until bucket_settings_release(), for use in a later callback or on another
  * thread. Returns its argument. */

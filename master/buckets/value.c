@@ -17,9 +17,18 @@ const struct bucket_settings *bucket_settings_hold(const struct bucket_settings 
     return settings;
 }
 
-bool bucket_settings_grant(const struct bucket_settings *settings)
+bool setting_keeps_bucket(enum setting setting)
 {
-    return settings->text[SETTING_POLICY] || settings->text[SETTING_ACL];
+    return setting != SETTING_VERSIONING && setting != SETTING_OBJECT_LOCK &&
+           setting != SETTING_TAGS && setting != SETTING_OWNERSHIP && setting != SETTING_ACCOUNTS;
+}
+
+bool bucket_settings_keep_bucket(const struct bucket_settings *settings)
+{
+    for (enum setting i = 0; i < SETTING_COUNT; i++)
+        if (settings->text[i] && setting_keeps_bucket(i))
+            return true;
+    return false;
 }
 
 void bucket_settings_release(const struct bucket_settings *settings)

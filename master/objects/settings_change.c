@@ -66,10 +66,12 @@ void settings_change_free(struct settings_change *copy)
         free((char *)copy->text[i]);
 }
 
-bool settings_change_grants(const struct settings_change *change)
+bool settings_change_stores(const struct settings_change *change)
 {
-    const char *policy = change->text[SETTING_POLICY], *acl = change->text[SETTING_ACL];
-    return (policy && *policy) || (acl && *acl);
+    for (enum setting i = 0; i < SETTING_COUNT; i++)
+        if (change->text[i] && *change->text[i])
+            return true;
+    return false;
 }
 
 static void changing_free(struct changing *changing)
@@ -131,7 +133,7 @@ static bool always_advances(const struct settings_change *change,
                             const struct bucket_settings *before)
 {
     const char *policy = change->text[SETTING_POLICY];
-    return (change->is_conditional && !settings_change_grants(change)) ||
+    return (change->is_conditional && !settings_change_stores(change)) ||
            (before->number && (change->clear || (policy && !*policy)));
 }
 

@@ -22,7 +22,7 @@ enum { SETTINGS_ATTEMPTS_MAX = 100 };
 /* One atomic change of any number of a bucket's settings.
  *
  * A change without effect usually stores nothing. It still advances the number if it is
- * conditional and grants nothing, or if it removes the policy or all settings of a bucket whose
+ * conditional and has no document, or if it removes the policy or all settings of a bucket whose
  * number is not 0. That stops a conditional change in progress from opening the bucket. A failure
  * to advance the number is ignored, so that deletes still work on a full store. */
 struct settings_change {
@@ -40,8 +40,8 @@ struct settings_change {
 enum status settings_change_copy(struct settings_change *to,
                                  const struct settings_change *from) MUST_CHECK;
 void settings_change_free(struct settings_change *copy);
-/* Returns true if the change stores a policy or an ACL. */
-bool settings_change_grants(const struct settings_change *change);
+/* Returns true if the change stores any document. */
+bool settings_change_stores(const struct settings_change *change);
 
 /* Returns true if the change would leave these settings as they are. */
 bool settings_change_is_void(const struct settings_change *change,

@@ -14,7 +14,7 @@
 #include "common/format/xml.h"
 #include "master/context.h"
 #include "master/s3/buckets/buckets.h"
-#include "master/s3/buckets/grants.h"
+#include "master/s3/buckets/guarded_change.h"
 #include "master/s3/checksums.h"
 #include "master/s3/operations.h"
 #include "master/s3/s3.h"
@@ -24,9 +24,9 @@ const struct bucket_settings *s3_settings(const struct s3 *s3)
     return bucket_settings_of(s3->worker->master, s3->key.bytes, s3->bucket_len);
 }
 
-bool s3_has_grants(const struct s3 *s3)
+bool s3_settings_keep_bucket(const struct s3 *s3)
 {
-    return bucket_settings_grant(s3_settings(s3));
+    return bucket_settings_keep_bucket(s3_settings(s3));
 }
 
 enum setting s3_setting_of(const struct s3 *s3)
@@ -119,8 +119,8 @@ static void respond(struct s3 *s3)
 void s3_change_settings(struct s3 *s3, const struct settings_change *change, int status)
 {
     s3->status = status;
-    if (settings_change_grants(change) || (change->text[SETTING_POLICY] && s3_is_conditional(s3)))
-        s3_change_grants(s3, change, respond);
+    if (settings_change_stores(change) || (change->text[SETTING_POLICY] && s3_is_conditional(s3)))
+        s3_change_guarded(s3, change, respond);
     else
         s3_change_settings_then(s3, change, respond);
 }

@@ -26,9 +26,10 @@ void s3_read_setting(struct s3 *s3, enum setting setting,
  * is not an admin of the whole store. The next two functions call this one. */
 bool s3_check_quota_change(struct s3 *s3, const struct settings_change *change) MUST_CHECK;
 /* Applies a change, which is copied, and responds with `status` or the error. If the change stores
- * a policy or an ACL, or the request is conditional, this replaces the request's state. */
+ * a document, or the request is conditional, this goes through s3_change_guarded(). */
 void s3_change_settings(struct s3 *s3, const struct settings_change *change, int status);
-/* Applies a change, and calls `then` if that succeeds. Otherwise the request is refused. */
+/* Applies a change even to a missing bucket, and calls `then` if that succeeds. Otherwise the
+ * request is refused. */
 void s3_change_settings_then(struct s3 *s3, const struct settings_change *change,
                              void (*then)(struct s3 *s3));
 /* Calls settings_change() for the request's bucket. If that fails, refuses the request and returns
@@ -38,8 +39,8 @@ bool s3_start_settings_change(struct s3 *s3, const struct settings_change *chang
 /* Returns false if it has refused the request, because a change has ended with an error. */
 bool s3_check_settings_change(struct s3 *s3, enum status st,
                               const struct setting_error *error) MUST_CHECK;
-/* Returns whether the request's bucket has a policy or an ACL. */
-bool s3_has_grants(const struct s3 *s3);
+/* Returns bucket_settings_keep_bucket() for the request's bucket. */
+bool s3_settings_keep_bucket(const struct s3 *s3);
 /* Returns false if it has refused the request, because the bucket may not get this policy. */
 bool s3_check_policy(struct s3 *s3, const char *text) MUST_CHECK;
 /* Refuses the request with the error that a kind of setting has reported. */

@@ -4,7 +4,7 @@
  * A bucket is the first path component of a key. It exists if it has a bucket marker (names.h) or
  * contains any key, so objects stored through the native API are visible without a CreateBucket.
  * The first successful change through S3 writes the marker, so that the bucket does not vanish with
- * its last key. A policy or an ACL keeps a bucket visible too (leftovers.h).
+ * its last key. Most settings keep a bucket visible too (leftovers.h).
  *
  * The marker may belong to another shard. In that case, any key of the bucket in the local index
  * also proves that the bucket exists. Such a key is called a witness. It saves a request to the
@@ -28,6 +28,7 @@
 #include "master/s3/acls.h"
 #include "master/s3/allows.h"
 #include "master/s3/buckets/bucket_settings.h"
+#include "master/s3/buckets/guarded_change.h"
 #include "master/s3/buckets/leftovers.h"
 #include "master/s3/document.h"
 #include "master/s3/host.h"
@@ -311,17 +312,17 @@ static void created(void *arg, enum status st, const char *why, const char *md5 
     s3_respond_to_change(s3, 200);
 }
 
-/* An ACL makes the bucket visible before its marker, so a DeleteBucket may have removed the lock.
- */
+static void settings_confirmed(struct s3 *s3)
+{
+    created(s3, ST_OK, NULL, NULL);
+}
+
 static void marked(void *arg, enum status st, const char *why, const char *md5)
 {
     struct s3 *s3 = arg;
     const struct creation *creation = s3->state;
-    if (!st && creation->settings.text[SETTING_OBJECT_LOCK] &&
-        !s3_settings(s3)->text[SETTING_OBJECT_LOCK])
-        s3_fail(s3, ST_UNAVAILABLE,
-                "The bucket has no object lock, because another request deleted it during its "
-                "creation. Delete the bucket, and create it again");
+    if ((!st || st == ST_EXISTS) && settings_change_stores(&creation->settings))
+        s3_confirm_settings(s3, &creation->settings, settings_confirmed);
     else
         created(s3, st, why, md5);
 }

@@ -23,11 +23,15 @@ static void removed(void *arg, enum status st, const struct setting_error *error
 static void remove_if_missing(struct s3 *s3, enum status st)
 {
     struct leftovers *leftovers = s3->state;
-    struct settings_change change = {.is_conditional = true, .if_number = leftovers->number};
-    if (s3_has_grants(s3))
-        change.text[SETTING_POLICY] = change.text[SETTING_ACL] = "";
-    else
-        change.may_drop_condition = leftovers->advances;
+    struct settings_change change = {.is_conditional = true,
+                                     .if_number = leftovers->number,
+                                     .may_drop_condition = leftovers->ends_deletion};
+    for (enum setting i = 0; i < SETTING_COUNT; i++)
+        if (s3_settings(s3)->text[i] && (leftovers->ends_deletion || setting_keeps_bucket(i))) {
+            change.text[i] = "";
+            change.may_drop_condition = false;
+        }
+    change.clear = leftovers->ends_deletion && !change.may_drop_condition;
     if (st == ST_NOT_FOUND)
         (void)s3_start_settings_change(s3, &change, removed, leftovers);
     else
@@ -39,7 +43,8 @@ void s3_remove_leftovers(struct s3 *s3, leftovers_done *done)
     struct leftovers *leftovers = s3->state;
     leftovers->number = s3_settings(s3)->number;
     leftovers->done = done;
-    if (s3_has_grants(s3) || (leftovers->number ? leftovers->advances : leftovers->needs_number))
+    if (s3_settings_keep_bucket(s3) ||
+        (leftovers->number ? leftovers->ends_deletion : leftovers->needs_number))
         s3_find_bucket_eager(s3, &s3->key, false, remove_if_missing);
     else
         done(s3, ST_OK);
@@ -50,6 +55,6 @@ void s3_end_without_leftovers(struct s3 *s3, leftovers_done *done)
     struct leftovers *leftovers = s3_state(s3, sizeof *leftovers, NULL);
     if (!leftovers)
         return;
-    leftovers->advances = true;
+    leftovers->ends_deletion = true;
     s3_remove_leftovers(s3, done);
 }

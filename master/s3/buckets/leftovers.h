@@ -1,15 +1,16 @@
 /*
- * Removes leftovers, which are the policy and the ACL of a bucket that has neither a marker nor a
- * key. They would open the next bucket of that name.
+ * Removes leftovers, which are the settings of a bucket that has neither a marker nor a key. A
+ * policy among them would open the next bucket of that name, and lifecycle rules would empty it.
  *
- * A bucket's marker and its settings have separate locks, so a request can store a policy after a
- * DeleteBucket has cleared the settings. The DeleteBucket therefore ends by removing leftovers and
- * advancing the settings' number, which stops such requests that are in progress (grants.h).
+ * A bucket's marker and its settings have separate locks, so a request can store a setting after a
+ * DeleteBucket has cleared them. The DeleteBucket therefore ends by removing all leftovers and
+ * advancing the settings' number, which stops such requests that are in progress
+ * (guarded_change.h).
  *
  * If the master fails before that step, the deletion is incomplete. Clients then still see the
- * bucket and its policy, until a DeleteBucket or a CreateBucket removes the leftovers.
- *
- * Other settings stay, because CreateBucket stores them, such as an object lock, before the marker.
+ * bucket, until a DeleteBucket or a CreateBucket removes the leftovers. Versioning, the object
+ * lock, tags and ownership controls are exceptions, because CreateBucket stores them before the
+ * marker. They do not keep a bucket visible, and only DeleteBucket removes them.
  */
 #ifndef LARDER_MASTER_S3_LEFTOVERS_H
 #define LARDER_MASTER_S3_LEFTOVERS_H
@@ -27,8 +28,8 @@ typedef void leftovers_done(struct s3 *s3, enum status st);
 
 struct leftovers {
     struct s3 *s3;
-    bool needs_number; /* A missing bucket that has never had settings gets empty ones. */
-    bool advances;     /* A missing bucket's number is advanced, unless it is 0. */
+    bool needs_number;  /* A missing bucket that has never had settings gets empty ones. */
+    bool ends_deletion; /* All settings are removed, and a number other than 0 is advanced. */
     /* The remaining members are private. */
     uint64_t number; /* The number of the settings before the bucket was looked up. */
     unsigned attempts;
@@ -38,7 +39,7 @@ struct leftovers {
 /* Removes the leftovers of the request's bucket. The request's state (s3_state()) must begin with a
  * struct leftovers. If the removal fails, the request is refused, and `done` is not called. */
 void s3_remove_leftovers(struct s3 *s3, leftovers_done *done);
-/* The last step of DeleteBucket. It replaces the request's state, and sets `advances`. */
+/* The last step of DeleteBucket. It replaces the request's state. */
 void s3_end_without_leftovers(struct s3 *s3, leftovers_done *done);
 
 #endif

@@ -11,7 +11,7 @@
  * before "a/". If the second phase stops at "a-b/", the bucket "a" may still belong in the
  * response.
  *
- * Buckets that have a policy or an ACL are added at the end (leftovers.h).
+ * Buckets that only their settings keep visible are added at the end (leftovers.h).
  */
 #include "master/s3/buckets/list_buckets.h"
 
@@ -98,19 +98,19 @@ static int compare_buckets(const void *a, const void *b)
     return order ? order : !one->created_ms - !other->created_ms;
 }
 
-static void add_buckets_with_grants(struct listing *listing)
+static void add_kept_buckets(struct listing *listing)
 {
     const struct bucket_list *list = listing->s3->worker->master->buckets->list;
     listing->bucket_count = 0;
     for (size_t i = bucket_list_position(list, buf_text(&listing->after), listing->after.len);
          i < list->count && listing->bucket_count <= listing->max_buckets; i++)
-        if (bucket_settings_grant(list->entries[i]))
+        if (bucket_settings_keep_bucket(list->entries[i]))
             add_bucket(listing, list->entries[i]->bucket, 0);
 }
 
 static void finish(struct listing *listing)
 {
-    add_buckets_with_grants(listing);
+    add_kept_buckets(listing);
     struct listed_bucket *all = (void *)listing->found.data;
     size_t count = listing->found.len / sizeof *all, distinct = 0;
     if (count)

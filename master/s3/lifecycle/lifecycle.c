@@ -10,6 +10,7 @@
 #include "master/context.h"
 #include "master/objects/stored.h"
 #include "master/s3/buckets/bucket_settings.h"
+#include "master/s3/buckets/guarded_change.h"
 #include "master/s3/names.h"
 #include "master/s3/operations.h"
 #include "master/s3/s3.h"
@@ -62,7 +63,7 @@ static void rules_read(struct s3 *s3, const char *text)
         change.text[SETTING_LIFECYCLE] = buf_text(&named);
     }
     if (s3_check(s3, buf_ok(&named) ? st : ST_NO_MEMORY, NULL))
-        s3_change_settings_then(s3, &change, rules_stored);
+        s3_change_guarded(s3, &change, rules_stored);
 }
 
 void s3_put_lifecycle(struct s3 *s3)

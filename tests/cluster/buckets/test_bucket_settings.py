@@ -196,6 +196,8 @@ class Sharded(SettingsTest, ShardsTest):
         self.enter(store.master)
         bucket = self.bucket_at(1, [1, 2])
         self.set_tags({"a": "1"}, bucket=bucket)
+        poll("the bucket's first, empty settings to be removed", 30 * SLOW,
+             lambda: len(files_of(store, "/admin/s3/c" + bucket)) == 1)
         self.rebuild(store, second, store.master)
         store.master.stop()
         second.start()

@@ -6,6 +6,7 @@ import re
 import shutil
 import socket
 import subprocess
+import time
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from pathlib import Path
@@ -24,6 +25,11 @@ PUBLIC_ACL = (b'<AccessControlPolicy><AccessControlList><Grant><Grantee xsi:type
               b'xmlns:xsi="http://www.w3.org/2001/XMLSchema-instance">'
               b"<URI>http://acs.amazonaws.com/groups/global/AllUsers</URI></Grantee>"
               b"<Permission>READ</Permission></Grant></AccessControlList></AccessControlPolicy>")
+
+OTHER_SETTINGS = {
+    "versioning": b"<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>",
+    "lifecycle": b"<LifecycleConfiguration><Rule><Filter/><Status>Enabled</Status>"
+                 b"<Expiration><Days>1</Days></Expiration></Rule></LifecycleConfiguration>"}
 
 
 def policy(bucket, prefix=""):
@@ -78,7 +84,7 @@ class CreationTest(S3Test):
         """A DeleteBucket overtakes a request that has found the bucket, and waits for its body."""
         master = store.master
         port = int(master.argv[master.argv.index("--s3") + 1].split(":")[-1])
-        for setting, body in ("policy", policy(bucket)), ("acl", PUBLIC_ACL):
+        for setting, body in ("policy", policy(bucket)), ("acl", PUBLIC_ACL), *OTHER_SETTINGS.items():
             self.ok(self.s3.put(bucket))
             if setting == "acl":  # The first round has left settings.
                 self.assertTrue(settings_number(store, bucket))
@@ -95,6 +101,7 @@ class CreationTest(S3Test):
                 self.assertEqual(settings_number(store, bucket), deleted)
             self.expect(fetch("PUT", master.url + bucket + "/key", b"v", follow=True), 201)
             self.assert_private(bucket)
+            self.assert_plain(bucket)
             self.assertIn(b" 404 ", status)
             self.expect(self.s3.delete(bucket + "/key"), 204)
             self.expect(self.s3.delete(bucket), 204)
@@ -175,6 +182,10 @@ class CreationTest(S3Test):
             self.assert_private(bucket)
         self.expect(store_if(number(), policy=policy(bucket).decode()), 204)
 
+    def assert_plain(self, bucket):
+        self.assertNotIn(b"Enabled", self.ok(self.s3.get(bucket, versioning="")).body)
+        self.expect(self.s3.get(bucket, lifecycle=""), 404)
+
     def assert_private(self, bucket):
         self.assert_no_policy(self.s3, bucket)
         self.assertNotIn(b"AllUsers", self.ok(self.s3.get(bucket, acl="")).body)
@@ -183,6 +194,28 @@ class CreationTest(S3Test):
 class OneMaster(CreationTest):
     def test_a_deleted_bucket_gets_no_grants(self):
         self.check_late_grants(self.store(volumes=1), "/photos")
+
+    def test_no_setting_outlives_a_simultaneous_deletion(self):
+        self.store(volumes=1)
+        with ThreadPoolExecutor() as pool:
+            for turn, (setting, body) in enumerate(list(OTHER_SETTINGS.items()) * 20):
+                self.ok(self.s3.put("/photos"))
+                self.assert_plain("/photos")
+                change = pool.submit(self.s3.put, "/photos", body, **{setting: ""})
+                time.sleep(turn / 4000)
+                self.expect(self.s3.delete("/photos"), 204)
+                self.expect(change.result(), 200, 404)
+
+    def test_a_repeated_deletion_removes_all_leftovers(self):
+        c = self.store(volumes=1)
+        for setting, body in OTHER_SETTINGS.items():
+            body = body.decode().replace("<Rule>", "<Rule><ID>a</ID>")
+            left = json.dumps({setting: body}).encode()
+            self.expect(fetch("PUT", c.master.url + "/admin/settings/photos", left), 204)
+            self.expect(self.s3.delete("/photos"), 204 if setting == "lifecycle" else 404)
+            self.ok(self.s3.put("/photos"))
+            self.assert_plain("/photos")
+            self.expect(self.s3.delete("/photos"), 204)
 
     def test_a_bucket_is_visible_while_its_policy_is_in_force(self):
         self.check_incomplete_deletion(self.store(volumes=1), "/photos")

@@ -1,4 +1,4 @@
-#include "master/s3/buckets/grants.h"
+#include "master/s3/buckets/guarded_change.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -9,17 +9,18 @@
 #include "master/s3/operations.h"
 #include "master/s3/s3.h"
 
-struct granting {
+struct guarded {
     struct leftovers leftovers;
     struct settings_change change; /* Owns its strings. */
     bool may_repeat;               /* An overtaken change is tried again with the new number. */
     unsigned attempts;
+    unsigned required; /* A bit for each setting that must exist afterwards. */
     void (*then)(struct s3 *s3);
 };
 
-static void granting_clear(void *state)
+static void guarded_clear(void *state)
 {
-    settings_change_free(&((struct granting *)state)->change);
+    settings_change_free(&((struct guarded *)state)->change);
 }
 
 enum status policy_etag(const char *text, char etag[POLICY_ETAG_SIZE])
@@ -35,6 +36,8 @@ enum status policy_etag(const char *text, char etag[POLICY_ETAG_SIZE])
 /* Returns false if it has refused the request. */
 static bool check_conditions(struct s3 *s3)
 {
+    if (!((const struct guarded *)s3->state)->change.text[SETTING_POLICY])
+        return true;
     const char *policy = s3_settings(s3)->text[SETTING_POLICY];
     const char *match = s3_quoted(s3_header(s3, "If-Match"), s3->match);
     const char *none_match = s3_quoted(s3_header(s3, "If-None-Match"), s3->none_match);
@@ -51,10 +54,18 @@ static bool check_conditions(struct s3 *s3)
 
 static void end_if_found(struct s3 *s3, enum status st)
 {
+    const struct guarded *guarded = s3->state;
+    bool lacks_setting = false;
+    for (enum setting i = 0; i < SETTING_COUNT; i++)
+        lacks_setting |= guarded->required >> i & 1 && !s3_settings(s3)->text[i];
     if (st == ST_NOT_FOUND)
         s3_refuse(s3, S3_NoSuchBucket, NULL);
+    else if (lacks_setting)
+        s3_fail(s3, ST_UNAVAILABLE,
+                "The bucket lacks a requested setting, because another request deleted or changed "
+                "the bucket during its creation. Delete the bucket, and create it again");
     else if (s3_check(s3, st, NULL))
-        ((struct granting *)s3->state)->then(s3);
+        guarded->then(s3);
 }
 
 static void refuse_missing(struct s3 *s3, enum status st)
@@ -62,32 +73,32 @@ static void refuse_missing(struct s3 *s3, enum status st)
     end_if_found(s3, st ? st : ST_NOT_FOUND);
 }
 
-static void attempt(struct granting *granting);
+static void attempt(struct guarded *guarded);
 
 static void stored(void *arg, enum status st, const struct setting_error *error)
 {
-    struct granting *granting = arg;
-    struct s3 *s3 = granting->leftovers.s3;
-    if (granting->may_repeat && !strcmp(error->code, SETTINGS_OVERTAKEN))
-        attempt(granting);
+    struct guarded *guarded = arg;
+    struct s3 *s3 = guarded->leftovers.s3;
+    if (guarded->may_repeat && !strcmp(error->code, SETTINGS_OVERTAKEN))
+        attempt(guarded);
     else if (s3_check_settings_change(s3, st, error))
         s3_remove_leftovers(s3, end_if_found);
 }
 
 static void store_if_found(struct s3 *s3, enum status st)
 {
-    struct granting *granting = s3->state;
+    struct guarded *guarded = s3->state;
     if (st == ST_NOT_FOUND)
         s3_remove_leftovers(s3, refuse_missing);
     else if (s3_check(s3, st, NULL))
-        (void)s3_start_settings_change(s3, &granting->change, stored, granting);
+        (void)s3_start_settings_change(s3, &guarded->change, stored, guarded);
 }
 
-static void attempt(struct granting *granting)
+static void attempt(struct guarded *guarded)
 {
-    struct s3 *s3 = granting->leftovers.s3;
-    granting->change.if_number = s3_settings(s3)->number;
-    if (granting->attempts++ == SETTINGS_ATTEMPTS_MAX)
+    struct s3 *s3 = guarded->leftovers.s3;
+    guarded->change.if_number = s3_settings(s3)->number;
+    if (guarded->attempts++ == SETTINGS_ATTEMPTS_MAX)
         s3_refuse(s3, S3_SlowDown, SETTINGS_CONTESTED);
     else if (check_conditions(s3))
         s3_find_bucket_eager(s3, &s3->key, false, store_if_found);
@@ -96,38 +107,55 @@ static void attempt(struct granting *granting)
 /* The first step is overtaken if the settings have a number already. */
 static void numbered(void *arg, enum status st, const struct setting_error *error)
 {
-    struct granting *granting = arg;
+    struct guarded *guarded = arg;
     if (!strcmp(error->code, SETTINGS_OVERTAKEN) ||
-        s3_check_settings_change(granting->leftovers.s3, st, error))
-        attempt(granting);
+        s3_check_settings_change(guarded->leftovers.s3, st, error))
+        attempt(guarded);
 }
 
-void s3_change_grants(struct s3 *s3, const struct settings_change *change,
-                      void (*then)(struct s3 *s3))
+static void start(struct s3 *s3, const struct settings_change *change, unsigned required,
+                  void (*then)(struct s3 *s3))
 {
     static const struct settings_change nothing = {.is_conditional = true,
                                                    .may_drop_condition = true};
     const struct bucket_settings *settings = s3_settings(s3);
     struct settings_change copy; /* The strings of `change` may belong to the current state. */
-    struct granting *granting = NULL;
+    struct guarded *guarded = NULL;
     if (!s3_check_quota_change(s3, change))
         return;
     if (s3_check(s3, settings_change_copy(&copy, change), NULL))
-        granting = s3_state(s3, sizeof *granting, granting_clear);
-    if (!granting) {
+        guarded = s3_state(s3, sizeof *guarded, guarded_clear);
+    if (!guarded) {
         settings_change_free(&copy);
         return;
     }
-    granting->change = copy;
-    granting->then = then;
+    guarded->change = copy;
+    guarded->required = required;
+    guarded->then = then;
     if (copy.is_conditional) {
-        (void)s3_start_settings_change(s3, &copy, stored, granting);
+        (void)s3_start_settings_change(s3, &copy, stored, guarded);
         return;
     }
-    granting->may_repeat = granting->change.is_conditional = true;
-    granting->change.may_drop_condition = !s3_is_conditional(s3);
-    if (!settings->unknown && settings_change_grants(&copy))
-        (void)s3_start_settings_change(s3, &nothing, numbered, granting);
+    guarded->may_repeat = guarded->change.is_conditional = true;
+    guarded->change.may_drop_condition = !s3_is_conditional(s3);
+    if (!settings->unknown && settings_change_stores(&copy))
+        (void)s3_start_settings_change(s3, &nothing, numbered, guarded);
     else
-        attempt(granting);
+        attempt(guarded);
+}
+
+void s3_change_guarded(struct s3 *s3, const struct settings_change *change,
+                       void (*then)(struct s3 *s3))
+{
+    start(s3, change, 0, then);
+}
+
+void s3_confirm_settings(struct s3 *s3, const struct settings_change *initial,
+                         void (*then)(struct s3 *s3))
+{
+    unsigned required = 0;
+    for (enum setting i = 0; i < SETTING_COUNT; i++)
+        if (initial->text[i] && *initial->text[i])
+            required |= 1U << i;
+    start(s3, &(struct settings_change){0}, required, then);
 }

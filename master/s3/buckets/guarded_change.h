@@ -1,5 +1,5 @@
 /*
- * Stores a bucket's policy or ACL only while the bucket exists. leftovers.h explains the race with
+ * Stores a bucket's settings only while the bucket exists. leftovers.h explains the race with
  * DeleteBucket. A change takes these steps:
  *
  * 1. If the bucket has never had settings, it gets empty ones, so that they have a number. In
@@ -13,8 +13,8 @@
  * because the store was full, or its master is of release 1.3.0. Step 4 fails if a shard of that
  * release stores the settings.
  */
-#ifndef LARDER_MASTER_S3_GRANTS_H
-#define LARDER_MASTER_S3_GRANTS_H
+#ifndef LARDER_MASTER_S3_GUARDED_CHANGE_H
+#define LARDER_MASTER_S3_GUARDED_CHANGE_H
 
 #include <stdbool.h>
 
@@ -31,7 +31,13 @@ enum status policy_etag(const char *text, char etag[POLICY_ETAG_SIZE]) MUST_CHEC
 /* Works like s3_change_settings_then(), and replaces the request's state. The request's If-Match
  * and If-None-Match apply to the policy. A change that is conditional already is tried only once,
  * with its own number. */
-void s3_change_grants(struct s3 *s3, const struct settings_change *change,
-                      void (*then)(struct s3 *s3));
+void s3_change_guarded(struct s3 *s3, const struct settings_change *change,
+                       void (*then)(struct s3 *s3));
+/* Calls `then` if the bucket still has each setting that CreateBucket has stored with `initial`,
+ * and otherwise refuses the request. It first advances the number, so that no request that has
+ * found the bucket missing can remove the settings as leftovers. This replaces the request's state.
+ */
+void s3_confirm_settings(struct s3 *s3, const struct settings_change *initial,
+                         void (*then)(struct s3 *s3));
 
 #endif
