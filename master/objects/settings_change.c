@@ -224,7 +224,11 @@ static bool is_overtaken(const struct changing *changing)
 
 static void spread_ended(void *arg, enum status st)
 {
-    if (is_overtaken(arg))
+    struct changing *changing = arg;
+    if (is_overtaken(changing) && st)
+        (void)setting_refuse(&changing->error, "", "%s",
+                             "Not every shard has confirmed the current settings. Try again");
+    else if (is_overtaken(changing))
         st = ST_BAD_REQUEST;
     else if (st)
         explain(arg, "The settings were saved, but not every shard has confirmed them yet. Send "

@@ -109,6 +109,7 @@ static void searched_again(struct s3 *s3, enum status st)
     struct deletion *deletion = s3->state;
     deletion->st = st;
     deletion->restores = true;
+    deletion->attempts = 0;
     if (st == ST_NOT_FOUND)
         clear_settings(s3);
     else if (deletion->settings)
@@ -132,7 +133,8 @@ static void versioning_switched(void *arg, enum status st, const struct setting_
 }
 
 /* Removes or restores versioning and the object lock. Only a change with `clear` may do that, so
- * the change repeats all other settings, on the condition that they are still current. */
+ * the change repeats all other settings, on the condition that they are still current.
+ * A newer document is kept, unless it could suspend the versioning of a restored lock. */
 static void switch_versioning(struct deletion *deletion)
 {
     struct s3 *s3 = deletion->s3;
@@ -149,7 +151,8 @@ static void switch_versioning(struct deletion *deletion)
         if (i != SETTING_VERSIONING && i != SETTING_OBJECT_LOCK)
             change.text[i] = current->text[i];
         else if (deletion->restores)
-            change.text[i] = current->text[i] && !deletion->settings->text[SETTING_OBJECT_LOCK]
+            change.text[i] = current->text[i] && (current->text[SETTING_OBJECT_LOCK] ||
+                                                  !deletion->settings->text[SETTING_OBJECT_LOCK])
                                  ? current->text[i]
                                  : deletion->settings->text[i];
     if (deletion->attempts++ == SETTINGS_ATTEMPTS_MAX)

@@ -61,16 +61,12 @@ static void end_if_found(struct s3 *s3, enum status st)
     if (st == ST_NOT_FOUND)
         s3_refuse(s3, S3_NoSuchBucket, NULL);
     else if (lacks_setting)
-        s3_fail(s3, ST_UNAVAILABLE,
-                "The bucket lacks a requested setting, because another request deleted or changed "
-                "the bucket during its creation. Delete the bucket, and create it again");
+        s3_refuse(
+            s3, S3_OperationAborted,
+            "The bucket lacks a requested setting, because another request deleted or changed "
+            "the bucket during its creation. Delete the bucket, and create it again");
     else if (s3_check(s3, st, NULL))
         guarded->then(s3);
-}
-
-static void refuse_missing(struct s3 *s3, enum status st)
-{
-    end_if_found(s3, st ? st : ST_NOT_FOUND);
 }
 
 static void attempt(struct guarded *guarded);
@@ -89,7 +85,7 @@ static void store_if_found(struct s3 *s3, enum status st)
 {
     struct guarded *guarded = s3->state;
     if (st == ST_NOT_FOUND)
-        s3_remove_leftovers(s3, refuse_missing);
+        s3_refuse(s3, S3_NoSuchBucket, NULL);
     else if (s3_check(s3, st, NULL))
         (void)s3_start_settings_change(s3, &guarded->change, stored, guarded);
 }

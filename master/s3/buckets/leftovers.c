@@ -9,6 +9,8 @@
 static void removed(void *arg, enum status st, const struct setting_error *error)
 {
     struct leftovers *leftovers = arg;
+    if (leftovers->only_advances && (st == ST_NO_SPACE || st == ST_UNAVAILABLE))
+        st = ST_OK; /* Deletes still work on a full store. */
     if (strcmp(error->code, SETTINGS_OVERTAKEN) != 0) {
         if (s3_check_settings_change(leftovers->s3, st, error))
             leftovers->done(leftovers->s3, ST_NOT_FOUND);
@@ -29,9 +31,9 @@ static void remove_if_missing(struct s3 *s3, enum status st)
     for (enum setting i = 0; i < SETTING_COUNT; i++)
         if (s3_settings(s3)->text[i] && (leftovers->ends_deletion || setting_keeps_bucket(i))) {
             change.text[i] = "";
-            change.may_drop_condition = false;
+            change.clear = leftovers->ends_deletion;
         }
-    change.clear = leftovers->ends_deletion && !change.may_drop_condition;
+    leftovers->only_advances = leftovers->ends_deletion && !change.clear;
     if (st == ST_NOT_FOUND)
         (void)s3_start_settings_change(s3, &change, removed, leftovers);
     else

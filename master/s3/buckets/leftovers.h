@@ -33,6 +33,7 @@ struct leftovers {
     /* The remaining members are private. */
     uint64_t number; /* The number of the settings before the bucket was looked up. */
     unsigned attempts;
+    bool only_advances; /* A deletion has found nothing to remove. */
     leftovers_done *done;
 };
 

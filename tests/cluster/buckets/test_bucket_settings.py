@@ -109,6 +109,7 @@ class Recovery(SettingsTest, BackupTest):
         lost = self.b + "-lost"
         self.ok(self.s3.put(lost, b""))
         self.set_tags({"b": "1"}, bucket=lost)
+        c.settle()
         c.master.stop()
         shutil.rmtree(c.path("index"))
         stored = {}

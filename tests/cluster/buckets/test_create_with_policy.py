@@ -124,6 +124,7 @@ class CreationTest(S3Test):
         self.expect(fetch("PUT", store.master.url + "/admin/settings" + bucket, left), 204)
         self.ok(self.s3.head(bucket))
         self.assertEqual(self.ok(self.s3.get("/")).body.count(listed), 1)
+        self.refused(self.s3.put(bucket, OTHER_SETTINGS["versioning"], versioning=""), 404, "NoSuchBucket")
         self.assertEqual(self.s3.get(bucket, policy="").body, policy(bucket))
 
         self.expect(self.s3.delete(bucket), 204)
@@ -205,6 +206,19 @@ class OneMaster(CreationTest):
                 time.sleep(turn / 4000)
                 self.expect(self.s3.delete("/photos"), 204)
                 self.expect(change.result(), 200, 404)
+
+    def test_a_created_bucket_keeps_its_lock_beside_a_deletion(self):
+        self.store(volumes=1)
+        lock = {"x-amz-bucket-object-lock-enabled": "true"}
+        with ThreadPoolExecutor() as pool:
+            for turn in range(40):
+                deletion = pool.submit(self.s3.delete, "/photos")
+                time.sleep(turn / 20000)
+                created = self.expect(self.s3.request("PUT", "/photos", b"", lock), 200, 404, 409).status
+                self.expect(deletion.result(), 204, 404)
+                if created == 200 and self.s3.head("/photos").status == 200:
+                    self.ok(self.s3.get("/photos", object_lock=""))
+                self.expect(self.s3.delete("/photos"), 204, 404)
 
     def test_a_repeated_deletion_removes_all_leftovers(self):
         c = self.store(volumes=1)

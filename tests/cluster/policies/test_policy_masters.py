@@ -108,6 +108,7 @@ class OneMaster(PolicyTest, BackupTest):
         self.expect(curl(everything), 401)
         self.expect(curl(*ADMIN, everything), 200)
         # The settings that the master cannot read might contain a Deny.
+        c.settle()
         c.master.stop()
         shutil.rmtree(c.path("index"))
         for path in files_of(c, "/admin/s3/c" + self.b):
