@@ -95,8 +95,8 @@ enum absence {
 
 struct machine {
     const struct server_options *options;
-    enum phase phase;
     struct membership *members;
+    enum phase phase;
     bool is_new;         /* None of the directories had a record. */
     struct buf saved;    /* The record as it was last loaded or saved, to detect changes. */
     uint64_t unsaved_ms; /* When saving it last failed, or 0 if the last attempt succeeded. */
