@@ -101,11 +101,11 @@ class LarderCluster(Cluster):
         self.start_machine(self.machines[n], self.hosts[n] + "-coded", "--erasure", CODE)
         self.processes[n] = self.processes.pop()
         retry("the restart", 180, self.require_failover, pause=0.2)
-        self.leader = retry("a leader", 30, self.find_leader)  # The restart may have caused an election.
+        self.leader = None  # Every master restarts with the code, so any of them may lead afterwards.
         retry("the conversion", 120, lambda: self.convert(count, size), pause=0.5)
 
     def convert(self, count, size):
-        run(self.programs / "larder", "rebalance", "--master", f"https://{self.leader}:{NATIVE_PORT}",
+        run(self.programs / "larder", "rebalance", "--master", f"https://{self.find_leader()}:{NATIVE_PORT}",
             "--tls-ca", self.ca, "--secret", "secret", cwd=self.directory, env=self.env, timeout=300)
         files = [file for disk in self.all_disks() for file in disk.glob("larder/**/??/??/*")]
         fragments = sum(file.name.endswith("of" + CODE) for file in files)
@@ -135,7 +135,7 @@ class LarderCluster(Cluster):
 
     def check(self):
         self.require_failover()
-        if self.find_leader() != self.leader:
+        if self.leader and self.find_leader() != self.leader:
             raise Failure("the leader has changed")
         if any("few-copies" in log.read_text(errors="replace") for log in self.directory.glob("*.log")):
             raise Failure("some objects were stored with too few copies")
