@@ -22,6 +22,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
+#include <unistd.h>
 
 #include "common/base/beat.h"
 #include "common/base/log.h"
@@ -202,11 +203,13 @@ static enum status start_lane(struct server *server, unsigned i, uint16_t port)
 }
 
 /* Gives each lane a Unix socket. A volume whose --base has a path gets none, because it may share
- * its HOST:PORT with other volumes behind a proxy. */
+ * its HOST:PORT with other volumes behind a proxy. Neither does a process with very few
+ * descriptors, which needs them for its disks. */
 static enum status listen_locally(struct server *server)
 {
+    enum { FEW_DESCRIPTORS = 256 };
     const struct config *config = server->service.config;
-    if (!config->socket_dir || *config->base_path)
+    if (!config->socket_dir || *config->base_path || sysconf(_SC_OPEN_MAX) < FEW_DESCRIPTORS)
         return ST_OK;
     char *base = config_base(config, server_port(server));
     if (!base)
