@@ -11,6 +11,7 @@ from failover import roster, seats
 from orchestrated import OrchestratedTest
 from supervised import wipe
 
+import secure
 from power import disks_for
 
 MIB = 1 << 20
@@ -98,6 +99,10 @@ class StoreDisk:
 
 
 class DrawnStoreTest(OrchestratedTest):
+    def setUp(self):
+        super().setUp()
+        secure.leave_out(self)
+
     def build(self, layout):
         self.images = disks_for(self, "ext4")
         means.need_tools("mkfs.ext3")

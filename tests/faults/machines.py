@@ -36,10 +36,7 @@ class MachinesTest(FailoverTest):
         super().setUp()
         self.seed = means.seed()
         print("FAULTS_SEED=%d" % self.seed)
-        # With FAULTS_SECURE, these name the certificate and the secret of other stores.
-        self.enterContext(mock.patch.dict(os.environ))
-        for name in ("LARDER_TLS_CA", "LARDER_SECRET_FILE"):
-            os.environ.pop(name, None)
+        secure.leave_out(self)
         self.disks = disks_for(self, "xfs")
         self.machines = self.new_hosts(3)
         for machine in self.machines:

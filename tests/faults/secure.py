@@ -5,6 +5,7 @@ import http.client
 import os
 import shutil
 import tempfile
+from unittest import mock
 
 import means  # noqa: F401  first: it says where the harness is
 import access
@@ -27,6 +28,13 @@ if ON:
     os.environ.update(LARDER_TLS_CA=_ca.cert, LARDER_SECRET_FILE=_secret.path)
     _sockets = tempfile.mkdtemp(prefix="larder-faults.", dir="/dev/shm")
     atexit.register(shutil.rmtree, _sockets, ignore_errors=True)
+
+
+def leave_out(test):
+    """Hides the certificate and the secret from a test whose `larder server` creates its own."""
+    test.enterContext(mock.patch.dict(os.environ))
+    for name in ("LARDER_TLS_CA", "LARDER_SECRET_FILE"):
+        os.environ.pop(name, None)
 
 
 def socket_options(name, argv):
