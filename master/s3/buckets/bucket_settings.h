@@ -26,7 +26,7 @@ void s3_read_setting(struct s3 *s3, enum setting setting,
  * is not an admin of the whole store. The next two functions call this one. */
 bool s3_check_quota_change(struct s3 *s3, const struct settings_change *change) MUST_CHECK;
 /* Applies a change, which is copied, and responds with `status` or the error. If the change stores
- * a document, or the request is conditional, this goes through s3_change_guarded(). */
+ * a document, or removes the policy on condition, this goes through s3_change_guarded(). */
 void s3_change_settings(struct s3 *s3, const struct settings_change *change, int status);
 /* Applies a change even to a missing bucket, and calls `then` if that succeeds. Otherwise the
  * request is refused. */

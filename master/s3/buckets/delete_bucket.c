@@ -1,7 +1,7 @@
 /*
- * Handles DeleteBucket. Open uploads are aborted first, then the settings are cleared, and the
- * bucket marker is deleted last. If the request fails halfway, the bucket therefore still exists,
- * and the client can repeat the request.
+ * Handles DeleteBucket. It aborts open uploads, clears the settings, deletes the bucket marker, and
+ * then removes settings that have arrived meanwhile (leftovers.h). If the request fails halfway,
+ * the client can repeat it.
  *
  * Writes are not stopped meanwhile, so a bucket with settings is searched again before they are
  * cleared. Only versioning and the object lock are removed before that search, and are restored

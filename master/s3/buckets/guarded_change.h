@@ -6,7 +6,7 @@
  *    either case, all shards receive the number.
  * 2. The number is noted, and then the bucket is looked up.
  * 3. The change is stored if the settings still have that number. Otherwise, step 2 is repeated.
- * 4. If the bucket has been deleted meanwhile, the change is removed again.
+ * 4. If the bucket has been deleted meanwhile, the settings that would keep it visible are removed.
  *
  * A DeleteBucket advances the number after it has deleted the marker, so step 3 cannot succeed
  * after that request has ended. Step 4 covers a DeleteBucket that did not advance the number,

@@ -12,7 +12,7 @@ struct socket_dir {
 };
 
 /* Creates the directory, if that is possible and the installed servers can use it. Also removes the
- * directories that killed supervisors have left. Prints nothing. */
+ * directories that killed supervisors have left. Prints a message if /dev/shm is unusable. */
 void socket_dir_create(struct socket_dir *dir);
 void socket_dir_remove(struct socket_dir *dir);
 
