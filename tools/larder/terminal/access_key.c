@@ -31,8 +31,8 @@ void access_key_sign(const char *access_key, const char *secret_key, struct buf 
     char target[HTTP_HEAD_MAX];
     (void)snprintf(target, sizeof target, "%.*s?%.*s", (int)head->path_len, head->path,
                    (int)head->query_len, head->query);
-    signature_sign(lines, access_key, secret_key, head->method_name, http_head_header(head, "Host"),
-                   target, loop_wall_ms());
+    signature_sign(lines, access_key, secret_key, NULL, head->method_name,
+                   http_head_header(head, "Host"), target, loop_wall_ms());
 }
 
 static void sign(struct buf *lines, const struct http_head *head)

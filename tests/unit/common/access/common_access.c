@@ -181,7 +181,7 @@ static enum status check_signed_by(const char *access_key, const char *secret)
 {
     struct buf text = BUF_INIT;
     buf_adds(&text, "GET /b/k HTTP/1.1\r\nHost: h\r\n");
-    signature_sign(&text, access_key, secret, "GET", "h", "/b/k", context.now_ms);
+    signature_sign(&text, access_key, secret, NULL, "GET", "h", "/b/k", context.now_ms);
     enum status st = check(buf_text(&text));
     buf_free(&text);
     return st;
@@ -254,7 +254,7 @@ START_TEST(any_key_can_be_granted_and_signed_for)
         buf_adds(&target, "?start=");
         key_encode(&target, key, below(sizeof key));
         buf_addf(&text, "GET %s HTTP/1.1\r\nHost: h\r\n", buf_text(&target));
-        signature_sign(&text, "K", "secret", "GET", "h", buf_text(&target), context.now_ms);
+        signature_sign(&text, "K", "secret", NULL, "GET", "h", buf_text(&target), context.now_ms);
         ck_assert(!check(buf_text(&text)));
         ck_assert(account_may(signer.account, RIGHT_READ, key, sizeof key));
         key[below(sizeof key)] ^= 1;
