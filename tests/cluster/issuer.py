@@ -302,7 +302,7 @@ def exchange(port, token, **parameters):
         responses.append(S3(port).post("/", body, FORM))
         return responses[-1].status != 503
 
-    poll("the store has a sign-in secret", timeout=30 * SLOW, every=0.1, condition=available)
+    poll("the store has a sign-in secret", 30 * SLOW, available, every=0.1)
     return responses[-1]
 
 
