@@ -117,8 +117,8 @@ static bool make_url(struct share *share, const char *endpoint, bool is_open)
         url_put_text(&target, "versionId", version_id_text(share->version, id));
     if (!is_open) {
         uint64_t now_ms = loop_wall_ms();
-        signature_presign(&target, share->access_key, share->secret_key, NULL, host, share->seconds,
-                          now_ms);
+        signature_presign(&target, share->access_key, share->secret_key, share->session_token, host,
+                          share->seconds, now_ms);
         share->expires_ms = (now_ms / 1000 + share->seconds) * 1000;
     }
     buf_adds(&share->url, buf_text(&target));

@@ -17,6 +17,7 @@ struct share {
     const struct key *key;
     struct version_id version;           /* VERSION_NONE for whichever version is current. */
     const char *access_key, *secret_key; /* NULL for the process's own, if it has one. */
+    const char *session_token;           /* NULL unless the access key is temporary. */
     unsigned seconds;                    /* From 1 to SHARE_SECONDS_MAX. */
     /* The S3 endpoint as recipients reach it, such as "https://s3.example.com". If it is NULL,
      * LARDER_S3_ENDPOINT names it, or else the master does. */

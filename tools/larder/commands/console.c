@@ -176,7 +176,8 @@ static int run(void *arg, char *const *none UNUSED, int count UNUSED)
         output_error("%s", conflict ? conflict : why);
         return EXIT_TROUBLE;
     }
-    if (!login_random_token(console.token) || !(console.uploads = uploads_new(UPLOAD_PAUSE_MS)) ||
+    if (!login_random_token(console.token) || !login_random_token(console.flow_key) ||
+        !(console.uploads = uploads_new(UPLOAD_PAUSE_MS)) ||
         (options->login && !(console.logins = logins_new()))) {
         output_error("could not start the console: %s", strerror(errno));
         uploads_free(console.uploads);

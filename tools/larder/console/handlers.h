@@ -6,6 +6,7 @@
 
 #include "common/base/attr.h"
 
+struct console;
 struct visit;
 
 /* --- assets.c --- */
@@ -117,10 +118,26 @@ void sign_in(struct visit *visit);
 void sign_out(struct visit *visit);
 
 /* Sets visit->login from the request's cookie. If the user has not signed in, it renders the
- * sign-in page and returns false. It sends no request. */
+ * sign-in page and returns false. */
 bool sign_in_find(struct visit *visit) MUST_CHECK;
 /* Asks the master whether the login's access key is still valid, and whether it is an admin's.
  * Renders a page and returns false if the request must not continue. */
 bool sign_in_confirm(struct visit *visit) MUST_CHECK;
+
+/* Renders the sign-in page. `problem` may be NULL. */
+void sign_in_ask(struct visit *visit, int status, const char *problem);
+/* Stores visit->login, and sets its cookie. On failure, it renders a page and returns false. */
+bool sign_in_add(struct visit *visit) MUST_CHECK;
+/* Returns the SHA256_HEX characters of the cookie "PREFIX-PORT", or NULL. They have no NUL. */
+const char *sign_in_cookie(const struct visit *visit, const char *prefix);
+
+/* --- sign_on.c --- */
+
+/* Handles POST /sign-in/start, which sends the browser to the OpenID Connect issuer, and
+ * GET /sign-in/callback, to which it returns. It begins the visit's session itself. */
+void sign_on(struct visit *visit);
+/* Asks the master whether it offers single sign-on, unless it was asked recently. The calling
+ * thread must have no session. */
+void sign_on_update_offer(struct console *console);
 
 #endif

@@ -40,7 +40,13 @@ bool login_random_token(char token[SHA256_HEX + 1])
     return true;
 }
 
-/* Returns the slot for a new login with the access key `name`. */
+/* Each single sign-on has a new access key, so such logins are counted by person. */
+static const char *owner_of(const struct login *login)
+{
+    return *login->principal ? login->principal : login->key.name;
+}
+
+/* Returns the slot for a new login whose owner is `name`. */
 static struct slot *choose_slot(struct logins *logins, const char *name, uint64_t now_ms)
 {
     struct slot *oldest = logins->slots, *own_oldest = NULL;
@@ -48,7 +54,7 @@ static struct slot *choose_slot(struct logins *logins, const char *name, uint64_
     for (struct slot *slot = logins->slots; slot < logins->slots + LOGINS_MAX; slot++) {
         if (slot->expires_ms < oldest->expires_ms)
             oldest = slot;
-        if (slot->expires_ms <= now_ms || strcmp(slot->login.key.name, name) != 0)
+        if (slot->expires_ms <= now_ms || strcmp(owner_of(&slot->login), name) != 0)
             continue;
         own++;
         if (!own_oldest || slot->expires_ms < own_oldest->expires_ms)
@@ -61,9 +67,10 @@ bool logins_add(struct logins *logins, struct login *login, uint64_t now_ms)
 {
     if (!login_random_token(login->id) || !login_random_token(login->token))
         return false;
+    uint64_t seconds = user_key_limit(&login->key, LOGIN_SECONDS, now_ms);
     (void)pthread_mutex_lock(&logins->lock);
-    *choose_slot(logins, login->key.name, now_ms) =
-        (struct slot){.expires_ms = now_ms + (uint64_t)LOGIN_SECONDS * 1000, .login = *login};
+    *choose_slot(logins, owner_of(login), now_ms) =
+        (struct slot){.expires_ms = now_ms + seconds * 1000, .login = *login};
     (void)pthread_mutex_unlock(&logins->lock);
     return true;
 }

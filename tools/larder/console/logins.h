@@ -13,7 +13,7 @@
 enum {
     LOGIN_SECONDS = 12 * 60 * 60,
     LOGINS_MAX = 1024,
-    LOGINS_PER_KEY = 32 /* This keeps one access key from signing out all the others. */
+    LOGINS_PER_KEY = 32 /* This keeps one access key or person from signing out all the others. */
 };
 
 struct logins;
@@ -22,6 +22,9 @@ struct login {
     char id[SHA256_HEX + 1];    /* The random value of the cookie. */
     char token[SHA256_HEX + 1]; /* The CSRF token of this login's pages. */
     struct user_key key;
+    /* After a single sign-on, these are the person's name and the master's unique name for the
+     * person. Otherwise they are empty. */
+    char person[USER_KEY_SIZE], principal[USER_KEY_SIZE];
 };
 
 struct logins *logins_new(void) MUST_CHECK;

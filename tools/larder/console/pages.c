@@ -14,15 +14,18 @@
 
 #include "tools/larder/console/html.h"
 
-static void begin_document(struct page *page, const char *title)
+/* `next_url` is where the browser continues automatically, or NULL. */
+static void begin_document(struct page *page, const char *title, const char *next_url)
 {
     html(&page->out,
          "<!doctype html>\n<html lang=en><meta charset=utf-8>"
          "<meta name=viewport content='width=device-width,initial-scale=1'>"
          "<title>$t · larder</title><link rel=icon href=/icon.svg>"
-         "<link rel=stylesheet href=/console.css><script type=module src=/console.js></script>\n"
-         "<header><b><img src=/icon.svg alt=''>larder</b>",
+         "<link rel=stylesheet href=/console.css><script type=module src=/console.js></script>\n",
          title);
+    if (next_url)
+        html(&page->out, "<meta http-equiv=refresh content='0;url=$t'>", next_url);
+    html(&page->out, "<header><b><img src=/icon.svg alt=''>larder</b>");
 }
 
 static void add_tab(struct page *page, enum page_tab tab, const char *path, const char *label)
@@ -36,7 +39,7 @@ void page_begin(struct page *page, const char *title)
     static const char *const refresh_ms[] = {
         [PAGE_ONCE] = "0", [PAGE_OVERVIEW] = "2000", [PAGE_LIST] = "10000"};
     struct buf *out = &page->out;
-    begin_document(page, title);
+    begin_document(page, title, NULL);
     html(out, "<nav>");
     if (!page->hides_overview)
         add_tab(page, TAB_OVERVIEW, "/", "Overview");
@@ -58,9 +61,9 @@ void page_begin(struct page *page, const char *title)
         html(out, "<p id=problem class=bad role=alert>$s</p>", page->problem);
 }
 
-void page_sign_in(struct page *page, const char *problem)
+void page_sign_in(struct page *page, const char *problem, bool offers_sign_on)
 {
-    begin_document(page, "Sign in");
+    begin_document(page, "Sign in", NULL);
     html(&page->out, "</header>\n<main data-refresh=0>"
                      "<form id=sign-in class=panel method=post action=/sign-in><h1>Sign in</h1>");
     if (problem)
@@ -69,7 +72,21 @@ void page_sign_in(struct page *page, const char *problem)
          "<label>Access key<input name=access-key autocomplete=username autocapitalize=none "
          "spellcheck=false required autofocus></label>"
          "<label>Secret key<input name=secret-key type=password autocomplete=current-password "
-         "required></label><button class='primary busy'>Sign in</button></form></main>\n");
+         "required></label><button class='primary busy'>Sign in</button>");
+    /* The second button has its own form, so that it does not send the fields above. */
+    if (offers_sign_on)
+        html(&page->out, "<button id=sign-on form=sign-on-form>Sign in with single sign-on</button>"
+                         "</form><form id=sign-on-form method=post action=/sign-in/start>");
+    html(&page->out, "</form></main>\n");
+}
+
+void page_forward(struct page *page, const char *url)
+{
+    begin_document(page, "Signing in", url);
+    html(&page->out,
+         "</header>\n<main data-refresh=0><section class=panel><h1>Signing in</h1>"
+         "<p><a id=forward href='$t'>Continue</a></p></section></main>\n",
+         url);
 }
 
 void page_begin_health(struct page *page, const char *tone, const char *title)

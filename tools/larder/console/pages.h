@@ -35,7 +35,8 @@ struct page {
     const char *token;   /* The CSRF token to include in forms. */
     const char *notice;  /* A confirmation of the last action, or NULL. */
     const char *problem; /* Why the form on this page was not accepted, or NULL. */
-    const char *user;    /* The access key of the user who has signed in, or NULL. */
+    const char *user;    /* The access key or the name of the user who has signed in, or NULL. */
+    bool has_signed_on;  /* The user has come through single sign-on. */
     bool hides_overview, hides_access_keys; /* The user lacks the permission for them. */
 };
 
@@ -63,7 +64,9 @@ void page_add_selection(struct page *page, const char *action, const char *folde
 void page_overview(struct page *page, const struct survey *survey);
 void page_error(struct page *page, const char *title, const char *text);
 /* `problem` says why the user is asked to sign in again, and may be NULL. */
-void page_sign_in(struct page *page, const char *problem);
+void page_sign_in(struct page *page, const char *problem, bool offers_sign_on);
+/* Renders a page from which the browser continues to `url` at once, during a single sign-on. */
+void page_forward(struct page *page, const char *url);
 
 /* --- A folder (folder_page.c) --- */
 

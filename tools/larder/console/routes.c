@@ -8,10 +8,11 @@
  *   GET  /events?prefix=        forwards the master's ?watch stream
  *   POST /repair, /scrub, ...   performs an action and redirects to the overview
  *   POST /sign-in, /sign-out    begin and end a login (sign_in.c)
+ *   POST /sign-in/start         begins a single sign-on (sign_on.c)
  *
  * The table `routes` lists the other pages and forms.
  *
- * Every request other than a GET, except for /sign-in, must carry the CSRF token of the page.
+ * Every request other than a GET, except for signing in, must carry the CSRF token of the page.
  *
  * The table `changes` lists the actions. Keys are passed in the query, because browsers would
  * resolve "." and ".." in a path.
@@ -284,7 +285,13 @@ static void admit(struct visit *visit)
         sign_in(visit);
         return;
     }
-    if (login && is_route(visit, HTTP_GET, "/sign-in")) {
+    if (login && (is_route(visit, HTTP_POST, "/sign-in/start") ||
+                  is_route(visit, HTTP_GET, WEB_CALLBACK_PATH))) {
+        sign_on(visit);
+        return;
+    }
+    if (login &&
+        (is_route(visit, HTTP_GET, "/sign-in") || is_route(visit, HTTP_GET, "/sign-in/start"))) {
         visit_redirect(visit, "/");
         return;
     }

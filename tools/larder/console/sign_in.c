@@ -17,22 +17,21 @@
 #include "tools/larder/console/handlers.h"
 #include "tools/larder/console/visit.h"
 
-#define COOKIE_NAME "larder-console-%u="
+#define COOKIE_NAME "larder-console"
 
 enum { FORM_MAX = 8192 };
 
-static void set_cookie(struct visit *visit, const char *id, int seconds)
+static void set_cookie(struct visit *visit, const char *id, unsigned seconds)
 {
     buf_addf(&visit->request->cookie,
-             COOKIE_NAME "%s; Path=/; Max-Age=%d; HttpOnly; SameSite=Strict%s",
+             COOKIE_NAME "-%u=%s; Path=/; Max-Age=%u; HttpOnly; SameSite=Strict%s",
              visit->console->port, id, seconds, visit->request->secure ? "; Secure" : "");
 }
 
-/* Returns the SHA256_HEX characters of the console's cookie, or NULL. */
-static const char *find_cookie(const struct visit *visit)
+const char *sign_in_cookie(const struct visit *visit, const char *prefix)
 {
-    char name[sizeof COOKIE_NAME + 8];
-    (void)snprintf(name, sizeof name, COOKIE_NAME, visit->console->port);
+    char name[32];
+    (void)snprintf(name, sizeof name, "%s-%u=", prefix, visit->console->port);
     const char *cookies = buf_text(&visit->request->cookies);
     const char *found = strstr(cookies, name);
     if (!found || strstr(found + 1, name))
@@ -41,26 +40,33 @@ static const char *find_cookie(const struct visit *visit)
     return strcspn(found, "; ") == SHA256_HEX ? found : NULL;
 }
 
-static void ask(struct visit *visit, int status, const char *problem)
+void sign_in_ask(struct visit *visit, int status, const char *problem)
 {
     visit->request->status = status;
     visit->page.user = NULL;
-    page_sign_in(&visit->page, problem);
+    page_sign_in(&visit->page, problem, visit->console->offers_sign_on);
 }
 
 bool sign_in_find(struct visit *visit)
 {
     const struct web_request *request = visit->request;
-    const char *id = find_cookie(visit);
+    const char *id = sign_in_cookie(visit, COOKIE_NAME);
     if (id && logins_find(visit->console->logins, id, loop_wall_ms(), &visit->login)) {
-        visit->page.user = visit->login.key.name;
+        visit->page.has_signed_on = *visit->login.key.session_token;
+        visit->page.user = visit->page.has_signed_on ? visit->login.person : visit->login.key.name;
         visit->page.token = visit->login.token;
         return true;
     }
+    sign_on_update_offer(visit->console);
+    /* Without this text, a person whose login is on another console would return from the issuer
+     * only to see the button again. */
+    const char *ended = "You are no longer signed in. Your session was ended, the console has "
+                        "restarted, or a load balancer has sent you to another console.";
     if (request->method == HTTP_GET)
-        ask(visit, request->path.len == 1 ? 200 : 401, NULL);
+        sign_in_ask(visit, request->path.len == 1 ? 200 : 401,
+                    id && visit->console->offers_sign_on ? ended : NULL);
     else
-        ask(visit, 401, "Nothing was changed, because you are no longer signed in.");
+        sign_in_ask(visit, 401, "Nothing was changed, because you are no longer signed in.");
     return false;
 }
 
@@ -88,7 +94,10 @@ bool sign_in_confirm(struct visit *visit)
         visit_fail(visit, "check your access key");
     } else if (!valid) {
         logins_remove(visit->console->logins, visit->login.id);
-        ask(visit, 401, "The store no longer accepts your access key. Sign in again.");
+        sign_in_ask(visit, 401,
+                    visit->page.has_signed_on
+                        ? "Your session was ended, or has lost its permissions. Sign in again."
+                        : "The store no longer accepts your access key. Sign in again.");
     }
     return valid;
 }
@@ -107,30 +116,41 @@ static bool read_word(const struct visit *visit, const char *name, char word[USE
     return *word;
 }
 
+bool sign_in_add(struct visit *visit)
+{
+    struct login *login = &visit->login;
+    uint64_t now_ms = loop_wall_ms();
+    if (!logins_add(visit->console->logins, login, now_ms)) {
+        sign_in_ask(visit, 500, "Could not sign you in, because no random bytes are available.");
+        return false;
+    }
+    set_cookie(visit, login->id, user_key_limit(&login->key, LOGIN_SECONDS, now_ms));
+    return true;
+}
+
 static void try_key(struct visit *visit)
 {
     struct login *login = &visit->login;
     struct session *session = &visit->session;
     bool valid = false;
     if (visit->request->form.len > FORM_MAX) {
-        ask(visit, 413, "The form is larger than 8 KiB.");
+        sign_in_ask(visit, 413, "The form is larger than 8 KiB.");
     } else if (!read_word(visit, "access-key", login->key.name) ||
                !read_word(visit, "secret-key", login->key.secret)) {
-        ask(visit, 403, "Enter an access key and its secret key.");
+        sign_in_ask(visit, 403, "Enter an access key and its secret key.");
     } else if (!session_begin(visit->console->store, &login->key, visit->request->peer.data,
                               session) ||
                !check_key(visit, &valid)) {
-        ask(visit, 502, "Could not check the access key, because the master is unavailable.");
+        sign_in_ask(visit, 502,
+                    "Could not check the access key, because the master is unavailable.");
     } else if (!valid && session->status == 200) {
-        ask(visit, 403, "The store has no access keys. Run the console without --login.");
+        sign_in_ask(visit, 403, "The store has no access keys. Run the console without --login.");
     } else if (session->status == 404) {
-        ask(visit, 502, "The master is too old to check access keys for the console. Upgrade it.");
+        sign_in_ask(visit, 502,
+                    "The master is too old to check access keys for the console. Upgrade it.");
     } else if (!valid) {
-        ask(visit, 403, "The access key or the secret key is wrong.");
-    } else if (!logins_add(visit->console->logins, login, loop_wall_ms())) {
-        ask(visit, 500, "Could not sign you in, because no random bytes are available.");
-    } else {
-        set_cookie(visit, login->id, LOGIN_SECONDS);
+        sign_in_ask(visit, 403, "The access key or the secret key is wrong.");
+    } else if (sign_in_add(visit)) {
         visit_redirect(visit, visit->page.hides_overview ? "/keys" : "/");
     }
 }
@@ -140,7 +160,7 @@ void sign_in(struct visit *visit)
     if (atomic_fetch_add(&visit->console->sign_ins, 1) < SIGN_INS_MAX)
         try_key(visit);
     else
-        ask(visit, 503, "Too many people are signing in at once. Try again in a moment.");
+        sign_in_ask(visit, 503, "Too many people are signing in at once. Try again in a moment.");
     atomic_fetch_sub(&visit->console->sign_ins, 1);
 }
 

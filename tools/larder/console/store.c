@@ -65,7 +65,9 @@ static void sign_as_user(void *arg, struct buf *lines, const struct http_head *h
         return;
     if (session->browser)
         secret_add_browser(lines, head, session->browser);
-    access_key_sign(session->key->name, session->key->secret, lines, head);
+    const struct user_key *key = session->key;
+    access_key_sign(key->name, key->secret, *key->session_token ? key->session_token : NULL, lines,
+                    head);
 }
 
 static void sign_for(struct session *session)

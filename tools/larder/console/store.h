@@ -8,6 +8,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "common/access/session.h"
 #include "common/base/buf.h"
 #include "common/protocol/account_report.h"
 #include "common/protocol/scrub_report.h"
@@ -22,7 +23,17 @@ enum { USER_KEY_SIZE = 1024 };
 /* The access key of a user who has signed in. */
 struct user_key {
     char name[USER_KEY_SIZE], secret[USER_KEY_SIZE];
+    /* Only the temporary access key from a single sign-on has a token and an expiry time. */
+    char session_token[SESSION_TOKEN_MAX + 1];
+    uint64_t expires_ms;
 };
+
+/* Returns `seconds`, or the number of seconds until the access key expires if that is smaller. */
+static inline unsigned user_key_limit(const struct user_key *key, unsigned seconds, uint64_t now_ms)
+{
+    uint64_t left = key->expires_ms > now_ms ? (key->expires_ms - now_ms) / 1000 : 0;
+    return key->expires_ms && left < seconds ? (unsigned)left : seconds;
+}
 
 /* Creates a struct store, which holds the console's clients. `masters` is passed to client_new()
  * and must outlive the struct. Returns NULL if memory runs out, or after printing an error if

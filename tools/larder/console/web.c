@@ -74,12 +74,14 @@ static void add_headers(struct exchange *exchange, int64_t length)
         connection_add_header(connection, "Content-Security-Policy", "sandbox; default-src 'none'");
     connection_add_header(connection, "Location", request->location.data);
     connection_add_header(connection, "Set-Cookie", request->cookie.data);
+    connection_add_header(connection, "Set-Cookie", request->flow_cookie.data);
 }
 
 static void end_response(struct exchange *exchange)
 {
     const struct web_request *request = &exchange->request;
-    if (buf_ok(&request->body) && buf_ok(&request->location) && buf_ok(&request->cookie)) {
+    if (buf_ok(&request->body) && buf_ok(&request->location) && buf_ok(&request->cookie) &&
+        buf_ok(&request->flow_cookie)) {
         add_headers(exchange, (int64_t)request->body.len);
         connection_end(exchange->connection, request->status, buf_text(&request->body),
                        request->body.len);
@@ -143,6 +145,7 @@ static void exchange_free(struct exchange *exchange)
     buf_free(&request->path);
     buf_free(&request->form);
     buf_free(&request->content);
+    buf_free(&request->host);
     buf_free(&request->cookies);
     buf_free(&request->content_type);
     buf_free(&request->token);
@@ -150,6 +153,7 @@ static void exchange_free(struct exchange *exchange)
     buf_free(&request->location);
     buf_free(&request->disposition);
     buf_free(&request->cookie);
+    buf_free(&request->flow_cookie);
     buf_free(&request->body);
     (void)sem_destroy(&exchange->done);
     free(exchange);
@@ -219,17 +223,22 @@ static bool has_own_origin(const struct web *web, const struct connection *conne
 }
 
 /* Returns true if a request must be refused because it may come from another site. Other sites may
- * only link to "/". Another port of the same host counts as another site, because the store serves
- * its users' pages there. */
+ * only link to "/" and to the callback. Another port of the same host counts as another site,
+ * because the store serves its users' pages there. */
 static bool is_foreign(const struct web *web, const struct connection *connection)
 {
     const char *site = connection_header(connection, "Sec-Fetch-Site");
+    const char *target = connection_target(connection);
+    bool is_page = strcmp(connection_header(connection, "Sec-Fetch-Dest"), "document") == 0;
+    /* After a form of the issuer, a browser may send that form's Origin header to the callback. */
+    if (connection_method(connection) == HTTP_GET && (is_page || !*site) &&
+        strncmp(target, WEB_CALLBACK_PATH "?", strlen(WEB_CALLBACK_PATH "?")) == 0)
+        return false;
     if (!has_own_origin(web, connection))
         return true;
     if (!*site || strcmp(site, "none") == 0 || strcmp(site, "same-origin") == 0)
         return false;
-    return strcmp(connection_header(connection, "Sec-Fetch-Dest"), "document") != 0 ||
-           strcmp(connection_target(connection), "/") != 0;
+    return !is_page || strcmp(target, "/") != 0;
 }
 
 /* Copies the request for the handler's thread. Returns false if memory runs out, or if the browser
@@ -243,6 +252,7 @@ static bool copy_request(struct web_request *request, struct connection *connect
     request->method = method == HTTP_HEAD ? HTTP_GET : method;
     buf_add(&request->path, target, path_len);
     buf_adds(&request->form, target[path_len] ? target + path_len + 1 : "");
+    buf_adds(&request->host, connection_header(connection, "Host"));
     buf_adds(&request->cookies, connection_header(connection, "Cookie"));
     buf_add(&request->content_type, type, strcspn(type, "\r\n"));
     buf_adds(&request->token, connection_header(connection, HEADER_TOKEN));
@@ -255,7 +265,7 @@ static bool copy_request(struct web_request *request, struct connection *connect
     }
     return buf_ok(&request->path) && buf_ok(&request->form) && buf_ok(&request->cookies) &&
            buf_ok(&request->content_type) && buf_ok(&request->token) && buf_ok(&request->peer) &&
-           buf_ok(&request->content);
+           buf_ok(&request->content) && buf_ok(&request->host);
 }
 
 static void begin_exchange(struct web *web, struct connection *connection)

@@ -15,7 +15,10 @@
 #include "common/base/buf.h"
 #include "common/http/http_head.h"
 
-enum { WEB_THREADS = 96 }; /* The limit on concurrent handlers. Further requests wait. */
+enum { WEB_THREADS = 106 }; /* The limit on concurrent handlers. Further requests wait. */
+
+/* An OpenID Connect issuer sends browsers to this path, so other sites may link to it. */
+#define WEB_CALLBACK_PATH "/sign-in/callback"
 
 struct option_list;
 struct web;
@@ -25,8 +28,8 @@ struct web_request {
     struct buf path;
     struct buf form;    /* The query, followed by the fields in the body of a POST. */
     struct buf content; /* The body of a PUT. */
-    /* The Cookie, Content-Type and Larder-Token headers. */
-    struct buf cookies, content_type, token;
+    /* The Host, Cookie, Content-Type and Larder-Token headers. */
+    struct buf host, cookies, content_type, token;
     struct buf peer; /* The browser's "ADDRESS:PORT". */
     bool secure;     /* The browser uses TLS, either to this server or to a proxy. */
     /* The handler sets the members below before its first call to web_send(). */
@@ -34,8 +37,8 @@ struct web_request {
     int64_t length;   /* The length of a streamed response, initially -1 for unknown. */
     const char *type; /* The Content-Type, as a static string. */
     bool sandboxed;   /* If a browser opens the body as a page, it gets no origin and no scripts. */
-    /* The Location, Content-Disposition and Set-Cookie headers, which are omitted if empty. */
-    struct buf location, disposition, cookie;
+    /* The Location, Content-Disposition and two Set-Cookie headers, which are omitted if empty. */
+    struct buf location, disposition, cookie, flow_cookie;
     struct buf body; /* The response body, unless the handler streams it with web_send(). */
 };
 

@@ -25,19 +25,19 @@ enum { WORD_SIZE = 1024 };
 
 static char name[WORD_SIZE], secret[WORD_SIZE];
 
-void access_key_sign(const char *access_key, const char *secret_key, struct buf *lines,
-                     const struct http_head *head)
+void access_key_sign(const char *access_key, const char *secret_key, const char *token,
+                     struct buf *lines, const struct http_head *head)
 {
     char target[HTTP_HEAD_MAX];
     (void)snprintf(target, sizeof target, "%.*s?%.*s", (int)head->path_len, head->path,
                    (int)head->query_len, head->query);
-    signature_sign(lines, access_key, secret_key, NULL, head->method_name,
+    signature_sign(lines, access_key, secret_key, token, head->method_name,
                    http_head_header(head, "Host"), target, loop_wall_ms());
 }
 
 static void sign(struct buf *lines, const struct http_head *head)
 {
-    access_key_sign(name, secret, lines, head);
+    access_key_sign(name, secret, NULL, lines, head);
 }
 
 /* Copies the next word of `text` to `word`, and returns the text after the word's delimiter. A word

@@ -13,6 +13,9 @@ static const struct choice lifetimes[] = {{"900", "15 minutes"},
                                           {"86400", "1 day"},
                                           {"604800", "7 days"},
                                           {NULL, NULL}};
+/* route_share() shortens a link's lifetime to what is left of a single sign-on's session. */
+static const struct choice session_lifetimes[] = {
+    {"900", "15 minutes"}, {"3600", "1 hour"}, {"86400", "the rest of your session"}, {NULL, NULL}};
 
 /* Returns whether the object is in a bucket. Only such objects are served over S3 and can have
  * tags. */
@@ -37,7 +40,8 @@ static void add_actions(struct page *page, const struct object_page *object)
              "<form id=share method=post action='/share?key=$u'><input type=hidden name=token "
              "value=$t><label>Share for ",
              key, page->token);
-        page_add_select(out, "seconds", lifetimes, "86400");
+        page_add_select(out, "seconds", page->has_signed_on ? session_lifetimes : lifetimes,
+                        "86400");
         html(out, "</label> <button>Create link</button></form>");
     }
     html(out, "</section>\n");
@@ -169,7 +173,13 @@ void page_share(struct page *page, const struct share *share)
     html(out, "<section id=link class=panel><h1>Share this object</h1><p><b>$t</b></p>",
          share->key->bytes);
     page_add_copyable(out, "Link", buf_text(&share->url));
-    if (share->expires_ms)
+    if (share->session_token)
+        html(out,
+             "<p>Anyone who has the link can download the object until $d. A link cannot last "
+             "longer than your session, and stops working if an administrator ends all sessions. "
+             "Signing out does not end it.</p>",
+             share->expires_ms);
+    else if (share->expires_ms)
         html(out,
              "<p>Anyone who has the link can download the object until $d. Rotating or removing "
              "the access key <b>$t</b> ends that earlier.</p>",

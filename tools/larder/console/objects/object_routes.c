@@ -5,6 +5,7 @@
 #include <strings.h>
 
 #include "common/base/json.h"
+#include "common/base/loop.h"
 #include "common/base/text.h"
 #include "common/format/network/url.h"
 #include "common/format/objects/stored_headers.h"
@@ -171,6 +172,10 @@ void route_share(struct visit *visit)
                           .access_key = user ? user->name : NULL,
                           .secret_key = user ? user->secret : NULL,
                           .seconds = (unsigned)seconds};
+    if (user && *user->session_token) {
+        share.session_token = user->session_token;
+        share.seconds = user_key_limit(user, share.seconds, loop_wall_ms());
+    }
     session_drop_secret(&visit->session);
     if (share_make(&share))
         page_share(&visit->page, &share);
