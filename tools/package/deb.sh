@@ -43,13 +43,14 @@ libraries=$(cd "$work" && dpkg-shlibdeps --warnings=0 -O debian/larder/usr/bin/*
     find etc -type f -printf '/%p\n' | sort >DEBIAN/conffiles
     find usr -type f -exec md5sum {} + | sort -k 2 >DEBIAN/md5sums
 )
+# dpkg-shlibdeps does not find libjose0, because the master loads that library with dlopen().
 cat >"$root/DEBIAN/control" <<END
 Package: larder
 Version: $version
 Architecture: $architecture
 Maintainer: $maintainer
 Installed-Size: $(du -sk --apparent-size --exclude=DEBIAN "$root" | cut -f 1)
-Depends: ${libraries#shlibs:Depends=}, passwd
+Depends: ${libraries#shlibs:Depends=}, libjose0, passwd
 Recommends: ca-certificates
 Suggests: bash-completion, etcd-server, rclone
 Section: net
