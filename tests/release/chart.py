@@ -8,6 +8,7 @@ import tempfile
 import time
 import traceback
 
+import boto3
 from botocore.exceptions import ClientError
 from chart_stores import BUCKET, CHART, Ledger, Store, is_ready, poll, run
 
@@ -21,8 +22,8 @@ SERVICE_MONITORS = {
                  "openAPIV3Schema": {"type": "object", "x-kubernetes-preserve-unknown-fields": True}}}]}}
 
 
-def render(values):
-    return run("helm", "template", "shop", CHART, "--set", values, check=False)
+def render(values, *options):
+    return run("helm", "template", "shop", CHART, "--set", values, *options, check=False)
 
 
 def expect_refusal(values, cause):
@@ -30,15 +31,26 @@ def expect_refusal(values, cause):
     assert done.returncode and cause in done.stderr, (values, done.stderr)
 
 
+def expect_error(code, call, *args, **parameters):
+    try:
+        call(*args, **parameters)
+    except ClientError as error:
+        assert error.response["Error"]["Code"] == code, error
+    else:
+        raise AssertionError(f"the request succeeded, but should have failed with {code}")
+
+
 def templates():
     everything = ("pods=5,ingress.enabled=true,ingress.host=s3.example,ingress.tlsSecret=public,"
                   "ingress.className=nginx,serviceMonitor.enabled=true,serviceMonitor.labels.release=main,"
-                  "rolloutPolicy=true,antiAffinity=required,names={10.0.0.1,store.example},storage.class=fast,nodeSelector.a=b,"
+                  "rolloutPolicy=true,antiAffinity=required,names={10.0.0.1,store.example},"
+                  "storage.class=fast,nodeSelector.a=b,"
                   "tolerations[0].operator=Exists,image.pullSecrets[0].name=registry,image.tag=1,"
                   "extraEnv[0].name=TZ,extraEnv[0].value=UTC,consoleService.type=NodePort,"
                   "extraVolumes[0].name=more,extraVolumes[0].configMap.name=options,"
                   "extraVolumeMounts[0].name=more,extraVolumeMounts[0].mountPath=/run/options,"
-                  "service.type=NodePort,service.annotations.a=b,priorityClassName=high,extraArgs={--replicas,2}")
+                  "service.type=NodePort,service.annotations.a=b,priorityClassName=high,extraArgs={--replicas,2},"
+                  "oidc.issuer=https://id.example,oidc.clientId=a,oidc.existingSecret=a,oidc.ca.secret=b")
     for values in ("pods=3", "pods=1,tls.enabled=false", "existingSecret=a,tls.existingSecret=b", everything):
         run("helm", "lint", "--strict", CHART, "--set", values)
         accepted = run("kubectl", "create", "--dry-run=server", "-f", "-", data=render(values).stdout).stdout
@@ -61,6 +73,45 @@ def templates():
     expect_refusal("replicas=5", "replicas")
     expect_refusal("ingress.enabled=true", "ingress.host")
     expect_refusal("serviceMonitor.enabled=true,tls.enabled=false", "needs tls.enabled")
+    single_sign_on_templates()
+
+
+def single_sign_on_templates():
+    plain, issuer = "existingSecret=a,tls.existingSecret=b,", "oidc.issuer=https://id.example/a,"
+    details = ("oidc.clientId=console,oidc.existingSecret=client,oidc.audiences={a,b},oidc.claim=realm.roles,"
+               "oidc.policies={*},oidc.subjects={system:a=read,b=c=write},oidc.admin=Store admins,"
+               "oidc.scopes={email,roles},oidc.ca.configMap=roots,oidc.ca.key=root.pem")
+    without = render(plain + "oidc=null").stdout
+    assert "StatefulSet" in without and "oidc" not in without, without
+    assert render(plain + details).stdout == without
+
+    def pod_with(values):
+        text = render(values, "--show-only", "templates/statefulset.yaml").stdout
+        created = run("kubectl", "create", "--dry-run=server", "-o", "json", "-f", "-", data=text).stdout
+        pod = json.loads(created)["spec"]["template"]["spec"]
+        container, = pod["containers"]
+        volumes = {volume["name"]: volume for volume in pod["volumes"]}
+        mounts = {mount["mountPath"]: volumes.get(mount["name"]) for mount in container["volumeMounts"]}
+        return dict(arg.split("=", 1) for arg in container["args"] if arg.startswith("--oidc-")), mounts
+
+    options, mounts = pod_with(issuer + details)
+    for option, kind, name, key in (("--oidc-client-secret-file", "secret", "client", "client-secret"),
+                                    ("--oidc-ca", "configMap", "roots", "root.pem")):
+        folder, file = os.path.split(options.pop(option))
+        source = mounts[folder][kind]
+        assert name in source.values() and source["items"] == [{"key": key, "path": file}], source
+    assert options == {"--oidc-issuer": "https://id.example/a", "--oidc-client-id": "console",
+                       "--oidc-audience": "a,b", "--oidc-claim": "realm.roles", "--oidc-policies": "*",
+                       "--oidc-subject": "system:a=read,b=c=write", "--oidc-admin": "Store admins",
+                       "--oidc-scopes": "email,roles"}, options
+    options, mounts = pod_with(issuer + "oidc.audiences={a},oidc.ca=null")
+    assert list(options) == ["--oidc-audience", "--oidc-issuer"], options
+    assert "oidc" not in str(mounts), mounts
+    expect_refusal(issuer + "oidc.claim=roles", "oidc.clientId")
+    expect_refusal(issuer + details + ",oidc.ca.secret=roots", "only one")
+    expect_refusal("oidc.issuer=http://id.example,oidc.clientId=a", "issuer")
+    expect_refusal(issuer + "oidc.clientId=a,oidc.subjects={nobody}", "subjects")
+    expect_refusal(issuer + "oidc.clientId=a,oidc.clientSecret=b", "clientSecret")
 
 
 # --- Three pods ---
@@ -311,6 +362,42 @@ def stop_the_store(store, _ledger):
         store.await_rollout()
 
 
+def service_account_gets_a_key(store, _ledger):
+    """The issuer is the cluster itself. The release has the earlier chart's values, which lack `oidc`."""
+    run("kubectl", "create", "clusterrolebinding", "issuer-discovery",
+        "--clusterrole=system:service-account-issuer-discovery", "--group=system:unauthenticated")
+    store.kubectl("create", "serviceaccount", "app")
+    issuer = json.loads(run("kubectl", "get", "--raw", "/.well-known/openid-configuration").stdout)["issuer"]
+    store.await_failover()
+    store.await_rollout()
+    store.s3().put_object(Bucket="other", Key="shared", Body=b"value")
+    old = store.pod_ids()
+    store.start_upgrade("oidc.issuer=" + issuer, "oidc.ca.configMap=kube-root-ca.crt",
+                        "oidc.audiences={larder}",
+                        f"oidc.subjects={{system:serviceaccount:{store.name}:app=readonly}}")
+    store.await_rollout(old)
+
+    def client(service, pod, **key):
+        url = f"https://{pod}.larder-pods.{store.name}.svc.cluster.local:9000"
+        return boto3.client(service, "us-east-1", endpoint_url=url, verify=store.ca.name, **key)
+
+    def exchange(pod, account, audience):
+        token = store.kubectl("create", "token", account, "--audience", audience).stdout
+        sts = client("sts", pod, aws_access_key_id="unused", aws_secret_access_key="unused")
+        role = {"RoleArn": "arn:aws:iam::000000000000:role/larder", "RoleSessionName": "check"}
+        return sts.assume_role_with_web_identity(WebIdentityToken=token, **role)["Credentials"]
+
+    pods = sorted(store.pods())
+    for issuing, serving in zip(pods, pods[1:] + pods[:1]):
+        key = exchange(issuing, "app", "larder")
+        s3 = client("s3", serving, aws_access_key_id=key["AccessKeyId"],
+                    aws_secret_access_key=key["SecretAccessKey"], aws_session_token=key["SessionToken"])
+        assert s3.get_object(Bucket="other", Key="shared")["Body"].read() == b"value"
+    expect_error("AccessDenied", s3.delete_object, Bucket="other", Key="shared")
+    expect_error("AccessDenied", exchange, "larder-0", "default", "larder")
+    expect_error("InvalidIdentityToken", exchange, "larder-0", "app", "another")
+
+
 # --- One pod ---
 
 def one_pod_with_an_existing_secret(store, ledger):
@@ -375,7 +462,7 @@ STORES = {"three": [install, native_api, rollout_restart, upgrade, metrics, dele
                     delete_each_volume, scale_behind_helm, delete_all_pods, full_store],
           "earlier": [install_the_earlier_chart, upgrade_is_refused, fix_a_bad_image, rollout_waits,
                       pod_fails_during_a_rollout, policy_lets_a_fix_through,
-                      fix_a_pod_that_never_becomes_ready, stop_the_store],
+                      fix_a_pod_that_never_becomes_ready, stop_the_store, service_account_gets_a_key],
           "one": [one_pod_with_an_existing_secret, reinstall, grow_to_three, rollback_keeps_all_pods,
                   shrinking_needs_confirmation]}
 

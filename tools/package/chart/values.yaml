@@ -42,6 +42,21 @@ tls:
   # A Secret with tls.crt, tls.key and ca.crt. Without one, the chart generates it.
   existingSecret: ""
 
+# Single sign-on with OpenID Connect. larder-sso(7) explains each value as an option of `larder server`.
+oidc:
+  issuer: "" # An https URL. Without one, single sign-on is off.
+  clientId: ""
+  # A Secret with the key client-secret. Without one, the client is public.
+  existingSecret: ""
+  audiences: []
+  # The ConfigMap or the Secret that holds the issuer's private CA, if it has one.
+  ca: {configMap: "", secret: "", key: ca.crt}
+  claim: "" # The default is groups.
+  policies: []
+  subjects: [] # For example: ["system:serviceaccount:shop:app=readonly"]
+  admin: ""
+  scopes: []
+
 # Further names under which clients reach the store. A generated certificate covers those that are
 # listed at the installation.
 names: []

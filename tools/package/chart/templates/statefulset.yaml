@@ -21,6 +21,16 @@
 {{- if not (or $waits $restores (eq (int .Values.forceRevision) .Release.Revision)) }}
 {{- include "larder.checkRollout" (dict "root" . "pods" (min $replicas .Values.pods | int)) }}
 {{- end }}
+{{- /* With --reuse-values, a release of an earlier chart lacks these values. */}}
+{{- $oidc := (.Values.oidc | default dict).issuer | empty | ternary dict .Values.oidc }}
+{{- $oidcCa := $oidc.ca | default dict }}
+{{- $hasOidcCa := or $oidcCa.configMap $oidcCa.secret }}
+{{- if and $oidc (not (or $oidc.clientId $oidc.audiences)) }}
+{{- fail "oidc.issuer needs an audience for its tokens. Set oidc.clientId for the console, or oidc.audiences for workloads" }}
+{{- end }}
+{{- if and $oidcCa.configMap $oidcCa.secret }}
+{{- fail "oidc.ca names both a ConfigMap and a Secret. Set only one of them" }}
+{{- end }}
 {{- $scheme := include "larder.scheme" . | upper -}}
 apiVersion: apps/v1
 kind: StatefulSet
@@ -79,6 +89,18 @@ spec:
             {{- with .Values.buckets }}
             - {{ print "--buckets=" (join "," .) | quote }}
             {{- end }}
+            {{- range $option, $value := dict "issuer" $oidc.issuer "client-id" $oidc.clientId "audience" $oidc.audiences
+                "claim" $oidc.claim "policies" $oidc.policies "subject" $oidc.subjects "admin" $oidc.admin "scopes" $oidc.scopes }}
+            {{- with $value }}
+            - {{ print "--oidc-" $option "=" (join "," .) | quote }}
+            {{- end }}
+            {{- end }}
+            {{- if $oidc.existingSecret }}
+            - --oidc-client-secret-file=/run/secrets/oidc/client-secret
+            {{- end }}
+            {{- if $hasOidcCa }}
+            - --oidc-ca=/run/secrets/oidc-ca/ca.crt
+            {{- end }}
             {{- range .Values.extraArgs }}
             - {{ quote . }}
             {{- end }}
@@ -135,6 +157,12 @@ spec:
             {{- if .Values.serviceMonitor.enabled }}
             - {name: metrics, mountPath: /run/secrets/metrics, readOnly: true}
             {{- end }}
+            {{- if $oidc.existingSecret }}
+            - {name: oidc, mountPath: /run/secrets/oidc, readOnly: true}
+            {{- end }}
+            {{- if $hasOidcCa }}
+            - {name: oidc-ca, mountPath: /run/secrets/oidc-ca, readOnly: true}
+            {{- end }}
             {{- with .Values.extraVolumeMounts }}
             {{- toYaml . | nindent 12 }}
             {{- end }}
@@ -149,6 +177,24 @@ spec:
         {{- if .Values.serviceMonitor.enabled }}
         - name: metrics
           secret: {secretName: {{ include "larder.name" . }}-metrics, defaultMode: 0440}
+        {{- end }}
+        {{- with $oidc.existingSecret }}
+        - name: oidc
+          secret:
+            secretName: {{ quote . }}
+            defaultMode: 0440
+            items: [{key: client-secret, path: client-secret}]
+        {{- end }}
+        {{- if $hasOidcCa }}
+        - name: oidc-ca
+          {{- if $oidcCa.configMap }}
+          configMap:
+            name: {{ quote $oidcCa.configMap }}
+          {{- else }}
+          secret:
+            secretName: {{ quote $oidcCa.secret }}
+          {{- end }}
+            items: [{key: {{ $oidcCa.key | default "ca.crt" | quote }}, path: ca.crt}]
         {{- end }}
         {{- with .Values.extraVolumes }}
         {{- toYaml . | nindent 8 }}
