@@ -172,6 +172,21 @@ int64_t json_int(const struct json *value, int64_t fallback)
     return json_is_integer(unwrap(value)) ? (int64_t)json_integer_value(unwrap(value)) : fallback;
 }
 
+double json_double(const struct json *value)
+{
+    return json_is_number(unwrap(value)) ? json_number_value(unwrap(value)) : -1;
+}
+
+bool json_has_text(const struct json *value, const char *text)
+{
+    for (size_t i = 0; i < (json_is_list(value) ? json_count(value) : 1); i++) {
+        const char *item = json_text(json_is_list(value) ? json_item(value, i) : value);
+        if (item && !strcmp(item, text))
+            return true;
+    }
+    return false;
+}
+
 bool json_bool(const struct json *value, bool fallback)
 {
     return json_is_boolean(unwrap(value)) ? json_is_true(unwrap(value)) : fallback;

@@ -50,6 +50,9 @@ size_t json_count(const struct json *array);
 struct json *json_item(const struct json *array, size_t i);
 const char *json_text(const struct json *value); /* Returns a string value as UTF-8. */
 int64_t json_int(const struct json *value, int64_t fallback);
+double json_double(const struct json *value); /* Returns any number, or otherwise -1. */
+/* Returns whether the value is this string, or an array that contains it. */
+bool json_has_text(const struct json *value, const char *text) MUST_CHECK;
 bool json_bool(const struct json *value, bool fallback);
 /* Copies a string member, or "" if it is missing. Returns false if it does not fit. */
 bool json_copy_text(const struct json *object, const char *name, char *to, size_t size) MUST_CHECK;
