@@ -29,6 +29,7 @@ struct buf;
 #define DETAILS_PREFIX "/admin/policy"
 
 #define POLICY_ENTRY    "policy#" /* The name of a policy's entry starts with this. */
+#define POLICY_DENY_ALL "{\"Statement\":{\"Effect\":\"Deny\",\"Action\":\"*\",\"Resource\":\"*\"}}"
 #define DIALECT_MINIO   "minio"
 #define STATUS_DISABLED "disabled"
 #define STATUS_ENABLED  "enabled"

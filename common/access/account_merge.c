@@ -11,6 +11,7 @@
 #include "common/access/account_stamp.h"
 #include "common/access/account_text.h"
 #include "common/access/credentials.h"
+#include "common/access/web_session.h"
 #include "common/base/text.h"
 
 enum { REFUSED_MAX = 200 }; /* The length after which no more names are listed. */
@@ -281,6 +282,9 @@ static void merge_account(void *arg, const struct account_line *given)
     SCOPED_ACCOUNT_TEXT account = {0};
     SCOPED_BUF line = BUF_INIT;
     bool was_root_key = is_root_key(account_table_line(table, name));
+    /* A copy of a mirror has this entry. It must not hide or undo a newer sign-in secret. */
+    if (merge->source != SOURCE_MIRROR && !strcmp(name, WEB_SECRET_ENTRY))
+        return;
     merge->accounts++;
     account_text_read(&account, given);
     account_text_compose(&line, name, &account, &account);

@@ -6,6 +6,7 @@
 
 #include "common/access/account_links.h"
 #include "common/access/credentials.h"
+#include "common/access/web_session.h"
 #include "common/base/durable.h"
 #include "common/base/json.h"
 #include "common/base/json_writer.h"
@@ -209,6 +210,8 @@ static const char *check_request(const struct account_request *request)
     const char *name = request->name.data, *policy = policy_entry_name(name);
     const char *document = wanted->details[DETAIL_DOCUMENT];
     bool adds_key = request->action == ACCOUNT_ADD && !policy;
+    if (!strcmp(name, WEB_SECRET_ENTRY))
+        return "that name is reserved for the sign-in secret; see 'larder key end-sessions'";
     if (request->action == ACCOUNT_REMOVE)
         return NULL;
     if (request->action == ACCOUNT_CHECK)

@@ -10,7 +10,7 @@ struct buf;
 #define OIDC_DISCOVERY  "/.well-known/openid-configuration"
 #define OIDC_ANY_POLICY "*"
 
-enum { OIDC_SUBJECT_MAX = 255, OIDC_CLIENT_SECRET_MAX = 4096 };
+enum { OIDC_SUBJECT_MAX = 255, OIDC_CLIENT_SECRET_MAX = 4096, OIDC_URL_SIZE = 1024 };
 
 struct oidc_options {
     char *issuer; /* NULL if single sign-on is off. */
@@ -53,6 +53,10 @@ bool oidc_options_check_files(const struct oidc_options *options, struct buf *wh
 /* Appends the client secret, or nothing for a public client. This function blocks. */
 bool oidc_options_read_secret(const struct oidc_options *options, struct buf *secret,
                               struct buf *why) MUST_CHECK;
+
+/* Returns whether the text is an https:// URL without a user name or a fragment, and is safe in a
+ * header or a log. */
+bool oidc_is_https_url(const char *text) MUST_CHECK;
 
 const char *oidc_options_claim(const struct oidc_options *options);
 bool oidc_options_list_has(const struct option_list *list, const char *item) MUST_CHECK;

@@ -22,8 +22,7 @@
 #include "master/context.h"
 #include "master/index/clock.h"
 
-#define PURPOSE  "accounts"
-#define DENY_ALL "{\"Statement\":{\"Effect\":\"Deny\",\"Action\":\"*\",\"Resource\":\"*\"}}"
+#define PURPOSE "accounts"
 
 #define NOT_RECEIVED "this master has not received the store's access keys yet; try again"
 #define NOT_READ                                                                                   \
@@ -213,7 +212,8 @@ static void suspend_builtin_policies(const struct account_table *table, struct b
         (void)snprintf(name, sizeof name, POLICY_ENTRY "%s", policy->name);
         const struct account_entry *entry = account_table_find(table, name);
         if (!entry || !entry->has_file_secret)
-            buf_addf(lines, "%s none download " DETAILS_MARK " document=" DENY_ALL "\n", name);
+            buf_addf(lines, "%s none download " DETAILS_MARK " document=" POLICY_DENY_ALL "\n",
+                     name);
     }
 }
 

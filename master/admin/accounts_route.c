@@ -14,6 +14,7 @@
 #include "common/access/account_table.h"
 #include "common/access/secret.h"
 #include "common/access/secret_cipher.h"
+#include "common/access/web_session.h"
 #include "common/base/json_writer.h"
 #include "common/base/log.h"
 #include "common/base/text.h"
@@ -104,7 +105,8 @@ static void add_policies(const struct account_table *table, struct buf *out)
     char name[POLICY_ENTRY_SIZE];
     json_open_array(out, "policies");
     for (const struct account_entry *entry = table->first; entry; entry = entry->next) {
-        if (!entry->line || !policy_entry_name(entry->name))
+        if (!entry->line || !policy_entry_name(entry->name) ||
+            !strcmp(entry->name, WEB_SECRET_ENTRY))
             continue;
         json_open_object(out, NULL);
         add_policy(out, table, entry->name);

@@ -332,7 +332,7 @@ static bool check_later(const struct permit *start, enum status st)
 static void note_sender(struct http_request *req, const struct account *account)
 {
     char *user = http_request_trace(req)->user;
-    const char *name = account && !account_is_anonymous(account) ? account_name(account) : "";
+    const char *name = account && !account_is_anonymous(account) ? account_label(account) : "";
     *(char *)mempcpy(user, name, strnlen(name, HTTP_USER_SIZE - 1)) = 0;
     http_request_trace(req)->may_write = *name && account_permissions(account) & RIGHT_WRITE;
 }
@@ -380,6 +380,20 @@ static bool authenticate(struct permit *permit)
     return false;
 }
 
+/* A web identity is not stored, so only its own signature on the redirected request proves it. */
+static struct account *find_signing_holder(const struct permit *permit, const char *name)
+{
+    const struct signature_context context = {.now_ms = loop_wall_ms()};
+    struct signer signer;
+    if (!signature_check(permit->worker->master->credentials, http_request_head(permit->req),
+                         &context, &signer) &&
+        account_is_console_session(signer.account) &&
+        !strncmp(account_label(signer.account), name, HTTP_USER_SIZE - 1))
+        return signer.account;
+    account_release(signer.account);
+    return account_nobody();
+}
+
 /* Sets the account to the holder of the request's ticket. Returns false if the secret alone allows
  * the copy: the ticket names nobody, or there are no tags to inherit. */
 static bool find_ticket_holder(struct permit *permit, const struct stored *original)
@@ -391,7 +405,7 @@ static bool find_ticket_holder(struct permit *permit, const struct stored *origi
         return false;
     if (!credentials_find(permit->worker->master->credentials, name[0] ? name : NULL,
                           &permit->account))
-        permit->account = account_nobody();
+        permit->account = find_signing_holder(permit, name);
     return true;
 }
 

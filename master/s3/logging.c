@@ -18,7 +18,7 @@ static void describe_s3_sender(struct access_entry *entry, const struct s3 *s3)
 {
     const struct account *account = s3->signer.account;
     if (account && !account_is_anonymous(account))
-        entry->access_key = account_name(account);
+        entry->access_key = account_label(account);
     else if (!account && secret_has_signed(s3->sent))
         entry->access_key = REQUEST_LOG_BY_SECRET;
     entry->session = s3->issued_key[0] ? s3->issued_key : account_session_key(account);

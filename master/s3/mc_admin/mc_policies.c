@@ -1,6 +1,7 @@
 /* Translates `mc admin policy`. */
 #include <string.h>
 
+#include "common/access/web_session.h"
 #include "common/base/json.h"
 #include "common/base/json_writer.h"
 #include "common/base/loop.h"
@@ -16,7 +17,8 @@ static const char *find_policy(struct mc_call *call, const char *name)
     SCOPED_BUF entry = BUF_INIT;
     buf_addf(&entry, POLICY_ENTRY "%s", name);
     call->out.failed |= !buf_ok(&entry);
-    bool exists = mc_find_entry(call, buf_text(&entry));
+    bool exists =
+        strcmp(buf_text(&entry), WEB_SECRET_ENTRY) != 0 && mc_find_entry(call, buf_text(&entry));
     return exists ? call->found.details[DETAIL_DOCUMENT] : NULL;
 }
 

@@ -1,0 +1,171 @@
+/* Implements oidc_options.h. */
+#include "common/access/oidc_options.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdlib.h>
+#include <string.h>
+#include <strings.h>
+
+#include "common/access/account_text.h"
+#include "common/base/durable.h"
+#include "common/base/file_advice.h"
+#include "common/base/text.h"
+#include "common/http/http_tls.h"
+
+#define HTTPS "https://"
+
+const char *oidc_options_claim(const struct oidc_options *options)
+{
+    return options->claim ? options->claim : "groups";
+}
+
+bool oidc_options_list_has(const struct option_list *list, const char *item)
+{
+    for (size_t i = 0; i < list->count; i++)
+        if (!strcmp(list->items[i], item))
+            return true;
+    return false;
+}
+
+/* Only "%2C" is an escape, because subjects contain other percent signs. */
+const char *oidc_options_policy_for(const char *item, const char *subject)
+{
+    const char *end = strrchr(item, '=');
+    for (; end && item < end && *subject; subject++) {
+        bool is_comma = !strncasecmp(item, "%2C", strlen("%2C"));
+        if (*subject != (is_comma ? ',' : *item))
+            return NULL;
+        item += is_comma ? strlen("%2C") : 1;
+    }
+    return item == end && !*subject ? end + 1 : NULL;
+}
+
+bool oidc_is_https_url(const char *text)
+{
+    size_t len = 0;
+    while (text[len] > ' ' && text[len] <= '~' && !strchr("\"<>\\#", text[len]))
+        len++;
+    if (text[len] || len >= OIDC_URL_SIZE || strncasecmp(text, HTTPS, strlen(HTTPS)) != 0)
+        return false;
+    const char *host = text + strlen(HTTPS);
+    return strcspn(host, "/?:") && !memchr(host, '@', strcspn(host, "/?"));
+}
+
+/* --- Checks --- */
+
+static void trim(char **option)
+{
+    const char *text = *option ? text_trim(*option) : "";
+    if (*text) {
+        memmove(*option, text, strlen(text) + 1);
+    } else {
+        free(*option);
+        *option = NULL;
+    }
+}
+
+static bool check_issuer(char *url, struct buf *why)
+{
+    char *discovery = strstr(url, OIDC_DISCOVERY);
+    if (!oidc_is_https_url(url) || strchr(url, '?')) {
+        buf_addf(why,
+                 "--oidc-issuer: '%s' is not an https:// URL without a user name or a query. Give "
+                 "the URL that the tokens have in their 'iss' claim",
+                 options_redact(url));
+        return false;
+    }
+    if (discovery)
+        *discovery = 0;
+    memcpy(url, HTTPS, strlen(HTTPS)); /* NOLINT(bugprone-not-null-terminated-result) */
+    return true;
+}
+
+static bool check_grants(const struct oidc_options *options, struct buf *why)
+{
+    for (size_t i = 0; i < options->policies.count; i++) {
+        const char *name = options->policies.items[i], *fault = account_text_check_name(name);
+        if (fault) {
+            buf_addf(why, "--oidc-policies: '%s' cannot be a policy: %s", name, fault);
+            return false;
+        }
+    }
+    for (size_t i = 0; i < options->subjects.count; i++) {
+        const char *item = options->subjects.items[i], *equals = strrchr(item, '=');
+        if (!equals || equals == item || account_text_check_name(equals + 1)) {
+            buf_addf(why,
+                     "--oidc-subject: '%s' is not SUBJECT=POLICY. For several policies, repeat "
+                     "the subject; write a comma in a subject as %%2C",
+                     item);
+            return false;
+        }
+    }
+    return true;
+}
+
+/* The other options may remain without an issuer, so that one edit turns single sign-on off. */
+bool oidc_options_check(struct oidc_options *options, struct buf *why)
+{
+    char **texts[] = {&options->issuer, &options->client_id, &options->client_secret_file,
+                      &options->ca,     &options->claim,     &options->admin};
+    for (size_t i = 0; i < sizeof texts / sizeof *texts; i++)
+        trim(texts[i]);
+    if (!options->issuer)
+        return true;
+    if (!check_issuer(options->issuer, why) || !check_grants(options, why))
+        return false;
+    if (!options->client_id && !options->audiences.count)
+        buf_adds(why, "--oidc-issuer needs --oidc-client-id for the console, or --oidc-audience "
+                      "for workloads");
+    else if (!options->client_id && (options->client_secret_file || options->admin))
+        buf_adds(why, "--oidc-client-secret-file and --oidc-admin need --oidc-client-id");
+    else if (!options->policies.count && !options->subjects.count && !options->admin)
+        buf_adds(why, "--oidc-issuer needs --oidc-policies, --oidc-subject or --oidc-admin, "
+                      "because nobody could sign in otherwise");
+    else
+        return true;
+    return false;
+}
+
+/* --- Files --- */
+
+bool oidc_options_read_secret(const struct oidc_options *options, struct buf *secret,
+                              struct buf *why)
+{
+    const char *path = options->client_secret_file;
+    SCOPED_BUF content = BUF_INIT, text = BUF_INIT;
+    if (!path)
+        return true;
+    enum status st = durable_read_limited(AT_FDCWD, path, OIDC_CLIENT_SECRET_MAX, &content);
+    if (st && st != ST_CORRUPT) {
+        buf_addf(why, "--oidc-client-secret-file: cannot read %s: %s", path,
+                 file_advice_unreadable(path, errno));
+        return false;
+    }
+    const char *line = !st && text_decode(&text, buf_text(&content), content.len) && text.len
+                           ? text_trim(text.data)
+                           : "";
+    if (!*line || strpbrk(line, "\r\n")) {
+        buf_addf(why,
+                 "--oidc-client-secret-file: %s must contain only the client secret, on one line "
+                 "of at most 4 KiB",
+                 path);
+        return false;
+    }
+    buf_adds(secret, line);
+    return true;
+}
+
+bool oidc_options_check_files(const struct oidc_options *options, struct buf *why)
+{
+    char fault[HTTP_TLS_WHY_SIZE];
+    SCOPED_BUF secret = BUF_INIT;
+    if (!options->issuer)
+        return true;
+    if (options->ca && !http_tls_check_files(&(struct http_tls_files){.ca = options->ca}, "",
+                                             "--oidc-ca", fault)) {
+        buf_adds(why, fault);
+        return false;
+    }
+    return oidc_options_read_secret(options, &secret, why);
+}

@@ -1,0 +1,52 @@
+/*
+ * A *web identity* is a person or a workload that has presented a valid token of the store's OpenID
+ * Connect issuer. It is the parent of a session (session.h), but it is not stored. Instead, the
+ * session's token has its *description*, from which every request builds its account again:
+ *
+ *   KIND SUBJECT NAME POLICIES
+ *
+ * KIND is "s3", "console" or "admin". SUBJECT and NAME are percent-encoded, and POLICIES are those
+ * that the claim has named. The account gets only what the options and the stored policies grant at
+ * the time of the request.
+ *
+ * The account's secret key, which signs the description, comes from the stored *sign-in secret* and
+ * the cluster secret. Replacing either ends all sessions.
+ */
+#ifndef LARDER_COMMON_WEB_SESSION_H
+#define LARDER_COMMON_WEB_SESSION_H
+
+#include "common/access/account_details.h"
+
+struct account;
+struct account_table;
+struct credentials;
+struct oidc_options;
+
+/* The sign-in secret is the secret key of this entry among the stored accounts. The entry is a
+ * policy that denies everything, so every release preserves it, and none accepts it as an access
+ * key. No other policy can have this name, because of the second '#'. */
+#define WEB_SECRET_ENTRY POLICY_ENTRY "sign-in#secret"
+
+enum web_kind {
+    WEB_S3,      /* The session works only on the S3 port. */
+    WEB_CONSOLE, /* The console holds the session, which also works on the native port. */
+    WEB_ADMIN    /* It also has the admin permission, instead of policies. */
+};
+
+/* Makes this process accept web identities. Call it before starting threads. */
+void web_session_setup(const struct oidc_options *options);
+
+/* Returns whether the options let a claim name this policy. */
+bool web_session_may_claim(const char *policy) MUST_CHECK;
+/* Appends a description. `name` may be "", and `policies` are separated by commas. */
+void web_session_describe(struct buf *out, enum web_kind kind, const char *subject,
+                          const char *name, const char *policies);
+/* Returns the account of a description. Returns NULL if the description is malformed, if there is
+ * no issuer or no sign-in secret, or if memory runs out. */
+struct account *web_session_open(struct credentials *credentials,
+                                 const char *description) MUST_CHECK;
+
+/* Gives the table a new sign-in secret. Returns false if that fails. */
+bool web_session_replace_secret(struct account_table *table) MUST_CHECK;
+
+#endif
