@@ -14,12 +14,14 @@
 
 #include "common/access/account_merge.h"
 #include "common/access/secret.h"
+#include "common/base/buf.h"
 #include "common/base/text.h"
 #include "common/format/erasure/code_option.h"
 #include "common/format/network/address.h"
 #include "common/format/network/origin.h"
 #include "common/format/placement/placement.h"
 #include "common/http/server/http_proxies.h"
+#include "master/oidc/jws.h"
 
 enum { DAY_MS = 86400000, ABANDON_AFTER_MS = 7 * DAY_MS };
 /* With any code, an object above this size has no empty fragment. */
@@ -169,6 +171,7 @@ static const struct option_spec specs[] = {
     {"credentials-role", 0, OPTION_CHOICE, &parsed.credentials_role, 0, 0, ACCOUNT_SOURCES, "ROLE",
      "how --credentials relates to the stored access keys: 'separate' adds to them, and 'larder "
      "server' uses 'mirror' or 'import' (default: separate)"},
+    OIDC_OPTION_SPECS(parsed.oidc),
     {"unready-file", 0, OPTION_TEXT, &parsed.unready_file, 0, 0, NULL, "FILE",
      "report not ready while FILE exists; used by 'larder server'"},
     {"founding", 0, OPTION_FLAG, &parsed.founding, 0, 0, NULL, NULL,
@@ -403,6 +406,16 @@ static bool check_access_log(struct config *config)
                "--access-log-size must be at least 128KiB; to log nothing, use --access-log off");
 }
 
+static bool check_oidc(struct config *config)
+{
+    SCOPED_BUF why = BUF_INIT;
+    if (!oidc_options_check(&config->oidc, &why) ||
+        !oidc_options_check_files(&config->oidc, &why) || (config->oidc.issuer && !jws_setup(&why)))
+        return usage_error(buf_text(&why));
+    return !config->oidc.issuer || (config->credentials && secret_is_set()) ||
+           usage_error("--oidc-issuer needs --credentials FILE and --secret FILE");
+}
+
 /* Fills in the remaining defaults, validates the options, and loads the cluster secret and the TLS
  * files. Prints an error and returns false on failure. */
 static bool finish_config(struct config *config)
@@ -447,7 +460,8 @@ static bool finish_config(struct config *config)
     char why[HTTP_TLS_WHY_SIZE];
     if (!http_tls_setup(&config->tls, why))
         return usage_error(why);
-    return (!drop_if_empty(&config->advertise) || read_advertise(config->advertise)) &&
+    return check_oidc(config) &&
+           (!drop_if_empty(&config->advertise) || read_advertise(config->advertise)) &&
            (!config->join || read_join(config));
 }
 

@@ -4,6 +4,7 @@
 
 #include <stdbool.h>
 
+#include "common/access/oidc_options.h"
 #include "common/base/attr.h"
 #include "common/base/options.h"
 #include "common/format/erasure/fragment.h"
@@ -70,8 +71,9 @@ struct config {
     char *secret;              /* The path of the cluster secret, or NULL. */
     char *unready_file;        /* The master is not ready while this exists. It may be NULL. */
     unsigned credentials_role; /* An enum account_source. */
-    unsigned access_log;       /* An enum access_log_level. */
-    char *access_log_dir;      /* It is never NULL if the access log is on. */
+    struct oidc_options oidc;
+    unsigned access_log;  /* An enum access_log_level. */
+    char *access_log_dir; /* It is never NULL if the access log is on. */
     unsigned long long access_log_bytes;
     char *webhooks; /* The path of the file of webhook targets, or NULL. */
     unsigned webhook_backlog, webhook_max_age_ms; /* The limits of each target's queue. */

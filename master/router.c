@@ -146,6 +146,9 @@ static const struct route routes[] = {
     {GET, PERMIT_ADMIN, ROUTE_ACCOUNTS, accounts_show, ON_ADMIN("revision? sealed? "),
      .reads_index = true},
     {POST, PERMIT_ADMIN, ROUTE_ACCOUNTS, accounts_edit, ON_ADMIN("merge discard? sealed? ")},
+    {GET, PERMIT_ADMIN, ROUTE_OIDC, .start = oidc_show},
+    {POST, PERMIT_ADMIN, ROUTE_OIDC_CODE, oidc_redeem_code, ON_ADMIN("")},
+    {POST, PERMIT_ADMIN, ROUTE_END_SESSIONS, oidc_end_sessions, ON_ADMIN("")},
     {GET, PERMIT_ADMIN, ROUTE_MACHINES, .start = machines_show},
     {POST, PERMIT_ADMIN, ROUTE_MACHINES, machines_change, ON_ADMIN("log revision ")},
     {POST, PERMIT_ADMIN, ROUTE_SHARDS, admin_shards, ON_ADMIN("join? remove? ")},
@@ -294,16 +297,22 @@ static bool is_local(const struct http_request *req, const struct route *route)
            (!route->reads_index || polls) && !http_request_has(req, "rows");
 }
 
+/* Returns whether a follower handles this POST itself, because it does not change the store. */
+static bool needs_no_leader(const struct route *route)
+{
+    return route->start == admin_confirm_clock || route->start == oidc_redeem_code;
+}
+
 static bool stays_here(const struct http_request *req, const struct route *route)
 {
-    return route->start == admin_confirm_clock ||
+    return needs_no_leader(route) ||
            (has_method(http_request_head(req), GET) && is_local(req, route));
 }
 
 /* A leader holds another shard's write like a client's, until it is sure that it still leads. */
 static void pass_gate(struct worker *worker, struct http_request *req, const struct route *route)
 {
-    if (!worker->master->cluster || route->start == admin_confirm_clock) {
+    if (!worker->master->cluster || needs_no_leader(route)) {
         dispatch(worker, req, route);
         return;
     }

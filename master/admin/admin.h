@@ -41,6 +41,9 @@ admin_handler epoch_route_start;     /* GET /admin/epoch */
 admin_handler replica_info_start;    /* PUT /admin/replica-info */
 admin_handler accounts_show;         /* GET ROUTE_ACCOUNTS */
 admin_handler accounts_edit;         /* POST ROUTE_ACCOUNTS */
+admin_handler oidc_show;             /* GET ROUTE_OIDC */
+admin_handler oidc_redeem_code;      /* POST ROUTE_OIDC_CODE */
+admin_handler oidc_end_sessions;     /* POST ROUTE_END_SESSIONS */
 
 /* Handles GET /KEY?record. */
 void keys_record(struct worker *worker, struct http_request *req, const struct key *key);

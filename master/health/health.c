@@ -26,6 +26,7 @@
 #include "master/index/clock.h"
 #include "master/index/index.h"
 #include "master/index/trust.h"
+#include "master/oidc/issuer.h"
 #include "master/repair/census/census.h"
 #include "master/shards/view.h"
 #include "master/volumes/disks.h"
@@ -920,6 +921,16 @@ static void check_accounts(const struct master *master, struct health *health)
                    "apply only here");
 }
 
+static void check_issuer(const struct master *master, struct health *health)
+{
+    SCOPED_BUF why = BUF_INIT;
+    if (master->issuer && issuer_add_problem(master->issuer, &why))
+        health_add(health, HEALTH_WARNING,
+                   "Check the issuer, and --oidc-issuer and --oidc-ca. Access keys and existing "
+                   "sessions keep working",
+                   "the OpenID Connect issuer cannot be used: %s", buf_text(&why));
+}
+
 static void check_reloads(const struct master *master, struct health *health)
 {
     static const char advice[] = "Find the cause in the master's log, and correct the file";
@@ -996,6 +1007,7 @@ void health_of_master(struct master *master, struct health *health)
     check_standby(master->cluster, health);
     check_accounts(master, health);
     check_reloads(master, health);
+    check_issuer(master, health);
     check_clock(master, health);
     health_of_webhooks(master, &view, health);
 }

@@ -1,0 +1,80 @@
+/* Implements sign_in_secret.h. */
+#include "master/objects/sign_in_secret.h"
+
+#include "common/access/credentials.h"
+#include "common/access/web_session.h"
+#include "master/accounts/accounts.h"
+#include "master/config.h"
+#include "master/context.h"
+#include "master/timed_job.h"
+
+enum { CHECK_MS = 500 };
+
+struct sign_in_secret_job {
+    struct timed_job timed;
+    struct accounts_change change;
+};
+
+/* The first import of a credentials file follows other rules (account_merge.h), so it must come
+ * before any change. */
+static bool awaits_import(const struct master *master, const struct account_table *table)
+{
+    return master->config->credentials_role != SOURCE_SEPARATE && !table->revision;
+}
+
+enum status sign_in_secret_replace(void *arg, struct account_table *table, struct buf *why)
+{
+    const struct master *master = ((struct accounts_change *)arg)->worker->master;
+    if (!account_table_line(table, WEB_SECRET_ENTRY) &&
+        (!master->issuer || awaits_import(master, table))) {
+        buf_adds(why, master->issuer
+                          ? "the store has no sign-in secret yet, so it has no sessions"
+                          : "the master has no --oidc-issuer, so it has no such sessions");
+        return ST_CONDITION;
+    }
+    table->follows_mirror = false;
+    return web_session_replace_secret(table) ? ST_OK : ST_NO_MEMORY;
+}
+
+static enum status create(void *arg, struct account_table *table, struct buf *why)
+{
+    struct sign_in_secret_job *job = arg;
+    return account_table_line(table, WEB_SECRET_ENTRY)
+               ? ST_OK
+               : sign_in_secret_replace(&job->change, table, why);
+}
+
+static void set_timer(void *arg, enum status st UNUSED, const char *why UNUSED,
+                      const struct account_table *table UNUSED)
+{
+    struct sign_in_secret_job *job = arg;
+    job->timed.running = false;
+    if (!job->timed.stopped)
+        loop_timer_set(job->timed.timer, CHECK_MS);
+}
+
+static void tick(void *arg)
+{
+    struct sign_in_secret_job *job = arg;
+    struct master *master = job->timed.worker->master;
+    accounts_refresh(master);
+    job->timed.running =
+        master_may_write(master) && !master->config->founding &&
+        !credentials_why_incomplete(master->credentials) &&
+        !credentials_have_policy(master->credentials, policy_entry_name(WEB_SECRET_ENTRY)) &&
+        !accounts_change(&job->change);
+    if (!job->timed.running)
+        set_timer(job, ST_OK, NULL, NULL);
+}
+
+struct sign_in_secret_job *sign_in_secret_job_new(struct worker *worker)
+{
+    struct sign_in_secret_job *job = timed_job_new(sizeof *job, worker, tick, 0);
+    if (job)
+        job->change = (struct accounts_change){.worker = worker,
+                                               .request_id = "sign-in-secret",
+                                               .edit = create,
+                                               .done = set_timer,
+                                               .arg = job};
+    return job;
+}

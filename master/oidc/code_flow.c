@@ -1,0 +1,107 @@
+/* Implements code_flow.h. */
+#include "master/oidc/code_flow.h"
+
+#include "common/base/json.h"
+#include "common/base/text.h"
+#include "common/format/network/url.h"
+#include "common/format/objects/key.h"
+#include "common/protocol/sign_on.h"
+#include "master/config.h"
+#include "master/context.h"
+#include "master/oidc/issuer_client.h"
+
+static void add_field(struct buf *form, const char *name, const char *value)
+{
+    buf_addf(form, "&%s=", name);
+    key_encode(form, value, strlen(value));
+}
+
+/* RFC 6749, section 2.3.1, encodes both parts once more than Basic authentication does. */
+static void add_basic(struct buf *header, const char *client_id, const char *secret)
+{
+    SCOPED_BUF pair = BUF_INIT;
+    key_encode(&pair, client_id, strlen(client_id));
+    buf_addc(&pair, ':');
+    key_encode(&pair, secret, strlen(secret));
+    buf_adds(header, "Authorization: Basic ");
+    base64_add(header, buf_text(&pair), pair.len);
+    header->failed |= !buf_ok(&pair);
+}
+
+/* Returns the response of the token endpoint, or NULL. */
+static struct json *request_tokens(struct exchange *exchange, const struct discovery *discovery,
+                                   int *status)
+{
+    const struct master *master = exchange->worker->master;
+    const struct oidc_options *options = &master->config->oidc;
+    SCOPED_BUF secret = BUF_INIT, form = BUF_INIT, header = BUF_INIT, why = BUF_INIT;
+    if (!oidc_options_read_secret(options, &secret, &exchange->why))
+        return NULL;
+    buf_adds(&form, "grant_type=authorization_code");
+    add_field(&form, "code", exchange->code->code);
+    add_field(&form, "code_verifier", exchange->code->code_verifier);
+    add_field(&form, "redirect_uri", exchange->code->redirect_uri);
+    if (secret.len && !discovery->posts_secret)
+        add_basic(&header, options->client_id, secret.data);
+    else
+        add_field(&form, "client_id", options->client_id);
+    if (secret.len && discovery->posts_secret)
+        add_field(&form, "client_secret", secret.data);
+    struct issuer_request request = {discovery->token_url, header.data, &form, 0};
+    struct json *tokens =
+        buf_ok(&secret) && buf_ok(&form) && buf_ok(&header)
+            ? issuer_client_call(issuer_code_client(master->issuer), &request, &why)
+            : NULL;
+    *status = request.status;
+    /* The issuer's description of an error may quote the request, and so the secret. */
+    char *description = strstr(buf_text(&why), "(invalid_client");
+    if (description)
+        buf_truncate(&why, (size_t)(description - why.data));
+    if (!tokens && secret.len && strstr(buf_text(&why), secret.data))
+        buf_clear(&why);
+    if (!tokens)
+        buf_addf(&exchange->why, "the issuer did not redeem the code: %s%s", buf_text(&why),
+                 description || *status == 401
+                     ? "(invalid_client). Check --oidc-client-id and the client secret, and let "
+                       "the client use client_secret_basic"
+                     : "");
+    return tokens;
+}
+
+static enum exchange_result read_userinfo(struct exchange *exchange, const char *url,
+                                          const char *access_token)
+{
+    SCOPED_BUF header = BUF_INIT, why = BUF_INIT;
+    buf_addf(&header, "Authorization: Bearer %s", access_token);
+    struct issuer_request request = {.url = url, .authorization = header.data};
+    if (!*access_token || strpbrk(access_token, "\r\n") || !buf_ok(&header))
+        buf_adds(&why, "the issuer sent no valid access token");
+    else
+        exchange->userinfo = issuer_client_call(
+            issuer_code_client(exchange->worker->master->issuer), &request, &why);
+    if (exchange->userinfo)
+        return EXCHANGE_OK;
+    buf_addf(&exchange->why, "the ID token lacks the claim, and userinfo cannot be read: %s",
+             buf_text(&why));
+    return EXCHANGE_NO_ISSUER;
+}
+
+enum exchange_result code_flow_redeem(struct exchange *exchange)
+{
+    const struct master *master = exchange->worker->master;
+    struct discovery discovery;
+    int status = 0;
+    if (!issuer_discovery(master->issuer, &discovery) || !*discovery.token_url) {
+        buf_adds(&exchange->why, "the issuer's token endpoint is not known; see 'larder status'");
+        return EXCHANGE_NO_ISSUER;
+    }
+    SCOPED_JSON *tokens = request_tokens(exchange, &discovery, &status);
+    if (!tokens)
+        return status / 100 == 4 ? EXCHANGE_REFUSED : EXCHANGE_NO_ISSUER;
+    if (!token_parse(&exchange->parsed, string_member(tokens, "id_token"), &exchange->why))
+        return EXCHANGE_INVALID;
+    if (!*discovery.userinfo_url ||
+        claims_find(exchange->parsed.claims, oidc_options_claim(&master->config->oidc)))
+        return EXCHANGE_OK;
+    return read_userinfo(exchange, discovery.userinfo_url, string_member(tokens, "access_token"));
+}

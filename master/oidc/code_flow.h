@@ -1,0 +1,12 @@
+/* Redeems the authorization code of a sign-in to the console (OpenID Connect Core, 3.1.3). */
+#ifndef LARDER_MASTER_CODE_FLOW_H
+#define LARDER_MASTER_CODE_FLOW_H
+
+#include "master/oidc/exchange.h"
+
+/* Sets exchange->parsed to the ID token, which is not checked yet. If that lacks the claim, it also
+ * sets exchange->userinfo. On failure, it appends the reason to exchange->why. This function
+ * blocks, and must run in the pool of issuer_code_client(). */
+enum exchange_result code_flow_redeem(struct exchange *exchange) MUST_CHECK;
+
+#endif

@@ -1,0 +1,77 @@
+/* Implements discovery.h. */
+#include "master/oidc/discovery.h"
+
+#include <string.h>
+
+#include "common/base/buf.h"
+#include "common/base/json.h"
+#include "common/format/network/url.h"
+
+static size_t length_without_slash(const char *url)
+{
+    size_t len = strlen(url);
+    return len - (len && url[len - 1] == '/');
+}
+
+void discovery_add_url(struct buf *url, const struct oidc_options *options)
+{
+    buf_add(url, options->issuer, length_without_slash(options->issuer));
+    buf_adds(url, OIDC_DISCOVERY);
+}
+
+static bool read_url(char to[OIDC_URL_SIZE], const struct json *document, const char *name,
+                     bool is_required, struct buf *why)
+{
+    if (json_copy_text(document, name, to, OIDC_URL_SIZE) &&
+        (*to ? oidc_is_https_url(to) : !is_required))
+        return true;
+    buf_addf(why, "its discovery document has no https:// URL in '%s'", name);
+    return false;
+}
+
+/* A URL that was made from that of the document cannot show whether the issuer ends with a slash.
+ */
+bool discovery_read(struct discovery *discovery, const struct json *document,
+                    const struct oidc_options *options, struct buf *why)
+{
+    const struct json *methods = json_member(document, "token_endpoint_auth_methods_supported");
+    size_t len = length_without_slash(options->issuer);
+    *discovery =
+        (struct discovery){.posts_secret = json_has_text(methods, "client_secret_post") &&
+                                           !json_has_text(methods, "client_secret_basic"),
+                           .offers_claim = json_has_text(json_member(document, "scopes_supported"),
+                                                         oidc_options_claim(options))};
+    if (!read_url(discovery->issuer, document, "issuer", true, why))
+        return false;
+    if (length_without_slash(discovery->issuer) != len ||
+        strncmp(discovery->issuer, options->issuer, len) != 0) {
+        buf_addf(why,
+                 "its discovery document names the issuer %s, which differs from --oidc-issuer",
+                 discovery->issuer);
+        return false;
+    }
+    return read_url(discovery->keys_url, document, "jwks_uri", true, why) &&
+           (!options->client_id ||
+            (read_url(discovery->authorization_url, document, "authorization_endpoint", false,
+                      why) &&
+             read_url(discovery->token_url, document, "token_endpoint", false, why) &&
+             read_url(discovery->userinfo_url, document, "userinfo_endpoint", false, why)));
+}
+
+void discovery_add_authorization_url(struct buf *url, const struct discovery *discovery,
+                                     const struct oidc_options *options)
+{
+    const char *claim = oidc_options_claim(options);
+    SCOPED_BUF scopes = BUF_INIT;
+    buf_adds(&scopes, options->scopes.count ? "openid" : "openid profile email");
+    if (!options->scopes.count && discovery->offers_claim && strcmp(claim, "email") != 0)
+        buf_addf(&scopes, " %s", claim);
+    for (size_t i = 0; i < options->scopes.count; i++)
+        if (strcmp(options->scopes.items[i], "openid") != 0)
+            buf_addf(&scopes, " %s", options->scopes.items[i]);
+    buf_adds(url, discovery->authorization_url);
+    url_put_text(url, "response_type", "code");
+    url_put_text(url, "client_id", options->client_id);
+    url_put_text(url, "scope", buf_text(&scopes));
+    url->failed |= !buf_ok(&scopes);
+}

@@ -1,0 +1,57 @@
+/*
+ * Exchanges a token of the issuer for a temporary access key (web_session.h). This is the only
+ * check of a sign-in, both for AssumeRoleWithWebIdentity and for the console. Any master can run
+ * it, because it stores nothing.
+ */
+#ifndef LARDER_MASTER_EXCHANGE_H
+#define LARDER_MASTER_EXCHANGE_H
+
+#include "common/access/session.h"
+#include "master/oidc/issuer.h"
+#include "master/oidc/token.h"
+
+struct sign_on_code;
+
+/* A session outlasts its token, so this is how long a person can keep a withdrawn group. */
+enum { EXCHANGE_SECONDS_MAX = 12 * 3600 };
+
+enum exchange_result {
+    EXCHANGE_OK,
+    EXCHANGE_INVALID, /* The token has failed a check. */
+    EXCHANGE_EXPIRED,
+    EXCHANGE_REFUSED,   /* The token matches no grant, or the issuer has refused the code. */
+    EXCHANGE_TOO_LARGE, /* The policies do not fit into a session. */
+    EXCHANGE_NO_ISSUER, /* The issuer is unavailable. */
+    EXCHANGE_NOT_READY  /* The store cannot issue a key now. */
+};
+
+/* The caller zeroes this struct, and keeps it and its texts until `done` is called. */
+struct exchange {
+    struct worker *worker; /* Its master must have an issuer. */
+    /* Set either the token of a workload, or the code of a sign-in to the console. */
+    const char *token;
+    const struct sign_on_code *code;
+    const char *policy; /* The session's policy, or "". */
+    uint64_t seconds;
+    void (*done)(void *arg, enum exchange_result result);
+    void *arg;
+
+    struct buf why; /* After a failure, this is a sentence of printable ASCII. */
+    /* These are set after EXCHANGE_OK. `name` is "" if the token has none. */
+    struct account *identity;
+    const char *issuer, *audience, *subject, *name;
+    struct session_key key;
+
+    /* The remaining members are private to master/oidc. */
+    struct token parsed;
+    struct json *userinfo;
+    struct issuer_wait wait;
+    enum exchange_result redeemed;
+    bool has_refreshed;
+};
+
+/* Calls `done` once, possibly before it returns. */
+void exchange_start_eager(struct exchange *exchange);
+void exchange_clear(struct exchange *exchange);
+
+#endif

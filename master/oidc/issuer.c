@@ -1,0 +1,204 @@
+/* Implements issuer.h. */
+#include "master/oidc/issuer.h"
+
+#include <pthread.h>
+#include <string.h>
+
+#include "common/base/json.h"
+#include "common/base/log.h"
+#include "master/config.h"
+#include "master/context.h"
+#include "master/index/clock.h"
+#include "master/oidc/issuer_client.h"
+#include "master/timed_job.h"
+
+enum {
+    PAUSE_MS = 5000, /* The shortest time between two fetches. */
+    REFRESH_MS = 5 * 60 * 1000,
+    OUTDATED_MS = 24 * 3600 * 1000,
+    WAITING_MAX = 256,
+    CODES_MAX = 8
+};
+
+struct issuer {
+    struct timed_job timed;
+    const struct oidc_options *options;
+    struct issuer_client key_client, code_client;
+    struct issuer_wait regular;
+    /* The lock protects the remaining members. Only the thread of `key_client` changes them. */
+    pthread_rwlock_t lock;
+    struct discovery discovery;
+    struct json *keys;
+    uint64_t fetched_ms, tried_ms; /* These come from clock_boot_ms(), and are 0 at first. */
+    struct buf problem;
+};
+
+void issuer_clean_text(struct buf *text)
+{
+    for (size_t i = 0; i < text->len; i++)
+        if (text->data[i] == '"')
+            text->data[i] = '\'';
+        else if (text->data[i] < ' ' || text->data[i] > '~')
+            text->data[i] = '?';
+}
+
+/* --- Fetching --- */
+
+/* Returns the key set, or NULL. A set without a usable key is a problem, but still counts. */
+static struct json *fetch(struct issuer *issuer, struct discovery *discovery, struct buf *why)
+{
+    SCOPED_BUF url = BUF_INIT;
+    discovery_add_url(&url, issuer->options);
+    SCOPED_JSON *document = issuer_client_call(
+        &issuer->key_client, &(struct issuer_request){.url = buf_text(&url)}, why);
+    if (!document || !discovery_read(discovery, document, issuer->options, why))
+        return NULL;
+    struct json *keys = issuer_client_call(
+        &issuer->key_client, &(struct issuer_request){.url = discovery->keys_url}, why);
+    if (keys && !jws_has_usable_key(keys))
+        buf_addf(why, "%s has no key for " JWS_ALGORITHMS ", or only RSA keys below 2,048 bits",
+                 discovery->keys_url);
+    if (json_is_list(json_member(keys, "keys")))
+        return keys;
+    json_free(keys);
+    return NULL;
+}
+
+static void run_refresh(void *arg)
+{
+    struct issuer *issuer = ((struct issuer_wait *)arg)->issuer;
+    struct discovery discovery;
+    struct buf problem = BUF_INIT;
+    if (issuer->tried_ms && clock_boot_ms() < issuer->tried_ms + PAUSE_MS)
+        return;
+    struct json *keys = fetch(issuer, &discovery, &problem);
+    issuer_clean_text(&problem);
+    if (problem.len && !buf_equal(&problem, &issuer->problem) && !issuer->timed.stopped)
+        log_event(LOG_WARN, "oidc", "event=issuer-unavailable error=\"%s\"", problem.data);
+    else if (!problem.len && (issuer->problem.len || !issuer->tried_ms))
+        log_event(LOG_INFO, "oidc", "event=issuer-read issuer=%s", issuer->options->issuer);
+    (void)pthread_rwlock_wrlock(&issuer->lock);
+    issuer->tried_ms = clock_boot_ms();
+    buf_free(&issuer->problem);
+    issuer->problem = problem;
+    if (keys) {
+        json_free(issuer->keys);
+        issuer->keys = keys;
+        issuer->discovery = discovery;
+        issuer->fetched_ms = issuer->tried_ms;
+    }
+    (void)pthread_rwlock_unlock(&issuer->lock);
+}
+
+static void refreshed(void *arg)
+{
+    struct issuer_wait *wait = arg;
+    wait->done(wait->arg);
+}
+
+bool issuer_refresh(struct issuer *issuer, struct issuer_wait *wait)
+{
+    wait->issuer = issuer;
+    wait->job.run = run_refresh;
+    wait->job.done = refreshed;
+    wait->job.arg = wait;
+    return pool_submit(issuer->key_client.pool, &wait->job);
+}
+
+/* --- The job --- */
+
+static void set_timer(void *arg)
+{
+    struct issuer *issuer = arg;
+    issuer->timed.running = false;
+    if (!issuer->timed.stopped)
+        loop_timer_set(issuer->timed.timer, PAUSE_MS / 5);
+}
+
+static void tick(void *arg)
+{
+    struct issuer *issuer = arg;
+    (void)pthread_rwlock_rdlock(&issuer->lock);
+    bool is_due =
+        !issuer->tried_ms ||
+        clock_boot_ms() >= issuer->tried_ms + (issuer->problem.len ? PAUSE_MS : REFRESH_MS);
+    (void)pthread_rwlock_unlock(&issuer->lock);
+    issuer->timed.running = is_due && issuer_refresh(issuer, &issuer->regular);
+    if (!issuer->timed.running)
+        set_timer(issuer);
+}
+
+struct issuer *issuer_new(struct worker *worker)
+{
+    struct issuer *issuer = timed_job_new(sizeof *issuer, worker, tick, 0);
+    if (!issuer)
+        return NULL;
+    /* A flood of tokens must not keep the thread from replacing the keys. */
+    issuer->lock = (pthread_rwlock_t)PTHREAD_RWLOCK_WRITER_NONRECURSIVE_INITIALIZER_NP;
+    issuer->options = &worker->master->config->oidc;
+    issuer->regular =
+        (struct issuer_wait){.job.loop = worker->loop, .done = set_timer, .arg = issuer};
+    if (issuer_client_open(&issuer->key_client, issuer->options, WAITING_MAX) &&
+        issuer_client_open(&issuer->code_client, issuer->options, CODES_MAX) &&
+        (issuer->options->ca || http_tls_load_system_cas()))
+        return issuer;
+    issuer_free(issuer);
+    return NULL;
+}
+
+void issuer_stop(void *arg)
+{
+    struct issuer *issuer = arg;
+    timed_job_stop(issuer);
+    issuer_client_interrupt(&issuer->key_client);
+    issuer_client_interrupt(&issuer->code_client);
+}
+
+void issuer_free(void *arg)
+{
+    struct issuer *issuer = arg;
+    issuer_client_close(&issuer->code_client);
+    issuer_client_close(&issuer->key_client);
+    json_free(issuer->keys);
+    buf_free(&issuer->problem);
+    (void)pthread_rwlock_destroy(&issuer->lock);
+    timed_job_free(issuer);
+}
+
+/* --- Reading the cache --- */
+
+static bool is_current(const struct issuer *issuer)
+{
+    return issuer->keys && clock_boot_ms() < issuer->fetched_ms + OUTDATED_MS;
+}
+
+bool issuer_discovery(struct issuer *issuer, struct discovery *discovery)
+{
+    (void)pthread_rwlock_rdlock(&issuer->lock);
+    bool ok = is_current(issuer);
+    *discovery = issuer->discovery;
+    (void)pthread_rwlock_unlock(&issuer->lock);
+    return ok;
+}
+
+enum jws_result issuer_verify(struct issuer *issuer, const struct jws *jws)
+{
+    (void)pthread_rwlock_rdlock(&issuer->lock);
+    enum jws_result result = jws_verify(jws, is_current(issuer) ? issuer->keys : NULL);
+    (void)pthread_rwlock_unlock(&issuer->lock);
+    return result;
+}
+
+bool issuer_add_problem(struct issuer *issuer, struct buf *why)
+{
+    (void)pthread_rwlock_rdlock(&issuer->lock);
+    bool has_problem = issuer->problem.len;
+    buf_adds(why, buf_text(&issuer->problem));
+    (void)pthread_rwlock_unlock(&issuer->lock);
+    return has_problem;
+}
+
+struct issuer_client *issuer_code_client(struct issuer *issuer)
+{
+    return &issuer->code_client;
+}

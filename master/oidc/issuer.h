@@ -1,0 +1,45 @@
+/*
+ * Caches the discovery document and the keys of the store's OpenID Connect issuer. A background job
+ * fetches both regularly, so that a withdrawn key stops working. While the issuer is unavailable,
+ * the cached keys are used for a day. The functions may be called from any thread.
+ */
+#ifndef LARDER_MASTER_ISSUER_H
+#define LARDER_MASTER_ISSUER_H
+
+#include "common/base/pool.h"
+#include "master/oidc/discovery.h"
+#include "master/oidc/jws.h"
+
+struct issuer;
+struct worker;
+
+/* Returns NULL if memory runs out. The job stops with issuer_stop() and timed_job_idle(). */
+struct issuer *issuer_new(struct worker *worker) MUST_CHECK;
+void issuer_stop(void *arg);
+void issuer_free(void *arg);
+
+/* Copies the discovery document. Returns false if there is none, or if it is outdated. */
+bool issuer_discovery(struct issuer *issuer, struct discovery *discovery) MUST_CHECK;
+enum jws_result issuer_verify(struct issuer *issuer, const struct jws *jws) MUST_CHECK;
+/* If the last fetch has failed, this appends the reason and returns true. */
+bool issuer_add_problem(struct issuer *issuer, struct buf *why);
+
+/* The caller sets `job.loop`, `done` and `arg`, and keeps the struct until `done` is called. */
+struct issuer_wait {
+    struct pool_job job;
+    struct issuer *issuer;
+    void (*done)(void *arg);
+    void *arg;
+};
+/* Fetches the keys, unless that has been tried within the last few seconds. Returns false, and
+ * never calls `done`, if too many callers are waiting. */
+bool issuer_refresh(struct issuer *issuer, struct issuer_wait *wait) MUST_CHECK;
+
+/* Returns the client that redeems the console's codes. It has a separate thread, so that sign-ins
+ * cannot delay a fetch. */
+struct issuer_client *issuer_code_client(struct issuer *issuer);
+
+/* Replaces the bytes that are not printable ASCII, because a token or an issuer may send any. */
+void issuer_clean_text(struct buf *text);
+
+#endif

@@ -1,0 +1,31 @@
+/* Verifies the signature of a token (RFC 7515) with libjose. Any thread may verify. */
+#ifndef LARDER_MASTER_JWS_H
+#define LARDER_MASTER_JWS_H
+
+#include <stdbool.h>
+
+#include "common/base/attr.h"
+
+struct buf;
+struct json;
+
+#define JWS_ALGORITHMS "RS256, RS384, RS512, PS256, PS384, PS512, ES256, ES384 or ES512"
+
+/* A token's three parts, in base64url, and two members of its header. `key_id` may be NULL. */
+struct jws {
+    const char *header, *payload, *signature;
+    const char *algorithm, *key_id;
+};
+
+/* Loads libjose. Call it before starting threads. On failure, it appends the reason to `why`. */
+bool jws_setup(struct buf *why) MUST_CHECK;
+
+/* Returns whether the algorithm is one of JWS_ALGORITHMS, all of which are asymmetric. */
+bool jws_accepts(const char *algorithm) MUST_CHECK;
+/* Returns whether a key set (RFC 7517) has a key for any of them. */
+bool jws_has_usable_key(const struct json *key_set) MUST_CHECK;
+
+enum jws_result { JWS_VALID, JWS_NO_KEY, JWS_INVALID };
+enum jws_result jws_verify(const struct jws *jws, const struct json *key_set) MUST_CHECK;
+
+#endif

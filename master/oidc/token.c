@@ -1,0 +1,199 @@
+/* The checks follow section 3.1.3.7 of OpenID Connect Core, and RFC 8725. */
+#include "master/oidc/token.h"
+
+#include "common/access/oidc_options.h"
+#include "common/base/json.h"
+#include "common/base/text.h"
+#include "common/format/iso_time.h"
+
+/* Other types, such as that of a logout token, do not stand for a sign-in. */
+#define TYPES "JWT|JOSE|at+jwt|application/jwt|application/at+jwt"
+
+enum { AHEAD_MAX_S = 300, VALUE_SHOWN = 200, NAMES_SHOWN = 200 };
+#define TIME_MAX_S 253402300799.0 /* The end of the year 9999. */
+
+static bool fail(struct buf *why, const char *text)
+{
+    buf_adds(why, text);
+    return false;
+}
+
+/* --- Parsing --- */
+
+static bool is_base64url(const char *part)
+{
+    return !part[strspn(part, "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_")];
+}
+
+static struct json *decode_object(const char *part)
+{
+    SCOPED_BUF padded = BUF_INIT, text = BUF_INIT;
+    for (const char *at = part; *at; at++)
+        buf_addc(&padded, (char)(*at == '-' ? '+' : *at == '_' ? '/' : *at));
+    buf_add(&padded, "===", (4 - padded.len % 4) % 4);
+    char *to = padded.len && buf_ok(&padded) ? buf_extend(&text, padded.len) : NULL;
+    long len = to ? base64_decode(to, text.len, padded.data, padded.len) : -1;
+    struct json *json = len > 0 ? json_parse(to, (size_t)len, NULL) : NULL;
+    if (json_is_map(json))
+        return json;
+    json_free(json);
+    return NULL;
+}
+
+/* A header may also offer a key, or the URL of one. Such members are never read. */
+static bool check_header(struct token *token, struct buf *why)
+{
+    const struct json *type = json_member(token->header, "typ");
+    token->jws.algorithm = string_member(token->header, "alg");
+    token->jws.key_id = json_text(json_member(token->header, "kid"));
+    if (!jws_accepts(token->jws.algorithm)) {
+        buf_addf(why, "its algorithm is '%.16s', but must be " JWS_ALGORITHMS,
+                 token->jws.algorithm);
+        return false;
+    }
+    if (json_member(token->header, "crit"))
+        return fail(why, "its header has 'crit', and larder knows no extensions");
+    if ((type && !text_is_one_of(TYPES, json_text(type))) || json_member(token->claims, "events"))
+        return fail(why, "its type is neither that of an ID token nor that of an access token");
+    return true;
+}
+
+bool token_parse(struct token *token, const char *text, struct buf *why)
+{
+    struct jws *jws = &token->jws;
+    if (strlen(text) > TOKEN_MAX)
+        return fail(why, "it is longer than 20,000 bytes. Let the issuer put fewer claims into it");
+    char *rest = *text && text_decode(&token->text, text, strlen(text)) && token->text.len
+                     ? text_trim(token->text.data)
+                     : NULL;
+    jws->header = strsep(&rest, ".");
+    jws->payload = strsep(&rest, ".");
+    jws->signature = rest;
+    if (!rest || !is_base64url(jws->header) || !is_base64url(jws->payload) || !is_base64url(rest) ||
+        !(token->header = decode_object(jws->header)) ||
+        !(token->claims = decode_object(jws->payload)))
+        return fail(why, "it is not a signed JSON Web Token. Opaque and encrypted tokens do not "
+                         "work, so send the ID token");
+    return check_header(token, why);
+}
+
+void token_free(struct token *token)
+{
+    json_free(token->header);
+    json_free(token->claims);
+    buf_free(&token->text);
+    *token = (struct token){0};
+}
+
+/* --- Checks --- */
+
+/* Returns Unix milliseconds, or 0 if the claim is not a time. */
+static uint64_t read_time(const struct token *token, const char *name)
+{
+    double seconds = json_double(json_member(token->claims, name));
+    return seconds > 0 ? (uint64_t)((seconds < TIME_MAX_S ? seconds : TIME_MAX_S) * 1000) : 0;
+}
+
+static bool fail_time(struct buf *why, const char *problem, uint64_t ms, uint64_t now_ms)
+{
+    char time[ISO_TIME_TEXT], now[ISO_TIME_TEXT];
+    buf_addf(why, "%s %s, and the master's time is %s", problem, iso_time_text(ms, time),
+             iso_time_text(now_ms, now));
+    return false;
+}
+
+bool token_check_expiry(const struct token *token, uint64_t now_ms, struct buf *why)
+{
+    uint64_t ms = read_time(token, "exp");
+    return now_ms < ms || fail_time(why, "it expired at", ms, now_ms);
+}
+
+static bool check_start(const struct token *token, uint64_t now_ms, struct buf *why)
+{
+    const struct json *not_before = json_member(token->claims, "nbf");
+    uint64_t issued_ms = read_time(token, "iat"), start_ms = read_time(token, "nbf");
+    if (!issued_ms || !read_time(token, "exp") || (not_before && json_double(not_before) < 0))
+        return fail(why, "it lacks 'iat' or 'exp', or one of its times is not a number");
+    if (start_ms < issued_ms)
+        start_ms = issued_ms;
+    return start_ms <= now_ms + (uint64_t)AHEAD_MAX_S * 1000 ||
+           fail_time(why, "it is not valid before", start_ms, now_ms);
+}
+
+/* Some issuers add the console's client to the audiences of other clients' tokens. Such a token
+ * names the other client in `azp`, and is accepted only for one of the further audiences. */
+static const char *find_audience(const struct token *token, const struct oidc_options *options,
+                                 bool is_console, struct buf *why)
+{
+    const struct json *audiences = json_member(token->claims, "aud");
+    const struct json *party = json_member(token->claims, "azp");
+    const char *client = options->client_id;
+    for (size_t i = 0; !is_console && i < options->audiences.count; i++)
+        if (json_has_text(audiences, options->audiences.items[i]))
+            return options->audiences.items[i];
+    if (!client || !json_has_text(audiences, client))
+        buf_addf(why, "its audience ('aud') is not that of --oidc-client-id%s",
+                 is_console ? "" : " or --oidc-audience");
+    else if (party ? strcmp(string_member(token->claims, "azp"), client) != 0
+                   : is_console && json_count(audiences) > 1)
+        buf_adds(why, "its authorized party ('azp') is not the client in --oidc-client-id");
+    else
+        return client;
+    return NULL;
+}
+
+const char *token_check_claims(const struct token *token, const struct oidc_options *options,
+                               const char *nonce, uint64_t now_ms, struct buf *why)
+{
+    size_t subject_len = strlen(string_member(token->claims, "sub"));
+    if (!subject_len || subject_len > OIDC_SUBJECT_MAX)
+        buf_adds(why, "its subject ('sub') must be a text of 1 to 255 bytes");
+    else if (nonce && (!*nonce || strcmp(nonce, string_member(token->claims, "nonce")) != 0))
+        buf_adds(why, "its nonce is not that of this sign-in");
+    else if (check_start(token, now_ms, why))
+        return find_audience(token, options, nonce != NULL, why);
+    return NULL;
+}
+
+/* --- Claims --- */
+
+const struct json *claims_find(const struct json *claims, const char *name)
+{
+    const struct json *found = json_member(claims, name);
+    SCOPED_BUF path = BUF_INIT;
+    if (!found) {
+        buf_adds(&path, name);
+        found = path.len ? claims : NULL;
+        for (char *rest = path.data; rest;)
+            found = json_member(found, strsep(&rest, "."));
+    }
+    return json_is_absent(found) ? NULL : found;
+}
+
+static void add_shortened(struct buf *out, const struct buf *text, int max)
+{
+    buf_addf(out, "%.*s%s", max, buf_text(text), text->len > (size_t)max ? "..." : "");
+}
+
+static void add_name(void *arg, const char *name, const struct json *value UNUSED)
+{
+    struct buf *names = arg;
+    buf_addf(names, "%s%s", names->len ? ", " : "", name);
+}
+
+void claims_describe(struct buf *out, const struct json *claims, const char *policy_claim)
+{
+    const char *const deciding[] = {"sub", policy_claim, "aud", "azp", "iss"};
+    SCOPED_BUF text = BUF_INIT;
+    json_each(claims, add_name, &text);
+    add_shortened(out, &text, NAMES_SHOWN);
+    for (size_t i = 0; i < sizeof deciding / sizeof *deciding; i++) {
+        const struct json *value = claims_find(claims, deciding[i]);
+        if (!value)
+            continue;
+        buf_clear(&text);
+        json_add_value(&text, value);
+        buf_addf(out, "; %s=", deciding[i]);
+        add_shortened(out, &text, VALUE_SHOWN);
+    }
+}
