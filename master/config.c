@@ -21,7 +21,6 @@
 #include "common/format/network/origin.h"
 #include "common/format/placement/placement.h"
 #include "common/http/server/http_proxies.h"
-#include "master/oidc/jws.h"
 
 enum { DAY_MS = 86400000, ABANDON_AFTER_MS = 7 * DAY_MS };
 /* With any code, an object above this size has no empty fragment. */
@@ -409,8 +408,7 @@ static bool check_access_log(struct config *config)
 static bool check_oidc(struct config *config)
 {
     SCOPED_BUF why = BUF_INIT;
-    if (!oidc_options_check(&config->oidc, &why) ||
-        !oidc_options_check_files(&config->oidc, &why) || (config->oidc.issuer && !jws_setup(&why)))
+    if (!oidc_options_check(&config->oidc, &why) || !oidc_options_check_files(&config->oidc, &why))
         return usage_error(buf_text(&why));
     return !config->oidc.issuer || (config->credentials && secret_is_set()) ||
            usage_error("--oidc-issuer needs --credentials FILE and --secret FILE");

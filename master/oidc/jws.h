@@ -17,7 +17,7 @@ struct jws {
     const char *algorithm, *key_id;
 };
 
-/* Loads libjose. Call it before starting threads. On failure, it appends the reason to `why`. */
+/* Loads libjose. Call it once, before the others. On failure, it appends the reason to `why`. */
 bool jws_setup(struct buf *why) MUST_CHECK;
 
 /* Returns whether the algorithm is one of JWS_ALGORITHMS, all of which are asymmetric. */
