@@ -19,8 +19,8 @@ void wire_sign_on_code(struct wire *wire, struct sign_on_code *code)
 
 void wire_sign_on_key(struct wire *wire, struct sign_on_key *key)
 {
-    wire_text(wire, "access_key", &key->access_key);
-    wire_text(wire, "secret_key", &key->secret_key);
+    wire_text(wire, "session_access_key", &key->access_key);
+    wire_text(wire, "session_secret_key", &key->secret_key);
     wire_text(wire, "session_token", &key->session_token);
     wire_text(wire, "name", &key->name);
     wire_uint(wire, "seconds", &key->seconds);
