@@ -36,12 +36,19 @@ enum status sign_in_secret_replace(void *arg, struct account_table *table, struc
     return web_session_replace_secret(table) ? ST_OK : ST_NO_MEMORY;
 }
 
+/* A provisional table stays so, because only an admin's change may keep a newer mirror from
+ * replacing it. */
 static enum status create(void *arg, struct account_table *table, struct buf *why)
 {
     struct sign_in_secret_job *job = arg;
-    return account_table_line(table, WEB_SECRET_ENTRY)
-               ? ST_OK
-               : sign_in_secret_replace(&job->change, table, why);
+    if (account_table_line(table, WEB_SECRET_ENTRY))
+        return ST_OK;
+    enum status st = sign_in_secret_replace(&job->change, table, why);
+    if (table->revision && account_table_is_provisional(table)) {
+        table->horizon = table->revision;
+        table->follows_mirror = true;
+    }
+    return st;
 }
 
 static void set_timer(void *arg, enum status st UNUSED, const char *why UNUSED,
