@@ -146,6 +146,11 @@ struct account *web_session_open(struct credentials *credentials, const char *de
 
 /* --- The sign-in secret --- */
 
+bool web_session_has_secret(struct credentials *credentials)
+{
+    return credentials_have_policy(credentials, policy_entry_name(WEB_SECRET_ENTRY));
+}
+
 bool web_session_replace_secret(struct account_table *table)
 {
     char random[IDENTITY_SIZE + 1];

@@ -46,6 +46,7 @@ void web_session_describe(struct buf *out, enum web_kind kind, const char *subje
 struct account *web_session_open(struct credentials *credentials,
                                  const char *description) MUST_CHECK;
 
+bool web_session_has_secret(struct credentials *credentials) MUST_CHECK;
 /* Gives the table a new sign-in secret. Returns false if that fails. */
 bool web_session_replace_secret(struct account_table *table) MUST_CHECK;
 

@@ -3,6 +3,7 @@
 
 #include "common/access/credentials.h"
 #include "common/access/web_session.h"
+#include "common/base/log.h"
 #include "master/accounts/accounts.h"
 #include "master/config.h"
 #include "master/context.h"
@@ -13,6 +14,7 @@ enum { CHECK_MS = 500 };
 struct sign_in_secret_job {
     struct timed_job timed;
     struct accounts_change change;
+    enum status logged;
 };
 
 /* The first import of a credentials file follows other rules (account_merge.h), so it must come
@@ -51,13 +53,22 @@ static enum status create(void *arg, struct account_table *table, struct buf *wh
     return st;
 }
 
-static void set_timer(void *arg, enum status st UNUSED, const char *why UNUSED,
-                      const struct account_table *table UNUSED)
+static void set_timer(struct sign_in_secret_job *job)
 {
-    struct sign_in_secret_job *job = arg;
     job->timed.running = false;
     if (!job->timed.stopped)
         loop_timer_set(job->timed.timer, CHECK_MS);
+}
+
+static void created(void *arg, enum status st, const char *why,
+                    const struct account_table *table UNUSED)
+{
+    struct sign_in_secret_job *job = arg;
+    if (st && st != job->logged)
+        log_event(LOG_INFO, "oidc", "event=sign-in-secret-delayed error=\"%s\"",
+                  why ? why : status_text(st));
+    job->logged = st;
+    set_timer(job);
 }
 
 static void tick(void *arg)
@@ -65,13 +76,12 @@ static void tick(void *arg)
     struct sign_in_secret_job *job = arg;
     struct master *master = job->timed.worker->master;
     accounts_refresh(master);
-    job->timed.running =
-        master_may_write(master) && !master->config->founding &&
-        !credentials_why_incomplete(master->credentials) &&
-        !credentials_have_policy(master->credentials, policy_entry_name(WEB_SECRET_ENTRY)) &&
-        !accounts_change(&job->change);
+    job->timed.running = master_may_write(master) && !master->config->founding &&
+                         !credentials_why_incomplete(master->credentials) &&
+                         !web_session_has_secret(master->credentials) &&
+                         !accounts_change(&job->change);
     if (!job->timed.running)
-        set_timer(job, ST_OK, NULL, NULL);
+        set_timer(job);
 }
 
 struct sign_in_secret_job *sign_in_secret_job_new(struct worker *worker)
@@ -81,7 +91,7 @@ struct sign_in_secret_job *sign_in_secret_job_new(struct worker *worker)
         job->change = (struct accounts_change){.worker = worker,
                                                .request_id = "sign-in-secret",
                                                .edit = create,
-                                               .done = set_timer,
+                                               .done = created,
                                                .arg = job};
     return job;
 }

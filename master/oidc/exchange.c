@@ -140,8 +140,8 @@ static void grant(void *arg)
         fail(exchange, EXCHANGE_TOO_LARGE, "the claim names more than 32 policies. Combine them");
     else if (!exchange->identity)
         fail(exchange, EXCHANGE_NOT_READY,
-             "the store has no sign-in secret yet. The leader stores one as soon as it has "
-             "--oidc-issuer and can write; see 'larder status'");
+             "the store has no sign-in secret yet. The leader creates that secret as soon as it "
+             "has --oidc-issuer and can write; see 'larder status'");
     else if (!is_admin && !account_policy(exchange->identity, 0))
         fail(exchange, EXCHANGE_REFUSED,
              "neither the claim (--oidc-claim) nor the subject gives a valid policy. An admin can "
