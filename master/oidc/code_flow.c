@@ -53,18 +53,11 @@ static struct json *request_tokens(struct exchange *exchange, const struct disco
             ? issuer_client_call(issuer_code_client(master->issuer), &request, &why)
             : NULL;
     *status = request.status;
-    /* The issuer's description of an error may quote the request, and so the secret. */
-    char *description = strstr(buf_text(&why), "(invalid_client");
-    if (description)
-        buf_truncate(&why, (size_t)(description - why.data));
-    if (!tokens && secret.len && strstr(buf_text(&why), secret.data))
-        buf_clear(&why);
     if (!tokens)
         buf_addf(&exchange->why, "the issuer did not redeem the code: %s%s", buf_text(&why),
-                 description || *status == 401
-                     ? "(invalid_client). Check --oidc-client-id and the client secret, and let "
-                       "the client use client_secret_basic"
-                     : "");
+                 *status == 401 ? ". Check --oidc-client-id and the client secret, and let the "
+                                  "client use client_secret_basic"
+                                : "");
     return tokens;
 }
 

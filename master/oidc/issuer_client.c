@@ -4,7 +4,13 @@
 #include "common/access/oidc_options.h"
 #include "common/base/buf.h"
 #include "common/base/json.h"
+#include "common/base/text.h"
 #include "common/http/client/http_fetch.h"
+
+/* These are the codes of RFC 6749 and RFC 6750. */
+#define ERROR_CODES                                                                                \
+    "invalid_request|invalid_client|invalid_grant|unauthorized_client|unsupported_grant_type|"     \
+    "invalid_scope|invalid_token|insufficient_scope"
 
 enum { TIMEOUT_MS = 5000, RESPONSE_MAX = 512 * 1024 };
 
@@ -37,7 +43,7 @@ static bool receive(void *arg, const char *data, size_t len)
     return body->len <= RESPONSE_MAX;
 }
 
-/* The client's own texts would advise the options for the store's TLS. */
+/* Explains a failed call. For TLS, the fetcher's text would advise the store's options instead. */
 static const char *why_no_response(const struct http_fetcher *fetcher)
 {
     switch (http_fetch_fault(fetcher)) {
@@ -53,18 +59,20 @@ static const char *why_no_response(const struct http_fetcher *fetcher)
     }
 }
 
+/* Appends the status and the error code. The error's description is left out, because it may quote
+ * the request, and so the client secret. */
 static void add_refusal(struct buf *why, const struct http_fetcher *fetcher)
 {
     size_t len;
     const char *body = http_fetch_body(fetcher, &len);
     SCOPED_JSON *json = json_parse(body, len, NULL);
+    const char *code = string_member(json, "error");
     int status = http_fetch_status(fetcher);
-    buf_addf(why, "it responded with HTTP %d%s", status,
-             status / 100 == 3 ? ", and larder follows no redirect" : "");
-    if (*string_member(json, "error"))
-        buf_addf(why, " (%.64s%s%.200s)", string_member(json, "error"),
-                 *string_member(json, "error_description") ? ": " : "",
-                 string_member(json, "error_description"));
+    buf_addf(why, "it responded with HTTP %d", status);
+    if (text_is_one_of(ERROR_CODES, code))
+        buf_addf(why, " (%s)", code);
+    if (status / 100 == 3)
+        buf_adds(why, ", and larder follows no redirect");
 }
 
 struct json *issuer_client_call(struct issuer_client *client, struct issuer_request *request,
