@@ -62,13 +62,15 @@ static struct json *request_tokens(struct exchange *exchange, const struct disco
 }
 
 static enum exchange_result read_userinfo(struct exchange *exchange, const char *url,
-                                          const char *access_token)
+                                          const struct json *tokens)
 {
+    const char *access_token = string_member(tokens, "access_token");
     SCOPED_BUF header = BUF_INIT, why = BUF_INIT;
     buf_addf(&header, "Authorization: Bearer %s", access_token);
     struct issuer_request request = {.url = url, .authorization = header.data};
-    if (!*access_token || strpbrk(access_token, "\r\n") || !buf_ok(&header))
-        buf_adds(&why, "the issuer sent no valid access token");
+    if (!*access_token || !text_is_one_of("Bearer", string_member(tokens, "token_type")) ||
+        strpbrk(access_token, "\r\n") || !buf_ok(&header))
+        buf_adds(&why, "the issuer sent no valid bearer token");
     else
         exchange->userinfo = issuer_client_call(
             issuer_code_client(exchange->worker->master->issuer), &request, &why);
@@ -82,6 +84,7 @@ static enum exchange_result read_userinfo(struct exchange *exchange, const char 
 enum exchange_result code_flow_redeem(struct exchange *exchange)
 {
     const struct master *master = exchange->worker->master;
+    const struct oidc_options *options = &master->config->oidc;
     struct discovery discovery;
     int status = 0;
     if (!issuer_discovery(master->issuer, &discovery) || !*discovery.token_url) {
@@ -93,8 +96,8 @@ enum exchange_result code_flow_redeem(struct exchange *exchange)
         return status / 100 == 4 ? EXCHANGE_REFUSED : EXCHANGE_NO_ISSUER;
     if (!token_parse(&exchange->parsed, string_member(tokens, "id_token"), &exchange->why))
         return EXCHANGE_INVALID;
-    if (!*discovery.userinfo_url ||
-        claims_find(exchange->parsed.claims, oidc_options_claim(&master->config->oidc)))
+    if (!*discovery.userinfo_url || (!options->policies.count && !options->admin) ||
+        claims_find(exchange->parsed.claims, oidc_options_claim(options)))
         return EXCHANGE_OK;
-    return read_userinfo(exchange, discovery.userinfo_url, string_member(tokens, "access_token"));
+    return read_userinfo(exchange, discovery.userinfo_url, tokens);
 }

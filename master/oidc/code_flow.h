@@ -4,9 +4,9 @@
 
 #include "master/oidc/exchange.h"
 
-/* Sets exchange->parsed to the ID token, which is not checked yet. If that lacks the claim, it also
- * sets exchange->userinfo. On failure, it appends the reason to exchange->why. This function
- * blocks, and must run in the pool of issuer_code_client(). */
+/* Sets exchange->parsed to the ID token, which is not checked yet. If that lacks a claim that
+ * matters, it also sets exchange->userinfo. On failure, it appends the reason to exchange->why.
+ * This function blocks, and must run in the pool of issuer_code_client(). */
 enum exchange_result code_flow_redeem(struct exchange *exchange) MUST_CHECK;
 
 #endif
