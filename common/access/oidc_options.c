@@ -52,6 +52,12 @@ bool oidc_is_https_url(const char *text)
     return strcspn(host, "/?:") && !memchr(host, '@', strcspn(host, "/?"));
 }
 
+size_t oidc_issuer_length(const char *url)
+{
+    size_t len = strlen(url);
+    return len - (len && url[len - 1] == '/');
+}
+
 /* --- Checks --- */
 
 static void trim(char **option)

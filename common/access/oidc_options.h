@@ -58,6 +58,9 @@ bool oidc_options_read_secret(const struct oidc_options *options, struct buf *se
  * header or a log. */
 bool oidc_is_https_url(const char *text) MUST_CHECK;
 
+/* Returns the length of an issuer's URL without a final slash. */
+size_t oidc_issuer_length(const char *url);
+
 const char *oidc_options_claim(const struct oidc_options *options);
 bool oidc_options_list_has(const struct option_list *list, const char *item) MUST_CHECK;
 /* Returns the policy in an item of `subjects` if the item is for `subject`, and otherwise NULL. */

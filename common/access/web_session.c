@@ -47,14 +47,14 @@ static void add_encoded(struct buf *out, const char *text, size_t max)
             key_encode(out, text + i, 1);
 }
 
-void web_session_describe(struct buf *out, enum web_kind kind, const char *subject,
-                          const char *name, const char *policies)
+void web_session_describe(struct buf *out, const struct web_description *description)
 {
-    buf_addf(out, "%s ", kinds[kind]);
-    add_encoded(out, subject, SIZE_MAX);
+    buf_addf(out, "%s ", kinds[description->kind]);
+    add_encoded(out, description->subject, SIZE_MAX);
     buf_addc(out, ' ');
-    add_encoded(out, name, NAME_SHOWN);
-    buf_addf(out, " %s", policies);
+    add_encoded(out, description->name, NAME_SHOWN);
+    buf_addf(out, " %s ", description->policies);
+    add_encoded(out, description->audience, SIZE_MAX);
 }
 
 /* --- Building the account --- */
@@ -97,8 +97,7 @@ static bool make_salt(char salt[SHA256_HEX + 1], bool is_admin)
 {
     unsigned char key[SECRET_DERIVED_SIZE], mac[SHA256_SIZE];
     SCOPED_BUF text = BUF_INIT;
-    size_t len = strlen(options->issuer);
-    buf_add(&text, options->issuer, len - (options->issuer[len - 1] == '/'));
+    buf_add(&text, options->issuer, oidc_issuer_length(options->issuer));
     buf_addf(&text, "\n%s\n%s", oidc_options_claim(options), is_admin ? options->admin : "");
     bool ok = buf_ok(&text) && secret_derive("web sessions", key) &&
               crypto_hmac(CRYPTO_SHA256, key, sizeof key, text.data, text.len, mac);
@@ -115,15 +114,23 @@ static bool decode(char *word)
     return len >= 0 && strlen(word) == (size_t)len;
 }
 
+static bool is_accepted(const char *audience)
+{
+    return (options->client_id && !strcmp(audience, options->client_id)) ||
+           oidc_options_list_has(&options->audiences, audience);
+}
+
 struct account *web_session_open(struct credentials *credentials, const char *description)
 {
     char salt[SHA256_HEX + 1];
     SCOPED_BUF words = BUF_INIT, principal = BUF_INIT, label = BUF_INIT, policies = BUF_INIT;
     buf_adds(&words, description);
-    char *claimed = buf_ok(&words) ? words.data : NULL;
-    const char *kind = strsep(&claimed, " ");
-    char *subject = strsep(&claimed, " "), *name = strsep(&claimed, " ");
-    if (!options || !claimed || !*subject || !decode(subject) || !decode(name))
+    char *audience = buf_ok(&words) ? words.data : NULL;
+    const char *kind = strsep(&audience, " ");
+    char *subject = strsep(&audience, " "), *name = strsep(&audience, " "),
+         *claimed = strsep(&audience, " ");
+    if (!options || !audience || !*subject || !decode(subject) || !decode(name) ||
+        !decode(audience) || !is_accepted(audience))
         return NULL;
     bool is_admin = options->admin && !strcmp(kind, kinds[WEB_ADMIN]);
     bool is_console = is_admin || !strcmp(kind, kinds[WEB_CONSOLE]);

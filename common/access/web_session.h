@@ -3,11 +3,11 @@
  * Connect issuer. It is the parent of a session (session.h), but it is not stored. Instead, the
  * session's token has its *description*, from which every request builds its account again:
  *
- *   KIND SUBJECT NAME POLICIES
+ *   KIND SUBJECT NAME POLICIES AUDIENCE
  *
- * KIND is "s3", "console" or "admin". SUBJECT and NAME are percent-encoded, and POLICIES are those
- * that the claim has named. The account gets only what the options and the stored policies grant at
- * the time of the request.
+ * KIND is "s3", "console" or "admin". POLICIES are those
+ * that the claim has named, and the other words are percent-encoded. The account gets only what the
+ * options and the stored policies grant at the time of the request.
  *
  * The account's secret key, which signs the description, comes from the stored *sign-in secret* and
  * the cluster secret. Replacing either ends all sessions.
@@ -38,11 +38,16 @@ void web_session_setup(const struct oidc_options *options);
 
 /* Returns whether the options let a claim name this policy. */
 bool web_session_may_claim(const char *policy) MUST_CHECK;
-/* Appends a description. `name` may be "", and `policies` are separated by commas. */
-void web_session_describe(struct buf *out, enum web_kind kind, const char *subject,
-                          const char *name, const char *policies);
-/* Returns the account of a description. Returns NULL if the description is malformed, if there is
- * no issuer or no sign-in secret, or if memory runs out. */
+struct web_description {
+    enum web_kind kind;
+    const char *subject, *audience;
+    const char *name;     /* It may be "". */
+    const char *policies; /* Their names are separated by commas. */
+};
+void web_session_describe(struct buf *out, const struct web_description *description);
+/* Returns the account of a description. Returns NULL if the description is malformed, if its
+ * audience is no longer accepted, if there is no issuer or no sign-in secret, or if memory runs
+ * out. */
 struct account *web_session_open(struct credentials *credentials,
                                  const char *description) MUST_CHECK;
 

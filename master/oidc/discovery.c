@@ -7,15 +7,9 @@
 #include "common/base/json.h"
 #include "common/format/network/url.h"
 
-static size_t length_without_slash(const char *url)
-{
-    size_t len = strlen(url);
-    return len - (len && url[len - 1] == '/');
-}
-
 void discovery_add_url(struct buf *url, const struct oidc_options *options)
 {
-    buf_add(url, options->issuer, length_without_slash(options->issuer));
+    buf_add(url, options->issuer, oidc_issuer_length(options->issuer));
     buf_adds(url, OIDC_DISCOVERY);
 }
 
@@ -29,13 +23,13 @@ static bool read_url(char to[OIDC_URL_SIZE], const struct json *document, const 
     return false;
 }
 
-/* A URL that was made from that of the document cannot show whether the issuer ends with a slash.
- */
+/* The issuer may differ from the option by a final slash, which the URL of the document does not
+ * show. */
 bool discovery_read(struct discovery *discovery, const struct json *document,
                     const struct oidc_options *options, struct buf *why)
 {
     const struct json *methods = json_member(document, "token_endpoint_auth_methods_supported");
-    size_t len = length_without_slash(options->issuer);
+    size_t len = oidc_issuer_length(options->issuer);
     *discovery =
         (struct discovery){.posts_secret = json_has_text(methods, "client_secret_post") &&
                                            !json_has_text(methods, "client_secret_basic"),
@@ -43,7 +37,7 @@ bool discovery_read(struct discovery *discovery, const struct json *document,
                                                          oidc_options_claim(options))};
     if (!read_url(discovery->issuer, document, "issuer", true, why))
         return false;
-    if (length_without_slash(discovery->issuer) != len ||
+    if (oidc_issuer_length(discovery->issuer) != len ||
         strncmp(discovery->issuer, options->issuer, len) != 0) {
         buf_addf(why,
                  "its discovery document names the issuer %s, which differs from --oidc-issuer",

@@ -125,11 +125,10 @@ static void grant(void *arg)
     if (!is_admin)
         claim_policies(&claimed, exchange, claim);
     exchange->name = find_name(exchange);
+    enum web_kind kind = is_admin ? WEB_ADMIN : exchange->code ? WEB_CONSOLE : WEB_S3;
     web_session_describe(&description,
-                         is_admin         ? WEB_ADMIN
-                         : exchange->code ? WEB_CONSOLE
-                                          : WEB_S3,
-                         exchange->subject, exchange->name, buf_text(&claimed.policies));
+                         &(struct web_description){kind, exchange->subject, exchange->audience,
+                                                   exchange->name, buf_text(&claimed.policies)});
     if (buf_ok(&description) && buf_ok(&claimed.policies))
         exchange->identity = web_session_open(credentials, description.data);
     buf_free(&claimed.policies);
