@@ -82,16 +82,25 @@ static void claim_policies(struct claimed *claimed, const struct exchange *excha
     }
 }
 
-static const char *find_name(const struct exchange *exchange)
+static const char *name_in(const struct json *claims)
 {
-    static const char *const claims[] = {"preferred_username", "email"};
-    for (size_t i = 0; i < 2 * sizeof claims / sizeof *claims; i++) {
-        const char *name =
-            string_member(i % 2 ? exchange->userinfo : exchange->parsed.claims, claims[i / 2]);
-        if (*name)
-            return name;
+    const char *name = string_member(claims, "preferred_username");
+    return *name ? name : string_member(claims, "email");
+}
+
+/* Returns true, and names the policy in `why`, if the subject is mapped to a policy that does not
+ * exist. That policy may have been meant to deny something. */
+static bool lacks_mapped_policy(struct exchange *exchange)
+{
+    const struct option_list *subjects = &options_of(exchange)->subjects;
+    for (size_t i = 0; i < subjects->count; i++) {
+        const char *name = oidc_options_policy_for(subjects->items[i], exchange->subject);
+        if (name && !credentials_have_policy(exchange->worker->master->credentials, name)) {
+            buf_addf(&exchange->why, "--oidc-subject gives the subject the policy '%s'", name);
+            return true;
+        }
     }
-    return "";
+    return false;
 }
 
 static void issue(struct exchange *exchange, const char *description)
@@ -124,7 +133,8 @@ static void grant(void *arg)
     SCOPED_BUF description = BUF_INIT;
     if (!is_admin)
         claim_policies(&claimed, exchange, claim);
-    exchange->name = find_name(exchange);
+    exchange->name =
+        name_in(*name_in(exchange->parsed.claims) ? exchange->parsed.claims : exchange->userinfo);
     enum web_kind kind = is_admin ? WEB_ADMIN : exchange->code ? WEB_CONSOLE : WEB_S3;
     web_session_describe(&description,
                          &(struct web_description){kind, exchange->subject, exchange->audience,
@@ -141,6 +151,9 @@ static void grant(void *arg)
         fail(exchange, EXCHANGE_NOT_READY,
              "the store has no sign-in secret yet. The leader creates that secret as soon as it "
              "has --oidc-issuer and can write; see 'larder status'");
+    else if (!is_admin && lacks_mapped_policy(exchange))
+        fail(exchange, EXCHANGE_REFUSED,
+             ", which does not exist. An admin can create it with 'larder key policy add'");
     else if (!is_admin && !account_policy(exchange->identity, 0))
         fail(exchange, EXCHANGE_REFUSED,
              "neither the claim (--oidc-claim) nor the subject gives a valid policy. An admin can "
