@@ -86,7 +86,9 @@ static void exchanged(void *arg, enum exchange_result result)
         log_event(signing_in->exchange.parsed.claims ? LOG_INFO : LOG_DEBUG, "oidc",
                   "request=%s event=sign-in-refused error=\"%s\"", http_request_id(signing_in->req),
                   why);
-        http_reply_status(signing_in->req, result >= EXCHANGE_NO_ISSUER ? ST_LAGGING : ST_DENIED,
+        http_reply_status(signing_in->req,
+                          result == EXCHANGE_NO_ISSUER || result == EXCHANGE_NOT_READY ? ST_LAGGING
+                                                                                       : ST_DENIED,
                           why);
     }
     exchange_clear(&signing_in->exchange);
@@ -94,7 +96,8 @@ static void exchanged(void *arg, enum exchange_result result)
     free(signing_in);
 }
 
-/* The encryption keeps an admin's key in the console: only the cluster secret can read it. */
+/* Decrypts the code and starts the exchange. Both bodies are encrypted with the cluster secret, so
+ * that only the console can get an admin's key. */
 static void code_read(struct worker *worker, struct http_request *req, enum status st,
                       const struct buf *body, int context UNUSED)
 {

@@ -380,7 +380,8 @@ static bool authenticate(struct permit *permit)
     return false;
 }
 
-/* A web identity is not stored, so only its own signature on the redirected request proves it. */
+/* Returns the ticket's holder if that is a console session that has also signed the request. Such
+ * an account is not stored, so it cannot be looked up by its name. */
 static struct account *find_signing_holder(const struct permit *permit, const char *name)
 {
     const struct signature_context context = {.now_ms = loop_wall_ms()};

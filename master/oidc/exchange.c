@@ -107,7 +107,7 @@ static void issue(struct exchange *exchange, const char *description)
 {
     exchange->key.expires_s = clock_latest_ms(exchange->worker->master) / 1000 + exchange->seconds;
     enum status st =
-        session_issue_web(exchange->identity, description, exchange->policy, &exchange->key);
+        session_issue(exchange->identity, description, exchange->policy, &exchange->key);
     if (st == ST_BAD_REQUEST)
         fail(exchange, EXCHANGE_TOO_LARGE,
              "the session policy and the names of the other policies are too long for a session "
