@@ -1,0 +1,245 @@
+"""What a session from an OpenID Connect token may do, and what ends it."""
+import base64
+import pathlib
+
+import access_logs
+from access import Secret, basic
+from clocks import Clock
+from harness import SLOW, fetch, poll
+from issuer import CLIENT_SECRET, assume
+from mc_admin import call
+from s3 import PART, S3, b64, text
+from sessions import ask, forge, policy, put_in_signed_chunks, statement
+from web_identity import ARN, GRANTS, WebIdentityTest
+
+EVERYTHING, READING = policy(statement("s3:*", "*")), policy(statement("s3:GetObject", "*"))
+
+
+class Grants(WebIdentityTest):
+    def test_only_listed_policies(self):
+        self.serve("--oidc-policies", "readonly,writeonly,missing", "--oidc-admin", "operators")
+        for groups, abilities in ((["readonly"], "r"), ("writeonly", "w"), (["readonly", "writeonly"], "rw"),
+                                  (["readwrite", "consoleAdmin", "operators", "missing", 7, "readonly"], "r"),
+                                  ([f"group-{n}" for n in range(800)] + ["readonly"] * 100, "r")):
+            with self.subTest(groups[:5]):
+                self.assertEqual(self.abilities(self.session(groups=groups)), abilities)
+        for groups in (None, [], "", ["readwrite"], ["missing"], ["operators"], ["*"], ["READONLY"], ["read"],
+                       ["/readonly"], "staff,readonly", ["staff,readonly"], ["readonly\nx"], [["readonly"]],
+                       {"readonly": "readonly"}, True):
+            with self.subTest(groups):
+                self.unmatched(self.token(groups=groups))
+        self.unmatched(self.token(groups=None, policy="readonly", sub="readonly"))
+
+    def test_any_policy(self):
+        self.serve("--oidc-policies", "*", "--oidc-claim", "policy")
+        for claim, abilities in (("readwrite", "rw"), ("missing,readonly", "r"),
+                                 ("readonly,writeonly", "rw")):
+            self.assertEqual(self.abilities(assume(self.s3.port, self.token(policy=claim))), abilities)
+        for claim in (None, "missing", "*", "root", ","):
+            self.unmatched(self.token(policy=claim))
+
+    def test_subjects(self):
+        job = "repo:org/app:ref:refs/heads/main"
+        self.serve("--oidc-subject", f"{job}=readonly,{job}=writeonly,cn=ann%2Cou=staff=readonly")
+        self.assertEqual(self.abilities(self.session(sub=job, groups=None)), "rw")
+        self.assertEqual(self.abilities(self.session(sub="cn=ann,ou=staff")), "r")
+        for subject in (job + "2", job[:-1], job.upper(), "cn", "cn=ann", "cn=ann%2Cou=staff", "*"):
+            self.unmatched(self.token(sub=subject, groups=["readwrite", "readonly", job]))
+
+    def test_long_subjects_stay_distinct(self):
+        self.serve(*GRANTS)
+        owners = set()
+        for subject in ("/" * 254 + "a", "/" * 254 + "b"):
+            session = self.session(sub=subject, preferred_username="é" * 1000)
+            self.assertEqual(self.abilities(session), "rw")
+            owners.add(text(self.ok(session.get("/")), "Owner/ID"))
+        self.assertEqual(len(owners), 2, owners)
+
+    def test_too_many_policies(self):
+        """The master must not drop some of them instead, because one may have a Deny."""
+        self.serve("--oidc-policies", "*", "--oidc-subject", "job=readwrite")
+        names = [f"{n:02}".ljust(64, "x") for n in range(33)]
+        for name in names:
+            self.key("policy", "set", name, "-", data=READING)
+        self.assertEqual(self.abilities(self.session(groups=names[:32])), "r")
+        self.sts_refused(self.exchange(self.token(groups=names)), 400, "PackedPolicyTooLarge")
+        self.expect(self.exchange(self.token(sub="job", groups=names[:32])), 400, 403)
+        self.sts_refused(self.exchange(self.token(groups=names[:32]), Policy=READING.ljust(2048)), 400,
+                         "PackedPolicyTooLarge")
+
+    def test_nested_claims(self):
+        self.serve(*GRANTS, "--oidc-claim", "realm_access.roles")
+        self.assertEqual(self.abilities(self.session(realm_access={"roles": ["readonly"]})), "r")
+        for claims in ({"roles": ["readonly"]}, {"realm_access": ["readonly"]}, {"realm_access": {}}):
+            self.unmatched(self.token(**claims))
+        name = "https://claims.example/groups"
+        self.restart(*self.issuer.options(*GRANTS, "--oidc-claim", name))
+        self.assertEqual(self.abilities(self.session(**{name: ["readonly"]})), "r")
+
+    def test_a_session_policy_only_narrows(self):
+        self.serve(*GRANTS)
+        self.assertEqual(self.abilities(self.session(policy=READING)), "r")
+        self.assertEqual(self.abilities(self.session(policy=EVERYTHING, groups=["readonly"])), "r")
+        self.sts_refused(self.exchange(self.token(groups=[]), Policy=EVERYTHING), 403, "AccessDenied")
+
+    def test_changed_policies_apply_at_once(self):
+        self.serve("--oidc-policies", "team,limits")
+        self.key("policy", "set", "team", "-", data=EVERYTHING)
+        self.key("policy", "set", "limits", "-", data=policy(statement("s3:GetObject", "*", "Deny")))
+        session = self.session(groups=["team"])
+        self.assertEqual(self.abilities(session), "rw")
+        self.assertEqual(self.abilities(self.session(groups=["team", "limits"])), "w")
+        self.key("policy", "set", "team", "-", data=READING)
+        self.assertEqual(self.abilities(session), "r")
+        self.key("policy", "remove", "team")
+        self.ended(session)
+        self.unmatched(self.token(groups=["team"]))
+
+    def test_changed_options_apply_at_once(self):
+        self.serve("--oidc-policies", "readonly,writeonly", "--oidc-subject", "job=readwrite")
+        person, job = self.session(groups=["readonly", "writeonly"]), self.session(sub="job")
+        self.assertEqual((self.abilities(person), self.abilities(job)), ("rw", "rw"))
+        narrower = "--oidc-policies", "readonly", "--oidc-subject", "job=writeonly"
+        for options, abilities in ((self.issuer.options(*narrower), ("r", "w")),
+                                   (self.issuer.options("--oidc-policies", "readwrite"), ("", "")),
+                                   (self.new_issuer().options(*narrower), ("", "")), ([], ("", ""))):
+            with self.subTest(options):
+                self.restart(*options)
+                self.assertEqual((self.abilities(person), self.abilities(job)), abilities)
+
+    def test_a_session_administers_nothing(self):
+        self.serve("--oidc-policies", "*", "--oidc-admin", "operators")
+        self.unmatched(self.token(groups=["operators"]))
+        self.assertEqual(self.abilities(self.session(groups=["operators", "readonly"])), "r")
+        session = self.session(groups=["operators", "consoleAdmin"])
+        self.assertEqual(self.abilities(session), "rw")
+        for action in ("AssumeRole", "GetSessionToken"):
+            self.sts_refused(ask(session, Action=action), 403, "AccessDenied")
+        for method, command, query in (("GET", "list-users", {}), ("GET", "info", {}),
+                                       ("PUT", "add-service-account", {}),
+                                       ("PUT", "add-canned-policy", {"name": "mine"})):
+            with self.subTest(command):
+                self.expect(call(session, method, command, EVERYTHING.encode() * (method == "PUT"), **query),
+                            403)
+        native = session.but(port=self.master.port)
+        for path in (self.object, "/admin/status", "/admin/metrics", "/admin/accounts", "/admin/oidc"):
+            self.expect(native.get(path), 403)
+        self.expect(native.post("/admin/end-sessions"), 403)
+        self.expect(fetch("GET", self.master.url + self.object, None, basic(":".join(session.account))), 403)
+
+    def test_edited_session_tokens(self):
+        self.serve("--oidc-policies", "readonly,writeonly", "--oidc-subject", "id-of-bob=readwrite")
+        session = self.session(groups=["readonly"], policy=READING)
+        other = self.session(groups=["writeonly"])
+        content = base64.b64decode(session.token)
+        edits = [content.replace(b"readonly", b"writeonly"), content.replace(b"id-of-ann", b"id-of-bob"),
+                 content.replace(READING.encode(), EVERYTHING.encode()),
+                 content.replace(READING.encode(), b"")]
+        self.assertNotIn(content, edits)
+        edits += [content[:at] + bytes([content[at] ^ 1]) + content[at + 1:]
+                  for at in range(content.index(b"{"))]
+        for edited in edits:
+            self.expect(session.but(token=b64(edited)).get(self.object), 403)
+        for bad in (session.but(token=other.token), session.but(key=other.key),
+                    S3(session.port, session.account),
+                    forge(session.port, "", content.decode()),
+                    forge(session.port, self.secret.text, content.decode())):
+            self.ended(bad)
+        self.assertEqual(self.abilities(session), "r")
+
+    def test_end_sessions(self):
+        self.serve(*GRANTS)
+        session = self.session()
+        self.restart(*self.issuer.options(*GRANTS))
+        self.key("add", "app", "--import-secret", "-", data="the-secret-of-app")
+        for headers, status in (({}, 401), (basic("app:the-secret-of-app"), 403)):
+            self.expect(fetch("POST", self.master.url + "/admin/end-sessions", None, headers), status)
+        self.assertEqual(self.abilities(session), "rw")
+        self.end_sessions()
+        self.ended(session)
+        later = self.session()
+        self.restart(*self.issuer.options(*GRANTS))
+        self.ended(session)
+        self.assertEqual(self.abilities(later), "rw")
+        self.assertEqual(self.abilities(S3(self.s3.port, ("app", "the-secret-of-app"))), "rw")
+
+    def test_a_new_cluster_secret_ends_sessions(self):
+        c = self.serve(*GRANTS)
+        session, old, new = self.session(), self.secret.path, Secret().path
+        c.volumes[0].stop()
+        for words in (c.volumes[0].argv, self.security):
+            words[words.index(old)] = new
+        c.master.stop()
+        c.volumes[0].start()
+        self.restart("--previous-secret", old, *self.issuer.options(*GRANTS))
+        self.ended(session)
+        self.assertEqual(self.abilities(self.session()), "rw")
+
+    def test_the_user_name_in_policies(self):
+        self.serve("--oidc-policies", "home")
+        self.key("policy", "set", "home", "-",
+                 data=policy(statement("s3:*", ARN + self.b[1:] + "/${aws:username}/*")))
+        for subject, own in (("ann", "oidc:ann"), ("ann/x", "oidc:ann%2Fx"), ("root", "oidc:root"),
+                             ("*", None)):
+            session = self.session(sub=subject, groups=["home"], preferred_username="bob")
+            for folder in {"oidc:ann", "oidc:ann/x", "oidc:bob", "bob", "root", own or "other"}:
+                with self.subTest(subject=subject, folder=folder):
+                    is_own = own and (folder + "/").startswith(own + "/")
+                    self.expect(session.put(f"{self.b}/{folder}/a", b"value"), 200 if is_own else 403)
+
+    def test_a_subject_is_no_access_key(self):
+        self.serve(*GRANTS)
+        rules = policy(statement("s3:PutObject", ARN + self.b[1:] + "/*", Principal={"AWS": "root"}),
+                       statement("s3:GetObject", ARN + self.b[1:] + "/*", "Deny",
+                                 Principal={"AWS": "oidc:ann"}))
+        self.expect(self.s3.put(self.b, rules.encode(), policy=""), 204)
+        self.assertEqual(self.abilities(self.session(sub="root", groups=["readonly"])), "r")
+        self.assertEqual(self.abilities(self.session(sub="ann", preferred_username="ann")), "w")
+
+    def test_presigned_urls_and_multipart_uploads(self):
+        self.serve(*GRANTS)
+        session, reader, path = self.session(), self.session(groups=["readonly"]), self.b + "/new"
+        self.ok(session.put(path, b"presigned", expires=600))
+        self.assertEqual(self.ok(reader.get(path, expires=600)).body, b"presigned")
+        self.refused(reader.put(path, b"other", expires=600), 403, "AccessDenied")
+        self.ok(put_in_signed_chunks(session, path, b"chunks"))
+        self.has(path, b"chunks")
+        upload = text(self.ok(session.post(path, uploads="")), "UploadId")
+        self.ok(session.put(path, PART, uploadId=upload, partNumber=1))
+        self.refused(reader.put(path, b"end", uploadId=upload, partNumber=2), 403, "AccessDenied")
+        renewed = self.session()
+        self.ok(renewed.put(path, b"end", uploadId=upload, partNumber=2))
+        self.ok(renewed.complete(path, upload, [PART, b"end"]))
+        self.has(path, PART + b"end")
+
+    def test_expiry_and_logs(self):
+        c = self.serve(*GRANTS, start=False)
+        clock, directory = Clock(c.path("clock")), c.path("access-log")
+        c.master.argv += ["--access-log", "all", "--access-log-dir", directory]
+        clock.govern(c.master, *c.volumes)
+        c.volumes[0].start()
+        c.start_master()
+        self.furnish(c.master)
+        for claims, name in (({}, "oidc:id-of-ann"), ({"preferred_username": "ann"}, "oidc:id-of-ann/ann"),
+                             ({"email": "ann@mail.example"}, "oidc:id-of-ann/ann@mail.example"),
+                             ({"sub": "a/b\n", "preferred_username": "c d"}, "oidc:a%2Fb%0A/c%20d")):
+            session = self.session(**claims)
+            self.ok(session.put(self.b + "/logged", b"value"))
+            access_logs.await_line(directory, "changes", operation="PutObject", access_key=name,
+                                   session=session.key)
+            access_logs.await_line(directory, "other", operation="AssumeRoleWithWebIdentity", access_key=name,
+                                   session=session.key)
+        token = self.token()
+        short = assume(self.s3.port, token, DurationSeconds=900)
+        self.assertEqual(self.abilities(short), "rw")
+        clock.shift(910)
+        short.skew = session.skew = 910
+        poll("the session expires", 20 * SLOW, lambda: short.get(self.object).status != 200)
+        self.refused(short.get(self.object), 400, "ExpiredToken")
+        self.ok(session.get(self.object))
+        status = self.larder("status", "--json").stdout
+        c.master.stop()
+        written = status + c.master.log_text() + "".join(p.read_text()
+                                                         for p in pathlib.Path(directory).iterdir())
+        for secret in (token.rpartition(".")[2], short.secret, short.token.rstrip("="), CLIENT_SECRET):
+            self.assertNotIn(secret, written)

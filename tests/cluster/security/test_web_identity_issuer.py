@@ -1,0 +1,137 @@
+"""How the master reads the issuer's documents, follows its keys, and bears its outages."""
+import time
+from concurrent.futures import ThreadPoolExecutor
+
+from certificates import Authority
+from harness import SLOW, poll
+from issuer import DISCOVERY, ec_key
+from s3 import S3
+from sessions import FORM
+from timing import has_speed_limit, speed_limit
+from web_identity import GRANTS, WebIdentityTest
+
+FETCH_INTERVAL = 5  # The master fetches the keys at most once in this many seconds.
+
+
+class IssuerTest(WebIdentityTest):
+    def unavailable(self, *words):
+        self.sts_refused(self.exchange(self.token()), 400, "IDPCommunicationError", *words)
+
+    def is_reported(self):
+        return self.issuer.url in self.larder("status").stdout
+
+    def await_accepted(self, token):
+        poll("the master accepts the token", 60 * SLOW, lambda: self.exchange(token).status == 200,
+             every=0.25)
+
+
+class Discovery(IssuerTest):
+    def test_an_untrusted_certificate(self):
+        self.serve(*GRANTS, "--oidc-ca", Authority().cert)
+        self.unavailable("certificate")
+        self.restart("--oidc-issuer", self.issuer.url, "--oidc-audience", "larder", *GRANTS)
+        self.unavailable("certificate")
+        self.assertEqual(self.issuer.requests, {})
+
+    def test_unacceptable_documents(self):
+        self.serve(*GRANTS)
+        self.ok(self.exchange(self.token()))
+        other = self.new_issuer()
+        padded = b'{"keys": [], "pad": "%s"}' % (b"x" * (8 << 20))
+        for discovery, responses, word in (
+                ({"issuer": other.url, "jwks_uri": other.url + "/jwks"}, {}, other.url),
+                ({"issuer": None}, {}, "issuer"),
+                ({"jwks_uri": other.url.replace("https:", "http:") + "/jwks"}, {}, "https"),
+                ({"jwks_uri": None}, {}, "jwks_uri"),
+                ({}, {DISCOVERY: (200, {}, b"<html>")}, ""),
+                ({}, {DISCOVERY: (302, {"Location": other.url + DISCOVERY}, b"")}, "302"),
+                ({}, {"/jwks": (404, {}, b"")}, "404"),
+                ({}, {"/jwks": (200, {}, {"keys": []})}, "key"),
+                ({}, {"/jwks": (200, {}, padded)}, "")):
+            with self.subTest(discovery=discovery, responses=str(responses)[:80]):
+                self.issuer.discovery, self.issuer.responses = discovery, responses
+                self.restart(*self.issuer.options(*GRANTS))
+                self.unavailable(word)
+        self.assertEqual(other.requests, {})
+
+    def test_issuers_with_a_path(self):
+        self.issuer = self.new_issuer(path="/realms/main")
+        self.serve(*GRANTS, "--oidc-issuer", self.issuer.url + DISCOVERY)
+        self.ok(self.exchange(self.token()))
+        self.invalid(self.token(iss=self.issuer.url.replace("main", "other")), "issuer")
+        self.issuer = self.new_issuer(path="/application/o/larder/")
+        for url in (self.issuer.url, self.issuer.url[:-1] + DISCOVERY):
+            self.restart(*self.issuer.options(*GRANTS, "--oidc-issuer", url))
+            self.ok(self.exchange(self.token()))
+
+
+class Rotation(IssuerTest):
+    def test_a_new_key_is_found_during_a_flood(self):
+        began = time.monotonic()
+        self.serve(*GRANTS)
+        old, session = self.token(), self.session()
+        for _ in range(20):
+            self.ok(self.exchange(old))
+        flood = [self.token(ec_key("unpublished"), header={"kid": str(n)}) for n in range(10)]
+        self.issuer.rotate(ec_key("next"))
+        new = self.token()
+        with ThreadPoolExecutor(len(flood)) as pool:
+            def is_accepted():
+                list(pool.map(self.invalid, flood))
+                return self.exchange(new).status == 200
+            poll("the master accepts the new key", 60 * SLOW, is_accepted, every=0.25)
+            for _ in range(3):
+                self.assertTrue(is_accepted())
+        for path in (DISCOVERY, "/jwks"):
+            self.assertLessEqual(self.issuer.requests[path], 1 + (time.monotonic() - began) / FETCH_INTERVAL)
+        self.invalid(old, "signature")
+        self.assertEqual(self.abilities(session), "rw")
+
+
+class Outages(IssuerTest):
+    def test_an_issuer_that_is_down_at_the_start(self):
+        self.issuer.down = True
+        self.serve(*GRANTS)
+        self.unavailable("503")
+        poll("larder status reports the issuer", 30 * SLOW, self.is_reported, every=0.25)
+        self.issuer.down = False
+        poll("the warning disappears", 60 * SLOW, lambda: not self.is_reported(), every=0.5)
+        self.ok(self.exchange(self.token()))
+
+    def test_a_hanging_issuer(self):
+        self.serve(*GRANTS)
+        session, cached, unknown = self.session(), self.token(), self.token(ec_key("next"))
+        self.issuer.hang()
+        with ThreadPoolExecutor(40) as pool:
+            def others_overtake():
+                """A master that made the others wait would respond to them only after the fetch."""
+                before = self.issuer.requests.total()
+                waiting = [pool.submit(self.exchange, unknown) for _ in range(40)]
+                poll("the master fetches or responds", 60 * SLOW, lambda: (
+                    self.issuer.requests.total() > before or all(request.done() for request in waiting)))
+                self.ok(self.exchange(cached))
+                self.assertEqual((self.abilities(session), self.abilities(self.s3)), ("rw", "rw"))
+                self.key("list")
+                return not all(request.done() for request in waiting)
+            poll("other requests overtake those that wait", 60 * SLOW, others_overtake, every=1)
+            poll("larder status reports the issuer", 60 * SLOW, self.is_reported, every=1)
+            self.ok(self.exchange(cached))
+            self.issuer.rotate(ec_key("next"))
+            self.issuer.resume()
+        self.await_accepted(unknown)
+        poll("the warning disappears", 60 * SLOW, lambda: not self.is_reported(), every=0.5)
+
+    @has_speed_limit
+    def test_the_master_stops_while_the_issuer_hangs(self):
+        self.issuer.hang()
+        self.serve(*GRANTS)
+        poll("the master waits for the issuer", 30 * SLOW, lambda: self.issuer.requests)
+        body = b"Action=AssumeRoleWithWebIdentity&WebIdentityToken=" + self.token().encode()
+        for _ in range(3):  # These clients leave before they have a response.
+            with S3(self.s3.port).begin("POST", "/", body, FORM) as connection:
+                connection.send(body)
+                self.ok(self.s3.get(self.object))
+        began = time.monotonic()
+        self.master.stop()
+        speed_limit("seconds until the master has stopped", time.monotonic() - began, 2)
+        self.assertEqual(self.c.check(), [])

@@ -1,0 +1,108 @@
+"""The master's part of signing in to the console: it redeems a code, and returns a temporary access key."""
+import json
+from urllib.parse import parse_qsl, urlsplit
+
+from access import basic
+from harness import fetch
+from issuer import CLIENT_SECRET, ec_key
+from s3_stores import ROOT
+from sessions import ask
+from web_identity import GRANTS, ConsoleClient, WebIdentityTest, failed_check
+
+
+class SignIn(WebIdentityTest):
+    def start(self, *options):
+        self.serve(*GRANTS, *options)
+        self.session()  # This waits for the store's sign-in secret.
+        self.console = ConsoleClient(self.master, self.secret, self.issuer)
+
+    def sign_in_refused(self, check, **changes):
+        response = self.expect(self.console.redeem({**self.console.authorize(), **changes}), 403)
+        self.assertIn(check, failed_check(response.body.decode()))
+        return response.body.decode()
+
+    def s3_abilities(self):
+        return self.abilities(self.console.sign_in().but(port=self.s3.port))
+
+    def test_a_code_works_once(self):
+        self.start()
+        request = self.console.authorize()
+        query = dict(parse_qsl(urlsplit(self.console.describe()["authorization_url"]).query))
+        self.assertEqual(sorted(query["scope"].split()), ["email", "groups", "openid", "profile"])
+        key = self.console.decrypt(self.console.redeem(request))
+        self.assertEqual((key["name"], key["seconds"]), ("ann", 12 * 3600))
+        self.assertIn(b"invalid_grant", self.expect(self.console.redeem(request), 403).body)
+        self.sign_in_refused("invalid_grant", code_verifier="another" * 7)
+        self.sign_in_refused("invalid_grant", redirect_uri="https://another.example/")
+        self.assertEqual(self.issuer.requests["/userinfo"], 0)
+
+    def test_the_id_token_is_checked(self):
+        self.start("--oidc-audience", "jobs")
+        self.sign_in_refused("nonce", nonce="another")
+        for name, value, word in (("nonce", None, "nonce"), ("aud", "another", "aud"), ("aud", "jobs", "aud"),
+                                  ("azp", "another", "azp"), ("iss", "https://another.example", "iss"),
+                                  ("exp", 1, "expired"), ("groups", ["staff"], "--oidc-policies")):
+            with self.subTest(name=name, value=value):
+                self.issuer.id_claims = {name: value}
+                self.assertIn("preferred_username", self.sign_in_refused(word))
+        self.issuer.id_claims = {"key": ec_key("unpublished")}
+        self.sign_in_refused("signature")
+
+    def test_the_claim_from_userinfo(self):
+        self.start()
+        self.issuer.id_claims, self.issuer.userinfo = {"groups": None}, {"groups": ["readonly"]}
+        self.assertEqual(self.s3_abilities(), "r")
+        for subject in ("id-of-bob", None):
+            self.issuer.userinfo = {"sub": subject}
+            self.sign_in_refused("sub")
+
+    def test_the_admin_value(self):
+        self.start("--oidc-admin", "operators")
+        person = self.console.sign_in()
+        self.expect(person.get(self.object), 200, 302)
+        self.expect(person.get("/admin/status"), 403)
+        self.issuer.person["groups"] = ["operators"]
+        admin = self.console.sign_in()
+        self.ok(admin.get("/admin/status"))
+        self.assertEqual(self.abilities(admin.but(port=self.s3.port)), "rw")
+        request = {"action": "add", "access_key": "mine", "permissions": "read"}
+        self.expect(admin.post("/admin/accounts", json.dumps(request).encode()), 403)
+        self.sts_refused(ask(admin.but(port=self.s3.port)), 403, "AccessDenied")
+        for options in (("--oidc-admin", "others"), ()):
+            self.restart(*self.issuer.options(*GRANTS, *options))
+            self.expect(admin.get("/admin/status"), 403)
+        self.expect(person.get(self.object), 200, 302)
+        self.end_sessions()
+        self.expect(person.get(self.object), 403)
+
+    def test_client_authentication(self):
+        self.start()
+        for secret, methods in (("a secret: 100% & more+", None),
+                                ("a secret: 100% & more+", ["client_secret_post"]),
+                                (None, ["none"])):
+            with self.subTest(secret=secret, methods=methods):
+                self.issuer.client_secret = secret
+                self.issuer.discovery = {"token_endpoint_auth_methods_supported": methods}
+                self.restart(*self.issuer.options(*GRANTS))
+                self.assertEqual(self.s3_abilities(), "rw")
+
+    def test_failures_of_the_issuer(self):
+        self.start()
+        self.issuer.client_secret = "another"
+        responses = [self.expect(self.console.redeem(self.console.authorize()), 403)]
+        self.assertIn(b"invalid_client", responses[0].body)
+        for body in (b"<html>", {}, {"id_token": 7}):
+            self.issuer.responses = {"/token": (200, {}, body)}
+            responses.append(self.expect(self.console.redeem(self.console.authorize()), 403, 503))
+        request = self.console.authorize()
+        self.issuer.close()
+        responses.append(self.expect(self.console.redeem(request), 503))
+        self.assertNotIn(CLIENT_SECRET, self.master.log_text() + "".join(r.body.decode() for r in responses))
+
+    def test_only_the_console_may_redeem_a_code(self):
+        self.start()
+        request, url = self.console.authorize(), self.master.url + "/admin/oidc-code"
+        self.expect(fetch("POST", url, self.console.encrypt(request)), 401, 403)
+        self.expect(fetch("POST", url, json.dumps(request).encode(), basic(":".join(ROOT))), 400, 403)
+        self.expect(self.console.request("POST", "/admin/oidc-code", json.dumps(request).encode()), 400, 403)
+        self.assertEqual(self.issuer.requests["/token"], 0)
