@@ -150,4 +150,5 @@ class ConsoleClient:
     def sign_in(self):
         """Returns a Session for the master's own port."""
         key = self.decrypt(self.redeem(self.authorize()))
-        return Session(self.master.port, key["access_key"], key["secret_key"], key["session_token"])
+        return Session(self.master.port,
+                       *(key["session_" + name] for name in ("access_key", "secret_key", "token")))
