@@ -25,6 +25,7 @@ static inline struct credentials *web_credentials(void)
 {
     static char *policies[] = {"readonly"}, *subjects[] = {"job/1=readonly"};
     static const struct oidc_options options = {.issuer = "https://issuer.example",
+                                                .client_id = "larder",
                                                 .admin = "operators",
                                                 .policies = {policies, 1},
                                                 .subjects = {subjects, 1}};
@@ -88,7 +89,11 @@ static inline bool check_web_session(const char *text)
 static inline void check_description(const char *subject)
 {
     SCOPED_BUF description = BUF_INIT;
-    web_session_describe(&description, WEB_S3, subject, subject, "");
+    web_session_describe(&description, &(struct web_description){.kind = WEB_S3,
+                                                                 .subject = subject,
+                                                                 .audience = "larder",
+                                                                 .name = subject,
+                                                                 .policies = ""});
     struct account *identity = web_session_open(web_credentials(), description.data);
     check(!identity == !*subject, "every subject can be read again");
     if (!identity)

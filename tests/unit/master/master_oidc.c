@@ -89,8 +89,8 @@ END_TEST
 
 START_TEST(changed_session_tokens)
 {
-    vary(check_web_session, "2 1700003600 s3 job%2F1 ann readonly,readwrite\n{}", ROUNDS);
-    vary(check_web_session, "2 1700003600 admin ann  \n", ROUNDS);
+    vary(check_web_session, "2 1700003600 s3 job%2F1 ann readonly,readwrite larder\n{}", ROUNDS);
+    vary(check_web_session, "2 1700003600 admin ann   larder\n", ROUNDS);
 }
 END_TEST
 
