@@ -39,7 +39,8 @@ static const struct {
     {"larder restore", "c/onfig"},
     {"larder rm", "c/onfig|no/-raw|r/aw|s/ecret"},
     {"larder scrub", "c/onfig|p/atience|s/ecret"},
-    {"larder server", "a/dvertise|e/ncrypted-disks|m/aster-config|no-s/etup-only|p/ort|w/ithout"},
+    {"larder server",
+     "a/dvertise|e/ncrypted-disks|m/aster-config|no-s/etup-only|o/verwrite|p/ort|w/ithout"},
     {"larder stat", "c/onfig|n/o-raw|s/ecret"},
     {"larder status", "c/onfig|n/o-json|s/ecret"},
     {"larder sync", "s/ecret"},
@@ -49,8 +50,8 @@ static const struct {
     {"larder watch", "n/o-json|s/ince"},
     {"larder-master",
      "a/dvertise|cluster-/prefix|co/nfig|cr/edentials|do/wn-after|f/allback|li/sten|"
-     "no-s/tale-reads|pr/otect|rep/licas|s3-/domain|se/ssion-ttl|t/hreads|u/pload-pause|"
-     "w/atch-log"},
+     "no-s/tale-reads|o/verwrite|pr/otect|rep/licas|s3-/domain|se/ssion-ttl|t/hreads|"
+     "u/pload-pause|w/atch-log"},
     {"larder-volume", "d/ir|t/hreads"},
 };
 

@@ -266,6 +266,7 @@ struct roster *roster_read(const struct json *json)
     roster->remembers_options = json_bool(json_member(json, "remembers_options"), false);
     roster->minio_root = json_bool(json_member(json, "minio_root"), false);
     roster->minio_options = json_bool(json_member(json, "minio_options"), false);
+    roster->minio_openid = json_bool(json_member(json, "minio_openid"), false);
     bool ok = roster_read_id(json_member(json, "store"), roster->store) &&
               roster_read_id(json_member(json, "founder"), roster->founder) &&
               read_mode(roster, json) &&
@@ -351,6 +352,8 @@ void roster_format(const struct roster *roster, const char *name, struct buf *ou
         json_put_bool(out, "minio_root", true);
     if (roster->minio_options)
         json_put_bool(out, "minio_options", true);
+    if (roster->minio_openid)
+        json_put_bool(out, "minio_openid", true);
     json_open_object(out, "options");
     for (size_t i = 0; i < ROSTER_OPTIONS; i++)
         if (roster->options[i])

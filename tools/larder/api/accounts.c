@@ -79,6 +79,23 @@ struct json *accounts_call(struct client *client, struct accounts_call *call, st
     return json;
 }
 
+bool accounts_end_sessions(struct client *client, struct buf *why)
+{
+    const struct http_call_spec spec = {
+        .method = "POST", .repeatable = true, .timeout_ms = RESPONSE_MS};
+    enum status st = client_send(client, &spec, ROUTE_END_SESSIONS);
+    for (unsigned tries = 0; st != ST_UNAVAILABLE && client_should_retry(client, st, &tries);)
+        st = client_send(client, &spec, ROUTE_END_SESSIONS);
+    int http = st ? 0 : client_status(client);
+    if (http == 200 || http == 204)
+        return true;
+    buf_adds(why, "could not end the sessions");
+    client_why(client, st, why);
+    if (http == 404)
+        buf_adds(why, ". That master's release has no single sign-on; upgrade it");
+    return false;
+}
+
 bool accounts_generate_secret(struct account_text *wanted, struct buf *why)
 {
     char random[IDENTITY_SIZE + 1];

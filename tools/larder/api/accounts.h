@@ -25,6 +25,9 @@ struct accounts_call {
 struct json *accounts_call(struct client *client, struct accounts_call *call,
                            struct buf *why) MUST_CHECK;
 
+/* Ends all sessions of single sign-on. On failure, it appends the reason to `why`. */
+bool accounts_end_sessions(struct client *client, struct buf *why) MUST_CHECK;
+
 /* Gives the account a random secret key. The client generates it, so that repeating a request
  * changes nothing more. */
 bool accounts_generate_secret(struct account_text *wanted, struct buf *why) MUST_CHECK;

@@ -59,6 +59,7 @@ struct key_command {
     struct option_list permissions, prefixes, buckets, policies;
     bool update, rotate, force, json;
 
+    const char *verb;
     char *const *policy_args; /* The words after "policy". */
     const char *name;
     const char *path;           /* The credentials file, or NULL if there is none. */
@@ -450,6 +451,16 @@ static bool discard_accounts(struct key_command *key)
     return json != NULL;
 }
 
+/* --- larder key end-sessions --- */
+
+static bool end_sessions(struct key_command *key)
+{
+    bool ok = accounts_end_sessions(key->client, &key->why);
+    if (ok)
+        say("Ended all sessions of single sign-on.\n");
+    return ok;
+}
+
 /* --- larder key policy --- */
 
 static bool manage_policies(struct key_command *key)
@@ -738,6 +749,8 @@ static bool check_options(struct key_command *key, key_action *action)
         return refuse("the options that describe an access key apply only to 'add'");
     if (action == manage_policies)
         return !key->force || refuse("'policy' has no --force");
+    if (action == end_sessions)
+        return !(key->force || key->json) || refuse("'end-sessions' has no --force and no --json");
     if (action == discard_accounts)
         return (key->force && !key->json) || refuse("'discard' loses the stored access keys for "
                                                     "good, so it needs --force; it has no --json");
@@ -762,6 +775,9 @@ static int connect_to(struct key_command *key, const char *master)
     if (!can_sign && local_config_lists(master) && local_config_disk() && !local_config_secret())
         return usage("the store is open to everyone, and so has no access keys or policies yet. "
                      "First run 'larder key add admin --permissions keys'");
+    if (!can_sign && strcmp(key->verb, "end-sessions") == 0)
+        return usage("a master accepts this command only with an access key that has the admin "
+                     "permission. Set LARDER_ACCESS_KEY and LARDER_SECRET_KEY, or use --store DIR");
     if (!can_sign)
         return usage(
             "a master accepts this command only with an access key that has the keys "
@@ -812,9 +828,10 @@ static int choose_location(struct key_command *key, bool needs_store)
     key->path = key->file ? key->file : default_file;
     if (!!key->path + !!key->store + !!key->master > 1)
         return usage("--file, --store and --master each select the access keys; use only one");
-    if (key->path && needs_store)
-        return usage(key->policy_args ? "'policy' applies to a store, not to a file"
-                                      : "'discard' applies to a store, not to a file");
+    if (key->path && needs_store) {
+        buf_addf(&key->why, "'%s' applies to a store, not to a file", key->verb);
+        return usage(buf_text(&key->why));
+    }
     if (key->path)
         return *key->path ? EXIT_OK : usage("--credentials is empty");
     if (key->master)
@@ -845,22 +862,24 @@ static int refuse_verb(const char *word)
     for (size_t i = 0; i < sizeof synonyms / sizeof *synonyms; i++)
         if (text_is_one_of(synonyms[i][0], word))
             buf_addf(&hint, ". Did you mean 'larder key %s'?", synonyms[i][1]);
-    output_error("key: the first argument must be add, list, remove, policy or discard; see "
-                 "'larder key --help'%s",
-                 buf_text(&hint));
+    output_error(
+        "key: the first argument must be add, list, remove, policy, end-sessions or discard; "
+        "see 'larder key --help'%s",
+        buf_text(&hint));
     return EXIT_TROUBLE;
 }
 
 static int run(struct key_command *key, char *const *args, int count)
 {
-    const char *word = count ? args[0] : "";
-    key_action *action = strcmp(word, "add") == 0       ? add_account
-                         : strcmp(word, "list") == 0    ? list_accounts
-                         : strcmp(word, "remove") == 0  ? remove_account
-                         : strcmp(word, "discard") == 0 ? discard_accounts
-                         : strcmp(word, "policy") == 0  ? manage_policies
-                                                        : NULL;
-    int expected = action == list_accounts || action == discard_accounts ? 1 : 2;
+    const char *word = key->verb = count ? args[0] : "";
+    key_action *action = strcmp(word, "add") == 0            ? add_account
+                         : strcmp(word, "list") == 0         ? list_accounts
+                         : strcmp(word, "remove") == 0       ? remove_account
+                         : strcmp(word, "discard") == 0      ? discard_accounts
+                         : strcmp(word, "policy") == 0       ? manage_policies
+                         : strcmp(word, "end-sessions") == 0 ? end_sessions
+                                                             : NULL;
+    int expected = action == add_account || action == remove_account ? 2 : 1;
     if (!action)
         return refuse_verb(word);
     if (action == add_account && count == 3) {
@@ -880,7 +899,8 @@ static int run(struct key_command *key, char *const *args, int count)
         key->name = is_anonymous(args[1]) ? ANONYMOUS : args[1];
     }
     if (!check_options(key, action) ||
-        choose_location(key, action == discard_accounts || action == manage_policies))
+        choose_location(key, action == discard_accounts || action == manage_policies ||
+                                 action == end_sessions))
         return EXIT_TROUBLE;
     bool ok = action(key);
     edited_file_close(&key->edited);
@@ -935,10 +955,11 @@ int key_run(int argc, char **argv)
         "larder key",
         "add NAME [OPTION]...\n   or: larder key list [--json]\n   or: larder key remove NAME\n"
         "   or: larder key policy set NAME FILE | show NAME | list | remove NAME\n"
-        "   or: larder key discard --force",
+        "   or: larder key end-sessions\n   or: larder key discard --force",
         "Manages the store's access keys. 'add' creates the access key NAME and prints its secret\n"
         "key once. To let anyone download from a bucket, run 'larder key add anonymous --bucket\n"
         "BUCKET'. 'discard' gives up stored access keys that can no longer be read.\n"
+        "'end-sessions' signs out everyone who has used single sign-on, and needs only admin.\n"
         "Away from the store's machines, give --master, and set LARDER_ACCESS_KEY and\n"
         "LARDER_SECRET_KEY to an access key with the keys permission.\n"
         "Exit status: 0 success, 1 failure, 2 usage error.\n"

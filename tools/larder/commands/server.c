@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/access/oidc_options.h"
 #include "common/base/text.h"
 #include "common/format/network/address.h"
 #include "common/format/placement/zoning.h"
@@ -22,6 +23,7 @@
 #include "tools/larder/server/network/listed_name.h"
 #include "tools/larder/server/network/master_client.h"
 #include "tools/larder/server/options/erasure_option.h"
+#include "tools/larder/server/options/minio_openid.h"
 #include "tools/larder/server/options/minio_options.h"
 #include "tools/larder/server/options/shared_options.h"
 #include "tools/larder/server/options/stray_words.h"
@@ -149,7 +151,7 @@ static int configure(struct machine *machine)
     listed_name_follow(machine);
     if (!addresses_choose(machine))
         return EXIT_FAILED;
-    return security_decide(machine) ? NEXT_PHASE : EXIT_TROUBLE;
+    return security_decide(machine) && sso_options_choose(machine) ? NEXT_PHASE : EXIT_TROUBLE;
 }
 
 /* Checks the ports, the disks that are given up, and the store that a new machine joins. It needs
@@ -168,7 +170,7 @@ static int write_files(struct machine *machine)
 {
     if (!directories_initialize(machine) || !provisions_prepare(machine) ||
         !security_prepare(machine) || !webhook_file_prepare(machine) ||
-        !master_client_open(machine) ||
+        !sso_options_prepare(machine) || !master_client_open(machine) ||
         (machine->options->sole_master && !sole_master_begin(machine)))
         return EXIT_FAILED;
     state_file_create(machine);
@@ -232,6 +234,7 @@ static int run_once(const struct server_options *options)
     security_free(&machine);
     provisions_free(&machine);
     shared_options_free(&machine);
+    sso_options_free(&machine.sso);
     directories_close(&machine);
     return result;
 }
@@ -345,6 +348,7 @@ int server_run(int argc, char **argv)
         .port = 3000, .s3_port = 9000, .console_port = 3080, .rebalance = true};
     char *s3 = NULL, *console = NULL, *replicas = NULL, **settings = o.settings;
     struct option_list names = {0}, proxies = {0}, buckets = {0}, machines = {0};
+    struct oidc_options oidc = {0};
     unsigned level = 2, logged = 1;
     const struct option_spec options[] = {
         {"dir", 0, OPTION_LIST, &o.dirs, 0, 0, NULL, "DIR",
@@ -416,6 +420,7 @@ int server_run(int argc, char **argv)
          "beyond loopback)"},
         {"previous-secret", 0, OPTION_TEXT, &o.previous_secret, 0, 0, NULL, "FILE",
          "file with the former cluster secret, if the access keys are still encrypted with it"},
+        OIDC_OPTION_SPECS(oidc),
         {"tls", 0, OPTION_SWITCH, &o.tls, 0, 0, NULL, NULL,
          "use TLS; --no-tls turns it off (default: on once the store has listened beyond "
          "loopback)"},
@@ -462,7 +467,8 @@ int server_run(int argc, char **argv)
         network_check_names(&names) && join_list(&program, "name", &names, &o.name) &&
         join_list(&program, "trusted-proxy", &proxies, &o.trusted_proxies) &&
         join_list(&program, "buckets", &buckets, &o.buckets) && variables_take(o.variables) &&
-        webhook_file_choose(&o) && variables_drop_unused() &&
+        webhook_file_choose(&o) && sso_options_take(&o.sso, &program) &&
+        minio_openid_take(&o.minio_openid) && variables_drop_unused() &&
         peers_parse(&o.peers, &machines, o.port) && check_secret(&o) &&
         (!o.sole_master || check_sole_master(argc, argv));
     if (ok && !o.dirs.count && !o.replace.count) {
@@ -479,6 +485,8 @@ int server_run(int argc, char **argv)
     options_free(&program);
     variables_free(o.variables);
     buf_free(&o.minio_webhooks);
+    buf_free(&o.minio_openid);
+    sso_options_free(&o.sso);
     free(o.buckets);
     free(o.name);
     free(o.trusted_proxies);

@@ -122,6 +122,21 @@ static void say_service(const struct machine *machine, const char *name, unsigne
         say("  %-11s %s%s\n", name, url_scheme(), address);
 }
 
+static void say_issuer(const struct machine *machine)
+{
+    const char *issuer = sso_options_get(&machine->sso, "oidc-issuer");
+    const char *client = sso_options_get(&machine->sso, "oidc-client-id");
+    unsigned port = machine->options->console_port;
+    char address[VOLUME_NAME_MAX + 1];
+    if (!issuer || !*issuer)
+        return;
+    say("  Issuer      %s\n", options_redact(issuer));
+    (void)address_format(address, sizeof address, machine->members->host, port);
+    if (client && *client && port)
+        say("  Redirect    %s%s/sign-in/callback (register this URI with the issuer)\n",
+            url_scheme(), address);
+}
+
 /* The secret key itself is never printed, because this output often goes to a log. */
 static void say_sign_in(const struct machine *machine)
 {
@@ -202,6 +217,7 @@ void banner_print(const struct machine *machine, const struct store_status *stat
     if (role_of(machine->members) != ROLE_VOLUMES) {
         say_service(machine, "S3", machine->options->s3_port);
         say_service(machine, "Console", machine->options->console_port);
+        say_issuer(machine);
     }
     say_disks(machine);
     if (machine->members->joined ? role_of(machine->members) != ROLE_VOLUMES

@@ -87,6 +87,14 @@ bool files_write(const struct disk *disk, const char *name, const struct buf *co
     return ok;
 }
 
+void files_remove_generated(const struct disk *disk, const char *name, const char *own_path)
+{
+    struct stat generated, own;
+    if (!fstatat(disk->fd, name, &generated, 0) &&
+        (stat(own_path, &own) || own.st_dev != generated.st_dev || own.st_ino != generated.st_ino))
+        (void)unlinkat(disk->fd, name, 0);
+}
+
 static int remove_entry(const char *path, const struct stat *info UNUSED, int kind UNUSED,
                         struct FTW *position UNUSED)
 {

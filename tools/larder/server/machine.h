@@ -33,6 +33,7 @@
 #include "tools/larder/server/joining/token.h"
 #include "tools/larder/server/network/network.h"
 #include "tools/larder/server/network/peers.h"
+#include "tools/larder/server/options/sso_options.h"
 #include "tools/larder/server/options/variables.h"
 #include "tools/larder/server/processes/socket_dir.h"
 #include "tools/larder/server/security/access_keys.h"
@@ -64,6 +65,8 @@ struct server_options {
     char *access_log_dir;
     char *webhooks;
     struct buf minio_webhooks; /* The targets in MinIO's variables, as the lines of a file. */
+    struct sso_options sso;
+    struct buf minio_openid; /* See minio_openid_take(). */
 };
 
 /* The paths that the programs are given. A path is "" if the store does not use that file. */
@@ -135,6 +138,7 @@ struct machine {
     struct root_key root_key;
     struct provisions provisions;
     char webhooks[FILE_PATH_SIZE]; /* The master's file of webhook targets, or "". */
+    struct sso_options sso;
     struct socket_dir sockets;
 
     struct http_fetcher *fetcher; /* The client for requests to the master, or NULL. */

@@ -168,6 +168,7 @@ static bool read_record(const struct json *json, struct membership *m)
     m->tls_declined = read_flag(json, "tls_declined");
     m->minio_root = read_flag(json, "minio_root");
     m->minio_options = read_flag(json, "minio_options");
+    m->minio_openid = read_flag(json, "minio_openid");
     m->needs_rebuild = read_flag(json, "needs_rebuild");
     m->needs_rebalance = read_flag(json, "needs_rebalance");
     m->takes_over = read_flag(json, "takes_over");
@@ -280,6 +281,7 @@ void membership_format(const struct membership *membership, const char *self, st
     add_flag(out, "tls_declined", m->tls_declined);
     add_flag(out, "minio_root", m->minio_root);
     add_flag(out, "minio_options", m->minio_options);
+    add_flag(out, "minio_openid", m->minio_openid);
     add_flag(out, "needs_rebuild", m->needs_rebuild);
     add_flag(out, "needs_rebalance", m->needs_rebalance);
     add_flag(out, "takes_over", m->takes_over);

@@ -93,6 +93,7 @@ struct membership {
     bool tls_declined;    /* The operator gave --no-tls. */
     bool minio_root;      /* The store was created with MinIO's variables for the root key. */
     bool minio_options;   /* MinIO's variables for options apply (minio_options.h). */
+    bool minio_openid;    /* MinIO's variables for OpenID apply (minio_openid.h). */
     bool needs_rebuild;   /* The index was lost, and has not been rebuilt yet. */
     bool needs_rebalance; /* Disks or replicas were added, and the objects have yet to follow. */
     char host[VOLUME_NAME_MAX + 1];          /* The address that this machine last advertised. */

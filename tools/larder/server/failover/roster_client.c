@@ -180,6 +180,7 @@ static struct roster *create(const struct membership *members)
     roster->failover = members->new_failover;
     roster->minio_root = members->minio_root;
     roster->minio_options = members->minio_options;
+    roster->minio_openid = members->minio_openid;
     roster->replicas = members->replicas;
     roster->fixed_replicas = members->fixed_replicas;
     return roster;

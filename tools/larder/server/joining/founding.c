@@ -108,6 +108,7 @@ bool founding_make_token(struct machine *machine, struct roster *roster)
     token->fixed_replicas = roster->fixed_replicas;
     token->minio_root = roster->minio_root;
     token->minio_options = roster->minio_options;
+    token->minio_openid = roster->minio_openid;
     token->roster = roster;
     return true;
 }

@@ -129,6 +129,7 @@ static bool start_record(struct machine *machine)
     members->fixed_replicas = machine->token.fixed_replicas;
     members->minio_root = machine->token.minio_root;
     members->minio_options = machine->token.minio_options;
+    members->minio_openid = machine->token.minio_openid;
     members->joined = true;
     members->tls = machine->token.tls;
     adopt_roster(machine);

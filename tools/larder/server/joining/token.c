@@ -39,6 +39,7 @@ static bool read_members(struct token *token, const struct json *json)
     token->tls = json_bool(json_member(json, "tls"), false);
     token->minio_root = json_bool(json_member(json, "minio_root"), false);
     token->minio_options = json_bool(json_member(json, "minio_options"), false);
+    token->minio_openid = json_bool(json_member(json, "minio_openid"), false);
     buf_adds(&token->ca, string_member(json, "ca"));
     buf_adds(&token->ca_key, string_member(json, "ca_key"));
     token->roster = roster_read(json_member(json, "roster"));
@@ -87,6 +88,8 @@ void token_format(const struct token *token, struct buf *out)
         json_put_bool(out, "minio_root", true);
     if (token->minio_options)
         json_put_bool(out, "minio_options", true);
+    if (token->minio_openid)
+        json_put_bool(out, "minio_openid", true);
     json_break(out);
     json_put_uint(out, "replicas", token->replicas);
     json_put_bool(out, "fixed_replicas", token->fixed_replicas);

@@ -14,7 +14,7 @@
 struct token {
     char store[IDENTITY_SIZE + 1];    /* The ID in the membership records, or "" without a token. */
     char master[VOLUME_NAME_MAX + 1]; /* A master's address, as HOST:PORT. */
-    bool tls, minio_root, minio_options;
+    bool tls, minio_root, minio_options, minio_openid;
     struct buf secret; /* The content of the cluster secret's file. */
     struct buf ca;     /* The CA certificates to trust, or empty for the system's. */
     struct buf ca_key; /* The CA's private key, or empty if larder does not issue certificates. */

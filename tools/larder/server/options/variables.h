@@ -30,7 +30,7 @@ extern const char *const variable_names[VARIABLES];
  * or blank stays NULL. Call variables_free() even after a failure. */
 bool variables_take(char *values[VARIABLES]) MUST_CHECK;
 /* Names every MINIO_ variable that is still in the environment in a warning, and removes it. Call
- * this after variables_take() and webhook_file_choose() have taken theirs. */
+ * this after variables_take(), webhook_file_choose() and minio_openid_take() have taken theirs. */
 bool variables_drop_unused(void) MUST_CHECK;
 void variables_free(char *values[VARIABLES]);
 

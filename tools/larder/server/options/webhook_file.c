@@ -165,15 +165,6 @@ bool webhook_file_choose(struct server_options *options)
     return ok;
 }
 
-/* The operator may have given the generated file as --webhooks. */
-static void remove_generated_file(const struct disk *home, const char *own_path)
-{
-    struct stat generated, own;
-    if (!fstatat(home->fd, GENERATED_FILE, &generated, 0) &&
-        (stat(own_path, &own) || own.st_dev != generated.st_dev || own.st_ino != generated.st_ino))
-        (void)unlinkat(home->fd, GENERATED_FILE, 0);
-}
-
 bool webhook_file_prepare(struct machine *machine)
 {
     const struct server_options *options = machine->options;
@@ -181,7 +172,7 @@ bool webhook_file_prepare(struct machine *machine)
     if (has_own_file(options) && !files_absolute(options->webhooks, false, machine->webhooks))
         return false;
     if (!options->minio_webhooks.len && buf_ok(&options->minio_webhooks)) {
-        remove_generated_file(home, machine->webhooks);
+        files_remove_generated(home, GENERATED_FILE, machine->webhooks);
         return true;
     }
     (void)snprintf(machine->webhooks, sizeof machine->webhooks, "%s/" GENERATED_FILE, home->path);

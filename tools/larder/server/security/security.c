@@ -346,6 +346,7 @@ static void write_token(struct machine *machine)
     token.tls = members->tls;
     token.minio_root = members->minio_root;
     token.minio_options = members->minio_options;
+    token.minio_openid = members->minio_openid;
     token.replicas = members->replicas;
     token.fixed_replicas = members->fixed_replicas;
     token.volumes = members->volumes;
