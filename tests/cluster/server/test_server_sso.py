@@ -1,0 +1,299 @@
+"""`larder server` with an OpenID Connect issuer, from its options or from MinIO's variables."""
+import json
+import os
+import pathlib
+import re
+import signal
+import subprocess
+from urllib.parse import urlencode
+
+from failover import FailoverTest, status
+from harness import build_release, patience
+from issuer import CLIENT_ID, CLIENT_SECRET, DISCOVERY, Issuer
+from s3 import text
+from sessions import FORM, Session
+from supervised import LARDER, Endpoint, ServerTest
+
+RELEASE_1_3 = "bcd1197c"
+ROOT = ["LARDER_ROOT_USER=root", "LARDER_ROOT_PASSWORD=root-password", "LARDER_BUCKETS=photos"]
+MINIO_ROOT = [variable.replace("LARDER_ROOT", "MINIO_ROOT") for variable in ROOT]
+OPENID = "MINIO_IDENTITY_OPENID_"
+
+
+class Client(Endpoint):
+    """Signs its requests to a machine's S3 endpoint with a temporary access key."""
+
+    def __init__(self, machine, key):
+        super().__init__(machine.settings["s3"], key[:2])
+        self.token = key[2]
+
+    def _sign(self, method, path, body, fields, query, expires):
+        fields["x-amz-security-token"] = self.token
+        super()._sign(method, path, body, fields, query, expires)
+
+
+def ignored(output):
+    return re.findall(OPENID + r"(\S+) is ignored", output)
+
+
+class WithIssuer:
+    def setUp(self):
+        super().setUp()
+        self.issuer = Issuer()
+        self.addCleanup(self.issuer.close)
+
+    def variables(self, suffix="", **changes):
+        values = {"CONFIG_URL": self.issuer.url + DISCOVERY, "CLIENT_ID": CLIENT_ID,
+                  "CLIENT_SECRET": CLIENT_SECRET, **changes}
+        return [f"{OPENID}{name}{suffix}={value}" for name, value in values.items()]
+
+    def exchange(self, machine, expected, **claims):
+        body = urlencode({"Action": "AssumeRoleWithWebIdentity",
+                          "WebIdentityToken": self.issuer.token(**claims)}).encode()
+        return self.patiently(lambda: Endpoint(machine.settings["s3"], None).post("/", body, FORM), expected)
+
+    def sign_in(self, machine, **claims):
+        response = self.exchange(machine, 200, **claims)
+        return tuple(text(response, "*/Credentials/" + name)
+                     for name in ("AccessKeyId", "SecretAccessKey", "SessionToken"))
+
+    def assert_works(self, machine, key):
+        self.patiently(lambda: Client(machine, key).put("/photos/a", machine.host.encode()), 200)
+        response = self.patiently(lambda: Client(machine, key).get("/photos/a"), 200)
+        self.assertEqual(response.body, machine.host.encode())
+
+    def assert_ended(self, machine, key):
+        for response in Client(machine, key).get("/photos/a"), Client(machine, key).put("/photos/a", b""):
+            self.assertIn(response.status, (400, 403), response)
+
+
+class OneMachine(WithIssuer, ServerTest):
+    def store(self, env):
+        store = self.local_machine()
+        store.env = list(env)
+        return store
+
+    def master_options(self, store):
+        words = pathlib.Path(f"/proc/{store.parts()['master']}/cmdline").read_text().split("\0")
+        return dict(word.removeprefix("--oidc-").split("=", 1) for word in words if word.startswith("--oidc-"))
+
+    def assert_secret_is_hidden(self, store):
+        files = [f"/proc/{store.server.pid}/cmdline", store.home / "members.json", store.home / "security/token",
+                 *(f"/proc/{child}/{name}" for child in store.children() for name in ("cmdline", "environ"))]
+        for path in files:
+            self.assertNotIn(CLIENT_SECRET.encode(), pathlib.Path(path).read_bytes(), path)
+        self.assertNotIn(CLIENT_SECRET, store.logs() + store.larder("status", status=None)
+                         + json.dumps(store.admin("status")))
+
+    def test_sessions_last_until_they_are_ended_or_their_option_is_left_out(self):
+        store, options = self.store(ROOT), self.issuer.options("--oidc-policies", "readonly,readwrite")
+        banner = store.start("a", *options)
+        self.assertIn(f"Issuer      {self.issuer.url}\n", banner)
+        self.assertIn(f"http://{store.host}:{store.port + 11}/sign-in/callback", banner)
+        key = self.sign_in(store, groups=["readwrite"])
+        self.assert_works(store, key)
+        self.assert_secret_is_hidden(store)
+        store.restart("a", *options)
+        self.assert_works(store, key)
+
+        self.assertIn("Ended all sessions", store.larder("key", "end-sessions"))
+        self.assert_ended(store, key)
+        key = self.sign_in(store, groups=["readwrite"])
+        self.assert_works(store, key)
+
+        store.restart("a", *self.issuer.options("--oidc-policies", "readonly"))
+        self.assert_ended(store, key)
+        self.assertNotIn("Issuer", store.restart("a"))
+        self.assertEqual(self.master_options(store), {})
+        self.exchange(store, 501, groups=["readonly"])
+        self.assertIn("--oidc-issuer", store.larder("key", "end-sessions", status=1))
+
+    def test_ending_sessions_needs_only_the_admin_permission(self):
+        store = self.store(ROOT)
+        store.start("a", *self.issuer.options("--oidc-subject", "job=readwrite"))
+        key = self.sign_in(store, sub="job")
+        for permission, code in ("write", 1), ("admin", 0):
+            self.assert_works(store, key)
+            added = json.loads(store.larder("key", "add", permission, "--permissions", permission, "--json"))
+            done = subprocess.run(
+                [LARDER, "key", "end-sessions", "--master", store.url], capture_output=True,
+                env={**os.environ, "LARDER_ACCESS_KEY": permission, "LARDER_SECRET_KEY": added["secret_key"]},
+                timeout=60 * patience())
+            self.assertEqual(done.returncode, code, done)
+        self.assert_ended(store, key)
+
+    def test_the_stored_secret_is_mirrored_but_not_listed(self):
+        store, options = self.store(ROOT), self.issuer.options("--oidc-policies", "readwrite")
+        mirror = store / "a/security/credentials"
+
+        def lines():
+            return {line for line in mirror.read_text().splitlines() if line and line[0] != "#"}
+
+        def lists():
+            return [store.larder("key", *words) for words in (["list"], ["list", "--json"], ["policy", "list"],
+                                                              ["policy", "list", "--json"])]
+
+        store.start("a")
+        listed, before = lists(), lines()
+        store.restart("a", *options)
+        key = self.sign_in(store, groups="readwrite")
+        [line] = store.until("the file has the secret", lambda: lines() - before)
+        self.assertEqual(lists(), listed)
+
+        store.stop()
+        self.assertNotIn(line.split()[0], store.larder("key", "list"))
+        store.larder("key", "add", "offline")
+        self.assertIn(line, lines())
+        store.start("a", *options)
+        self.assert_works(store, key)
+
+    def test_the_master_config_has_the_options_and_the_command_line_overrides_it(self):
+        store, words = self.store(MINIO_ROOT), self.issuer.options("--oidc-policies", "readwrite")
+        store.more["master"] = [f"{name}={value}" for name, value in zip(words[::2], words[1::2])]
+        banner = store.start("a", "--oidc-subject", "job=readwrite", env=self.variables())
+        self.assertIn("Issuer      " + self.issuer.url, banner)
+        self.assertCountEqual(ignored(banner), ["CONFIG_URL", "CLIENT_ID", "CLIENT_SECRET"])
+        self.assert_works(store, self.sign_in(store, groups="readwrite"))
+        self.assert_works(store, self.sign_in(store, sub="job"))
+        self.exchange(store, 403, groups="readonly", policy="readonly")
+        store.restart("a", "--oidc-policies=", "--oidc-subject", "job=readwrite")
+        self.exchange(store, 403, groups="readwrite")
+        store.restart("a", "--oidc-issuer=")
+        self.exchange(store, 501, groups="readwrite")
+
+    def test_invalid_options_are_refused_before_anything_is_written(self):
+        store, valid = self.store([]), ["a", *self.issuer.options("--oidc-policies", "readonly")]
+        self.assert_refused(store, valid, "needs a store with access keys", status=2)
+        store.env = ROOT
+        for more, message in ((["--oidc-issuer", "http://127.0.0.1:1"], "--oidc-issuer"),
+                              (["--oidc-client-id="], "--oidc-client-id"),
+                              (["--oidc-client-secret-file", "absent"], "absent"),
+                              (["--oidc-ca", "absent"], "absent"),
+                              (["--oidc-subject", "job"], "--oidc-subject"),
+                              (["--oidc-scopes", "profile", "email"], "would become a new disk")):
+            self.assert_refused(store, valid + more, message, status=2)
+        store.more["master"] = ["--oidc-subject=job"]
+        self.assert_refused(store, valid, "--oidc-subject", status=2)
+
+    def test_minios_variables(self):
+        store, trust = self.store(MINIO_ROOT), ["--oidc-ca", self.issuer.ca]
+        store.run("a", "--setup-only")
+        store.env += self.variables(REDIRECT_URI="https://minio.example/oauth_callback", DISPLAY_NAME="Company")
+        said = store.start("a", *trust)
+        self.assertCountEqual(ignored(said), ["REDIRECT_URI", "DISPLAY_NAME"])
+        self.assertIn("replace MinIO's redirect URI", said)
+        self.assert_works(store, self.sign_in(store, policy="unknown,readwrite"))
+        self.exchange(store, 403, groups="readwrite")
+        self.assertNotIn("admin", self.master_options(store))
+        secret = pathlib.Path(self.master_options(store)["client-secret-file"])
+        self.assertEqual((secret.read_text(), secret.stat().st_mode & 0o777), (CLIENT_SECRET + "\n", 0o600))
+        self.assert_secret_is_hidden(store)
+
+        joined = self.store(store.env)
+        said = joined.run("a", "--token", store / "a/security/token", "--setup-only")
+        self.assertCountEqual(ignored(said), ["REDIRECT_URI", "DISPLAY_NAME"])
+        store.until("the roster has the flag", lambda: store.record()["roster"]["minio_openid"])
+
+        store.env = [*MINIO_ROOT, *self.variables("_OLD", ENABLE="off"),
+                     *self.variables("_SSO", CLAIM_PREFIX="s3:", CLAIM_NAME="roles", SCOPES="openid, email")]
+        said = store.restart("a", *trust, "--oidc-admin", "operators")
+        self.assertCountEqual(ignored(said), ["CONFIG_URL_OLD", "CLIENT_ID_OLD", "CLIENT_SECRET_OLD", "ENABLE_OLD"])
+        self.assert_works(store, self.sign_in(store, **{"s3:roles": ["readwrite"]}))
+        self.exchange(store, 403, policy="readwrite", roles="readwrite")
+        self.assertLess({"admin": "operators", "scopes": "openid, email"}.items(),
+                        self.master_options(store).items())
+
+        store.env = MINIO_ROOT
+        store.restart("a")
+        self.assertFalse(secret.exists())
+
+    def test_an_option_for_the_issuer_the_claim_or_the_policies_ends_the_right_to_any_policy(self):
+        store = self.store(MINIO_ROOT + self.variables())
+        common = ["a", "--oidc-ca", self.issuer.ca, "--oidc-subject", "job=readonly"]
+        for options, config in ((self.issuer.options(), []), (["--oidc-claim", "groups"], []),
+                                (["--oidc-policies="], []), ([], ['--oidc-policies=""'])):
+            store.more["master"] = config
+            store.start(*common, *options)
+            self.sign_in(store, sub="job")
+            self.exchange(store, 403, policy="readwrite", groups="readwrite")
+            store.stop()
+
+    def test_variables_that_larder_cannot_follow_leave_single_sign_on_off(self):
+        store = self.store(MINIO_ROOT)
+        cases = ((self.variables(ROLE_POLICY="readonly"), "ROLE_POLICY is set"),
+                 (self.variables() + self.variables("_SECOND"), "only one provider"),
+                 (self.variables(CONFIG_URL="http://127.0.0.1:1" + DISCOVERY), "must begin with https://"),
+                 (self.variables(CLAIM_NAME="realm_access.roles"), "nested claim"),
+                 (self.variables(CLIENT_ID=" "), "CLIENT_ID is not set"),
+                 (self.variables(ENABLE="off"), "is enabled"),
+                 (self.variables(ENABLE="perhaps"), "is enabled"))
+        for variables, reason in cases:
+            store.env = MINIO_ROOT + variables
+            said = store.run("a", "--setup-only")
+            self.assertIn("CONFIG_URL", ignored(said))
+            self.assertIn(reason, said)
+            self.assertFalse((store / "a/minio-client-secret").exists())
+        store.start("a", env=self.variables(ROLE_POLICY="readonly", ENABLE="on"))
+        self.assertEqual(self.master_options(store), {})
+        self.assert_secret_is_hidden(store)
+
+        open_store = self.store(self.variables())
+        self.assertIn("CONFIG_URL", ignored(open_store.start("a")))
+        self.assertEqual(self.master_options(open_store), {})
+
+    def test_a_store_of_release_1_3_ignores_the_variables_and_that_release_reads_a_new_store(self):
+        store, earlier = self.store(MINIO_ROOT + self.variables()), build_release(RELEASE_1_3) + "/larder"
+        store.program = earlier
+        store.start("a")
+        self.assertIn("upgrade it", store.larder("key", "end-sessions", status=1))
+        store.program = LARDER
+        self.assertCountEqual(ignored(store.restart("a")), ["CONFIG_URL", "CLIENT_ID", "CLIENT_SECRET"])
+        self.exchange(store, 501, policy="readwrite")
+        joined = self.store(store.env)
+        self.assertIn("CONFIG_URL", ignored(joined.run("a", "--token", store / "a/security/token", "--setup-only")))
+        store.stop()
+
+        store.start("new", "--oidc-ca", self.issuer.ca)
+        key = self.sign_in(store, policy="readwrite")
+        self.assert_works(store, key)
+        store.program = earlier
+        store.restart("new")
+        self.assert_readable(store, {"/photos/a": store.host.encode()})
+        self.assert_ended(store, key)
+
+
+class ThreeMachines(WithIssuer, FailoverTest):
+    def host(self, *args, **how):
+        """The machine reaches the issuer through the switch, because it has a loopback of its own."""
+        machine = super().host(*args, **how)
+        machine.options += self.issuer.options("--oidc-policies", "readwrite")
+        return machine
+
+    def test_a_session_works_on_every_machine_until_it_is_ended(self):
+        machines = list(self.start_cluster())
+        leader = self.leader_of(machines)
+        followers = [machine for machine in machines if machine is not leader]
+        key = self.sign_in(followers[0], groups="readwrite")
+        for machine in machines:
+            self.assert_works(machine, key)
+
+        leader.stop(signal.SIGKILL)
+        for machine in followers:
+            self.assert_serves(machine)
+            self.assert_works(machine, key)
+        new_leader = self.leader_of(followers)
+        follower = next(machine for machine in followers if machine is not new_leader)
+        follower.larder("key", "end-sessions")
+        for machine in followers:
+            self.assert_ended(machine, key)
+
+        leader.start("a")
+        self.await_cluster(*machines)
+        self.assert_ended(leader, key)
+        key = self.sign_in(leader, groups="readwrite")
+        for machine in machines:
+            self.assert_works(machine, key)
+
+    def leader_of(self, machines):
+        return machines[0].until("a machine leads", lambda: next(
+            (machine for machine in machines if status(machine).get("cluster", {}).get("role") == "writer"), None))
