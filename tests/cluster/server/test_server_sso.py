@@ -5,13 +5,15 @@ import pathlib
 import re
 import signal
 import subprocess
+from concurrent.futures import ThreadPoolExecutor
 from urllib.parse import urlencode
 
 from failover import FailoverTest, status
 from harness import build_release, patience
 from issuer import CLIENT_ID, CLIENT_SECRET, DISCOVERY, Issuer
+from namespaces import CLONE_NEWNET, LIBC
 from s3 import text
-from sessions import FORM, Session
+from sessions import FORM
 from supervised import LARDER, Endpoint, ServerTest
 
 RELEASE_1_3 = "bcd1197c"
@@ -75,10 +77,12 @@ class OneMachine(WithIssuer, ServerTest):
 
     def master_options(self, store):
         words = pathlib.Path(f"/proc/{store.parts()['master']}/cmdline").read_text().split("\0")
-        return dict(word.removeprefix("--oidc-").split("=", 1) for word in words if word.startswith("--oidc-"))
+        return dict(word.removeprefix("--oidc-").split("=", 1)
+                    for word in words if word.startswith("--oidc-"))
 
     def assert_secret_is_hidden(self, store):
-        files = [f"/proc/{store.server.pid}/cmdline", store.home / "members.json", store.home / "security/token",
+        files = [f"/proc/{store.server.pid}/cmdline", store.home / "members.json",
+                 store.home / "security/token",
                  *(f"/proc/{child}/{name}" for child in store.children() for name in ("cmdline", "environ"))]
         for path in files:
             self.assertNotIn(CLIENT_SECRET.encode(), pathlib.Path(path).read_bytes(), path)
@@ -130,8 +134,8 @@ class OneMachine(WithIssuer, ServerTest):
             return {line for line in mirror.read_text().splitlines() if line and line[0] != "#"}
 
         def lists():
-            return [store.larder("key", *words) for words in (["list"], ["list", "--json"], ["policy", "list"],
-                                                              ["policy", "list", "--json"])]
+            return [store.larder("key", *words, *form)
+                    for words in (["list"], ["policy", "list"]) for form in ([], ["--json"])]
 
         store.start("a")
         listed, before = lists(), lines()
@@ -178,7 +182,7 @@ class OneMachine(WithIssuer, ServerTest):
     def test_minios_variables(self):
         store, trust = self.store(MINIO_ROOT), ["--oidc-ca", self.issuer.ca]
         store.run("a", "--setup-only")
-        store.env += self.variables(REDIRECT_URI="https://minio.example/oauth_callback", DISPLAY_NAME="Company")
+        store.env += self.variables(REDIRECT_URI="https://minio.example/oauth_callback", DISPLAY_NAME="Work")
         said = store.start("a", *trust)
         self.assertCountEqual(ignored(said), ["REDIRECT_URI", "DISPLAY_NAME"])
         self.assertIn("replace MinIO's redirect URI", said)
@@ -197,7 +201,8 @@ class OneMachine(WithIssuer, ServerTest):
         store.env = [*MINIO_ROOT, *self.variables("_OLD", ENABLE="off"),
                      *self.variables("_SSO", CLAIM_PREFIX="s3:", CLAIM_NAME="roles", SCOPES="openid, email")]
         said = store.restart("a", *trust, "--oidc-admin", "operators")
-        self.assertCountEqual(ignored(said), ["CONFIG_URL_OLD", "CLIENT_ID_OLD", "CLIENT_SECRET_OLD", "ENABLE_OLD"])
+        self.assertCountEqual(ignored(said),
+                              ["CONFIG_URL_OLD", "CLIENT_ID_OLD", "CLIENT_SECRET_OLD", "ENABLE_OLD"])
         self.assert_works(store, self.sign_in(store, **{"s3:roles": ["readwrite"]}))
         self.exchange(store, 403, policy="readwrite", roles="readwrite")
         self.assertLess({"admin": "operators", "scopes": "openid, email"}.items(),
@@ -250,7 +255,8 @@ class OneMachine(WithIssuer, ServerTest):
         self.assertCountEqual(ignored(store.restart("a")), ["CONFIG_URL", "CLIENT_ID", "CLIENT_SECRET"])
         self.exchange(store, 501, policy="readwrite")
         joined = self.store(store.env)
-        self.assertIn("CONFIG_URL", ignored(joined.run("a", "--token", store / "a/security/token", "--setup-only")))
+        said = joined.run("a", "--token", store / "a/security/token", "--setup-only")
+        self.assertIn("CONFIG_URL", ignored(said))
         store.stop()
 
         store.start("new", "--oidc-ca", self.issuer.ca)
@@ -264,8 +270,16 @@ class OneMachine(WithIssuer, ServerTest):
 
 class ThreeMachines(WithIssuer, FailoverTest):
     def host(self, *args, **how):
-        """The machine reaches the issuer through the switch, because it has a loopback of its own."""
+        """Each machine has a loopback of its own, and gets a copy of the issuer there."""
         machine = super().host(*args, **how)
+
+        def listen():
+            with open(f"/proc/{machine.prefix[2]}/ns/net") as network:
+                self.assertEqual(LIBC.setns(network.fileno(), CLONE_NEWNET), 0)
+            return Issuer(port=self.issuer.port)
+
+        with ThreadPoolExecutor(1) as thread:
+            self.addCleanup(thread.submit(listen).result().close)
         machine.options += self.issuer.options("--oidc-policies", "readwrite")
         return machine
 
@@ -296,4 +310,4 @@ class ThreeMachines(WithIssuer, FailoverTest):
 
     def leader_of(self, machines):
         return machines[0].until("a machine leads", lambda: next(
-            (machine for machine in machines if status(machine).get("cluster", {}).get("role") == "writer"), None))
+            (each for each in machines if status(each).get("cluster", {}).get("role") == "writer"), None))
