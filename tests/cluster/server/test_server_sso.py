@@ -59,6 +59,9 @@ class WithIssuer:
         return tuple(text(response, "*/Credentials/" + name)
                      for name in ("AccessKeyId", "SecretAccessKey", "SessionToken"))
 
+    def assert_off(self, machine):
+        self.assertIn(b"it has no --oidc-issuer", self.exchange(machine, 403).body)
+
     def assert_works(self, machine, key):
         self.patiently(lambda: Client(machine, key).put("/photos/a", machine.host.encode()), 200)
         response = self.patiently(lambda: Client(machine, key).get("/photos/a"), 200)
@@ -109,8 +112,7 @@ class OneMachine(WithIssuer, ServerTest):
         self.assert_ended(store, key)
         self.assertNotIn("Issuer", store.restart("a"))
         self.assertEqual(self.master_options(store), {})
-        self.exchange(store, 501, groups=["readonly"])
-        self.assertIn("--oidc-issuer", store.larder("key", "end-sessions", status=1))
+        self.assert_off(store)
 
     def test_ending_sessions_needs_only_the_admin_permission(self):
         store = self.store(ROOT)
@@ -118,10 +120,11 @@ class OneMachine(WithIssuer, ServerTest):
         key = self.sign_in(store, sub="job")
         for permission, code in ("write", 1), ("admin", 0):
             self.assert_works(store, key)
-            added = json.loads(store.larder("key", "add", permission, "--permissions", permission, "--json"))
+            added = store.larder("key", "add", permission, "--permissions", permission)
+            secret = re.search(r"Secret key: +(\S+)", added)[1]
             done = subprocess.run(
                 [LARDER, "key", "end-sessions", "--master", store.url], capture_output=True,
-                env={**os.environ, "LARDER_ACCESS_KEY": permission, "LARDER_SECRET_KEY": added["secret_key"]},
+                env={**os.environ, "LARDER_ACCESS_KEY": permission, "LARDER_SECRET_KEY": secret},
                 timeout=60 * patience())
             self.assertEqual(done.returncode, code, done)
         self.assert_ended(store, key)
@@ -138,6 +141,7 @@ class OneMachine(WithIssuer, ServerTest):
                     for words in (["list"], ["policy", "list"]) for form in ([], ["--json"])]
 
         store.start("a")
+        self.assertIn("--oidc-issuer", store.larder("key", "end-sessions", status=1))
         listed, before = lists(), lines()
         store.restart("a", *options)
         key = self.sign_in(store, groups="readwrite")
@@ -148,8 +152,12 @@ class OneMachine(WithIssuer, ServerTest):
         self.assertNotIn(line.split()[0], store.larder("key", "list"))
         store.larder("key", "add", "offline")
         self.assertIn(line, lines())
-        store.start("a", *options)
+        store.start("a", *options, env=["LARDER_ROOT_PASSWORD=another-password"])
         self.assert_works(store, key)
+        store.larder("key", "end-sessions")
+        store.until("the file has the new secret",
+                    lambda: line not in lines() and line.split()[0] in mirror.read_text())
+        self.assertNotIn("refused", store.logs())
 
     def test_the_master_config_has_the_options_and_the_command_line_overrides_it(self):
         store, words = self.store(MINIO_ROOT), self.issuer.options("--oidc-policies", "readwrite")
@@ -163,7 +171,7 @@ class OneMachine(WithIssuer, ServerTest):
         store.restart("a", "--oidc-policies=", "--oidc-subject", "job=readwrite")
         self.exchange(store, 403, groups="readwrite")
         store.restart("a", "--oidc-issuer=")
-        self.exchange(store, 501, groups="readwrite")
+        self.assert_off(store)
 
     def test_invalid_options_are_refused_before_anything_is_written(self):
         store, valid = self.store([]), ["a", *self.issuer.options("--oidc-policies", "readonly")]
@@ -253,7 +261,7 @@ class OneMachine(WithIssuer, ServerTest):
         self.assertIn("upgrade it", store.larder("key", "end-sessions", status=1))
         store.program = LARDER
         self.assertCountEqual(ignored(store.restart("a")), ["CONFIG_URL", "CLIENT_ID", "CLIENT_SECRET"])
-        self.exchange(store, 501, policy="readwrite")
+        self.assert_off(store)
         joined = self.store(store.env)
         said = joined.run("a", "--token", store / "a/security/token", "--setup-only")
         self.assertIn("CONFIG_URL", ignored(said))

@@ -126,10 +126,9 @@ static bool check(const struct machine *machine, struct buf *why)
         ok = !machine->sso.values[i] || parse(&specs[i], machine->sso.values[i]);
     if (!ok)
         buf_adds(why, "out of memory");
-    ok = ok && oidc_options_check(&parsed, why) &&
-         (!parsed.issuer || oidc_options_check_files(&parsed, why));
+    ok = ok && oidc_options_check(&parsed, why) && oidc_options_check_files(&parsed, why);
     if (ok && parsed.issuer && !members->secured && !machine->token.store[0] &&
-        !security_is_requested(machine)) {
+        !(directories_home(machine) && security_is_requested(machine))) {
         buf_adds(why, "--oidc-issuer needs a store with access keys, but this store is open to "
                       "everyone. Set LARDER_ROOT_USER and LARDER_ROOT_PASSWORD, or give --listen "
                       "0.0.0.0");
