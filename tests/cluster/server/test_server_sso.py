@@ -15,6 +15,7 @@ from namespaces import CLONE_NEWNET, LIBC
 from s3 import text
 from sessions import FORM
 from supervised import LARDER, Endpoint, ServerTest
+from timing import real_timeouts
 
 RELEASE_1_3 = "bcd1197c"
 ROOT = ["LARDER_ROOT_USER=root", "LARDER_ROOT_PASSWORD=root-password", "LARDER_BUCKETS=photos"]
@@ -291,6 +292,7 @@ class ThreeMachines(WithIssuer, FailoverTest):
         machine.options += self.issuer.options("--oidc-policies", "readwrite")
         return machine
 
+    @real_timeouts
     def test_a_session_works_on_every_machine_until_it_is_ended(self):
         machines = list(self.start_cluster())
         leader = self.leader_of(machines)
