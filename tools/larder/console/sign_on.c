@@ -182,14 +182,18 @@ static void begin(struct visit *visit, struct flow *flow)
 {
     struct sign_on_issuer issuer = {0};
     struct wire_memory memory = {0};
-    if (!fetch_issuer(visit->console, &visit->session, BEGIN_MS, &issuer, &memory))
+    SCOPED_BUF reason = BUF_INIT;
+    if (!fetch_issuer(visit->console, &visit->session, BEGIN_MS, &issuer, &memory)) {
         fail_as_master(visit);
-    else if (!issuer.has_client)
+    } else if (!issuer.has_client) {
         fail(visit, 404, "the master has no client ID. Start it with --oidc-client-id");
-    else if (strncasecmp(issuer.authorization_url, "https://", strlen("https://")) != 0)
-        fail(visit, 502, *issuer.error ? issuer.error : "the issuer's sign-in page lacks TLS");
-    else if (!forward_to_issuer(visit, flow, issuer.authorization_url))
+    } else if (strncasecmp(issuer.authorization_url, "https://", strlen("https://")) != 0) {
+        buf_addf(&reason, "the master cannot use the issuer: %s",
+                 *issuer.error ? issuer.error : "its sign-in page lacks TLS");
+        fail(visit, 502, buf_text(&reason));
+    } else if (!forward_to_issuer(visit, flow, issuer.authorization_url)) {
         fail(visit, 500, "the console has no memory or no random bytes");
+    }
     wire_memory_free(&memory);
 }
 
