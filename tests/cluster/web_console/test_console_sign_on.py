@@ -1,0 +1,328 @@
+"""Single sign-on in the console, with a mock issuer and the requests that a browser would send."""
+import html
+import http.client
+import re
+import struct
+import time
+from concurrent.futures import ThreadPoolExecutor, as_completed
+from urllib.parse import parse_qsl, urlencode, urlsplit
+
+from access import Secret, file_with
+from console import Console
+from console_user import User, text_of
+from harness import SLOW, Cluster, ClusterTest, Raw, fetch, free_port, poll
+from http11 import Answer
+from issuer import Issuer, exchange
+from masters import MastersTest
+from s3 import endpoint_of, with_endpoint
+from s3_stores import ROOT, Guarded, S3Masters, basic
+from shards import ShardsTest
+
+SECRET = Secret().options
+ACCOUNTS = file_with("%s %s keys\n" % ROOT)
+BUTTON = "Sign in with single sign-on"
+FROM_ISSUER = {"Sec-Fetch-Site": "cross-site", "Sec-Fetch-Dest": "document"}
+SIGN_ONS_MAX, LOGINS_PER_PERSON = 8, 32
+
+
+def store_options(*more):
+    return with_endpoint("--overwrite", "--credentials", ACCOUNTS, *SECRET, *more,
+                         volume_options=SECRET, volumes=1, subvolumes=1)
+
+
+def issuer_options(issuer):
+    return store_options(*issuer.options("--oidc-policies", "readwrite,readonly", "--oidc-admin", "staff"))
+
+
+def query_of(url):
+    return dict(parse_qsl(urlsplit(url).query))
+
+
+def next_url(response):
+    return html.unescape(re.search(r"http-equiv=refresh content='0;url=([^']*)'", response.body.decode())[1])
+
+
+def send(console, method, target, headers):
+    """Returns a response whose `cookies` map the name of each new cookie, without the port, to its header."""
+    connection = http.client.HTTPConnection("127.0.0.1", console.port, timeout=120 * SLOW)
+    try:
+        connection.request(method, target, headers=headers)
+        reply = connection.getresponse()
+        response = Answer(reply.status, {name.lower(): v for name, v in reply.getheaders()}, reply.read())
+    finally:
+        connection.close()
+    response.cookies = {line.split(f"-{console.port}=")[0]: line
+                        for line in reply.headers.get_all("Set-Cookie", [])}
+    return response
+
+
+class Flow:
+    """Presses the button, and signs in at the issuer. finish() returns to the console."""
+
+    def __init__(self, console, issuer, origin=None):
+        origin = origin or console.url
+        self.console, self.host = console, {"Host": urlsplit(origin).netloc}
+        self.begun = send(console, "POST", "/sign-in/start", {**self.host, "Origin": origin})
+        assert self.begun.status == 200, text_of(self.begun)
+        self.cookie = self.begun.cookies["larder-sign-on"].split(";")[0]
+        self.request = query_of(next_url(self.begun))
+        self.result = query_of(issuer.authorize(next_url(self.begun)))
+
+    def finish(self, headers=None, **changes):
+        return send(self.console, "GET", "/sign-in/callback?" + urlencode({**self.result, **changes}),
+                    {**self.host, **FROM_ISSUER, "Cookie": self.cookie, **(headers or {})})
+
+
+class Person(User):
+    def __init__(self, console, issuer):
+        self.sign_in = Flow(console, issuer).finish()
+        assert self.sign_in.status == 200, text_of(self.sign_in)
+        self.url = console.url
+        self.cookie = {"Cookie": self.sign_in.cookies["larder-console"].split(";")[0]}
+        self.token = re.search(rb"name=token value=(\w+)", self.get("/keys").body)[1].decode()
+
+    def share(self, key, seconds):
+        page = self.post("/share", key=key, seconds=seconds).body.decode()
+        return html.unescape(re.search(r"readonly[^>]*value='([^']*)'", page)[1])
+
+
+class SignOnTest(ClusterTest):
+
+    @classmethod
+    def setUpClass(cls):
+        cls.issuer = Issuer()
+        cls.addClassCleanup(cls.issuer.close)
+        cls.cluster = Cluster(**issuer_options(cls.issuer))
+        cls.s3 = endpoint_of(cls.cluster.master, account=ROOT)
+        cls.s3.put("/team")
+        cls.s3.put("/team/plan", b"text")
+        cls.console = cls.enterClassContext(Console(cls.cluster, "--login", "--name", "store.test", *SECRET))
+        poll("the master accepts tokens", 30 * SLOW, every=0.1, condition=lambda: exchange(
+            cls.s3.port, cls.issuer.token(groups=["readonly"])).status == 200)
+        cls.console.shows(BUTTON)
+
+    def setUp(self):
+        self.become("ann", "readwrite")
+
+    def become(self, name, *groups):
+        self.issuer.person = {"sub": "id-of-" + name, "preferred_username": name, "groups": groups}
+
+    def person(self, name, *groups):
+        self.become(name, *groups)
+        return Person(self.console, self.issuer)
+
+    def flow(self, origin=None):
+        return Flow(self.console, self.issuer, origin)
+
+    def refused(self, response, words, status=403):
+        self.assertIn(words, text_of(self.expect(response, status)))
+        self.assertIn(BUTTON, text_of(response))
+        self.assertNotIn("larder-console", response.cookies)
+
+    def test_the_steps_and_their_cookies(self):
+        flow, other = self.flow(), self.flow()
+        self.assertEqual(flow.request["redirect_uri"], self.console.url + "/sign-in/callback")
+        values = {each.request[name] for each in (flow, other)
+                  for name in ("state", "nonce", "code_challenge")}
+        self.assertEqual(len(values), 6)
+        self.assertRegex(flow.begun.cookies["larder-sign-on"],
+                         r"=\w{64}; Path=/sign-in/callback; Max-Age=600; HttpOnly; SameSite=Lax$")
+        done = self.expect(flow.finish({"Origin": "null"}), 200)
+        self.assertEqual(next_url(done), "/keys")
+        self.assertIn("Max-Age=0", done.cookies["larder-sign-on"])
+        self.assertRegex(done.cookies["larder-console"], r"Max-Age=4\d{4}; HttpOnly; SameSite=Strict$")
+        self.assertIn("form-action 'self';", done.headers["content-security-policy"])
+        self.assertNotIn(flow.result["code"], self.console.log_text() + self.cluster.master.log_text())
+        self.refused(flow.finish(), "invalid_grant")
+
+    def test_only_the_browser_that_began_can_finish(self):
+        flow, other = self.flow(), self.flow()
+        redeemed = self.issuer.requests["/token"]
+        name, value = flow.cookie.split("=")
+        old = struct.pack("=Q", int(time.time() - 601) * 1000).hex()
+        for state in (other.result["state"], "", "0" * 64, flow.result["state"] + "0", "\0"):
+            self.refused(flow.finish(state=state), "state does not match")
+        for cookie, words in (("", "no sign-in in progress"),
+                              (f"{name}={'x' * 64}", "no sign-in in progress"),
+                              (f"{other.cookie}; {flow.cookie}", "no sign-in in progress"),
+                              (other.cookie, "state does not match"),
+                              (f"{name}={old}{value[16:]}", "more than 10 minutes"),
+                              (f"{name}={'7' * 16}{value[16:]}", "state does not match")):
+            response = flow.finish({"Cookie": cookie})
+            self.refused(response, words)
+            self.assertEqual(response.cookies, {})
+        self.assertEqual(self.issuer.requests["/token"], redeemed)
+        self.refused(self.flow().finish(code=other.result["code"]), "invalid_grant")
+        self.expect(flow.finish(), 200)
+
+    def test_other_sites_can_only_link_to_the_callback(self):
+        for headers in ({"Origin": self.cluster.url}, FROM_ISSUER):
+            response = self.expect(send(self.console, "POST", "/sign-in/start", headers), 403)
+            self.assertEqual(response.cookies, {})
+        for kind in ("image", "iframe", "empty"):
+            self.assertIn("another site", text_of(self.flow().finish({"Sec-Fetch-Dest": kind})))
+
+    def test_refusals_are_shown_as_text(self):
+        for code in ("", "x" * 9000, "a\0"):
+            self.refused(self.flow().finish(code=code), "no code", 400)
+        self.issuer.person = None
+        response = self.flow().finish(error_description="Ask <b>Bob</b>")
+        self.refused(response, "'access_denied': Ask <b>Bob</b>")
+        self.assertNotIn("Bob", text_of(self.flow().finish(error_description="Bob", state="forged")))
+        self.become("eve", "<i>visitors")
+        self.refused(self.flow().finish(), "<i>visitors")
+        self.become("ann", "readwrite")
+        self.addCleanup(self.issuer.id_claims.clear)
+        self.issuer.id_claims["nonce"] = "another"
+        self.refused(self.flow().finish(), "nonce")
+
+    def test_daily_work(self):
+        ann = self.person("<ann>", "readwrite")
+        page = text_of(self.expect(ann.get("/keys?prefix=/team/"), 200))
+        self.assertIn("<ann> Sign out", page)
+        self.assertIn("plan", page)
+        self.expect(ann.post("/create-bucket", name="work"), 303)
+        self.expect(ann.post("/bucket", prefix="/work/", versioning="on"), 303)
+        self.assertIn("work", text_of(self.expect(ann.get("/buckets"), 200)))
+        events = self.enterContext(Raw(self.console.port, 60)).send(
+            b"GET /events?prefix=/work/ HTTP/1.1\r\nHost: localhost\r\nCookie: %s\r\n\r\n"
+            % ann.cookie["Cookie"].encode())
+        self.assertEqual(events.head()[0], 200)
+        large = b"old " * 600_000
+        self.expect(ann.upload("/work/a.png", large), 201)
+        self.expect(ann.upload("/work/a.png", b"new", "&replace"), 201)
+        self.assertEqual(ann.get("/preview?key=/work/a.png").body, b"new")
+        self.expect(ann.post("/tags", key="/work/a.png", name0="colour", value0="mauve"), 303)
+        page = self.expect(ann.get("/object?key=/work/a.png"), 200).body.decode()
+        self.assertIn("mauve", page)
+        self.expect(ann.post(html.unescape(re.search(r"action='(/restore\?[^']*)'", page)[1])), 303)
+        self.assertEqual(ann.get("/download?key=/work/a.png").body, large)
+        self.expect(ann.post("/delete", key="/work/a.png"), 303)
+        self.assertIn("a.png", text_of(self.expect(ann.get("/deleted?prefix=/work/"), 200)))
+        self.expect(ann.post("/sign-out"), 303)
+        self.expect(ann.get("/keys"), 401)
+
+    def test_the_token_decides_the_permissions(self):
+        reader, admin = self.person("rita", "readonly"), self.person("adam", "staff")
+        self.assertEqual(reader.get("/download?key=/team/plan").body, b"text")
+        self.expect(reader.upload("/team/new", b"x"), 403)
+        self.assertEqual(next_url(admin.sign_in), "/")
+        for person, is_admin in ((reader, False), (admin, True)):
+            page = text_of(self.expect(person.get("/"), 200))
+            self.assertEqual("Overview" in page, is_admin)
+            self.assertNotIn("Access keys", page)
+            self.expect(person.post("/scrub"), 303 if is_admin else 502)
+            self.expect(person.get("/access-keys"), 403)
+            self.expect(person.post("/add-access-key", name="mine", permissions="keys"), 403)
+        self.expect(admin.post("/bucket", prefix="/team/", quota="1G"), 303)
+
+    def test_an_admin_sees_the_progress_of_a_drain(self):
+        admin, volume = self.person("adam", "staff"), self.cluster.volumes[0].address
+        self.expect(admin.post("/drain", volume=volume), 303)
+        self.addCleanup(admin.post, "/stop-drain", volume=volume)
+        poll("the overview has the count", 30 * SLOW, lambda: "left on " + volume in text_of(admin.get("/")),
+             every=0.1)
+
+    def test_logins_and_links_end_with_the_session(self):
+        ann = self.person("ann", "readwrite")
+        self.assertNotIn("7 days", text_of(self.expect(ann.get("/object?key=/team/plan"), 200)))
+        self.assertEqual(query_of(ann.share("/team/plan", 900))["X-Amz-Expires"], "900")
+        link = ann.share("/team/plan", 604800)
+        self.assertIn(int(query_of(link)["X-Amz-Expires"]), range(40000, 43201))
+        self.assertEqual(fetch("GET", link).body, b"text")
+        self.expect(fetch("POST", self.cluster.url + "/admin/end-sessions", b"", basic(ROOT)), 204)
+        self.assertIn("has ended your session", text_of(self.expect(ann.get("/keys"), 401)))
+        self.assertIn("no longer signed in", text_of(self.expect(ann.get("/keys"), 401)))
+        self.expect(fetch("GET", link), 400, 403)
+        self.expect(self.person("ann", "readwrite").get("/keys"), 200)
+
+    def test_a_person_displaces_only_their_own_logins(self):
+        other, first = self.person("rita", "readwrite"), self.person("ann", "readwrite")
+        for _ in range(LOGINS_PER_PERSON):
+            self.expect(self.flow().finish(), 200)
+        self.expect(first.get("/keys"), 401)
+        self.expect(other.get("/keys"), 200)
+
+    def test_behind_a_proxy_with_tls(self):
+        flow = self.flow("https://store.test:8443")
+        self.assertEqual(flow.request["redirect_uri"], "https://store.test:8443/sign-in/callback")
+        self.assertIn("; Secure", flow.begun.cookies["larder-sign-on"])
+        self.assertIn("; Secure", self.expect(flow.finish(), 200).cookies["larder-console"])
+
+    def test_another_console_says_why_it_cannot_finish(self):
+        flow = self.flow()
+        flow.console = self.enterContext(Console(self.cluster, "--login", *SECRET))
+        flow.cookie = flow.cookie.replace(f"-{self.console.port}=", f"-{flow.console.port}=")
+        self.assertIn("load balancer", text_of(self.expect(flow.finish(), 403)))
+
+    def test_a_hanging_issuer_delays_nobody_else(self):
+        ann, flows = self.person("ann", "readwrite"), [self.flow() for _ in range(SIGN_ONS_MAX + 1)]
+        with ThreadPoolExecutor(len(flows)) as pool:
+            self.issuer.hang()
+            try:
+                waiting = as_completed([pool.submit(flow.finish) for flow in flows])
+                self.refused(next(waiting).result(), "too many sign-ins", 503)
+                self.expect(User(self.console, *ROOT).sign_in, 303)
+                self.expect(ann.get("/keys"), 200)
+            finally:
+                self.issuer.resume()
+
+    def test_an_unreachable_issuer(self):
+        issuer = Issuer()
+        issuer.close()
+        console = self.enterContext(Console(self.new_cluster(**issuer_options(issuer)), "--login", *SECRET))
+        console.shows(BUTTON)
+        self.refused(send(console, "POST", "/sign-in/start", {}), "cannot use the issuer", 502)
+        self.expect(User(console, *ROOT).sign_in, 303)
+
+    def test_the_button_needs_an_issuer_a_client_and_the_cluster_secret(self):
+        workloads = ["--oidc-issuer", self.issuer.url, "--oidc-ca", self.issuer.ca, "--oidc-audience", "jobs",
+                     "--oidc-policies", "readonly"]
+        plain, clientless = (self.new_cluster(**store_options(*more)) for more in ([], workloads))
+        for store, options, words in ((self.cluster, [], "lacks the cluster secret"),
+                                      (plain, SECRET, "no OpenID Connect issuer"),
+                                      (clientless, SECRET, "no client ID")):
+            with Console(store, "--login", *options) as console:
+                self.assertNotIn(BUTTON, console.text())
+                self.assertIn(words, text_of(self.expect(send(console, "POST", "/sign-in/start", {}), 404)))
+
+
+class SeveralMastersTest:
+    def check(self, store, master, keys):
+        """An admin signs in at a console of `master`, and works with keys that other masters write."""
+        self.issuer.person["groups"] = ["staff"]
+        console = self.enterContext(Console(store, "-m", master.url, "--login", *SECRET))
+        poll("the master knows the issuer and the sign-in secret", 30 * SLOW, every=0.1, condition=lambda: (
+            exchange(endpoint_of(master).port, self.issuer.token(groups=["readonly"])).status == 200))
+        admin = Person(console, self.issuer)
+        self.assertIn("Overview", text_of(self.expect(admin.get("/"), 200)))
+        self.expect(admin.post("/create-bucket", name="work"), 303)
+        for key in keys:
+            self.expect(admin.upload(key, b"text"), 201)
+            self.assertEqual(admin.get("/download?key=" + key).body, b"text")
+            self.assertEqual(fetch("GET", admin.share(key, 60)).body, b"text")
+
+    def setUp(self):
+        super().setUp()
+        self.issuer = Issuer()
+        self.addCleanup(self.issuer.close)
+
+
+class FollowerTest(SeveralMastersTest, MastersTest):
+    cluster_class = S3Masters
+
+    def test_a_console_of_a_follower(self):
+        options = {**issuer_options(self.issuer), "masters": 2}
+        del options["master_options"][:2]  # Each master gets its own S3 port.
+        store = self.new_masters(**options)
+        self.check(store, store.only_follower(), ["/work/a"])
+
+
+class ShardTest(SeveralMastersTest, ShardsTest):
+    def test_a_console_of_the_second_shard(self):
+        options = issuer_options(self.issuer)
+        store = self.new_store(Guarded, **options)
+        store.join(["--s3", str(free_port()), *options["master_options"][2:]])
+        keys = {store.owner(key): key for key in (f"/work/{n}" for n in range(30))}
+        self.assertEqual(len(keys), 2)
+        self.check(store, store.shards[1], keys.values())
