@@ -153,7 +153,7 @@ static void grant(void *arg)
              "has --oidc-issuer and can write; see 'larder status'");
     else if (!is_admin && lacks_mapped_policy(exchange))
         fail(exchange, EXCHANGE_REFUSED,
-             ", which does not exist. An admin can create it with 'larder key policy add'");
+             ", which does not exist. An admin can create it with 'larder key policy set'");
     else if (!is_admin && !account_policy(exchange->identity, 0))
         fail(exchange, EXCHANGE_REFUSED,
              "neither the claim (--oidc-claim) nor the subject gives a valid policy. An admin can "

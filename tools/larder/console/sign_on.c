@@ -7,8 +7,8 @@
  * verifier are HMACs of that cookie, under a key that never leaves the process.
  *
  * A page on another port of this host cannot read the cookie. If it adds a second cookie with the
- * same name, the flow fails (see sign_in.c). It can plant its own cookie in a browser that has
- * none, but that gains it nothing, because the same is true of the login's cookie.
+ * same name, the flow fails (see sign_in.c). Such a page can plant a cookie in a browser that has
+ * none, and so sign that browser in as the page's author. It can do the same with a login's cookie.
  *
  * Both steps end with a page that forwards the browser, and not with a redirect. A redirect to the
  * issuer would violate the policy "form-action 'self'". A redirect from the callback would still

@@ -177,7 +177,7 @@ void page_share(struct page *page, const struct share *share)
         html(out,
              "<p>Anyone who has the link can download the object until $d. A link cannot last "
              "longer than your session, and stops working if an administrator ends all sessions. "
-             "Signing out does not end it.</p>",
+             "Signing out does not end it. The link reveals your name and your policies.</p>",
              share->expires_ms);
     else if (share->expires_ms)
         html(out,
