@@ -444,7 +444,8 @@ static void report_external(void *arg, const char *name, const struct json *atta
         json_member(run->file.parts[EXPORT_GROUPS], name))
         return;
     output_error("cannot import '%s': it has policies, but is not one of MinIO's own users or "
-                 "groups, and larder supports neither LDAP nor OpenID",
+                 "groups. Accounts from LDAP and OpenID are not imported; for OpenID, see "
+                 "larder-sso(7)",
                  name);
     run->is_incomplete = true;
 }

@@ -193,7 +193,7 @@ const char *users_export_service_account(const struct json *entry,
                     is_literally(policy, "{\"Version\":\"\",\"Statement\":null}");
     account->policy = inherits ? NULL : policy;
     if (is_external(entry))
-        return "it belongs to an LDAP or OpenID user, and larder supports neither";
+        return "it belongs to an LDAP or OpenID user, and such users are not imported";
     if (!policy)
         return "the file does not say whether it has a policy";
     return read_expiry(entry, &account->expires_ms) ? NULL : "its expiry time is unreadable";

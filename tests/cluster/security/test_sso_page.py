@@ -1,0 +1,59 @@
+"""The console's procedure in larder-sso(7), run as written. clients/test_sso_workload has the other one."""
+import contextlib
+import html
+import http.client
+import re
+
+import procedures
+from console_user import User, text_of
+from harness import SLOW, poll
+from http11 import TLS
+from sso_page import HOST, PAGE, TEXT, SsoPageTest, blocks
+
+CONSOLE = f"https://{HOST}:3080"
+
+
+class Person(User):
+    """Presses the button, signs in at the issuer as a member of `group`, and returns to the console."""
+
+    def __init__(self, issuer, group):
+        issuer.person["groups"] = [group]
+        self.url, self.cookie = CONSOLE, {}
+        begun = self.visit("POST", CONSOLE + "/sign-in/start", {"Origin": CONSOLE})
+        self.callback = issuer.authorize(html.unescape(re.search(r"url=([^']*)'", begun)[1]))
+        self.arrival = self.visit("GET", self.callback, self.cookie)
+        found = re.search(rb"name=token value=(\w+)", self.get("/keys").body)
+        self.token = found[1].decode() if found else ""
+
+    def visit(self, method, url, headers):
+        """Keeps the cookies that the response sets, and returns its page."""
+        connection = http.client.HTTPSConnection(HOST, 3080, timeout=120 * SLOW, context=TLS)
+        with contextlib.closing(connection):
+            connection.request(method, url.removeprefix(CONSOLE), headers=headers)
+            response = connection.getresponse()
+            cookies = response.headers.get_all("Set-Cookie", [])
+            self.cookie = {"Cookie": "; ".join(cookie.split(";")[0] for cookie in cookies)}
+            return response.read().decode()
+
+
+class Page(SsoPageTest):
+    def test_every_procedure_has_a_test(self):
+        self.assertEqual(procedures.headings(PAGE), ["Sign in to the console", "Give a CI job access"])
+
+    def test_sign_in_to_the_console(self):
+        *setup, search, shown = blocks("Sign in to the console")
+        self.follow(setup)
+        self.await_sign_in_secret()
+        self.assertIn("Single sign-on failed", Person(self.issuer, "readwrite").arrival)
+        editor, admin = (Person(self.issuer, group) for group in ("photo-editors", "storage-admins"))
+        self.assertIn("`%s`" % editor.callback.partition("?")[0], self.localize(TEXT))
+        self.assertIn("photos", text_of(self.expect(editor.get("/keys"), 200)))
+        self.assertLess(editor.upload("/photos/a", b"hello").status, 300)
+        self.assertEqual(self.store.larder("get", "photos/a"), "hello")
+        self.expect(editor.get("/"), 403)
+        self.expect(admin.get("/"), 200)
+        poll("the access log names the person", 10 * SLOW, lambda: self.shell(search[1]).stdout == shown[1])
+
+        self.follow(blocks("End sessions"))
+        self.assertNotIn("photos", text_of(editor.get("/keys")))
+        self.assertNotEqual(admin.get("/").status, 200)

@@ -1,0 +1,74 @@
+"""Runs the sections of larder-sso(7) on a store with a mock issuer, in a network of its own."""
+import os
+import pathlib
+import re
+import subprocess
+from urllib.parse import urlencode
+
+from harness import BIN, ROOT, SLOW, patience
+from issuer import CLIENT_SECRET, Issuer
+from namespaces import NetworkTest
+from sessions import FORM
+from supervised import Endpoint
+
+PAGE = "tools/manual/larder-sso.7.md"
+TEXT = pathlib.Path(ROOT, PAGE).read_text()
+HOST = "10.9.0.254"  # The test's own address stands for store1.
+RESTART = "systemctl restart larder-server\n"
+
+
+def blocks(heading):
+    """Returns the kind and the text of each fenced block between a heading and the next one."""
+    section = re.search(r"^##+ %s\n(.*?)(?=^##|\Z)" % re.escape(heading), TEXT, re.M | re.S)[1]
+    return [(kind, re.sub("(?m)^" + indent, "", block))
+            for indent, kind, block in re.findall(r"^( *)```(\w+)\n(.*?)^ *```", section, re.M | re.S)]
+
+
+class SsoPageTest(NetworkTest):
+    def setUp(self):
+        super().setUp()
+        self.issuer, self.store = Issuer(), self.machine()
+        self.addCleanup(self.issuer.close)
+        self.config = self.store / "server.conf"
+        self.config.write_text(f"dir = data\nlisten = 0.0.0.0\nadvertise = {HOST}\n"
+                               f"oidc-ca = {self.issuer.ca}\n")
+        self.store.start("--config", self.config)
+        self.store.larder("bucket", "photos", "--create")
+        self.env = {"PATH": f"{BIN}:{os.environ['PATH']}", "HOME": str(self.store.top),
+                    "LARDER_STORE": str(self.store.home), "LARDER_CONFIG_DIR": ""}
+
+    def localize(self, text):
+        """Replaces the page's examples with the test's own values, and jq, which may be missing."""
+        for shown, own in {"https://id.example.com/realms/home": self.issuer.url,
+                           "https://token.actions.githubusercontent.com": self.issuer.url,
+                           "/etc/larder": self.store.top, "/mnt/disk1/larder": self.store.home,
+                           "store1": HOST, "-g larder ": "", "CLIENT_SECRET": CLIENT_SECRET,
+                           "jq -r .value": "cut -d '\"' -f 4"}.items():
+            text = text.replace(shown, str(own))
+        return text
+
+    def shell(self, script):
+        return subprocess.run(["bash", "-eo", "pipefail", "-c", self.localize(script)], env=self.env,
+                              cwd=self.store.top, input="", stdout=subprocess.PIPE,
+                              stderr=subprocess.STDOUT, text=True, timeout=120 * SLOW * patience())
+
+    def follow(self, found):
+        """Runs the `sh` blocks, and compares each `text` block with the last output."""
+        said = None
+        for kind, block in found:
+            if kind == "text":
+                self.assertEqual(said, block)
+                continue
+            script = block.removesuffix(RESTART)
+            self.assertNotIn("systemctl", script)
+            done = self.shell(script)
+            self.assertEqual(done.returncode, 0, done)
+            said = done.stdout
+            if script != block:
+                self.store.restart("--config", self.config)
+
+    def await_sign_in_secret(self):
+        """Until the leader has stored that secret, a token without a grant gets 503 instead of 403."""
+        body = urlencode({"Action": "AssumeRoleWithWebIdentity", "WebIdentityToken": self.issuer.token()})
+        endpoint = Endpoint(self.store.settings["s3"], None)
+        self.patiently(lambda: endpoint.post("/", body.encode(), FORM), 403)
