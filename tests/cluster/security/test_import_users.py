@@ -96,6 +96,8 @@ class OneMaster(Case, ClusterTest):
                      "ldap", "claimed", "undated"):
             self.assertRegex(output, f"cannot import [a-z ]*'{name}'")
             self.assertEqual(name in names, name in ("taken", "root"), name)
+        self.assertRegex(output, "'uid=x'.* from LDAP and OpenID are not imported")
+        self.assertRegex(output, "'ldap'.* such users are not imported")
         self.assertEqual(self.run_import(path, status=1).count(": 0 added"), 3)
         self.assertEqual({**self.accounts(), "revision": stored["revision"]}, stored)
 
