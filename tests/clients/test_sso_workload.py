@@ -33,3 +33,8 @@ class Job(SsoPageTest):
         self.run_on("main")
         self.follow([job, shown])
         self.assertEqual(self.store.larder("get", "photos/cat.jpg"), "meow")
+
+        self.follow(blocks("End sessions"))
+        self.assertNotEqual(self.shell(job[1]).returncode, 0)
+        shutil.rmtree(self.store / ".aws/cli/cache")
+        self.follow([job, shown])

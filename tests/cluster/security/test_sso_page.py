@@ -50,10 +50,10 @@ class Page(SsoPageTest):
         self.assertIn("photos", text_of(self.expect(editor.get("/keys"), 200)))
         self.assertLess(editor.upload("/photos/a", b"hello").status, 300)
         self.assertEqual(self.store.larder("get", "photos/a"), "hello")
-        self.expect(editor.get("/"), 403)
-        self.expect(admin.get("/"), 200)
+        self.assertNotIn("Overview", text_of(editor.get("/")))
+        self.assertIn("Overview", text_of(admin.get("/")))
         poll("the access log names the person", 10 * SLOW, lambda: self.shell(search[1]).stdout == shown[1])
 
         self.follow(blocks("End sessions"))
         self.assertNotIn("photos", text_of(editor.get("/keys")))
-        self.assertNotEqual(admin.get("/").status, 200)
+        self.assertNotIn("Overview", text_of(admin.get("/")))
