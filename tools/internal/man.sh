@@ -27,7 +27,7 @@ convert()
         lowdown -s -Tman --out-no-smarty --nroff-nolinks -mshiftheadinglevelby=-1 \
             -mtitle="${1%.*}" -msection="${1##*.}" -msource="larder $version" |
         sed -e '/^\.TH/a .ds AD l\n.ad l\n.nr HY 0' -e 's/^tab(|) expand allbox;/tab(|);/' \
-            -e 's/^l l\.$/lw(24n) lx./' -e 's/^l l l\.$/lw(24n) lw(12n) lx./' -e 's/¦\|\\\[u00A6\]/\\(ba/g'
+            -e 's/^l l\.$/lw(25n) lx./' -e 's/^l l l\.$/lw(25n) lw(12n) lx./' -e 's/¦\|\\\[u00A6\]/\\(ba/g'
 }
 
 # place NAME.SECTION COMMAND...: installs the output of the command as that page, or removes the page.
