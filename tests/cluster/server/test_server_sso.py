@@ -69,8 +69,9 @@ class WithIssuer:
         self.assertEqual(response.body, machine.host.encode())
 
     def assert_ended(self, machine, key):
-        for response in Client(machine, key).get("/photos/a"), Client(machine, key).put("/photos/a", b""):
-            self.assertIn(response.status, (400, 403), response)
+        """A follower that learns of the change during a request asks the client to try again."""
+        self.patiently(lambda: Client(machine, key).get("/photos/a"), 400, 403)
+        self.patiently(lambda: Client(machine, key).put("/photos/a", b""), 400, 403)
 
 
 class OneMachine(WithIssuer, ServerTest):
