@@ -46,6 +46,12 @@ class Grants(WebIdentityTest):
         for subject in (job + "2", job[:-1], job.upper(), "cn", "cn=ann", "cn=ann%2Cou=staff", "*"):
             self.unmatched(self.token(sub=subject, groups=["readwrite", "readonly", job]))
 
+    def test_a_subject_with_a_missing_policy(self):
+        self.serve("--oidc-subject", "job=readwrite,job=limits")
+        self.sts_refused(self.exchange(self.token(sub="job")), 403, "AccessDenied", "'limits'")
+        self.key("policy", "set", "limits", "-", data=policy(statement("s3:PutObject", "*", "Deny")))
+        self.assertEqual(self.abilities(self.session(sub="job")), "r")
+
     def test_long_subjects_stay_distinct(self):
         self.serve(*GRANTS)
         owners = set()
@@ -102,6 +108,8 @@ class Grants(WebIdentityTest):
         narrower = "--oidc-policies", "readonly", "--oidc-subject", "job=writeonly"
         for options, abilities in ((self.issuer.options(*narrower), ("r", "w")),
                                    (self.issuer.options("--oidc-policies", "readwrite"), ("", "")),
+                                   (self.issuer.options(*narrower, "--oidc-client-id", "another"), ("", "")),
+                                   (self.issuer.options(*narrower, "--oidc-claim", "roles"), ("", "")),
                                    (self.new_issuer().options(*narrower), ("", "")), ([], ("", ""))):
             with self.subTest(options):
                 self.restart(*options)

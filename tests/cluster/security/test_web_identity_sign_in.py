@@ -55,6 +55,10 @@ class SignIn(WebIdentityTest):
         for subject in ("id-of-bob", None):
             self.issuer.userinfo = {"sub": subject}
             self.sign_in_refused("sub")
+        self.issuer.responses = {"/userinfo": (500, {}, b"")}
+        self.expect(self.console.redeem(self.console.authorize()), 503)
+        self.restart(*self.issuer.options("--oidc-subject", "id-of-ann=readonly"))
+        self.assertEqual(self.s3_abilities(), "r")
 
     def test_the_admin_value(self):
         self.start("--oidc-admin", "operators")
@@ -91,8 +95,9 @@ class SignIn(WebIdentityTest):
         self.issuer.client_secret = "another"
         responses = [self.expect(self.console.redeem(self.console.authorize()), 403)]
         self.assertIn(b"invalid_client", responses[0].body)
-        for body in (b"<html>", {}, {"id_token": 7}):
-            self.issuer.responses = {"/token": (200, {}, body)}
+        quoting = {"error": CLIENT_SECRET, "error_description": CLIENT_SECRET}
+        for status, body in ((200, b"<html>"), (200, {}), (200, {"id_token": 7}), (400, quoting)):
+            self.issuer.responses = {"/token": (status, {}, body)}
             responses.append(self.expect(self.console.redeem(self.console.authorize()), 403, 503))
         request = self.console.authorize()
         self.issuer.close()
