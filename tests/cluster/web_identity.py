@@ -8,7 +8,7 @@ import subprocess
 from urllib.parse import parse_qsl, urlencode, urlsplit
 
 from access import Secret, file_with
-from harness import BIN, SLOW, curl, fetch, poll
+from harness import BIN, SLOW, fetch, poll
 from issuer import Issuer, assume, b64url, exchange
 from mc_admin import HEADER, TAG, gcm
 from s3 import S3Test, b64, endpoint_of, text, with_endpoint
@@ -70,11 +70,6 @@ class WebIdentityTest(S3Test):
         done = self.larder("key", *args, **how)
         self.assertEqual(done.returncode, 0, done)
         return done.stdout
-
-    def end_sessions(self):
-        done = curl("--location-trusted", "-u", ":".join(ROOT), "-X", "POST",
-                    self.master.url + "/admin/end-sessions")
-        self.expect(done, 204)
 
     def token(self, *key, **claims):
         return self.issuer.token(*key, **{"groups": ["readwrite"], **claims})

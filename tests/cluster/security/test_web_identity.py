@@ -24,7 +24,7 @@ class Quick(WebIdentityTest):
         self.unmatched(self.token(groups=["readwrite"]))
         self.invalid(self.token(groups=["readonly"], aud="another"))
         self.invalid(self.token(ec_key("unpublished"), groups=["readonly"]))
-        self.end_sessions()
+        self.key("end-sessions")
         self.ended(session)
 
 

@@ -163,7 +163,7 @@ class Grants(WebIdentityTest):
         for headers, status in (({}, 401), (basic("app:the-secret-of-app"), 403)):
             self.expect(fetch("POST", self.master.url + "/admin/end-sessions", None, headers), status)
         self.assertEqual(self.abilities(session), "rw")
-        self.end_sessions()
+        self.key("end-sessions")
         self.ended(session)
         later = self.session()
         self.restart(*self.issuer.options(*GRANTS))

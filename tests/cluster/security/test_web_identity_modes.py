@@ -49,7 +49,7 @@ class SeveralTest(WebIdentityTest):
         self.key("policy", "set", "team", "-", data=READING)
         self.assertEqual(statuses(sessions), [{403}, {200}])
         for self.master in masters:
-            self.end_sessions()
+            self.key("end-sessions")
             self.assertEqual(statuses(sessions), [{403}, {403}])
             sessions = [self.session(master, groups=["team"]) for master in masters]
             self.assertEqual(statuses(sessions), [{403}, {200}])

@@ -76,7 +76,7 @@ class SignIn(WebIdentityTest):
             self.restart(*self.issuer.options(*GRANTS, *options))
             self.expect(admin.get("/admin/status"), 403)
         self.expect(person.get(self.object), 200, 302)
-        self.end_sessions()
+        self.key("end-sessions")
         self.expect(person.get(self.object), 403)
 
     def test_client_authentication(self):
