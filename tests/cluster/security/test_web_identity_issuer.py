@@ -1,4 +1,5 @@
 """How the master reads the issuer's documents, follows its keys, and bears its outages."""
+import os
 import time
 from concurrent.futures import ThreadPoolExecutor
 
@@ -32,6 +33,16 @@ class Discovery(IssuerTest):
         self.restart("--oidc-issuer", self.issuer.url, "--oidc-audience", "larder", *GRANTS)
         self.unavailable("certificate")
         self.assertEqual(self.issuer.requests, {})
+
+    def test_the_systems_cas_are_trusted_by_default(self):
+        self.serve(*GRANTS)
+        self.master.stop()
+        self.master = self.c.master = self.c.new_master(
+            ["--s3", str(self.s3.port), *self.security, "--oidc-issuer", self.issuer.url,
+             "--oidc-audience", "larder", *GRANTS])
+        self.master.environment = dict(os.environ, SSL_CERT_FILE=self.issuer.ca)
+        self.c.start_master()
+        self.await_accepted(self.token())
 
     def test_unacceptable_documents(self):
         self.serve(*GRANTS)

@@ -1,0 +1,49 @@
+"""The stored sign-in secret, and the credentials files that have or lack its line."""
+import base64
+import os
+
+from access import file_with
+from harness import SLOW, poll
+from mc_admin import TAG
+from s3 import b64
+from s3_stores import ROOT
+from web_identity import GRANTS, ConsoleClient, WebIdentityTest
+
+
+def mirror(revision, name):
+    return f"{ROOT[0]} {ROOT[1]} keys\n{name} secret-of-{name} read\n#revision={revision}\n"
+
+
+class SignInSecret(WebIdentityTest):
+    def merge(self, content):
+        """Sends a mirror to the master, as `larder server` does, and returns the stored lines."""
+        client, nonce = ConsoleClient(self.master, self.secret, self.issuer), os.urandom(12)
+        body = b64(nonce + b"".join(client._gcm(b"accounts request", nonce, content.encode())))
+        response = self.ok(client.request("POST", "/admin/accounts?merge=mirror&sealed", body.encode()))
+        box = base64.b64decode(response.body)
+        return client._gcm(b"accounts response", box[:12], box[12:-TAG])[0].decode()
+
+    def secret_line(self, content):
+        return poll("the store has a sign-in secret", 60 * SLOW,
+                    lambda: [line for line in self.merge(content).splitlines() if "sign-in#" in line])[0]
+
+    def test_a_newer_mirror_still_replaces_restored_access_keys(self):
+        older = mirror(1000, "removed")
+        self.security = ["--credentials", file_with(older), "--credentials-role", "mirror",
+                         *self.secret.options]
+        self.serve(*GRANTS)
+        self.secret_line(older)
+        stored = self.merge(mirror(2000, "added"))
+        self.assertIn("secret-of-added", stored)
+        self.assertNotIn("secret-of-removed", stored)
+        self.assertEqual(self.abilities(self.session()), "rw")
+
+    def test_a_copy_of_its_line_in_the_file_keeps_no_session_alive(self):
+        self.serve(*GRANTS)
+        session = self.session()
+        self.security[1] = file_with(f"{ROOT[0]} {ROOT[1]} keys\n{self.secret_line('#')}\n")
+        self.restart(*self.issuer.options(*GRANTS))
+        poll("the session works", 60 * SLOW, lambda: session.get(self.object).status == 200)
+        self.key("end-sessions")
+        self.ended(session)
+        self.assertEqual(self.abilities(self.session()), "rw")
