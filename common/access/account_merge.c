@@ -282,8 +282,7 @@ static void merge_account(void *arg, const struct account_line *given)
     SCOPED_ACCOUNT_TEXT account = {0};
     SCOPED_BUF line = BUF_INIT;
     bool was_root_key = is_root_key(account_table_line(table, name));
-    /* A copy of a mirror has this entry. It must not hide or undo a newer sign-in secret. */
-    if (merge->source != SOURCE_MIRROR && !strcmp(name, WEB_SECRET_ENTRY))
+    if (!strcmp(name, WEB_SECRET_ENTRY))
         return;
     merge->accounts++;
     account_text_read(&account, given);
@@ -313,6 +312,8 @@ static enum status merge_accounts(struct merge *merge, const struct buf *content
     if (st || !merge->accounts)
         return st;
     for (struct account_entry *entry = table->first; entry; entry = entry->next) {
+        if (!strcmp(entry->name, WEB_SECRET_ENTRY))
+            continue;
         if (!entry->in_file && merge->rules == RULES_IMPORT)
             import_absence(merge, entry);
         else if (!entry->in_file && entry->line && merge->stamp.revision)

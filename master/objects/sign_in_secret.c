@@ -34,23 +34,19 @@ enum status sign_in_secret_replace(void *arg, struct account_table *table, struc
                           : "the master has no --oidc-issuer, so it has no such sessions");
         return ST_CONDITION;
     }
-    table->follows_mirror = false;
+    /* Keep a provisional table provisional, so that a newer mirror can still replace it. */
+    table->follows_mirror = account_table_is_provisional(table) && table->revision;
+    if (table->follows_mirror)
+        table->horizon = table->revision;
     return web_session_replace_secret(table) ? ST_OK : ST_NO_MEMORY;
 }
 
-/* A provisional table stays so, because only an admin's change may keep a newer mirror from
- * replacing it. */
 static enum status create(void *arg, struct account_table *table, struct buf *why)
 {
     struct sign_in_secret_job *job = arg;
-    if (account_table_line(table, WEB_SECRET_ENTRY))
-        return ST_OK;
-    enum status st = sign_in_secret_replace(&job->change, table, why);
-    if (table->revision && account_table_is_provisional(table)) {
-        table->horizon = table->revision;
-        table->follows_mirror = true;
-    }
-    return st;
+    return account_table_line(table, WEB_SECRET_ENTRY)
+               ? ST_OK
+               : sign_in_secret_replace(&job->change, table, why);
 }
 
 static void set_timer(struct sign_in_secret_job *job)

@@ -27,15 +27,18 @@ class SignInSecret(WebIdentityTest):
         return poll("the store has a sign-in secret", 60 * SLOW,
                     lambda: [line for line in self.merge(content).splitlines() if "sign-in#" in line])[0]
 
-    def test_a_newer_mirror_still_replaces_restored_access_keys(self):
+    def test_a_newer_mirror_replaces_restored_access_keys_but_not_the_secret(self):
         older = mirror(1000, "removed")
         self.security = ["--credentials", file_with(older), "--credentials-role", "mirror",
                          *self.secret.options]
         self.serve(*GRANTS)
-        self.secret_line(older)
-        stored = self.merge(mirror(2000, "added"))
+        outdated = self.secret_line(older)
+        session = self.session()
+        self.key("end-sessions")
+        stored = self.merge(outdated + "\n" + mirror(2000, "added"))
         self.assertIn("secret-of-added", stored)
         self.assertNotIn("secret-of-removed", stored)
+        self.ended(session)
         self.assertEqual(self.abilities(self.session()), "rw")
 
     def test_a_copy_of_its_line_in_the_file_keeps_no_session_alive(self):

@@ -131,12 +131,12 @@ class OneMachine(WithIssuer, ServerTest):
             self.assertEqual(done.returncode, code, done)
         self.assert_ended(store, key)
 
-    def test_the_stored_secret_is_mirrored_but_not_listed(self):
+    def test_the_stored_secret_is_neither_mirrored_nor_listed(self):
         store, options = self.store(ROOT), self.issuer.options("--oidc-policies", "readwrite")
         mirror = store / "a/security/credentials"
 
-        def lines():
-            return {line for line in mirror.read_text().splitlines() if line and line[0] != "#"}
+        def names():
+            return {line.split()[0] for line in mirror.read_text().splitlines() if line and line[0] != "#"}
 
         def lists():
             return [store.larder("key", *words, *form)
@@ -144,21 +144,20 @@ class OneMachine(WithIssuer, ServerTest):
 
         store.start("a")
         self.assertIn("--oidc-issuer", store.larder("key", "end-sessions", status=1))
-        listed, before = lists(), lines()
+        listed, before = lists(), names()
         store.restart("a", *options)
         key = self.sign_in(store, groups="readwrite")
-        [line] = store.until("the file has the secret", lambda: lines() - before)
         self.assertEqual(lists(), listed)
 
         store.stop()
-        self.assertNotIn(line.split()[0], store.larder("key", "list"))
         store.larder("key", "add", "offline")
-        self.assertIn(line, lines())
         store.start("a", *options, env=["LARDER_ROOT_PASSWORD=another-password"])
         self.assert_works(store, key)
         store.larder("key", "end-sessions")
-        store.until("the file has the new secret",
-                    lambda: line not in lines() and line.split()[0] in mirror.read_text())
+        self.assert_ended(store, key)
+        store.larder("key", "add", "last")
+        store.until("the file has the last access key", lambda: "last" in names())
+        self.assertEqual(names() - before, {"offline", "last"})
         self.assertNotIn("refused", store.logs())
 
     def test_the_master_config_has_the_options_and_the_command_line_overrides_it(self):

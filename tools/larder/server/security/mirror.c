@@ -6,10 +6,8 @@
 #include <sys/stat.h>
 
 #include "common/access/account_stamp.h"
-#include "common/access/account_text.h"
 #include "common/access/credentials.h"
 #include "common/access/secret_cipher.h"
-#include "common/access/web_session.h"
 #include "common/base/file_writers.h"
 #include "common/base/text.h"
 #include "common/format/network/url.h"
@@ -27,27 +25,6 @@ struct rewrite {
     unsigned number;      /* The number of lines that have been handled. */
     struct buf out;
 };
-
-static void keep_sign_in_secret(void *arg, const struct account_line *given)
-{
-    struct account_table *table = arg;
-    if (strcmp(account_name(given->account), WEB_SECRET_ENTRY) != 0)
-        return;
-    SCOPED_ACCOUNT_TEXT account = {0};
-    SCOPED_BUF line = BUF_INIT;
-    account_text_read(&account, given);
-    account_text_compose(&line, WEB_SECRET_ENTRY, &account, &account);
-    table->failed |= !buf_ok(&line);
-    account_table_import(table, WEB_SECRET_ENTRY, buf_text(&line));
-}
-
-/* Reads all lines, including the sign-in secret, which account_merge() skips in a separate file. */
-static bool read_table(struct account_table *table, const struct buf *content, struct buf *why)
-{
-    return !account_merge(table, content, SOURCE_SEPARATE, why) &&
-           !credentials_scan_eager(content, MIRROR_NAME, keep_sign_in_secret, table, why) &&
-           !table->failed;
-}
 
 static void note_undone(struct mirror *mirror, const char *name)
 {
@@ -87,8 +64,8 @@ static bool rewrite_content(struct mirror *mirror, const struct buf *stored)
     struct rewrite rewrite = {.mirror = mirror};
     SCOPED_BUF text = BUF_INIT;
     bool ok = text_decode(&text, buf_text(&mirror->content), mirror->content.len) &&
-              read_table(&rewrite.file, &mirror->content, &mirror->why) &&
-              read_table(&rewrite.store, stored, &mirror->why);
+              !account_merge(&rewrite.file, &mirror->content, SOURCE_SEPARATE, &mirror->why) &&
+              !account_merge(&rewrite.store, stored, SOURCE_SEPARATE, &mirror->why);
     rewrite.rest = text.data;
     rewrite.line_end = strchr(buf_text(&text), '\n') ? "\n" : "\r";
     ok = ok && !credentials_scan_eager(&mirror->content, mirror->path, rewrite_account, &rewrite,
