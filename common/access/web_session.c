@@ -17,7 +17,7 @@
 /* No access key contains a colon, so a web identity cannot be mistaken for one. */
 #define PRINCIPAL_PREFIX "oidc:"
 
-enum { PRINCIPAL_MAX = 255, NAME_SHOWN = 64 }; /* An ACL has no space for a longer owner. */
+enum { PRINCIPAL_MAX = 255, NAME_SHOWN = 64 }; /* An ACL cannot have a longer owner. */
 
 static const char *const kinds[] = {
     [WEB_S3] = "s3", [WEB_CONSOLE] = "console", [WEB_ADMIN] = "admin"};
@@ -33,6 +33,14 @@ bool web_session_may_claim(const char *policy)
     return !account_text_check_name(policy) &&
            (oidc_options_list_has(&options->policies, policy) ||
             oidc_options_list_has(&options->policies, OIDC_ANY_POLICY));
+}
+
+bool web_session_may_grant(const char *policy)
+{
+    for (size_t i = 0; options && i < options->subjects.count; i++)
+        if (!strcmp(strrchr(options->subjects.items[i], '=') + 1, policy))
+            return true;
+    return options && web_session_may_claim(policy);
 }
 
 /* The result is safe in a log. A '/' is encoded, so that ${aws:username} names a single folder. */

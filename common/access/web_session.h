@@ -5,9 +5,9 @@
  *
  *   KIND SUBJECT NAME POLICIES AUDIENCE
  *
- * KIND is "s3", "console" or "admin". POLICIES are those
- * that the claim has named, and the other words are percent-encoded. The account gets only what the
- * options and the stored policies grant at the time of the request.
+ * KIND is "s3", "console" or "admin". POLICIES are those that the claim has named, and the other
+ * words are percent-encoded. The account gets only what the options and the stored policies grant
+ * at the time of the request.
  *
  * The account's secret key, which signs the description, comes from the stored *sign-in secret* and
  * the cluster secret. Replacing either ends all sessions.
@@ -38,6 +38,9 @@ void web_session_setup(const struct oidc_options *options);
 
 /* Returns whether the options let a claim name this policy. */
 bool web_session_may_claim(const char *policy) MUST_CHECK;
+/* Returns whether a claim or a subject could get this policy. It is false without an issuer. */
+bool web_session_may_grant(const char *policy) MUST_CHECK;
+
 struct web_description {
     enum web_kind kind;
     const char *subject, *audience;

@@ -3,6 +3,7 @@
 
 #include <string.h>
 
+#include "common/access/web_session.h"
 #include "common/base/json.h"
 #include "master/accounts/accounts.h"
 #include "master/buckets/policy.h"
@@ -77,6 +78,22 @@ static enum status check_document(const struct master *master, const char *docum
     return st;
 }
 
+/* Refuses to remove a policy that hides a built-in one from single sign-on, because the built-in
+ * policy may allow much more. */
+static bool check_removal(const struct account_table *table, const char *entry, struct buf *why)
+{
+    const char *name = policy_entry_name(entry);
+    if (!name || !builtin_policy(name) || !account_table_line(table, entry) ||
+        !web_session_may_grant(name))
+        return true;
+    buf_addf(why,
+             "single sign-on grants the policy '%s', and removing it would bring back the built-in "
+             "policy of that name. Change it with 'larder key policy set', or first remove it from "
+             "the --oidc options",
+             name);
+    return false;
+}
+
 /* If the request has a policy document, this validates it and removes its white space before
  * applying the request. */
 enum status accounts_apply_request(const struct master *master, struct account_table *table,
@@ -85,6 +102,8 @@ enum status accounts_apply_request(const struct master *master, struct account_t
     const char *document = request->wanted.details[DETAIL_DOCUMENT];
     if (!request->name.data || !buf_ok(&request->name) || !account_text_ok(&request->wanted))
         return ST_NO_MEMORY;
+    if (request->action == ACCOUNT_REMOVE && !check_removal(table, request->name.data, why))
+        return ST_CONDITION;
     if (!document || !*document)
         return apply(master, table, request, why);
     enum status st = check_document(master, document, request->wanted.details[DETAIL_DIALECT], why);

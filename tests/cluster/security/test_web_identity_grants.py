@@ -101,6 +101,17 @@ class Grants(WebIdentityTest):
         self.ended(session)
         self.unmatched(self.token(groups=["team"]))
 
+    def test_a_removal_does_not_bring_back_a_built_in_policy(self):
+        self.serve(*GRANTS)
+        for name in "readwrite", "writeonly":
+            self.key("policy", "set", name, "-", data=READING)
+        self.key("policy", "remove", "writeonly")
+        for grant in GRANTS, ("--oidc-policies", "*"), ("--oidc-subject", "job=readwrite"):
+            self.restart(*self.issuer.options(*grant))
+            session = self.session(sub="job")
+            self.assertIn("built-in policy", self.larder("key", "policy", "remove", "readwrite").stderr)
+            self.assertEqual(self.abilities(session), "r")
+
     def test_changed_options_apply_at_once(self):
         self.serve("--oidc-policies", "readonly,writeonly", "--oidc-subject", "job=readwrite")
         person, job = self.session(groups=["readonly", "writeonly"]), self.session(sub="job")
