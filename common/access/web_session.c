@@ -82,6 +82,16 @@ static void add_principal(struct buf *out, const char *subject)
     buf_addf(out, "#%s", hex);
 }
 
+const char *web_session_missing_policy(struct credentials *credentials, const char *subject)
+{
+    for (size_t i = 0; i < options->subjects.count; i++) {
+        const char *name = oidc_options_policy_for(options->subjects.items[i], subject);
+        if (name && !credentials_have_policy(credentials, name))
+            return name;
+    }
+    return NULL;
+}
+
 static void add_policy(struct buf *list, const char *name)
 {
     if (name && !policy_list_has(buf_text(list), name))
@@ -147,7 +157,8 @@ struct account *web_session_open(struct credentials *credentials, const char *de
     add_principal(&principal, subject);
     buf_addf(&label, "%s%s", buf_text(&principal), *name ? "/" : "");
     add_encoded(&label, name, NAME_SHOWN);
-    add_policies(&policies, subject, claimed);
+    if (!web_session_missing_policy(credentials, subject))
+        add_policies(&policies, subject, claimed);
     if (!buf_ok(&principal) || !buf_ok(&label) || !buf_ok(&policies) || !make_salt(salt, is_admin))
         return NULL;
     return credentials_new_identity(

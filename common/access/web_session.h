@@ -41,6 +41,10 @@ bool web_session_may_claim(const char *policy) MUST_CHECK;
 /* Returns whether a claim or a subject could get this policy. It is false without an issuer. */
 bool web_session_may_grant(const char *policy) MUST_CHECK;
 
+/* Returns a policy that --oidc-subject gives the subject but that does not exist, or NULL. That
+ * subject gets no policy at all, because the missing one may have been meant to deny something. */
+const char *web_session_missing_policy(struct credentials *credentials, const char *subject);
+
 struct web_description {
     enum web_kind kind;
     const char *subject, *audience;

@@ -88,19 +88,20 @@ static const char *name_in(const struct json *claims)
     return *name ? name : string_member(claims, "email");
 }
 
-/* Returns true, and names the policy in `why`, if the subject is mapped to a policy that does not
- * exist. That policy may have been meant to deny something. */
-static bool lacks_mapped_policy(struct exchange *exchange)
+static void refuse_without_policy(struct exchange *exchange)
 {
-    const struct option_list *subjects = &options_of(exchange)->subjects;
-    for (size_t i = 0; i < subjects->count; i++) {
-        const char *name = oidc_options_policy_for(subjects->items[i], exchange->subject);
-        if (name && !credentials_have_policy(exchange->worker->master->credentials, name)) {
-            buf_addf(&exchange->why, "--oidc-subject gives the subject the policy '%s'", name);
-            return true;
-        }
-    }
-    return false;
+    const char *missing =
+        web_session_missing_policy(exchange->worker->master->credentials, exchange->subject);
+    if (missing)
+        buf_addf(&exchange->why,
+                 "--oidc-subject gives the subject the policy '%s', which does not exist. An admin "
+                 "can create it with 'larder key policy set'",
+                 missing);
+    else
+        buf_adds(&exchange->why,
+                 "neither the claim (--oidc-claim) nor the subject gives a valid policy. An admin "
+                 "can grant one with --oidc-policies or --oidc-subject");
+    fail(exchange, EXCHANGE_REFUSED, "");
 }
 
 static void issue(struct exchange *exchange, const char *description)
@@ -151,13 +152,8 @@ static void grant(void *arg)
         fail(exchange, EXCHANGE_NOT_READY,
              "the store has no sign-in secret yet. The leader creates that secret as soon as it "
              "has --oidc-issuer and can write; see 'larder status'");
-    else if (!is_admin && lacks_mapped_policy(exchange))
-        fail(exchange, EXCHANGE_REFUSED,
-             ", which does not exist. An admin can create it with 'larder key policy set'");
     else if (!is_admin && !account_policy(exchange->identity, 0))
-        fail(exchange, EXCHANGE_REFUSED,
-             "neither the claim (--oidc-claim) nor the subject gives a valid policy. An admin can "
-             "grant one with --oidc-policies or --oidc-subject");
+        refuse_without_policy(exchange);
     else
         issue(exchange, description.data);
 }

@@ -50,7 +50,10 @@ class Grants(WebIdentityTest):
         self.serve("--oidc-subject", "job=readwrite,job=limits")
         self.sts_refused(self.exchange(self.token(sub="job")), 403, "AccessDenied", "'limits'")
         self.key("policy", "set", "limits", "-", data=policy(statement("s3:PutObject", "*", "Deny")))
-        self.assertEqual(self.abilities(self.session(sub="job")), "r")
+        session = self.session(sub="job")
+        self.assertEqual(self.abilities(session), "r")
+        self.key("policy", "remove", "limits")
+        self.ended(session)
 
     def test_long_subjects_stay_distinct(self):
         self.serve(*GRANTS)
