@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
+#include <unistd.h>
 
 #include "common/access/account_text.h"
 #include "common/base/durable.h"
@@ -143,9 +144,16 @@ bool oidc_options_read_secret(const struct oidc_options *options, struct buf *se
     if (!path)
         return true;
     enum status st = durable_read_limited(AT_FDCWD, path, OIDC_CLIENT_SECRET_MAX, &content);
+    int error = errno;
+    /* A path that does not exist is not shown, because it may be the secret itself. */
+    if (st && access(path, F_OK) && errno != EACCES) {
+        buf_adds(why, "--oidc-client-secret-file: there is no such file. Give the path of a file "
+                      "that contains the client secret");
+        return false;
+    }
     if (st && st != ST_CORRUPT) {
         buf_addf(why, "--oidc-client-secret-file: cannot read %s: %s", path,
-                 file_advice_unreadable(path, errno));
+                 file_advice_unreadable(path, error));
         return false;
     }
     const char *line = !st && text_decode(&text, buf_text(&content), content.len) && text.len

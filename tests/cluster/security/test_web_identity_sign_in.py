@@ -1,9 +1,10 @@
 """The master's part of signing in to the console: it redeems a code, and returns a temporary access key."""
 import json
+import subprocess
 from urllib.parse import parse_qsl, urlsplit
 
 from access import basic
-from harness import fetch
+from harness import BIN, SLOW, fetch
 from issuer import CLIENT_SECRET, ec_key
 from s3_stores import ROOT
 from sessions import ask
@@ -89,6 +90,14 @@ class SignIn(WebIdentityTest):
                 self.issuer.discovery = {"token_endpoint_auth_methods_supported": methods}
                 self.restart(*self.issuer.options(*GRANTS))
                 self.assertEqual(self.s3_abilities(), "rw")
+
+    def test_a_client_secret_in_place_of_its_file_is_not_shown(self):
+        done = subprocess.run([BIN + "/larder-master", "--db", "/nonexistent/index", *self.security,
+                               *self.issuer.options(*GRANTS, "--oidc-client-secret", "s3cr3t")],
+                              capture_output=True, text=True, timeout=60 * SLOW)
+        self.assertEqual(done.returncode, 2, done)
+        self.assertIn("--oidc-client-secret-file", done.stderr)
+        self.assertNotIn("s3cr3t", done.stdout + done.stderr)
 
     def test_failures_of_the_issuer(self):
         self.start()
