@@ -30,8 +30,7 @@ class SsoPageTest(NetworkTest):
         self.issuer, self.store = Issuer(), self.machine()
         self.addCleanup(self.issuer.close)
         self.config = self.store / "server.conf"
-        self.config.write_text(f"dir = data\nlisten = 0.0.0.0\nadvertise = {HOST}\n"
-                               f"oidc-ca = {self.issuer.ca}\n")
+        self.config.write_text(f"dir = data\nlisten = 0.0.0.0\nadvertise = {HOST}\n")
         self.store.start("--config", self.config)
         self.store.larder("bucket", "photos", "--create")
         self.env = {"PATH": f"{BIN}:{os.environ['PATH']}", "HOME": str(self.store.top),
@@ -65,7 +64,7 @@ class SsoPageTest(NetworkTest):
             self.assertEqual(done.returncode, 0, done)
             said = done.stdout
             if script != block:
-                self.store.restart("--config", self.config)
+                self.store.restart("--config", self.config, "--oidc-ca", self.issuer.ca)
 
     def await_sign_in_secret(self):
         """Until the leader has stored that secret, a token without a grant gets 503 instead of 403."""

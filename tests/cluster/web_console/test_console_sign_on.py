@@ -231,7 +231,7 @@ class SignOnTest(ClusterTest):
         self.assertIn(int(query_of(link)["X-Amz-Expires"]), range(40000, 43201))
         self.assertEqual(fetch("GET", link).body, b"text")
         self.expect(fetch("POST", self.cluster.url + "/admin/end-sessions", b"", basic(ROOT)), 204)
-        self.assertIn("has ended your session", text_of(self.expect(ann.get("/keys"), 401)))
+        self.assertIn("no longer accepts your session", text_of(self.expect(ann.get("/keys"), 401)))
         self.assertIn("no longer signed in", text_of(self.expect(ann.get("/keys"), 401)))
         self.expect(fetch("GET", link), 400, 403)
         self.expect(self.person("ann", "readwrite").get("/keys"), 200)

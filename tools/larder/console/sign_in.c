@@ -96,7 +96,8 @@ bool sign_in_confirm(struct visit *visit)
         logins_remove(visit->console->logins, visit->login.id);
         sign_in_ask(visit, 401,
                     visit->page.has_signed_on
-                        ? "An administrator has ended your session. Sign in again."
+                        ? "The store no longer accepts your session. An administrator may have "
+                          "ended it. Sign in again."
                         : "The store no longer accepts your access key. Sign in again.");
     }
     return valid;
