@@ -104,6 +104,9 @@ class ImageTest(StoreTest):
         suffix = r"\+\d+\.\d+" if os.path.exists(os.path.join(ROOT, ".git")) else ""
         self.assertRegex(label, f"^{re.escape(VERSION)}{suffix}$")
 
+    def test_it_has_the_library_that_the_master_loads_for_single_sign_on(self):
+        self.shell("docker run --rm --network none larder sh -ec 'ldd /usr/lib/*/libjose.so.0'")
+
     def test_the_pages_that_messages_cite_can_be_read(self):
         self.assertIn("Replace a disk", self.shell("docker run --rm --network none larder man larder-disks"))
 
