@@ -18,9 +18,9 @@ if os.geteuid() == 0:
 
 
 class Browser(contextlib.ExitStack):
-    """All that it writes is below `home`."""
+    """All that it writes is below `home`. `flags` override those in FLAGS."""
 
-    def __init__(self, home):
+    def __init__(self, home, *flags):
         super().__init__()
         if not (shutil.which("chromium") and shutil.which("chromedriver")):
             raise RuntimeError("chromium or chromedriver is missing: run tools/deps.sh test")
@@ -32,7 +32,7 @@ class Browser(contextlib.ExitStack):
         self.downloads = pathlib.Path(home, "downloads")
         self.url = driver.url
         options = {"binary": shutil.which("chromium"),
-                   "args": FLAGS + [f"--user-data-dir={home}/profile"],
+                   "args": [*FLAGS, *flags, f"--user-data-dir={home}/profile"],
                    "prefs": {"download.default_directory": str(self.downloads)}}
         session = self.do("session", capabilities={"alwaysMatch": {"goog:chromeOptions": options}})
         self.url += "/session/" + session["sessionId"]
@@ -92,11 +92,13 @@ class Browser(contextlib.ExitStack):
 class BrowserCase(ClusterTest):
     """The tests of a class share a store and a browser. Each needs a `console`."""
 
+    BROWSER_FLAGS = ()
+
     @classmethod
     def setUpClass(cls):
         super().setUpClass()
         cls.home = cls.enterClassContext(tempfile.TemporaryDirectory(ignore_cleanup_errors=True))
-        cls.browser = cls.enterClassContext(Browser(cls.home))
+        cls.browser = cls.enterClassContext(Browser(cls.home, *cls.BROWSER_FLAGS))
 
     def element(self, selector):
         found, = self.browser.until(

@@ -5,7 +5,7 @@
 # so that only the test step `clients` fails.
 #
 # MinIO and its mc come from conda-forge, if micromamba is installed. Without it, their tests are skipped.
-# With the argument "full", the JavaScript SDKs come from npm, if that is installed.
+# With the argument "full", the JavaScript SDKs and an OpenID provider come from npm, if that is installed.
 set -u
 
 cache=${XDG_CACHE_HOME:-$HOME/.cache}/larder-tests
@@ -38,13 +38,23 @@ install_into "$cache/clients" awscli boto3 minio pyarrow aws-lambda-powertools p
 # awscrt is kept apart, because boto3 and aws would use it instead of their own signing code.
 install_into "$cache/crt" awscrt
 
-if [ "${1:-}" = full ] && [ ! -e "$cache/javascript/installed" ] && command -v npm >/dev/null; then
-    echo "clients.sh: installing the JavaScript SDKs"
-    mkdir -p "$cache/javascript"
-    if timeout 900 npm install --prefix "$cache/javascript" --silent --no-audit --no-fund --ignore-scripts \
-        minio@8 aws-sdk@2 @aws-sdk/client-s3@3; then
-        touch "$cache/javascript/installed"
+# Usage: install_from_npm DIRECTORY PACKAGE...
+install_from_npm()
+{
+    prefix=$1
+    shift
+    [ ! -e "$prefix/installed" ] || return 0
+    echo "clients.sh: installing $*"
+    mkdir -p "$prefix"
+    if timeout 900 npm install --prefix "$prefix" --silent --no-audit --no-fund --ignore-scripts "$@"; then
+        touch "$prefix/installed"
     else
-        echo "clients.sh: the JavaScript SDKs could not be installed, so their tests will be skipped"
+        echo "clients.sh: $* could not be installed from npm, so some tests will be skipped"
     fi
+}
+
+if [ "${1:-}" = full ] && command -v npm >/dev/null; then
+    install_from_npm "$cache/javascript" minio@8 aws-sdk@2 @aws-sdk/client-s3@3
+    # Version 9 needs a later Node.js than Debian has.
+    install_from_npm "$cache/oidc-provider" oidc-provider@8.8.1
 fi
