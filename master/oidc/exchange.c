@@ -31,8 +31,11 @@ static void fail(struct exchange *exchange, enum exchange_result result, const c
     const char *claim = oidc_options_claim(options_of(exchange));
     bool blames_token = result == EXCHANGE_INVALID || result == EXCHANGE_EXPIRED;
     struct buf text = BUF_INIT;
-    buf_addf(&text, "%s: %s%s", blames_token ? "The token is not valid" : "The sign-in failed",
-             buf_text(&exchange->why), cause);
+    if (blames_token)
+        buf_adds(&text, "The token is not valid: ");
+    else if (!exchange->code) /* The console itself says that the sign-in failed. */
+        buf_adds(&text, "The sign-in failed: ");
+    buf_addf(&text, "%s%s", buf_text(&exchange->why), cause);
     if (exchange->userinfo && result == EXCHANGE_REFUSED) {
         buf_adds(&text, ". Claims from userinfo: ");
         claims_describe(&text, exchange->userinfo, claim);
