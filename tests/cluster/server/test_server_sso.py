@@ -164,7 +164,6 @@ class OneMachine(WithIssuer, ServerTest):
         store, words = self.store(MINIO_ROOT), self.issuer.options("--oidc-policies", "readwrite")
         store.more["master"] = [f"{name}={value}" for name, value in zip(words[::2], words[1::2])]
         banner = store.start("a", "--oidc-subject", "job=readwrite", env=self.variables())
-        self.assertIn("Issuer      " + self.issuer.url, banner)
         self.assertCountEqual(ignored(banner), ["CONFIG_URL", "CLIENT_ID", "CLIENT_SECRET"])
         self.assert_works(store, self.sign_in(store, groups="readwrite"))
         self.assert_works(store, self.sign_in(store, sub="job"))
@@ -185,8 +184,12 @@ class OneMachine(WithIssuer, ServerTest):
                               (["--oidc-subject", "job"], "--oidc-subject"),
                               (["--oidc-scopes", "profile", "email"], "would become a new disk")):
             self.assert_refused(store, valid + more, message, status=2)
+
+    def test_the_master_refuses_invalid_options_in_its_config(self):
+        store = self.store(ROOT)
         store.more["master"] = ["--oidc-subject=job"]
-        self.assert_refused(store, valid, "--oidc-subject", status=2)
+        said = store.run("a", *self.issuer.options("--oidc-policies", "readonly"), status=2)
+        self.assertIn("--oidc-subject: 'job' is not SUBJECT=POLICY", said)
 
     def test_minios_variables(self):
         store, trust = self.store(MINIO_ROOT), ["--oidc-ca", self.issuer.ca]
@@ -195,6 +198,7 @@ class OneMachine(WithIssuer, ServerTest):
         said = store.start("a", *trust)
         self.assertCountEqual(ignored(said), ["REDIRECT_URI", "DISPLAY_NAME"])
         self.assertIn("replace MinIO's redirect URI", said)
+        self.assertIn("the claim 'policy' may name any policy", said)
         self.assert_works(store, self.sign_in(store, policy="unknown,readwrite"))
         self.exchange(store, 403, groups="readwrite")
         self.assertNotIn("admin", self.master_options(store))
@@ -221,16 +225,21 @@ class OneMachine(WithIssuer, ServerTest):
         store.restart("a")
         self.assertFalse(secret.exists())
 
-    def test_an_option_for_the_issuer_the_claim_or_the_policies_ends_the_right_to_any_policy(self):
+    def test_other_options_and_any_in_the_master_config_turn_the_variables_off(self):
         store = self.store(MINIO_ROOT + self.variables())
-        common = ["a", "--oidc-ca", self.issuer.ca, "--oidc-subject", "job=readonly"]
-        for options, config in ((self.issuer.options(), []), (["--oidc-claim", "groups"], []),
-                                (["--oidc-policies="], []), ([], ['--oidc-policies=""'])):
+        for options, config in ((["--oidc-issuer="], []), (["--oidc-claim", "groups"], []),
+                                (["--oidc-subject", "job=readonly"], []), (["--oidc-policies="], []),
+                                ([], ['--oidc-policies=""']), ([], ["--OIDC_ADMIN=operators"])):
             store.more["master"] = config
-            store.start(*common, *options)
-            self.sign_in(store, sub="job")
-            self.exchange(store, 403, policy="readwrite", groups="readwrite")
+            said = store.start("a", "--oidc-ca", self.issuer.ca, *options)
+            self.assertCountEqual(ignored(said), ["CONFIG_URL", "CLIENT_ID", "CLIENT_SECRET"])
+            self.assertIn("replace all the variables with --oidc options", said)
+            self.assert_off(store)
             store.stop()
+        store.more["master"] = []
+        store.start("a", *self.issuer.options("--oidc-subject", "job=readonly"))
+        self.sign_in(store, sub="job")
+        self.exchange(store, 403, policy="readwrite", groups="readwrite")
 
     def test_variables_that_larder_cannot_follow_leave_single_sign_on_off(self):
         store = self.store(MINIO_ROOT)

@@ -6,7 +6,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/access/oidc_options.h"
 #include "common/base/text.h"
 #include "common/format/network/address.h"
 #include "common/format/placement/zoning.h"
@@ -234,7 +233,6 @@ static int run_once(const struct server_options *options)
     security_free(&machine);
     provisions_free(&machine);
     shared_options_free(&machine);
-    sso_options_free(&machine.sso);
     directories_close(&machine);
     return result;
 }
@@ -344,11 +342,11 @@ int server_run(int argc, char **argv)
 {
     static const char *const levels[] = {"debug", "info", "warn", "error"};
     static const char *const logged_requests[] = {"off", "changes", "all"};
+    struct sso_options sso = {0};
     struct server_options o = {
-        .port = 3000, .s3_port = 9000, .console_port = 3080, .rebalance = true};
+        .port = 3000, .s3_port = 9000, .console_port = 3080, .rebalance = true, .sso = &sso};
     char *s3 = NULL, *console = NULL, *replicas = NULL, **settings = o.settings;
     struct option_list names = {0}, proxies = {0}, buckets = {0}, machines = {0};
-    struct oidc_options oidc = {0};
     unsigned level = 2, logged = 1;
     const struct option_spec options[] = {
         {"dir", 0, OPTION_LIST, &o.dirs, 0, 0, NULL, "DIR",
@@ -420,7 +418,7 @@ int server_run(int argc, char **argv)
          "beyond loopback)"},
         {"previous-secret", 0, OPTION_TEXT, &o.previous_secret, 0, 0, NULL, "FILE",
          "file with the former cluster secret, if the access keys are still encrypted with it"},
-        OIDC_OPTION_SPECS(oidc),
+        OIDC_OPTION_SPECS(sso.oidc),
         {"tls", 0, OPTION_SWITCH, &o.tls, 0, 0, NULL, NULL,
          "use TLS; --no-tls turns it off (default: on once the store has listened beyond "
          "loopback)"},
@@ -467,8 +465,7 @@ int server_run(int argc, char **argv)
         network_check_names(&names) && join_list(&program, "name", &names, &o.name) &&
         join_list(&program, "trusted-proxy", &proxies, &o.trusted_proxies) &&
         join_list(&program, "buckets", &buckets, &o.buckets) && variables_take(o.variables) &&
-        webhook_file_choose(&o) && sso_options_take(&o.sso, &program) &&
-        minio_openid_take(&o.minio_openid) && variables_drop_unused() &&
+        webhook_file_choose(&o) && minio_openid_take(&o.minio_openid) && variables_drop_unused() &&
         peers_parse(&o.peers, &machines, o.port) && check_secret(&o) &&
         (!o.sole_master || check_sole_master(argc, argv));
     if (ok && !o.dirs.count && !o.replace.count) {
@@ -476,6 +473,7 @@ int server_run(int argc, char **argv)
                      "'larder server --help'");
         ok = false;
     }
+    sso_options_note_given(&sso, &program);
     o.automatic_replicas = replicas && !o.replicas;
     o.volume_port = o.volume_port ? o.volume_port : o.port + 1;
     o.log_level = levels[level];
@@ -485,8 +483,7 @@ int server_run(int argc, char **argv)
     options_free(&program);
     variables_free(o.variables);
     buf_free(&o.minio_webhooks);
-    buf_free(&o.minio_openid);
-    sso_options_free(&o.sso);
+    minio_openid_free(&o.minio_openid);
     free(o.buckets);
     free(o.name);
     free(o.trusted_proxies);

@@ -124,8 +124,8 @@ static void say_service(const struct machine *machine, const char *name, unsigne
 
 static void say_issuer(const struct machine *machine)
 {
-    const char *issuer = sso_options_get(&machine->sso, "oidc-issuer");
-    const char *client = sso_options_get(&machine->sso, "oidc-client-id");
+    const char *issuer = machine->sso.oidc.issuer;
+    const char *client = machine->sso.oidc.client_id;
     unsigned port = machine->options->console_port;
     char address[VOLUME_NAME_MAX + 1];
     if (!issuer || !*issuer)

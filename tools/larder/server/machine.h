@@ -33,6 +33,7 @@
 #include "tools/larder/server/joining/token.h"
 #include "tools/larder/server/network/network.h"
 #include "tools/larder/server/network/peers.h"
+#include "tools/larder/server/options/minio_openid.h"
 #include "tools/larder/server/options/sso_options.h"
 #include "tools/larder/server/options/variables.h"
 #include "tools/larder/server/processes/socket_dir.h"
@@ -65,8 +66,8 @@ struct server_options {
     char *access_log_dir;
     char *webhooks;
     struct buf minio_webhooks; /* The targets in MinIO's variables, as the lines of a file. */
-    struct sso_options sso;
-    struct buf minio_openid; /* See minio_openid_take(). */
+    struct sso_options *sso;   /* sso_options_choose() normalizes these in place. */
+    struct minio_openid minio_openid;
 };
 
 /* The paths that the programs are given. A path is "" if the store does not use that file. */

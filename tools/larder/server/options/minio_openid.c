@@ -2,181 +2,182 @@
 #include "tools/larder/server/options/minio_openid.h"
 
 #include <fnmatch.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
-#include "common/access/oidc_options.h"
 #include "common/base/text.h"
 #include "tools/larder/server/machine.h"
 #include "tools/larder/terminal/output.h"
 
-#define USE_OPTIONS ". Use the --oidc options instead; see larder-sso(7)"
+#define USE_OPTIONS "replace all the variables with --oidc options; see larder-sso(7)"
 
-bool minio_openid_take(struct buf *variables)
-{
-    for (char **entry = environ; *entry;) {
-        if (fnmatch(MINIO_OPENID "*=*", *entry, 0) != 0) {
-            entry++;
-            continue;
-        }
-        char *name = strdup(*entry), *value = name;
-        if (name && strsep(&value, "=") && *(value = text_trim(value))) {
-            buf_add(variables, name + strlen(MINIO_OPENID),
-                    strlen(name + strlen(MINIO_OPENID)) + 1);
-            buf_add(variables, value, strlen(value) + 1);
-        }
-        bool ok = name && buf_ok(variables) && !unsetenv(name);
-        free(name);
-        if (!ok) {
-            output_error("out of memory");
-            return false;
-        }
-        entry = environ; /* unsetenv() has changed the array. */
-    }
-    return true;
-}
-
-/* --- Finding the provider --- */
-
-struct provider {
-    const struct buf *variables;
-    const char *suffix; /* The "_NAME" that its variables end with, or "". */
+/* `name`, which lacks MINIO_OPENID, and `value` point into the allocated `entry`. */
+struct openid_variable {
+    char *entry, *name, *value;
 };
 
-static const char *after(const char *text)
-{
-    return text + strlen(text) + 1;
-}
-
-/* Returns the name of the variable that follows `name`, or of the first if that is NULL. */
-static const char *next_name(const struct buf *variables, const char *name)
-{
-    size_t at = name ? (size_t)(after(after(name)) - variables->data) : 0;
-    return at < variables->len ? variables->data + at : NULL;
-}
-
-static bool is_setting(const struct provider *provider, const char *name, const char *setting)
+/* Returns the enabled provider's variable for a setting such as "CLIENT_ID", or NULL. */
+static struct openid_variable *find(const struct minio_openid *openid, const char *setting)
 {
     size_t len = strlen(setting);
-    return strncmp(name, setting, len) == 0 && strcmp(name + len, provider->suffix) == 0;
-}
-
-static const char *value_of(const struct provider *provider, const char *setting)
-{
-    for (const char *name = NULL; (name = next_name(provider->variables, name));)
-        if (is_setting(provider, name, setting))
-            return after(name);
+    for (size_t i = 0; i < openid->count; i++) {
+        const char *name = openid->variables[i].name;
+        if (!strncmp(name, setting, len) && !strcmp(name + len, openid->suffix))
+            return &openid->variables[i];
+    }
     return NULL;
 }
 
-/* Returns the number of enabled providers, and sets `found` to one of them. */
-static size_t find_providers(const struct buf *variables, struct provider *found)
+static char *value_of(const struct minio_openid *openid, const char *setting)
+{
+    const struct openid_variable *variable = find(openid, setting);
+    return variable ? variable->value : NULL;
+}
+
+/* Returns the number of enabled providers, and sets `suffix` to that of the last. */
+static size_t count_providers(struct minio_openid *openid)
 {
     size_t count = 0;
-    for (const char *name = NULL; (name = next_name(variables, name));) {
+    struct minio_openid candidate = *openid;
+    for (size_t i = 0; i < openid->count; i++) {
+        const char *name = openid->variables[i].name;
         if (strcmp(name, "CONFIG_URL") != 0 && fnmatch("CONFIG_URL_?*", name, 0) != 0)
             continue;
-        const struct provider provider = {variables, name + strlen("CONFIG_URL")};
-        const char *enable = value_of(&provider, "ENABLE");
+        candidate.suffix = name + strlen("CONFIG_URL");
+        const char *enable = value_of(&candidate, "ENABLE");
         if (!enable || text_is_one_of("on|true|t|1|enabled", enable)) {
-            *found = provider;
+            openid->suffix = candidate.suffix;
             count++;
         }
     }
     return count;
 }
 
-/* --- Applying its variables --- */
-
-static const char *why_unsupported(const struct provider *provider, const char *claim)
+static const char *why_unsupported(const struct minio_openid *openid, size_t providers)
 {
-    const char *url = value_of(provider, "CONFIG_URL");
-    const char *secret = value_of(provider, "CLIENT_SECRET");
-    if (value_of(provider, "ROLE_POLICY"))
+    const char *url = value_of(openid, "CONFIG_URL"), *secret = value_of(openid, "CLIENT_SECRET");
+    if (providers != 1 || !url)
+        return providers ? "larder supports only one provider. Set ENABLE to 'off' for the others"
+                         : "no provider has a CONFIG_URL and is enabled";
+    if (find(openid, "ROLE_POLICY"))
         return "ROLE_POLICY is set, and larder gives no policy to every user of an issuer. Remove "
-               "it and name the policies in a claim, or see larder-sso(7) for --oidc-subject";
+               "it and name the policies in a claim, or " USE_OPTIONS;
     if (fnmatch("https://*" OIDC_DISCOVERY, url, 0) != 0)
         return "CONFIG_URL must begin with https:// and end with " OIDC_DISCOVERY;
-    if (!value_of(provider, "CLIENT_ID"))
+    if (!find(openid, "CLIENT_ID"))
         return "CLIENT_ID is not set";
     if (secret && strlen(secret) >= OIDC_CLIENT_SECRET_MAX)
         return "CLIENT_SECRET is too long";
-    /* MinIO takes a dot literally. A name with a slash is a URL, and so no path. */
-    if (claim && strchr(claim, '.') && !strchr(claim, '/'))
-        return "the claim's name has a dot, with which larder, unlike MinIO, finds a nested claim. "
-               "If you want that, give --oidc-claim and --oidc-policies";
+    /* Refuse a dot, except in a URL, which larder does not read as a nested claim either. */
+    if (strchr(openid->claim, '.') && !strchr(openid->claim, '/'))
+        return "the claim's name contains a dot. MinIO reads 'a.b' as one name, but larder reads "
+               "it as a nested claim. Rename the claim, or " USE_OPTIONS;
     return NULL;
 }
 
-/* Returns NULL if the variable of a supported provider applies. */
-static const char *why_unused(const struct provider *provider, const struct sso_options *sso,
-                              const char *name)
+/* Moves one variable out of the environment. Returns false if memory runs out. */
+static bool take(struct minio_openid *openid, const char *text)
 {
-    static const char *const used[][2] = {
-        {"CONFIG_URL", "oidc-issuer"},   {"ENABLE", "oidc-issuer"},
-        {"CLIENT_ID", "oidc-client-id"}, {"CLIENT_SECRET", "oidc-client-secret-file"},
-        {"CLAIM_NAME", "oidc-claim"},    {"CLAIM_PREFIX", "oidc-claim"},
-        {"SCOPES", "oidc-scopes"}};
+    struct openid_variable *all = realloc(openid->variables, (openid->count + 1) * sizeof *all);
+    if (!all)
+        return false;
+    openid->variables = all;
+    char *entry = strdup(text), *value = entry;
+    bool ok = entry && !unsetenv(strsep(&value, "="));
+    if (ok && *(value = text_trim(value)))
+        all[openid->count++] = (struct openid_variable){entry, entry + strlen(MINIO_OPENID), value};
+    else
+        free(entry);
+    return ok;
+}
+
+bool minio_openid_take(struct minio_openid *openid)
+{
+    bool ok = true;
+    for (char **entry = environ; ok && *entry;)
+        if (fnmatch(MINIO_OPENID "*=*", *entry, 0) == 0) {
+            ok = take(openid, *entry);
+            entry = environ; /* Start again, because unsetenv() has changed the array. */
+        } else {
+            entry++;
+        }
+    openid->suffix = "";
+    size_t providers = count_providers(openid);
+    const char *prefix = value_of(openid, "CLAIM_PREFIX"), *name = value_of(openid, "CLAIM_NAME");
+    if (!ok || asprintf(&openid->claim, "%s%s", prefix ? prefix : "", name ? name : "policy") < 0) {
+        openid->claim = NULL;
+        output_error("out of memory");
+        return false;
+    }
+    openid->refusal = why_unsupported(openid, providers);
+    return true;
+}
+
+/* Returns why a variable has no effect although the provider is supported, or NULL if it has. */
+static const char *why_unused(const struct minio_openid *openid, const char *name)
+{
+    static const char *const used[] = {"CONFIG_URL", "ENABLE",       "CLIENT_ID", "CLIENT_SECRET",
+                                       "CLAIM_NAME", "CLAIM_PREFIX", "SCOPES"};
     static const char *const unused[][2] = {
         {"REDIRECT_URI*", "the redirect URI is always the console's address and /sign-in/callback"},
         {"CLAIM_USERINFO*", "the console asks the userinfo endpoint whenever the claim is missing"},
-        {"CLIENT_SECRET_FILE*", "MinIO has no such variable. Use --oidc-client-secret-file"},
+        {"CLIENT_SECRET_FILE*", "MinIO has no such variable. Set CLIENT_SECRET, or " USE_OPTIONS},
         {"VENDOR*", "larder does NOT end the session of a user whom Keycloak has disabled. Use "
                     "'larder key end-sessions'"}};
-    for (size_t i = 0; i < sizeof used / sizeof *used; i++)
-        if (is_setting(provider, name, used[i][0]))
-            return sso_options_get(sso, used[i][1]) ? "an --oidc option overrides it" : NULL;
+    for (size_t i = 0; i < sizeof used / sizeof *used; i++) {
+        const struct openid_variable *variable = find(openid, used[i]);
+        if (variable && variable->name == name)
+            return NULL;
+    }
     for (size_t i = 0; i < sizeof unused / sizeof *unused; i++)
         if (fnmatch(unused[i][0], name, 0) == 0)
             return unused[i][1];
     return "larder has no such setting for the enabled provider";
 }
 
-/* Only the claim that MinIO reads may name any policy, so --oidc-claim does not get that right. */
-static bool set_options(const struct provider *provider, const char *claim, struct sso_options *sso)
+bool minio_openid_apply(struct machine *machine)
 {
-    output_error("MinIO's variables set up single sign-on. At the provider, replace MinIO's "
-                 "redirect URI /oauth_callback with the console's /sign-in/callback");
-    if (!sso_options_get(sso, "oidc-client-secret-file"))
-        sso->client_secret = value_of(provider, "CLIENT_SECRET");
-    return sso_options_default(sso, "oidc-issuer", value_of(provider, "CONFIG_URL")) &&
-           sso_options_default(sso, "oidc-client-id", value_of(provider, "CLIENT_ID")) &&
-           sso_options_default(sso, "oidc-scopes", value_of(provider, "SCOPES")) &&
-           sso_options_default(sso, "oidc-policies", claim ? OIDC_ANY_POLICY : NULL) &&
-           sso_options_default(sso, "oidc-claim", claim);
-}
-
-bool minio_openid_apply(struct machine *machine, bool config_is_pipe)
-{
+    static char any_policy[] = OIDC_ANY_POLICY, *policies[] = {any_policy};
+    const struct minio_openid *openid = &machine->options->minio_openid;
     struct membership *members = machine->members;
     struct sso_options *sso = &machine->sso;
-    const struct buf *variables = &machine->options->minio_openid;
     if (machine->is_new && !machine->token.store[0])
-        members->minio_openid = members->secured && (members->minio_root || variables->len);
-    struct provider provider = {variables, ""};
-    size_t providers = find_providers(variables, &provider);
-    const char *prefix = value_of(&provider, "CLAIM_PREFIX");
-    const char *claim_name = value_of(&provider, "CLAIM_NAME");
-    SCOPED_BUF joined = BUF_INIT;
-    buf_addf(&joined, "%s%s", prefix ? prefix : "", claim_name ? claim_name : "policy");
-    const char *claim = sso_options_get(sso, "oidc-claim") ? NULL : buf_text(&joined), *why;
-    if (sso_options_get(sso, "oidc-issuer"))
-        why = "--oidc-issuer is set";
+        members->minio_openid = members->secured && (members->minio_root || openid->count);
+    const char *why = openid->refusal;
+    if (sso->excludes_variables)
+        why = "an --oidc option other than --oidc-admin and --oidc-ca is set. Remove such options, "
+              "or " USE_OPTIONS;
     else if (!members->minio_openid)
-        why = "release 1.4.0 or later did not create the store with access keys and MinIO's "
-              "variables" USE_OPTIONS;
-    else if (config_is_pipe)
-        why = "--master-config is a pipe" USE_OPTIONS;
-    else if (providers != 1)
-        why = providers ? "larder supports only one provider. Set ENABLE to 'off' for the others"
-                        : "no provider has a CONFIG_URL and is enabled";
-    else
-        why = buf_ok(&joined) ? why_unsupported(&provider, claim) : "out of memory";
-    for (const char *name = NULL; (name = next_name(variables, name));) {
-        const char *reason = why ? why : why_unused(&provider, sso, name);
+        why = "the store was created before release 1.4.0, or without access keys or these "
+              "variables. To use single sign-on, " USE_OPTIONS;
+    else if (sso->in_config)
+        why = "--master-config has an oidc- line or is a pipe. Give a regular file without such "
+              "lines, or " USE_OPTIONS;
+    for (size_t i = 0; i < openid->count; i++) {
+        const char *name = openid->variables[i].name,
+                   *reason = why ? why : why_unused(openid, name);
         if (reason)
             output_error(MINIO_OPENID "%s is ignored, because %s", name, reason);
     }
-    return why || set_options(&provider, claim, sso);
+    if (why)
+        return false;
+    struct openid_variable *scopes = find(openid, "SCOPES");
+    sso->oidc.issuer = value_of(openid, "CONFIG_URL");
+    sso->oidc.client_id = value_of(openid, "CLIENT_ID");
+    sso->oidc.claim = openid->claim;
+    sso->oidc.policies = (struct option_list){policies, 1};
+    if (scopes)
+        sso->oidc.scopes = (struct option_list){&scopes->value, 1}; /* The master splits it. */
+    sso->client_secret = value_of(openid, "CLIENT_SECRET");
+    return true;
+}
+
+void minio_openid_free(struct minio_openid *openid)
+{
+    for (size_t i = 0; i < openid->count; i++)
+        free(openid->variables[i].entry);
+    free(openid->variables);
+    free(openid->claim);
 }

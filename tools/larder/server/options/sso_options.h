@@ -1,44 +1,34 @@
 /*
- * Gives the master its options for single sign-on. Each comes from the command line, or else from
- * --master-config, or else from MinIO's variables (minio_openid.h).
+ * Gives the master its options for single sign-on. They come either from the --oidc options, which
+ * override those in --master-config, or from MinIO's variables (minio_openid.h).
  *
- * These options grant rights, so neither the record nor the roster keeps them. Leaving one out
- * takes the right away, and a machine with outdated options cannot pass them on to the others.
+ * Neither the record nor the roster keeps the options, so a machine cannot pass an outdated
+ * permission on to the others. Leaving an option out withdraws what it granted, but leaving all of
+ * them out lets MinIO's variables apply. An empty --oidc-issuer always turns single sign-on off.
  */
 #ifndef LARDER_TOOLS_SSO_OPTIONS_H
 #define LARDER_TOOLS_SSO_OPTIONS_H
 
-#include <stdbool.h>
-
-#include "common/base/attr.h"
+#include "common/access/oidc_options.h"
 
 struct child;
 struct machine;
-struct option_program;
 
-enum { SSO_OPTIONS_MAX = 16 };
-
+/* The strings belong to the command line's option table, or to `struct minio_openid`. */
 struct sso_options {
-    /* In the order of OIDC_OPTION_SPECS. A list has commas, and an option that is not set is NULL.
-     */
-    char *values[SSO_OPTIONS_MAX];
-    bool is_passed[SSO_OPTIONS_MAX]; /* The master does not find the value in --master-config. */
-    const char *client_secret;       /* The secret in MinIO's variable, if that is used. */
+    struct oidc_options oidc;
+    unsigned given;            /* Bit N is set if row N of OIDC_OPTION_SPECS was given. */
+    bool excludes_variables;   /* An option other than --oidc-admin and --oidc-ca was given. */
+    bool in_config;            /* --master-config has such options too, or is a pipe. */
+    const char *client_secret; /* The secret in MinIO's variable, if that is used. */
 };
 
-/* Copies the options that `program` has just parsed. */
-bool sso_options_take(struct sso_options *sso, const struct option_program *program) MUST_CHECK;
-/* Merges and checks the options, and sets `machine->sso`. Call it after security_decide(). */
+/* Records which options were given. Call it after `program` has parsed them into `sso->oidc`. */
+void sso_options_note_given(struct sso_options *sso, const struct option_program *program);
+/* Chooses and checks the options, and sets `machine->sso`. Call it after security_decide(). */
 bool sso_options_choose(struct machine *machine) MUST_CHECK;
 /* Writes or deletes DIR/minio-client-secret. */
-bool sso_options_prepare(struct machine *machine) MUST_CHECK;
-void sso_options_add(const struct sso_options *sso, struct child *master);
-
-/* Returns the value of an option such as "oidc-issuer", or NULL if it is not set. */
-const char *sso_options_get(const struct sso_options *sso, const char *name);
-/* Sets the option, unless it is set already or `value` is NULL. */
-bool sso_options_default(struct sso_options *sso, const char *name, const char *value) MUST_CHECK;
-/* Frees the values, and leaves all options unset. */
-void sso_options_free(struct sso_options *sso);
+bool sso_options_prepare(const struct machine *machine) MUST_CHECK;
+void sso_options_add(const struct machine *machine, struct child *master);
 
 #endif

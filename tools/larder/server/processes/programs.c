@@ -105,7 +105,7 @@ void programs_master(const struct machine *machine, struct child *child)
     access_keys_add_options(machine, child);
     provisions_add_options(machine, child);
     add_text(child, "webhooks", machine->webhooks);
-    sso_options_add(&machine->sso, child);
+    sso_options_add(machine, child);
     add_text(child, "log-level", options->log_level);
     add_text(child, "access-log", options->access_log);
     if (options->access_log_dir && *options->access_log_dir)
