@@ -241,6 +241,14 @@ class OneMachine(WithIssuer, ServerTest):
         self.sign_in(store, sub="job")
         self.exchange(store, 403, policy="readwrite", groups="readwrite")
 
+    def test_a_master_config_that_is_a_pipe_turns_the_variables_off(self):
+        store = self.store(MINIO_ROOT + self.variables())
+        os.mkfifo(store / "pipe")
+        said = store.run("a", "--master-config", store / "pipe", "--setup-only")
+        self.assertCountEqual(ignored(said), ["CONFIG_URL", "CLIENT_ID", "CLIENT_SECRET"])
+        self.assertIn("is a pipe", said)
+        self.assertFalse((store / "a/minio-client-secret").exists())
+
     def test_variables_that_larder_cannot_follow_leave_single_sign_on_off(self):
         store = self.store(MINIO_ROOT)
         cases = ((self.variables(ROLE_POLICY="readonly"), "ROLE_POLICY is set"),
