@@ -66,14 +66,14 @@ struct config {
     bool founding; /* The store is new and lacks its other machines, so it refuses writes. */
     struct option_list cors;
     struct option_list trusted_proxies;
+    struct oidc_options oidc;
     char *credentials;         /* The path of the credentials file, or NULL. */
     char *previous_secret;     /* The path of the former cluster secret, or NULL. */
     char *secret;              /* The path of the cluster secret, or NULL. */
     char *unready_file;        /* The master is not ready while this exists. It may be NULL. */
     unsigned credentials_role; /* An enum account_source. */
-    struct oidc_options oidc;
-    unsigned access_log;  /* An enum access_log_level. */
-    char *access_log_dir; /* It is never NULL if the access log is on. */
+    unsigned access_log;       /* An enum access_log_level. */
+    char *access_log_dir;      /* It is never NULL if the access log is on. */
     unsigned long long access_log_bytes;
     char *webhooks; /* The path of the file of webhook targets, or NULL. */
     unsigned webhook_backlog, webhook_max_age_ms; /* The limits of each target's queue. */
