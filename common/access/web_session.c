@@ -147,8 +147,8 @@ struct account *web_session_open(struct credentials *credentials, const char *de
     const char *kind = strsep(&audience, " ");
     char *subject = strsep(&audience, " "), *name = strsep(&audience, " "),
          *claimed = strsep(&audience, " ");
-    if (!options || !audience || !*subject || !decode(subject) || !decode(name) ||
-        !decode(audience) || !is_accepted(audience))
+    if (!options || !kind || !audience || !subject || !name || !*subject || !decode(subject) ||
+        !decode(name) || !decode(audience) || !is_accepted(audience))
         return NULL;
     bool is_admin = options->admin && !strcmp(kind, kinds[WEB_ADMIN]);
     bool is_console = is_admin || !strcmp(kind, kinds[WEB_CONSOLE]);

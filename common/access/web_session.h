@@ -34,7 +34,7 @@ enum web_kind {
 };
 
 /* Makes this process accept web identities. Call it before starting threads. */
-void web_session_setup(const struct oidc_options *options);
+void web_session_setup(const struct oidc_options *given);
 
 /* Returns whether the options let a claim name this policy. */
 bool web_session_may_claim(const char *policy) MUST_CHECK;

@@ -69,7 +69,8 @@ bool token_parse(struct token *token, const char *text, struct buf *why)
     jws->header = strsep(&rest, ".");
     jws->payload = strsep(&rest, ".");
     jws->signature = rest;
-    if (!rest || !is_base64url(jws->header) || !is_base64url(jws->payload) || !is_base64url(rest) ||
+    if (!jws->header || !jws->payload || !rest || !is_base64url(jws->header) ||
+        !is_base64url(jws->payload) || !is_base64url(rest) ||
         !(token->header = decode_object(jws->header)) ||
         !(token->claims = decode_object(jws->payload)))
         return fail(why, "it is not a signed JSON Web Token. Opaque and encrypted tokens do not "
