@@ -29,16 +29,23 @@ bool oidc_options_list_has(const struct option_list *list, const char *item)
     return false;
 }
 
-/* Only "%2C" is an escape, because subjects contain other percent signs. */
+/* Returns the next character of a subject in an item, and advances `*at`. Only the characters of
+ * OIDC_ESCAPED are decoded, because subjects contain other percent signs. */
+static char next_character(const char **at)
+{
+    unsigned char byte = 0;
+    bool is_escape = **at == '%' && strnlen(*at, 3) == 3 && hex_decode(&byte, *at + 1, 1) && byte &&
+                     strchr(OIDC_ESCAPED, byte);
+    *at += is_escape ? 3 : 1;
+    return (char)(is_escape ? byte : (*at)[-1]);
+}
+
 const char *oidc_options_policy_for(const char *item, const char *subject)
 {
     const char *end = strrchr(item, '=');
-    for (; end && item < end && *subject; subject++) {
-        bool is_comma = !strncasecmp(item, "%2C", strlen("%2C"));
-        if (*subject != (is_comma ? ',' : *item))
+    while (end && item < end && *subject)
+        if (*subject++ != next_character(&item))
             return NULL;
-        item += is_comma ? strlen("%2C") : 1;
-    }
     return item == end && !*subject ? end + 1 : NULL;
 }
 
@@ -88,21 +95,30 @@ static bool check_issuer(char *url, struct buf *why)
     return true;
 }
 
+/* A subject cannot have a plain '=', because the list's commas would then split a name such as
+ * "CN=a,OU=b" into two valid items. */
 static bool check_grants(const struct oidc_options *options, struct buf *why)
 {
     for (size_t i = 0; i < options->policies.count; i++) {
         const char *name = options->policies.items[i], *fault = account_text_check_name(name);
+        if (!fault && strchr(name, '*') && strcmp(name, OIDC_ANY_POLICY) != 0)
+            fault = "'*' works only alone, and not as a part of a name";
         if (fault) {
-            buf_addf(why, "--oidc-policies: '%s' cannot be a policy: %s", name, fault);
+            buf_addf(why,
+                     "--oidc-policies: '%s' cannot be a policy: %s. The claim must have the exact "
+                     "name of a policy",
+                     name, fault);
             return false;
         }
     }
     for (size_t i = 0; i < options->subjects.count; i++) {
-        const char *item = options->subjects.items[i], *equals = strrchr(item, '=');
-        if (!equals || equals == item || account_text_check_name(equals + 1)) {
+        const char *item = options->subjects.items[i], *end = item + strcspn(item, OIDC_ESCAPED);
+        if (*end != '=' || end == item || strchr(end + 1, '=') ||
+            account_text_check_name(end + 1)) {
             buf_addf(why,
-                     "--oidc-subject: '%s' is not SUBJECT=POLICY. For several policies, repeat "
-                     "the subject; write a comma in a subject as %%2C",
+                     "--oidc-subject: '%s' is not SUBJECT=POLICY. For several policies, repeat the "
+                     "subject. A subject must be exact, without wildcards; in it, write ',' as "
+                     "%%2C, '=' as %%3D and '*' as %%2A",
                      item);
             return false;
         }

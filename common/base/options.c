@@ -298,6 +298,12 @@ static char *clean_value(const struct option_program *program, const struct opti
     char *comment = find_comment(value);
     if (!comment)
         return value;
+    if (option->argument && strcmp(option->argument, "VALUE") == 0) {
+        (void)bad_value(program, where, value,
+                        "may include a comment; put the comment on a line of its own, or put the "
+                        "value in quotes");
+        return NULL;
+    }
     *comment = 0;
     return text_trim(value);
 }

@@ -8,7 +8,8 @@
  *
  * A '#' starts a comment at the beginning of a line, or after white space. To put a
  * comment after a directory name, quote the name. Otherwise the comment counts as part of the name,
- * and the line is refused unless a directory of that name exists.
+ * and the line is refused unless a directory of that name exists. An option whose placeholder is
+ * VALUE takes any text, so it also needs quotes before a comment.
  *
  * The parser keeps global state, so use it only at startup, before other threads exist.
  */

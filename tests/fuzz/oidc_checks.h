@@ -157,16 +157,18 @@ static inline bool check_subject(const char *text)
     const char *policy = oidc_options_policy_for(buf_text(&item), subject);
     if (policy) {
         check(policy - 1 == strrchr(item.data, '='), "the policy follows the last '='");
-        check(strchr(subject, ',') || (policy == item.data + strlen(subject) + 1 &&
-                                       !strncmp(item.data, subject, strlen(subject))),
-              "a subject without a comma matches only itself");
+        check(strpbrk(subject, ",=*") || (policy == item.data + strlen(subject) + 1 &&
+                                          !strncmp(item.data, subject, strlen(subject))),
+              "a subject that needs no escape matches only itself");
     }
     for (const char *at = subject; *at; at++)
-        buf_add(&own, *at == ',' ? "%2C" : at, *at == ',' ? 3 : 1);
+        buf_addf(&own, strchr(",=*", *at) ? "%%%02X" : "%c", *at);
     buf_adds(&own, "=policy");
     const char *own_policy = oidc_options_policy_for(own.data, subject);
-    check(strcasestr(subject, "%2C") ? !own_policy : own_policy && !strcmp(own_policy, "policy"),
-          "an item matches its subject, but %2C always stands for a comma");
+    bool has_escape =
+        strcasestr(subject, "%2C") || strcasestr(subject, "%3D") || strcasestr(subject, "%2A");
+    check(has_escape ? !own_policy : own_policy && !strcmp(own_policy, "policy"),
+          "an item matches its subject, but an escape always stands for its character");
     check(!*subject || !oidc_options_policy_for(own.data, subject + 1),
           "the end of a subject does not match");
     return policy != NULL;

@@ -40,11 +40,30 @@ class Grants(WebIdentityTest):
 
     def test_subjects(self):
         job = "repo:org/app:ref:refs/heads/main"
-        self.serve("--oidc-subject", f"{job}=readonly,{job}=writeonly,cn=ann%2Cou=staff=readonly")
+        self.serve("--oidc-subject", f"{job}=readonly,{job}=writeonly,cn%3Dann%2Cou%3dstaff=readonly")
         self.assertEqual(self.abilities(self.session(sub=job, groups=None)), "rw")
         self.assertEqual(self.abilities(self.session(sub="cn=ann,ou=staff")), "r")
         for subject in (job + "2", job[:-1], job.upper(), "cn", "cn=ann", "cn=ann%2Cou=staff", "*"):
             self.unmatched(self.token(sub=subject, groups=["readwrite", "readonly", job]))
+
+    def test_ambiguous_grants_are_refused_at_the_start(self):
+        for line, advice in (("oidc-admin = Team #1", "put the value in quotes"),
+                             ("oidc-subject = CN=bob,OU=x=readwrite", "'=' as %3D"),
+                             ("oidc-subject = repo:acme/*=readwrite", "without wildcards"),
+                             ("oidc-policies = photo-*", "works only alone")):
+            done = subprocess.run([BIN + "/larder-master", "--db", "/nonexistent/index", *self.security,
+                                   *self.issuer.options("--config", file_with(line + "\n"))],
+                                  capture_output=True, text=True, timeout=60 * SLOW)
+            self.assertEqual(done.returncode, 2, done)
+            self.assertIn(advice, done.stderr)
+
+    def test_a_refusal_says_what_is_missing(self):
+        self.serve("--oidc-policies", "absent")
+        for groups, cause in ((None, "there is no claim 'groups'"),
+                              (["absent"], "the policy 'absent', which does not exist")):
+            self.sts_refused(self.exchange(self.token(groups=groups)), 403, "AccessDenied", cause)
+        response = self.exchange(self.token(groups=["Büro\u0085\uffff"]))
+        self.assertIn("groups=['Büro?????']", text(response, "Error/Message"))
 
     def test_a_subject_with_a_missing_policy(self):
         self.serve("--oidc-subject", "job=readwrite,job=limits")
