@@ -30,7 +30,7 @@ void oidc_show(struct worker *worker, struct http_request *req)
     }
     if (!issuer_discovery(master->issuer, &discovery)) {
         if (!issuer_add_problem(master->issuer, &error))
-            buf_adds(&error, "the issuer has not responded yet");
+            buf_adds(&error, "the issuer has not responded yet. Try again in a moment");
     } else if (!*discovery.authorization_url || !*discovery.token_url) {
         buf_adds(&error, options->client_id ? "the issuer has no endpoints for signing in"
                                             : "the master has no --oidc-client-id");
@@ -82,8 +82,7 @@ static void exchanged(void *arg, enum exchange_result result)
     if (!result) {
         send_key(signing_in->req, &signing_in->exchange);
     } else {
-        /* Anyone can send a junk code, so only the refusal of a real token is logged by default. */
-        log_event(signing_in->exchange.parsed.claims ? LOG_INFO : LOG_DEBUG, "oidc",
+        log_event(signing_in->exchange.is_bad_code ? LOG_DEBUG : LOG_INFO, "oidc",
                   "request=%s event=sign-in-refused error=\"%s\"", http_request_id(signing_in->req),
                   why);
         http_reply_status(signing_in->req,

@@ -92,6 +92,7 @@ enum exchange_result code_flow_redeem(struct exchange *exchange)
         return EXCHANGE_NO_ISSUER;
     }
     SCOPED_JSON *tokens = request_tokens(exchange, &discovery, &status);
+    exchange->is_bad_code = status == 400;
     if (!tokens)
         return status / 100 == 4 ? EXCHANGE_REFUSED : EXCHANGE_NO_ISSUER;
     if (!token_parse(&exchange->parsed, string_member(tokens, "id_token"), &exchange->why))

@@ -55,15 +55,19 @@ static void fail(struct exchange *exchange, enum exchange_result result, const c
 struct claimed {
     struct buf policies; /* The names are separated by commas. */
     size_t count;
+    char missing[POLICY_NAME_MAX +
+                 1]; /* A name that --oidc-policies lists, but that has no policy. */
 };
 
-static void claim_policy(struct claimed *claimed, struct credentials *credentials, const char *name)
+static void claim_policy(struct claimed *claimed, const struct exchange *exchange, const char *name)
 {
     if (claimed->count > POLICIES_ATTACHED_MAX || !web_session_may_claim(name) ||
-        !credentials_have_policy(credentials, name) ||
         policy_list_has(buf_text(&claimed->policies), name))
         return;
-    buf_addf(&claimed->policies, "%s%s", claimed->count++ ? "," : "", name);
+    if (credentials_have_policy(exchange->worker->master->credentials, name))
+        buf_addf(&claimed->policies, "%s%s", claimed->count++ ? "," : "", name);
+    else if (oidc_options_list_has(&options_of(exchange)->policies, name))
+        (void)snprintf(claimed->missing, sizeof claimed->missing, "%s", name);
 }
 
 /* MinIO's users list several policies in one string. Other groups may have commas in their names,
@@ -71,7 +75,6 @@ static void claim_policy(struct claimed *claimed, struct credentials *credential
 static void claim_policies(struct claimed *claimed, const struct exchange *exchange,
                            const struct json *claim)
 {
-    struct credentials *credentials = exchange->worker->master->credentials;
     SCOPED_BUF names = BUF_INIT;
     bool splits = oidc_options_list_has(&options_of(exchange)->policies, OIDC_ANY_POLICY);
     for (size_t i = 0; i < (json_is_list(claim) ? json_count(claim) : 1); i++) {
@@ -80,7 +83,7 @@ static void claim_policies(struct claimed *claimed, const struct exchange *excha
         buf_adds(&names, value ? value : "");
         claimed->policies.failed |= !buf_ok(&names);
         for (char *rest = names.len ? names.data : NULL; rest;)
-            claim_policy(claimed, credentials,
+            claim_policy(claimed, exchange,
                          splits ? text_trim(strsep(&rest, ",")) : strsep(&rest, ""));
     }
 }
@@ -91,19 +94,24 @@ static const char *name_in(const struct json *claims)
     return *name ? name : string_member(claims, "email");
 }
 
-static void refuse_without_policy(struct exchange *exchange)
+static void refuse_without_policy(struct exchange *exchange, bool has_claim, const char *listed)
 {
-    const char *missing =
+    const struct oidc_options *options = options_of(exchange);
+    const char *mapped =
         web_session_missing_policy(exchange->worker->master->credentials, exchange->subject);
-    if (missing)
-        buf_addf(&exchange->why,
-                 "--oidc-subject gives the subject the policy '%s', which does not exist. An admin "
-                 "can create it with 'larder key policy set'",
-                 missing);
-    else
-        buf_adds(&exchange->why,
-                 "neither the claim (--oidc-claim) nor the subject gives a valid policy. An admin "
-                 "can grant one with --oidc-policies or --oidc-subject");
+    struct buf *why = &exchange->why;
+    if (mapped || *listed) {
+        buf_addf(why,
+                 "%s grants the policy '%s', which does not exist. An admin can create it with "
+                 "'larder key policy set'",
+                 mapped ? "--oidc-subject" : "--oidc-policies", mapped ? mapped : listed);
+    } else {
+        buf_addf(why,
+                 "%s '%s' (--oidc-claim)%s, and the subject has no valid policy. An admin can "
+                 "grant access with --oidc-policies%s or --oidc-subject",
+                 has_claim ? "the claim" : "there is no claim", oidc_options_claim(options),
+                 has_claim ? " gives no valid policy" : "", exchange->code ? ", --oidc-admin" : "");
+    }
     fail(exchange, EXCHANGE_REFUSED, "");
 }
 
@@ -156,7 +164,7 @@ static void grant(void *arg)
              "the store has no sign-in secret yet. The leader creates that secret as soon as it "
              "has --oidc-issuer and can write; see 'larder status'");
     else if (!is_admin && !account_policy(exchange->identity, 0))
-        refuse_without_policy(exchange);
+        refuse_without_policy(exchange, claim != NULL, claimed.missing);
     else
         issue(exchange, description.data);
 }

@@ -36,7 +36,8 @@ struct exchange {
     void (*done)(void *arg, enum exchange_result result);
     void *arg;
 
-    struct buf why; /* After a failure, this is a sentence of printable ASCII. */
+    struct buf why;   /* After a failure, this is a sentence that is safe in a log. */
+    bool is_bad_code; /* The issuer has refused the code itself, which anyone can provoke. */
     /* These are set after EXCHANGE_OK. `name` is "" if the token has none. */
     struct account *identity;
     const char *issuer, *audience, *subject, *name;

@@ -6,6 +6,7 @@
 
 #include "common/base/json.h"
 #include "common/base/log.h"
+#include "common/base/text.h"
 #include "master/config.h"
 #include "master/context.h"
 #include "master/index/clock.h"
@@ -35,11 +36,16 @@ struct issuer {
 
 void issuer_clean_text(struct buf *text)
 {
-    for (size_t i = 0; i < text->len; i++)
-        if (text->data[i] == '"')
-            text->data[i] = '\'';
-        else if (text->data[i] < ' ' || text->data[i] > '~')
-            text->data[i] = '?';
+    for (size_t i = 0, len; i < text->len; i += len) {
+        unsigned char *at = (unsigned char *)text->data + i;
+        len = text_utf8(at, text->len - i);
+        bool is_control = *at < ' ' || *at == 0x7f || (len == 2 && at[0] == 0xc2 && at[1] < 0xa0);
+        bool is_noncharacter = len == 3 && at[0] == 0xef && at[1] == 0xbf && at[2] >= 0xbe;
+        if (!len || is_control || is_noncharacter || *at == '"') {
+            *at = *at == '"' ? '\'' : '?';
+            len = 1;
+        }
+    }
 }
 
 /* --- Fetching --- */

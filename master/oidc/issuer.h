@@ -39,7 +39,8 @@ bool issuer_refresh(struct issuer *issuer, struct issuer_wait *wait) MUST_CHECK;
  * cannot delay a fetch. */
 struct issuer_client *issuer_code_client(struct issuer *issuer);
 
-/* Replaces the bytes that are not printable ASCII, because a token or an issuer may send any. */
+/* Replaces the bytes that are not safe in a log or in XML, because a token or an issuer may send
+ * any. */
 void issuer_clean_text(struct buf *text);
 
 #endif

@@ -9,7 +9,7 @@
 /* Other types, such as that of a logout token, do not stand for a sign-in. */
 #define TYPES "JWT|JOSE|at+jwt|application/jwt|application/at+jwt"
 
-enum { AHEAD_MAX_S = 300, VALUE_SHOWN = 200, NAMES_SHOWN = 200 };
+enum { AHEAD_MAX_S = 300, VALUE_SHOWN = 500, NAMES_SHOWN = 200 };
 #define TIME_MAX_S 253402300799.0 /* The end of the year 9999. */
 
 static bool fail(struct buf *why, const char *text)
@@ -73,8 +73,9 @@ bool token_parse(struct token *token, const char *text, struct buf *why)
         !is_base64url(jws->payload) || !is_base64url(rest) ||
         !(token->header = decode_object(jws->header)) ||
         !(token->claims = decode_object(jws->payload)))
-        return fail(why, "it is not a signed JSON Web Token. Opaque and encrypted tokens do not "
-                         "work, so send the ID token");
+        return fail(why,
+                    "it is not a signed JSON Web Token. Send the token on one line, without quotes "
+                    "or 'Bearer'. If it is opaque or encrypted, send the ID token instead");
     return check_header(token, why);
 }
 

@@ -281,6 +281,8 @@ static void show_issuer_error(struct visit *visit)
     (void)visit_parameter(visit, "error_description", description, sizeof description);
     buf_addf(&reason, "the issuer responded with '%s'%s%s", error, *description ? ": " : "",
              description);
+    if (!strcmp(error, "invalid_scope"))
+        buf_adds(&reason, ". An admin can choose the scopes with --oidc-scopes");
     fail(visit, 403, buf_text(&reason));
 }
 
