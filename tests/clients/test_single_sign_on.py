@@ -189,7 +189,7 @@ class PeopleTest(SiteTest, BrowserCase):
 
     def test_a_person_without_a_grant_sees_the_claims(self):
         """The group `readwrite` has the name of a policy, but --oidc-policies does not list it."""
-        self.sign_on("eve", "Single sign-on failed: neither the claim")
+        self.sign_on("eve", "Single sign-on failed: the claim 'groups' (--oidc-claim) gives no valid policy")
         for word in "from userinfo", "groups=['staff','readwrite']", "aud='console'":
             self.assertIn(word, self.text())
         self.expect_signed_out()

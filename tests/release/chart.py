@@ -79,7 +79,7 @@ def templates():
 def single_sign_on_templates():
     plain, issuer = "existingSecret=a,tls.existingSecret=b,", "oidc.issuer=https://id.example/a,"
     details = ("oidc.clientId=console,oidc.existingSecret=client,oidc.audiences={a,b},oidc.claim=realm.roles,"
-               "oidc.policies={*},oidc.subjects={system:a=read,b=c=write},oidc.admin=Store admins,"
+               "oidc.policies={*},oidc.subjects={system:a=read,b%3Dc=write},oidc.admin=Store admins,"
                "oidc.scopes={email,roles},oidc.ca.configMap=roots,oidc.ca.key=root.pem")
     without = render(plain + "oidc=null").stdout
     assert "StatefulSet" in without and "oidc" not in without, without
@@ -102,7 +102,7 @@ def single_sign_on_templates():
         assert name in source.values() and source["items"] == [{"key": key, "path": file}], source
     assert options == {"--oidc-issuer": "https://id.example/a", "--oidc-client-id": "console",
                        "--oidc-audience": "a,b", "--oidc-claim": "realm.roles", "--oidc-policies": "*",
-                       "--oidc-subject": "system:a=read,b=c=write", "--oidc-admin": "Store admins",
+                       "--oidc-subject": "system:a=read,b%3Dc=write", "--oidc-admin": "Store admins",
                        "--oidc-scopes": "email,roles"}, options
     options, mounts = pod_with(issuer + "oidc.audiences={a},oidc.ca=null")
     assert list(options) == ["--oidc-audience", "--oidc-issuer"], options

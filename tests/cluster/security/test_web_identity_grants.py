@@ -1,11 +1,12 @@
 """What a session from an OpenID Connect token may do, and what ends it."""
 import base64
 import pathlib
+import subprocess
 
 import access_logs
-from access import Secret, basic
+from access import Secret, basic, file_with
 from clocks import Clock
-from harness import SLOW, fetch, poll
+from harness import BIN, SLOW, fetch, poll
 from issuer import CLIENT_SECRET, assume
 from mc_admin import call
 from s3 import PART, S3, b64, text

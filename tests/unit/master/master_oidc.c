@@ -82,7 +82,7 @@ END_TEST
 
 START_TEST(changed_subjects)
 {
-    vary(check_subject, "cn=ann%2Cou=staff=readonly\ncn=ann,ou=staff", ROUNDS);
+    vary(check_subject, "cn%3Dann%2Cou%3Dstaff=readonly\ncn=ann,ou=staff", ROUNDS);
     vary(check_subject, "system:serviceaccount:a:b=readonly\nsystem:serviceaccount:a:b", ROUNDS);
 }
 END_TEST
