@@ -9,8 +9,8 @@ struct buf;
 
 #define OIDC_DISCOVERY  "/.well-known/openid-configuration"
 #define OIDC_ANY_POLICY "*"
-#define OIDC_ESCAPED    ",=*" /* In --oidc-subject, a subject has these characters percent-encoded. \
-                               */
+/* In --oidc-subject, a subject has these characters percent-encoded. */
+#define OIDC_ESCAPED ",=*"
 
 enum { OIDC_SUBJECT_MAX = 255, OIDC_CLIENT_SECRET_MAX = 4096, OIDC_URL_SIZE = 1024 };
 

@@ -179,7 +179,8 @@ class OneMachine(WithIssuer, ServerTest):
         store.env = ROOT
         for more, message in ((["--oidc-issuer", "http://127.0.0.1:1"], "--oidc-issuer"),
                               (["--oidc-client-id="], "--oidc-client-id"),
-                              (["--oidc-client-secret-file", "absent"], "-secret-file: there is no such file"),
+                              (["--oidc-client-secret-file", "absent"],
+                               "--oidc-client-secret-file: there is no such file"),
                               (["--oidc-ca", "absent"], "absent"),
                               (["--oidc-subject", "job"], "--oidc-subject"),
                               (["--oidc-scopes", "profile", "email"], "would become a new disk")):
