@@ -322,6 +322,8 @@ static enum status merge_accounts(struct merge *merge, const struct buf *content
     if (merge->source != SOURCE_SEPARATE)
         account_links_remove_children(table, NULL);
     if (replaces_table(merge)) {
+        if (account_table_line(table, WEB_SECRET_ENTRY))
+            account_table_set(table, WEB_SECRET_ENTRY, NULL);
         table->revision = table->horizon = merge->stamp.revision;
         table->changed = table->follows_mirror = true;
     }

@@ -8,8 +8,9 @@
  * A master applies the same rules to its own file in memory. An edit is therefore in force on that
  * master even while it cannot be stored.
  *
- * No file sets or removes the sign-in secret (web_session.h), because an old file could otherwise
- * revive sessions that have been ended.
+ * No file sets the sign-in secret (web_session.h), because an old file could otherwise revive
+ * sessions that have been ended. A mirror that replaces the table removes that secret, because the
+ * table may have missed the end of its sessions too.
  */
 #ifndef LARDER_COMMON_ACCOUNT_MERGE_H
 #define LARDER_COMMON_ACCOUNT_MERGE_H

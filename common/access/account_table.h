@@ -47,7 +47,7 @@ struct account_table {
     struct account_entry *first, *last;
     void *tree;          /* The entries by name. */
     bool changed;        /* The table differs from its stored form. */
-    bool follows_mirror; /* The changes have only caught up with a mirror. */
+    bool follows_mirror; /* The changes leave the table provisional. */
     bool is_doubtful;    /* The table may be outdated, so a mirror may know better. */
     /* If this is not 0, the table is full. A file can then only shrink it, and the stored form
      * forgets removals until it has at most this size. */
@@ -63,8 +63,8 @@ bool account_table_parse(struct account_table *table, const char *text) MUST_CHE
 void account_table_commit(struct account_table *table, uint64_t now_ms, struct buf *out);
 void account_table_free(struct account_table *table); /* Leaves an empty table. */
 
-/* Returns true if the table is empty, or has been restored from a mirror and not changed since. A
- * newer mirror may then replace it. */
+/* Returns true if the table is empty, or has been restored from a mirror and no access key or
+ * policy has changed since. A newer mirror may then replace it. */
 bool account_table_is_provisional(const struct account_table *table) MUST_CHECK;
 
 struct account_entry *account_table_find(const struct account_table *table, const char *name);

@@ -34,10 +34,10 @@ enum status sign_in_secret_replace(void *arg, struct account_table *table, struc
                           : "the master has no --oidc-issuer, so it has no such sessions");
         return ST_CONDITION;
     }
-    /* Keep a provisional table provisional, so that a newer mirror can still replace it. */
+    /* A provisional table keeps its revision, so that a newer mirror can still replace it. */
     table->follows_mirror = account_table_is_provisional(table) && table->revision;
     if (table->follows_mirror)
-        table->horizon = table->revision;
+        table->revision = table->horizon;
     return web_session_replace_secret(table) ? ST_OK : ST_NO_MEMORY;
 }
 

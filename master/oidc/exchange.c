@@ -155,7 +155,7 @@ static void grant(void *arg)
         exchange->identity = web_session_open(credentials, description.data);
     buf_free(&claimed.policies);
 
-    if (incomplete && !(is_admin && exchange->identity))
+    if (incomplete)
         fail(exchange, EXCHANGE_NOT_READY, incomplete);
     else if (claimed.count > POLICIES_ATTACHED_MAX)
         fail(exchange, EXCHANGE_TOO_LARGE, "the claim names more than 32 policies. Combine them");

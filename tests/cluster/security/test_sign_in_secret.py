@@ -9,6 +9,8 @@ from s3 import b64
 from s3_stores import ROOT
 from web_identity import GRANTS, ConsoleClient, WebIdentityTest
 
+EDIT = "typed secret-of-typed read\n#revision=1000 1"  # A stamp with a digest marks the line as an edit.
+
 
 def mirror(revision, name):
     return f"{ROOT[0]} {ROOT[1]} keys\n{name} secret-of-{name} read\n#revision={revision}\n"
@@ -27,11 +29,16 @@ class SignInSecret(WebIdentityTest):
         return poll("the store has a sign-in secret", 60 * SLOW,
                     lambda: [line for line in self.merge(content).splitlines() if "sign-in#" in line])[0]
 
-    def test_a_newer_mirror_replaces_restored_access_keys_but_not_the_secret(self):
+    def serve_restored(self):
+        """Starts a store whose access keys come from a mirror, and returns that mirror."""
         older = mirror(1000, "removed")
         self.security = ["--credentials", file_with(older), "--credentials-role", "mirror",
                          *self.secret.options]
         self.serve(*GRANTS)
+        return older
+
+    def test_a_newer_mirror_replaces_restored_access_keys_but_not_the_secret(self):
+        older = self.serve_restored()
         outdated = self.secret_line(older)
         session = self.session()
         self.key("end-sessions")
@@ -40,6 +47,19 @@ class SignInSecret(WebIdentityTest):
         self.assertNotIn("secret-of-removed", stored)
         self.ended(session)
         self.assertEqual(self.abilities(self.session()), "rw")
+
+    def test_a_table_that_was_outdated_ends_its_sessions(self):
+        older = self.serve_restored()
+        self.secret_line(older)
+        session = self.session()
+        self.merge(mirror(2000, "added"))
+        self.ended(session)
+
+    def test_the_secret_does_not_make_offline_edits_conflict(self):
+        older = self.serve_restored()
+        self.secret_line(older)
+        self.key("end-sessions")
+        self.assertIn("secret-of-typed", self.merge(older.replace("#revision=1000", EDIT)))
 
     def test_a_copy_of_its_line_in_the_file_keeps_no_session_alive(self):
         self.serve(*GRANTS)

@@ -8,6 +8,7 @@
 #include "common/access/account_stamp.h"
 #include "common/access/credentials.h"
 #include "common/access/secret_cipher.h"
+#include "common/access/web_session.h"
 #include "common/base/file_writers.h"
 #include "common/base/text.h"
 #include "common/format/network/url.h"
@@ -54,7 +55,7 @@ static void rewrite_account(void *arg, const struct account_line *given)
     rewrite->number++;
     if (stored)
         buf_addf(&rewrite->out, "%s\n", is_same ? line : stored);
-    if (!is_same)
+    if (!is_same && strcmp(name, WEB_SECRET_ENTRY) != 0)
         note_undone(rewrite->mirror, name);
 }
 
