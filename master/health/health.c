@@ -14,7 +14,6 @@
 #include <unistd.h>
 
 #include "common/access/credentials.h"
-#include "common/access/web_session.h"
 #include "common/base/options.h"
 #include "common/format/iso_time.h"
 #include "common/http/http_tls.h"
@@ -27,7 +26,6 @@
 #include "master/index/clock.h"
 #include "master/index/index.h"
 #include "master/index/trust.h"
-#include "master/oidc/issuer.h"
 #include "master/repair/census/census.h"
 #include "master/shards/view.h"
 #include "master/volumes/disks.h"
@@ -922,24 +920,6 @@ static void check_accounts(const struct master *master, struct health *health)
                    "apply only here");
 }
 
-/* A missing secret is reported only if no other problem explains it. */
-static void check_issuer(const struct master *master, struct health *health)
-{
-    enum { SECRET_GRACE_MS = 10000 };
-    SCOPED_BUF why = BUF_INIT;
-    if (master->issuer && issuer_add_problem(master->issuer, &why))
-        health_add(health, HEALTH_WARNING,
-                   "Check the issuer, and --oidc-issuer and --oidc-ca. Access keys and existing "
-                   "sessions keep working",
-                   "the OpenID Connect issuer cannot be used: %s", buf_text(&why));
-    if (master->issuer && loop_now_ms() > master->started_ms + SECRET_GRACE_MS && !health->count &&
-        !web_session_has_secret(master->credentials))
-        health_add(health, HEALTH_WARNING,
-                   "Give every master --oidc-issuer. If the leader has it, find "
-                   "'sign-in-secret-delayed' in its log",
-                   "single sign-on does not work, because the store has no sign-in secret");
-}
-
 static void check_reloads(const struct master *master, struct health *health)
 {
     static const char advice[] = "Find the cause in the master's log, and correct the file";
@@ -1016,7 +996,7 @@ void health_of_master(struct master *master, struct health *health)
     check_standby(master->cluster, health);
     check_accounts(master, health);
     check_reloads(master, health);
-    check_issuer(master, health);
+    health_of_issuer(master, health);
     check_clock(master, health);
     health_of_webhooks(master, &view, health);
 }

@@ -51,6 +51,10 @@ void health_of_webhooks(struct master *master UNUSED, const struct shard_view *v
 {
 }
 
+void health_of_issuer(const struct master *master UNUSED, struct health *health UNUSED)
+{
+}
+
 void health_of_sickness(struct master *master UNUSED, struct health *health UNUSED)
 {
 }
