@@ -55,8 +55,8 @@ static void fail(struct exchange *exchange, enum exchange_result result, const c
 struct claimed {
     struct buf policies; /* The names are separated by commas. */
     size_t count;
-    char missing[POLICY_NAME_MAX +
-                 1]; /* A name that --oidc-policies lists, but that has no policy. */
+    /* A name that --oidc-policies lists, but that has no policy. */
+    char missing[POLICY_NAME_MAX + 1];
 };
 
 static void claim_policy(struct claimed *claimed, const struct exchange *exchange, const char *name)
