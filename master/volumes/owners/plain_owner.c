@@ -88,9 +88,10 @@ struct plain_owner {
     struct buf text;     /* The content of the owner file when it was last read. */
     uint64_t changed_ms; /* When `text` last changed (loop_now_ms()). */
     uint64_t sent_ms, read_ms, due_ms, claimed_ms;
-    bool slow_read;     /* The last read of the owner file took longer than FRESH_MS. */
-    bool leaves;        /* The release deletes the owner file. */
-    struct owner owner; /* The owner that this master writes. */
+    bool slow_read;          /* The last read of the owner file took longer than FRESH_MS. */
+    bool leaves;             /* The release deletes the owner file. */
+    unsigned released_shard; /* The shard whose owner file is being released. */
+    struct owner owner;      /* The owner that this master writes. */
     unsigned count;
     struct buf body;                /* The body of the PUT in progress. */
     struct http_call *release_call; /* The request that releases the volume, or NULL. */
@@ -171,6 +172,20 @@ static void reset(struct plain_owner *plain)
     plain_shards_free(&plain->shards);
 }
 
+static void read_for_release(struct plain_owner *plain);
+
+/* Deletes the owner file of this shard, which has left the store. The remaining shards delete it
+ * too, but this shard may have written it once more before it learnt that it had left. */
+static void release_after_leaving(struct plain_owner *plain)
+{
+    if (plain->shard <= 1 || !plain->written || plain->release_call)
+        return;
+    plain->leftovers = 0;
+    plain->leaves = true;
+    plain->released_shard = plain->shard;
+    read_for_release(plain);
+}
+
 struct http_call *
 plain_owner_request(struct plain_owner *plain, const char *address, const char *id,
                     void (*done)(void *arg, struct http_call *call, enum status st), void *arg)
@@ -179,6 +194,8 @@ plain_owner_request(struct plain_owner *plain, const char *address, const char *
     const struct master *master = plain->worker->master;
     unsigned shard = shards_self(master->shards);
     bool sharded = shards_active(master->shards);
+    if (!shard && !strcmp(plain->address, address))
+        release_after_leaving(plain);
     if (strcmp(plain->address, address) != 0 || plain->shard != shard) {
         plain->shard = shard;
         (void)snprintf(plain->address, sizeof plain->address, "%s", address);
@@ -448,8 +465,6 @@ static void released(void *arg, struct http_call *call, enum status st)
                   st == ST_UNAVAILABLE ? "no response" : status_text(st ? st : ST_PEER));
 }
 
-static void read_for_release(struct plain_owner *plain);
-
 /* Releases the volume, unless another master has claimed it since the previous read. */
 static void release_if_ours(void *arg, struct http_call *call, enum status st)
 {
@@ -468,7 +483,7 @@ static void release_if_ours(void *arg, struct http_call *call, enum status st)
     if (owner_parse(&found, text) && strcmp(found.epoch.id, plain->owner.epoch.id) != 0 &&
         strcmp(text, buf_text(&plain->text)) != 0)
         return;
-    owner_file(plain->shard, file);
+    owner_file(plain->released_shard, file);
     if (!note_content(plain, text, len))
         read_for_release(plain);
     else if (plain->leaves || status == 200)
@@ -479,7 +494,7 @@ static void release_if_ours(void *arg, struct http_call *call, enum status st)
 static void read_for_release(struct plain_owner *plain)
 {
     char file[OWNER_FILE_SIZE];
-    owner_file(plain->shard, file);
+    owner_file(plain->released_shard, file);
     plain->release_call = start(plain, "GET", plain->address, file, release_if_ours, plain);
 }
 
@@ -500,6 +515,7 @@ void plain_owner_end(struct plain_owner *plain, bool leaves)
         plain->leftovers = 1; /* Only OWNER_LIST_FILE. */
     plain->step = HEALTH;
     plain->leaves = leaves;
+    plain->released_shard = plain->shard;
     (void)snprintf(plain->owner.master, sizeof plain->owner.master, OWNER_RELEASED);
     read_for_release(plain);
 }

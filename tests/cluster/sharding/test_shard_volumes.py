@@ -299,6 +299,21 @@ class SharedVolumesTest(ShardsTest):
 class SharedPlainVolumesTest(SharedVolumesTest):
     nginx = True
 
+    def test_a_leaving_shard_deletes_its_owner_file_too(self):
+        """Its last write may arrive after the other shard's deletion."""
+        c = self.store(start=False)
+        conf, log = (pathlib.Path(c.path("volume1.nginx", name)) for name in ("nginx.conf", "requests"))
+        conf.write_text(conf.read_text().replace("access_log off", f"access_log {log}"))
+        c.volumes[0].start()
+        c.start_master()
+        second = c.join()
+        self.writes(c, second)
+        self.lists(c.volumes[0], 1, 2)
+        c.remove(second)
+        poll("both shards have deleted it", 20 * SLOW,
+             lambda: log.read_text().count("DELETE /.larder/owner.2 ") >= 2)
+        poll("its owner is gone", 20 * SLOW, lambda: owner_files(c.volumes[0]) == ["owner"])
+
     def test_no_join_where_only_the_first_owner_is_allowed(self):
         c = self.store(start=False)
         conf = pathlib.Path(c.path("volume1.nginx", "nginx.conf"))
