@@ -321,7 +321,8 @@ wait
 suite counted ci-sanitized san-address,undefined cluster sanitized
 start suite counted cluster-installed release cluster "${unsanitized[@]}"
 # These files have the most concurrency. `make tsan` runs all of them.
-start suite one tsan-cluster san-thread cluster test_06_overwrite test_07_crash test_shard_lists
+start suite one tsan-cluster san-thread cluster test_06_overwrite test_07_crash test_shard_lists \
+    test_web_identity_issuer test_web_identity_sign_in
 start suite counted clients release clients
 wait
 TEST_CODED=1 start suite counted coded-s3 release cluster s3_api versions
