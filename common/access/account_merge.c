@@ -103,6 +103,10 @@ static void import_absence(const struct merge *merge, struct account_entry *entr
 {
     if (merge->source != SOURCE_IMPORT || !entry->was_listed)
         return;
+    if (web_session_relies_on(merge->table, entry->name)) {
+        refuse(merge, entry->name);
+        return;
+    }
     if (entry->line && account_line_digest(entry->line, ACCOUNT_LINE) == entry->imported)
         entry->imported = 0;
     entry->was_listed = false;
@@ -185,8 +189,10 @@ static void mirror_absence(const struct merge *merge, const struct account_entry
         return;
     bool is_edit =
         merge->rules == RULES_EDITS && account_stamp_has(&merge->stamp, entry->line, ACCOUNT_NAME);
-    if (is_edit ? has_seen_secret(merge, entry->line)
-                : merge->rules == RULES_REVISIONS && !has_changed_since_stamp(merge, entry->name))
+    bool applies =
+        is_edit ? has_seen_secret(merge, entry->line)
+                : merge->rules == RULES_REVISIONS && !has_changed_since_stamp(merge, entry->name);
+    if (applies && !web_session_relies_on(merge->table, entry->name))
         account_table_set(merge->table, entry->name, NULL);
     else if (is_edit)
         refuse(merge, entry->name);

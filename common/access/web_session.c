@@ -35,12 +35,15 @@ bool web_session_may_claim(const char *policy)
             oidc_options_list_has(&options->policies, OIDC_ANY_POLICY));
 }
 
-bool web_session_may_grant(const char *policy)
+bool web_session_relies_on(const struct account_table *table, const char *entry)
 {
-    for (size_t i = 0; options && i < options->subjects.count; i++)
+    const char *policy = policy_entry_name(entry);
+    if (!options || !policy || !builtin_policy(policy) || !account_table_line(table, entry))
+        return false;
+    for (size_t i = 0; i < options->subjects.count; i++)
         if (!strcmp(strrchr(options->subjects.items[i], '=') + 1, policy))
             return true;
-    return options && web_session_may_claim(policy);
+    return web_session_may_claim(policy);
 }
 
 /* The result is safe in a log. A '/' is encoded, so that ${aws:username} names a single folder. */

@@ -38,8 +38,10 @@ void web_session_setup(const struct oidc_options *given);
 
 /* Returns whether the options let a claim name this policy. */
 bool web_session_may_claim(const char *policy) MUST_CHECK;
-/* Returns whether a claim or a subject could get this policy. It is false without an issuer. */
-bool web_session_may_grant(const char *policy) MUST_CHECK;
+/* Returns whether a stored entry replaces a built-in policy that a claim or a subject could get.
+ * Such an entry must not be removed, because the built-in policy may allow much more. It is false
+ * without an issuer. */
+bool web_session_relies_on(const struct account_table *table, const char *entry) MUST_CHECK;
 
 /* Returns a policy that --oidc-subject gives the subject but that does not exist, or NULL. That
  * subject gets no policy at all, because the missing one may have been meant to deny something. */

@@ -78,19 +78,15 @@ static enum status check_document(const struct master *master, const char *docum
     return st;
 }
 
-/* Refuses to remove a policy that hides a built-in one from single sign-on, because the built-in
- * policy may allow much more. */
 static bool check_removal(const struct account_table *table, const char *entry, struct buf *why)
 {
-    const char *name = policy_entry_name(entry);
-    if (!name || !builtin_policy(name) || !account_table_line(table, entry) ||
-        !web_session_may_grant(name))
+    if (!web_session_relies_on(table, entry))
         return true;
     buf_addf(why,
              "single sign-on grants the policy '%s', and removing it would bring back the built-in "
              "policy of that name. Change it with 'larder key policy set', or first remove it from "
              "the --oidc options",
-             name);
+             policy_entry_name(entry));
     return false;
 }
 

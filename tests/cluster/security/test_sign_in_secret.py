@@ -7,6 +7,7 @@ from harness import SLOW, poll
 from mc_admin import TAG
 from s3 import b64
 from s3_stores import ROOT
+from sessions import policy, statement
 from web_identity import GRANTS, ConsoleClient, WebIdentityTest
 
 EDIT = "typed secret-of-typed read\n#revision=1000 1"  # A stamp with a digest marks the line as an edit.
@@ -17,11 +18,11 @@ def mirror(revision, name):
 
 
 class SignInSecret(WebIdentityTest):
-    def merge(self, content):
-        """Sends a mirror to the master, as `larder server` does, and returns the stored lines."""
+    def merge(self, content, role="mirror"):
+        """Sends a file to the master, as `larder server` does, and returns the stored lines."""
         client, nonce = ConsoleClient(self.master, self.secret, self.issuer), os.urandom(12)
         body = b64(nonce + b"".join(client._gcm(b"accounts request", nonce, content.encode())))
-        response = self.ok(client.request("POST", "/admin/accounts?merge=mirror&sealed", body.encode()))
+        response = self.ok(client.request("POST", f"/admin/accounts?merge={role}&sealed", body.encode()))
         box = base64.b64decode(response.body)
         return client._gcm(b"accounts response", box[:12], box[12:-TAG])[0].decode()
 
@@ -60,6 +61,21 @@ class SignInSecret(WebIdentityTest):
         self.secret_line(older)
         self.key("end-sessions")
         self.assertIn("secret-of-typed", self.merge(older.replace("#revision=1000", EDIT)))
+
+    def test_no_file_uncovers_a_built_in_policy_that_sessions_have(self):
+        self.serve(*GRANTS)
+        session = self.session()
+        for name in "readwrite", "writeonly":
+            self.key("policy", "set", name, "-", data=policy(statement("s3:GetObject", "*")))
+        other = "other secret-of-other read\n"
+        policies = [line for line in self.merge("#").splitlines(True) if line.startswith("policy#")]
+        for role in "import", "mirror":
+            with self.subTest(role):
+                stamp = self.merge(other + "".join(policies), "import").splitlines()[-1]
+                stored = self.merge(other + (stamp + "\n" if role == "mirror" else ""), role)
+                self.assertNotIn("policy#writeonly ", stored)
+                self.assertIn("#refused='policy#readwrite'", stored)
+                self.assertEqual(self.abilities(session), "r")
 
     def test_a_copy_of_its_line_in_the_file_keeps_no_session_alive(self):
         self.serve(*GRANTS)
