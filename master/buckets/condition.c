@@ -61,7 +61,7 @@ static const struct condition_operator {
 
 enum source {
     HEADER,
-    S3_HEADER,
+    GRANT,
     CANNED_ACL,
     DIRECTIVE,
     ENCRYPTION,
@@ -80,7 +80,7 @@ enum source {
     SIGNATURE_VERSION,
     AUTH_TYPE,
     VERSION_ID,
-    OTHER_S3_HEADER
+    S3_HEADER
 };
 
 /* A name that ends with '/' is followed by the name of a tag. The header or parameter that a key
@@ -99,11 +99,11 @@ static const struct condition_key {
     {"s3:delimiter", TEXT, LIST_PARAMETER, NULL},
     {"s3:max-keys", NUMBER, LIST_PARAMETER, NULL},
     {"s3:x-amz-acl", TEXT, CANNED_ACL, NULL},
-    {"s3:x-amz-grant-read", TEXT, S3_HEADER, NULL},
-    {"s3:x-amz-grant-write", TEXT, S3_HEADER, NULL},
-    {"s3:x-amz-grant-read-acp", TEXT, S3_HEADER, NULL},
-    {"s3:x-amz-grant-write-acp", TEXT, S3_HEADER, NULL},
-    {"s3:x-amz-grant-full-control", TEXT, S3_HEADER, NULL},
+    {"s3:x-amz-grant-read", TEXT, GRANT, NULL},
+    {"s3:x-amz-grant-write", TEXT, GRANT, NULL},
+    {"s3:x-amz-grant-read-acp", TEXT, GRANT, NULL},
+    {"s3:x-amz-grant-write-acp", TEXT, GRANT, NULL},
+    {"s3:x-amz-grant-full-control", TEXT, GRANT, NULL},
     {"s3:x-amz-server-side-encryption", TEXT, ENCRYPTION, NULL},
     {"s3:x-amz-copy-source", TEXT, COPY_SOURCE, NULL},
     {"s3:x-amz-metadata-directive", TEXT, DIRECTIVE, NULL},
@@ -118,8 +118,8 @@ static const struct condition_key {
     {"s3:signatureversion", TEXT, SIGNATURE_VERSION, NULL},
     {"s3:authType", TEXT, AUTH_TYPE, NULL},
     {"s3:versionid", TEXT, VERSION_ID, NULL},
-    {"s3:x-amz-storage-class", TEXT, OTHER_S3_HEADER, NULL},
-    {"s3:x-amz-content-sha256", TEXT, OTHER_S3_HEADER, NULL},
+    {"s3:x-amz-storage-class", TEXT, S3_HEADER, NULL},
+    {"s3:x-amz-content-sha256", TEXT, S3_HEADER, NULL},
 };
 
 const char *strings_next(const struct buf *list, const char *previous)
@@ -411,12 +411,20 @@ static long read_tag(char value[VALUE_MAX], const char *tags, size_t len, const 
     return ABSENT;
 }
 
+/* A read ignores the headers and parameters of a write, so they must not satisfy a condition. */
+static bool is_read(const struct policy_request *request)
+{
+    return request->head->method == HTTP_GET || request->head->method == HTTP_HEAD;
+}
+
 /* Yields "BUCKET/NAME" however the client has spelled it, so that no spelling evades a Deny. */
 static long read_copy_source(char value[VALUE_MAX], const struct policy_request *request)
 {
     const struct http_head *head = request->head;
     const char *source = request->native ? NULL : http_head_header(head, "x-amz-copy-source");
     long len = ABSENT;
+    if (is_read(request))
+        return ABSENT;
     if (request->native) {
         len = key_query(head->query, head->query_len, "from", value, VALUE_MAX);
     } else if (source) {
@@ -543,12 +551,15 @@ static long read_value(char value[VALUE_MAX], const struct condition *condition,
     switch (key->source) {
     case HEADER:
         return copy_text(value, http_head_header(head, field));
-    case S3_HEADER:
+    case GRANT:
+        return request->native || is_read(request)
+                   ? ABSENT
+                   : copy_text(value, http_head_header(head, field));
     case CANNED_ACL:
     case DIRECTIVE:
         len = request->native ? ABSENT : copy_text(value, http_head_header(head, field));
         /* These two work in any letter case, so a condition sees their usual spelling. */
-        for (long i = 0; key->source != S3_HEADER && i < len; i++)
+        for (long i = 0; i < len; i++)
             value[i] = (char)(key->source == DIRECTIVE ? toupper((unsigned char)value[i])
                                                        : tolower((unsigned char)value[i]));
         return len;
@@ -592,7 +603,7 @@ static long read_value(char value[VALUE_MAX], const struct condition *condition,
         return copy_text(value, auth_type(request));
     case VERSION_ID:
         return read_version_id(value, request);
-    case OTHER_S3_HEADER:
+    case S3_HEADER:
         return request->native ? ABSENT : copy_text(value, http_head_header(head, field));
     }
     return NOT_KNOWN;

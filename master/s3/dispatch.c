@@ -4,14 +4,14 @@
  * In S3, a query parameter such as "?acl" selects the operation. A request without such a parameter
  * reads, writes or deletes the object itself. A server that ignored unknown parameters would
  * therefore mistake a newer S3 operation for an ordinary PUT or DELETE. To prevent that, every
- * operation lists the parameters and headers that it accepts.
+ * write lists the parameters and headers that it accepts. A read changes nothing, so it ignores the
+ * headers that it does not know.
  */
 #include "master/s3/dispatch.h"
 
 #include <ctype.h>
 #include <stdio.h>
 #include <string.h>
-#include <strings.h>
 
 #include "common/access/canonical.h"
 #include "common/access/digests.h"
@@ -56,9 +56,12 @@ static const char repeated_headers[] =
     "x-amz-tagging-directive x-amz-object-annotation-directive x-amz-sdk-checksum-algorithm "
     "x-amz-checksum-algorithm x-amz-checksum-type ";
 
+/* A read that ignored these headers would seem to confirm an encryption or a condition. */
+static const char refused_in_reads[] =
+    "x-amz-server-side-encryption x-amz-server-side-encryption-customer-* x-amz-if-* ";
+
 /* These standard HTTP headers restrict a change, so an operation must not ignore them. */
-static const char *const restricting_headers[] = {"If-Match", "If-None-Match",
-                                                  "If-Unmodified-Since", "Content-Range", "Range"};
+static const char restricting_headers[] = CONDITIONS "Content-Range Range ";
 
 /* The first row that matches is used. */
 static const struct s3_operation operations[] = {
@@ -71,9 +74,9 @@ static const struct s3_operation operations[] = {
     {ON_OBJECT, HTTP_GET, "legal-hold", 0, ACTION_GetObjectLegalHold, s3_get_legal_hold, VERSION,
      ""},
     {ON_OBJECT, HTTP_GET, "attributes", NO_BUCKET, ACTION_GetObjectAttributes, s3_get_attributes,
-     VERSION, "x-amz-object-attributes x-amz-max-parts x-amz-part-number-marker "},
+     VERSION, ""},
     {ON_OBJECT, HTTP_GET, NULL, NO_BUCKET, ACTION_GetObject, s3_get_object,
-     VERSION "partNumber download dl raw inline relay redirect ", IMPORTING},
+     VERSION "partNumber download dl raw inline relay redirect ", ""},
     {ON_OBJECT, HTTP_PUT, "uploadId", AT_PART | COPIES, ACTION_PutObject, s3_upload_part,
      "partNumber ", CHECKSUMS COPYING "x-amz-copy-source-range "},
     {ON_OBJECT, HTTP_PUT, "uploadId", AT_PART, ACTION_PutObject, s3_upload_part, "partNumber ",
@@ -237,10 +240,9 @@ static bool accepts_parameter(const struct s3 *s3, const char *selector,
 
 static bool accepts_header(const struct s3 *s3, const struct http_header *header)
 {
-    bool matters = allow_is_amz(header->name, strlen(header->name));
-    size_t count = s3_reads(s3) ? 0 : sizeof restricting_headers / sizeof restricting_headers[0];
-    for (size_t i = 0; !matters && i < count; i++)
-        matters = !strcasecmp(header->name, restricting_headers[i]);
+    bool matters = s3_reads(s3) ? allow_list_has_header(refused_in_reads, header)
+                                : allow_is_amz(header->name, strlen(header->name)) ||
+                                      allow_list_has_header(restricting_headers, header);
     return !matters || allow_header(s3->operation->headers, header) ||
            allow_header(repeated_headers, header);
 }

@@ -66,6 +66,23 @@ class AllowListTest(S3Test):
         self.refused(s3.put(self.b + "/copy", b"body", {"x-amz-copy-source": k}), 400, "InvalidRequest")
         self.expect(s3.head(self.b + "/copy"), 404)
 
+    def test_reads_ignore_unknown_headers(self):
+        s3, k = self.s3, self.k
+        # AWS's Java SDK sends the first header with every download.
+        for headers in ({"x-amz-checksum-crc32": "AAAAAA==", "x-amz-sdk-checksum-algorithm": "CRC32"},
+                        {"x-amz-invented": "1"}, {"x-amz-checksum-invented": "1", "x-amz-trailer": "none"},
+                        {"x-amz-copy-source": self.b + "/other", "x-amz-object-lock-mode": "COMPLIANCE"}):
+            self.assertEqual(self.ok(s3.get(k, headers)).body, b"photo")
+            for answer in (s3.head(k, headers), s3.get(k, headers, tagging=""), s3.get("/", headers),
+                           s3.head(self.b, headers), s3.get(self.b, headers, location="")):
+                self.ok(answer)
+            self.assertEqual(text(self.ok(s3.get(self.b, headers, list_type=2)), "Contents/Key"), "photo")
+        self.assertEqual(self.ok(s3.get(k, expires=60, x_amz_invented="1")).body, b"photo")
+        for name, value in (("x-amz-server-side-encryption-customer-algorithm", "AES256"),
+                            ("x-amz-server-side-encryption", "aws:kms"), ("x-amz-if-match-size", "1")):
+            self.unsupported(s3.get(k, {name: value}), name)
+            self.expect(s3.head(k, {name: value}), 501)
+
     def test_harmless_additions(self):
         s3, k = self.s3, self.k
         headers = {"x-amz-user-agent": "sdk", "x-amz-security-token": "t", "x-amz-te": "append-md5",

@@ -156,6 +156,43 @@ START_TEST(conditions)
 }
 END_TEST
 
+/* Returns whether a condition holds for a request with at most one header. */
+static bool holds_for(const char *condition, struct policy_request request, enum http_method method,
+                      struct http_header header)
+{
+    struct http_head own = {.method = method,
+                            .query = head.query,
+                            .query_len = head.query_len,
+                            .headers = {header},
+                            .header_count = header.name != NULL};
+    struct policy *policy = with_condition(condition);
+    ck_assert_msg(policy, "%s", condition);
+    request.head = &own;
+    bool holds = policy_evaluate(policy, &request) == POLICY_ALLOWS;
+    policy_free(policy);
+    return holds;
+}
+
+START_TEST(a_read_cannot_pass_for_a_write)
+{
+    static const struct {
+        const char *condition, *query;
+        struct http_header header;
+    } cases[] = {
+        {"'Null':{'s3:x-amz-copy-source':false}", "", {"x-amz-copy-source", "b/k"}},
+        {"'Null':{'s3:x-amz-copy-source':false}", "from=/b/k", {0}},
+        {"'Null':{'s3:x-amz-grant-read':false}", "", {"x-amz-grant-read", "id=ann"}},
+    };
+    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+        struct policy_request request = request_for(ACTION_GetObject, "/b/k", cases[i].query);
+        request.native = *cases[i].query;
+        ck_assert(holds_for(cases[i].condition, request, HTTP_PUT, cases[i].header));
+        ck_assert(!holds_for(cases[i].condition, request, HTTP_GET, cases[i].header));
+        ck_assert(!holds_for(cases[i].condition, request, HTTP_HEAD, cases[i].header));
+    }
+}
+END_TEST
+
 #define ON_PRIVATE "'Action':'*','Resource':'arn:aws:s3:::b/private'"
 #define DENY_ANONYMOUS                                                                             \
     "{'Effect':'Deny','Principal':'*'," ON_PRIVATE                                                 \
@@ -279,6 +316,7 @@ int main(void)
                                   escapes_match_like_backslashes_in_fnmatch,
                                   a_deny_wins_and_every_element_must_match,
                                   conditions,
+                                  a_read_cannot_pass_for_a_write,
                                   a_signature_does_not_get_around_a_deny_for_anonymous_clients,
                                   an_unknown_address_denies_and_never_allows,
                                   what_would_be_ignored_is_refused,
