@@ -70,7 +70,7 @@ static enum status check_document(const struct master *master, const char *docum
     struct policy *policy = policy_parse_stored(document, dialect, NULL, problem);
     enum status st = policy ? ST_OK : ST_BAD_REQUEST;
     buf_adds(why, problem);
-    if (policy_is_recent(policy) && !old_servers_allow_conditions(master, too_old)) {
+    if (!old_servers_allow_policy(master, policy_level(policy), too_old)) {
         buf_adds(why, too_old);
         st = ST_CONDITION;
     }

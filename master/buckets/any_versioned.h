@@ -15,11 +15,11 @@ static inline bool any_bucket_is_versioned(const struct master *master)
     return settings != NULL;
 }
 
-/* Returns true if release 1.3.0 refuses the policy of any bucket. It must run on an event loop. */
-static inline bool any_bucket_has_recent_policy(const struct master *master)
+/* Returns true if the policy of any bucket is above the level. It must run on an event loop. */
+static inline bool any_bucket_policy_exceeds(const struct master *master, enum policy_level level)
 {
     const struct bucket_settings *settings = bucket_settings_next(master, "");
-    while (settings && !policy_is_recent(settings->parsed[SETTING_POLICY]))
+    while (settings && policy_level(settings->parsed[SETTING_POLICY]) <= level)
         settings = bucket_settings_next(master, settings->bucket);
     return settings != NULL;
 }

@@ -72,7 +72,7 @@ enum source {
     SECURE_TRANSPORT,
     REQUEST_TAG,
     EXISTING_TAG,
-    /* Release 1.3.0 lacks the keys with the remaining sources. */
+    /* POLICY_LEVEL_1_4 adds these sources. */
     PRINCIPAL_TYPE,
     USERNAME,
     NOW,
@@ -80,7 +80,11 @@ enum source {
     SIGNATURE_VERSION,
     AUTH_TYPE,
     VERSION_ID,
-    S3_HEADER
+    S3_HEADER,
+    /* POLICY_LEVEL_1_5 adds these sources. */
+    IF_MATCH,
+    IF_NONE_MATCH,
+    CREATES_OBJECT
 };
 
 /* A name that ends with '/' is followed by the name of a tag. The header or parameter that a key
@@ -120,6 +124,9 @@ static const struct condition_key {
     {"s3:versionid", TEXT, VERSION_ID, NULL},
     {"s3:x-amz-storage-class", TEXT, S3_HEADER, NULL},
     {"s3:x-amz-content-sha256", TEXT, S3_HEADER, NULL},
+    {"s3:if-match", TEXT, IF_MATCH, NULL},
+    {"s3:if-none-match", TEXT, IF_NONE_MATCH, NULL},
+    {"s3:ObjectCreationOperation", BOOLEAN, CREATES_OBJECT, NULL},
 };
 
 const char *strings_next(const struct buf *list, const char *previous)
@@ -267,7 +274,7 @@ static void find_operator(struct condition *condition, const char *name)
     condition->for_all_values = !strncmp(name, "ForAllValues:", strlen("ForAllValues:"));
     if (condition->is_minio &&
         (condition->for_all_values || !strncmp(name, "ForAnyValue:", strlen("ForAnyValue:")))) {
-        condition->is_recent = true;
+        condition->level = POLICY_LEVEL_1_4;
         name = strchr(name, ':') + 1;
     }
     for (size_t i = 0; i < sizeof operators / sizeof operators[0]; i++) {
@@ -352,7 +359,8 @@ bool condition_parse(struct condition *condition, const char *comparison, const 
     if (type != ANY_TYPE && type != condition->key->type &&
         (type != TEXT || condition->key->type == ADDRESS || condition->key->type == DATE))
         return refuse(why, "key", key, "cannot be compared with that operator");
-    condition->is_recent |= condition->key->source >= PRINCIPAL_TYPE;
+    if (condition->key->source >= PRINCIPAL_TYPE)
+        condition->level = condition->key->source >= IF_MATCH ? POLICY_LEVEL_1_5 : POLICY_LEVEL_1_4;
     bool valid = json_count(values) || add_value(condition, values);
     for (size_t i = 0; valid && i < json_count(values); i++)
         valid = add_value(condition, json_item(values, i));
@@ -538,6 +546,22 @@ static long read_version_id(char value[VALUE_MAX], const struct policy_request *
     return on_version && len == ABSENT ? NOT_KNOWN : len;
 }
 
+/* Only "If-None-Match: *" keeps an upload from replacing an object, so other values do not count.
+ */
+static long read_if_none_match(char value[VALUE_MAX], const struct http_head *head)
+{
+    const char *tags = http_head_header(head, "If-None-Match");
+    return tags && !strcmp(tags, "*") ? copy_text(value, tags) : ABSENT;
+}
+
+/* CreateMultipartUpload and UploadPart need s3:PutObject too, but create no object yet. */
+static bool creates_object(const struct policy_request *request)
+{
+    const struct http_head *head = request->head;
+    return request->native || !key_query_has(head->query, head->query_len,
+                                             head->method == HTTP_POST ? "uploads" : "uploadId");
+}
+
 static long read_value(char value[VALUE_MAX], const struct condition *condition,
                        const struct policy_request *request)
 {
@@ -550,6 +574,7 @@ static long read_value(char value[VALUE_MAX], const struct condition *condition,
         return ABSENT;
     switch (key->source) {
     case HEADER:
+    case IF_MATCH:
         return copy_text(value, http_head_header(head, field));
     case GRANT:
         return request->native || is_read(request)
@@ -605,6 +630,10 @@ static long read_value(char value[VALUE_MAX], const struct condition *condition,
         return read_version_id(value, request);
     case S3_HEADER:
         return request->native ? ABSENT : copy_text(value, http_head_header(head, field));
+    case IF_NONE_MATCH:
+        return read_if_none_match(value, head);
+    case CREATES_OBJECT:
+        return copy_text(value, creates_object(request) ? "true" : "false");
     }
     return NOT_KNOWN;
 }
@@ -622,6 +651,11 @@ bool condition_applies(const struct condition *condition, enum action action)
                action != ACTION_DeleteObject && action != ACTION_DeleteObjectVersion &&
                action != ACTION_AbortMultipartUpload && action != ACTION_ListMultipartUploadParts &&
                action != ACTION_BypassGovernanceRetention;
+    case IF_MATCH:
+        return action == ACTION_PutObject || action_on_object(action) == ACTION_DeleteObject;
+    case IF_NONE_MATCH:
+    case CREATES_OBJECT:
+        return action == ACTION_PutObject;
     default:
         return true;
     }
@@ -759,5 +793,5 @@ enum truth condition_test(const struct condition *condition, const struct policy
         return on_aws;
     enum truth on_minio =
         is_tag ? test_tag_on_minio(condition, request) : test_absent_on_minio(condition, request);
-    return condition->is_recent || on_minio == on_aws ? on_minio : TRUTH_UNDECIDED;
+    return condition->level > POLICY_LEVEL_1_3 || on_minio == on_aws ? on_minio : TRUTH_UNDECIDED;
 }

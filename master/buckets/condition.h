@@ -7,6 +7,7 @@
 
 #include "common/base/attr.h"
 #include "common/base/buf.h"
+#include "common/format/policy_level.h"
 #include "master/buckets/action.h"
 
 struct http_head;
@@ -59,9 +60,9 @@ struct condition {
     bool takes_username; /* Set this before parsing to accept the variable ${aws:username}. */
     bool is_minio;       /* Set this before parsing to get MinIO's dialect. */
     bool for_all_values; /* The operator has MinIO's qualifier ForAllValues. */
-    bool is_recent;      /* Release 1.3.0 refuses the condition. */
     struct buf tag;      /* The name of the tag, if the key is about a tag. */
     struct buf values;   /* Each value is followed by a NUL. */
+    enum policy_level level;
 };
 
 enum { POLICY_WHY = 320 };

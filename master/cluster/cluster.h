@@ -17,6 +17,7 @@
 #include "common/base/attr.h"
 #include "common/base/loop.h"
 #include "common/base/status.h"
+#include "common/format/policy_level.h"
 #include "common/protocol/store_status.h"
 #include "master/cluster/sickness.h"
 
@@ -91,8 +92,8 @@ bool cluster_old_master(struct cluster *cluster, char address[CLUSTER_ADDRESS_MA
 bool cluster_accepts_deposits(struct cluster *cluster);
 /* Likewise, returns true if all understand fragments. Accepts NULL. */
 bool cluster_knows_fragments(struct cluster *cluster);
-/* Likewise for the policies that release 1.3.0 refuses. Accepts NULL. */
-bool cluster_knows_conditions(struct cluster *cluster);
+/* Returns the highest level of policies that all masters are known to understand. Accepts NULL. */
+enum policy_level cluster_policy_level(struct cluster *cluster);
 
 /* A member of etcd, as it was at most about 3 seconds ago. */
 struct cluster_etcd {

@@ -88,10 +88,10 @@ struct cluster {
     _Atomic bool space_alarm;       /* true if the last healthy member of etcd reported its quota */
     _Atomic bool parked;            /* see election_is_parked() */
     _Atomic bool read_lease_wanted; /* true once a request has asked for the next poll */
-    _Atomic bool all_honor_read_leases; /* false if a master may run an older release */
-    _Atomic bool all_accept_deposits;   /* see cluster_accepts_deposits() */
-    _Atomic bool all_know_fragments;    /* see cluster_knows_fragments() */
-    _Atomic bool all_know_conditions;   /* see cluster_knows_conditions() */
+    _Atomic bool all_honor_read_leases;     /* false if a master may run an older release */
+    _Atomic bool all_accept_deposits;       /* see cluster_accepts_deposits() */
+    _Atomic bool all_know_fragments;        /* see cluster_knows_fragments() */
+    _Atomic enum policy_level policy_level; /* see cluster_policy_level() */
     _Atomic bool must_trim; /* true while etcd is too full to keep entries for other masters */
     /* true while etcd has no log, and --cluster-join forbids creating it */
     _Atomic bool awaits_log;

@@ -29,10 +29,12 @@ enum {
 #define ACCEPTS_DEPOSITS " deposits"
 /* This says that it understands records with fragments. */
 #define KNOWS_FRAGMENTS " fragments"
-/* This says that it can parse the policies for which policy_is_recent() holds. */
+/* These say that it has POLICY_LEVEL_1_4 and POLICY_LEVEL_1_5. */
 #define KNOWS_CONDITIONS " conditions"
+#define KNOWS_IF_MATCH   " if-match"
 #define ABILITIES                                                                                  \
-    KNOWS_VERSIONS HONORS_LEASES KNOWS_SKIPS ACCEPTS_DEPOSITS KNOWS_FRAGMENTS KNOWS_CONDITIONS
+    KNOWS_VERSIONS HONORS_LEASES KNOWS_SKIPS ACCEPTS_DEPOSITS KNOWS_FRAGMENTS KNOWS_CONDITIONS     \
+        KNOWS_IF_MATCH
 
 struct publisher {
     struct cluster *cluster;
@@ -113,7 +115,8 @@ static int64_t read_releases(struct publisher *publisher)
         return 0;
     const struct etcd_response *response = etcd_last(publisher->etcd);
     const char *old = "";
-    bool all_honor = true, all_skip = true, all_accept = true, all_code = true, all_parse = true;
+    bool all_honor = true, all_skip = true, all_accept = true, all_code = true;
+    enum policy_level level = POLICY_LEVEL_OWN;
     size_t own = response->count;
     for (size_t i = 0; i < response->count; i++) {
         const struct etcd_kv *kv = &response->kvs[i];
@@ -128,7 +131,10 @@ static int64_t read_releases(struct publisher *publisher)
         all_skip = all_skip && strstr(kv->value, KNOWS_SKIPS);
         all_accept = all_accept && strstr(kv->value, ACCEPTS_DEPOSITS);
         all_code = all_code && strstr(kv->value, KNOWS_FRAGMENTS);
-        all_parse = all_parse && strstr(kv->value, KNOWS_CONDITIONS);
+        if (!strstr(kv->value, KNOWS_CONDITIONS))
+            level = POLICY_LEVEL_1_3;
+        else if (!strstr(kv->value, KNOWS_IF_MATCH) && level > POLICY_LEVEL_1_4)
+            level = POLICY_LEVEL_1_4;
     }
     if (own == response->count) /* the leader has dropped this master's position */
         publisher->published_lease = 0;
@@ -137,7 +143,7 @@ static int64_t read_releases(struct publisher *publisher)
     cluster->all_know_long_skips = all_skip;
     cluster->all_accept_deposits = all_accept;
     cluster->all_know_fragments = all_code;
-    cluster->all_know_conditions = all_parse;
+    cluster->policy_level = level;
     (void)pthread_mutex_lock(&cluster->lock);
     (void)snprintf(cluster->old_master, sizeof cluster->old_master, "%s", old);
     cluster->releases_known = true;
@@ -155,9 +161,9 @@ bool cluster_knows_fragments(struct cluster *cluster)
     return !cluster || cluster->all_know_fragments;
 }
 
-bool cluster_knows_conditions(struct cluster *cluster)
+enum policy_level cluster_policy_level(struct cluster *cluster)
 {
-    return !cluster || cluster->all_know_conditions;
+    return cluster ? cluster->policy_level : POLICY_LEVEL_OWN;
 }
 
 bool cluster_old_master(struct cluster *cluster, char address[CLUSTER_ADDRESS_MAX])

@@ -86,10 +86,19 @@ enum status old_servers_check(struct master *master, char why[OLD_SERVERS_WHY])
     return st ? st : check_shards(master->shards, why);
 }
 
-enum ability { FRAGMENTS, CONDITIONS };
+/* What every master must have announced. */
+struct abilities {
+    bool fragments;
+    enum policy_level policy_level;
+};
 
-/* Returns the name of another shard that has not announced the ability, or 0. */
-static unsigned shard_without(struct shards *shards, enum ability ability)
+static bool suffices(struct abilities announced, struct abilities needed)
+{
+    return announced.fragments >= needed.fragments && announced.policy_level >= needed.policy_level;
+}
+
+/* Returns the name of another shard that has not announced the abilities, or 0. */
+static unsigned shard_without(struct shards *shards, struct abilities needed)
 {
     unsigned name = 0;
     if (!shards_active(shards))
@@ -98,38 +107,43 @@ static unsigned shard_without(struct shards *shards, enum ability ability)
     for (size_t i = 0; i < map->count && !name; i++) {
         const struct peer_status *status = &shards->peers[i].status;
         if (map->shards[i].name != map->self &&
-            !(ability == FRAGMENTS ? status->knows_fragments : status->knows_conditions))
+            !suffices((struct abilities){status->knows_fragments, status->policy_level}, needed))
             name = map->shards[i].name;
     }
     shards_release(shards);
     return name;
 }
 
-static bool all_have(const struct master *master, enum ability ability, char why[OLD_SERVERS_WHY])
+static bool all_have(const struct master *master, struct abilities needed,
+                     char why[OLD_SERVERS_WHY])
 {
     char where[32] = "this cluster";
-    unsigned shard = shard_without(master->shards, ability);
+    unsigned shard = shard_without(master->shards, needed);
+    const struct abilities own = {cluster_knows_fragments(master->cluster),
+                                  cluster_policy_level(master->cluster)};
     if (shard)
         (void)snprintf(where, sizeof where, "shard %u", shard);
-    else if (ability == FRAGMENTS ? cluster_knows_fragments(master->cluster)
-                                  : cluster_knows_conditions(master->cluster))
+    else if (suffices(own, needed))
         return true;
-    (void)snprintf(why, OLD_SERVERS_WHY,
-                   "not every master of %s has announced that it understands %s on all of them. If "
-                   "one is gone for good, see larder-services(7), 'A retired master prevents "
-                   "versioning'",
-                   where,
-                   ability == FRAGMENTS ? "fragments: run release 1.3.0 or later"
-                                        : "this policy: run a release after 1.3.0");
+    (void)snprintf(
+        why, OLD_SERVERS_WHY,
+        "not every master of %s has announced that it understands %s%s on all of them. If "
+        "one is gone for good, see larder-services(7), 'A retired master prevents "
+        "versioning'",
+        where,
+        needed.fragments ? "fragments: run release 1.3.0 or later"
+                         : "this policy: run a release after ",
+        needed.fragments ? "" : policy_level_refused_by(needed.policy_level));
     return false;
 }
 
 bool old_servers_allow_fragments(struct master *master, char why[OLD_SERVERS_WHY])
 {
-    return all_have(master, FRAGMENTS, why);
+    return all_have(master, (struct abilities){.fragments = true}, why);
 }
 
-bool old_servers_allow_conditions(const struct master *master, char why[OLD_SERVERS_WHY])
+bool old_servers_allow_policy(const struct master *master, enum policy_level level,
+                              char why[OLD_SERVERS_WHY])
 {
-    return all_have(master, CONDITIONS, why);
+    return all_have(master, (struct abilities){.policy_level = level}, why);
 }

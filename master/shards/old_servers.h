@@ -9,6 +9,7 @@
 
 #include "common/base/attr.h"
 #include "common/base/status.h"
+#include "common/format/policy_level.h"
 
 struct master;
 
@@ -24,9 +25,8 @@ enum status old_servers_check(struct master *master, char why[OLD_SERVERS_WHY]) 
 /* Returns true if every master of the store has announced that it understands fragments. Otherwise
  * `why` says what to do. Any thread may call this function. */
 bool old_servers_allow_fragments(struct master *master, char why[OLD_SERVERS_WHY]) MUST_CHECK;
-/* Likewise for a policy for which policy_is_recent() holds. An older master would refuse every
- * request that the policy governs. */
-bool old_servers_allow_conditions(const struct master *master,
-                                  char why[OLD_SERVERS_WHY]) MUST_CHECK;
+/* Likewise for a policy of the given level. */
+bool old_servers_allow_policy(const struct master *master, enum policy_level level,
+                              char why[OLD_SERVERS_WHY]) MUST_CHECK;
 
 #endif

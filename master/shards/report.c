@@ -76,7 +76,7 @@ void report_write(struct shards *shards, const struct shard_report *requester, s
                                   .owning_ms = index_owning_ms(master->index)};
     report.knows_versions = true;
     report.knows_fragments = cluster_knows_fragments(master->cluster);
-    report.knows_conditions = cluster_knows_conditions(master->cluster);
+    report.policy_level = cluster_policy_level(master->cluster);
     report.buckets_digest = master->buckets->list->digest;
     (void)cluster_old_master(master->cluster, report.old_master);
     index_store(master->index, report.store);

@@ -158,11 +158,11 @@ static enum status decide_join(void *arg, struct shard_map *map, struct index_ch
                       "this store uses erasure coding: run release 1.3.0 or later on %s, and on "
                       "all other masters of its shard",
                       report->address);
-    if (!report->knows_conditions && any_bucket_has_recent_policy(master))
+    if (any_bucket_policy_exceeds(master, report->policy_level))
         return refuse(request, ST_SHARD_UNAVAILABLE,
-                      "a bucket of this store has a policy that release 1.3.0 cannot read: run a "
+                      "a bucket of this store has a policy that release %s cannot read: run a "
                       "later release on %s, and on all other masters of its shard",
-                      report->address);
+                      policy_level_refused_by(report->policy_level + 1), report->address);
     char volume[VOLUME_NAME_MAX + 1];
     if (volumes_lack_shards(request->worker->master->volumes, volume))
         return refuse(request, ST_CONFLICT,

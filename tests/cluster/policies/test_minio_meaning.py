@@ -303,26 +303,29 @@ class Translation(ImportTest):
 
 
 class MixedReleases(Accounts):
+    COMMIT, RELEASE, CONDITION = EARLIER, "1.3.0", UNSIGNED
+
     def restart(self, master, argv):
         master.stop()
         master.argv = argv
         master.start()
 
     def put_policy(self):
-        document = policy(for_all("Deny", "*", self.b[1:] + "/*", Condition=UNSIGNED))
+        document = policy(for_all("Deny", "*", self.b[1:] + "/*", Condition=self.CONDITION))
         return self.s3.put(self.b, json.dumps(document).encode(), policy="")
 
     def check_upgrade(self, other, key):
         """`other` runs the earlier release at first."""
-        current, unsigned = other.argv, statement("Deny", "*", Condition=UNSIGNED)
-        self.restart(other, from_release(build_release(EARLIER), current))
+        current, unsigned = other.argv, statement("Deny", "*", Condition=self.CONDITION)
+        advice = b"after " + self.RELEASE.encode()
+        self.restart(other, from_release(build_release(self.COMMIT), current))
         old = endpoint_of(other, account=ROOT)
         poll("the earlier release serves", 60 * SLOW, lambda: old.put(key, b"v").status == 200)
         # The leader learns of the earlier release from its next announcement.
         number = iter(range(10000))
         poll("the earlier release is noticed", 60 * SLOW, every=0.2,
-             condition=lambda: b"after 1.3.0" in self.add_policy(f"unused{next(number)}", unsigned).body)
-        self.assertIn(b"after 1.3.0", self.expect(self.put_policy(), 501).body)
+             condition=lambda: advice in self.add_policy(f"unused{next(number)}", unsigned).body)
+        self.assertIn(advice, self.expect(self.put_policy(), 501).body)
         self.ok(old.get(key))
         self.restart(other, current)
         poll("the policy is accepted", 60 * SLOW, lambda: self.put_policy().status == 204)
@@ -350,7 +353,20 @@ class Shards(MixedReleases, ShardsTest):
         second = store.join([*self.guard, "--s3", str(free_port())])
         self.check_upgrade(second, store.key_of(second, self.b + "/k"))
         late = store.new_shard(self.guard)
-        late.argv = from_release(build_release(EARLIER), late.argv)
+        late.argv = from_release(build_release(self.COMMIT), late.argv)
         with racing():
             late.start(wait=False)
-        poll("the earlier release cannot join", 60 * SLOW, lambda: "1.3.0 cannot read" in late.log_text())
+        poll("the earlier release cannot join", 60 * SLOW,
+             lambda: self.RELEASE + " cannot read" in late.log_text())
+
+
+class ConditionalWrites:
+    COMMIT, RELEASE, CONDITION = "7081097b", "1.4.0", {"Null": {"s3:if-match": "false"}}
+
+
+class FollowersOfRelease14(ConditionalWrites, Followers):
+    pass
+
+
+class ShardsOfRelease14(ConditionalWrites, Shards):
+    pass

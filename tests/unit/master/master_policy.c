@@ -193,6 +193,65 @@ START_TEST(a_read_cannot_pass_for_a_write)
 }
 END_TEST
 
+START_TEST(a_policy_can_demand_conditional_writes)
+{
+#define CREATE_ONLY "'Null':{'s3:if-none-match':false}"
+#define UNCHANGED   "'StringLike':{'s3:if-match':'*'}"
+#define CREATES     "'Bool':{'s3:ObjectCreationOperation':true}"
+    static const struct {
+        const char *condition;
+        enum action action;
+        enum http_method method;
+        const char *query;
+        struct http_header header;
+        bool holds;
+    } cases[] = {
+        {CREATE_ONLY, ACTION_PutObject, HTTP_PUT, "", {"if-none-match", "*"}, true},
+        {CREATE_ONLY, ACTION_PutObject, HTTP_POST, "uploadId=1", {"If-None-Match", "*"}, true},
+        {CREATE_ONLY, ACTION_PutObject, HTTP_PUT, "", {0}, false},
+        {CREATE_ONLY, ACTION_PutObject, HTTP_PUT, "", {"If-None-Match", "\"other\""}, false},
+        {CREATE_ONLY, ACTION_PutObject, HTTP_PUT, "", {"If-None-Match", ""}, false},
+        {CREATE_ONLY, ACTION_DeleteObject, HTTP_DELETE, "", {"If-None-Match", "*"}, false},
+        {CREATE_ONLY, ACTION_GetObject, HTTP_GET, "", {"If-None-Match", "*"}, false},
+        {UNCHANGED, ACTION_PutObject, HTTP_PUT, "", {"If-Match", "\"a\""}, true},
+        {UNCHANGED, ACTION_DeleteObject, HTTP_DELETE, "", {"If-Match", "\"a\""}, true},
+        {UNCHANGED, ACTION_PutObject, HTTP_PUT, "", {0}, false},
+        {UNCHANGED, ACTION_GetObject, HTTP_GET, "", {"If-Match", "\"a\""}, false},
+        {CREATES, ACTION_PutObject, HTTP_PUT, "", {0}, true},
+        {CREATES, ACTION_PutObject, HTTP_PUT, "uploads", {0}, true},
+        {CREATES, ACTION_PutObject, HTTP_POST, "uploadId=1", {0}, true},
+        {CREATES, ACTION_PutObject, HTTP_POST, "uploads", {0}, false},
+        {CREATES, ACTION_PutObject, HTTP_PUT, "partNumber=1&uploadId=1", {0}, false},
+    };
+    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+        struct policy_request request = request_for(cases[i].action, "/b/k", cases[i].query);
+        ck_assert_msg(holds_for(cases[i].condition, request, cases[i].method, cases[i].header) ==
+                          cases[i].holds,
+                      "case %zu", i);
+    }
+}
+END_TEST
+
+START_TEST(a_policy_has_the_level_of_its_newest_key)
+{
+    static const struct {
+        const char *condition;
+        enum policy_level level;
+    } cases[] = {
+        {"'Null':{'s3:prefix':true}", POLICY_LEVEL_1_3},
+        {"'Null':{'s3:prefix':true,'s3:x-amz-content-sha256':true}", POLICY_LEVEL_1_4},
+        {"'Null':{'s3:if-match':true,'aws:username':true}", POLICY_LEVEL_1_5},
+        {CREATE_ONLY, POLICY_LEVEL_1_5},
+        {CREATES, POLICY_LEVEL_1_5},
+    };
+    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+        struct policy *policy = with_condition(cases[i].condition);
+        ck_assert_msg(policy && policy_level(policy) == cases[i].level, "%s", cases[i].condition);
+        policy_free(policy);
+    }
+}
+END_TEST
+
 #define ON_PRIVATE "'Action':'*','Resource':'arn:aws:s3:::b/private'"
 #define DENY_ANONYMOUS                                                                             \
     "{'Effect':'Deny','Principal':'*'," ON_PRIVATE                                                 \
@@ -317,6 +376,8 @@ int main(void)
                                   a_deny_wins_and_every_element_must_match,
                                   conditions,
                                   a_read_cannot_pass_for_a_write,
+                                  a_policy_can_demand_conditional_writes,
+                                  a_policy_has_the_level_of_its_newest_key,
                                   a_signature_does_not_get_around_a_deny_for_anonymous_clients,
                                   an_unknown_address_denies_and_never_allows,
                                   what_would_be_ignored_is_refused,

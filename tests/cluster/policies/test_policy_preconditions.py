@@ -1,0 +1,54 @@
+"""A bucket policy can demand conditional writes, on both APIs."""
+import json
+
+from access import file_with
+from harness import fetch
+from imported_users import policy, statement
+from s3 import S3Test, endpoint_of, etag, text
+from s3_stores import ANN, ROOT, basic
+
+NEW_ONLY = {"If-None-Match": "*"}
+
+
+class ConditionalWriteTest(S3Test):
+    def demand(self, key, actions):
+        accounts = file_with("%s %s admin\n%s %s read,write\n" % (*ROOT, *ANN))
+        self.c = self.store("--credentials", accounts, account=ROOT, volumes=1)
+        self.ann, self.k = endpoint_of(self.c.master, account=ANN), self.b + "/k"
+        condition = {"Null": {key: "true"}, "BoolIfExists": {"s3:ObjectCreationOperation": "true"}}
+        self.ok(self.s3.put(self.k, b"first"))
+        denial = statement("Deny", actions, self.b[1:] + "/*", Principal="*", Condition=condition)
+        self.expect(self.s3.put(self.b, json.dumps(policy(denial)).encode(), policy=""), 204)
+
+    def native(self, method, key, headers, body=None):
+        return fetch(method, self.c.url + key, body, {**basic(ANN), **headers})
+
+    def upload_in_parts(self, key, headers):
+        upload = text(self.ok(self.ann.post(key, uploads="")), "UploadId")
+        self.ok(self.ann.put(key, b"second", uploadId=upload, partNumber=1))
+        return self.ann.complete(key, upload, [b"second"], headers)
+
+    def test_no_object_is_replaced(self):
+        self.demand("s3:if-none-match", "PutObject")
+        self.ok(self.ann.put(self.b + "/source", b"second", NEW_ONLY))
+        writes = [lambda key, headers: self.ann.put(key, b"second", headers),
+                  lambda key, headers: self.ann.copy(self.b + "/source", key, headers),
+                  lambda key, headers: self.native("PUT", f"{key}?from={self.b}/source", headers, b""),
+                  self.upload_in_parts]
+        for number, write in enumerate(writes):
+            self.expect(write(self.k, {}), 403)
+            self.expect(write(self.k, {"If-None-Match": '"other"'}), 403)
+            self.expect(write(self.k, NEW_ONLY), 412)
+            self.expect(write(f"{self.k}{number}", NEW_ONLY), 200, 201)
+            self.has(f"{self.k}{number}", b"second")
+        self.has(self.k, b"first")
+
+    def test_only_a_known_object_is_changed(self):
+        self.demand("s3:if-match", "PutObject DeleteObject")
+        for response in (self.ann.put(self.k, b"second"), self.ann.delete(self.k),
+                         self.native("DELETE", self.k, {})):
+            self.expect(response, 403)
+        self.expect(self.ann.delete(self.k, {"If-Match": etag(b"other")}), 412)
+        self.has(self.k, b"first")
+        self.ok(self.ann.put(self.k, b"second", {"If-Match": etag(b"first")}))
+        self.expect(self.ann.delete(self.k, {"If-Match": etag(b"second")}), 204)
