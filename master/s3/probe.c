@@ -18,10 +18,11 @@
 /* No bucket can be named "admin" (s3_read_path()), but one can be named "minio". */
 static const struct s3_probe probes[] = {
     {.path = ROUTE_HEALTH},
-    {.path = ROUTE_READY, .needs_ready = true},
+    {.path = ROUTE_READY, .needs = PROBE_ACCEPTS_WRITES},
     {.path = "/minio/health/live", .may_be_object = true},
-    {.path = "/minio/health/ready", .needs_ready = true, .may_be_object = true},
-    {.path = "/minio/health/cluster", .needs_ready = true, .may_be_object = true},
+    {.path = "/minio/health/ready", .needs = PROBE_ACCEPTS_WRITES, .may_be_object = true},
+    {.path = "/minio/health/cluster", .needs = PROBE_ACCEPTS_WRITES, .may_be_object = true},
+    {.path = "/minio/health/cluster/read", .needs = PROBE_SERVES_READS, .may_be_object = true},
 };
 
 /* Returns whether a request for one of MinIO's paths is more than a probe. A signed request is
@@ -49,9 +50,10 @@ void s3_probe_respond(struct s3 *s3)
     /* The larder command shows this port to a user who has pointed it at the S3 port. */
     http_reply_headerf(s3->req, HEADER_NATIVE_PORT, "%u",
                        (unsigned)http_server_port(s3->worker->server));
-    if (s3->probe->needs_ready)
-        readiness_respond(s3->worker->master, s3->req);
-    else
+    if (s3->probe->needs == PROBE_RUNNING ||
+        (s3->probe->needs == PROBE_SERVES_READS && readiness_can_serve(s3->worker->master)))
         http_reply_status(s3->req, ST_OK, NULL);
+    else
+        readiness_respond(s3->worker->master, s3->req);
     s3_free(s3);
 }

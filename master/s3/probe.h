@@ -6,9 +6,11 @@
 
 struct s3;
 
+enum s3_probe_need { PROBE_RUNNING, PROBE_SERVES_READS, PROBE_ACCEPTS_WRITES };
+
 struct s3_probe {
     const char *path;
-    bool needs_ready; /* The probe fails unless the master accepts PUTs. */
+    enum s3_probe_need needs;
     /* The path is also a valid name of an object. The request is therefore handled as an ordinary
      * read, and is a probe only if that read fails without finding the object. */
     bool may_be_object;

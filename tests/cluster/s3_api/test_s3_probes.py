@@ -4,7 +4,7 @@ from harness import SLOW, fetch, poll
 from s3 import S3Test, endpoint_of
 
 LIVE = ["/admin/health", "/minio/health/live"]
-READY = ["/admin/ready", "/minio/health/ready", "/minio/health/cluster"]
+READY = ["/admin/ready", "/minio/health/ready", "/minio/health/cluster", "/minio/health/cluster/read"]
 
 
 class ProbeTest(S3Test):
@@ -40,6 +40,15 @@ class ProbeTest(S3Test):
         self.refused(anyone.get("/admin/status"), 403, "AccessDenied")
         poll("the last refusal is logged", 30 * SLOW, lambda: "path=/admin/status" in c.master.log_text())
         self.assertEqual(c.master.log_text().count("event=refused"), 3)
+
+    def test_a_full_store_can_still_be_read(self):
+        c = self.store(volumes=1)
+        volume, = c.volumes
+        volume.stop()
+        volume.argv += ["--reserve", "1000T"]
+        volume.start()
+        poll("the store is full", 30 * SLOW, lambda: self.s3.get(READY[3]).status == 200)
+        self.check_probes(self.s3, READY[:3], 503)
 
     def test_objects_of_an_open_store_come_first(self):
         c = self.store("--s3-domain", "s3.example", volumes=1)
