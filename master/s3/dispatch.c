@@ -4,8 +4,8 @@
  * In S3, a query parameter such as "?acl" selects the operation. A request without such a parameter
  * reads, writes or deletes the object itself. A server that ignored unknown parameters would
  * therefore mistake a newer S3 operation for an ordinary PUT or DELETE. To prevent that, every
- * write lists the parameters and headers that it accepts. A read changes nothing, so it ignores the
- * headers that it does not know.
+ * write lists the parameters and headers that it accepts. A read changes nothing, so it ignores
+ * what it does not know, unless that could name another operation.
  */
 #include "master/s3/dispatch.h"
 
@@ -50,15 +50,19 @@
     "x-amz-copy-source-if-modified-since x-amz-copy-source-if-unmodified-since "
 
 /* Clients send these headers with every request of an upload or a copy, although only some of the
- * requests use them. */
+ * requests use them. The last entry is the checksum of an empty body. */
 static const char repeated_headers[] =
     "x-amz-meta-* x-amz-metadata-directive=COPY x-amz-metadata-directive=REPLACE "
     "x-amz-tagging-directive x-amz-object-annotation-directive x-amz-sdk-checksum-algorithm "
-    "x-amz-checksum-algorithm x-amz-checksum-type ";
+    "x-amz-checksum-algorithm x-amz-checksum-type x-amz-checksum-crc32=AAAAAA== ";
 
 /* A read that ignored these headers would seem to confirm an encryption or a condition. */
 static const char refused_in_reads[] =
     "x-amz-server-side-encryption x-amz-server-side-encryption-customer-* x-amz-if-* ";
+
+/* These parameters have a value, but still make a read another operation: one of AWS's IAM API,
+ * another kind of listing, or one of MinIO's extensions. */
+static const char other_reads[] = "Action list-type events lambdaArn replication-* ";
 
 /* These standard HTTP headers restrict a change, so an operation must not ignore them. */
 static const char restricting_headers[] = CONDITIONS "Content-Range Range ";
@@ -216,12 +220,19 @@ static bool is_from_link(const struct s3 *s3)
            !s3_has_parameter(s3, "X-Amz-Signature") && !s3_has_parameter(s3, "Signature");
 }
 
+/* Returns whether a read names a stored setting besides the one whose permission is checked. */
+static bool names_second_setting(const struct s3 *s3, const char *selector)
+{
+    enum setting setting = s3->operation == &get_setting ? s3_setting_of(s3) : SETTING_COUNT;
+    return setting != SETTING_COUNT && strcmp(setting_name(setting), selector) != 0;
+}
+
 /*
  * Returns whether the operation accepts a parameter.
  *
- * Links to objects carry all kinds of parameters for caches, analytics and scripts, so GetObject,
- * HeadObject and HeadBucket ignore unknown parameters. They refuse one only if it could select a
- * different operation, and the request does not come from a browser that follows a link.
+ * A read refuses an unknown parameter only if that could select a different operation. Links to
+ * objects carry all kinds of parameters for caches, analytics and scripts, so a browser that
+ * follows a link may send even those.
  */
 static bool accepts_parameter(const struct s3 *s3, const char *selector,
                               const struct parameter *parameter)
@@ -234,8 +245,11 @@ static bool accepts_parameter(const struct s3 *s3, const char *selector,
     /* Only GetObject uses these, but some clients add them to every URL that they presign. */
     if (op->target == ON_OBJECT && allow_list_has("response-* ", parameter))
         return true;
-    return (op->start == s3_get_object || op->start == s3_head_bucket) &&
-           (!could_select_operation(parameter) || is_from_link(s3));
+    if ((op->start == s3_get_object || op->start == s3_head_bucket) && is_from_link(s3))
+        return true;
+    return s3_reads(s3) &&
+           (!could_select_operation(parameter) || allow_list_has(LISTING, parameter)) &&
+           !allow_list_has(other_reads, parameter) && !names_second_setting(s3, selector);
 }
 
 static bool accepts_header(const struct s3 *s3, const struct http_header *header)

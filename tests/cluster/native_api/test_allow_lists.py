@@ -83,6 +83,20 @@ class AllowListTest(S3Test):
             self.unsupported(s3.get(k, {name: value}), name)
             self.expect(s3.head(k, {name: value}), 501)
 
+    def test_reads_ignore_parameters_that_name_no_operation(self):
+        s3, k = self.s3, self.k
+        for path, query in (("/", {}), (self.b, {}), (self.b, {"versions": ""}), (self.b, {"location": ""}),
+                            (k, {"tagging": ""}), (k, {"acl": ""})):
+            response = s3.get(path, invented="1", marker="", **query)
+            self.assertEqual(self.ok(response).body, s3.get(path, **query).body)
+        for path, name, value in (("/", "Action", "ListUsers"), (self.b, "events", "s3:ObjectCreated:*"),
+                                  (self.b, "list-type", "3"), (self.b, "replication-metrics", "2"),
+                                  (k, "lambdaArn", "arn:minio:s3-object-lambda::redact:webhook")):
+            self.refused(s3.get(path, **{name: value}), 501, "NotImplemented")
+        # The permission for the first setting must not reveal the second.
+        for name in ("policy", "acl"):
+            self.unsupported(s3.get(self.b, location="", **{name: "1"}), name)
+
     def test_harmless_additions(self):
         s3, k = self.s3, self.k
         headers = {"x-amz-user-agent": "sdk", "x-amz-security-token": "t", "x-amz-te": "append-md5",
@@ -96,7 +110,9 @@ class AllowListTest(S3Test):
         for query in ({"v": "2"}, {"utm": "mail"}, {"1699999999": ""}, {"3fa9c1": ""}, {"download": ""}):
             self.assertEqual(self.ok(s3.get(k, headers, **query)).body, b"new")
         self.ok(s3.get(k, {"User-Agent": "Mozilla/5.0"}, debug=""))
-        self.expect(s3.delete(k, headers, versionId="null"), 204)
+        empty = {"x-amz-checksum-crc32": "AAAAAA=="}
+        self.refused(s3.put(k, b"other", empty), 400, "BadDigest")
+        self.expect(s3.delete(k, {**headers, **empty}, versionId="null"), 204)
 
     def test_aes256_is_not_confirmed_and_is_logged_once(self):
         for _ in range(3):
