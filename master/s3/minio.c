@@ -92,6 +92,18 @@ static bool points_into_zip(const struct s3 *s3)
     return s3_parameter(s3, "prefix", &path) && strstr(buf_text(&path), ".zip/");
 }
 
+/* MinIO has no keys with the segment "..", so mc trusts every key as a path. An uploader could
+ * otherwise make `mc mirror` write outside its target, to any file or bucket. */
+static bool would_mislead_mc(const struct s3 *s3)
+{
+    bool is_mc = header_has(s3, "User-Agent", " mc/") || header_has(s3, "User-Agent", " mc.exe/") ||
+                 header_has(s3, "User-Agent", " mcli/") ||
+                 header_has(s3, "User-Agent", " minio-client/");
+    return is_mc && (s3->operation->start == s3_get_object
+                         ? memmem(s3->key.bytes, s3->key.len, "/../", strlen("/../")) != NULL
+                         : header_has(s3, "x-amz-copy-source", "/../"));
+}
+
 bool s3_minio_purges(const struct s3 *s3)
 {
     return has_header(s3, "x-minio-force-delete? ");
@@ -111,6 +123,9 @@ const char *s3_minio_extension(const struct s3 *s3)
     if (s3_reads(s3) && has_header(s3, "x-minio-extract? ") && points_into_zip(s3))
         return "larder does not read the files in a ZIP archive (x-minio-extract). Download the "
                "archive and unpack it";
+    if (would_mislead_mc(s3))
+        return "mc cannot copy a key that contains '/../', because it would write outside its "
+               "target. Use another client for this object";
     return NULL;
 }
 
