@@ -206,4 +206,4 @@ for dir in "${dirs[@]}"; do check_volume "$dir"; done
 
 say "MinIO's command runs as: MINIO_API_CORS_ALLOW_ORIGIN=${MINIO_API_CORS_ALLOW_ORIGIN@Q}" \
     "larder server ${options[*]} ${dirs[*]}"
-exec larder server "${options[@]}" -- "${dirs[@]}"
+LARDER_API_LINE=on exec larder server "${options[@]}" -- "${dirs[@]}"

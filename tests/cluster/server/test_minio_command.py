@@ -172,6 +172,7 @@ class StoreTest(ServerTest):
         said = store.start("disk{1...2}")
         self.assertIn("2 disks and 2 replicas", said)
         self.assertEqual(ignored(said), [])
+        store.await_output(f"\nAPI: http://{store.host}:{store.port + 10}\n")
         self.expect(fetch("GET", f"http://{store.host}:{store.port + 10}/minio/health/live"), 200)
         self.assertEqual(store.account(), ("app", "hidden-password"))
         self.assertEqual(self.origins(store), [APP, OTHER])

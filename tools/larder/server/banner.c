@@ -9,6 +9,7 @@
 #include "common/base/durable.h"
 #include "common/format/network/address.h"
 #include "common/format/network/scheme.h"
+#include "common/protocol/routes.h"
 #include "common/protocol/store_status.h"
 #include "tools/larder/server/disks/directories.h"
 #include "tools/larder/server/failover/role.h"
@@ -225,6 +226,19 @@ void banner_print(const struct machine *machine, const struct store_status *stat
         say_security(machine);
     say_examples(machine);
     (void)!output_flush();
+}
+
+bool banner_print_api(struct machine *machine)
+{
+    char address[VOLUME_NAME_MAX + 1];
+    if (master_client_send(machine, machine->master, "GET", ROUTE_READY "?serving", NULL,
+                           MASTER_GET_MS) != 200)
+        return false;
+    (void)address_format(address, sizeof address, machine->members->host,
+                         machine->options->s3_port);
+    say("API: %s%s\n", url_scheme(), address);
+    (void)!output_flush();
+    return true;
 }
 
 void banner_print_setup(const struct machine *machine)

@@ -384,6 +384,7 @@ static bool have_disks_changed(struct supervisor *supervisor)
 static bool keep_running(struct supervisor *supervisor)
 {
     uint64_t check_ms = 0, renewed_hour = UINT64_MAX;
+    bool owes_api_line = supervisor->machine->options->variables[LARDER_API_LINE];
     supervisor->parts->have_started = true;
     notify_manager("READY=1");
     while (parts_wait(supervisor->parts, pause_ms(supervisor->machine, check_ms))) {
@@ -400,6 +401,7 @@ static bool keep_running(struct supervisor *supervisor)
                 return true;
             struct observation seen = check_store(supervisor);
             spread_objects(supervisor, &seen);
+            owes_api_line = owes_api_line && !banner_print_api(supervisor->machine);
             check_ms = loop_now_ms() + (is_changing_mode(supervisor->machine->members->roster)
                                             ? CHANGING_CHECK_MS
                                             : CHECK_MS);

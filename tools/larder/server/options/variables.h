@@ -15,6 +15,7 @@ enum variable {
     LARDER_ROOT_PASSWORD,
     LARDER_ROOT_PASSWORD_FILE,
     LARDER_BUCKETS,
+    LARDER_API_LINE, /* The images set this for MinIO's command; see banner_print_api(). */
     MINIO_ROOT_USER,
     MINIO_ROOT_USER_FILE,
     MINIO_ROOT_PASSWORD,
