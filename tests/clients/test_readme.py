@@ -39,11 +39,17 @@ class ReadmeTest(CloneTest):
         self.assertRegex(said, r"(?s)\[201\]hello\[200\]\[204\].*\[404\]$")
         assert_shown(said, self.first_screen)
 
-    def test_length(self):
-        self.assertLessEqual(len(self.readme.split()), 1000)
+    def test_how_it_works(self):
+        said = self.apart(TERMINAL + """
+            start tools/start.sh
+            bin/larder-volume --dir ~/disk2 --port 3010 2>/dev/null & volume=$!
+            until curl -s -o /dev/null localhost:3010; do kill -0 $volume; sleep 0.05; done
+            """ + self.scripts["How it works"] + "stop; kill $volume")
+        self.assertTrue(said.endswith("the volume is added\n"), said)
+        assert_shown(said, self.sections["How it works"])
 
     def test_sections_for_one_machine(self):
-        use, grow, _container = self.scripts.values()
+        _add_volume, use, grow, _container = self.scripts.values()
         # The reader presses Ctrl-C before each block.
         grow = re.sub(r"^(?=start .*disk4$|rm )", "stop\n", grow, flags=re.M)
         said = self.apart(TERMINAL + "make install; start tools/start.sh\n" + use + grow

@@ -37,8 +37,9 @@ class ExamplesTest(ClusterTest):
 
     def test_native_api(self):
         c = self.new_cluster(master_options=["--overwrite"])
-        for example in examples("larder-api.7.md"):
-            self.check(c, example, varying=r"\b\d{13}")
+        spare = f"127.0.0.1:{c.new_volume().port}"
+        for script, shown in examples("larder-api.7.md"):
+            self.check(c, (script.replace("localhost:3010", spare), shown), varying=r"\b\d{13}")
             c.wait_idle()
 
     def test_bench(self):
