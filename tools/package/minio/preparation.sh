@@ -89,19 +89,26 @@ find_secret()
 # If user 900 can have written it, root must not act on the paths in it, so this sets `is_untrusted`.
 read_variables()
 {
-    local file text line pattern='^[[:space:]]*(export[[:space:]]+)?(MINIO_[A-Za-z0-9_]+)=(.*[^[:space:]])?'
+    local file text line number=0 s='[[:space:]]'
+    local pattern="^$s*(export$s+)?([A-Za-z_][A-Za-z0-9_]*)$s*=$s*(.*[^[:space:]])?" comment="^$s*(#|;|//|$)"
     is_untrusted=
     [[ ${MINIO_CONFIG_ENV_FILE-} ]] || return 0
     find_secret "$MINIO_CONFIG_ENV_FILE"
     ((EUID != 0)) || is_protected "$file" || is_untrusted=1
-    text=$(read_secret "$file") ||
+    text=$(read_secret "$file" | tr -d '\0') ||
         refuse "cannot read $file, which MINIO_CONFIG_ENV_FILE names. Mount it, and let user 900 read it"
+    [[ $text != @($'\xff\xfe'|$'\xfe\xff')* ]] || text=$(read_secret "$file" | unprivileged iconv -f UTF-16 -t UTF-8)
+    text=${text#$'\xef\xbb\xbf'} text=${text//$'\r\n'/$'\n'}
     while IFS= read -r line; do
-        [[ $line =~ $pattern ]] || continue
-        local name=${BASH_REMATCH[2]} value=${BASH_REMATCH[3]}
-        [[ $value != \"*\" && $value != \'*\' ]] || value=${value:1:-1}
-        export "$name=$value"
-    done <<<"$text"
+        number=$((number + 1))
+        if [[ $line =~ $pattern ]]; then
+            local name=${BASH_REMATCH[2]^^} value=${BASH_REMATCH[3]}
+            [[ $value != \"*\" && $value != \'*\' ]] || value=${value:1:-1}
+            [[ $name != MINIO_* ]] || export "$name=$value"
+        elif [[ ! $line =~ $comment && ${line^^} == *MINIO_* ]]; then
+            refuse "line $number of $file is not understood, and may hold a restriction. Write it as NAME=VALUE"
+        fi
+    done <<<"${text//$'\r'/$'\n'}"
     unset MINIO_CONFIG_ENV_FILE
 }
 
