@@ -1,70 +1,206 @@
-"""The images' small mc has the same effects as MinIO's own mc has on a real MinIO."""
+"""The images' mc runs MinIO's client, and keeps the command lines of release 1.4.0 working."""
+import concurrent.futures
+import itertools
 import json
 import os
 import pathlib
+import re
+import shlex
 import subprocess
-import unittest
 
-from harness import ROOT, patience
-from real_minio import ROOT_PASSWORD, ROOT_USER, Minio, mc_environment
+from harness import ROOT, fetch, patience
+from real_minio import ROOT_PASSWORD, ROOT_USER, Minio, program
 from supervised import Endpoint, ServerTest
 
-SMALL_MC = os.path.join(ROOT, "tools/package/mc.sh")
+MC = os.path.join(ROOT, "tools/package/mc.sh")
+PASSWORD = 'hidden"\\$x&:@password'
+KEY = ["MINIO_ROOT_USER=app", "MINIO_ROOT_PASSWORD=" + PASSWORD]
 
 
-def grants(policy):
-    """Returns what a policy says, however its statements are grouped."""
-    return {(statement["Effect"], json.dumps(statement["Principal"]), action, resource,
-             json.dumps(statement.get("Condition")))
-            for statement in policy.get("Statement", [])
-            for action in statement["Action"] for resource in statement["Resource"]}
+def policy(effect, action, resource):
+    return json.dumps({"Version": "2012-10-17", "Statement": [
+        {"Effect": effect, "Action": ["s3:" + action], "Resource": ["arn:aws:s3:::" + resource]}]})
 
 
-class SmallMcTest(unittest.TestCase):
-    def test_exit_statuses_and_policies(self):
+class McTest(ServerTest):
+    def setUp(self):
+        super().setUp()
+        # With this variable, the tests run another build of the program, such as Debian's.
+        self.real = os.environ.get("TEST_MC") or program(self, "mc")
+        self.store = self.local_machine()
+        self.home = self.store.root / "home"
+        self.home.mkdir()
+        (self.home / "minio-client").symlink_to(self.real)
+
+    def start(self, env=KEY):
+        self.store.start("a", env=env)
+        self.url = self.store.settings["s3"]
+        self.mc(shlex.join(["alias", "set", "store", self.url + "/", "app", env[1].partition("=")[2]]))
+
+    def attempt(self, command, env=(), text="", mc=MC):
+        return subprocess.run(["env", "-i", f"PATH={self.home}:/usr/bin:/bin", f"TMPDIR={self.home}", *env, mc,
+                               *shlex.split(command)], cwd=self.home, input=text, capture_output=True,
+                              text=True, timeout=120 * patience())
+
+    def mc(self, command, status=0, **how):
+        done = self.attempt(command, **how)
+        self.assertEqual(done.returncode, status, done)
+        return done.stdout + done.stderr
+
+    def buckets(self):
+        return re.findall("<Name>(.*?)<", self.store.s3().request("GET", "/").body.decode())
+
+    def policies_of(self, user):
+        info = self.store.s3().request("GET", "/minio/admin/v3/user-info", accessKey=user)
+        return sorted(json.loads(info.body).get("policyName", "").split(","))
+
+
+class CommandTest(McTest):
+    def test_health_checks_and_buckets(self):
+        self.start()
+        self.assertIn("is ready", self.mc("ready other", env=["MC_HOST_other=" + self.url]))
+        self.mc("ping store --count 1")
+        self.mc("ping -x store")
+        self.mc("mb --region eu-west-1 store/one store/two/")
+        self.assertIn("already own", self.mc("mb store/one store/three", status=1))
+        self.mc("--quiet -p mb --with-versioning store/one")
+        self.mc("mb --with-lock store/locked")
+        self.assertEqual(json.loads(self.mc("-json mb -p -l store/locked"))["status"], "success")
+        self.mc("version enable store/two")
+        for path, setting in ("/one", "versioning"), ("/two", "versioning"), ("/locked", "object-lock"):
+            self.assertIn(b">Enabled<", self.store.s3().request("GET", path, **{setting: ""}).body)
+        signed = "MC_HOST_other=" + self.url.replace("//", f"//app:{PASSWORD}@")
+        self.assertEqual(re.findall(r"(\w+)/\n", self.mc("ls other", env=[signed])), self.buckets())
+        self.assertIn("HTTP/1.1 200", self.mc("ls store --debug"))
+
+        for command in (f"alias set bad {self.url} app wrong-secret", "ls bad", "mb bad/four", "mb store/admin",
+                        "mb store", "anonymous set download store/absent", "mb -p --with-lock store/three",
+                        "mb nobody/four"):
+            self.mc(command, status=1, env=["MC_HOST_nobody=" + self.url])
+        self.assertEqual(self.buckets(), ["locked", "one", "three", "two"])
+        self.store.stop()
+        self.assertIn("offline", self.mc("ping store -c 1", status=1))
+
+    def test_a_start_script_does_not_reopen_a_bucket(self):
+        self.start()
+        scripts = {"first": "mc mb store/first && mc anonymous set download store/first",
+                   "second": "mc ls store/second || { mc mb store/second; mc policy set download store/second; }"}
+        (self.home / "mc").symlink_to(MC)
+        for bucket, script in scripts.items():
+            self.attempt("-c " + shlex.quote(script), mc="sh")
+            self.expect(fetch("GET", f"{self.url}/{bucket}"), 200)
+            self.mc("policy set none store/" + bucket)
+            self.attempt("-c " + shlex.quote(script), mc="sh")
+            self.expect(fetch("GET", f"{self.url}/{bucket}"), 403)
+
+    def test_a_bucket_that_exists_needs_only_the_permission_for_its_location(self):
+        self.start()
+        self.mc("mb store/site")
+        self.mc("admin policy add store locate /dev/stdin", text=policy("Allow", "GetBucketLocation", "site"))
+        self.mc("admin user add store user its-secret")
+        self.mc("admin policy attach store locate -u user")
+        self.mc(f"config host add user {self.url} user its-secret")
+        self.mc("mb -p user/site")
+        self.assertIn("already own", self.mc("mb user/site", status=1))
+
+    def test_commands_wait_for_a_store_that_is_starting(self):
+        self.start()
+        self.store.stop()
+        commands = [shlex.join(["alias", "set", "again", self.url, "app", PASSWORD]), "admin info store",
+                    "mb store/early"]
+        # This curl lets each command find the store stopped once, and then holds it until the store runs.
+        (self.home / "curl").write_text("""#!/bin/sh
+            [ -e started ] && exec /usr/bin/curl "$@"
+            /usr/bin/curl "$@"; touch probed.$$; until [ -e started ]; do sleep 0.1; done\n""")
+        (self.home / "curl").chmod(0o755)
+        with concurrent.futures.ThreadPoolExecutor() as pool:
+            results = pool.map(self.mc, commands)
+            try:
+                self.store.until("all have tried", lambda: len(list(self.home.glob("probed.*"))) == 3)
+                self.store.start("a", env=KEY)
+            finally:
+                (self.home / "started").touch()
+            list(results)
+        self.assertEqual(self.buckets(), ["early"])
+
+    def test_a_key_cannot_lead_a_copy_out_of_its_target(self):
+        self.start()
+        self.mc("mb store/site store/copy store/victim")
+        for key, body in ("good", b"x"), ("a/../../victim/full", b"x"), ("../victim/empty", b""):
+            self.expect(self.store.s3().request("PUT", "/site/" + key, body), 200)
+        for command in ("mirror --skip-errors store/site out/site", "cp -r store/site/ out/site",
+                        "mirror --skip-errors store/site store/copy"):
+            self.assertIn("outside its target", self.mc(command, status=1))
+        self.assertEqual([path.name for path in (self.home / "out").rglob("*") if path.is_file()], ["good"])
+        self.assertEqual((self.mc("ls -r store/victim"), self.mc("cat store/copy/good")), ("", "x"))
+
+    def test_anonymous_set_changes_the_policies_that_larder_writes(self):
+        self.start([*KEY, "LARDER_BUCKETS=download:download,upload:upload,public:public"])
+
+        def grants(name):
+            response = self.store.s3().request("GET", "/" + name, policy="")
+            return {(action, resource) for statement in json.loads(response.body)["Statement"]
+                    for action in statement["Action"] for resource in statement["Resource"]}
+        for name in "download", "upload", "public":
+            initial = grants(name)
+            self.mc(f"anonymous set {name} store/{name}")
+            self.assertEqual(grants(name), initial)
+            self.mc(f"anonymous set private store/{name}")
+            self.expect(self.store.s3().request("GET", "/" + name, policy=""), 404)
+
+
+class AliasTest(McTest):
+    def test_it_knows_no_public_server(self):
+        listed = [json.loads(line) for line in self.mc("--json alias list").splitlines()]
+        self.assertEqual([(alias["alias"], alias["URL"]) for alias in listed], [("local", "http://localhost:9000")])
+        (self.home / "minio-client").unlink()
+        for command in "update", "--json license register local", "support diag local":
+            self.assertIn("turned off", self.mc(command, status=1))
+
+    def test_the_aliases_are_private_and_need_no_home_directory(self):
+        self.start()
+        folder = self.home / f"mc-{os.geteuid()}"
+        self.assertEqual([path.stat().st_mode & 0o777 for path in (folder, folder / "config.json")], [0o700, 0o600])
+        self.assertIn("the aliases are in", self.mc("-C /proc/absent ls store"))
+        self.mc("--config-dir other ls store", status=1)
+
+    def test_the_aliases_of_release_1_4_and_a_short_password(self):
+        self.start(["MINIO_ROOT_USER=app", 'MINIO_ROOT_PASSWORD=a"&\\:'])
+        self.mc("mb store/one")
+        self.mc(f"alias set bad {self.url} app wrong", status=1)
+        (self.home / "kept").mkdir()
+        (self.home / "kept/my-store.alias").write_text(f'{self.url}\napp:a"&\\:\n')
+        for _ in range(2):
+            self.assertIn(" one/\n", self.mc("ls my-store", env=["MC_CONFIG_DIR=kept"]))
+
+    def test_tls(self):
+        self.store.start("a", "--tls", env=KEY)
+        command = shlex.join(["alias", "set", "store", self.store.settings["s3"], "app", PASSWORD])
+        self.mc(command, status=1)
+        self.mc(command, env=[f"CURL_CA_BUNDLE={self.store / 'a/security/ca.pem'}"])
+        self.mc("mb store/one", status=1)
+        self.mc("--insecure mb store/one")
+        self.assertIn("already own", self.mc("mb store/one --insecure", status=1))
+        self.mc("ready --insecure store")
+
+
+class AdminTest(McTest):
+    def test_a_script_gives_the_same_rights_as_on_minio_each_time_it_runs(self):
         minio = Minio(self)
-        env = dict(mc_environment(self, minio.dir, minio.url), TMPDIR=minio.dir)
-
-        def outcome(program, bucket, command):
-            done = subprocess.run([program, *command.replace("BUCKET", "store/" + bucket).split()], env=env,
-                                  capture_output=True, timeout=120 * patience())
-            response = minio.s3.request("GET", "/" + bucket, policy="")
-            policy = json.loads(response.body) if response.status == 200 else {}
-            return done.returncode, response.status, json.dumps(sorted(grants(policy))).replace(bucket, "")
-
-        commands = ["anonymous set download BUCKET", "mb BUCKET", "mb BUCKET", "mb -p BUCKET", "ready store",
-                    *(f"anonymous set {permission} BUCKET{prefix}" for permission, prefix in (
-                        ("download", ""), ("upload", ""), ("public", ""),
-                        ("download", "/a/"), ("public", "/a")))]
-        for command in commands:
-            self.assertEqual(outcome(SMALL_MC, "small", command),
-                             outcome("mc", "large", command), command)
-            for bucket in "small", "large":
-                minio.s3.request("DELETE", "/" + bucket, policy="")
-
-
-class AdminTest(ServerTest):
-    def test_a_script_gives_the_same_rights_each_time_it_runs(self):
-        minio, store = Minio(self), self.local_machine()
-        store.start("a", env=["MINIO_ROOT_USER=" + ROOT_USER, "MINIO_ROOT_PASSWORD=" + ROOT_PASSWORD])
-        url = store.settings["s3"]
-        policy = json.dumps({"Version": "2012-10-17", "Statement": [
-            {"Effect": "Allow", "Action": ["s3:*"], "Resource": ["arn:aws:s3:::one/*"]}]}, indent="\t")
-        pathlib.Path(minio.dir, "policy.json").write_text(policy)
+        self.store.start("a", env=["MINIO_ROOT_USER=" + ROOT_USER, "MINIO_ROOT_PASSWORD=" + ROOT_PASSWORD])
+        document = policy("Allow", "*", "one/*")
+        pathlib.Path(self.home, "policy.json").write_text(document)
         keys = [("a&b@c", 'first"\\&secret'), ("a&b@c", "second-secret"), ("service", "service-secret"),
                 ("limited", "limited-secret")]
 
-        def run(program, url, command):
-            env = dict(mc_environment(self, minio.dir, url), TMPDIR=minio.dir)
-            return subprocess.run([program, *command.split()], env=env, cwd=minio.dir, input=policy,
-                                  text=True, capture_output=True, timeout=120 * patience())
-
-        def outcome(program, url, command):
-            return run(program, url, command).returncode, [
+        def outcome(mc, url, command):
+            env = [f"HOME={self.home}", "MC_HOST_store=" + url.replace("//", f"//{ROOT_USER}:{ROOT_PASSWORD}@")]
+            return self.attempt(command, env, document, mc).returncode, [
                 (s3.request("PUT", f"/{bucket}/x", b"x").status, s3.request("GET", f"/{bucket}/x").status)
                 for s3 in (Endpoint(url, key) for key in keys) for bucket in ("one", "two")]
 
-        script = ["mb -p store/one store/two", "admin info store", "admin user add store a&b@c " + keys[0][1],
+        script = ["mb store/one", "mb -p store/one store/two", "admin info store",
+                  "admin user add store a&b@c " + shlex.quote(keys[0][1]),
                   "admin user add store other short", "admin policy create store own policy.json",
                   "admin policy create store piped /dev/stdin", "admin policy create store bad absent.json",
                   "admin policy attach store own --user a&b@c", "admin policy attach store bad --user a&b@c",
@@ -75,21 +211,55 @@ class AdminTest(ServerTest):
                   "--policy policy.json --name uploads",
                   "admin user add store a&b@c second-secret"]
         for command in script * 2:
-            self.assertEqual(outcome(SMALL_MC, url, command), outcome("mc", minio.url, command), command)
+            self.assertEqual(outcome(MC, self.store.settings["s3"], command),
+                             outcome(self.real, minio.url, command), command)
 
-        def policies(url):
-            return [json.loads(run("mc", url, "--json admin " + command).stdout)
-                    for command in ("user info store a&b@c", "policy info store old")]
+    def test_commands_and_names_that_the_program_refuses(self):
+        self.start()
+        self.mc("admin user add store user its-secret")
+        self.mc("admin policy add store own /dev/stdin", text=policy("Allow", "*", "one/*"))
+        for names in "own,readonly", "readonly,writeonly", "readonly,writeonly", "", "own":
+            self.mc(f"admin policy set store '{names}' user=user")
+            self.assertEqual(self.policies_of("user"), names.split(","))
+        self.mc("admin policy set store readonly,absent user=user", status=1)
+        self.mc("admin policy set store readonly group=user", status=1)
+        self.assertEqual(self.policies_of("user"), ["own"])
+        self.mc("admin user svcacct add store user --access-key job --secret-key -its-secret --name '2 a day'")
+        self.assertIn("key-2-a-day", self.mc("admin user svcacct info store job"))
 
-        # The present mc no longer has these two commands.
-        for command in "admin policy add store old policy.json", "admin policy set store old user=a&b@c":
-            self.assertEqual(run(SMALL_MC, url, command).returncode, 0, command)
-        user, old = policies(url)
-        self.assertEqual((user["policyName"], old["policyInfo"]["Policy"]), ("old", json.loads(policy)))
-        stored = {entry["policy"]: entry for entry in store.admin("accounts")["policies"]}
-        self.assertEqual(stored["own"]["dialect"], "minio")
+    def test_commands_have_only_the_rights_of_the_alias(self):
+        self.start()
+        (self.home / "policy").write_text(policy("Allow", "*", "*"))
+        env = ["MC_HOST_user=" + self.url.replace("//", "//user:its-secret@"), "MC_HOST_nobody=" + self.url]
+        self.mc("admin user add store user its-secret")
+        self.mc("admin policy attach store readwrite -u user")
+        self.mc("mb user/one", env=env)
+        before = self.store.larder("key", "list", "--json")
+        commands = ["info ALIAS", "user add ALIAS other other-key", "policy create ALIAS all policy",
+                    "policy attach ALIAS all --user user", "policy set ALIAS readonly user=user",
+                    "user svcacct add ALIAS app --access-key service --secret-key other-key"]
+        for command, alias in itertools.product(commands, ("user", "nobody")):
+            self.mc("admin " + command.replace("ALIAS", alias), status=1, env=env)
+        self.mc("admin user add store app other-key", status=1)
+        self.assertEqual(self.store.larder("key", "list", "--json"), before)
+        for command in commands:
+            self.mc("admin " + command.replace("ALIAS", "store"))
 
-        # The secret key must not go to the local store if the alias stands for another one.
-        done = run(SMALL_MC, minio.url, "admin user add store elsewhere its-secret")
-        self.assertEqual(done.returncode, 1)
-        self.assertIn("only for the store in this container", done.stderr)
+    def test_secret_keys_with_spaces_or_a_dash(self):
+        self.start()
+        for number, secret in enumerate(("hidden  with %20 spaces", "-hidden-dash", "-hidden=dash")):
+            user = f"user{number}"
+            for command in ["admin", "user", "add", "store"], ["alias", "set", "own", self.url]:
+                self.mc(shlex.join([*command, user, "--", secret]))
+            self.mc(f"admin policy attach store readwrite --user {user}")
+            self.mc(f"mb own/{user}")
+            self.expect(Endpoint(self.url, (user, secret)).request("GET", "/" + user), 200)
+
+    def test_simultaneous_commands_attach_all_their_policies(self):
+        self.start()
+        self.mc("admin user add store user its-secret")
+        self.mc("admin policy create store denial /dev/stdin", text=policy("Deny", "GetObject", "site/secret"))
+        with concurrent.futures.ThreadPoolExecutor() as pool:
+            list(pool.map(self.mc, [f"admin policy attach store {names} --user user"
+                                    for names in ("denial", "readwrite", "writeonly readonly", "readwrite")]))
+        self.assertEqual(self.policies_of("user"), ["denial", "readonly", "readwrite", "writeonly"])

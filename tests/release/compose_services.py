@@ -20,9 +20,11 @@ class Service:
     host: str = ""  # Prepares the host's directory. As with Docker, ./data exists and belongs to root.
     check: str = LIVE  # The health check, which sh runs in the container.
     inside: str = ""  # Runs in the healthy container, as with `docker exec` or `post_start`.
-    init: str = ""  # Runs in another container, which has MinIO's own mc.
+    init: str = ""  # Runs in another container of the same image.
+    once: bool = False  # As on MinIO, `inside` or `init` fails at the second start, because its bucket exists.
     buckets: str = ""
     public: str = ""  # A key that anyone must be able to download.
+    stays_closed: bool = False  # If the owner closes that key's bucket, the second start does not reopen it.
     port: int = 9000
 
 
@@ -37,7 +39,7 @@ SERVICES = {
     "mc_ls_with_the_syntax_of_bash": Service(
         check=f'{ALIAS} && [[ "$(mc ls s3 --debug 2>&1)" =~ "HTTP/1.1 200 OK" ]]'),
     "mc_admin": Service(
-        check=f"{ALIAS} && mc admin info s3", buckets="own",
+        check=f"{ALIAS} && mc admin info s3", buckets="own", once=True,
         inside="mc admin user add s3 user its-secret && mc admin policy attach s3 readwrite --user user && "
                "mc alias set user http://localhost:9000 user its-secret && mc mb user/own"),
     "wget": Service(check="wget -q --spider http://localhost:9000/minio/health/ready"),
@@ -58,7 +60,7 @@ SERVICES = {
     "directory_without_a_volume": Service(KEY, "server /objects --address :9100", port=9100,
                                           check="curl -f localhost:9100/minio/health/live"),
     "user_of_the_host": Service(KEY + " --user 1000:1000 -v ./data:/data", host="chown 1000:1000 data",
-                                inside=f"{ALIAS} && mc mb s3/builds", buckets="builds"),
+                                inside=f"{ALIAS} && mc mb s3/builds", buckets="builds", once=True),
     "directory_of_another_user": Service(KEY + " -v ./data:/data", host="chown 1000:1000 data"),
     "private_secrets": Service(
         "-v named:/data -v ./secrets:/run/secrets:ro -e MINIO_ROOT_USER_FILE=/run/secrets/user "
@@ -75,10 +77,10 @@ SERVICES = {
     "no_command": Service(KEY + " -e MINIO_DEFAULT_BUCKETS=one,two -v ./data:/bitnami/minio/data", "",
                           inside="test -e /bitnami/minio/data/members.json", buckets="one two"),
     "default_bucket_with_a_permission": Service(KEY + " -e MINIO_DEFAULT_BUCKETS=one:public,two", "",
-                                                buckets="one two", public="one/a"),
+                                                buckets="one two", public="one/a", stays_closed=True),
     "password_with_spaces": Service(
         "-e MINIO_ROOT_USER=owner -e 'MINIO_ROOT_PASSWORD=open  sesame 100%' -v named:/data",
-        check="mc alias set s3 http://localhost:9000 owner 'open  sesame 100%'", buckets="cave",
+        check="mc alias set s3 http://localhost:9000 owner 'open  sesame 100%'", buckets="cave", once=True,
         inside="mc mb s3/cave; mc admin user add s3 app change-me; "
                "mc admin policy attach s3 readwrite --user app"),
     "own_mc_and_entry_point": Service(
@@ -108,14 +110,32 @@ SERVICES = {
                "mc policy set public s3/shop/images", buckets="shop", public="shop/images/a"),
     "versioning_from_exec": Service(
         inside=f"{ALIAS}; /usr/bin/mc mb s3/proofs --region west; mc version enable s3/proofs",
-        buckets="proofs"),
+        buckets="proofs", once=True),
+    "public_bucket_if_ls_fails": Service(
+        script=f"set -e; minio {SERVER} & {ALIAS}; if ! mc ls s3/site; then mc mb s3/site; "
+               "mc anonymous set download s3/site; fi; wait",
+        buckets="site", public="site/a", stays_closed=True),
+    "public_bucket_if_mb_succeeds": Service(
+        script=f"minio {SERVER} & {ALIAS}; mc mb s3/site && mc anonymous set download s3/site; wait",
+        buckets="site", public="site/a", stays_closed=True),
+    "files_from_exec": Service(
+        inside=f"{ALIAS}; mc mb -p s3/files; mc cp /etc/debian_version s3/files/a; echo b | mc pipe s3/files/b; "
+               "mc rm s3/files/b; mc mirror --overwrite s3/files /tmp/copy; cmp /etc/debian_version /tmp/copy/a; "
+               "test $(mc ls s3/files | wc -l) = 1", buckets="files"),
+    "policy_from_a_pipe_of_root": Service(
+        inside=f"{ALIAS}; mc admin policy info s3 readonly --policy-file /tmp/policy; "
+               "cat /tmp/policy | mc admin policy create s3 one /dev/stdin; "
+               "mc admin policy create s3 two <(cat /tmp/policy)"),
+    "read_only_without_tmp": Service(KEY + " --read-only --user 900 --cap-drop ALL -v named:/data",
+                                     check="mc ready local", inside=f"{ALIAS}; mc mb -p s3/one", buckets="one"),
 
     # --- Init containers ---
     "init_with_a_public_bucket": Service(
-        KEY + " -e MINIO_DOMAIN=minio -v ./data:/data", buckets="lake", public="lake/a",
+        KEY + " -e MINIO_DOMAIN=minio -v ./data:/data", buckets="lake", public="lake/a", once=True,
+        stays_closed=True,
         init=f"until {ALIAS}; do sleep 1; done; mc mb s3/lake; mc anonymous set public s3/lake"),
     "init_that_starts_afresh": Service(
-        OLD_KEY + " -v ./data:/minio_data", "server /minio_data", buckets="parts",
+        OLD_KEY + " -v ./data:/minio_data", "server /minio_data", buckets="parts", once=True,
         init=f"{ALIAS}; mc rm -r --force s3/parts || true; mc mb --quiet s3/parts"),
     "init_with_versions_and_expiry": Service(
         init=f"{ALIAS}; mc ready s3; mc ls s3/archive || mc mb s3/archive; mc version enable s3/archive; "

@@ -10,8 +10,6 @@ from harness import ROOT, poll
 
 IMAGE = os.path.abspath(os.environ.get("LARDER_MINIO_IMAGE")
                         or os.path.join(ROOT, "build/release-tier/image-minio.tar"))
-REAL_MC = pathlib.Path(os.environ.get("XDG_CACHE_HOME") or pathlib.Path.home() / ".cache",
-                       "larder-tests/mc/bin/mc")
 RUN = "docker run -d --name larder --network none"
 
 
@@ -39,31 +37,47 @@ class ComposeTest(test_image.StoreTest):
             self.assertRegex(pathlib.Path(f"/proc/{pid}/status").read_text(),
                              r"(?s)\nUid:(\t[1-9]\d*){4}\nGid:(\t[1-9]\d*){4}\n.*\nCapPrm:\t0+\n")
 
-    def try_service(self, service):
-        if service.init and not REAL_MC.exists():
-            self.skipTest("needs mc, which tools/deps.sh installs if it finds micromamba")
-        command = shlex.join(["-c", service.script]) if service.script else service.command
-        entry_point = "--entrypoint /bin/sh" if service.script else ""
-        self.shell(f"""umask 022; mkdir data; {service.host}
-            {RUN} {service.options} {entry_point} larder:minio {command}""")
-        self.await_health(service.check)
-        if service.inside:
-            self.shell(self.inside(service.inside))
-        if service.init:
-            self.shell(f"docker run --rm --network container:larder -v {REAL_MC}:/real/mc:ro -e HOME=/tmp "
-                       "-e MC_UPDATE=off --entrypoint sh larder:minio -ec "
-                       + shlex.quote("PATH=/real:$PATH; " + service.init))
+    def run_scripts(self, service, must_fail):
+        init = "docker run --rm --network container:larder --entrypoint sh larder:minio -ec "
+        for command in filter(None, (service.inside and self.inside(service.inside),
+                                     service.init and init + shlex.quote(service.init))):
+            done = self.attempt(command)
+            self.assertEqual((done.returncode != 0, "already own" in done.stderr), (must_fail,) * 2, done)
 
-        # A script in the container may still be creating the buckets.
+    def await_start(self, service, count):
+        """Waits for the line that test suites wait for, and for any script that starts the server."""
+        def has_started():
+            self.assertEqual(self.shell("docker inspect -f '{{.State.Running}}' larder"), "true\n")
+            return len(re.findall(r"(?m)^API: http://localhost:\d+$", self.shell("docker logs larder"))) == count
+        poll("the log has the line 'API:'", 60, has_started, every=0.2)
+        self.shell(self.inside(f"curl -fsS http://localhost:{service.port}/minio/health/ready"))
+        if "mc " in service.script:
+            self.await_health("test -e /tmp/done; rm /tmp/done")
+        self.await_health(service.check)
+
+    def try_service(self, service):
+        script = re.sub("; wait$", "; touch /tmp/done; wait", service.script)
+        command = shlex.join(["-c", script]) if script else service.command
+        entry_point = "--entrypoint /bin/sh" if script else ""
         url = f"http://localhost:{service.port}"
         signed = f"curl -fsS {test_image.SIGNED} -u app:change-me"
         names = f"$({signed} {url}/ | grep -oP '(?<=<Name>)[^<]*' | xargs)"
-        checks = [f"curl -fsS {url}/minio/health/ready", f'test "{names}" = "{service.buckets}"']
-        if service.public:
-            checks += [f"{signed} -X PUT -d hello {url}/{service.public}",
-                       f"curl -fsS {url}/{service.public}"]
-        self.await_health("; ".join(checks))
-        self.assert_unprivileged()
+        self.shell(f"""umask 022; mkdir data; {service.host}
+            {RUN} {service.options} {entry_point} larder:minio {command}""")
+        for start in 1, 2:
+            if start == 2:
+                self.shell("docker restart --time 2 larder")
+            self.await_start(service, start)
+            self.run_scripts(service, service.once and start == 2)
+            self.shell(self.inside(f'test "{names}" = "{service.buckets}"'))
+            self.assert_unprivileged()
+            if not service.public:
+                continue
+            if start == 1:
+                self.shell(self.inside(f"{signed} -X PUT -d hello {url}/{service.public}"))
+            is_open = self.succeeds(self.inside(f"curl -fsS {url}/{service.public}"))
+            self.assertEqual(is_open, start == 1 or not service.stays_closed)
+            self.shell(self.inside(f"{signed} -X DELETE {url}/{service.public.split('/')[0]}?policy="))
 
     def test_the_service_in_the_manual(self):
         self.check_the_compose_service()

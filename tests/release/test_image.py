@@ -104,6 +104,14 @@ class ImageTest(StoreTest):
         suffix = r"\+\d+\.\d+" if os.path.exists(os.path.join(ROOT, ".git")) else ""
         self.assertRegex(label, f"^{re.escape(VERSION)}{suffix}$")
 
+    def test_mc_is_minios_and_keeps_its_licence(self):
+        labels = json.loads(self.shell("docker image inspect -f '{{json .Labels}}' larder"))
+        self.assertIn("AGPL-3.0", labels["org.opencontainers.image.licenses"])
+        said = self.shell("""docker run --rm --network none --read-only larder sh -ec '
+            mc --version; mc alias list; cat /usr/share/doc/minio-client/copyright'""")
+        self.assertRegex(said, "(?s)License GNU AGPLv3.*GNU AFFERO GENERAL PUBLIC LICENSE")
+        self.assertEqual(re.findall(r"URL +: (.*)", said), ["http://localhost:9000"])
+
     def test_it_has_the_library_that_the_master_loads_for_single_sign_on(self):
         self.shell("docker run --rm --network none larder sh -ec 'ldd /usr/lib/*/libjose.so.0'")
 
@@ -133,6 +141,9 @@ class ImageTest(StoreTest):
                                     "https://localhost:9000/photos/readme"), "403")
         self.assertIn("<html", self.shell("curl -fsSL --cacert ca.pem https://localhost:3080/"))
         self.shell("docker exec larder larder verify --deep")
+        self.assertIn(" readme\n", self.shell(f"""
+            docker exec larder mc alias set store https://localhost:9000 app {secret}
+            docker exec larder mc ls store/photos"""))
 
         # A new container finds the objects and the CA in the volume.
         self.stop()

@@ -175,7 +175,7 @@ enum s3_error mc_set_policies(struct mc_call *call)
     return assign_from_query(call, false);
 }
 
-/* Translates `mc admin policy attach` for the images' small mc, which cannot encrypt a body. */
+/* Translates `mc admin policy attach` for the mc in the images of 1.4.0, which cannot encrypt. */
 enum s3_error mc_add_policies(struct mc_call *call)
 {
     return assign_from_query(call, true);

@@ -31,8 +31,7 @@ class CertificateTest(unittest.TestCase):
         self.dir.chmod(0o755)
         lib = self.dir / "lib"
         (lib / "programs").mkdir(parents=True)
-        for source, name in (("entrypoint.sh", "minio"), ("mc.sh", "mc"),
-                             ("certificates.sh", "certificates.sh"),
+        for source, name in (("entrypoint.sh", "minio"), ("certificates.sh", "certificates.sh"),
                              ("minio/unprivileged.sh", "unprivileged"),
                              ("minio/preparation.sh", "preparation.sh")):
             shutil.copy(PACKAGE / source, lib / name)
@@ -85,8 +84,7 @@ class CertificateTest(unittest.TestCase):
             self.shell(f"echo kept >stored; {s3} -T stored -H x-amz-content-sha256:UNSIGNED-PAYLOAD")
         self.assertEqual(self.shell(s3), "kept\n")
         self.shell(f"""curl -fsk {scheme}://localhost:9000/minio/health/live
-            curl -fsS {trust} {url}:9001/minio/health/live
-            MC_HOST_local={scheme}://localhost:9000 mc ready --insecure local""")
+            curl -fsS {trust} {url}:9001/minio/health/live""")
 
     def test_one_store_follows_its_certificates(self):
         self.shell("mkdir -m 700 /root/.minio")

@@ -1,20 +1,14 @@
-"""What the image `minio` adds, without an image: bucket folders, the small mc, and the work of root."""
-import concurrent.futures
-import http.server
-import itertools
-import json
+"""What the image `minio` adds, without an image: the first buckets, and the work of root."""
 import os
 import pathlib
 import re
-import shlex
 import shutil
 import subprocess
 import tempfile
-import threading
 import unittest
 
 from harness import ROOT, fetch, patience
-from supervised import Endpoint, ServerTest
+from supervised import ServerTest
 
 PACKAGE = pathlib.Path(ROOT, "tools/package")
 PASSWORD = 'hidden"\\$x:@password'
@@ -72,206 +66,15 @@ class BucketFolderTest(ServerTest):
         self.assert_refused(store, ["fine", "name"], "'Photos' cannot become a bucket", status=2)
 
 
-class McTest(ServerTest):
+class InitialBucketTest(ServerTest):
     def setUp(self):
         super().setUp()
         self.store = self.local_machine()
         self.store.start("a", env=KEY)
         self.url = self.store.settings["s3"]
-        self.mc(shlex.join(["alias", "set", "store", self.url + "/", "app", PASSWORD]))
 
-    def mc(self, command, status=0, env=()):
-        done = run(["env", f"MC_CONFIG_DIR={self.store.root}/mc", *env, PACKAGE / "mc.sh",
-                    *shlex.split(command)])
-        self.assertEqual(done.returncode, status, done)
-        self.assertNotIn("hidden", done.stdout + done.stderr)
-        return done.stdout + done.stderr
-
-    def test_health_checks_and_buckets(self):
-        self.assertEqual((self.store.root / "mc/store.alias").stat().st_mode & 0o777, 0o600)
-        self.assertIn("is ready", self.mc("ready other", env=["MC_HOST_other=" + self.url]))
-        self.mc("ping store --count 1")
-        self.mc("ping -x store")
-        self.mc("mb --region=eu-west-1 store/one store/two/")
-        self.assertIn("already own", self.mc("mb store/one store/three", status=1))
-        self.mc("--quiet mb -p --with-versioning store/one")
-        self.mc("mb --with-lock store/locked")
-        self.mc("mb -p --with-lock store/locked")
-        self.mc("version enable store/two")
-        for path in "/one?versioning", "/two?versioning", "/locked?object-lock":
-            self.assertIn(b">Enabled<", self.store.s3().request("GET", path.split("?")[0],
-                                                                **{path.split("?")[1]: ""}).body)
-        signed = "MC_HOST_other=" + self.url.replace("//", f"//app:{PASSWORD}@")
-        self.assertEqual(re.findall(r"(\w+)/\n", self.mc("ls other", env=[signed])), buckets(self.store))
-        self.assertEqual(buckets(self.store), ["locked", "one", "three", "two"])
-        self.assertIn("HTTP/1.1 200", self.mc("ls store --debug"))
-
-        for command, message in (
-                (f"alias set bad {self.url} app hidden-but-wrong", "cannot use"), ("ls bad", "no alias"),
-                ("mb store/admin", "cannot create"), ("mb store/a?b", "cannot be a bucket"),
-                ("mb store", "names no bucket"), ("mb ../x/one", "not an alias"),
-                ("anonymous set download store/absent", "cannot read the policy"),
-                ("mb store/four --region", "needs a value"), ("mb -p=false store/four", "only a small mc"),
-                ("admin user rm store hidden-key", "only a small mc"), ("", "only a small mc"),
-                ("rb store/one", "only a small mc"), ("ls store/one", "only a small mc"),
-                ("ls --recursive store", "only a small mc"), ("ls -p store", "only a small mc"),
-                ("mb store/four/folder", "only a small mc"), ("ping store", "only a small mc"),
-                ("mb -p --with-lock store/three", "cannot be used with --with-lock"),
-                ("mb -v store/four", "only a small mc"), ("-v mirror a store/one", "only a small mc"),
-                ("anonymous set custom store/one", "only a small mc")):
-            self.assertIn(message, self.mc(command, status=1))
-        self.assertIn("cannot create", self.mc("mb other/four", status=1, env=["MC_HOST_other=" + self.url]))
-        self.assertEqual(len(buckets(self.store)), 4)
-        self.store.stop()
-        self.assertIn("offline", self.mc("ping store -c 1", status=1))
-
-    def test_anonymous_set_opens_only_what_it_names(self):
-        def rights():
-            """Returns what a stranger can read (r) and write (w) in each folder."""
-            return ["r" * (fetch("GET", f"{self.url}/site/{folder}/x").status == 200)
-                    + "w" * (fetch("PUT", f"{self.url}/site/{folder}/y", b"y").status == 200)
-                    for folder in "abc"]
-        self.mc("mb store/site")
-        self.fill(self.store, {f"/site/{folder}/x": b"x" for folder in "abc"})
-        for command, expected in (("download store/site/a/", ["r", "", ""]),
-                                  ("upload store/site/b", ["r", "w", ""]),
-                                  ("public store/site/a/", ["rw", "w", ""]),
-                                  ("none store/site/b", ["rw", "", ""]),
-                                  ("private store/site/a/", ["", "", ""]),
-                                  ("public store/site", ["rw"] * 3), ("download store/site/", ["r"] * 3)):
-            self.mc("anonymous set " + command)
-            self.assertEqual(rights(), expected, command)
-        self.mc("""anonymous set public 'store/site/"]'""", status=1)
-
-        for narrower in "none", "upload":
-            self.assertIn("cannot restrict", self.mc(f"anonymous set {narrower} store/site/a/", status=1))
-        self.mc("anonymous set public store/site/b/")
-        self.assertIn("site/b/ keeps its own permission", self.mc("anonymous set none store/site"))
-        self.assertEqual(rights(), ["", "rw", ""])
-
-        self.mc("anonymous set none store/site/b/")
-        self.store.larder("bucket", "site", "--public", "on")
-        self.assertIn("another client", self.mc("anonymous set none store/site", status=1))
-        self.assertEqual(rights(), ["r"] * 3)
-
-    def test_admin_commands_have_only_the_rights_of_the_alias(self):
-        policy = self.store.root / "policy"
-        policy.write_text('{"Version": "2012-10-17", "Statement": [{"Effect": "Allow", "Action": "s3:*", '
-                          '"Resource": "arn:aws:s3:::*"}]}')
-        # This curl records its arguments, which every user of a machine can see.
-        make_folders(self.store.root, "bin")
-        spy, seen = self.store.root / "bin/curl", self.store.root / "arguments"
-        spy.write_text(f'#!/bin/sh\necho "$@" >>{seen}\nexec {shutil.which("curl")} "$@"\n')
-        spy.chmod(0o755)
-        env = [f"PATH={spy.parent}:{os.environ['PATH']}", f"LARDER_STORE={self.store / 'a'}",
-               "MC_HOST_user=" + self.url.replace("//", f"//user:{PASSWORD}@"), "MC_HOST_nobody=" + self.url]
-        self.mc(shlex.join(["admin", "user", "add", "store", "user", PASSWORD]), env=env)
-        self.mc("admin policy attach store readwrite -u user")
-        self.mc("mb user/one", env=env)
-        before = self.store.larder("key", "list", "--json")
-        commands = ["info ALIAS", "user add ALIAS other hidden-key", f"policy create ALIAS all {policy}",
-                    "policy attach ALIAS all --user user", "policy set ALIAS readonly user=user",
-                    "user svcacct add ALIAS app --access-key service --secret-key hidden-key"]
-        for command, alias in itertools.product(commands, ("user", "nobody")):
-            self.assertIn("cannot", self.mc("admin " + command.replace("ALIAS", alias), status=1, env=env))
-        for command in ("policy attach store readonly --group staff", "policy set store readonly group=staff",
-                        "policy attach store readonly", "user svcacct add store user", "user add store other",
-                        "user add store a+b hidden-key",
-                        "user svcacct add store app --access-key one --secret-key hidden-key --expiry 2040"):
-            self.assertIn("only a small mc", self.mc("admin " + command, status=1))
-        self.mc("admin user add store app hidden-key", status=1)
-        self.mc("admin user svcacct add store app --access-key one --secret-key hidden-key "
-                "--policy /dev/null", status=1)
-        self.assertEqual(self.store.larder("key", "list", "--json"), before)
-        for command in commands:
-            self.mc("admin " + command.replace("ALIAS", "store"), env=env)
-        self.assertIn("/admin/accounts", seen.read_text())
-        self.assertNotIn("hidden", seen.read_text())
-
-    def test_secret_keys_with_spaces_or_a_dash(self):
-        for number, secret in enumerate(("hidden  with %20 spaces", "-hidden-dash", "-hidden=dash")):
-            user = f"user{number}"
-            for command in ["admin", "user", "add", "store"], ["alias", "set", "own", self.url]:
-                if secret.startswith("-"):
-                    self.assertIn("write '--'", self.mc(shlex.join([*command, user, secret]), status=1))
-                self.mc(shlex.join([*command, user, "--", secret]))
-            self.mc(f"admin policy attach store readwrite --user {user}")
-            self.mc(f"mb own/{user}")
-            self.expect(Endpoint(self.url, (user, secret)).request("GET", "/" + user), 200)
-
-    def mock(self, respond):
-        """Serves the alias `mock`. Returns its environment, and the list of the requests that arrive."""
-        requests = []
-
-        class Handler(http.server.BaseHTTPRequestHandler):
-            def do_GET(self):
-                requests.append((self.command, self.rfile.read(int(self.headers["Content-Length"] or 0))))
-                self.wfile.write(respond(len(requests)))
-            do_PUT = do_POST = do_GET
-        server = self.enterContext(http.server.HTTPServer(("127.0.0.1", 0), Handler))
-        threading.Thread(target=server.serve_forever).start()
-        self.addCleanup(server.shutdown)
-        return [f"MC_HOST_mock=http://127.0.0.1:{server.server_port}"], requests
-
-    def test_a_response_that_is_cut_off_does_not_shorten_a_policy(self):
-        body = b'{"Version":"2012-10-17", "Statement":[\n{"Sid":"kept"}\n]}'
-        head = b"HTTP/1.0 200 OK\r\nContent-Length: %d\r\n\r\n" % len(body)
-        env, requests = self.mock(lambda count: head + (body if count > 1 else body[:5]))
-        self.mc("anonymous set none mock/site", env=env)
-        self.assertEqual(requests, [("GET", b""), ("GET", b""), ("PUT", body)])
-
-    def test_a_master_without_conditions_keeps_its_policy(self):
-        missing = b"HTTP/1.0 404 Not Found\r\n\r\n<Code>NoSuchBucketPolicy</Code>"
-        refusal = (b"HTTP/1.0 501 Not Implemented\r\n\r\n<Code>NotImplemented</Code>"
-                   b"<Message>The header 'If-None-Match' asks for something else</Message>")
-        env, requests = self.mock(lambda count: refusal if count > 1 else missing)
-        self.assertIn("after 1.3.0", self.mc("anonymous set download mock/site", status=1, env=env))
-        self.assertEqual([method for method, _ in requests], ["GET", "PUT"])
-
-    def test_a_master_that_cannot_attach_is_not_asked_to_replace_the_policies(self):
-        body = b"""{"Message":"larder does not have this part of MinIO's admin API."}"""
-        env, requests = self.mock(lambda _: b"HTTP/1.0 501 Not Implemented\r\n\r\n" + body)
-        self.assertIn("after 1.3.0", self.mc("admin policy attach mock second -u user", status=1, env=env))
-        self.assertEqual(requests, [("POST", b"")])
-
-    def simultaneously(self, commands):
-        """Runs the commands with a slow curl, so that all would read before the first of them writes."""
-        make_folders(self.store.root, "bin")
-        slow = self.store.root / "bin/curl"
-        slow.write_text(f'#!/bin/sh\n{shutil.which("curl")} "$@" && sleep 0.3\n')
-        slow.chmod(0o755)
-        env = [f"PATH={slow.parent}:{os.environ['PATH']}"]
-        with concurrent.futures.ThreadPoolExecutor(len(commands)) as pool:
-            list(pool.map(lambda command: self.mc(command, env=env), commands))
-
-    def test_simultaneous_commands_attach_all_their_policies(self):
-        denial = self.store.root / "denial"
-        denial.write_text('{"Version": "2012-10-17", "Statement": [{"Effect": "Deny", '
-                          '"Action": "s3:GetObject", "Resource": "arn:aws:s3:::site/secret"}]}')
-        for command in ("mb store/site", f"admin policy create store denial {denial}",
-                        "admin user add store user hidden-key", "admin policy set store readonly user=user"):
-            self.mc(command)
-        self.fill(self.store, {"/site/secret": b"x", "/site/open": b"x"})
-        self.simultaneously([f"admin policy attach store {names} --user user"
-                             for names in ("denial", "readwrite", "writeonly readonly", "readwrite")])
-        self.mc("admin policy attach store consoleAdmin absent --user user", status=1)
-        self.mc("admin policy attach store readonly --user app", status=1)
-        info = self.store.s3().request("GET", "/minio/admin/v3/user-info", accessKey="user")
-        self.assertCountEqual(json.loads(info.body)["policyName"].split(","),
-                              ["denial", "readonly", "readwrite", "writeonly"])
-        user = Endpoint(self.url, ("user", "hidden-key"))
-        self.expect(user.request("GET", "/site/open"), 200)
-        self.expect(user.request("GET", "/site/secret"), 403)
-
-    def test_simultaneous_commands_do_not_reopen_a_prefix(self):
-        self.mc("mb store/site")
-        self.fill(self.store, {f"/site/{folder}/x": b"x" for folder in "abc"})
-        for folder in "ab":
-            self.mc(f"anonymous set download store/site/{folder}/")
-        self.simultaneously(["anonymous set none store/site/a/", "anonymous set none store/site/b/",
-                             "anonymous set download store/site/c/"])
-        self.assertEqual([fetch("GET", f"{self.url}/site/{folder}/x").status for folder in "abc"],
-                         [403, 403, 200])
+    def s3(self, method, path, body=b"", **query):
+        return self.expect(self.store.s3().request(method, path, body, **query), 200, 204)
 
     def test_a_bucket_that_a_client_creates_between_two_attempts_stays_private(self):
         def folders():
@@ -283,7 +86,7 @@ class McTest(ServerTest):
             sockets = run(["ss", "-Htnp", "dst", f"{self.store.host}:{self.store.port}"], check=True).stdout
             return sockets.count(f"pid={self.store.server.pid},") == 1 or self.store.server.resume()
         before = folders()
-        self.mc("mb store/photos")
+        self.s3("PUT", "/photos")
         (obstacle,) = folders() - before
         self.store.larder("bucket", "photos", "--remove")
         self.store.stop()
@@ -294,7 +97,7 @@ class McTest(ServerTest):
         self.store.await_output("cannot create the bucket photos")
         self.store.until("the supervisor stands between two attempts", pause)
         obstacle.unlink()
-        self.mc("mb -p store/photos")
+        self.s3("PUT", "/photos")
         self.store.server.resume()
         self.store.await_banner()
         self.store.until("the start is complete", lambda: not (self.store / "a/pending").exists())
@@ -313,26 +116,16 @@ class McTest(ServerTest):
             return ["l" * (fetch("GET", f"{self.url}/{name}").status == 200)
                     + "r" * (fetch("GET", f"{self.url}/{name}/x").status == 200)
                     + "w" * (fetch("PUT", f"{self.url}/{name}/y", b"y").status == 200) for name in names]
-
-        def grants(name):
-            policy = json.loads(self.store.s3().request("GET", "/" + name, policy="").body)
-            return {(action, *statement["Resource"]) for statement in policy["Statement"]
-                    for action in statement["Action"]}
-        self.mc("mb store/old")
+        self.s3("PUT", "/old")
         self.fill(self.store, {"/native/x": b"x"})
         self.store.stop()
         start()
         self.expect(fetch("GET", self.url + "/native/x"), 403)
         self.fill(self.store, {f"/{name}/x": b"x" for name in names})
         self.assertEqual(rights(), ["", "lr", "w", "lrw", "", "", ""])
-        self.assertIn("cannot restrict", self.mc("anonymous set download store/public/a/", status=1))
-        self.assertIn("cannot restrict", self.mc("anonymous set none store/download/a/", status=1))
-        for name in names[1:4]:
-            initial = grants(name)
-            self.mc(f"anonymous set {name} store/{name}")
-            self.assertEqual(grants(name), initial)
-        self.mc("anonymous set none store/download")
-        self.mc("anonymous set download store/public")
+        narrower = self.s3("GET", "/download", policy="").body.replace(b":::download", b":::public")
+        self.s3("PUT", "/public", narrower, policy="")
+        self.s3("DELETE", "/download", policy="")
         self.store.stop()
         start()
         self.assertEqual(rights(), ["", "", "w", "lr", "", "", ""])
@@ -454,6 +247,23 @@ class RootTest(unittest.TestCase):
                    "dangling dangling/x file/.letter")
         self.assertEqual(self.given_away(), ["empty", "folders", "folders/one", "new/-disk1", "new/-disk2"])
         self.assertEqual(os.listdir(self.top / "target"), ["inner"])
+
+    def test_no_line_of_the_variables_is_dropped(self):
+        def start(content, status=0):
+            (self.top / "variables").write_bytes(content)
+            return self.enter("minio server data", [*KEY, "MINIO_CONFIG_ENV_FILE=variables"], status)
+        line = "MINIO_API_CORS_ALLOW_ORIGIN=https://ä.example"
+        for content in (line.encode("utf-8-sig"), (line + "\r\n").encode("utf-16"),
+                        ("\ufeff" + line).encode("utf-16-be"), f"# note\r{line}\r".encode(),
+                        line.replace("=", " = ").encode(), line.lower().encode(),
+                        f"; MINIO_DOMAIN=comment\n[section]\n{line}".encode()):
+            said = start(content)
+            self.assertIn(f"\n{line}\n", said, content)
+            self.assertNotIn("MINIO_DOMAIN", said)
+        for unclear in "MINIO_ROOT_PASSWORD: hidden", "set MINIO_ROOT_PASSWORD=hidden":
+            said = start(f"\r\n{unclear}\r\n".encode(), status=2)
+            self.assertIn("line 2 of variables is not understood", said)
+            self.assertNotIn("hidden", said)
 
     def test_root_reads_a_private_secret_but_not_through_a_link(self):
         (self.top / "secret").write_text("hidden-password\n")

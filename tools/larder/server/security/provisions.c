@@ -84,9 +84,8 @@ static void add_statement(struct buf *out, const char *actions, const char *buck
              objects);
 }
 
-/* Appends the bucket policy for a permission. It has the same first line as the policies of
- * tools/package/mc.sh, and all statements on one line, because that script can change only this
- * layout. */
+/* Appends the bucket policy for a permission. It has a fixed first line and all statements on one
+ * line, because the mc in the images of release 1.4.0 can change only this layout. */
 static void add_policy(struct buf *out, const char *bucket, const struct permission *permission)
 {
     buf_adds(out, "{\"Version\":\"2012-10-17\", \"Statement\":[\n");

@@ -1,0 +1,71 @@
+"""The mc in the images of release 1.4.0, a script with requests of its own, works with this release."""
+import concurrent.futures
+import json
+import os
+import pathlib
+import shlex
+import shutil
+import subprocess
+
+from harness import build_release, fetch, patience
+from supervised import Endpoint, ServerTest
+
+
+class ReleasedMcTest(ServerTest):
+    def setUp(self):
+        super().setUp()
+        self.script = pathlib.Path(build_release("7081097b")).parent / "tools/package/mc.sh"
+        self.store = self.local_machine()
+        self.store.start("a", env=["MINIO_ROOT_USER=app", "MINIO_ROOT_PASSWORD=hidden-password",
+                                   "LARDER_BUCKETS=open:download"])
+        self.url = self.store.settings["s3"]
+        self.mc(f"alias set store {self.url} app hidden-password")
+
+    def mc(self, command, status=0, env=()):
+        argv = ["env", f"MC_CONFIG_DIR={self.store.root}/mc", *env, self.script, *shlex.split(command)]
+        done = subprocess.run(argv, stdin=subprocess.DEVNULL, capture_output=True, timeout=120 * patience())
+        self.assertEqual(done.returncode, status, done)
+
+    def test_it_closes_a_bucket_that_the_store_has_opened(self):
+        self.expect(fetch("GET", self.url + "/open"), 200)
+        self.mc("anonymous set none store/open")
+        self.expect(fetch("GET", self.url + "/open"), 403)
+
+    def simultaneously(self, commands):
+        """Runs the commands with a slow curl, so that all would read before the first of them writes."""
+        (self.store.root / "bin").mkdir()
+        slow = self.store.root / "bin/curl"
+        slow.write_text(f'#!/bin/sh\n{shutil.which("curl")} "$@" && sleep 0.3\n')
+        slow.chmod(0o755)
+        env = [f"PATH={slow.parent}:{os.environ['PATH']}"]
+        with concurrent.futures.ThreadPoolExecutor(len(commands)) as pool:
+            list(pool.map(lambda command: self.mc(command, env=env), commands))
+
+    def test_simultaneous_commands_attach_all_their_policies(self):
+        denial = self.store.root / "denial"
+        denial.write_text('{"Version": "2012-10-17", "Statement": [{"Effect": "Deny", '
+                          '"Action": "s3:GetObject", "Resource": "arn:aws:s3:::site/secret"}]}')
+        for command in ("mb store/site", f"admin policy create store denial {denial}",
+                        "admin user add store user hidden-key", "admin policy set store readonly user=user"):
+            self.mc(command)
+        self.fill(self.store, {"/site/secret": b"x", "/site/open": b"x"})
+        self.simultaneously([f"admin policy attach store {names} --user user"
+                             for names in ("denial", "readwrite", "writeonly readonly", "readwrite")])
+        self.mc("admin policy attach store consoleAdmin absent --user user", status=1)
+        self.mc("admin policy attach store readonly --user app", status=1)
+        info = self.store.s3().request("GET", "/minio/admin/v3/user-info", accessKey="user")
+        self.assertCountEqual(json.loads(info.body)["policyName"].split(","),
+                              ["denial", "readonly", "readwrite", "writeonly"])
+        user = Endpoint(self.url, ("user", "hidden-key"))
+        self.expect(user.request("GET", "/site/open"), 200)
+        self.expect(user.request("GET", "/site/secret"), 403)
+
+    def test_simultaneous_commands_do_not_reopen_a_prefix(self):
+        self.mc("mb store/site")
+        self.fill(self.store, {f"/site/{folder}/x": b"x" for folder in "abc"})
+        for folder in "ab":
+            self.mc(f"anonymous set download store/site/{folder}/")
+        self.simultaneously(["anonymous set none store/site/a/", "anonymous set none store/site/b/",
+                             "anonymous set download store/site/c/"])
+        self.assertEqual([fetch("GET", f"{self.url}/site/{folder}/x").status for folder in "abc"],
+                         [403, 403, 200])
