@@ -1,5 +1,5 @@
-# Runs the first tier and the full suite in parallel jobs. The soak and release workflows call this one, so
-# that they share its setup.
+# Runs the first tier and the full suite in parallel jobs. The soak, sdks and release workflows call this
+# one, so that they share its setup.
 name: test
 
 on:
@@ -10,6 +10,10 @@ on:
     inputs:
       soak:
         description: Run `make soak` instead of the tests.
+        type: boolean
+        default: false
+      sdks:
+        description: Run only the tests with AWS's SDKs.
         type: boolean
         default: false
 
@@ -29,7 +33,7 @@ jobs:
       matrix:
         # Each entry has the arguments of one run of tools/test.sh. test_verdicts checks that no step is missing.
         steps: >-
-          ${{ fromJSON(inputs.soak && '["soak"]' || '[
+          ${{ fromJSON(inputs.soak && '["soak"]' || inputs.sdks && '["sdks"]' || '[
             "quick-unit model quick-cluster quick-clients quick-faults",
             "format includes scripts pages lists tidy",
             "unit tsan-unit fuzz",
@@ -89,12 +93,41 @@ jobs:
         uses: mamba-org/setup-micromamba@v2
         with:
           init-shell: none
-      - if: ${{ !inputs.soak }}
+      - name: Install Java for tools/internal/sdks.sh
+        if: matrix.steps == 'clients' || inputs.sdks
+        uses: actions/setup-java@v4
+        with:
+          distribution: temurin
+          java-version: "21"
+      - name: Install Node.js for tools/internal/clients.sh and tools/internal/sdks.sh
+        if: matrix.steps == 'clients' || inputs.sdks
+        uses: actions/setup-node@v4
+        with:
+          node-version: lts/*
+      - name: Install the newest release of each SDK
+        if: matrix.steps == 'clients' || inputs.sdks
+        run: |
+          apt-get install -y --no-install-recommends maven python3-venv
+          tools/internal/sdks.sh
+      - name: Install the clients from npm
+        if: matrix.steps == 'clients'
+        run: tools/internal/clients.sh full
+      - if: ${{ !inputs.soak && !inputs.sdks }}
         run: tools/test.sh ${{ matrix.steps }}
         env:
           EXPECTED_SKIPS: needs the memory cgroup # The runner has only version 2 of cgroups.
       - if: inputs.soak
         run: tools/deps.sh test && make soak MINUTES=120
+      - if: inputs.sdks
+        shell: bash # This sets pipefail.
+        run: |
+          tools/deps.sh quick
+          make -j"$(nproc)" programs
+          mkdir -p build/logs
+          python3 tests/clients/run.py test_sdks | tee build/logs/sdks.log
+          # A test is skipped if its SDK could not be installed, and that must fail the job.
+          sed -n 's/^ *skipped //p' build/logs/sdks.log >build/logs/sdks.skips
+          tools/internal/list-skips.sh build/logs/sdks.skips
       - if: failure() || cancelled() # A job that times out is cancelled.
         uses: actions/upload-artifact@v4
         with:
