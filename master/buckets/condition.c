@@ -540,6 +540,9 @@ static long read_version_id(char value[VALUE_MAX], const struct policy_request *
 {
     const struct http_head *head = request->head;
     bool on_version = action_on_object(request->action) != request->action;
+    if (actions[request->action].scope != SCOPE_OBJECT ||
+        request->action == ACTION_ListMultipartUploadParts)
+        return ABSENT; /* These reads ignore the parameter. */
     if (on_version && read_copy_source(value, request) != ABSENT)
         return NOT_KNOWN;
     long len = key_query(head->query, head->query_len, "versionId", value, VALUE_MAX);
@@ -554,12 +557,15 @@ static long read_if_none_match(char value[VALUE_MAX], const struct http_head *he
     return tags && !strcmp(tags, "*") ? copy_text(value, tags) : ABSENT;
 }
 
-/* CreateMultipartUpload and UploadPart need s3:PutObject too, but create no object yet. */
+/* CreateMultipartUpload and UploadPart need s3:PutObject too, but create no object yet. Nor does
+ * the native POST with which a client finds the shard for its PUT. */
 static bool creates_object(const struct policy_request *request)
 {
     const struct http_head *head = request->head;
-    return request->native || !key_query_has(head->query, head->query_len,
-                                             head->method == HTTP_POST ? "uploads" : "uploadId");
+    if (request->native)
+        return head->method != HTTP_POST;
+    return !key_query_has(head->query, head->query_len,
+                          head->method == HTTP_POST ? "uploads" : "uploadId");
 }
 
 static long read_value(char value[VALUE_MAX], const struct condition *condition,

@@ -57,12 +57,12 @@ static const char repeated_headers[] =
     "x-amz-checksum-algorithm x-amz-checksum-type x-amz-checksum-crc32=AAAAAA== ";
 
 /* A read that ignored these headers would seem to confirm an encryption or a condition. */
-static const char refused_in_reads[] =
-    "x-amz-server-side-encryption x-amz-server-side-encryption-customer-* x-amz-if-* ";
+static const char refused_in_reads[] = "x-amz-server-side-encryption* x-amz-if-* ";
 
 /* These parameters have a value, but still make a read another operation: one of AWS's IAM API,
  * another kind of listing, or one of MinIO's extensions. */
-static const char other_reads[] = "Action list-type events lambdaArn replication-* ";
+static const char other_reads[] =
+    "Action list-type max-directory-buckets events lambdaArn replication-* ";
 
 /* These standard HTTP headers restrict a change, so an operation must not ignore them. */
 static const char restricting_headers[] = CONDITIONS "Content-Range Range ";

@@ -193,6 +193,26 @@ START_TEST(a_read_cannot_pass_for_a_write)
 }
 END_TEST
 
+START_TEST(a_version_counts_only_where_it_is_used)
+{
+    static const struct {
+        const char *key;
+        enum action action;
+        bool holds;
+    } cases[] = {{"/b/k", ACTION_GetObjectVersion, true},
+                 {"/b/k", ACTION_ListMultipartUploadParts, false},
+                 {"/b/", ACTION_ListBucket, false},
+                 {"/b/", ACTION_GetBucketPolicy, false}};
+    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+        struct policy_request request =
+            request_for(cases[i].action, cases[i].key, "versionId=null");
+        ck_assert_msg(holds_for("'StringEquals':{'s3:versionid':'null'}", request, HTTP_GET,
+                                (struct http_header){0}) == cases[i].holds,
+                      "case %zu", i);
+    }
+}
+END_TEST
+
 START_TEST(a_policy_can_demand_conditional_writes)
 {
 #define CREATE_ONLY "'Null':{'s3:if-none-match':false}"
@@ -376,6 +396,7 @@ int main(void)
                                   a_deny_wins_and_every_element_must_match,
                                   conditions,
                                   a_read_cannot_pass_for_a_write,
+                                  a_version_counts_only_where_it_is_used,
                                   a_policy_can_demand_conditional_writes,
                                   a_policy_has_the_level_of_its_newest_key,
                                   a_signature_does_not_get_around_a_deny_for_anonymous_clients,
