@@ -38,8 +38,8 @@ class McTest(ServerTest):
         self.mc(shlex.join(["alias", "set", "store", self.url + "/", "app", env[1].partition("=")[2]]))
 
     def attempt(self, command, env=(), text="", mc=MC):
-        return subprocess.run(["env", "-i", f"PATH={self.home}:/usr/bin:/bin", f"TMPDIR={self.home}", *env, mc,
-                               *shlex.split(command)], cwd=self.home, input=text, capture_output=True,
+        argv = ["env", "-i", f"PATH={self.home}:/usr/bin:/bin", f"TMPDIR={self.home}", *env, mc]
+        return subprocess.run(argv + shlex.split(command), cwd=self.home, input=text, capture_output=True,
                               text=True, timeout=120 * patience())
 
     def mc(self, command, status=0, **how):
@@ -73,9 +73,10 @@ class CommandTest(McTest):
         self.assertEqual(re.findall(r"(\w+)/\n", self.mc("ls other", env=[signed])), self.buckets())
         self.assertIn("HTTP/1.1 200", self.mc("ls store --debug"))
 
-        for command in (f"alias set bad {self.url} app wrong-secret", "ls bad", "mb bad/four", "mb store/admin",
-                        "mb store", "anonymous set download store/absent", "mb -p --with-lock store/three",
-                        "mb nobody/four"):
+        for command in (f"alias set bad {self.url} app wrong-secret", "ls bad", "mb bad/four",
+                        "mb store/admin", "mb store", "anonymous set download store/absent",
+                        "mb -p --with-lock store/three", "mb nobody/four", "mb store//one", "mb store/one//",
+                        "admin info --json nobody"):
             self.mc(command, status=1, env=["MC_HOST_nobody=" + self.url])
         self.assertEqual(self.buckets(), ["locked", "one", "three", "two"])
         self.store.stop()
@@ -83,8 +84,8 @@ class CommandTest(McTest):
 
     def test_a_start_script_does_not_reopen_a_bucket(self):
         self.start()
-        scripts = {"first": "mc mb store/first && mc anonymous set download store/first",
-                   "second": "mc ls store/second || { mc mb store/second; mc policy set download store/second; }"}
+        scripts = {"one": "mc mb store/one && mc anonymous set download store/one",
+                   "two": "mc ls store/two || { mc mb store/two; mc policy set download store/two; }"}
         (self.home / "mc").symlink_to(MC)
         for bucket, script in scripts.items():
             self.attempt("-c " + shlex.quote(script), mc="sh")
@@ -101,7 +102,7 @@ class CommandTest(McTest):
         self.mc("admin policy attach store locate -u user")
         self.mc(f"config host add user {self.url} user its-secret")
         self.mc("mb -p user/site")
-        self.assertIn("already own", self.mc("mb user/site", status=1))
+        self.assertIn("already own", self.mc("mb user/site", status=1, env=["AWS_REGION=us-east-1"]))
 
     def test_commands_wait_for_a_store_that_is_starting(self):
         self.start()
@@ -160,18 +161,27 @@ class AliasTest(McTest):
     def test_the_aliases_are_private_and_need_no_home_directory(self):
         self.start()
         folder = self.home / f"mc-{os.geteuid()}"
-        self.assertEqual([path.stat().st_mode & 0o777 for path in (folder, folder / "config.json")], [0o700, 0o600])
+        for path, mode in (folder, 0o700), (folder / "config.json", 0o600):
+            self.assertEqual(path.stat().st_mode & 0o777, mode)
         self.assertIn("the aliases are in", self.mc("-C /proc/absent ls store"))
         self.mc("--config-dir other ls store", status=1)
 
     def test_the_aliases_of_release_1_4_and_a_short_password(self):
         self.start(["MINIO_ROOT_USER=app", 'MINIO_ROOT_PASSWORD=a"&\\:'])
+        self.mc(f"alias set store {self.url} app wrong", status=1)
         self.mc("mb store/one")
-        self.mc(f"alias set bad {self.url} app wrong", status=1)
         (self.home / "kept").mkdir()
         (self.home / "kept/my-store.alias").write_text(f'{self.url}\napp:a"&\\:\n')
         for _ in range(2):
             self.assertIn(" one/\n", self.mc("ls my-store", env=["MC_CONFIG_DIR=kept"]))
+
+    def test_a_missing_alias_does_not_stand_for_the_stores_directory(self):
+        self.store.run("a", "--setup-only")
+        (self.home / "store").symlink_to(self.store / "a")
+        before = set((self.store / "a").rglob("*"))
+        for command in "mb store/photos", "rm -r --force store/", "cp /etc/passwd store/x", "ls store":
+            self.assertIn("no alias 'store'", self.mc(command, status=1))
+        self.assertEqual(set((self.store / "a").rglob("*")), before)
 
     def test_tls(self):
         self.store.start("a", "--tls", env=KEY)
@@ -182,6 +192,8 @@ class AliasTest(McTest):
         self.mc("--insecure mb store/one")
         self.assertIn("already own", self.mc("mb store/one --insecure", status=1))
         self.mc("ready --insecure store")
+        self.mc("ping -c 1 store", status=1)
+        self.mc("ping -c 1 --insecure store")
 
 
 class AdminTest(McTest):
@@ -194,7 +206,8 @@ class AdminTest(McTest):
                 ("limited", "limited-secret")]
 
         def outcome(mc, url, command):
-            env = [f"HOME={self.home}", "MC_HOST_store=" + url.replace("//", f"//{ROOT_USER}:{ROOT_PASSWORD}@")]
+            signed = url.replace("//", f"//{ROOT_USER}:{ROOT_PASSWORD}@")
+            env = [f"HOME={self.home}", "MC_HOST_store=" + signed]
             return self.attempt(command, env, document, mc).returncode, [
                 (s3.request("PUT", f"/{bucket}/x", b"x").status, s3.request("GET", f"/{bucket}/x").status)
                 for s3 in (Endpoint(url, key) for key in keys) for bucket in ("one", "two")]
@@ -219,13 +232,18 @@ class AdminTest(McTest):
         self.mc("admin user add store user its-secret")
         self.mc("admin policy add store own /dev/stdin", text=policy("Allow", "*", "one/*"))
         for names in "own,readonly", "readonly,writeonly", "readonly,writeonly", "", "own":
-            self.mc(f"admin policy set store '{names}' user=user")
+            self.mc(f"admin policy set store '{names}' user=user", env=["MC_JSON=true"])
             self.assertEqual(self.policies_of("user"), names.split(","))
         self.mc("admin policy set store readonly,absent user=user", status=1)
         self.mc("admin policy set store readonly group=user", status=1)
         self.assertEqual(self.policies_of("user"), ["own"])
-        self.mc("admin user svcacct add store user --access-key job --secret-key -its-secret --name '2 a day'")
-        self.assertIn("key-2-a-day", self.mc("admin user svcacct info store job"))
+        add = "admin user svcacct add store user --access-key job --secret-key -secret- --policy /dev/stdin"
+        for text in "no policy", "":
+            self.mc(add, status=1, text=text)
+        self.mc(add.replace("/dev/stdin", "absent"), status=1)
+        for status in 0, 1:
+            self.mc(add + " --name '2 a day'", status, text=policy("Allow", "GetObjectAcl", "one/*"))
+            self.assertRegex(self.mc("--json admin user svcacct info store job"), "GetObjectAcl.*key-2-a-day")
 
     def test_commands_have_only_the_rights_of_the_alias(self):
         self.start()
@@ -258,7 +276,7 @@ class AdminTest(McTest):
     def test_simultaneous_commands_attach_all_their_policies(self):
         self.start()
         self.mc("admin user add store user its-secret")
-        self.mc("admin policy create store denial /dev/stdin", text=policy("Deny", "GetObject", "site/secret"))
+        self.mc("admin policy create store denial /dev/stdin", text=policy("Deny", "GetObject", "site/x"))
         with concurrent.futures.ThreadPoolExecutor() as pool:
             list(pool.map(self.mc, [f"admin policy attach store {names} --user user"
                                     for names in ("denial", "readwrite", "writeonly readonly", "readwrite")]))

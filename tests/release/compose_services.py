@@ -21,7 +21,7 @@ class Service:
     check: str = LIVE  # The health check, which sh runs in the container.
     inside: str = ""  # Runs in the healthy container, as with `docker exec` or `post_start`.
     init: str = ""  # Runs in another container of the same image.
-    once: bool = False  # As on MinIO, `inside` or `init` fails at the second start, because its bucket exists.
+    once: bool = False  # As on MinIO, `inside` or `init` fails at the second start, as its bucket exists.
     buckets: str = ""
     public: str = ""  # A key that anyone must be able to download.
     stays_closed: bool = False  # If the owner closes that key's bucket, the second start does not reopen it.
@@ -119,15 +119,16 @@ SERVICES = {
         script=f"minio {SERVER} & {ALIAS}; mc mb s3/site && mc anonymous set download s3/site; wait",
         buckets="site", public="site/a", stays_closed=True),
     "files_from_exec": Service(
-        inside=f"{ALIAS}; mc mb -p s3/files; mc cp /etc/debian_version s3/files/a; echo b | mc pipe s3/files/b; "
-               "mc rm s3/files/b; mc mirror --overwrite s3/files /tmp/copy; cmp /etc/debian_version /tmp/copy/a; "
+        inside=f"{ALIAS}; mc mb -p s3/files; mc cp /etc/passwd s3/files/a; echo b | mc pipe s3/files/b; "
+               "mc rm s3/files/b; mc mirror --overwrite s3/files /tmp/copy; cmp /etc/passwd /tmp/copy/a; "
                "test $(mc ls s3/files | wc -l) = 1", buckets="files"),
     "policy_from_a_pipe_of_root": Service(
         inside=f"{ALIAS}; mc admin policy info s3 readonly --policy-file /tmp/policy; "
                "cat /tmp/policy | mc admin policy create s3 one /dev/stdin; "
                "mc admin policy create s3 two <(cat /tmp/policy)"),
     "read_only_without_tmp": Service(KEY + " --read-only --user 900 --cap-drop ALL -v named:/data",
-                                     check="mc ready local", inside=f"{ALIAS}; mc mb -p s3/one", buckets="one"),
+                                     check="mc ready local", inside=f"{ALIAS}; mc mb -p s3/one",
+                                     buckets="one"),
 
     # --- Init containers ---
     "init_with_a_public_bucket": Service(

@@ -48,7 +48,8 @@ class ComposeTest(test_image.StoreTest):
         """Waits for the line that test suites wait for, and for any script that starts the server."""
         def has_started():
             self.assertEqual(self.shell("docker inspect -f '{{.State.Running}}' larder"), "true\n")
-            return len(re.findall(r"(?m)^API: http://localhost:\d+$", self.shell("docker logs larder"))) == count
+            log = self.shell("docker logs larder")
+            return len(re.findall(r"(?m)^API: http://localhost:\d+$", log)) == count
         poll("the log has the line 'API:'", 60, has_started, every=0.2)
         self.shell(self.inside(f"curl -fsS http://localhost:{service.port}/minio/health/ready"))
         if "mc " in service.script:

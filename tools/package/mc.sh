@@ -2,9 +2,11 @@
 # The images' `mc`. It runs MinIO's client, which Debian installs as minio-client, and adds only what the
 # scripts for release 1.4.0 of the images rely on. Other commands reach the program unchanged.
 set -euo pipefail
+shopt -s extglob
 
-readonly WITH_VALUE='@(C|config-dir|H|custom-header|resolve|limit-@(up|down)load|api|path|region|c|count|u|user|g|group|'\
-'@(access|secret)-key|policy|name|description|comment|expiry)'
+WITH_VALUE='@(C|config-dir|H|custom-header|resolve|limit-@(up|down)load|api|path|region|c|count|u|user|g|group'
+WITH_VALUE+='|@(access|secret)-key|policy|name|description|comment|expiry)'
+DENY_ALL='{"Version":"2012-10-17","Statement":[{"Effect":"Deny","Action":"s3:*","Resource":"arn:aws:s3:::*"}]}'
 
 fail()
 {
@@ -61,7 +63,7 @@ choose_config_dir()
     fail "cannot keep aliases anywhere. Set MC_CONFIG_DIR to a directory that user $EUID owns or can create"
 }
 
-# save_alias NAME URL ACCESS_KEY:SECRET_KEY: the program itself would refuse to save a short key.
+# save_alias NAME URL ACCESS_KEY:SECRET_KEY [CHECK...]: the program itself would refuse to save a short key.
 save_alias()
 (
     umask 077
@@ -72,6 +74,7 @@ save_alias()
     MC_CONFIG_DIR=$draft mc alias set --api S3v4 -- "$1" "$2" "access-$$" "secret-$$" >/dev/null
     config=$(<"$draft/config.json") config=${config/\"access-$$\"/\""${key%%:*}"\"}
     printf '%s\n' "${config/\"secret-$$\"/\""${key#*:}"\"}" >"$draft/config.json"
+    (($# == 3)) || MC_CONFIG_DIR=$draft "${@:4}" >/dev/null
     mv "$draft/config.json" "$MC_CONFIG_DIR"
 )
 
@@ -92,23 +95,22 @@ adopt_aliases()
     done
 }
 
-# Sets `url` for ALIAS[/PATH], and empties it for a local path. The program would take an unknown alias for a
-# local directory, and report success.
+# Sets `url` for ALIAS[/PATH], and empties it for a path such as ./DIR. The program would take an unknown alias
+# for a local directory, and report success.
 find_url()
 {
     url=
     [[ $1 != [A-Za-z]* ]] || url=$(mc --json alias list "${1%%/*}" | grep -oP '"URL":"\K[^"]+') ||
-        [[ -e ${1%%/*} ]] || fail "there is no alias '${1%%/*}'. Create it with 'mc alias set'"
+        fail "there is no alias '${1%%/*}'. Create it with 'mc alias set', or write ./${1%%/*} for a directory"
 }
-
-probe() { curl --disable -skg -o /dev/null -w '%{http_code}' --max-time 10 --url "${url%/}/minio/health/$1"; }
 
 # Waits about ten seconds for the server at `url`, which may still be starting. After that, the program reports
 # what is wrong.
 await_server()
 {
-    local deadline=$((SECONDS + 10))
-    while [[ $url == http?(s)://* && $(probe cluster/read) == @(000|503) ]] && ((SECONDS < deadline)); do
+    local deadline=$((SECONDS + 10)) probe=(curl --disable -skg -o /dev/null -w '%{http_code}' --max-time 10)
+    while [[ $url == http?(s)://* && $("${probe[@]}" "${url%/}/minio/health/cluster/read") == @(000|503) ]] &&
+        ((SECONDS < deadline)); do
         sleep 0.5
     done
 }
@@ -120,11 +122,11 @@ run() { mc "$@" "${options[@]}" -- "${operands[@]}"; }
 
 set_alias()
 {
-    local name=${operands[0]-} url=${operands[1]-} access=${operands[2]-} secret=${operands[3]-}
+    local name=${operands[0]-} url=${operands[1]-} access=${operands[2]-} secret=${operands[3]-} check=()
     has_option 'api=*' || await_server
     if [[ $access && $secret ]] && ((${#access} < 3 || ${#secret} < 8)); then
-        save_alias "$name" "$url" "$access:$secret"
-        has_option 'api=*' || mc ls "${connection[@]}" "$name" >/dev/null
+        has_option 'api=*' || check=(mc ls "${connection[@]}" "$name")
+        save_alias "$name" "$url" "$access:$secret" "${check[@]}"
         echo "Added \`$name\` successfully."
     else
         run alias set
@@ -133,13 +135,14 @@ set_alias()
 
 # larder, like AWS, accepts a request to create a bucket that exists. On MinIO that fails, and start scripts
 # rely on it: `mc mb X && mc anonymous set download X` must not reopen a bucket that has since been closed.
-# The first request of `version info` asks for the bucket's location, which needs the least permission.
+# Without a region, `version info` first asks for the bucket's location, which needs the least permission.
 make_bucket()
 {
     local url status=404 operands=("$1")
     find_url "$1" && await_server
     [[ ! $url || ${1%/} != +([!/])/+([!/]) ]] ||
-        status=$(mc version info --debug "${connection[@]}" "$1" 2>&1 | grep -oP 'HTTP/[\d.]+ \K[24]\d\d' || true)
+        status=$(MC_REGION= AWS_REGION= mc version info --debug "${connection[@]}" "$1" 2>&1 |
+            grep -oP 'HTTP/[\d.]+ \K[24]\d\d' | sort || true)
     case $status in
     2*) ;;
     4*) run mb && exit || exit ;;
@@ -162,7 +165,7 @@ make_buckets()
 {
     local target result=0
     for target in "${operands[@]}"; do
-        make_bucket "$target" &
+        make_bucket "${target//+(\/)//}" &
         wait $! || result=1
     done
     return $result
@@ -173,7 +176,8 @@ set_policies()
 {
     local alias=${operands[0]} name old new surplus=()
     options+=("--${operands[2]}")
-    old=$(mc admin user info "${connection[@]}" --no-color -- "$alias" "${operands[2]#*=}" | sed -n 's/^PolicyName: *//p')
+    old=$(MC_JSON=false mc admin user info "${connection[@]}" --no-color -- "$alias" "${operands[2]#*=}" |
+        sed -n 's/^PolicyName: *//p')
     IFS=, read -ra old <<<"$old"
     IFS=, read -ra new <<<"${operands[1]}"
     for name in "${old[@]}"; do [[ ,${operands[1]}, == *,"$name",* ]] || surplus+=("$name"); done
@@ -183,18 +187,27 @@ set_policies()
     ((${#surplus[@]} == 0)) || run admin policy detach
 }
 
-# The program accepts only some characters in the name of a service account.
+# The program accepts only some characters in the name of a service account. It also refuses a new account's
+# policy if MinIO lacks one of its actions or keys, so such an account begins without rights, and is then edited.
 add_service_account()
 {
-    local at name
+    local at name policy= access_key= said svcacct=(admin user svcacct)
     for at in "${!options[@]}"; do
+        [[ ${options[at]} != --access-key=* ]] || access_key=${options[at]#*=}
+        [[ ${options[at]} != --policy=?* ]] || policy=$(<"${options[at]#*=}") options[at]=--policy=/dev/stdin
         name=${options[at]#--name=}
         [[ ${options[at]} == --name=?* && ! $name =~ ^[A-Za-z][A-Za-z0-9_-]{0,31}$ ]] || continue
         [[ $name == [A-Za-z]* ]] || name=key-$name
         name=${name//[!A-Za-z0-9_-]/-} options[at]=--name=${name:0:32}
         echo "mc: warning: the service account gets the name ${name:0:32}" >&2
     done
-    run admin user svcacct add
+    [[ $policy && $access_key ]] || { run "${svcacct[@]}" add < <(echo "$policy") && exit; } || exit
+    said=$(run "${svcacct[@]}" add < <(echo "$policy") 2>/dev/null) && echo "$said" && exit
+    run "${svcacct[@]}" add < <(echo "$DENY_ALL")
+    mc "${svcacct[@]}" edit "${connection[@]}" --policy /dev/stdin -- "${operands[0]}" "$access_key" \
+        < <(echo "$policy") >/dev/null && exit
+    mc "${svcacct[@]}" remove "${connection[@]}" -- "${operands[0]}" "$access_key" >/dev/null
+    exit 1
 }
 
 export LC_COLLATE=C MC_UPDATE=off MC_CONFIG_DIR
@@ -208,6 +221,10 @@ for file in "${SSL_CERT_FILE-}" "${CURL_CA_BUNDLE-}" /var/lib/larder/store/secur
 done
 choose_config_dir
 adopt_aliases
+# A store may be in the working directory, and have the name of an alias that was lost with its container.
+for word in "${words[@]:1}"; do
+    [[ ${words[0]} == @(alias|config|admin) || ! -e ${word%%/*}/members.json ]] || find_url "$word"
+done
 
 for command in "alias set" "config host add" ready ping ls mb "version enable" {anonymous,policy}" set" \
     "admin "{info,"user add","user svcacct add","policy "{create,add,attach,set}} ''; do
@@ -217,17 +234,20 @@ done
 operands=("${words[@]:${#name[@]}}")
 [[ ${operands[0]-} ]] && ! has_option 'h|help' || command=
 case $command:${#operands[@]} in
-ready:1 | ls:1 | "version enable":1 | admin*) find_url "${operands[0]}" && await_server ;;
+ls:1) [[ -e ${operands[0]} ]] || { find_url "${operands[0]}" && await_server; } ;;
+ready:1 | "version enable":1 | admin*) find_url "${operands[0]}" && await_server ;;
 "anonymous set":2 | "policy set":2) find_url "${operands[1]}" && await_server ;;
 esac
 case $command:${#operands[@]} in
 "alias set":* | "config host add":*) set_alias ;;
 mb:*) make_buckets ;;
-ping:1) # The program's exit status is 0 even if the server is offline.
-    find_url "${operands[0]}"
+# The program's exit status is 0 even if the next two commands fail.
+ping:1)
     mc "${arguments[@]}"
-    [[ $(probe live) == 200 ]] || fail "'${operands[0]}' is offline"
+    [[ $(MC_JSON=false mc ping -x -c 1 "${connection[@]}" "${operands[0]}") == *errors=0* ]] ||
+        fail "'${operands[0]}' is offline"
     ;;
+"admin info":1) said=$(mc "${arguments[@]}") && echo "$said" && [[ ! $said =~ \"status\":\ ?\"error\" ]] || exit 1 ;;
 "policy set":*) operands=(set "${operands[@]}") && run anonymous ;;
 "admin user add":*) run admin user add ;;
 "admin user svcacct add":*) add_service_account ;;
