@@ -46,15 +46,15 @@ class Stamps(ImportTest):
     def stamp(self, key):
         return self.s3.head(key, {"x-amz-larder-import": "true"}).headers.get("larder-import")
 
-    def store_new_stamps(self):
-        """Has this release stamp two sidecars and a delete marker, and blank half of a stamp."""
-        self.run_release(BIN)
+    def store_new_stamps(self, programs=BIN):
+        """Has a release stamp two sidecars and a delete marker, and blank half of a stamp."""
+        self.run_release(programs)
         first = self.stamp(RETAGGED)
         self.give(RETAGGED, tagging(b"new"), tagging="")
         self.give(RELEASED, hold("OFF"), legal_hold="")
         self.expect(self.source.delete(DELETED), 204)
         self.ok(self.s3.put(CONFIRMED, hold("ON"), legal_hold=""))
-        self.run_import(*CATCH_UP, copied=0, updated=2, deleted=1)
+        self.run_import(*CATCH_UP, programs=programs, copied=0, updated=2, deleted=1)
         self.assertNotIn(self.stamp(RETAGGED), (None, first))
         self.assertRegex(self.stamp(DELETED), "^[0-9a-f]{32}$")
         self.assertRegex(self.stamp(CONFIRMED), "^[0-9a-f]{16}-{16}$")
@@ -88,6 +88,12 @@ class Stamps(ImportTest):
         self.assertIn("kept " + CONFIRMED, self.run_import(*CATCH_UP, status=1, copied=1, updated=1, kept=1))
         self.assert_arrived(DELETED, RETAGGED)
         self.assertEqual(self.s3.head(CONFIRMED).headers["x-amz-object-lock-legal-hold"], "ON")
+
+    def test_the_stamps_of_release_1_4(self):
+        self.store_new_stamps(build_release("7081097b"))
+        self.run_release(BIN)
+        self.run_import(*CATCH_UP, copied=0, updated=0, deleted=0, unchanged=5)
+        self.assert_intact()
 
     def test_both_releases_rebuild_objects_with_the_new_stamps(self):
         self.store_new_stamps()

@@ -158,6 +158,19 @@ class Replicas(LossTest, LockTest):
         for headers, status in ({}, 401), (basic(READER), 403), (basic(ANN), 403), (basic(ROOT), 404):
             self.expect(fetch("POST", url, None, headers), status)
 
+    def test_a_loss_that_release_1_4_has_acknowledged(self):
+        def run_master_of(programs):
+            c.master.stop()
+            c.master.argv = from_release(programs, c.master.argv)
+            c.start_master()
+        c = self.small_store()
+        run_master_of(build_release("7081097b"))
+        self.lose_files(c)
+        self.acknowledge(c, "/lost")
+        run_master_of(BIN)
+        self.assert_healthy(c)
+        self.recover(c, c.volumes[0])
+
     def test_an_earlier_release(self):
         programs = build_release(EARLIER)
         c = self.small_store()

@@ -17,7 +17,7 @@ from sessions import FORM
 from supervised import LARDER, Endpoint, ServerTest
 from timing import real_timeouts
 
-RELEASE_1_3 = "bcd1197c"
+RELEASE_1_3, RELEASE_1_4 = "bcd1197c", "7081097b"
 ROOT = ["LARDER_ROOT_USER=root", "LARDER_ROOT_PASSWORD=root-password", "LARDER_BUCKETS=photos"]
 MINIO_ROOT = [variable.replace("LARDER_ROOT", "MINIO_ROOT") for variable in ROOT]
 OPENID = "MINIO_IDENTITY_OPENID_"
@@ -293,6 +293,23 @@ class OneMachine(WithIssuer, ServerTest):
         store.restart("new")
         self.assert_readable(store, {"/photos/a": store.host.encode()})
         self.assert_ended(store, key)
+
+    def test_a_store_of_release_1_4_keeps_its_sessions_secrets_and_pending_permissions(self):
+        store = self.store(["MINIO_ROOT_USER=root", "MINIO_ROOT_PASSWORD=with  spaces",
+                            "LARDER_BUCKETS=photos", *self.variables()])
+        store.program = build_release(RELEASE_1_4) + "/larder"
+        store.start("a", "--oidc-ca", self.issuer.ca)
+        key = self.sign_in(store, policy="readwrite")
+        self.assert_works(store, key)
+        store.stop()
+        store.run("a", "--setup-only", "--buckets", "open:download")
+
+        store.program, store.env = LARDER, self.variables()
+        self.assertEqual(ignored(store.start("a", "--oidc-ca", self.issuer.ca)), [])
+        self.assert_works(store, key)
+        self.assert_works(store, self.sign_in(store, policy="readwrite"))
+        self.expect(Endpoint(store.settings["s3"], ("root", "with  spaces")).get("/photos/a"), 200)
+        self.patiently(lambda: Endpoint(store.settings["s3"], None).get("/open"), 200)
 
 
 class ThreeMachines(WithIssuer, FailoverTest):
