@@ -244,7 +244,7 @@ mb:*) make_buckets ;;
 # The program's exit status is 0 even if the next two commands fail.
 ping:1)
     mc "${arguments[@]}"
-    [[ $(MC_JSON=false mc ping -x -c 1 "${connection[@]}" "${operands[0]}") == *errors=0* ]] ||
+    [[ $(mc ping --json -x -c 1 "${connection[@]}" "${operands[0]}") != *\"error\":\"[!\"]* ]] ||
         fail "'${operands[0]}' is offline"
     ;;
 "admin info":1) said=$(mc "${arguments[@]}") && echo "$said" && [[ ! $said =~ \"status\":\ ?\"error\" ]] || exit 1 ;;
