@@ -76,7 +76,7 @@ class CommandTest(McTest):
         for command in (f"alias set bad {self.url} app wrong-secret", "ls bad", "mb bad/four",
                         "mb store/admin", "mb store", "anonymous set download store/absent",
                         "mb -p --with-lock store/three", "mb nobody/four", "mb store//one", "mb store/one//",
-                        "admin info --json nobody"):
+                        "admin info --json nobody", "policy none store/one"):
             self.mc(command, status=1, env=["MC_HOST_nobody=" + self.url])
         self.assertEqual(self.buckets(), ["locked", "one", "three", "two"])
         self.store.stop()
@@ -108,7 +108,7 @@ class CommandTest(McTest):
         self.start()
         self.store.stop()
         commands = [shlex.join(["alias", "set", "again", self.url, "app", PASSWORD]), "admin info store",
-                    "mb store/early"]
+                    "mb store/early", "du store"]
         # This curl lets each command find the store stopped once, and then holds it until the store runs.
         (self.home / "curl").write_text("""#!/bin/sh
             [ -e started ] && exec /usr/bin/curl "$@"
@@ -117,7 +117,7 @@ class CommandTest(McTest):
         with concurrent.futures.ThreadPoolExecutor() as pool:
             results = pool.map(self.mc, commands)
             try:
-                self.store.until("all have tried", lambda: len(list(self.home.glob("probed.*"))) == 3)
+                self.store.until("all have tried", lambda: len(list(self.home.glob("probed.*"))) == 4)
                 self.store.start("a", env=KEY)
             finally:
                 (self.home / "started").touch()

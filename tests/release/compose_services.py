@@ -122,6 +122,11 @@ SERVICES = {
         inside=f"{ALIAS}; mc mb -p s3/files; mc cp /etc/passwd s3/files/a; echo b | mc pipe s3/files/b; "
                "mc rm s3/files/b; mc mirror --overwrite s3/files /tmp/copy; cmp /etc/passwd /tmp/copy/a; "
                "test $(mc ls s3/files | wc -l) = 1", buckets="files"),
+    "backup_into_a_directory_of_root": Service(
+        KEY + " -v named:/data -v ./backup:/backup", host="mkdir -m 700 backup; echo a >backup/a",
+        inside=f"{ALIAS}; mc mb -p s3/files; mc mirror --overwrite /backup s3/files; rm /backup/a; "
+               "mc mirror s3/files /backup; grep a /backup/a; test -z $(find /tmp/mc-900 ! -user 900)",
+        buckets="files"),
     "policy_from_a_pipe_of_root": Service(
         inside=f"{ALIAS}; mc admin policy info s3 readonly --policy-file /tmp/policy; "
                "cat /tmp/policy | mc admin policy create s3 one /dev/stdin; "

@@ -6,6 +6,7 @@ shopt -s extglob
 
 WITH_VALUE='@(C|config-dir|H|custom-header|resolve|limit-@(up|down)load|api|path|region|c|count|u|user|g|group'
 WITH_VALUE+='|@(access|secret)-key|policy|name|description|comment|expiry)'
+UNPRIVILEGED=/usr/lib/larder/unprivileged
 DENY_ALL='{"Version":"2012-10-17","Statement":[{"Effect":"Deny","Action":"s3:*","Resource":"arn:aws:s3:::*"}]}'
 
 fail()
@@ -28,7 +29,7 @@ read_arguments()
         # shellcheck disable=SC2053 # WITH_VALUE is a pattern.
         [[ $1 != -* || $1 == *=* || $name != $WITH_VALUE || $# == 1 ]] || set -- "$1=$2" "${@:3}"
         # An inherited pipe may belong to root, so that this user cannot open it again by its name.
-        if [[ ${words[0]-} == @(admin|anonymous) && $1 =~ ^(--?policy=)?/dev/(stdin|fd/([0-9]+))$ ]]; then
+        if [[ ${words[0]-} == admin && $1 =~ ^(--?policy=)?/dev/(stdin|fd/([0-9]+))$ ]]; then
             exec {copy}< <(cat <&"${BASH_REMATCH[3]:-0}")
             set -- "${BASH_REMATCH[1]}/dev/fd/$copy" "${@:2}"
         fi
@@ -50,7 +51,10 @@ read_arguments()
 choose_config_dir()
 {
     local dir config='{"version":"10","aliases":{"local":{"url":"http://localhost:9000","api":"S3v4","path":"auto"}}}'
-    [[ ! ${MC_CONFIG_DIR-} || ! -r $MC_CONFIG_DIR/config.json ]] || return 0
+    if [[ ${MC_CONFIG_DIR-} && -r $MC_CONFIG_DIR/config.json ]]; then
+        [[ -w $MC_CONFIG_DIR || ${words[0]-} == @(alias|config) ]] || use_copy "$(<"$MC_CONFIG_DIR/config.json")"
+        return
+    fi
     for dir in ${MC_CONFIG_DIR:+"$MC_CONFIG_DIR"} {"${TMPDIR:-/tmp}",/dev/shm}/mc-$EUID; do
         (umask 077 && mkdir -p "$dir" 2>/dev/null) && [[ -O $dir && -w $dir && ! -L $dir ]] || continue
         [[ ${MC_CONFIG_DIR:-$dir} == "$dir" ]] ||
@@ -61,6 +65,14 @@ choose_config_dir()
         return
     done
     fail "cannot keep aliases anywhere. Set MC_CONFIG_DIR to a directory that user $EUID owns or can create"
+}
+
+# use_copy CONFIGURATION: the program writes next to its configuration, even if it only reads an alias.
+use_copy()
+{
+    MC_CONFIG_DIR= && choose_config_dir
+    MC_CONFIG_DIR+=/copy-$(md5sum <<<"$1" | cut -c -32)
+    (umask 077 && mkdir -p "$MC_CONFIG_DIR" && cd "$MC_CONFIG_DIR" && echo "$1" >new.$$ && mv new.$$ config.json)
 }
 
 # save_alias NAME URL ACCESS_KEY:SECRET_KEY [CHECK...]: the program itself would refuse to save a short key.
@@ -95,12 +107,17 @@ adopt_aliases()
     done
 }
 
-# Sets `url` for ALIAS[/PATH], and empties it for a path such as ./DIR. The program would take an unknown alias
-# for a local directory, and report success.
-find_url()
+# Succeeds if $1 is ALIAS[/PATH]. Sets `url` to the alias's URL, or empties it.
+is_alias()
 {
     url=
-    [[ $1 != [A-Za-z]* ]] || url=$(mc --json alias list "${1%%/*}" | grep -oP '"URL":"\K[^"]+') ||
+    [[ $aliases =~ \"alias\":\""${1%%/*}"\",\"URL\":\"([^\"]+) ]] && url=${BASH_REMATCH[1]}
+}
+
+# The program would take an unknown alias for a local directory, and report success.
+require_alias()
+{
+    is_alias "$1" || [[ $1 != [A-Za-z]* ]] ||
         fail "there is no alias '${1%%/*}'. Create it with 'mc alias set', or write ./${1%%/*} for a directory"
 }
 
@@ -139,7 +156,7 @@ set_alias()
 make_bucket()
 {
     local url status=404 operands=("$1")
-    find_url "$1" && await_server
+    require_alias "$1"
     [[ ! $url || ${1%/} != +([!/])/+([!/]) ]] ||
         status=$(MC_REGION= AWS_REGION= mc version info --debug "${connection[@]}" "$1" 2>&1 |
             grep -oP 'HTTP/[\d.]+ \K[24]\d\d' | sort || true)
@@ -210,7 +227,8 @@ add_service_account()
     exit 1
 }
 
-export LC_COLLATE=C MC_UPDATE=off MC_CONFIG_DIR
+# With CI, the program does not wait five seconds for a terminal that never reports its colors.
+export LC_COLLATE=C CI=1 MC_DISABLE_PAGER=true MC_UPDATE=off MC_CONFIG_DIR
 arguments=() words=() options=() connection=()
 read_arguments "$@"
 [[ ${words[0]-} != @(update|license|support) ]] ||
@@ -219,24 +237,40 @@ read_arguments "$@"
 for file in "${SSL_CERT_FILE-}" "${CURL_CA_BUNDLE-}" /var/lib/larder/store/security/ca.pem; do
     [[ ! -r $file ]] || { export SSL_CERT_FILE=$file && break; }
 done
-choose_config_dir
+# In the image `minio`, root stays root only to copy local files. It uses no directory of the store's user.
+if ((EUID == 0)) && [[ -x $UNPRIVILEGED ]]; then
+    [[ ${words[0]-} == @(cp|mv|mirror|get|put) ]] || exec "$UNPRIVILEGED" "$0" "${arguments[@]}"
+    config=$("$UNPRIVILEGED" "$0" print-config)
+    use_copy "$config"
+else
+    choose_config_dir
+fi
 adopt_aliases
-# A store may be in the working directory, and have the name of an alias that was lost with its container.
-for word in "${words[@]:1}"; do
-    [[ ${words[0]} == @(alias|config|admin) || ! -e ${word%%/*}/members.json ]] || find_url "$word"
-done
+[[ ${words[*]} != print-config ]] || exec cat "$MC_CONFIG_DIR/config.json"
 
-for command in "alias set" "config host add" ready ping ls mb "version enable" {anonymous,policy}" set" \
-    "admin "{info,"user add","user svcacct add","policy "{create,add,attach,set}} ''; do
+# Every command waits for its server, because a script would take an early failure for a missing bucket.
+# A store may be in the working directory, and have the name of an alias that was lost with its container.
+if [[ ${words[0]-} != @(alias|config) ]]; then
+    aliases=$(mc --json alias list)
+    for word in "${words[@]:1}"; do
+        [[ ${words[0]} == admin || ! -e ${word%%/*}/members.json ]] || require_alias "$word"
+    done
+    for word in "${words[@]:1}"; do
+        [[ ${words[0]} == ping ]] || ! is_alias "$word" || { await_server && break; }
+    done
+fi
+
+for command in "alias set" "config host add" ping ls mb {anonymous,policy}" set" policy \
+    "admin "{info,"user add","user svcacct add","policy "{add,set}} ''; do
     read -ra name <<<"$command"
     [[ ${words[*]:0:${#name[@]}} != "$command" ]] || break
 done
 operands=("${words[@]:${#name[@]}}")
 [[ ${operands[0]-} ]] && ! has_option 'h|help' || command=
 case $command:${#operands[@]} in
-ls:1) [[ -e ${operands[0]} ]] || { find_url "${operands[0]}" && await_server; } ;;
-ready:1 | "version enable":1 | admin*) find_url "${operands[0]}" && await_server ;;
-"anonymous set":2 | "policy set":2) find_url "${operands[1]}" && await_server ;;
+ls:1) [[ -e ${operands[0]} ]] || require_alias "${operands[0]}" ;;
+"anonymous set":2 | "policy set":2) require_alias "${operands[1]}" ;;
+policy:*) fail "'mc policy' is obsolete, and would do nothing. Use 'mc anonymous'" ;;
 esac
 case $command:${#operands[@]} in
 "alias set":* | "config host add":*) set_alias ;;

@@ -152,7 +152,7 @@ class RootTest(unittest.TestCase):
         shutil.copy(PACKAGE / "certificates.sh", lib)
         shutil.copy(PACKAGE / "minio/preparation.sh", lib)
         (self.dir / "bin/minio").symlink_to(lib / "entrypoint")
-        for name in "larder", "mc":
+        for name in "larder", "larder-volume":
             (lib / "programs" / name).write_text('#!/bin/sh\ncat /proc/$$/status; env; echo "$@"\n')
             (self.dir / "bin" / name).symlink_to(lib / "unprivileged")
         for path in lib.rglob("*"):
@@ -169,7 +169,7 @@ class RootTest(unittest.TestCase):
 
     def test_no_route_keeps_the_privileges(self):
         for command in ("../lib/entrypoint server data", "../lib/entrypoint larder server data",
-                        "minio server data", "minio --version", "larder status", "mc ready local"):
+                        "minio server data", "minio --version", "larder status", "larder-volume --help"):
             said = self.enter("setpriv --groups 0,44 " + command)
             for line in (r"Uid:(\t900){4}", r"Gid:(\t900){4}", r"Groups:\t44 900 ?", r"CapPrm:\t0+",
                          r"NoNewPrivs:\t1"):
