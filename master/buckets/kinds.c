@@ -7,6 +7,7 @@
 #include "master/buckets/access_settings.h"
 #include "master/buckets/bucket_tags.h"
 #include "master/buckets/cors_rules.h"
+#include "master/buckets/deletion_mark.h"
 #include "master/buckets/encrypted_accounts.h"
 #include "master/buckets/encryption.h"
 #include "master/buckets/lifecycle.h"
@@ -37,6 +38,7 @@ static const struct {
     [SETTING_ENCRYPTION] = {"encryption", &encryption_kind},
     [SETTING_NOTIFICATION] = {"notification", &notification_kind},
 
+    [SETTING_DELETING] = {"deleting", &deletion_mark_kind},
     [SETTING_ACCOUNTS] = {"accounts", &encrypted_accounts_kind},
 };
 

@@ -32,6 +32,7 @@ enum setting {
     SETTING_QUOTA,
     SETTING_ENCRYPTION,
     SETTING_NOTIFICATION,
+    SETTING_DELETING, /* Clients cannot see or set this one; see deletion_mark.h. */
     SETTING_ACCOUNTS, /* No bucket has this one; see encrypted_accounts.h. */
     SETTING_COUNT
 };

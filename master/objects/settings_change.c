@@ -10,6 +10,7 @@
  */
 #include "master/objects/settings_change.h"
 
+#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -19,6 +20,7 @@
 #include "common/format/network/url.h"
 #include "common/http/client/http_client.h"
 #include "common/protocol/routes.h"
+#include "master/buckets/deletion_mark.h"
 #include "master/buckets/table.h"
 #include "master/context.h"
 #include "master/index/clock.h"
@@ -142,7 +144,8 @@ static bool always_advances(const struct settings_change *change,
 static enum status validate(struct changing *changing, const struct bucket_settings *before)
 {
     struct setting_error *error = &changing->error;
-    if (changing->value.len > SETTINGS_BYTES_MAX) {
+    bool deletes = changing->change.clear || changing->change.text[SETTING_DELETING];
+    if (changing->value.len > SETTINGS_BYTES_MAX + (deletes ? DELETION_MARK_BYTES : 0)) {
         (void)setting_refuse(error, "MaxMessageLengthExceeded",
                              "The settings of a bucket may not exceed %d KiB in total",
                              SETTINGS_BYTES_MAX / 1024);
@@ -153,7 +156,7 @@ static enum status validate(struct changing *changing, const struct bucket_setti
     if (!after)
         return ST_NO_MEMORY;
     bool valid = !after->unknown;
-    for (enum setting i = 0; valid && !changing->change.clear && i < SETTING_COUNT; i++) {
+    for (enum setting i = 0; valid && !deletes && i < SETTING_COUNT; i++) {
         const struct setting_kind *kind = setting_kind(i);
         valid = !kind || !kind->check || kind->check(before, after, error);
     }
@@ -165,6 +168,14 @@ static const struct bucket_settings *current(const struct changing *changing)
 {
     return bucket_settings_named(changing->worker->master, changing->bucket,
                                  strlen(changing->bucket));
+}
+
+static bool condition_holds(const struct settings_change *change,
+                            const struct bucket_settings *before)
+{
+    if (change->text[SETTING_DELETING])
+        return deletion_mark_of(before) == change->if_number;
+    return !change->is_conditional || before->number == change->if_number;
 }
 
 /* Builds `value`, and makes it the source of the PUT. Returns ST_EXISTS if nothing would change,
@@ -181,7 +192,7 @@ static enum status merge(struct changing *changing, const struct record *rec)
     }
     if (changing->value.len) /* The PUT has unlocked the key for a while. */
         return before->number == changing->base ? ST_OK : ST_CONFLICT;
-    if (changing->change.is_conditional && before->number != changing->change.if_number) {
+    if (!condition_holds(&changing->change, before)) {
         (void)setting_refuse(&changing->error, SETTINGS_OVERTAKEN,
                              "Another request has changed the bucket's settings meanwhile");
         return ST_BAD_REQUEST;
@@ -290,6 +301,10 @@ static void passed_on(void *arg, struct http_call *call, enum status st)
         schedule(changing, route);
         return;
     }
+    if (status == 400 && !changing->error.code[0] && changing->change.text[SETTING_DELETING])
+        (void)setting_refuse(&changing->error, SETTINGS_NO_MARKS, "%s",
+                             "The bucket cannot be deleted safely, because a shard with an earlier "
+                             "release stores its settings. Upgrade all shards first");
     finish(changing, status == 204               ? ST_OK
                      : changing->error.code[0]   ? ST_BAD_REQUEST
                      : status == 507             ? ST_NO_SPACE
@@ -394,4 +409,14 @@ enum status settings_change(struct worker *worker, const char *request_id, const
                                          KEY_SETTINGS "%s", changing->bucket);
     schedule(changing, route);
     return ST_OK;
+}
+
+enum status settings_replace_mark(struct worker *worker, const char *request_id, const char *bucket,
+                                  uint64_t from, uint64_t to, settings_changed *done, void *arg)
+{
+    char text[DELETION_MARK_BYTES] = "";
+    if (to != DELETION_MARK_NONE)
+        (void)snprintf(text, sizeof text, "%" PRIu64, to);
+    const struct settings_change change = {.text[SETTING_DELETING] = text, .if_number = from};
+    return settings_change(worker, request_id, bucket, &change, done, arg);
 }

@@ -15,6 +15,8 @@ struct worker;
 #define SETTINGS_CONDITIONAL "conditional"
 /* The error code of a conditional change that finds another number. */
 #define SETTINGS_OVERTAKEN "PreconditionFailed"
+/* The error code if an earlier release stores the settings, and so refuses a deletion mark. */
+#define SETTINGS_NO_MARKS "NotImplemented"
 /* How often a request may be overtaken, and what it is told after that. */
 enum { SETTINGS_ATTEMPTS_MAX = 100 };
 #define SETTINGS_CONTESTED "Other requests keep changing the bucket's settings. Try again later"
@@ -30,7 +32,9 @@ struct settings_change {
     const char *text[SETTING_COUNT];
     bool clear;    /* All settings are removed first. */
     unsigned hops; /* The number of shards that have passed the change on. */
-    /* A conditional change is refused unless the settings still have the number `if_number`. */
+    /* A conditional change is refused unless the settings still have the number `if_number`.
+     * A change that sets or removes SETTING_DELETING is always refused unless the bucket's
+     * deletion mark is `if_number`, and does not set `is_conditional`. */
     bool is_conditional;
     uint64_t if_number;
     bool may_drop_condition; /* A shard of release 1.3.0 gets the change without the condition. */
@@ -58,5 +62,10 @@ typedef void settings_changed(void *arg, enum status st, const struct setting_er
 enum status settings_change(struct worker *worker, const char *request_id, const char *bucket,
                             const struct settings_change *change, settings_changed *done,
                             void *arg) MUST_CHECK;
+/* Calls settings_change() to replace the deletion mark `from` with `to`. Either may be
+ * DELETION_MARK_NONE (buckets/deletion_mark.h). */
+enum status settings_replace_mark(struct worker *worker, const char *request_id, const char *bucket,
+                                  uint64_t from, uint64_t to, settings_changed *done,
+                                  void *arg) MUST_CHECK;
 
 #endif

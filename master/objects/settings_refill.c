@@ -8,6 +8,7 @@
 #include "common/base/beat.h"
 #include "common/base/log.h"
 #include "common/format/index_keys.h"
+#include "master/buckets/deletion_mark.h"
 #include "master/buckets/table.h"
 #include "master/context.h"
 #include "master/objects/reader.h"
@@ -77,7 +78,7 @@ static void found(void *arg, enum status st)
 {
     struct settings_refill *refill = arg;
     uint64_t size = refill->object.meta.size;
-    if (!st && (!size || size > SETTINGS_BYTES_MAX))
+    if (!st && (!size || size > SETTINGS_BYTES_MAX + DELETION_MARK_BYTES))
         st = ST_CORRUPT;
     if (st || !(refill->reader = reader_collect(refill->timed.worker, "settings", &refill->object,
                                                 &refill->json, ended, refill)))

@@ -9,6 +9,7 @@
 
 #include "common/base/log.h"
 #include "common/format/objects/properties.h"
+#include "master/buckets/deletion_mark.h"
 #include "master/cluster/crowding.h"
 #include "master/config.h"
 #include "master/context.h"
@@ -129,8 +130,16 @@ static bool displaces_object(const struct put *put)
     return put->edit.rec.location_count > 0;
 }
 
+/* The check for a deletion mark and the commit are in one callback. A DeleteBucket therefore either
+ * stops this PUT or finds its object (settings_spread()). */
 void put_publish(struct put *put)
 {
+    const struct key *key = &put->edit.key;
+    if (deletion_mark_of(bucket_settings_of(put->edit.worker->master, key->bytes, key->len))) {
+        buf_adds(&put->why, DELETION_IN_PROGRESS);
+        put_end(put, ST_BUSY);
+        return;
+    }
     bool was_live = put->edit.rec.state == KEY_LIVE;
     bool was_absent = put->stores != OBJECT && !displaces_object(put);
     enum status st = update_record(put);

@@ -76,8 +76,8 @@ enum status history_mode(struct edit *edit, struct history_mode *mode)
     if (mode->versioning != VERSIONING_NEVER)
         return ST_OK;
     /* A key can have versions although its bucket has no versioning, if the settings were lost or
-     * a DeleteBucket has cleared them during a write. Those versions must stay, and stay in order.
-     */
+     * an earlier release's DeleteBucket has cleared them during a write. Those versions must stay,
+     * and stay in order. */
     uint64_t newest;
     enum status st = ST_OK;
     if (naming_is_null(edit->rec.naming))

@@ -32,8 +32,9 @@ bool s3_settings_keep_bucket(const struct s3 *s3)
 enum setting s3_setting_of(const struct s3 *s3)
 {
     enum setting setting = s3->key.len == s3->bucket_len ? 0 : SETTING_COUNT;
-    while (setting < SETTING_COUNT && !(setting != SETTING_ACCOUNTS && setting_kind(setting) &&
-                                        s3_has_parameter(s3, setting_name(setting))))
+    while (setting < SETTING_COUNT &&
+           !(setting != SETTING_DELETING && setting != SETTING_ACCOUNTS && setting_kind(setting) &&
+             s3_has_parameter(s3, setting_name(setting))))
         setting++;
     return setting;
 }
@@ -84,16 +85,21 @@ static void changed(void *arg, enum status st, const struct setting_error *error
         pending.then(pending.s3);
 }
 
-bool s3_check_quota_change(struct s3 *s3, const struct settings_change *change)
+const char *s3_quota_denial(const struct s3 *s3, const struct settings_change *change)
 {
     bool cleared = change->clear && s3_settings(s3)->text[SETTING_QUOTA];
     if ((!cleared && !change->text[SETTING_QUOTA]) ||
         account_may(s3->signer.account, RIGHT_ADMIN, "/", 1))
-        return true;
-    return s3_check(s3, ST_DENIED,
-                    cleared ? "deleting a bucket that has a quota needs the admin permission for "
-                              "the whole store"
-                            : "changing a quota needs the admin permission for the whole store");
+        return NULL;
+    return cleared ? "deleting a bucket that has a quota needs the admin permission for the whole "
+                     "store"
+                   : "changing a quota needs the admin permission for the whole store";
+}
+
+bool s3_check_quota_change(struct s3 *s3, const struct settings_change *change)
+{
+    const char *denial = s3_quota_denial(s3, change);
+    return s3_check(s3, denial ? ST_DENIED : ST_OK, denial);
 }
 
 void s3_change_settings_then(struct s3 *s3, const struct settings_change *change,

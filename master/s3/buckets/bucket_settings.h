@@ -22,8 +22,11 @@ void s3_send_setting(struct s3 *s3, enum setting setting);
  * large or not well-formed, the request is refused instead. This uses s3_state(). */
 void s3_read_setting(struct s3 *s3, enum setting setting,
                      void (*read)(struct s3 *s3, const char *text));
-/* Returns false if it has refused the request, because the change concerns the quota and the sender
- * is not an admin of the whole store. The next two functions call this one. */
+/* Returns an error message if the change concerns the quota and the sender is not an admin of the
+ * whole store. Otherwise returns NULL. */
+const char *s3_quota_denial(const struct s3 *s3, const struct settings_change *change);
+/* Returns false if it has refused the request with that message. The next two functions call this
+ * one. */
 bool s3_check_quota_change(struct s3 *s3, const struct settings_change *change) MUST_CHECK;
 /* Applies a change, which is copied, and responds with `status` or the error. If the change stores
  * a document, or removes the policy on condition, this goes through s3_change_guarded(). */

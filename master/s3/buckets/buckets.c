@@ -4,7 +4,8 @@
  * A bucket is the first path component of a key. It exists if it has a bucket marker (names.h) or
  * contains any key, so objects stored through the native API are visible without a CreateBucket.
  * The first successful change through S3 writes the marker, so that the bucket does not vanish with
- * its last key. Most settings keep a bucket visible too (leftovers.h).
+ * its last key. Most settings keep a bucket visible too (leftovers.h). A bucket exists
+ * for as long as it has a deletion mark, because the deletion may still fail.
  *
  * The marker may belong to another shard. In that case, any key of the bucket in the local index
  * also proves that the bucket exists. Such a key is called a witness. It saves a request to the
@@ -18,6 +19,7 @@
 
 #include "common/format/bucket_name.h"
 #include "common/format/xml.h"
+#include "master/buckets/deletion_mark.h"
 #include "master/buckets/settings.h"
 #include "master/context.h"
 #include "master/index/index_prefetch.h"
@@ -58,12 +60,17 @@ struct search {
     struct s3 *s3;
     struct catalog page;
     bool will_mark;
+    struct key bucket;  /* If this is not empty, its bucket's deletion mark counts like a key. */
     enum status marker; /* The result of looking up the bucket marker. */
     void (*found)(struct s3 *s3, enum status st);
 };
 
 static void search_end(struct search *search, enum status st)
 {
+    if (st == ST_NOT_FOUND && search->bucket.len &&
+        deletion_mark_of(bucket_settings_of(search->s3->worker->master, search->bucket.bytes,
+                                            search->bucket.len)))
+        st = ST_OK;
     search->found(search->s3, st);
     catalog_free(&search->page);
     free(search);
@@ -179,9 +186,12 @@ static void find_bucket(struct s3 *s3, const struct key *key, const struct key *
         return;
     }
     struct search *search = search_new(s3, key, will_mark, found);
-    if (search && st == ST_WRONG_SHARD)
+    if (!search)
+        return;
+    search->bucket = *key;
+    if (st == ST_WRONG_SHARD)
         stored_check_eager(s3->worker, marker, marker_checked, search);
-    else if (search)
+    else
         marker_checked(search, st);
 }
 

@@ -1,17 +1,24 @@
 /*
- * Handles DeleteBucket. It aborts open uploads, clears the settings, deletes the bucket marker, and
- * then removes settings that have arrived meanwhile (leftovers.h). If the request fails halfway,
- * the client can repeat it.
+ * Handles DeleteBucket. After a search has found the bucket empty, the steps are:
  *
- * Writes are not stopped meanwhile, so a bucket with settings is searched again before they are
- * cleared. Only versioning and the object lock are removed before that search, and are restored
- * unless the bucket is still empty. A PUT that began with versioning and ends after their removal
- * fails (objects/put/put_publish.c).
+ * 1. store_mark() stores a deletion mark (buckets/deletion_mark.h), which stops uploads on all
+ *    shards. The bucket is then searched again.
+ * 2. abort_uploads() aborts the open multipart uploads, and the bucket is searched once more.
+ * 3. delete_marker() deletes the bucket marker.
+ * 4. marker_deleted() clears the settings together with the mark, unless the mark has been
+ *    cancelled. This one change deletes the bucket, and no setting is removed before it.
+ *
+ * If a step fails, give_up() withdraws the mark. If that fails too, or the master crashes,
+ * deletion_undo.h takes over.
+ *
+ * A bucket without settings has nothing to lose, and gets no mark. Its deletion ends by removing
+ * the settings that have arrived meanwhile (leftovers.h).
  */
 #include <string.h>
 
 #include "common/protocol/headers.h"
 #include "common/protocol/refusals.h"
+#include "master/buckets/deletion_mark.h"
 #include "master/context.h"
 #include "master/objects/catalog.h"
 #include "master/objects/shard_client.h"
@@ -26,24 +33,139 @@
 #include "master/s3/s3.h"
 
 enum { UPLOADS_PAGE = 1000 };
+#define DELETION_CANCELLED "the deletion took too long, or a master has restarted. Try again"
 
 struct deletion {
     struct s3 *s3;
-    const struct bucket_settings *settings; /* Those before versioning was removed, or NULL. */
+    char bucket[KEY_BUCKET_MAX + 1];
+    uint64_t mark;       /* The mark that this request may have stored, or DELETION_MARK_NONE. */
+    bool cannot_mark;    /* An earlier release stores the settings. */
+    bool touched_marker; /* The bucket marker may have been deleted. */
     struct catalog uploads;
     struct removal removal;
     bool had_uploads;
-    bool restores; /* The second search has ended. */
-    unsigned attempts;
-    enum status st; /* The last error from aborting an upload, or the second search's result. */
+    enum status st; /* The last error from aborting an upload, or what give_up() will report. */
+    struct buf why;
 };
+
+static const struct settings_change clear_all = {.clear = true};
 
 static void deletion_clear(void *state)
 {
     struct deletion *deletion = state;
     catalog_free(&deletion->uploads);
-    bucket_settings_release(deletion->settings);
+    buf_free(&deletion->why);
 }
+
+static bool has_settings(const struct s3 *s3)
+{
+    return !settings_change_is_void(&clear_all, s3_settings(s3));
+}
+
+static enum status replace_mark(struct deletion *deletion, uint64_t from, uint64_t to,
+                                settings_changed *done)
+{
+    return settings_replace_mark(deletion->s3->worker, http_request_id(deletion->s3->req),
+                                 deletion->bucket, from, to, done, deletion);
+}
+
+/* --- Giving up --- */
+
+static void refuse(void *arg, enum status st UNUSED, const struct setting_error *error UNUSED)
+{
+    const struct deletion *deletion = arg;
+    struct s3 *s3 = deletion->s3;
+    if (!s3_check(s3, deletion->st, deletion->why.len ? buf_text(&deletion->why) : NULL))
+        return;
+    bool is_versioned = s3_is_versioned(s3, &s3->key);
+    http_reply_header(
+        s3->req, HEADER_ERROR,
+        refusal_code(is_versioned ? REFUSAL_BUCKET_HAS_VERSIONS : REFUSAL_BUCKET_HAS_OBJECTS));
+    s3_refuse(s3, S3_BucketNotEmpty,
+              is_versioned
+                  ? "The bucket is not empty. Delete all of its versions and delete markers first"
+                  : NULL);
+}
+
+/* Withdraws the mark, and refuses the request. ST_OK means that the bucket is not empty.
+ *
+ * If the marker may be missing, the mark is left as cancelled, so that the marker is written again.
+ * That is also necessary if the mark has been removed while the marker was being deleted. */
+static void give_up(struct deletion *deletion, enum status st, const char *why)
+{
+    struct s3 *s3 = deletion->s3;
+    uint64_t from = deletion->mark, to = DELETION_MARK_NONE;
+    deletion->st = st;
+    buf_adds(&deletion->why, why ? why : "");
+    if (deletion->touched_marker) {
+        to = DELETION_MARK_CANCELLED;
+        if (has_settings(s3) && !deletion_mark_of(s3_settings(s3)))
+            from = DELETION_MARK_NONE;
+    }
+    if (!deletion->mark || replace_mark(deletion, from, to, refuse))
+        refuse(deletion, st, NULL);
+}
+
+/* --- Steps 3 and 4 --- */
+
+static void deletion_ended(struct s3 *s3, enum status st)
+{
+    s3_deleted(s3, st, NULL, NULL);
+}
+
+static void settings_cleared(void *arg, enum status st, const struct setting_error *error)
+{
+    struct deletion *deletion = arg;
+    if (!strcmp(error->code, SETTINGS_OVERTAKEN))
+        give_up(deletion, ST_BUSY, DELETION_CANCELLED);
+    else if (st)
+        give_up(deletion, st, error->why);
+    else
+        deletion_ended(deletion->s3, ST_OK);
+}
+
+static void marker_deleted(void *arg, enum status st, const char *why, const char *md5 UNUSED)
+{
+    struct s3 *s3 = arg;
+    struct deletion *deletion = s3->state;
+    const struct settings_change change = {
+        .clear = true, .text[SETTING_DELETING] = "", .if_number = deletion->mark};
+    if (st && st != ST_NOT_FOUND)
+        give_up(deletion, st, why);
+    else if (!deletion->mark)
+        s3_end_without_leftovers(s3, deletion_ended);
+    else if ((st = settings_change(s3->worker, http_request_id(s3->req), deletion->bucket, &change,
+                                   settings_cleared, deletion)))
+        give_up(deletion, st, NULL);
+}
+
+static void store_mark(struct deletion *deletion);
+
+static bool needs_mark(const struct deletion *deletion)
+{
+    return !deletion->mark && !deletion->cannot_mark && has_settings(deletion->s3);
+}
+
+/* The settings may have changed since the request began. */
+static void delete_marker(struct s3 *s3, enum status searched)
+{
+    struct deletion *deletion = s3->state;
+    const char *denial = s3_quota_denial(s3, &clear_all);
+    if (searched != ST_NOT_FOUND) {
+        give_up(deletion, searched, NULL);
+    } else if (denial) {
+        give_up(deletion, ST_DENIED, denial);
+    } else if (needs_mark(deletion)) {
+        store_mark(deletion);
+    } else if (deletion_mark_of(s3_settings(s3)) != deletion->mark) {
+        give_up(deletion, ST_BUSY, DELETION_CANCELLED);
+    } else {
+        deletion->touched_marker = true;
+        s3_change_marker(s3, false, marker_deleted);
+    }
+}
+
+/* --- Step 2 --- */
 
 static void upload_aborted(void *arg, const char *key, enum status st, const char *why UNUSED)
 {
@@ -59,149 +181,88 @@ static void upload_aborted(void *arg, const char *key, enum status st, const cha
 static void uploads_listed(void *arg, enum status st)
 {
     struct deletion *deletion = arg;
-    if (!s3_check(deletion->s3, st, catalog_why(&deletion->uploads)))
+    if (st) {
+        give_up(deletion, st, catalog_why(&deletion->uploads));
         return;
+    }
     for (size_t i = 0; i < deletion->uploads.count; i++)
         removal_add(&deletion->removal, deletion->uploads.entries[i].key, "");
     removal_start(&deletion->removal);
 }
 
-/* Refuses the request after a search that has found something, or has failed. */
-static void refuse_deletion(struct s3 *s3, enum status st)
-{
-    if (!s3_check(s3, st, NULL))
-        return;
-    bool is_versioned = s3_is_versioned(s3, &s3->key);
-    http_reply_header(
-        s3->req, HEADER_ERROR,
-        refusal_code(is_versioned ? REFUSAL_BUCKET_HAS_VERSIONS : REFUSAL_BUCKET_HAS_OBJECTS));
-    s3_refuse(s3, S3_BucketNotEmpty,
-              is_versioned
-                  ? "The bucket is not empty. Delete all of its versions and delete markers first"
-                  : NULL);
-}
-
-static void deletion_ended(struct s3 *s3, enum status st)
-{
-    s3_deleted(s3, st, NULL, NULL);
-}
-
-static void marker_deleted(void *s3, enum status st, const char *why, const char *md5 UNUSED)
-{
-    if (st == ST_NOT_FOUND || s3_check(s3, st, why))
-        s3_end_without_leftovers(s3, deletion_ended);
-}
-
-static void settings_cleared(struct s3 *s3)
-{
-    s3_change_marker(s3, false, marker_deleted);
-}
-
-static void clear_settings(struct s3 *s3)
-{
-    s3_change_settings_then(s3, &(struct settings_change){.clear = true}, settings_cleared);
-}
-
-static void switch_versioning(struct deletion *deletion);
-
-static void searched_again(struct s3 *s3, enum status st)
-{
-    struct deletion *deletion = s3->state;
-    deletion->st = st;
-    deletion->restores = true;
-    deletion->attempts = 0;
-    if (st == ST_NOT_FOUND)
-        clear_settings(s3);
-    else if (deletion->settings)
-        switch_versioning(deletion);
-    else
-        refuse_deletion(s3, st);
-}
-
-static void versioning_switched(void *arg, enum status st, const struct setting_error *error)
-{
-    struct deletion *deletion = arg;
-    struct s3 *s3 = deletion->s3;
-    if (!strcmp(error->code, SETTINGS_OVERTAKEN))
-        switch_versioning(deletion);
-    else if (!s3_check_settings_change(s3, st, error))
-        return;
-    else if (deletion->restores)
-        refuse_deletion(s3, deletion->st);
-    else
-        s3_search_contents(s3, searched_again);
-}
-
-/* Removes or restores versioning and the object lock. Only a change with `clear` may do that, so
- * the change repeats all other settings, on the condition that they are still current.
- * A newer document is kept, unless it could suspend the versioning of a restored lock. */
-static void switch_versioning(struct deletion *deletion)
-{
-    struct s3 *s3 = deletion->s3;
-    const struct bucket_settings *current = s3_settings(s3);
-    struct settings_change change = {.clear = true,
-                                     .is_conditional = true,
-                                     .if_number = current->number,
-                                     .may_drop_condition = true};
-    if (!deletion->restores) {
-        bucket_settings_release(deletion->settings);
-        deletion->settings = bucket_settings_hold(current);
-    }
-    for (enum setting i = 0; i < SETTING_COUNT; i++)
-        if (i != SETTING_VERSIONING && i != SETTING_OBJECT_LOCK)
-            change.text[i] = current->text[i];
-        else if (deletion->restores)
-            change.text[i] = current->text[i] && (current->text[SETTING_OBJECT_LOCK] ||
-                                                  !deletion->settings->text[SETTING_OBJECT_LOCK])
-                                 ? current->text[i]
-                                 : deletion->settings->text[i];
-    if (deletion->attempts++ == SETTINGS_ATTEMPTS_MAX)
-        s3_refuse(s3, S3_SlowDown, SETTINGS_CONTESTED);
-    else
-        (void)s3_start_settings_change(s3, &change, versioning_switched, deletion);
-}
-
-static void uploads_aborted(struct deletion *deletion)
-{
-    const struct bucket_settings *settings = s3_settings(deletion->s3);
-    if (settings->text[SETTING_VERSIONING] || settings->text[SETTING_OBJECT_LOCK])
-        switch_versioning(deletion);
-    else if (settings->number)
-        s3_search_contents(deletion->s3, searched_again);
-    else
-        clear_settings(deletion->s3);
-}
-
-static void searched_after_uploads(struct s3 *s3, enum status st)
-{
-    if (st == ST_NOT_FOUND)
-        uploads_aborted(s3->state);
-    else
-        refuse_deletion(s3, st);
-}
-
+/* Without a mark, objects may have arrived while the uploads were aborted. With a mark, one search
+ * is not enough either. It lists objects and then noncurrent versions, so it misses a version that
+ * becomes current in between, because its delete marker is removed. */
 static void page_aborted(void *arg, enum status st)
 {
     struct deletion *deletion = arg;
     struct catalog *page = &deletion->uploads;
     if (st || deletion->st) {
-        s3_fail(deletion->s3, st ? st : deletion->st, NULL);
+        give_up(deletion, st ? st : deletion->st, NULL);
     } else if (page->next.len) {
         buf_clear(&page->start);
         buf_add(&page->start, page->next.data, page->next.len);
         catalog_start(page, deletion->s3->worker, uploads_listed, deletion);
-    } else if (deletion->had_uploads) { /* Time has passed since the bucket was found empty. */
-        s3_search_contents(deletion->s3, searched_after_uploads);
+    } else if (deletion->had_uploads || deletion->mark) {
+        s3_search_contents(deletion->s3, delete_marker);
     } else {
-        uploads_aborted(deletion);
+        delete_marker(deletion->s3, ST_NOT_FOUND);
     }
 }
 
-static void abort_uploads(struct s3 *s3)
+static void abort_uploads(struct deletion *deletion)
 {
+    buf_clear(&deletion->uploads.start);
+    catalog_start(&deletion->uploads, deletion->s3->worker, uploads_listed, deletion);
+}
+
+/* --- Step 1 --- */
+
+static void delete_if_empty(struct s3 *s3, enum status searched)
+{
+    struct deletion *deletion = s3->state;
+    if (searched != ST_NOT_FOUND)
+        give_up(deletion, searched, NULL);
+    else if (needs_mark(deletion))
+        store_mark(deletion);
+    else
+        abort_uploads(deletion);
+}
+
+/* If an earlier release stores the settings, only a bucket without object lock can be deleted. */
+static void mark_stored(void *arg, enum status st, const struct setting_error *error)
+{
+    struct deletion *deletion = arg;
+    deletion->cannot_mark = !strcmp(error->code, SETTINGS_NO_MARKS);
+    if (error->code[0])
+        deletion->mark = DELETION_MARK_NONE;
+    if (!strcmp(error->code, SETTINGS_OVERTAKEN))
+        give_up(deletion, ST_BUSY, DELETION_IN_PROGRESS);
+    else if (deletion->cannot_mark && s3_settings(deletion->s3)->text[SETTING_OBJECT_LOCK])
+        give_up(deletion, ST_SHARD_UNAVAILABLE, error->why);
+    else if (st && !deletion->cannot_mark)
+        give_up(deletion, st, error->why);
+    else
+        s3_search_contents(deletion->s3, delete_if_empty);
+}
+
+static void store_mark(struct deletion *deletion)
+{
+    uint64_t now_ms = loop_wall_ms();
+    deletion->mark = now_ms > DELETION_MARK_CANCELLED ? now_ms : DELETION_MARK_CANCELLED + 1;
+    enum status st = replace_mark(deletion, DELETION_MARK_NONE, deletion->mark, mark_stored);
+    if (st)
+        s3_fail(deletion->s3, st, NULL);
+}
+
+void s3_delete_bucket(struct s3 *s3)
+{
+    if (!s3_check_quota_change(s3, &clear_all))
+        return;
     struct deletion *deletion = s3_state(s3, sizeof *deletion, deletion_clear);
     if (!deletion)
         return;
+    s3_bucket_name(s3, deletion->bucket);
     deletion->removal = (struct removal){.worker = s3->worker,
                                          .request = http_request_id(s3->req),
                                          .each = upload_aborted,
@@ -210,22 +271,10 @@ static void abort_uploads(struct s3 *s3)
     deletion->uploads =
         (struct catalog){.limit = UPLOADS_PAGE, .names_only = true, .internal = true};
     buf_addf(&deletion->uploads.prefix, NAMES_UPLOADS "%s", s3->key.bytes);
-    catalog_start(&deletion->uploads, s3->worker, uploads_listed, deletion);
+    s3_search_contents(s3, delete_if_empty);
 }
 
-static void delete_empty(struct s3 *s3, enum status st)
-{
-    if (st == ST_NOT_FOUND)
-        abort_uploads(s3);
-    else
-        refuse_deletion(s3, st);
-}
-
-void s3_delete_bucket(struct s3 *s3)
-{
-    if (s3_check_quota_change(s3, &(struct settings_change){.clear = true}))
-        s3_search_contents(s3, delete_empty);
-}
+/* --- A missing bucket --- */
 
 static void absence_confirmed(struct s3 *s3, enum status st)
 {

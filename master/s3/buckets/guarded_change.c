@@ -55,7 +55,8 @@ static bool check_conditions(struct s3 *s3)
 static void end_if_found(struct s3 *s3, enum status st)
 {
     const struct guarded *guarded = s3->state;
-    bool lacks_setting = false;
+    /* A DeleteBucket may have deleted the marker before this request wrote it. */
+    bool lacks_setting = guarded->required && s3_settings(s3)->text[SETTING_DELETING];
     for (enum setting i = 0; i < SETTING_COUNT; i++)
         lacks_setting |= guarded->required >> i & 1 && !s3_settings(s3)->text[i];
     if (st == ST_NOT_FOUND)

@@ -3,9 +3,9 @@
  * policy among them would open the next bucket of that name, and lifecycle rules would empty it.
  *
  * A bucket's marker and its settings have separate locks, so a request can store a setting after a
- * DeleteBucket has cleared them. The DeleteBucket therefore ends by removing all leftovers and
- * advancing the settings' number, which stops such requests that are in progress
- * (guarded_change.h).
+ * DeleteBucket has found none, and has therefore stored no deletion mark. Such a DeleteBucket ends
+ * by removing all leftovers and advancing the settings' number, which stops such requests that are
+ * in progress (guarded_change.h).
  *
  * If the master fails before that step, the deletion is incomplete. Clients then still see the
  * bucket, until a DeleteBucket or a CreateBucket removes the leftovers. Versioning, the object
