@@ -1,6 +1,8 @@
 /* Implements web_session.h. */
 #include "common/access/web_session.h"
 
+#include <inttypes.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -26,6 +28,15 @@ static const struct oidc_options *options;
 void web_session_setup(const struct oidc_options *given)
 {
     options = given;
+}
+
+const char *web_session_policy_name(const char *name, char alias[POLICY_ALIAS_SIZE])
+{
+    if (!account_text_check_name(name))
+        return name;
+    (void)snprintf(alias, POLICY_ALIAS_SIZE, "policy-%016" PRIx64,
+                   account_line_digest(name, ACCOUNT_LINE));
+    return alias;
 }
 
 bool web_session_may_claim(const char *policy)

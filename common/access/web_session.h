@@ -36,6 +36,10 @@ enum web_kind {
 /* Makes this process accept web identities. Call it before starting threads. */
 void web_session_setup(const struct oidc_options *given);
 
+/* Returns the name under which the store has a policy that a claim, or MinIO, calls `name`. That is
+ * `name` itself, unless the store does not allow it. It is then derived, and written to `alias`. */
+enum { POLICY_ALIAS_SIZE = sizeof "policy-0123456789abcdef" };
+const char *web_session_policy_name(const char *name, char alias[POLICY_ALIAS_SIZE]);
 /* Returns whether the options let a claim name this policy. */
 bool web_session_may_claim(const char *policy) MUST_CHECK;
 /* Returns whether a stored entry replaces a built-in policy that a claim or a subject could get.

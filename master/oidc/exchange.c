@@ -61,6 +61,8 @@ struct claimed {
 
 static void claim_policy(struct claimed *claimed, const struct exchange *exchange, const char *name)
 {
+    char alias[POLICY_ALIAS_SIZE];
+    name = web_session_policy_name(name, alias);
     if (claimed->count > POLICIES_ATTACHED_MAX || !web_session_may_claim(name) ||
         policy_list_has(buf_text(&claimed->policies), name))
         return;

@@ -1,13 +1,32 @@
 """Shared by the tests of `larder import --users`."""
+import io
 import json
 import os
 import subprocess
+import zipfile
 
 from access import Secret, file_with
 from harness import BIN, SLOW, fetch, patience
 from s3_stores import ROOT, basic
 
 SECRET = "a-secret-key"
+PARTS = ("policies", "users", "groups", "svcaccts", "user_mappings", "group_mappings", "stsuser_mappings")
+USER = {"secretKey": SECRET, "status": "enabled"}
+
+
+def export(**parts):
+    """Returns the path of an archive. A part that is None is left out."""
+    content = io.BytesIO()
+    with zipfile.ZipFile(content, "w", zipfile.ZIP_DEFLATED) as archive:
+        for name, part in {**{name: {} for name in PARTS}, **parts}.items():
+            if part is not None:
+                archive.writestr(f"iam-assets/{name}.json", json.dumps(part))
+    return file_with(content.getvalue())
+
+
+def users(**policies):
+    return {"users": dict.fromkeys(policies, USER),
+            "user_mappings": {name: {"policy": names} for name, names in policies.items()}}
 
 
 def statement(effect, actions, resource="*", **more):

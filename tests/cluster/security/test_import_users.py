@@ -1,36 +1,17 @@
 """`larder import --users` gives nobody a right that they did not have in MinIO."""
 import bisect
-import io
 import json
 import re
-import zipfile
 
 from access import file_with
 from harness import Cluster, ClusterTest, curl, fetch, free_port
-from imported_users import SECRET, UNENFORCEABLE, ImportsUsers, policy, statement
+from imported_users import SECRET, UNENFORCEABLE, USER, ImportsUsers, export, policy, statement, users
 from masters import MastersTest
 from s3 import endpoint_of, with_endpoint
 from s3_stores import ROOT, Guarded, S3Masters, basic
 from shards import ShardsTest
 
-PARTS = ("policies", "users", "groups", "svcaccts", "user_mappings", "group_mappings", "stsuser_mappings")
 EVERYTHING, READING = policy(statement("Allow", "*")), policy(statement("Allow", "GetObject ListBucket"))
-USER = {"secretKey": SECRET, "status": "enabled"}
-
-
-def export(**parts):
-    """Returns the path of an archive. A part that is None is left out."""
-    content = io.BytesIO()
-    with zipfile.ZipFile(content, "w", zipfile.ZIP_DEFLATED) as archive:
-        for name, part in {**{name: {} for name in PARTS}, **parts}.items():
-            if part is not None:
-                archive.writestr(f"iam-assets/{name}.json", json.dumps(part))
-    return file_with(content.getvalue())
-
-
-def users(**policies):
-    return {"users": dict.fromkeys(policies, USER),
-            "user_mappings": {name: {"policy": names} for name, names in policies.items()}}
 
 
 def service(parent, inline=None, **more):
@@ -66,7 +47,6 @@ class OneMaster(Case, ClusterTest):
         self.prepare(self.new_cluster(**self.options("--s3", str(free_port()))).master)
 
     def test_nobody_gains_a_right(self):
-        self.accounts(action="add", policy="app", document=json.dumps(EVERYTHING), dialect="minio")
         self.accounts(action="add", access_key="taken", secret_key="another-secret", policies=[])
         many = {f"p{n}": READING for n in range(33)}
         home = policy(statement("Allow", "*"), statement("Deny", "*", "${aws:username}/*"))

@@ -1,11 +1,14 @@
 /*
  * Imports policies, then users, then service accounts. Nobody gains a right, because:
  *
- * 1. Nothing in the store is changed. Each entry is created complete, by one request.
+ * 1. Nothing that the store's access keys use is changed. Each entry is created complete, by one
+ *    request.
  * 2. An entry refers only to policies and parents that this run has created or found identical.
  *    The exception is MinIO's root user, who had every right.
  * 3. An account gets all of its policies or no rights, since any of them may contain a Deny.
  * 4. A request that gets no verdict ends the run, so that a repeated run decides in the same way.
+ * 5. A policy's name gets the meaning that it had on MinIO, or denies everything, because a token
+ *    of single sign-on may name it. If the store already uses the name, nothing is imported.
  */
 #include "tools/larder/import/users.h"
 
@@ -16,6 +19,7 @@
 
 #include "common/access/account_text.h"
 #include "common/access/credentials.h"
+#include "common/access/web_session.h"
 #include "common/base/buf.h"
 #include "common/base/hashes/crc.h"
 #include "common/base/json.h"
@@ -29,13 +33,17 @@
 #include "tools/larder/terminal/output.h"
 
 #define DENY_ALL "{\"Statement\":{\"Effect\":\"Deny\",\"Action\":\"s3:*\",\"Resource\":\"*\"}}"
+/* This stands in for a policy that has not been imported. A later run may replace it. */
+#define PLACEHOLDER                                                                                \
+    "{\"Statement\":{\"Sid\":\"NotImported\",\"Effect\":\"Deny\",\"Action\":\"s3:*\","             \
+    "\"Resource\":\"*\"}}"
 
 /* Prints a part of the report, unless the run only measures. */
 #define NOTE(run, print, ...) ((run)->is_measuring ? (void)0 : print(__VA_ARGS__))
 
 struct run {
     struct client *client;
-    bool is_dry_run, is_incomplete, has_stopped;
+    bool is_dry_run, is_incomplete, has_stopped, has_conflict;
     bool tests_addresses; /* A policy has the condition key aws:SourceIp. */
     bool is_measuring;    /* This is a silent dry run. */
     size_t added_bytes;   /* What the new entries take in the store. */
@@ -105,14 +113,14 @@ static bool is_enforceable(struct step *step, const struct buf *document, struct
     return post(step, &body, why);
 }
 
-/* Begins a request that adds an account or a policy. With "force", the request also succeeds if an
- * identical entry exists. */
-static void begin_addition(struct buf *body, const char *member, const char *name)
+/* Begins a request that adds an account. With "force", the request also succeeds if an identical
+ * account exists. */
+static void begin_addition(struct buf *body, const char *name)
 {
     json_begin(body);
     json_put_text(body, "action", "add");
     json_put_bool(body, "force", true);
-    json_put_text(body, member, name);
+    json_put_text(body, "access_key", name);
 }
 
 /* Frees `body`. */
@@ -142,50 +150,131 @@ static bool has_document(const struct json *stored, const char *document)
 
 /* --- Policies --- */
 
-/* Gives the policy a name that ends with a checksum of its name and content, so that a repeated run
- * arrives at the same name. */
-static void rename_policy(struct step *step, const struct json *policy)
+static bool is_custom(const struct json *stored)
 {
-    SCOPED_BUF form = BUF_INIT;
-    bool is_valid = !account_text_check_name(step->name);
-    buf_adds(&form, step->name);
-    users_canonical_add(&form, policy);
-    buf_clear(&step->stored_name);
-    buf_addf(&step->stored_name, "%.100s-%08x", is_valid ? step->name : "policy",
-             (unsigned)crc32c_update(0, buf_text(&form), form.len));
-    NOTE(step->run, say, "The policy '%s' is named '%s' in larder, which %s.\n", step->name,
-         buf_text(&step->stored_name),
-         is_valid ? "has a different policy of that name" : "does not allow its name");
+    return stored && !json_bool(json_member(stored, "builtin"), false);
 }
 
-static bool store_policy(struct step *step, const struct json *policy, const char *document)
+/* Returns the name of an access key that has the policy, or NULL. */
+static const char *find_holder(const struct run *run, const char *policy)
 {
-    const struct json *stored = accounts_find_policy(step->run->store, step->name);
-    if (account_text_check_name(step->name) || (stored && !has_document(stored, document))) {
-        rename_policy(step, policy);
-        stored = accounts_find_policy(step->run->store, buf_text(&step->stored_name));
-    }
-    if (stored && !has_document(stored, document))
-        return refuse(step, "its copy in larder has been changed");
-    if (stored) {
-        step->present++;
-        return true;
-    }
-    struct buf body = BUF_INIT;
-    begin_addition(&body, "policy", buf_text(&step->stored_name));
+    const struct json *accounts = json_member(run->store, "accounts");
+    for (size_t i = 0; i < json_count(accounts); i++)
+        if (json_has_text(json_member(json_item(accounts, i), "policies"), policy))
+            return string_member(json_item(accounts, i), "access_key");
+    return NULL;
+}
+
+/* Reports a policy whose name has another meaning in the store, if the store relies on that. */
+static void report_conflict(void *arg, const char *original, const struct json *policy)
+{
+    struct run *run = arg;
+    char alias[POLICY_ALIAS_SIZE];
+    SCOPED_BUF document = BUF_INIT, why = BUF_INIT;
+    const char *name = web_session_policy_name(original, alias), *holder = find_holder(run, name);
+    const struct json *stored = accounts_find_policy(run->store, name);
+    json_add_value(&document, policy);
+    if (has_document(stored, buf_text(&document)) ||
+        (!holder && (!is_custom(stored) || has_document(stored, PLACEHOLDER))))
+        return;
+    if (holder)
+        buf_addf(&why,
+                 ", and the access key '%s' uses it. Give such access keys a copy under "
+                 "another name%s",
+                 holder, is_custom(stored) ? ", and remove larder's policy" : "");
+    else
+        buf_adds(&why, ". Copy larder's policy to another name if you need it, and remove it");
+    if (is_custom(stored))
+        buf_adds(&why, ". Or make both policies equal, with 'mc admin policy create'");
+    output_error("the policy '%s' is different in larder%s", name, buf_text(&why));
+    run->has_conflict = true;
+}
+
+/* Returns whether a token gets more while the store lacks this policy. */
+static bool restricts(const char *name, const char *document)
+{
+    return builtin_policy(name) || strcasestr(document, "\"Deny\"");
+}
+
+/* Stores a policy under step->stored_name. */
+static void put_policy(struct step *step, const char *document, bool replaces)
+{
+    struct run *run = step->run;
+    SCOPED_BUF body = BUF_INIT, why = BUF_INIT;
+    json_begin(&body);
+    json_put_text(&body, "action", replaces ? "update" : "add");
+    json_put_bool(&body, "force", true);
+    json_put_text(&body, "policy", buf_text(&step->stored_name));
     put_document(&body, document);
-    if (finish_addition(step, &body, false))
-        return true;
-    stop(step->run, buf_text(&step->why)); /* Someone else has just taken the name. */
-    return false;
+    if (run->is_measuring) {
+        json_close_object(&body);
+        run->added_bytes += users_size_of_request(&body);
+    } else if (!run->is_dry_run && !post(step, &body, &why)) {
+        stop(run, buf_text(&why)); /* Someone else may just have taken the name. */
+    }
 }
 
-static bool import_policy(struct step *step, const struct json *policy)
+/* Gives a restricting policy a placeholder before any policy is imported. A token then cannot get
+ * an Allow without the Deny that belongs to it, even if the import is interrupted. */
+static void reserve_name(void *arg, const char *original, const struct json *policy)
 {
+    char alias[POLICY_ALIAS_SIZE];
+    const char *name = web_session_policy_name(original, alias);
+    struct step step = {.run = arg, .kind = "policy", .name = original};
+    const struct json *stored = accounts_find_policy(step.run->store, name);
     SCOPED_BUF document = BUF_INIT;
     json_add_value(&document, policy);
-    return is_enforceable(step, &document, &step->why) &&
-           store_policy(step, policy, buf_text(&document));
+    buf_adds(&step.stored_name, name);
+    if (!is_custom(stored) && !has_document(stored, buf_text(&document)) &&
+        restricts(name, buf_text(&document)))
+        put_policy(&step, PLACEHOLDER, false);
+    buf_free(&step.stored_name);
+}
+
+/* Release 1.4.0 gave a policy whose name was taken a name with a checksum. If the store has that
+ * copy, its users keep it, so that they still count as identical. */
+static void prefer_earlier_copy(struct step *step, const struct json *policy, const char *document)
+{
+    SCOPED_BUF form = BUF_INIT, name = BUF_INIT;
+    buf_adds(&form, step->name);
+    users_canonical_add(&form, policy);
+    buf_addf(&name, "%.100s-%08x", account_text_check_name(step->name) ? "policy" : step->name,
+             (unsigned)crc32c_update(0, buf_text(&form), form.len));
+    if (!has_document(accounts_find_policy(step->run->store, buf_text(&name)), document))
+        return;
+    buf_clear(&step->stored_name);
+    buf_adds(&step->stored_name, buf_text(&name));
+}
+
+/* After report_conflict(), a stored policy is identical, built in, or a placeholder. */
+static bool import_policy(struct step *step, const struct json *policy)
+{
+    char alias[POLICY_ALIAS_SIZE];
+    SCOPED_BUF text = BUF_INIT;
+    json_add_value(&text, policy);
+    const char *name = web_session_policy_name(step->name, alias), *document = buf_text(&text);
+    const struct json *stored = accounts_find_policy(step->run->store, name);
+    bool is_present = has_document(stored, document);
+    buf_clear(&step->stored_name);
+    buf_adds(&step->stored_name, name);
+    if (name == alias)
+        NOTE(step->run, say,
+             "The policy '%s' is named '%s' in larder, which does not allow its name. A token may "
+             "use either name.\n",
+             step->name, name);
+    if (!is_enforceable(step, &text, &step->why)) {
+        if (!is_present && !is_custom(stored))
+            put_policy(step, PLACEHOLDER, restricts(name, document));
+        buf_adds(&step->why, ". In larder, this name denies everything");
+        return false;
+    }
+    if (!is_present && stored && !is_custom(stored))
+        NOTE(step->run, say, "MinIO's policy '%s' replaces larder's built-in policy.\n", name);
+    if (!is_present)
+        put_policy(step, document, stored || restricts(name, document));
+    *(is_present ? &step->present : &step->added) += 1;
+    prefer_earlier_copy(step, policy, document);
+    return !step->run->has_stopped;
 }
 
 /* --- Accounts --- */
@@ -273,7 +362,7 @@ static bool import_user(struct step *step, const struct json *user)
     list_policies(step, &wanted);
     json_add_value(&attached, json_member(stored, "policies"));
     bool is_same = users_canonical_equal(buf_text(&attached), buf_text(&wanted));
-    begin_addition(&body, "access_key", step->name);
+    begin_addition(&body, step->name);
     json_put_raw(&body, "policies", buf_text(is_same ? &attached : &wanted));
     bool ok = store_account(step, user, &body, stored, is_same);
     if (!ok && stored && !is_same)
@@ -372,7 +461,7 @@ static bool import_service_account(struct step *step, const struct json *entry)
     bool has_new_parent = strcmp(parent, string_member(entry, "parent")) != 0;
     struct buf body = BUF_INIT;
     char expires[ISO_TIME_TEXT] = "";
-    begin_addition(&body, "access_key", step->name);
+    begin_addition(&body, step->name);
     json_put_text(&body, "parent", parent);
     json_put_text(&body, "name", string_member(entry, "name"));
     json_put_text(&body, "description", string_member(entry, "description"));
@@ -520,6 +609,15 @@ bool import_users(struct client *client, const char *path, bool is_dry_run,
     struct run run = {.client = client, .is_dry_run = is_dry_run};
     (void)fflush(stdout); /* In a log, an error must not split a line of the summary. */
     bool ok = load(&run, path);
+    if (ok)
+        json_each(run.file.parts[EXPORT_POLICIES], report_conflict, &run);
+    if (run.has_conflict) {
+        output_error("no users were imported, because a policy's name must keep the meaning that "
+                     "it has on MinIO. Resolve the conflicts above, and run the command again");
+        ok = false;
+    }
+    if (ok && !is_dry_run)
+        json_each(run.file.parts[EXPORT_POLICIES], reserve_name, &run);
     if (ok) {
         for (size_t part = EXPORT_USER_POLICIES; part <= EXPORT_EXTERNAL_POLICIES; part++)
             json_each(run.file.parts[part], report_external, &run);

@@ -1,0 +1,70 @@
+"""After `larder import --users`, a policy's name means what it meant on MinIO, or denies everything."""
+import json
+from unittest import mock
+
+import imported_users
+from access import file_with
+from harness import Cluster, build_release
+from imported_users import SECRET, UNENFORCEABLE, ImportsUsers, export, policy, statement, users
+from s3 import endpoint_of, with_endpoint
+from web_identity import WebIdentityTest
+
+EVERYTHING, READING = policy(statement("Allow", "*")), policy(statement("Allow", "GetObject"))
+NO_WRITES = policy(statement("Deny", "PutObject"))
+
+
+class Names(WebIdentityTest):
+    run_import, accounts = ImportsUsers.run_import, ImportsUsers.accounts
+
+    def setUp(self):
+        super().setUp()
+        self.serve("--oidc-policies", "*")
+        source = Cluster(**with_endpoint("--credentials", file_with("minio its-secret admin\n"), volumes=1))
+        self.addCleanup(source.close)
+        self.source = endpoint_of(source.master, account=("minio", "its-secret"))
+
+    def token_may(self, *names):
+        return self.abilities(self.session(groups=list(names)))
+
+    def user_may(self, name):
+        return self.abilities(endpoint_of(self.master, account=(name, SECRET)))
+
+    def test_a_token_gets_no_more_than_on_minio(self):
+        policies = {"readwrite": READING, "all": EVERYTHING, "odd": UNENFORCEABLE,
+                    "consoleAdmin": UNENFORCEABLE, "no writes": NO_WRITES, "odd/too": UNENFORCEABLE}
+        before, path = self.accounts(), export(policies=policies, **users(ann="readwrite"))
+        self.run_import(path, "--dry-run", status=1)
+        self.assertEqual(self.accounts(), before)
+        for _ in range(2):
+            output = self.run_import(path, status=1)
+            expected = {("readwrite",): "r", ("all",): "rw", ("all", "odd"): "", ("consoleAdmin",): "",
+                        ("all", "no writes"): "r", ("all", "odd/too"): "", ("all", "other group"): "rw"}
+            self.assertEqual({names: self.token_may(*names) for names in expected}, expected)
+            self.assertRegex(output, "'odd'.*this name denies everything")
+            self.assertEqual(self.user_may("ann"), "r")
+        self.run_import(export(policies={"odd": NO_WRITES}))
+        self.assertEqual(self.token_may("all", "odd"), "r")
+
+    def test_a_conflict_imports_no_users(self):
+        self.accounts(action="add", access_key="own", secret_key=SECRET, policies=["readwrite"])
+        self.accounts(action="add", policy="app", document=json.dumps(EVERYTHING))
+        before = self.accounts()
+        path = export(policies={"readwrite": READING, "app": READING, "new": READING}, **users(ann="new"))
+        for options in ["--dry-run"], []:
+            output = self.run_import(path, *options, status=1)
+            self.assertIn("'readwrite' is different in larder, and the access key 'own' uses it", output)
+            self.assertIn("'app' is different in larder", output)
+            self.assertEqual(self.accounts(), before)
+        self.accounts(action="update", access_key="own", policies=["consoleAdmin"])
+        self.accounts(action="remove", policy="app")
+        self.run_import(path)
+        self.assertEqual((self.user_may("own"), self.user_may("ann"), self.token_may("app")),
+                         ("rw", "r", "r"))
+
+    def test_a_second_import_corrects_that_of_release_1_4_0(self):
+        path = export(policies={"readwrite": READING, "a b": READING}, **users(ann="readwrite,a b"))
+        with mock.patch.object(imported_users, "BIN", build_release("7081097b")):
+            self.run_import(path)
+        self.assertEqual(self.token_may("readwrite"), "rw")
+        self.assertIn("Users: 0 added, 1 already present", self.run_import(path))
+        self.assertEqual((self.token_may("readwrite"), self.user_may("ann")), ("r", "r"))
