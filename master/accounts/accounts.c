@@ -9,6 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/access/account_space.h"
 #include "common/access/credentials.h"
 #include "common/access/secret.h"
 #include "common/access/secret_cipher.h"
@@ -46,6 +47,7 @@ struct accounts {
     struct credentials *in_force;
     _Atomic uint64_t inputs; /* What `in_force` was made from, or 0 if it must be made again. */
     _Atomic uint64_t unstored_since_ms, oversized_until_ms; /* These are 0 if all is well. */
+    _Atomic unsigned percent_full;
     /* The lock protects the remaining members, and serializes the changes of `in_force`. */
     pthread_mutex_t lock;
     struct buf file; /* The last content of the file that was valid and had accounts. */
@@ -225,6 +227,7 @@ static bool compute(struct master *master)
     struct stored_accounts stored = {0};
     SCOPED_BUF lines = BUF_INIT;
     const char *why = accounts_read_stored(master, &stored);
+    accounts->percent_full = account_space_percent(&stored.table, ACCOUNTS_TABLE_MAX);
     stored.table.is_doubtful = why != NULL;
     lines.failed = merge_file(master, &stored.table) != ST_OK;
     if (why || !stored.table.changed || master->config->credentials_role != SOURCE_MIRROR)
@@ -268,6 +271,11 @@ bool accounts_confirm(struct master *master, const struct account *account)
         return true;
     accounts_refresh(master);
     return credentials_still_have(master->credentials, account);
+}
+
+unsigned accounts_percent_full(const struct master *master)
+{
+    return master->accounts ? master->accounts->percent_full : 0;
 }
 
 /* --- Edits that cannot be stored --- */

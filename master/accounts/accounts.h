@@ -10,12 +10,19 @@
 #define LARDER_MASTER_ACCOUNTS_H
 
 #include "common/access/account_merge.h"
+#include "master/buckets/value.h"
 
 struct account;
 struct master;
 struct worker;
 
 #define ACCOUNT_CHANGED "the access key has just been changed or removed; try again"
+
+/* The largest table fits into the largest document after encryption and base64. */
+enum {
+    ACCOUNTS_DOCUMENT_MAX = SETTINGS_BYTES_MAX - 64,
+    ACCOUNTS_TABLE_MAX = ACCOUNTS_DOCUMENT_MAX / 4 * 3 - 64
+};
 
 /* Sets master->accounts, and loads the file like credentials_open(). */
 enum status accounts_open(struct master *master, struct buf *why) MUST_CHECK;
@@ -34,6 +41,9 @@ bool accounts_confirm(struct master *master, const struct account *account) MUST
 
 /* Returns whether some of the accounts in force come from the store, or mirror its accounts. */
 bool accounts_are_stored(const struct master *master) MUST_CHECK;
+
+/* Returns how full the stored table was at the last accounts_refresh(). */
+unsigned accounts_percent_full(const struct master *master);
 
 /* Returns whether this master's mirror has had edits for a while that the store has not accepted.
  */

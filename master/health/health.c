@@ -13,6 +13,7 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 
+#include "common/access/account_space.h"
 #include "common/access/credentials.h"
 #include "common/base/options.h"
 #include "common/format/iso_time.h"
@@ -909,6 +910,14 @@ static void check_accounts(const struct master *master, struct health *health)
         health_add_labeled(health, CODE(PROBLEM_CODE_NO_ACCESS_KEYS),
                            credentials_are_empty(credentials) ? HEALTH_ALL : HEALTH_WARNING, NULL,
                            "%s", why);
+    unsigned percent = accounts_percent_full(master);
+    if (percent >= ACCOUNTS_CROWDED_PERCENT)
+        health_add(
+            health, HEALTH_WARNING,
+            "Remove unused access keys and policies, or let users share a policy; see "
+            "larder-key(1), 'Limits'",
+            "the access keys and policies take %u%% of the space that the store has for them",
+            percent);
     if (accounts_have_oversized_file(master))
         health_add(health, HEALTH_WARNING,
                    "Shorten the file that the log of 'larder server' names on that machine",

@@ -3,11 +3,11 @@
 
 #include <string.h>
 
+#include "common/access/account_space.h"
 #include "common/access/secret.h"
 #include "common/base/log.h"
 #include "master/accounts/accounts.h"
 #include "master/buckets/encrypted_accounts.h"
-#include "master/buckets/value.h"
 #include "master/config.h"
 #include "master/context.h"
 #include "master/health/health.h"
@@ -16,19 +16,21 @@
 #include "master/objects/settings_change.h"
 #include "master/timed_job.h"
 
-enum {
-    RETRY_MS = 20,
-    GIVE_UP_MS = 20000,
-    REENCRYPT_MS = 500,
-    DOCUMENT_MAX = SETTINGS_BYTES_MAX - 64
-};
-/* A table of this size fits into a document after encryption and base64. */
-enum { TABLE_MAX = DOCUMENT_MAX / 4 * 3 - 64 };
+enum { RETRY_MS = 20, GIVE_UP_MS = 20000, REENCRYPT_MS = 500 };
+
+static void log_expired(struct accounts_change *change)
+{
+    for (char *rest = change->expired.data, *name; (name = strsep(&rest, " ")) && *name;)
+        log_event(LOG_INFO, "master", "event=account-removed account=%s reason=expired", name);
+}
 
 static void finish(struct accounts_change *change, enum status st, const char *why)
 {
     struct account_table table = change->table;
     change->table = (struct account_table){0};
+    if (!st)
+        log_expired(change);
+    buf_free(&change->expired);
     loop_timer_free(change->timer);
     change->done(change->arg, st, why && *why ? why : NULL, &table);
     account_table_free(&table);
@@ -79,13 +81,16 @@ static enum status read_table(const struct accounts_change *change, struct store
     return ST_OK;
 }
 
+/* Remembered removals always give way to accounts, whether a request or a file has added those. */
 static enum status store(struct accounts_change *change, uint64_t base, struct buf *why)
 {
     SCOPED_BUF text = BUF_INIT, document = BUF_INIT;
+    change->table.size_limit = ACCOUNTS_TABLE_MAX;
     account_table_commit(&change->table, clock_latest_ms(change->worker->master), &text);
+    change->table.size_limit = change->is_full ? ACCOUNTS_TABLE_MAX : 0;
     if (!accounts_encrypt(&document, base, &text))
         return ST_NO_MEMORY;
-    if (document.len > DOCUMENT_MAX) {
+    if (document.len > ACCOUNTS_DOCUMENT_MAX) {
         buf_adds(why, ACCOUNTS_TOO_LARGE);
         return ST_TOO_LARGE;
     }
@@ -102,9 +107,13 @@ static void attempt(void *arg)
     enum status st = read_table(change, &stored, &why);
     account_table_free(&change->table);
     change->table = stored.table;
-    change->table.size_limit = change->is_full ? TABLE_MAX : 0;
+    change->table.size_limit = change->is_full ? ACCOUNTS_TABLE_MAX : 0;
     if (!st && change->edit)
         st = change->edit(change->arg, &change->table, &why);
+    buf_free(&change->expired);
+    if (!st && change->table.changed)
+        account_space_reclaim(&change->table, ACCOUNTS_TABLE_MAX,
+                              clock_earliest_ms(change->worker->master), &change->expired);
     if (!st && change->table.failed)
         st = ST_NO_MEMORY;
     bool must_store = change->table.changed || stored.needs_reencryption;

@@ -7,7 +7,9 @@
 
 struct worker;
 
-#define ACCOUNTS_TOO_LARGE "the stored access keys would exceed 512 KiB; remove some first"
+#define ACCOUNTS_TOO_LARGE                                                                         \
+    "the store has no space for more access keys and policies; remove some first, or see "         \
+    "larder-key(1), 'Limits'"
 
 /* The caller owns this struct, which must stay valid until `done` is called. */
 struct accounts_change {
@@ -26,6 +28,7 @@ struct accounts_change {
     uint64_t until_ms;
     bool is_full;
     struct account_table table;
+    struct buf expired; /* The service accounts that were removed to free space. */
 };
 
 /* Returns an error, and never calls `done`, if the change cannot start. */

@@ -70,6 +70,10 @@ void health_of_lasting_codes(const struct master *master UNUSED, const char *con
 
 static bool is_starting;
 
+unsigned accounts_percent_full(const struct master *master UNUSED)
+{
+    return 0;
+}
 bool accounts_have_oversized_file(const struct master *master UNUSED)
 {
     return false;

@@ -1,0 +1,43 @@
+/* Implements account_space.h. */
+#include "common/access/account_space.h"
+
+#include <string.h>
+
+#include "common/access/account_request.h"
+
+#define EXPIRED_MS (UINT64_C(1000) * 60 * 60 * 24 * ACCOUNTS_EXPIRED_DAYS)
+
+unsigned account_space_percent(const struct account_table *table, size_t limit)
+{
+    size_t size = 0;
+    for (const struct account_entry *entry = table->first; entry; entry = entry->next)
+        if (entry->line) /* These are the numbers before the line, and the line's end. */
+            size += strlen(entry->line) + sizeof "1234567890123 0 0 " +
+                    (entry->imported ? sizeof "234567890123456789" : 0);
+    return (unsigned)(size * 100 / limit);
+}
+
+/* An ordinary user stays, because an admin may extend it. */
+static bool is_obsolete(const struct account_table *table, const struct account_entry *entry,
+                        uint64_t now_ms)
+{
+    SCOPED_ACCOUNT_TEXT account = {0};
+    return entry->line && entry->revision <= table->revision && strstr(entry->line, DETAILS_MARK) &&
+           !account_request_find(table, entry->name, &account) && account.details[DETAIL_PARENT] &&
+           account.expires_ms && account.expires_ms < now_ms &&
+           now_ms - account.expires_ms > EXPIRED_MS;
+}
+
+void account_space_reclaim(struct account_table *table, size_t limit, uint64_t now_ms,
+                           struct buf *names)
+{
+    if (account_space_percent(table, limit) < ACCOUNTS_CROWDED_PERCENT)
+        return;
+    for (const struct account_entry *entry = table->first; entry; entry = entry->next) {
+        if (!is_obsolete(table, entry, now_ms))
+            continue;
+        account_table_set(table, entry->name, NULL);
+        buf_addf(names, "%s ", entry->name);
+    }
+    table->failed |= !buf_ok(names);
+}

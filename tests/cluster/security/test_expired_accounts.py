@@ -1,0 +1,48 @@
+"""Expired service accounts do not fill the table of access keys, and a full table is announced."""
+import json
+import time
+
+from harness import SLOW, ClusterTest, fetch, poll
+from imported_users import ImportsUsers, policy, statement
+from s3_stores import ROOT, basic
+
+LARGE = json.dumps(policy(statement("Allow", "GetObject", "x" * 19000)))  # This is 5% of the table.
+
+
+def days_ago(days):
+    return time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(time.time() - days * 24 * 3600))
+
+
+class ExpiredAccounts(ImportsUsers, ClusterTest):
+    def setUp(self):
+        self.master = self.new_cluster(**self.options()).master
+
+    def add_job(self, name, days):
+        self.accounts(action="add", access_key=name, parent=ROOT[0], document=LARGE, expires=days_ago(days))
+
+    def names(self):
+        return {account["access_key"] for account in self.accounts()["accounts"]}
+
+    def warns(self):
+        status = self.expect(fetch("GET", self.master.url + "/admin/status", None, basic(ROOT)), 200)
+        return b"of the space that the store has for them" in status.body
+
+    def test_old_service_accounts_make_space(self):
+        self.accounts(action="add", access_key="user", policies=["readonly"], expires=days_ago(400))
+        self.add_job("recent", 29)
+        for n in range(10):
+            self.add_job(f"job{n}", 31)
+        self.assertIn("job0", self.names())
+        for n in range(10, 25):
+            self.add_job(f"job{n}", 31)
+            self.assertFalse(self.warns())
+        self.assertEqual(self.names() & {"user", "recent", "job0", "job24"}, {"user", "recent", "job24"})
+        poll("the removal is logged", 30 * SLOW,
+             lambda: "event=account-removed account=job0 reason=expired" in self.master.log_text())
+
+    def test_a_table_that_stays_crowded_is_reported(self):
+        for n in range(17):
+            self.add_job(f"job{n}", -1)
+        self.assertTrue(self.warns())
+        self.accounts(action="remove", access_key="job0")
+        self.assertFalse(self.warns())
