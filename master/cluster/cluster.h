@@ -112,6 +112,7 @@ struct cluster_master {
     enum cluster_role role;
     bool has_index; /* its index follows the log, so it can become the leader */
     struct sickness sickness;
+    uint64_t certificate_expires; /* the result of tls_expiry_announced() on that master */
     /* A master that cannot reach this one although both work otherwise, or "". */
     char unreachable_from[CLUSTER_ADDRESS_MAX];
 };

@@ -9,6 +9,7 @@
 #include "common/base/json.h"
 #include "common/base/json_writer.h"
 #include "common/base/loop.h"
+#include "common/http/tls_expiry.h"
 #include "master/cluster/etcd.h"
 #include "master/cluster/member.h"
 #include "master/cluster/self_check.h"
@@ -32,6 +33,9 @@ static void describe_health(struct cluster *cluster, struct buf *out)
         json_put_text(out, "sick", sickness_name(sickness.kind));
         json_put_text(out, "cause", sickness.cause);
     }
+    uint64_t expires = tls_expiry_announced();
+    if (expires)
+        json_put_uint(out, "tls_expires", expires);
     json_open_array(out, "unreachable");
     (void)pthread_mutex_lock(&cluster->lock);
     for (size_t at = 0; at < cluster->unreachable.len; at += CLUSTER_ADDRESS_MAX)
@@ -189,6 +193,7 @@ static void read_listed(struct listed *listed, const char *address, const struct
     master->role = cluster_role_read(listed->json);
     master->has_index =
         master->role == CLUSTER_ROLE_LEADER || master->role == CLUSTER_ROLE_FOLLOWER;
+    master->certificate_expires = json_unsigned(listed->json, "tls_expires");
     master->sickness =
         sickness_from(string_member(listed->json, "sick"), string_member(listed->json, "cause"));
 }

@@ -1005,6 +1005,7 @@ void health_of_master(struct master *master, struct health *health)
     check_standby(master->cluster, health);
     check_accounts(master, health);
     check_reloads(master, health);
+    health_of_certificates(master, health);
     health_of_issuer(master, health);
     check_clock(master, health);
     health_of_webhooks(master, &view, health);

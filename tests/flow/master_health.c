@@ -55,6 +55,10 @@ void health_of_issuer(const struct master *master UNUSED, struct health *health 
 {
 }
 
+void health_of_certificates(struct master *master UNUSED, struct health *health UNUSED)
+{
+}
+
 void health_of_sickness(struct master *master UNUSED, struct health *health UNUSED)
 {
 }

@@ -17,6 +17,7 @@
 #include "common/base/notify.h"
 #include "common/format/network/address.h"
 #include "common/http/http_tls.h"
+#include "common/http/tls_expiry.h"
 #include "tools/larder/api/client.h"
 #include "tools/larder/console/routes.h"
 #include "tools/larder/console/visit.h"
@@ -66,12 +67,14 @@ static void open_browser(char *url)
     (void)posix_spawnattr_destroy(&attributes);
 }
 
-/* Reloads the certificate whenever its files change, until a signal arrives. */
+/* Reloads the certificate whenever its files change, and warns before it expires, until a signal
+ * arrives. */
 static void *renew_certificate(void *arg)
 {
     struct console_options *options = arg;
     char why[HTTP_TLS_WHY_SIZE];
     for (; !interrupt_seen(); interrupt_sleep(FILE_WATCH_POLL_MS)) {
+        tls_expiry_log();
         if (!file_watch_is_due(&options->certificate))
             continue;
         file_watch_mark(&options->certificate);
