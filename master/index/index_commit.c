@@ -271,6 +271,8 @@ void index_fill_batch(struct index *index, const char *ops, size_t len)
             !memcmp(op.key, INDEX_META "/", strlen(INDEX_META "/")))
             record_cache_changing(index->record_cache, op.key + strlen(INDEX_META),
                                   op.key_len - strlen(INDEX_META));
+        if (is_key && !op.value)
+            index_compactor_note(index->compactor, op.key, op.key_len);
         if (!is_key && op.value)
             index_note_suspect(index, op.key, op.key_len, op.value, op.value_len);
         if (op.value)
@@ -669,6 +671,7 @@ enum status index_open_db(struct index *index)
 
 static void free_index(struct index *index)
 {
+    index_compactor_free(index->compactor);
     pool_free(index->prefetchers);
     ldb_close(index->db);
     record_cache_free(index->record_cache);
@@ -726,7 +729,8 @@ enum status index_open(struct index **to, const struct index_options *options)
         index_recheck_suspects(index);
         if (options->changes)
             changes_reset(options->changes, index->sequence); /* The ring starts empty. */
-        if (!thread_start(&index->committer, committer, index))
+        index->compactor = index_compactor_start(index);
+        if (!index->compactor || !thread_start(&index->committer, committer, index))
             st = ST_NO_MEMORY;
     }
     if (st) {
@@ -750,6 +754,7 @@ static void flush_tables(struct index *index)
 void index_stop(struct index *index)
 {
     index_warm_stop(index);
+    index_compactor_stop(index->compactor);
     (void)pthread_mutex_lock(&index->lock);
     index->ending = true;
     (void)pthread_cond_signal(&index->queued);

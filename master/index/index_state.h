@@ -63,6 +63,8 @@ struct index {
     uint64_t corrupt_keys[INDEX_CORRUPT_MAX];
     size_t corrupt_count;
 
+    struct index_compactor *compactor; /* The state of index_compactor.c. */
+
     /* The state of index_warm.c. */
     _Atomic bool stop_warming;
     _Atomic bool is_reading; /* The thread has not finished yet. */
@@ -153,6 +155,17 @@ enum index_mark index_mark_parse(const char *value, size_t len);
 /* Records a clean shutdown after the last commit, so that sequence numbers continue without a gap.
  * If this or the previous write fails, the next start skips ahead, which is harmless. */
 void index_note_shutdown(struct index *index);
+
+/* --- index_compactor.c --- */
+
+/* Starts the thread that compacts the index after mass deletion. Returns NULL if it cannot. */
+struct index_compactor *index_compactor_start(struct index *index) MUST_CHECK;
+/* Notes that the record of a key is being removed. Accepts a compactor that has stopped. */
+void index_compactor_note(struct index_compactor *compactor, const char *key, size_t len);
+/* Stops the thread. It is safe to call this twice. */
+void index_compactor_stop(struct index_compactor *compactor);
+/* Stops the thread, and frees the compactor, which may be NULL. */
+void index_compactor_free(struct index_compactor *compactor);
 
 /* --- Other files --- */
 

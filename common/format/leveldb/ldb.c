@@ -43,6 +43,10 @@ enum { TABLES_PART = 2, TABLES_MAX = 50000 };
  * thousand deleted entries, or for ten seeks. */
 enum { SLOW_STEP_US = 250 };
 
+/* LevelDB compacts a table after one fruitless lookup per 16 KiB of its size (`allowed_seeks` in
+ * its db/version_set.cc). This many lookups suffice for a table of the usual 2 MiB. */
+enum { URGING_LOOKUPS = 150 };
+
 /* The members do not change between ldb_open() and ldb_close(), so any thread may read them. */
 struct ldb {
     leveldb_t *db; /* NULL until the database has been opened successfully. */
@@ -61,11 +65,12 @@ struct ldb {
 struct ldb_snapshot {
     struct ldb *db;
     const leveldb_snapshot_t *snapshot;
+    uint64_t horizon; /* From ldb_gaps_horizon(), for all iterators of this snapshot. */
 };
 
 struct ldb_iter {
     leveldb_iterator_t *iter;
-    struct ldb_gaps *gaps; /* NULL for a snapshot, which may have entries in the gaps. */
+    struct ldb_gaps *gaps;
     uint64_t horizon;
     struct buf from;     /* The smallest key that the current step can reach. */
     struct buf next_gap; /* No gap was known between `from` and this key. Empty if there is none. */
@@ -317,6 +322,14 @@ enum status ldb_get_uncached(struct ldb *db, const void *key, size_t key_len, st
     return get(db, db->read_once, key, key_len, out);
 }
 
+void ldb_urge_compaction(struct ldb *db, const char *key, size_t key_len)
+{
+    SCOPED_BUF value = BUF_INIT;
+    for (int i = 0; i < URGING_LOOKUPS; i++)
+        if (ldb_get_uncached(db, key, key_len, &value) != ST_NOT_FOUND)
+            break;
+}
+
 uint64_t ldb_size(struct ldb *db, const char *from, const char *to)
 {
     size_t from_len = strlen(from);
@@ -430,6 +443,7 @@ struct ldb_snapshot *ldb_snapshot_new(struct ldb *db)
     if (!snapshot)
         return NULL;
     snapshot->db = db;
+    snapshot->horizon = ldb_gaps_horizon(db->gaps);
     snapshot->snapshot = leveldb_create_snapshot(db->db);
     return snapshot;
 }
@@ -443,21 +457,19 @@ void ldb_snapshot_free(struct ldb_snapshot *snapshot)
 }
 
 /* Creates an iterator over `snapshot`, or over the current state if `snapshot` is NULL. */
-static struct ldb_iter *make_iter(struct ldb *db, const leveldb_snapshot_t *snapshot)
+static struct ldb_iter *make_iter(struct ldb *db, const struct ldb_snapshot *snapshot)
 {
     struct ldb_iter *iter = calloc(1, sizeof *iter);
     if (!iter)
         return NULL;
-    if (!snapshot) {
-        iter->gaps = db->gaps;
-        iter->horizon = ldb_gaps_horizon(db->gaps);
-    }
+    iter->gaps = db->gaps;
+    iter->horizon = snapshot ? snapshot->horizon : ldb_gaps_horizon(db->gaps);
     leveldb_readoptions_t *read = leveldb_readoptions_create();
     leveldb_readoptions_set_verify_checksums(read, 1);
     /* A long scan must not evict the blocks that point reads have cached. */
     leveldb_readoptions_set_fill_cache(read, 0);
     if (snapshot)
-        leveldb_readoptions_set_snapshot(read, snapshot);
+        leveldb_readoptions_set_snapshot(read, snapshot->snapshot);
     iter->iter = leveldb_create_iterator(db->db, read);
     leveldb_readoptions_destroy(read); /* The iterator has its own copy. */
     return iter;
@@ -470,7 +482,7 @@ struct ldb_iter *ldb_iter_new(struct ldb *db)
 
 struct ldb_iter *ldb_iter_new_at(struct ldb_snapshot *snapshot)
 {
-    return make_iter(snapshot->db, snapshot->snapshot);
+    return make_iter(snapshot->db, snapshot);
 }
 
 void ldb_iter_free(struct ldb_iter *iter)
@@ -516,10 +528,6 @@ static void end_step(struct ldb_iter *iter)
 
 void ldb_iter_seek(struct ldb_iter *iter, const void *key, size_t key_len)
 {
-    if (!iter->gaps) {
-        leveldb_iter_seek(iter->iter, key, key_len);
-        return;
-    }
     iter->stepped_us = now_us();
     buf_clear(&iter->from);
     buf_add(&iter->from, key, key_len);
@@ -535,10 +543,6 @@ bool ldb_iter_valid(const struct ldb_iter *iter)
 
 void ldb_iter_next(struct ldb_iter *iter)
 {
-    if (!iter->gaps) {
-        leveldb_iter_next(iter->iter);
-        return;
-    }
     struct buf *from = &iter->from;
     const struct buf *gap = &iter->next_gap;
     size_t len;

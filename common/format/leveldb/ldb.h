@@ -72,6 +72,16 @@ enum status ldb_get(struct ldb *db, const void *key, size_t key_len, struct buf 
 enum status ldb_get_uncached(struct ldb *db, const void *key, size_t key_len,
                              struct buf *out) MUST_CHECK;
 
+/*
+ * Urges LevelDB to merge the newest table that covers `key` into the next level, in the background.
+ * It does so by looking the key up many times, so the key must never have been stored. Nothing
+ * happens if only one table covers the key. Repeat the call until the range has shrunk.
+ *
+ * LevelDB's own function for compacting a range is not used, because version 1.23 crashes if
+ * another thread's write fails while that function runs.
+ */
+void ldb_urge_compaction(struct ldb *db, const char *key, size_t key_len);
+
 /* Estimates the disk space in bytes that the keys from `from` up to but not including `to` occupy.
  * Recent writes that are not yet in a table are not counted. */
 uint64_t ldb_size(struct ldb *db, const char *from, const char *to) MUST_CHECK;
@@ -111,7 +121,7 @@ void ldb_snapshot_free(struct ldb_snapshot *snapshot);
  * less than the given one. It skips runs of deleted entries that have slowed down two earlier
  * iterators (ldb_gaps.h). Returns NULL if there is not enough memory. */
 struct ldb_iter *ldb_iter_new(struct ldb *db) MUST_CHECK;
-/* Creates an iterator over a snapshot, which must outlive the iterator. */
+/* Creates such an iterator over a snapshot, which must outlive the iterator. */
 struct ldb_iter *ldb_iter_new_at(struct ldb_snapshot *snapshot) MUST_CHECK;
 void ldb_iter_free(struct ldb_iter *iter);
 void ldb_iter_seek(struct ldb_iter *iter, const void *key, size_t key_len);

@@ -103,6 +103,49 @@ START_TEST(scans_learn_to_skip_deleted_entries)
 }
 END_TEST
 
+static bool count_entry(void *arg, const char *key, size_t key_len UNUSED, const char *value UNUSED,
+                        size_t value_len UNUSED)
+{
+    *(unsigned *)arg += *key == '/';
+    return true;
+}
+
+static unsigned count_at(struct index_snapshot *snapshot)
+{
+    unsigned keys = 0;
+    ck_assert_int_eq(index_snapshot_scan(snapshot, &(struct buf)BUF_INIT, count_entry, &keys),
+                     ST_OK);
+    return keys;
+}
+
+static struct index_snapshot *take_snapshot(void)
+{
+    struct index_snapshot *snapshot;
+    ck_assert_int_eq(index_snapshot_take(tested, &snapshot, &(uint64_t){0}), ST_OK);
+    return snapshot;
+}
+
+/* ListObjectVersions takes a snapshot for each page. */
+START_TEST(snapshots_skip_only_what_was_deleted_before_them)
+{
+    open_with_deletions(true);
+    ck_assert_int_eq(save("/gone/0100000", "v:1", ""), ST_OK);
+    struct index_snapshot *old = take_snapshot();
+    ck_assert_int_eq(save("/gone/0100000", "", ""), ST_OK);
+    uint64_t bytes = UINT64_MAX;
+    for (int scans = 0; bytes >= DELETED / 4; scans++) {
+        ck_assert_int_lt(scans, 8);
+        struct index_snapshot *snapshot = take_snapshot();
+        uint64_t before = bytes_read();
+        ck_assert_uint_eq(count_at(snapshot), 2);
+        bytes = bytes_read() - before;
+        index_snapshot_free(snapshot);
+    }
+    ck_assert_uint_eq(count_at(old), 3);
+    index_snapshot_free(old);
+}
+END_TEST
+
 static atomic_int syncs_until_slow;
 static atomic_bool sync_is_slow, next_sync_fails;
 
@@ -146,7 +189,8 @@ END_TEST
 
 int main(void)
 {
-    const TTest *const all[] = {a_failed_sync_after_a_slow_scan_is_survived, NULL};
+    const TTest *const all[] = {snapshots_skip_only_what_was_deleted_before_them,
+                                a_failed_sync_after_a_slow_scan_is_survived, NULL};
     Suite *suite = suite_create("master_index_deleted");
     TCase *tests = suite_case(suite, "deleted", all);
     tcase_add_loop_test(tests, scans_learn_to_skip_deleted_entries, 0, 2);
