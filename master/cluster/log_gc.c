@@ -48,8 +48,8 @@ void log_gc_count(struct cluster *cluster, uint64_t last, size_t bytes)
 
 /* --- syncing --- */
 
-/* Syncs the index, while entries continue to be applied. Each sync creates a table file, so syncs
- * are infrequent, but frequent enough that a restart has little to apply again. */
+/* Syncs the index, while entries continue to be applied. A restart applies the log again from
+ * the last sync. */
 static void sync_index(struct cluster *cluster)
 {
     uint64_t synced;

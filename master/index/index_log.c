@@ -5,7 +5,7 @@
  * entry that has already been applied is ignored.
  *
  * Entries are applied without a sync. After a restart, a master replays the log from the last
- * change that LevelDB has written to a table. Every operation sets or removes a key regardless of
+ * change that index_flush() has made durable. Every operation sets or removes a key regardless of
  * its previous value, so a replay gives the same result.
  */
 #include <inttypes.h>
@@ -203,7 +203,7 @@ enum status index_flush(struct index *index, uint64_t *synced)
         return ST_OK;
     /* write_lock is not held here, so entries can be applied during the flush. */
     (void)pthread_rwlock_rdlock(&index->db_lock);
-    enum status st = index->db ? ldb_flush(index->db) : ST_IO;
+    enum status st = index->db ? ldb_sync(index->db) : ST_IO;
     (void)pthread_rwlock_unlock(&index->db_lock);
     (void)pthread_mutex_lock(&index->write_lock);
     if (index->sequence < sequence) /* The database was replaced. */
@@ -268,7 +268,7 @@ enum status index_adopt(struct index *index, const char *id, uint64_t born_ms)
     /* This also writes INDEX_SYNCED, the sequence number from which the next start applies the log
      * again. Without that entry, the next start would trust INDEX_SEQUENCE. That is unsafe before
      * the first flush, because a power failure can lose earlier writes and keep later ones (see
-     * ldb_flush()). */
+     * ldb_sync()). */
     enum status st = note_following(index, index->sequence);
     if (!st) {
         (void)pthread_mutex_lock(&index->lock);

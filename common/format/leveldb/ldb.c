@@ -422,7 +422,19 @@ static enum status sync_logs(const char *path)
         if (suffix && strcmp(suffix, ".log") == 0)
             st = sync_log(dirfd(dir), entry->d_name);
     }
+    if (!st && fsync(dirfd(dir))) /* LevelDB does not sync the name of a new log. */
+        st = status_of_errno(errno);
     (void)closedir(dir);
+    return st;
+}
+
+/* After a failed sync, Linux may treat the unwritten pages as clean, so that a second sync succeeds
+ * without writing them. The memtable still has their content. */
+enum status ldb_sync(struct ldb *db)
+{
+    enum status st = sync_logs(db->path);
+    if (st)
+        (void)ldb_flush(db);
     return st;
 }
 

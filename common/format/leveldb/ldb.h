@@ -101,12 +101,17 @@ void ldb_batch_delete(struct ldb_batch *batch, const void *key, size_t key_len);
 enum status ldb_write(struct ldb *db, struct ldb_batch *batch, bool sync, char **error) MUST_CHECK;
 
 /*
- * Makes everything that has been written so far durable, normally by moving it into tables.
+ * Makes everything that has been written so far durable, by syncing all log files.
  *
  * A synced write is no substitute. It syncs only the current log file, so a power loss could still
  * lose unsynced writes in the previous one.
+ */
+enum status ldb_sync(struct ldb *db) MUST_CHECK;
+/*
+ * Works like ldb_sync(), but first moves the content of the logs into a table. Do not call it
+ * periodically, because a few new tables make LevelDB rewrite megabytes, however small they are.
  *
- * Also call this just before closing a database that minikeyvalue may open. Its goleveldb ignores
+ * Call this just before closing a database that minikeyvalue may open. Its goleveldb ignores
  * log records that are older than the newest table, so it may miss data that is only in the log.
  */
 enum status ldb_flush(struct ldb *db);

@@ -2,6 +2,8 @@
  */
 #include "tests/unit/master/index/index_fixture.h"
 
+#include <glob.h>
+
 #include "common/format/entry.h"
 #include "master/index/index_state.h"
 #include "master/index/record_cache.h"
@@ -241,6 +243,22 @@ START_TEST(it_goes_back_to_what_was_synced)
 }
 END_TEST
 
+/* Every few tables, however small, would make LevelDB rewrite a complete level. */
+START_TEST(a_flush_creates_no_table)
+{
+    for (uint64_t i = 1, synced; i <= 10; i++) {
+        ck_assert_int_eq(apply(i, 1, "/a", "v1:1"), ST_OK);
+        ck_assert_int_eq(index_flush(tested, &synced), ST_OK);
+        ck_assert_uint_eq(synced, i);
+    }
+    char tables[96];
+    glob_t found;
+    (void)snprintf(tables, sizeof tables, "%s/*.ldb", path);
+    ck_assert_int_eq(glob(tables, 0, NULL, &found), GLOB_NOMATCH);
+    globfree(&found);
+}
+END_TEST
+
 START_TEST(one_that_is_used_alone_has_left_the_log)
 {
     ck_assert_int_eq(index_note_log(tested), ST_OK);
@@ -405,6 +423,7 @@ int main(void)
                                   no_space_does_not_end_it,
                                   entries_are_applied_in_order_and_once,
                                   it_goes_back_to_what_was_synced,
+                                  a_flush_creates_no_table,
                                   one_that_is_used_alone_has_left_the_log,
                                   numbers_of_the_log_are_not_given_again_by_one_alone,
                                   a_blank_one_becomes_that_of_a_store,

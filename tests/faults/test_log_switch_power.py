@@ -1,0 +1,82 @@
+"""All machines lose power after etcd's log has been trimmed, while the changes are only in LevelDB's logs."""
+import glob
+import itertools
+import os
+import random
+import unittest
+
+import means  # The import makes the harness available, so it comes first.
+from harness import poll
+from power import disks_for
+from several import SeveralTest
+
+
+class LogSwitchTest(SeveralTest):
+    """The store has one master, so no checkpoint can replace what its index has lost."""
+
+    def begin(self, kind):
+        self.disks, self.keys = disks_for(self, kind), []
+        self.store = self.new_several(masters=1, etcds=1, volumes=1, replicas=1, place=self.disks.place,
+                                      etcd_folders={"etcd1": self.disks.place("etcd1", "512M")})
+        self.master = self.store.writer()
+
+    def files(self, pattern):
+        return sorted(glob.glob(self.master.dir + "/" + pattern))
+
+    def put(self):
+        """Long keys fill LevelDB's log quickly."""
+        key = "/%05d" % len(self.keys) + "k" * 1000
+        self.assertEqual(self.store.put_at(self.master, key, b"x").status, 201)
+        self.keys.append(key)
+
+    def switch_logs(self):
+        """Makes LevelDB begin a second log, and keeps it from moving the first into a table. It blocks
+        when it opens the table, whose name belongs to a named pipe."""
+        newest = max(int(os.path.basename(name).split(".")[0]) for name in self.files("[0-9]*"))
+        for number in range(newest + 1, newest + 5):
+            os.mkfifo("%s/%06d.ldb" % (self.master.dir, number))
+        for puts in itertools.count():
+            self.assertLess(puts, 5000)
+            self.put()
+            if len(self.files("*.log")) == 2:
+                break
+        self.put()
+
+    def wait_trimmed(self):
+        poll("etcd's log is empty", 60, lambda: self.store.log_keys() == 0)
+
+    def survive(self, logs):
+        self.assertEqual(len(self.files("*.log")), logs)
+        self.disks.power_off(self.store.servers(), random.Random(means.seed()))
+        for name in self.files("*.ldb"):
+            if not os.path.isfile(name):
+                os.unlink(name)
+        self.store.start_again()
+        self.store.writer(60)
+        self.store.wait_master_ready()
+        lost = [key[:6] for key in self.keys
+                if self.store.get_at(self.master, key, follow=False).status != 302]
+        self.assertEqual(lost, [])
+
+    def lose_power(self, kind):
+        self.begin(kind)
+        self.put()
+        self.wait_trimmed()
+        self.survive(logs=1)
+        # The record of the sync is in the second log, and covers the end of the first.
+        self.switch_logs()
+        self.wait_trimmed()
+        self.survive(logs=2)
+        # The end of the first log has usually not been synced yet, and must come from etcd again.
+        self.switch_logs()
+        self.survive(logs=2)
+
+    def test_ext4(self):
+        self.lose_power("ext4")
+
+    def test_xfs(self):
+        self.lose_power("xfs")
+
+
+if __name__ == "__main__":
+    unittest.main()
