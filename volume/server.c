@@ -37,6 +37,7 @@
 #include "volume/config.h"
 #include "volume/disk/buffer_pool.h"
 #include "volume/disk/disk_queue.h"
+#include "volume/disk/empty_directories.h"
 #include "volume/disk/owner.h"
 #include "volume/disk/subvolumes.h"
 #include "volume/gather/missing.h"
@@ -124,6 +125,7 @@ static void check_disks(void *arg)
     subvolumes_check(server->service.disks);
     scrub_update_disks(server->service.scrub);
     shard_list_enforce(server->service.shards);
+    empty_directories_sweep(server->service.disks);
     atomic_store(&check->since, 0);
 }
 

@@ -1,5 +1,5 @@
 /*
- * Creates the parent directories of object files and makes them durable (see parents.h).
+ * Creates the parent directories of object files, makes them durable, and removes them (parents.h).
  *
  * This file prevents a race between two PUTs into a new directory. The first PUT creates aa/bb but
  * has not synced aa yet. The second finds aa/bb, writes its file there, syncs the file and aa/bb,
@@ -19,8 +19,13 @@
  * directory to be synced. The operation then takes no part in the sync, and waits for the creators
  * as usual.
  *
- * The list's lock is never held during disk I/O. An operation never waits while it is in the list,
- * so there can be no deadlock.
+ * A directory is never removed while an operation has it open, or one below it. A PUT would lose
+ * the directory just before its rename. And if a DELETE had not synced yet, a second DELETE would
+ * find no directory to sync, and respond with 404 for a file that a power failure can bring back.
+ * So every operation is in the list `users`, and first waits for the `removers` of its path.
+ *
+ * The lists' lock is never held during disk I/O. A creator never waits for another creator, and a
+ * remover waits only for the remover of a directory above its own, so there can be no deadlock.
  */
 #include "volume/disk/parents.h"
 
@@ -29,6 +34,7 @@
 #include <pthread.h>
 #include <string.h>
 #include <time.h>
+#include <unistd.h>
 
 #include "common/base/planted.h"
 #include "common/base/thread.h"
@@ -39,18 +45,96 @@
 
 enum { RECHECK_MS = 1000 }; /* longest wait before the list is checked again */
 
-/* The operations that are creating directories, in all subvolumes. */
+/* The operations that are creating, using and removing directories, in all subvolumes. */
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER; /* guards the variables below */
 /* broadcast whenever a creator leaves the list */
 static pthread_cond_t creator_done = PTHREAD_COND_INITIALIZER;
 static struct parents *creators;
 static uint64_t last_number;
+static pthread_cond_t remover_done = PTHREAD_COND_INITIALIZER;
+static LIST_HEAD(handles, parents) users, removers;
 
 const char *parents_name(const char *path)
 {
     const char *slash = strrchr(path, '/');
     return slash ? slash + 1 : path;
 }
+
+/* --- Users and removers --- */
+
+/* Returns true if the directory of `inner` is that of `outer`, or is below it. Some disks ignore
+ * the case of letters. */
+static bool contains(const struct parents *outer, const struct parents *inner)
+{
+    return outer->sub == inner->sub && outer->len <= inner->len &&
+           !strncasecmp(outer->path, inner->path, outer->len) &&
+           (outer->len == inner->len || inner->path[outer->len] == '/');
+}
+
+/* The caller holds the lock. */
+static bool is_being_removed(const struct parents *p)
+{
+    for (const struct parents *r = LIST_FIRST(&removers); r; r = LIST_NEXT(r, link))
+        if (r != p && contains(r, p))
+            return true;
+    return false;
+}
+
+/* Adds `p` to a list, which keeps further removers away from its path, and waits for those that
+ * have begun. The caller holds the lock. */
+static void join(struct handles *list, struct parents *p)
+{
+    LIST_INSERT_HEAD(list, p, link);
+    while (is_being_removed(p)) {
+        const struct timespec until = thread_deadline(RECHECK_MS);
+        (void)pthread_cond_clockwait(&remover_done, &lock, CLOCK_MONOTONIC, &until);
+    }
+}
+
+static void join_users(struct parents *p)
+{
+    (void)pthread_mutex_lock(&lock);
+    join(&users, p);
+    (void)pthread_mutex_unlock(&lock);
+}
+
+static void leave_users(struct parents *p)
+{
+    (void)pthread_mutex_lock(&lock);
+    LIST_REMOVE(p, link);
+    (void)pthread_mutex_unlock(&lock);
+}
+
+/* The caller holds the lock. */
+static bool is_needed_by(const struct handles *list, const struct parents *p)
+{
+    for (const struct parents *other = LIST_FIRST(list); other; other = LIST_NEXT(other, link))
+        if (contains(p, other))
+            return true;
+    return false;
+}
+
+/* Returns false, and does not join, if another operation needs the directory. That operation tries
+ * to remove the directory when it has finished. */
+static bool join_removers(struct parents *p)
+{
+    (void)pthread_mutex_lock(&lock);
+    bool may = !is_needed_by(&users, p) && !is_needed_by(&removers, p);
+    if (may)
+        join(&removers, p);
+    (void)pthread_mutex_unlock(&lock);
+    return may;
+}
+
+static void leave_removers(struct parents *p)
+{
+    (void)pthread_mutex_lock(&lock);
+    LIST_REMOVE(p, link);
+    (void)pthread_cond_broadcast(&remover_done);
+    (void)pthread_mutex_unlock(&lock);
+}
+
+/* --- Creators --- */
 
 /* Adds `p` to the list. This precedes the first mkdir, so any operation that sees the directory
  * also sees its creator. */
@@ -196,9 +280,9 @@ static bool created_are_durable(const struct parents *p, const struct disk *disk
     return p->whole_fs || (p->changed && disk->has_journal && disk->has_journal(p->fd));
 }
 
-/* Closes the directory, syncs the directories that `p` created, and leaves the list. Afterwards
+/* Closes the directory, syncs the directories that `p` created, and leaves the lists. Afterwards
  * those directories are durable, or the disk is marked as failed. */
-static void finish_creating(struct parents *p)
+static void finish(struct parents *p)
 {
     const struct disk *disk = subvolume_disk(p->sub);
     bool must_sync = p->creating && !p->result && !planted("skip-dir-fsync") && disk->sync_all &&
@@ -206,12 +290,78 @@ static void finish_creating(struct parents *p)
     if (p->fd >= 0)
         (void)disk->close(p->fd); /* nothing was written through it */
     p->fd = -1;
-    if (!p->creating)
-        return;
     if (must_sync)
         p->result = sync_created(p);
-    leave_creators(p);
+    if (p->creating)
+        leave_creators(p);
+    leave_users(p);
 }
+
+/* --- Removing --- */
+
+/* Returns true if the directory `path` is an aa directory of either tree, or is below one. */
+static bool is_in_tree(const char *path)
+{
+    if (!strncmp(path, PARENTS_TOMBSTONES "/", sizeof PARENTS_TOMBSTONES))
+        path += sizeof PARENTS_TOMBSTONES;
+    return strspn(path, "0123456789abcdef") == 2 && (!path[2] || path[2] == '/');
+}
+
+/* Makes the removal of the directory of `p` durable. */
+static void sync_removal(const struct parents *p)
+{
+    const struct disk *disk = subvolume_disk(p->sub);
+    const char *slash = strrchr(p->path, '/');
+    int fd = open_prefix(p, slash ? (size_t)(slash - p->path) : 0);
+    if (fd < 0)
+        return;
+    int err = disk_queue_sync_one(subvolume_queue(p->sub), disk, fd);
+    (void)disk->close(fd);
+    if (err)
+        (void)subvolume_sync_error(p->sub, "-", "fsync directory", p->path, err);
+}
+
+/* Without a journal, a power failure could leave the old entry pointing to an inode that a new
+ * directory has taken over. The directory therefore stays open, which keeps its inode from being
+ * reused, until the removal is durable. */
+static bool remove_directory(const struct parents *p)
+{
+    const struct disk *disk = subvolume_disk(p->sub);
+    int fd = open_prefix(p, p->len);
+    if (fd < 0)
+        return errno == ENOENT;
+    bool removed = unlinkat(p->root, p->path, AT_REMOVEDIR) == 0;
+    if (removed && disk->sync_all && !(disk->has_journal && disk->has_journal(fd)))
+        sync_removal(p);
+    (void)disk->close(fd);
+    return removed;
+}
+
+bool parents_remove(struct subvolume *sub, int root, const char *path)
+{
+    struct parents p = {.sub = sub, .root = root, .path = path, .len = strlen(path)};
+    if (!is_in_tree(path) || !join_removers(&p))
+        return false;
+    bool is_gone = !subvolume_failed(sub) && remove_directory(&p);
+    leave_removers(&p);
+    return is_gone;
+}
+
+/* If the disk is short of inodes, removes the directories that `p` has left empty. */
+static void remove_if_empty(const struct parents *p)
+{
+    char path[PATH_LIMIT + 64];
+    if (!subvolume_saves_inodes(p->sub))
+        return;
+    memcpy(path, p->path, p->len);
+    for (char *end = path + p->len; end; end = strrchr(path, '/')) {
+        *end = '\0';
+        if (!parents_remove(p->sub, p->root, path))
+            break;
+    }
+}
+
+/* --- Opening and closing --- */
 
 enum status parents_open(struct parents *p, struct subvolume *sub, int root, const char *path,
                          bool make, const char *request)
@@ -222,11 +372,15 @@ enum status parents_open(struct parents *p, struct subvolume *sub, int root, con
     p->existing_len = p->len;
     if (p->len >= PATH_LIMIT + 64)
         return ST_URI_TOO_LONG;
+    join_users(p);
     p->fd = open_prefix(p, p->len);
     if (p->fd >= 0)
         return ST_OK;
-    if (errno != ENOENT || !make)
-        return open_failed(p, "opendir", errno);
+    int err = errno;
+    if (err != ENOENT || !make) {
+        leave_users(p);
+        return open_failed(p, "opendir", err);
+    }
 
     join_creators(p);
     enum status st = create_all(p);
@@ -239,7 +393,8 @@ enum status parents_open(struct parents *p, struct subvolume *sub, int root, con
     /* Sync the created directories despite the failure, because another operation may rely on them.
      * Do not wait for other creators, because nothing will be acknowledged. Waiting could also
      * deadlock, because this thread may still be a creator for other files in its batch. */
-    finish_creating(p);
+    finish(p);
+    remove_if_empty(p);
     return p->result ? p->result : st;
 }
 
@@ -273,12 +428,13 @@ void parents_close_many(struct parents *const *list, unsigned count)
         list[i]->result = ST_OK;
     sync_changed(list, count);
     for (unsigned i = 0; i < count; i++)
-        finish_creating(list[i]);
+        finish(list[i]);
     for (unsigned i = 0; i < count; i++) {
         if (!list[i]->whole_fs)
             wait_for_others(list[i]);
         if (!list[i]->result && subvolume_failed(list[i]->sub))
             list[i]->result = ST_IO;
+        remove_if_empty(list[i]);
     }
 }
 

@@ -1,6 +1,6 @@
 /*
  * Creates the directories that an object file needs, and makes them durable before the object is
- * acknowledged.
+ * acknowledged. On a disk that is short of inodes, it also removes them when they are empty.
  *
  * Unless the file system has a journal, syncing a directory does not make its own entry in its
  * parent durable. An operation that creates directories then syncs the parent of each. Any other
@@ -13,14 +13,19 @@
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <sys/queue.h>
 
 #include "common/base/attr.h"
 #include "common/base/status.h"
 
 struct subvolume;
 
+/* A disk has two trees of directories aa/bb. The objects are at its top, and the tombstones here.
+ */
+#define PARENTS_TOMBSTONES ".larder/tombstones"
+
 /* One operation's handle on the directory of a file, from parents_open() to parents_close(). It
- * belongs to the calling thread, but other threads read it while it is creating directories. */
+ * belongs to the calling thread, but other threads read it, so it must not be moved. */
 struct parents {
     struct subvolume *sub;
     const char *request;
@@ -32,9 +37,10 @@ struct parents {
     bool creating;       /* it is in the list `creators` (see parents.c) */
     uint64_t number;     /* increases with each operation that joins the list */
     struct parents *next;
-    bool changed;       /* the directory's entries have changed and must be synced */
-    bool whole_fs;      /* the whole file system has been synced */
-    enum status result; /* set by parents_close_many() */
+    LIST_ENTRY(parents) link; /* in the list `users` or `removers` */
+    bool changed;             /* the directory's entries have changed and must be synced */
+    bool whole_fs;            /* the whole file system has been synced */
+    enum status result;       /* set by parents_close_many() */
 };
 
 /*
@@ -58,6 +64,10 @@ enum status parents_close(struct parents *p, bool changed) MUST_CHECK;
  * `result`. */
 enum { PARENTS_BATCH = 64 };
 void parents_close_many(struct parents *const *list, unsigned count);
+
+/* Removes the directory `path` if it is empty, is in one of the two trees, and no operation has it
+ * open. Returns true if it is gone. Blocks. */
+bool parents_remove(struct subvolume *sub, int root, const char *path);
 
 /* Returns the last component of a path. */
 const char *parents_name(const char *path);

@@ -62,6 +62,8 @@ struct subvolume {
     struct disk exact_calls;            /* replaces the home's table while `ignores_case` is set */
     atomic_bool ignores_case;
     atomic_bool has_fragment_mark; /* changes only with `check_lock` held */
+    atomic_bool saves_inodes;      /* likewise */
+    _Atomic unsigned sweep_position;
     pthread_mutex_t small_files;
     pthread_mutex_t check_lock; /* guards the next two members */
     bool xattrs_logged;         /* The lack of extended attributes has been logged. */
@@ -687,6 +689,40 @@ static void note_letter_case(struct subvolume *sub, bool ignores_case, bool new_
         sub->ignores_case = ignores_case;
 }
 
+/* The two trees of a subvolume have about 2^17 directories, which hardly matter to a file system
+ * that has PLENTY of inodes left. */
+bool subvolume_is_short_of_inodes(uint64_t available, uint64_t total)
+{
+    enum { PLENTY = 1 << 21 };
+    return available < total / 2 && available < PLENTY;
+}
+
+bool subvolume_saves_inodes(const struct subvolume *sub)
+{
+    return sub->saves_inodes;
+}
+
+_Atomic unsigned *subvolume_sweep_position(struct subvolume *sub)
+{
+    return &sub->sweep_position;
+}
+
+/* A disk keeps saving inodes when the shortage ends, because each new shortage would otherwise need
+ * another sweep. The caller holds check_lock. */
+static void note_inodes(struct subvolume *sub, const struct check *check)
+{
+    if (check->first) {
+        sub->saves_inodes = false;
+        sub->sweep_position = 0;
+    }
+    if (sub->saves_inodes || !subvolume_is_short_of_inodes(check->fs.f_favail, check->fs.f_files))
+        return;
+    sub->saves_inodes = true;
+    log_event(LOG_INFO, "subvolume",
+              "subvolume=\"%s\" free_inodes=%llu doing=\"remove empty directories from now on\"",
+              sub->name, (unsigned long long)check->fs.f_favail);
+}
+
 /* Publishes the result of a check that found the right disk. `failed` is not cleared, because the
  * data of a failed sync is lost even if the disk seems healthy again. */
 static void publish(struct subvolume *sub, const struct check *check)
@@ -753,6 +789,7 @@ static void check_disk(struct subvolume *sub)
         }
         disk_owner_read(&sub->owner, sub->name, fd, check.first);
         note_letter_case(sub, check.ignores_case, check.first);
+        note_inodes(sub, &check);
         publish(sub, &check);
     } else if (check.result == IDENTITY_UNKNOWN) {
         postpone(sub, check.level);

@@ -177,6 +177,15 @@ void subvolume_add_reclaimable(struct subvolume *sub, int64_t bytes);
 /* Returns true if the disk is up, and has `bytes` of free space in addition to the reserve. */
 bool subvolume_has_spare_space(struct subvolume *sub, uint64_t bytes) MUST_CHECK;
 
+/* Returns true if a file system with these numbers of inodes should do without empty directories.
+ * `total` is 0 if it has no fixed number. */
+bool subvolume_is_short_of_inodes(uint64_t available, uint64_t total) MUST_CHECK;
+/* Returns true if the disk has been short of inodes since it appeared. Its empty directories are
+ * then removed (parents.h and empty_directories.h). */
+bool subvolume_saves_inodes(const struct subvolume *sub) MUST_CHECK;
+/* Returns the position of empty_directories.c, which is 0 for a disk that has just appeared. */
+_Atomic unsigned *subvolume_sweep_position(struct subvolume *sub);
+
 /* Gives the disk the mark of fragments (identity.h), unless it has it. Blocks. */
 enum status subvolume_mark_fragments(struct subvolume *sub, const char *request) MUST_CHECK;
 bool subvolume_has_fragment_mark(const struct subvolume *sub) MUST_CHECK;

@@ -30,7 +30,7 @@
 #include "volume/disk/parents.h"
 #include "volume/disk/subvolume.h"
 
-#define TOMBSTONES ".larder/tombstones"
+#define TOMBSTONES PARENTS_TOMBSTONES
 enum {
     PIECE_BYTES = 64 * 1024,
     /* The limit on directory nesting. Long names are split into directories
@@ -127,8 +127,7 @@ static enum status drop(struct tombstone *tomb, int dir)
 }
 
 /* Runs `action` in the tombstone's directory, and then syncs that directory. It syncs even if
- * nothing changed, because another request may have made the same change and not synced yet. Empty
- * directories are not removed. */
+ * nothing changed, because another request may have made the same change and not synced yet. */
 static enum status change(struct tombstone *tomb,
                           enum status (*action)(struct tombstone *tomb, int dir), bool create)
 {

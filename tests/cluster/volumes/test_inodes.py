@@ -1,0 +1,70 @@
+"""A disk that is short of inodes loses its empty directories."""
+import os
+import subprocess
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+
+from harness import SLOW, ClusterTest, fetch, poll
+
+INODES = 1000
+
+
+class Inodes(ClusterTest):
+    def setUp(self):
+        c = self.c = self.new_cluster(volumes=0, replicas=1, subvolumes=1, start=False)
+        self.disk = Path(c.path("disk"))
+        self.disk.mkdir()
+        if subprocess.run(["mount", "-t", "tmpfs", "-o", f"size=64m,nr_inodes={INODES}", "none", self.disk],
+                          stderr=subprocess.DEVNULL, check=False).returncode:
+            self.skipTest("needs mounts, which are not allowed here")
+        self.addCleanup(subprocess.run, ["umount", "-l", self.disk], stderr=subprocess.DEVNULL, check=False)
+        self.volume = c.new_volume(directory=str(self.disk / "volume"), options=["--reserve", "1M"])
+        c.master = c.new_master()
+        c.start_master()
+        self.expect(fetch("PUT", c.url + "/kept", b"kept"), 201)
+        self.top = Path(self.volume.dir)
+
+    def empty_directories(self):
+        return [path for tree in (self.top, self.top / ".larder/tombstones") for aa in tree.glob("??")
+                for path, directories, files in os.walk(aa) if not directories and not files]
+
+    def wait_until_none_is_empty(self):
+        poll("no directory is empty", 30 * SLOW, lambda: not self.empty_directories())
+
+    def use_inodes(self, percent):
+        for number in range(os.statvfs(self.disk).f_favail - INODES * (100 - percent) // 100):
+            (self.disk / f"other-{percent}-{number}").touch()
+
+    def cycle(self, key):
+        self.expect(fetch("PUT", self.c.url + key, b"x"), 201)
+        self.expect(fetch("DELETE", self.c.url + key), 204)
+
+    def test_old_and_new_empty_directories_are_removed(self):
+        for number in range(20):
+            self.cycle(f"/old/{number}" + "x" * 40 * number)
+        for path in ("00/00", "ff/ff", ".larder/tombstones/00/01", ".larder/tombstones/ff/ff/long-"):
+            (self.top / path).mkdir(parents=True, exist_ok=True)
+        self.c.settle()
+        self.assertGreater(len(self.empty_directories()), 20)
+        self.use_inodes(60)
+        self.wait_until_none_is_empty()
+
+        for number in range(20):
+            self.cycle(f"/new/{number}" + "x" * 40 * number)
+        self.c.settle()
+        self.wait_until_none_is_empty()
+        self.assertEqual(self.c.larder("get", "/kept").stdout, b"kept")
+        self.assertEqual(self.c.larder("verify").returncode, 0)
+
+    def test_writers_share_a_directory_that_comes_and_goes(self):
+        self.use_inodes(60)
+        alone = self.c.new_volume(directory=str(self.disk / "alone"), options=["--reserve", "1M"])
+
+        def write(number):
+            url = f"{alone.url}/0a/0{number % 2}/{number}"
+            for _ in range(60):
+                self.expect(fetch("PUT", url, b"x"), 201)
+                self.expect(fetch("DELETE", url), 204)
+        with ThreadPoolExecutor(4) as pool:
+            list(pool.map(write, range(4)))
+        self.assertEqual(list(Path(alone.dir).glob("0a/*")), [])
