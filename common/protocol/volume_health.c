@@ -65,6 +65,7 @@ static void wire_disk_owner(struct wire *wire, struct disk_health *disk)
     wire_uint_or(wire, "used", &disk->used,
                  disk->total > disk->free ? disk->total - disk->free : 0);
     wire_uint_or(wire, "usable", &disk->usable, disk->state == SUBVOLUME_FULL ? 0 : disk->free);
+    wire_uint_if_any(wire, "inodes_percent", &disk->inodes_percent);
     (void)!wire_optional(wire, "owner", &disk->has_owners);
     wire_text(wire, "owner", &disk->owner);
     wire_text_if_any(wire, "other", &disk->other);

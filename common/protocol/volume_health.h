@@ -55,6 +55,8 @@ struct disk_health {
     /* The bytes in use, and the free bytes without the reserve. If they were not sent, the reader
      * derives them from `free` and `total`. */
     uint64_t used, usable;
+    /* The share of the inodes that is used, or 0 if it is unknown. */
+    uint64_t inodes_percent;
     const char *owner; /* The owner in the shard that asks, or "". */
     const char *other; /* If `owner` is "", this is the owner in another shard, or "". */
     bool heard;        /* `owner` or `other` has sent a request within the last second. */

@@ -91,6 +91,7 @@ static void wire_disk(struct wire *wire, struct listed_disk *disk)
     wire_figures(wire, &disk->now);
     wire_usage(wire, &disk->now);
     wire_downtime(wire, &disk->now);
+    wire_uint_if_any(wire, "inodes_percent", &disk->inodes_percent);
     wire_flag(wire, "unused", &disk->unused);
     wire_flag(wire, "stalled", &disk->stalled);
     wire_flag(wire, "given_up", &disk->given_up);

@@ -32,6 +32,7 @@ struct volume_condition {
 struct listed_disk {
     const char *name;            /* A name such as "sv00", or "" for the volume's own directory. */
     struct volume_condition now; /* A disk is never shown as lost. */
+    uint64_t inodes_percent;     /* The share of the inodes that is used, or 0 if it is unknown. */
     bool unused;                 /* The store places no objects on it. */
     bool stalled;                /* Its syncs have not completed for several seconds. */
     bool given_up;               /* An operator has run `remove-volume --lost VOLUME/svXX`. */

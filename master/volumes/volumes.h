@@ -51,6 +51,7 @@ struct subvolume_report {
     /* The bytes in use, and the free bytes without the reserve. For an older volume server, they
      * are derived from `free` and `total`. */
     uint64_t used, usable;
+    uint64_t inodes_percent;    /* The share of the inodes that is used, or 0 if it is unknown. */
     uint64_t quarantined;       /* The number of objects that were set aside as corrupt. */
     uint64_t stalled_ms;        /* How long the disk's syncs have been stalled, or 0. */
     bool slow;                  /* Its syncs complete, but take seconds. */

@@ -73,6 +73,7 @@ static struct listed_disk list_disk(const struct volume *volume, unsigned subvol
                 .errors = disk->errors,
                 .has_downtime = disk->down_since_ms != 0,
                 .down_seconds = (loop_now_ms() - disk->down_since_ms) / 1000},
+        .inodes_percent = disk->inodes_percent,
         .unused = !layout_holds_objects(volume, subvolumes, disk->name),
         .stalled = disk->stalled_ms && !outdated,
         .given_up = disks_is_given_up(volume, disk->name)};

@@ -79,7 +79,7 @@ struct subvolume {
     bool no_attributes;         /* the file system has no extended attributes */
     dev_t device;               /* with `inode`, identifies the directory that was last found */
     ino_t inode;
-    uint64_t free, total, used, files, errors, quarantined;
+    uint64_t free, total, used, files, inodes_percent, errors, quarantined;
     uint64_t reclaimable; /* see subvolume_add_reclaimable() */
     uint64_t claimed;     /* see subvolume_claim() */
     uint64_t writes;      /* number of calls of subvolume_note_written() */
@@ -275,6 +275,7 @@ void subvolume_report(struct subvolume *sub, struct subvolume_report *report)
         .usable = usable_space(sub),
         .used = sub->used,
         .files = sub->files,
+        .inodes_percent = sub->inodes_percent,
         .errors = sub->errors,
         .quarantined = sub->quarantined,
         .slow = sub->device && disk_queue_is_slow(subvolume_queue(sub)),
@@ -741,6 +742,10 @@ static void publish(struct subvolume *sub, const struct check *check)
     sub->total = (uint64_t)fs->f_blocks * fs->f_frsize;
     sub->used = (uint64_t)(fs->f_blocks - fs->f_bfree) * fs->f_frsize;
     sub->files = fs->f_files > fs->f_ffree ? fs->f_files - fs->f_ffree : 0;
+    sub->inodes_percent =
+        fs->f_files > fs->f_favail
+            ? (uint64_t)(100 * (double)(fs->f_files - fs->f_favail) / (double)fs->f_files)
+            : 0;
     sub->full = (fs->f_files > 0 && fs->f_favail == 0) || is_full(sub, sub->free);
     sub->mounted_read_only = (fs->f_flag & ST_RDONLY) != 0;
     sub->no_attributes = check->no_attributes;

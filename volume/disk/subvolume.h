@@ -44,6 +44,7 @@ struct subvolume_report {
     uint64_t free, total;       /* bytes */
     uint64_t usable;            /* bytes that objects can take before the disk is full */
     uint64_t used, files;       /* bytes and inodes in use on the whole file system */
+    uint64_t inodes_percent;    /* the share of the inodes that is used, or 0 without a limit */
     uint64_t errors;            /* errors since the process started */
     uint64_t quarantined;       /* corrupt replicas in the quarantine */
     uint64_t stalled_ms;        /* see disk_queue_stalled_ms() */

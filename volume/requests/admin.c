@@ -231,6 +231,7 @@ static void add_ownership(struct health_check *health, struct disk_health *disk,
     disk->device = device_id(found->device);
     disk->used = found->used;
     disk->usable = found->usable;
+    disk->inodes_percent = found->inodes_percent;
     disk->owner = is_owned ? line : "";
     disk->other = is_owned ? "" : line;
 }

@@ -63,6 +63,7 @@ static void copy_disk(struct subvolume_report *to, const struct disk_health *dis
                                     .errors = disk->errors,
                                     .used = disk->used,
                                     .usable = disk->usable,
+                                    .inodes_percent = disk->inodes_percent,
                                     .quarantined = disk->quarantined,
                                     .stalled_ms = disk->stalled_ms,
                                     .slow = disk->slow,

@@ -1,4 +1,4 @@
-"""A disk that is short of inodes loses its empty directories."""
+"""A disk that is short of inodes loses its empty directories, and the status warns of it."""
 import os
 import subprocess
 from concurrent.futures import ThreadPoolExecutor
@@ -55,6 +55,12 @@ class Inodes(ClusterTest):
         self.wait_until_none_is_empty()
         self.assertEqual(self.c.larder("get", "/kept").stdout, b"kept")
         self.assertEqual(self.c.larder("verify").returncode, 0)
+
+    def test_the_status_warns(self):
+        self.use_inodes(90)
+        poll("the status warns", 30 * SLOW,
+             lambda: b"(90% of its inodes used)" in self.c.larder("status").stdout)
+        self.assertEqual(self.c.larder("status").returncode, 0)
 
     def test_writers_share_a_directory_that_comes_and_goes(self):
         self.use_inodes(60)

@@ -284,15 +284,19 @@ void report_describe_erasure(struct buf *out, const struct store_status *status,
         buf_addf(out, ". Last failure: %s", erasure->failure);
 }
 
-/* Returns how full the fullest of the volume's working disks is, in percent. */
-static uint64_t highest_use(const struct listed_volume *volume)
+/* Returns how full the fullest of the volume's working disks is, in percent. Sets *of_inodes if
+ * that is its share of used inodes. */
+static uint64_t highest_use(const struct listed_volume *volume, bool *of_inodes)
 {
     uint64_t highest = 0;
     for (size_t i = 0; i < volume->disk_count; i++) {
         const struct listed_disk *disk = &volume->disks[i];
-        uint64_t percent = report_space(&disk->now).percent_used;
-        if (disk->now.state == VOLUME_UP && report_disk_matters(disk) && percent > highest)
+        uint64_t of_bytes = report_space(&disk->now).percent_used;
+        uint64_t percent = disk->inodes_percent > of_bytes ? disk->inodes_percent : of_bytes;
+        if (disk->now.state == VOLUME_UP && report_disk_matters(disk) && percent > highest) {
             highest = percent;
+            *of_inodes = percent > of_bytes;
+        }
     }
     return highest;
 }
@@ -303,13 +307,14 @@ void report_describe_low_space(struct buf *out, const struct volume_list *volume
     for (size_t i = 0; i < volumes->count; i++) {
         const struct listed_volume *volume = &volumes->items[i];
         uint64_t percent = 0;
+        bool of_inodes = false;
         if (volume->now.state == VOLUME_UP || volume->now.state == VOLUME_SLOW)
-            percent = highest_use(volume);
+            percent = highest_use(volume, &of_inodes);
         if (percent < REPORT_WARNING_PERCENT)
             continue;
         buf_adds(out, count ? "" : "disk space is running out on ");
         if (add_to_list(out, count++, volume))
-            buf_addf(out, " (%" PRIu64 "%% used)", percent);
+            buf_addf(out, " (%" PRIu64 "%% %sused)", percent, of_inodes ? "of its inodes " : "");
     }
     if (count)
         buf_adds(out, ". Add a disk or delete objects; see larder-disks(7)");
