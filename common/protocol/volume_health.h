@@ -93,6 +93,8 @@ struct volume_health {
     bool has_shards;
     const char *host; /* The machine's host name. */
     const char *dir;  /* The absolute path of --dir. */
+    /* The result of tls_expiry_announced(). It is left out if it is 0. */
+    uint64_t certificate_expires;
     uint64_t shard;   /* The shard that the report is for. */
     uint64_t *shards; /* All shards that own a disk, in ascending order. */
     size_t shard_count;

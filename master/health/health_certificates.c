@@ -10,6 +10,7 @@
 #include "master/config.h"
 #include "master/context.h"
 #include "master/health/health.h"
+#include "master/volumes/volumes_state.h"
 
 enum { NAMES_LENGTH = 200 }; /* After this many bytes, further servers are only counted. */
 
@@ -46,11 +47,23 @@ static void add_masters(struct expiring *expiring, const struct master *master)
             add_server(expiring, other.certificate_expires, "the master on ", other.address);
 }
 
+static void add_volumes(struct expiring *expiring, struct volumes *volumes)
+{
+    (void)pthread_rwlock_rdlock(&volumes->lock);
+    for (size_t i = 0; i < volumes->count; i++) {
+        const struct volume *volume = volumes->list[i];
+        if (!volume->facts.removed)
+            add_server(expiring, volume->certificate_expires, "the volume ", volume->name);
+    }
+    (void)pthread_rwlock_unlock(&volumes->lock);
+}
+
 void health_of_certificates(struct master *master, struct health *health)
 {
     char date[ISO_TIME_TEXT];
     struct expiring expiring = {0};
     add_masters(&expiring, master);
+    add_volumes(&expiring, master->volumes);
     if (expiring.unnamed)
         buf_addf(&expiring.names, " and %zu more", expiring.unnamed);
     if (expiring.count)

@@ -111,6 +111,8 @@ struct volume_report {
     bool has_secret; /* The volume accepts only signed requests. */
     bool encrypted;  /* The volume runs with --encrypted-disks. */
     char why[VOLUMES_WHY]; /* The problem, for operators, or "". */
+    /* See struct volume_health. */
+    uint64_t certificate_expires;
 };
 
 /* Creates an empty table, or returns NULL if memory runs out. A volume that has been down for

@@ -51,6 +51,8 @@ struct volume {
     uint64_t free, total;      /* The free and total space in bytes. */
     uint64_t used, usable;     /* As in struct subvolume_report. */
     uint64_t scrub_objects, scrub_bytes;
+    /* See struct volume_health. */
+    uint64_t certificate_expires;
     unsigned missed_checks;   /* The number of consecutive checks without a response. */
     unsigned claims;          /* The number of disks that are about to be claimed. */
     uint64_t claims_since_ms; /* When `claims` last changed (loop_now_ms()). */

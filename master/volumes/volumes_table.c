@@ -640,6 +640,7 @@ static bool check_succeeded(struct volumes *volumes, struct volume *volume,
     volume->used = report->total > report->free ? report->total - report->free : 0;
     volume->scrub_objects = report->scrub_objects;
     volume->scrub_bytes = report->scrub_bytes;
+    volume->certificate_expires = report->certificate_expires;
     volume->waits = report->waits;
     if (report->claims != volume->claims)
         volume->claims_since_ms = loop_now_ms();

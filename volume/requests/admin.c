@@ -24,6 +24,7 @@
 #include "common/base/version.h"
 #include "common/http/server/http_server.h"
 #include "common/http/server/http_text.h"
+#include "common/http/tls_expiry.h"
 #include "common/protocol/features.h"
 #include "common/protocol/headers.h"
 #include "common/protocol/routes.h"
@@ -317,6 +318,7 @@ void admin_health_start(struct service *service, struct http_request *req)
                                    .features = FEATURES,
                                    .zoning = service->config->zoning,
                                    .version = LARDER_VERSION,
+                                   .certificate_expires = tls_expiry_announced(),
                                    .has_shards = http_request_has(req, "owners"),
                                    .shard = flow_shard(req)};
     add_disks(&report, service->disks);

@@ -52,6 +52,16 @@ class OneMaster(ClusterTest):
         replace(tls, 0)
         wait("the warning ends", lambda: not warning(c))
 
+    def test_the_status_names_a_volume(self):
+        tls = own_files()
+        c = self.new_cluster(volumes=1, master_options=own_files(), volume_options=tls)
+        volume = c.volumes[0]
+        replace(tls, 80)
+        wait("the status warns", lambda: warning(c).endswith("is needed for the volume " + volume.address))
+        wait("the log warns", lambda: LOGGED in volume.log_text())
+        replace(tls, 0)
+        wait("the warning ends", lambda: not warning(c))
+
 
 class SeveralMasters(MastersTest):
     def test_the_leader_names_a_follower(self):
