@@ -370,7 +370,7 @@ class NotifyingUpgradeTest(EveryRelease, ShardsTest):
         lists = [pathlib.Path(volume.dir, ".larder/members") for volume in store.volumes]
         poll("the volumes have the member list", 20 * SLOW, lambda: all(path.exists() for path in lists))
         lost.kill()
-        self.tool(store, "remove-volume", "--lost", lost.address)
+        self.tool(store, "remove-volume", "--lost", "--yes", lost.address)
         poll("the other volumes know of the loss", 20 * SLOW,
              lambda: all("given_up" in path.read_text() for path in lists[:-1]))
 

@@ -188,7 +188,7 @@ class Departures(StatusTest):
         self.expect(fetch("POST", c.url + "/admin/remove-volume?lost", running.address.encode()), 409)
         self.reads(c, "/coded", value)
         running.kill()
-        self.says(c, ["remove-volume", "--lost", running.address], 0, "1 object will be lost")
+        self.says(c, ["remove-volume", "--lost", "--yes", running.address], 0, "1 object will be lost")
 
     def test_giving_up_does_not_trust_the_index(self):
         c = self.coded_store()

@@ -29,7 +29,7 @@ class Takeover(FailoverTest):
         self.assertRegex(survivor.larder("verify", "--repair", "--without", ",".join(lost), status=1),
                          "lost objects +1 ")
         for volume in lost:
-            survivor.larder("remove-volume", "--lost", volume)
+            survivor.larder("remove-volume", "--lost", "--yes", volume)
         self.await_sole(survivor)
         self.expect(survivor.request("GET", "/large"), 503)
 

@@ -46,7 +46,7 @@ class SoleMaster(FailoverTest):
         lost = ("10.9.0.1:3001", "10.9.0.2:3001")
         third.larder("verify", "--repair", "--without", ",".join(lost), status=None)
         for volume in lost:
-            third.larder("remove-volume", "--lost", volume)
+            third.larder("remove-volume", "--lost", "--yes", volume)
         self.await_sole(third)
         self.assert_serves(third)
 

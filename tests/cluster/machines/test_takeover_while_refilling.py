@@ -60,7 +60,7 @@ class Refilling(FailoverTest):
         self.assert_in_doubt(third, lacking, "--without", ",".join(LOST))
 
         # A returning volume is set aside only if it has seen a change that the survivor missed.
-        third.larder("remove-volume", "--lost", LOST[1])
+        third.larder("remove-volume", "--lost", "--yes", LOST[1])
         first.start("a")
         third.until("all volumes are up", lambda: all(v["state"] == "up" for v in third.volumes()))
         for old in first.top.glob("a/volume.old-*"):
@@ -76,7 +76,7 @@ class Refilling(FailoverTest):
         self.take_over(third, "--replace", "a")
         third.until("the empty volume is accepted", lambda: "up" in [v["state"] for v in third.volumes()])
         for volume in LOST:
-            third.larder("remove-volume", "--lost", volume)
+            third.larder("remove-volume", "--lost", "--yes", volume)
         self.assert_in_doubt(third, self.stored)
         self.assert_recovers(third, second / "a/volume")
 
@@ -90,7 +90,7 @@ class Refilling(FailoverTest):
         self.take_over(third)
         self.assertIn(f"{key}: dropped", third.larder("verify", "--repair", "--without", ",".join(LOST)))
         self.expect(third.request("GET", key + "?record"), 404)  # Nothing is waiting to be erased.
-        third.larder("remove-volume", "--lost", LOST[1])
+        third.larder("remove-volume", "--lost", "--yes", LOST[1])
         first.start("a")
         third.until("all volumes are up", lambda: all(v["state"] == "up" for v in third.volumes()))
         third.larder("scrub", "--wait")

@@ -81,6 +81,6 @@ class WipedMachines(FailoverTest):
                 machine.server.pause()
                 stack.callback(machine.server.resume)
             for name in "store1", "store2":
-                survivor.larder("remove-volume", "--lost", name)
+                survivor.larder("remove-volume", "--lost", "--yes", name)
         self.await_sole(survivor, *wiped)
         self.assert_serves(survivor)

@@ -139,7 +139,7 @@ class Replicas(LossTest, LockTest):
         dead.kill()
         wait_state(c, dead, "down")
         self.assertIn(dead.address + " is offline", run(self, c, 1, "lost", "--acknowledge", "--all"))
-        run(self, c, 0, "remove-volume", "--lost", dead.address)
+        run(self, c, 0, "remove-volume", "--lost", "--yes", dead.address)
         self.acknowledge(c, "--all")
         self.assert_healthy(c)
 

@@ -15,7 +15,7 @@ class ForgottenObjects(HealingTest, BackupTest):
         new = c.new_volume()
         self.run_tool(c, 0, "add-volume", new.address)
         old.stop()
-        self.run_tool(c, 0, "remove-volume", "--lost", old.address)
+        self.run_tool(c, 0, "remove-volume", "--lost", "--yes", old.address)
         self.soon(lambda: c.put("/kept", "x"), 201)
         backup, _ = self.backup(c)
         self.lose_index(c)

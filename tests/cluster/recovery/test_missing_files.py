@@ -36,7 +36,7 @@ class MissingFilesTest(HealingTest):
         self.assertEqual(self.missing(c, 2), [])
         self.assertEqual(self.missing(c, 1, "--without", old.address), files)
 
-        self.run_tool(c, 0, "remove-volume", "--lost", old.address)
+        self.run_tool(c, 0, "remove-volume", "--lost", "--yes", old.address)
         for key in "/heal/0", "/heal/1":
             self.soon(lambda key=key: c.delete(key), 204)
             poll("the deletion has left no trace", 30 * SLOW, lambda key=key: not c.record(key))
@@ -70,7 +70,7 @@ class MissingFilesTest(HealingTest):
         new = c.new_volume()
         self.run_tool(c, 0, "add-volume", new.address)
         lost.stop()
-        self.run_tool(c, 0, "remove-volume", "--lost", lost.address)
+        self.run_tool(c, 0, "remove-volume", "--lost", "--yes", lost.address)
         self.assertIn("1 key that cannot be read", self.follow(c, c.path("old"), new))
         self.assertFalse(c.files(new))
         self.assertTrue(os.path.exists(c.path("aside") + path))

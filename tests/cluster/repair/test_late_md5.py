@@ -114,7 +114,7 @@ class FailureTest(LateTest):
         volume = c.volume_of(self.work(c, lost)["volumes"][0])
         volume.kill()
         poll("the volume is removed", 20 * SLOW,
-             lambda: c.larder("remove-volume", "--lost", volume.address).returncode == 0)
+             lambda: c.larder("remove-volume", "--lost", "--yes", volume.address).returncode == 0)
         busy.set()
         self.assert_finished(c, lost)
 

@@ -23,7 +23,7 @@ class TakenBack(HealingTest):
         old.kill()
         shutil.rmtree(old.dir)
         self.wait_state(c, old, "down")
-        self.run_tool(c, 0, "remove-volume", "--lost", old.address)
+        self.run_tool(c, 0, "remove-volume", "--lost", "--yes", old.address)
         self.expect(c.put("/later", "creates the disk's directory"), 201)
         subprocess.run(["cp", "-a", "--parents", *saved, new.dir], cwd=c.dir, check=True)
         c.catch_up()

@@ -18,8 +18,8 @@ class GivingUp(ShardsTest):
             self.expect(c.put(key, body), 201)
         return [set(map(c.volume_of, c.places_with(key))) for key in self.stored]
 
-    def give_up(self, c, name, status=0):
-        done = c.larder("remove-volume", "--lost", name)
+    def give_up(self, c, name, status=0, options=()):
+        done = c.larder("remove-volume", "--lost", *options, name)
         self.assertEqual(done.returncode, status, done)
         return (done.stdout + done.stderr).decode()
 
@@ -95,7 +95,7 @@ class GivingUp(ShardsTest):
         self.expect(c.put("/lost", "x"), 201)
         [dead] = map(c.volume_of, c.places_with("/lost"))
         self.kill(c, dead)
-        self.give_up(c, dead.address)
+        self.give_up(c, dead.address, options=["--yes"])
         done = c.larder("scrub", "--wait")
         self.assertEqual(done.returncode, 1, done)
         self.assertIn(b"Recover objects from an old disk", done.stderr)
@@ -135,4 +135,14 @@ class GivingUp(ShardsTest):
         status, screen = on_terminal(c, "remove-volume", "--lost", first.address, answer="n")
         self.assertEqual(status, 1)
         self.assertRegex(screen, warning + r".*\[y/N\].*nothing was changed")
-        self.assertRegex(self.give_up(c, first.address), warning)
+        self.assertRegex(self.give_up(c, first.address, 1), warning + ".*nothing was changed.*--yes")
+        first.start()
+        wait_state(c, first, "up")
+        self.assert_intact(c)
+
+    def test_a_loss_needs_yes_without_a_terminal(self):
+        c = self.new_cluster(volumes=2, replicas=1)
+        [dead] = self.fill(c)[0]
+        self.kill(c, dead)
+        self.assertRegex(self.give_up(c, dead.address, 1), "(?s)will be lost.*add --yes")
+        self.assertRegex(self.give_up(c, dead.address, options=["--yes"]), "(?s)is removed.*will be lost")

@@ -40,7 +40,7 @@ class KeepingTest(ClusterTest):
         lost = c.volume_of(c.places_with("/a/b")[0])
         lost.stop()
         poll("it is removed", 20 * SLOW,
-             lambda: c.larder("remove-volume", "--lost", lost.address).returncode == 0)
+             lambda: c.larder("remove-volume", "--lost", "--yes", lost.address).returncode == 0)
         back = c.new_volume(directory=lost.dir)
         self.assertEqual(c.larder("add-volume", back.address).returncode, 0)
         poll("it is used", 20 * SLOW, lambda: [

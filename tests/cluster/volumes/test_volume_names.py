@@ -102,6 +102,6 @@ class NamesTest(ClusterTest):
         dead = c.volume_of(c.places_with("/k0")[0])
         with racing():  # The master may still take the volume for a running one.
             dead.kill()
-            said, warned = self.tool(0, "remove-volume", "--lost", dead.address)
+            said, warned = self.tool(0, "remove-volume", "--lost", "--yes", dead.address)
         self.assertIn("cannot be re-replicated", said)
         self.assertIn("will be lost", warned)

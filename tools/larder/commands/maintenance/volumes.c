@@ -148,7 +148,7 @@ static void prepare_warnings(struct change *change)
                      "failover could not be checked");
 }
 
-/* Returns whether to go ahead after a warning. A script is never asked. */
+/* Returns whether to go ahead after a warning. Without a terminal, it does not ask. */
 static bool is_confirmed(const struct change *change)
 {
     if (change->yes || !question_can_ask() || question_ask("Continue?"))
@@ -473,6 +473,16 @@ static bool save_last_replicas(struct change *change)
     return false;
 }
 
+/* Returns whether giving up the volumes may lose objects. If the master has not counted them, only
+ * a running volume is safe, because save_last_replicas() checks each of its objects. */
+static bool may_lose_objects(const struct change *change)
+{
+    for (size_t i = 0; i < change->choice.count && !change->last.is_known; i++)
+        if (!departure_is_running(&change->choice.items[i]))
+            return true;
+    return change->last.unreadable > 0;
+}
+
 static int give_up(struct change *change)
 {
     const struct departure *store = &change->store;
@@ -484,6 +494,11 @@ static int give_up(struct change *change)
     if (is_running && store->is_restored) {
         output_error("nothing was changed, because a restored index does not know which replicas "
                      "are the last ones. Run 'larder verify --repair' first");
+        return EXIT_FAILED;
+    }
+    if (may_lose_objects(change) && !change->yes && !question_can_ask()) {
+        output_error("nothing was changed, because there is no terminal on which to confirm a loss "
+                     "of objects. To accept the loss, add --yes");
         return EXIT_FAILED;
     }
     if ((loses_objects || lacks_volumes || ends_failover || is_running) && !is_confirmed(change))
@@ -743,7 +758,8 @@ int remove_volume_run(int argc, char **argv)
         "is used as soon as it is mounted.\n\n" VOLUME_FORMS
         "If the volume is running, --lost first confirms or creates other replicas, or\n"
         "fails. If the removal would lose objects or end failover, or the replicas cannot be\n"
-        "recreated, the command warns first, and on a terminal it asks.\n"
+        "recreated, the command warns first, and on a terminal it asks. Without a terminal, it\n"
+        "refuses to lose objects unless you add --yes.\n"
         "Exit status: 0 the volume was removed, 1 it was not, 2 usage error.\n\n"
         "Examples:\n"
         "  # Remove a volume that you have drained.\n"
