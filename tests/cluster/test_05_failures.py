@@ -151,6 +151,22 @@ class FullTest(ClusterTest):
         finally:
             subprocess.run(["umount", "-l", path], check=True)
 
+    def test_large_uploads_avoid_nearly_full_disks(self):
+        c = self.new_cluster(volumes=2, replicas=2, subvolumes=1, start=False)
+        with contextlib.ExitStack() as mounts:
+            for volume in c.volumes:
+                volume.start()
+            for i in range(2):
+                folder = mounts.enter_context(self.tmpfs(c.path(f"small{i}"), "8m"))
+                c.new_volume(directory=folder, options=["--reserve", "1M"])
+            c.master = c.new_master()
+            c.start_master()
+            for i in range(12):
+                with begin_put(c.port, f"/large/{i}", 10 * MIB) as connection:
+                    self.expect(connection.send(b"x" * (10 * MIB)).answer(), 201)
+            self.assertNotIn("http=507", c.master.log_text())  # A spare cannot always take over.
+            c.close()
+
     def test_full_disks(self):
         base = "/tmp/larder-full.%d" % os.getpid()
         self.addCleanup(shutil.rmtree, base, True)

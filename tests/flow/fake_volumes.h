@@ -22,6 +22,7 @@ struct fake_volume {
     bool replaced;     /* its disk was, and the index has not been swept since */
     bool moved;        /* reached at another address */
     unsigned failures; /* that it was blamed for */
+    uint64_t space;    /* The largest object that fits, or 0 for any. */
     size_t zone;       /* Only volumes_rank() reports it. */
 };
 
@@ -203,11 +204,9 @@ void volumes_failed(struct volumes *volumes UNUSED, const char *location)
     volume_at(location)->failures++;
 }
 
-/* A disk that is not full has space for any object. */
-bool volumes_lack_space(struct volumes *volumes UNUSED, const char *location UNUSED,
-                        uint64_t size UNUSED)
+bool volumes_lack_space(struct volumes *volumes UNUSED, const char *location, uint64_t size)
 {
-    return false;
+    return volume_at(location)->space && size > volume_at(location)->space;
 }
 
 void volumes_await_space(struct volumes *volumes UNUSED, const char *location UNUSED,

@@ -343,6 +343,30 @@ START_TEST(a_file_that_may_use_the_reserve_reaches_a_full_machine)
 }
 END_TEST
 
+START_TEST(a_large_object_avoids_disks_that_lack_the_space)
+{
+    enum { SPACE = 1 << 20 };
+    static const struct {
+        int64_t length;
+        unsigned nearly_full; /* Bit N stands for volume N + 1. */
+        const char *chosen;
+    } cases[] = {
+        {SPACE, 0x09, "v1:1 v4:1 v5:1"},
+        {SPACE + 1, 0x09, "v2:1 v3:1 v5:1"},
+        {-1, 0x09, "v1:1 v4:1 v5:1"},
+        {SPACE + 1, 0x18, "v1:1 v2:1 v3:1"}, /* A second machine that cannot store it is useless. */
+        {SPACE + 1, 0x1f, "v1:1 v4:1 v5:1"}, /* The reports may be outdated. */
+    };
+    for (size_t n = 0; n < sizeof cases / sizeof cases[0]; n++) {
+        machines_are_unequal(VOLUME_UP);
+        plan.length = cases[n].length;
+        for (size_t i = 0; i < 5; i++)
+            fake_volumes[i].space = cases[n].nearly_full >> i & 1 ? SPACE : 0;
+        ck_assert_str_eq(first_choice(), cases[n].chosen);
+    }
+}
+END_TEST
+
 START_TEST(parts_are_joined_on_one_machine_only_if_the_others_are_full)
 {
     const char *const holders[] = {"v1:1", "v2:1", "v3:1", "v5:1"};
@@ -646,6 +670,7 @@ int main(void)
                                    {passes_over_volumes_that_cannot_take_it, 1},
                                    {a_slow_volume_is_better_than_one_machine, 1},
                                    {a_file_that_may_use_the_reserve_reaches_a_full_machine, 1},
+                                   {a_large_object_avoids_disks_that_lack_the_space, 1},
                                    {parts_are_joined_on_one_machine_only_if_the_others_are_full, 1},
                                    {failed_replicas_stay_garbage, 1},
                                    {too_few_copies_are_noted, 1},

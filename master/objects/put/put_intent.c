@@ -8,6 +8,10 @@
 #include "master/objects/versions/sidecar.h"
 #include "master/volumes/volumes.h"
 
+/* The free space is not checked for an object up to this size. If a disk refuses such an object, it
+ * is still in the buffer, and a spare takes over (replicate.h). */
+enum { SMALL_OBJECT_MAX = 64 * 1024 };
+
 /* Returns the naming of a new version in a bucket with versioning. An unlink must not destroy
  * anything, so its marker never replaces the null version. */
 enum naming put_versioned_naming(const struct put *put)
@@ -40,6 +44,26 @@ static enum spread_fit can_store(const void *arg, const struct ranked *volume)
                            !record_has_file(put->op.parts_at, replica_at(volume->location)))))
         return SPREAD_UNFIT;
     return volume->state == VOLUME_SLOW ? SPREAD_LAST_RESORT : SPREAD_FIT;
+}
+
+/* Treats the disks that have too little space for this object as full. If too few other disks would
+ * remain, it changes nothing and lets the volumes decide, because their reports may be outdated. */
+static void mark_full_for_object(struct put *put, size_t count)
+{
+    const struct master *master = put->edit.worker->master;
+    uint64_t size = (uint64_t)put->length;
+    size_t lacking = 0, sufficient = 0;
+    if (put->length <= SMALL_OBJECT_MAX || put->op.parts || !put->edit.adds_data)
+        return;
+    for (size_t i = 0; i < count; i++) {
+        if (volumes_lack_space(master->volumes, put->ranked[i].location, size))
+            lacking++;
+        else if (volume_writable(put->ranked[i].state))
+            sufficient++;
+    }
+    for (size_t i = 0; i < count && lacking && sufficient >= master->config->min_replicas; i++)
+        if (volumes_lack_space(master->volumes, put->ranked[i].location, size))
+            put->ranked[i].state = VOLUME_FULL;
 }
 
 /* An upload to one machine would have to wait (crowding.h). So if all chosen locations are in one
@@ -75,6 +99,7 @@ enum status put_choose_candidates(struct put *put)
     enum status st = volumes_rank(master->volumes, key, &put->ranked, &count);
     if (st || !put->ranked)
         return st ? st : ST_UNAVAILABLE;
+    mark_full_for_object(put, count);
     struct spread spread = {
         .ranked = put->ranked, .ranked_count = count, .fit = can_store, .arg = put};
     spread_choose(&spread, master->config->replicas);
