@@ -58,7 +58,7 @@ class RepairedMetadata(RebuildTest):
         self.assertEqual(len(contents), 3)
         self.add_volume(c)
         lost.kill()
-        self.run_tool(c, 0, "remove-volume", "--lost", c.names()[0])
+        self.run_tool(c, 0, "remove-volume", "--lost", "--yes", c.names()[0])
         poll("the other volume has them", 30 * SLOW,
              lambda: contents <= set(map(self.read, paths(c, c.volumes[1]))))
         self.ok(self.s3.put(other + "/k", b"value"))
