@@ -40,7 +40,7 @@ struct status_survives {
     int64_t zones, disks, volumes;
     bool machines;      /* The zones are the volumes' hosts. */
     uint64_t crowded;   /* Keys, including internal ones, that span fewer zones than they could. */
-    uint64_t confined;  /* Keys with all replicas in one zone, if the layout spreads objects. */
+    uint64_t confined;  /* Complete keys that depend on one zone, if the layout spreads objects. */
     bool single_master; /* The store, or one of its shards, has only one master running. */
     bool supervised;    /* The master knows that `larder server` runs the store. */
     struct status_statement statement;

@@ -7,6 +7,7 @@
 #include "master/repair/census/census.h"
 #include "master/repair/erasure/conversion.h"
 #include "master/volumes/placement/code_fit.h"
+#include "master/volumes/placement/machine_layout.h"
 
 static code_set stored_codes(const struct master *master)
 {
@@ -67,11 +68,38 @@ static void check_conversion(const struct master *master, struct health *health)
                    "one volume server could not reach another, which erasure coding requires");
 }
 
+/* Adds a finding for each stored code that no repair can spread well enough to survive a zone. No
+ * object is converted to such a code, but the volumes may have changed since. */
+static void check_zones(const struct master *master, struct health *health)
+{
+    unsigned replicas = master->config->replicas;
+    struct zone_sizes all = code_fit_zones(master->volumes, FRAGMENT_MEMBERS);
+    code_set codes =
+        machine_layout_get(master->volumes, replicas).spreads ? stored_codes(master) : 0;
+    for (struct code code; code_set_take(&codes, &code);) {
+        if (zone_sizes_redundancy(&all, code) != 1)
+            continue;
+        SCOPED_BUF advice = BUF_INIT;
+        char name[CODE_TEXT];
+        buf_addf(&advice,
+                 "Add disks or machines until %u fragments fit with at most %u on each "
+                 "machine or in each zone, or change to a smaller code: restart and ",
+                 code_fragments(code), code.parity);
+        zone_sizes_advise(&all, &all, code, replicas, &advice);
+        health_add(health, HEALTH_WARNING, buf_text(&advice),
+                   "objects with the erasure code %s do not survive the loss of a machine or zone, "
+                   "because the others have too few disks",
+                   code_text(code, name));
+    }
+}
+
 void health_of_erasure(const struct master *master, struct health *health)
 {
     char why[CODE_FIT_WHY];
     if (master->config->converts)
         check_conversion(master, health);
+    if (index_has_fragments(master->index))
+        check_zones(master, health);
     if (index_has_fragments(master->index) && code_fit_has_old_volume(master->volumes, why) &&
         stored_codes(master))
         health_add(health, HEALTH_WARNING, NULL, "the store has erasure-coded objects, but %s",

@@ -71,7 +71,7 @@ static const char *const risk_texts[] = {
     [RISK_ONE_MACHINE] =
         ("rejoining: some objects would be lost with one more machine. Bring back any machine or "
          "disk that is down, free space or add a disk on each machine that is full, and run "
-         "'larder repair --wait'")};
+         "'larder repair --wait'. If that fails, follow the advice of 'larder status'")};
 
 static const char crowding_text[] =
     "rejoining: recent uploads could be stored on only one machine. Free space or add a disk on "

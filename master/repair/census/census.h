@@ -30,7 +30,7 @@ struct census_count {
     uint64_t doubtful;     /* Keys with a replica that was lost or corrupted on a working disk. */
     uint64_t reported;     /* Keys with a bad replica that is not being repaired. */
     uint64_t crowded;      /* Keys whose replicas span fewer zones than they could. */
-    uint64_t confined;     /* Keys that have enough available replicas, but all in one zone. */
+    uint64_t confined;     /* Keys that lack no file, but would be lost with one zone. */
     struct redundancy weakest; /* The lowest redundancy of any key, if `keys` > 0. */
     /* Element N counts the keys with N available replicas. A coded key appears only in element 0,
      * and only if it cannot be read. */
@@ -72,7 +72,7 @@ struct census_report {
     uint64_t age_ms; /* The time since the counts were last known to be accurate. */
 };
 
-/* Returns the number of keys of any kind that have all their replicas in one zone. */
+/* Returns the number of keys of any kind that lack no file, but would be lost with one zone. */
 static inline uint64_t census_confined(const struct census_report *report)
 {
     return report->count.confined + report->internal.confined;

@@ -165,17 +165,17 @@ static void find_files(const struct risk_search *search, const struct record *re
     (void)pthread_rwlock_unlock(&volumes->lock);
 }
 
-/* Returns true if the form is complete and spread over the zones. Only replicas need the test for
- * zones, because `complete` already includes it for fragments. */
-static bool is_well_placed(const struct risk_search *search, const struct record *rec,
-                           const struct form_state *form)
+/* Returns true if the form is complete, and survives the loss of a zone if the store has several. A
+ * coded form can be complete without that, if the zones have too few volumes for its code. */
+static bool is_well_placed(const struct risk_search *search, const struct form_state *form)
 {
-    return form->complete && (form->code.data || !is_confined(search, rec, form->files));
+    return form->complete && !(search->spreads && form->redundancy.zones == 1);
 }
 
 /* Returns true if this machine should report a coded key. It does so if one of its own files is not
  * intact. It also does so if the recorded files would not be well placed even if all were intact,
- * and this machine has fewer than its share: M fragments, or one replica. */
+ * and this machine has fewer than its share: M fragments, or one replica. If no better placement of
+ * the fragments exists, every machine may have its share, so the share is not tested. */
 static bool is_own_fragment_missing(const struct risk_search *search, const struct record *rec,
                                     const struct file_sets *sets, uint64_t intact)
 {
@@ -183,8 +183,10 @@ static bool is_own_fragment_missing(const struct risk_search *search, const stru
     struct form_state listed =
         forms_best(master->volumes, FILES_OF(rec), sets->listed, master->config->replicas);
     unsigned share = listed.code.data ? listed.code.parity : 1;
-    return sets->own & ~intact ||
-           (!is_well_placed(search, rec, &listed) &&
+    if (sets->own & ~intact)
+        return true;
+    return !is_well_placed(search, &listed) &&
+           ((listed.code.data && listed.complete) ||
             form_count(rec->labels, rec->location_count, sets->own, listed.code) < share);
 }
 
@@ -196,7 +198,7 @@ static enum replica_risk risk_of_coded(const struct risk_search *search, const s
     struct file_sets sets;
     struct form_state best =
         forms_best(master->volumes, FILES_OF(rec), intact, master->config->replicas);
-    if (is_well_placed(search, rec, &best))
+    if (is_well_placed(search, &best))
         return RISK_NONE;
     find_files(search, rec, &sets);
     if (search->scope == RISKS_OWN && !is_own_fragment_missing(search, rec, &sets, intact))

@@ -18,6 +18,9 @@
  *
  * A coded object that cannot lose another fragment depends on several machines. The machines that
  * have lost fragments report it, and so does any other machine that is rejoining.
+ *
+ * If the machines have too few volumes for the code, one of them has more than M fragments of each
+ * object. All other machines report that, until a volume is added or the code is changed.
  */
 #ifndef LARDER_MASTER_REPLICA_RISK_H
 #define LARDER_MASTER_REPLICA_RISK_H

@@ -269,7 +269,7 @@ static void add_keys(struct census_count *count, struct verdict verdict, uint64_
     count->weakest = count->keys ? redundancy_min(count->weakest, found) : found;
     count->keys += keys;
     count->crowded += verdict.crowded ? keys : 0;
-    count->confined += verdict.zones == 1 && !verdict.coded && !verdict.lacking ? keys : 0;
+    count->confined += verdict.zones == 1 && !verdict.lacking ? keys : 0;
     count->doubtful += verdict.doubtful ? keys : 0;
     count->coded += verdict.coded ? keys : 0;
     if (verdict.coded && verdict.intact)

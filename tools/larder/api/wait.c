@@ -178,6 +178,7 @@ static enum status poll_status(struct client *client, struct wait_state *state)
         .counted = status.census.counted,
         .under_replicated = status.census.below + status.census.own_below,
         .unreadable = status.census.unreadable,
+        .confined = status.survives.confined,
         .count_age = status.census.age_seconds,
         .audit_keys = status.audit.keys,
         .audit_suspects = status.audit.suspects,

@@ -40,6 +40,7 @@ struct wait_state {
      * stores S3 buckets and multipart uploads. */
     uint64_t under_replicated;
     uint64_t unreadable; /* The number of keys with no available replica. */
+    uint64_t confined;   /* The number of keys that lack no file, but depend on one machine. */
     uint64_t count_age;  /* The age of the count in seconds, rounded down. */
     uint64_t audit_keys, audit_suspects, audit_files, audit_orphans, audit_skipped;
     uint64_t term; /* The leader's term, or 0 if there is only one master. */

@@ -128,7 +128,8 @@ static int64_t left_to_count(void *arg, const struct wait_state *state, struct p
     bool current = (state->count_age + 1) * 1000 <= loop_now_ms() - recount->began_ms;
     if (recount->only_unreadable)
         return state->counting || (state->unreadable && (state->sweeping || !current));
-    return !state->sweeping && (state->counting || (state->under_replicated && !current));
+    bool has_risk = state->under_replicated || state->confined;
+    return !state->sweeping && (state->counting || (has_risk && !current));
 }
 
 /* Prints the problems that the master reports, so that the numbers and the advice match those of
@@ -145,8 +146,9 @@ static void explain_problems(struct client *client)
 }
 
 /*
- * Checks that no key is under-replicated. An empty queue does not prove that, because replicas on a
- * disk that is down are not queued until --down-after has passed.
+ * Checks that no key is under-replicated or depends on one machine. An empty queue does not prove
+ * that. Replicas on a disk that is down are not queued until --down-after has passed, and fragments
+ * are not queued if the volumes allow no better placement.
  *
  * `swept` is the master's state at the end of this command's sweep. Sets `*again` if the master has
  * started another sweep since then, as it does when it detects a replaced disk.
@@ -160,10 +162,14 @@ static enum wait_result confirm_repaired(struct repair_task *task, const struct 
         .label = "counting", .unit = "keys", .left = left_to_count, .arg = &recount};
     enum wait_result end = wait_for_job(task->client, &job, &state);
     *again = end == WAIT_DONE && (state.sweeping || state.sweep_finished != swept->sweep_finished);
-    if (end != WAIT_DONE || *again || !state.under_replicated)
+    if (end != WAIT_DONE || *again || !(state.under_replicated || state.confined))
         return end;
-    output_error("%" PRIu64 " %s under-replicated, and cannot be repaired now",
-                 state.under_replicated, state.under_replicated == 1 ? "key is" : "keys are");
+    if (state.under_replicated)
+        output_error("%" PRIu64 " %s under-replicated, and cannot be repaired now",
+                     state.under_replicated, state.under_replicated == 1 ? "key is" : "keys are");
+    else
+        output_error("%" PRIu64 " key%s would be lost with one machine, and cannot be repaired now",
+                     state.confined, state.confined == 1 ? "" : "s");
     explain_problems(task->client);
     return WAIT_STUCK;
 }

@@ -1,0 +1,78 @@
+"""A coded store whose machines have too few disks for its code says so, until a disk or the code changes."""
+import collections
+import unittest
+
+from coded_pods import files_on
+from coding import content
+from failover import status
+from orchestrated import OrchestratedTest, passes, probe
+from supervised import wipe
+from timing import real_timeouts
+
+
+@real_timeouts
+class CodedShrinking(OrchestratedTest):
+    def launch(self, *machines):
+        for machine in machines:
+            self.DISKS = machine.arguments
+            super().launch(machine)
+
+    def await_fragments(self, counts):
+        """Waits until each machine has its number of fragments of every object, and no other files."""
+        for machine, count in zip(self.pods, counts, strict=True):
+            machine.until(f"{machine.host} has {count} fragments of each object", lambda m=machine, n=count: (
+                collections.Counter((key, label != "replica") for key, label, _ in files_on(m))
+                == {(key, True): n for key in self.stored}))
+
+    def lose_a_disk(self):
+        """Leaves a 4+2 store with three, two and one disks."""
+        first, second, third = machines = self.new_pods(3)
+        for machine, disks in zip(machines, ["abc", "ab", "ab"]):
+            machine.arguments = list(disks)
+            machine.more["master"] = ["--grace=0", "--erasure-pause=0"]
+            machine.options = ["--erasure", "4+2"]
+        self.install(machines)
+        self.stored = self.fill(first, {f"/large/{n}": content(n) for n in range(2)})
+        self.await_fragments([2, 2, 2])
+        third.stop()
+        wipe(third / "b")
+        third.arguments = ["a", "--forget", "b"]
+        self.launch(third)
+        self.await_fragments([3, 2, 1])
+
+        first.until("the status counts the objects",
+                    lambda: status(first).get("survives", {}).get("confined") == len(self.stored))
+        for command in ["status"], ["repair", "--wait"]:
+            self.assertRegex(second.larder(*command, status=1),
+                             r"(?s)4\+2 do not survive.*Add\sdisks.*--erasure\s3\+2")
+        for machine in second, third:
+            machine.until(f"{machine.host} says why it is not ready",
+                          lambda m=machine: "would be lost with one more machine" in probe(m)[1])
+        self.assertFalse(passes(third))
+        return machines
+
+    def assert_safe(self):
+        self.await_probe(*self.pods)
+        second = self.pods[1]
+        second.larder("repair", "--wait")
+        second.until("the status has no problem", lambda: status(second).get("problems") == [])
+        second.larder("status")
+        self.assert_readable(second, self.stored)
+
+    def test_a_further_disk_helps(self):
+        *_, third = self.lose_a_disk()
+        third.arguments = ["a", "c"]
+        self.restart(third)
+        self.await_fragments([2, 2, 2])
+        self.assert_safe()
+
+    def test_a_smaller_code_helps(self):
+        *_, third = self.lose_a_disk()
+        third.arguments, third.options = ["a"], ["--erasure", "3+2"]
+        self.restart(third)
+        self.await_fragments([2, 2, 1])
+        self.assert_safe()
+
+
+if __name__ == "__main__":
+    unittest.main()
