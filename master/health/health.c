@@ -893,7 +893,14 @@ void health_of_replicas(struct volumes *volumes, const struct census_report *cen
                    lost == 1 ? "" : "s");
     uint64_t confined = census_confined(census);
     confined = confined && machine_layout_get(volumes, wanted).spreads ? confined : 0;
-    if (confined)
+    if (confined && (census->count.coded || census->internal.coded))
+        health_add(health, HEALTH_WARNING,
+                   "Do not erase or replace a machine until 'larder repair --wait' has succeeded. "
+                   "If a machine is full or has too few disks, add a disk there",
+                   "%" PRIu64 " of %" PRIu64 " keys have too many fragments or all their replicas "
+                   "on one machine or in one zone, and would be lost with it",
+                   confined, census->count.keys + census->internal.keys);
+    else if (confined)
         health_add(health, HEALTH_WARNING,
                    "Do not erase or replace that machine. If the other machines are full, free "
                    "space or add a disk there. Then run 'larder repair --wait'",
