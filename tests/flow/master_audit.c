@@ -271,9 +271,27 @@ START_TEST(a_round)
     ck_assert(found.keys == 2 && found.suspects == 0 && found.files == 9 && found.orphans == 4);
     ck_assert_uint_eq(found.rounds, 1);
     ck_assert_uint_eq(flags.started, 0);
-    time_passes(ROUND_MS);
+    time_passes((uint64_t)30 * 24 * ROUND_MS - PACE_MS - 1);
+    ck_assert(!pool.count && !report().running);
+    time_passes(1);
     pool_runs();
     copies_are(well);
+}
+END_TEST
+
+START_TEST(incomplete_passes_become_rare)
+{
+    walk.cannot_start = true;
+    keys_are(0, "v1:1");
+    time_passes(FIRST_MS);
+    for (uint64_t hours = 1; hours < 4096; hours *= 2) {
+        pool_runs();
+        time_passes((hours < 720 ? hours : 720) * ROUND_MS - 1);
+        ck_assert(!report().running);
+        time_passes(1);
+        ck_assert(report().running);
+    }
+    pool_runs();
 }
 END_TEST
 
@@ -554,6 +572,7 @@ END_TEST
 int main(void)
 {
     const struct played tests[] = {{a_round, 1},
+                                   {incomplete_passes_become_rare, 1},
                                    {zero_days_means_only_on_request, 1},
                                    {the_pace_follows_the_size_of_the_store, 2},
                                    {a_pass_resumes_after_a_restart, 2},

@@ -20,6 +20,7 @@
 #include <inttypes.h>
 #include <stdatomic.h>
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "common/base/attr.h"
 #include "common/base/buf.h"
@@ -44,7 +45,7 @@ enum {
     DAY_MS = 24 * 3600 * 1000,
     FANOUT_MS = 10000,             /* The timeout for checking the replicas of one key. */
     FIRST_PASS_MS = 60 * 1000,     /* The delay before the first pass, and before a retry. */
-    PASS_INTERVAL_MS = 3600 * 1000 /* The pause between passes. */
+    PASS_INTERVAL_MS = 3600 * 1000 /* The shortest pause between passes. */
 };
 
 /* A key whose replicas are being checked. */
@@ -80,7 +81,8 @@ struct audit {
     struct audit_position position;
     bool loaded; /* `position` is at least as new as the saved one. */
     bool stopped;
-    bool interrupted;                 /* The walk and the scan have been told to end early. */
+    uint64_t retry_ms; /* The pause after the last pass if that was incomplete, and otherwise 0. */
+    bool interrupted;  /* The walk and the scan have been told to end early. */
     uint64_t stepped_ms, save_due_ms; /* These times are from loop_now_ms(). */
 
     struct key_walk walk;
@@ -312,6 +314,19 @@ static void log_pass(const struct audit *audit, const char *event)
               event, position->keys, position->suspects, position->files, position->orphans);
 }
 
+/* Returns the pause after a pass that has reached its end. Passes begin --audit-days apart. A pass
+ * that has skipped something is repeated sooner, with a pause that doubles each time. */
+static uint64_t plan_pause(struct audit *audit)
+{
+    uint64_t period_ms = (uint64_t)audit->worker->master->config->audit_days * DAY_MS;
+    uint64_t pause_ms = period_ms - MIN(audit->position.elapsed_ms, period_ms);
+    if (audit->position.skipped)
+        pause_ms = MIN(pause_ms, 2 * audit->retry_ms);
+    pause_ms = MAX(pause_ms, PASS_INTERVAL_MS);
+    audit->retry_ms = audit->position.skipped ? pause_ms : 0;
+    return pause_ms;
+}
+
 /* Ends the pass if neither the walk nor the scan is left. An interrupted pass can be resumed. */
 static void part_ended(struct audit *audit)
 {
@@ -334,7 +349,7 @@ static void part_ended(struct audit *audit)
     if (atomic_load(&audit->demanded))
         loop_timer_set(audit->timer, 0);
     else
-        loop_timer_set(audit->timer, audit->interrupted ? FIRST_PASS_MS : PASS_INTERVAL_MS);
+        loop_timer_set(audit->timer, audit->interrupted ? FIRST_PASS_MS : plan_pause(audit));
 }
 
 static void walk_ended(void *arg, enum status st)

@@ -1,7 +1,7 @@
 /*
- * The audit compares the index with the files on the volumes. It repeats in the background, at a
- * pace that finishes each pass within --audit-days, and runs at full speed when an operator
- * requests it with `larder scrub`. A pass resumes after a restart. It does two things at once:
+ * The audit compares the index with the files on the volumes. It makes one pass per --audit-days in
+ * the background, and runs at full speed when an operator requests it with `larder scrub`. A pass
+ * resumes after a restart. It does two things at once:
  *
  * 1. It sends a HEAD request for every file. If one is missing, unsealed or has the wrong MD5, it
  *    flags the key as suspect, and the janitor repairs the key.
