@@ -724,10 +724,13 @@ bool place_copies_would_help(struct worker *worker, const struct key *key, const
         return false;
     if (volumes_rank(worker->master->volumes, key, &ranked, &count))
         return false;
-    /* If the record already lists enough locations, the job may only have to clear
-     * `under_replicated`. That happens if --replicas was lowered after the flag was set, or if the
-     * zone that was to get a replica no longer accepts one. */
-    bool helps = rec->location_count >= worker->master->config->replicas;
+    size_t kept = 0;
+    for (size_t i = 0; i < rec->location_count; i++)
+        kept += volumes_keeps(worker->master->volumes, rec->locations[i]);
+    /* If enough replicas count, the job may only have to clear `under_replicated`. That happens if
+     * --replicas was lowered after the flag was set, or if the zone that was to get a replica no
+     * longer accepts one. */
+    bool helps = kept >= worker->master->config->replicas || !kept;
     for (size_t i = 0; i < count && !helps; i++)
         helps = volume_writable(ranked[i].state) &&
                 !record_has_file(rec, replica_at(ranked[i].location));

@@ -38,11 +38,12 @@ enum status place_copies_start(struct worker *worker, const char *request, const
 
 /*
  * Returns true if place_copies_start() is worth calling for a key that is flagged as
- * under-replicated. Sends no requests. The call is worthwhile in either of these cases:
+ * under-replicated. Sends no requests. The call is worthwhile in any of these cases:
  *
  * - Some location can accept another replica now.
- * - The record already lists at least --replicas locations, so the flag may only need to be
- *   cleared. That does not apply while the key is SPREADING_BLOCKED.
+ * - At least --replicas of the record's locations count (volumes_keeps()), so the flag may only
+ *   need to be cleared. That does not apply while the key is SPREADING_BLOCKED.
+ * - None of them counts, so the object may have to be written from the index (rewrite.h).
  */
 bool place_copies_would_help(struct worker *worker, const struct key *key,
                              const struct record *rec) MUST_CHECK;

@@ -125,6 +125,10 @@ static void flag_try(void *arg)
     else if (!entry->locked && flag->flagged &&
              locked_record_retry(entry, &flag->message, TRIES, PAUSE_MS))
         return;
+    /* A key that is suspect already may now have another bad file, which the record does not show.
+     */
+    if (!st && !flag->is_report && flag->reason == FLAG_SUSPECT)
+        janitor_retry(entry->worker->master->janitor, &entry->key);
     char fingerprint[MD5_HEX + 1] = "";
     if (!st && flag->is_report)
         st = record_fingerprint(&flag->entry.rec, fingerprint);

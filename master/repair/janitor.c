@@ -9,6 +9,9 @@
  * 3. end_pass() schedules the next round. The pause grows while rounds make no progress. It ends
  *    early if janitor_wake() is called or a volume appears or disappears.
  *
+ * Every round offers every key, but work that keeps failing sends no further requests until
+ * something changes (attempts.h).
+ *
  * A round with repairs makes several passes over the queue, so that the most urgent keys come
  * first. The first pass handles keys with at most one replica left, the next pass those with two,
  * and so on. The last pass handles all remaining keys. repair_pace.h sets the pace of such a round.
@@ -28,7 +31,6 @@
 
 #include "common/base/buf.h"
 #include "common/base/loop.h"
-#include "common/base/table.h"
 #include "common/format/objects/record.h"
 #include "common/http/http_batch_format.h"
 #include "common/protocol/store_status.h"
@@ -36,6 +38,7 @@
 #include "master/context.h"
 #include "master/index/index.h"
 #include "master/index/trust.h"
+#include "master/repair/attempts.h"
 #include "master/repair/audit/audit.h"
 #include "master/repair/key_walk.h"
 #include "master/repair/late_md5.h"
@@ -59,12 +62,6 @@ enum {
     PAUSE_MIN_MS = 10,     /* The pause while there is more to do. */
     REPAIR_MS = 1000,      /* The initial delay before failed repairs are retried. */
     REPAIR_MAX_MS = 15000, /* The limit to which the retry delay grows. */
-    /* After a repair that has read corrupt files in vain, the key waits this multiple of the
-     * repair's duration, but at most CORRUPT_MAX_MS. The janitor remembers up to CORRUPT_KEYS such
-     * keys. */
-    CORRUPT_FACTOR = 19,
-    CORRUPT_MAX_MS = 24 * 60 * 60 * 1000,
-    CORRUPT_KEYS = 1024,
     /* The pause after a round that did nothing, as a multiple of its reading time. */
     IDLE_SCAN_FACTOR = 19,
 
@@ -115,16 +112,8 @@ struct round {
 struct timed_repair {
     struct janitor *janitor;
     uint64_t began_ms;
-    uint64_t key_hash;
-    uint64_t reach; /* volumes_reach_stamp() when the repair began. */
     bool small;
     bool is_counted; /* The key is in the round's `to_repair`. */
-};
-
-/* A key that waits after REPAIR_KEY_CORRUPT. A change of `reach` ends the wait, because another
- * file may then be readable. */
-struct corrupt_key {
-    uint64_t hash, reach, due_ms;
 };
 
 struct janitor {
@@ -147,7 +136,7 @@ struct janitor {
     size_t next_worker;
     size_t small_repairs; /* The repairs of small objects that are in progress. */
     struct repair_pace pace;
-    struct corrupt_key corrupt[CORRUPT_KEYS]; /* The hash chooses the slot. */
+    struct attempts *attempts;
     struct queue_count count;
     struct index_change probe; /* An empty change that tests whether the index is writable again. */
     bool probing;
@@ -163,6 +152,7 @@ struct janitor {
     /* Statistics that any thread may read. They are not updated together. */
     _Atomic uint64_t waiting, settled, repairs, repaired, unrepairable, oldest_ms, rounds;
     _Atomic bool repairs_reported; /* The next round repairs reported replicas. */
+    _Atomic bool retries_all;      /* The next round forgets the failed attempts. */
 };
 
 /* --- reading the queue, on the thread pool --- */
@@ -292,15 +282,8 @@ static void key_repaired(void *arg, enum repair_key_result end)
     atomic_fetch_add(&janitor->repaired, progressed);
     if (progressed)
         janitor->progress_ms = loop_now_ms();
-    if (end == REPAIR_KEY_CORRUPT) {
-        uint64_t now = loop_now_ms();
-        janitor->corrupt[repair->key_hash % CORRUPT_KEYS] = (struct corrupt_key){
-            repair->key_hash, repair->reach,
-            now + MIN(CORRUPT_FACTOR * (now - repair->began_ms), CORRUPT_MAX_MS)};
-    }
     janitor->small_repairs -= repair->small;
-    janitor->round.unrepairable +=
-        repair->is_counted && (end == REPAIR_KEY_UNREPAIRABLE || end == REPAIR_KEY_CORRUPT);
+    janitor->round.unrepairable += repair->is_counted && end == REPAIR_KEY_UNREPAIRABLE;
     free(repair);
     set_concurrency(janitor);
     count_outcome(janitor, &janitor->round.repaired, end);
@@ -310,19 +293,12 @@ static bool begin_repair(struct janitor *janitor, struct worker *worker, const s
                          unsigned reason)
 {
     bool small = reason == REPAIR_SMALL, is_counted = reason != RECHECK;
-    uint64_t hash = hash_bytes(0, key->bytes, key->len);
-    uint64_t reach = volumes_reach_stamp(worker->master->volumes);
-    const struct corrupt_key *corrupt = &janitor->corrupt[hash % CORRUPT_KEYS];
-    if (corrupt->hash == hash && corrupt->reach == reach && loop_now_ms() < corrupt->due_ms) {
-        janitor->round.unrepairable += is_counted;
-        janitor->round.repaired.failed++;
-        return false;
-    }
     struct timed_repair *repair = malloc(sizeof *repair);
     if (!repair)
         return false;
-    *repair = (struct timed_repair){janitor, loop_now_ms(), hash, reach, small, is_counted};
-    if (!repair_key_start(worker, janitor->worker->loop, key, true, key_repaired, repair)) {
+    *repair = (struct timed_repair){janitor, loop_now_ms(), small, is_counted};
+    if (!repair_key_start(worker, janitor->worker->loop, janitor->attempts, key, true, key_repaired,
+                          repair)) {
         free(repair);
         return false;
     }
@@ -344,9 +320,9 @@ static bool begin_key(void *arg, const struct key *key, unsigned reason)
      * new replicas can be verified with the MD5. If there can be no MD5 now, the work goes on. */
     if (reason >= HASH && late_md5_schedule(master->late_md5, key, repair))
         return false;
-    bool begun =
-        repair ? begin_repair(janitor, worker, key, reason)
-               : repair_key_start(worker, janitor->worker->loop, key, false, key_cleared, janitor);
+    bool begun = repair ? begin_repair(janitor, worker, key, reason)
+                        : repair_key_start(worker, janitor->worker->loop, janitor->attempts, key,
+                                           false, key_cleared, janitor);
     janitor->round.cleared.failed += !begun;
     return begun;
 }
@@ -389,6 +365,7 @@ static bool is_settled_leader(struct janitor *janitor)
         atomic_store(&janitor->repairs, 0);
         atomic_store(&janitor->unrepairable, 0);
         atomic_store(&janitor->oldest_ms, 0);
+        atomic_store(&janitor->retries_all, true);
         janitor->leader_since_ms = 0;
         sweep_invalidate(janitor->sweep);
         return false;
@@ -412,7 +389,12 @@ static void begin_round(void *arg)
         return;
     }
     uint64_t now = loop_now_ms();
-    bool repairs = now >= janitor->repair_due_ms;
+    bool retries_all = atomic_exchange(&janitor->retries_all, false);
+    bool repairs = retries_all || now >= janitor->repair_due_ms;
+    if (retries_all)
+        attempts_clear(janitor->attempts);
+    if (repairs)
+        attempts_begin_round(janitor->attempts, now);
     bool by_urgency = repairs && (round->to_repair || round->outdated);
     *round = (struct round){.began_ms = now, .wall_ms = loop_wall_ms(), .repairs = repairs};
     /* Ticks are counted because the clock also advances while the master is starting or stalled,
@@ -518,8 +500,10 @@ static void end_pass(void *arg, enum status st UNUSED)
         repair_pace_reset_window(&janitor->pace);
     atomic_store(&janitor->waiting, round->keys - MIN(round->settled, round->keys));
     atomic_store(&janitor->repairs, round->to_repair);
-    if (round->repairs)
+    if (round->repairs) {
         atomic_store(&janitor->unrepairable, round->unrepairable);
+        attempts_end_round(janitor->attempts);
+    }
     /* Some keys with reported replicas may have been locked, so the next round tries them again. */
     if (round->reported)
         atomic_store(&janitor->repairs_reported, true);
@@ -555,6 +539,12 @@ void janitor_wake(struct janitor *janitor)
 {
     if (janitor && !atomic_exchange(&janitor->woken, true))
         loop_post(janitor->worker->loop, &janitor->wakeup);
+}
+
+void janitor_retry(struct janitor *janitor, const struct key *key)
+{
+    if (janitor)
+        attempts_retry(janitor->attempts, key);
 }
 
 static void queue_counted(void *arg, uint64_t keys, uint64_t oldest_ms)
@@ -643,7 +633,9 @@ struct janitor *janitor_new(struct worker *worker)
     janitor->watch = loop_timer_new(worker->loop, watch_tick, janitor);
     janitor->sweep = sweep_new(worker);
     janitor->audit = audit_new(worker);
-    if (!walks || !janitor->timer || !janitor->watch || !janitor->sweep || !janitor->audit) {
+    janitor->attempts = attempts_new();
+    if (!walks || !janitor->timer || !janitor->watch || !janitor->sweep || !janitor->audit ||
+        !janitor->attempts) {
         janitor_free(janitor);
         return NULL;
     }
@@ -682,6 +674,7 @@ void janitor_free(void *job)
         return;
     sweep_free(janitor->sweep);
     audit_free(janitor->audit);
+    attempts_free(janitor->attempts);
     loop_timer_free(janitor->timer);
     loop_timer_free(janitor->watch);
     key_walk_free(&janitor->walk);
@@ -698,12 +691,14 @@ void janitor_free(void *job)
 void janitor_request_sweep(struct janitor *janitor)
 {
     atomic_store(&janitor->repairs_reported, true);
+    atomic_store(&janitor->retries_all, true);
     sweep_request(janitor->sweep);
     janitor_wake(janitor);
 }
 
 void janitor_request_audit(struct janitor *janitor)
 {
+    atomic_store(&janitor->retries_all, true);
     audit_request(janitor->audit);
     janitor_wake(janitor);
 }

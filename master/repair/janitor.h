@@ -17,6 +17,7 @@
 struct buf;
 struct store_status;
 struct janitor;
+struct key;
 struct worker;
 
 struct janitor *janitor_new(struct worker *worker) MUST_CHECK;
@@ -35,8 +36,12 @@ bool janitor_is_repairing(const struct janitor *janitor) MUST_CHECK;
 /* Ends the pause between rounds. Call it after adding work, from any thread. Does nothing if
  * `janitor` is NULL. */
 void janitor_wake(struct janitor *janitor);
+/* Lets the key's repair be tried again if it waits for a change (attempts.h). Call it from any
+ * thread, with the key's lock. Does nothing if `janitor` is NULL. */
+void janitor_retry(struct janitor *janitor, const struct key *key);
 /*
- * These two functions handle an operator's requests, and may be called from any thread.
+ * These two functions handle an operator's requests, and may be called from any thread. Both
+ * also retry all work that waits for a change.
  *
  * - janitor_request_sweep() makes the janitor search the index for keys that need repair (sweep.h).
  *   The janitor also repairs the bad replicas that `larder verify` has reported.

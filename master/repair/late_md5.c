@@ -23,6 +23,7 @@
 #include "common/protocol/features.h"
 #include "common/protocol/headers.h"
 #include "master/config.h"
+#include "master/copies/evidence.h"
 #include "master/index/trust.h"
 #include "master/repair/census/census.h"
 #include "master/repair/janitor.h"
@@ -409,15 +410,29 @@ static unsigned running_retries(const struct late_md5 *late)
     return count;
 }
 
+/* Returns false if a job that has failed would fail again. An unknown MD5 needs one good replica.
+ * A known MD5 stays pending until all replicas can be reached. */
+static bool can_retry(const struct master *master, const struct key *key)
+{
+    SCOPED_RECORD rec = {0};
+    if (index_get_all(master->index, key, &rec) || !rec.location_count)
+        return true;
+    uint64_t replicas = form_files(rec.labels, rec.location_count, NO_CODE);
+    uint64_t readable = replicas & evidence_files_on(master->volumes, &rec, volume_readable);
+    return rec.md5[0] || !replicas ? readable == replicas
+                                   : (readable & ~record_bad_bits(&rec)) != 0;
+}
+
 /* Starts a job for the janitor if fewer than `limit` are running. Retries get only half of those,
  * so that keys that keep failing cannot starve the others. */
 static bool add_background_job(struct late_md5 *late, struct slot *slot, const struct key *key,
                                unsigned limit)
 {
-    if (!md5_retries_may_start(&late->retries, key, loop_now_ms()))
+    bool has_failed = md5_retries_failed_ms(&late->retries, key);
+    if ((has_failed && !can_retry(late->worker->master, key)) ||
+        !md5_retries_may_start(&late->retries, key, loop_now_ms()))
         return false;
-    bool must_wait = late->running >= limit || (md5_retries_failed_ms(&late->retries, key) &&
-                                                running_retries(late) >= limit / 2);
+    bool must_wait = late->running >= limit || (has_failed && running_retries(late) >= limit / 2);
     return must_wait || add_job(late, slot, key);
 }
 

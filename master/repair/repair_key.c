@@ -3,13 +3,17 @@
  *
  * 1. repair_key_start() moves from the janitor's event loop to the worker's.
  * 2. try_lock() locks the key, reads its record and starts removing the garbage that is due.
- * 3. cleared() starts creating the missing replicas. If there is none to copy, copy_ended() tries
- * to write them from the index (rewrite.h).
+ * 3. cleared() starts creating the missing replicas. If there is none to copy, no_source() tries
+ *    to write them from the index (rewrite.h).
  * 4. placed() commits the record.
  * 5. finish() unlocks the key and sends the result back to the janitor's loop.
  *
- * A step that cannot be done now is skipped, and its work stays in the record. The record is
- * committed only if it has changed, because a key that cannot be repaired is retried often.
+ * A step that cannot be done now, or must wait for a change (attempts.h), is skipped, and its work
+ * stays in the record. The record is committed only if it has changed.
+ *
+ * A copy that fails on corrupt files marks or quarantines them, and only then can their intact
+ * blocks be combined. Step 3 is therefore repeated until survey() finds the files as they were
+ * before the last failure. The attempt remembers those files, so that they are not read again.
  */
 #include "master/repair/repair_key.h"
 
@@ -19,10 +23,14 @@
 #include "common/base/buf.h"
 #include "common/base/log.h"
 #include "common/format/objects/record.h"
+#include "master/copies/evidence.h"
 #include "master/copies/place_copies.h"
 #include "master/copies/purge.h"
+#include "master/copies/surplus.h"
 #include "master/index/index.h"
+#include "master/repair/attempts.h"
 #include "master/repair/census/census.h"
+#include "master/repair/circumstances.h"
 #include "master/repair/locked_record.h"
 #include "master/repair/rewrite.h"
 
@@ -30,6 +38,11 @@
  * unlocked only briefly, and its garbage would keep growing. Above MUCH_GARBAGE entries, its lock
  * is therefore polled for about a second. */
 enum { MUCH_GARBAGE = 200, TRIES = 200, PAUSE_MS = 5 };
+
+enum {
+    SURVEY_MS = 5000,
+    SURVEYS_MAX = 8 /* The most surveys while the key is locked once. */
+};
 
 /* The work on one key. The struct moves from the janitor's event loop to the worker's and back, and
  * only one loop uses it at a time. notify_caller() frees it. */
@@ -42,13 +55,20 @@ struct repair {
     struct bad_replicas bad_before;
     bool checked_replicas; /* The replicas were checked, and may have changed. */
     bool no_progress;      /* Checking the replicas did not improve anything. */
-    bool read_corrupt_files;
+    bool is_undecided;     /* The repair has failed, but its next attempt may well succeed. */
+    struct attempts *attempts;
+    struct attempt
+        attempt;    /* The purge or the repair in progress. Its `id` is 0 if there is none. */
+    uint64_t asked; /* The files of the survey in progress. */
+    unsigned surveys;
     enum repair_key_result end;
     void (*done)(void *arg, enum repair_key_result end);
     void *arg;
 };
 
+static void purge(struct repair *repair);
 static void cleared(void *arg);
+static void copy_ended(void *arg, enum status st, size_t copied, uint64_t bytes);
 static void placed(void *arg, enum status st, size_t copied, uint64_t bytes);
 static void committed(void *arg, enum status st);
 
@@ -67,9 +87,9 @@ static void notify_caller(void *arg)
  * janitor's. */
 static void finish(struct repair *repair, enum repair_key_result end)
 {
-    if (end == REPAIR_KEY_LATER && repair->fix_replicas &&
+    if (end == REPAIR_KEY_LATER && repair->fix_replicas && !repair->is_undecided &&
         place_copies_is_hopeless(repair->entry.worker, &repair->entry.rec))
-        end = repair->read_corrupt_files ? REPAIR_KEY_CORRUPT : REPAIR_KEY_UNREPAIRABLE;
+        end = REPAIR_KEY_UNREPAIRABLE;
     locked_record_close(&repair->entry);
     buf_free(&repair->before);
     repair->end = end;
@@ -116,13 +136,13 @@ static void try_lock(void *arg)
         finish(repair, REPAIR_KEY_DONE);
     else if (!record_has_due(&repair->entry.rec, loop_wall_ms()))
         cleared(repair);
-    else if (purge_start(entry->worker, request, &entry->key, &entry->rec, true, cleared, repair))
-        finish(repair, REPAIR_KEY_LATER);
+    else
+        purge(repair);
 }
 
-bool repair_key_start(struct worker *worker, struct loop *home, const struct key *key,
-                      bool fix_replicas, void (*done)(void *arg, enum repair_key_result end),
-                      void *arg)
+bool repair_key_start(struct worker *worker, struct loop *home, struct attempts *attempts,
+                      const struct key *key, bool fix_replicas,
+                      void (*done)(void *arg, enum repair_key_result end), void *arg)
 {
     struct repair *repair = calloc(1, sizeof *repair);
     if (!repair)
@@ -130,48 +150,13 @@ bool repair_key_start(struct worker *worker, struct loop *home, const struct key
     repair->entry.worker = worker;
     repair->entry.key = *key;
     repair->home = home;
+    repair->attempts = attempts;
     repair->fix_replicas = fix_replicas;
     repair->done = done;
     repair->arg = arg;
     repair->message = (struct loop_message){.fn = try_lock, .arg = repair};
     loop_post(worker->loop, &repair->message);
     return true;
-}
-
-/* The key stays suspect, so a later round checks the new replicas and adds any others. */
-static void rewritten(void *arg, bool stored)
-{
-    placed(arg, stored ? ST_OK : ST_UNAVAILABLE, stored, 0);
-}
-
-static void copy_ended(void *arg, enum status st, size_t copied, uint64_t bytes)
-{
-    struct repair *repair = arg;
-    struct locked_record *entry = &repair->entry;
-    repair->read_corrupt_files = st == ST_CORRUPT;
-    if ((st != ST_NOT_FOUND && st != ST_CORRUPT) ||
-        !rewrite_start(entry->worker, request, &entry->key, &entry->rec, rewritten, repair))
-        placed(repair, st, copied, bytes);
-}
-
-static void cleared(void *arg)
-{
-    struct repair *repair = arg;
-    struct worker *worker = repair->entry.worker;
-    struct record *rec = &repair->entry.rec;
-    enum status st = ST_OK;
-    if (repair->fix_replicas && record_bad_bits(rec) && !rec->suspect) {
-        rec->suspect = true;
-        rec->since = rec->since ? rec->since : loop_wall_ms();
-    }
-    repair->checked_replicas =
-        repair->fix_replicas && (rec->state == KEY_LIVE || rec->state == KEY_UNLINKED) &&
-        (rec->suspect ||
-         (rec->under_replicated && place_copies_would_help(worker, &repair->entry.key, rec)));
-    if (repair->checked_replicas)
-        st = place_copies_start(worker, request, &repair->entry.key, rec, copy_ended, repair);
-    if (!repair->checked_replicas || st)
-        placed(repair, st, 0, 0);
 }
 
 /* Returns true if the record differs from the one that was read. Also returns true if out of
@@ -182,6 +167,125 @@ static bool has_changed(const struct repair *repair)
     (void)encode_record(repair, &now);
     return !buf_ok(&now) || now.len != repair->before.len ||
            memcmp(buf_text(&now), buf_text(&repair->before), now.len) != 0;
+}
+
+static bool begin_attempt(struct repair *repair, enum attempt_kind kind, uint64_t circumstances)
+{
+    if (attempts_begin(repair->attempts, &repair->entry.key, kind, circumstances, &repair->attempt))
+        return true;
+    repair->attempt.id = 0;
+    return false;
+}
+
+static void end_attempt(struct repair *repair, enum attempt_result result)
+{
+    if (repair->attempt.id)
+        attempts_end(repair->attempts, &repair->attempt, result, loop_now_ms());
+    repair->attempt.id = 0;
+}
+
+/* The removal rule (surplus.h) holds back files of the current version. Any other file stays only
+ * if a request has failed. */
+static void purged(void *arg)
+{
+    struct repair *repair = arg;
+    const struct record *rec = &repair->entry.rec;
+    bool has_surplus = false;
+    for (size_t i = 0; i < rec->garbage.count; i++)
+        has_surplus |= surplus_applies(rec, rec->garbage.list[i].generation);
+    enum attempt_result failure = has_surplus ? ATTEMPT_BLOCKED : ATTEMPT_ERROR;
+    end_attempt(repair, has_changed(repair) ? ATTEMPT_PROGRESS : failure);
+    cleared(repair);
+}
+
+static void purge(struct repair *repair)
+{
+    struct locked_record *entry = &repair->entry;
+    uint64_t circumstances = circumstances_of_purge(entry);
+    if (circumstances && !begin_attempt(repair, ATTEMPT_PURGE, circumstances))
+        cleared(repair);
+    else if (purge_start(entry->worker, request, &entry->key, &entry->rec, true, purged, repair))
+        finish(repair, REPAIR_KEY_LATER);
+}
+
+/* The key stays suspect, so a later round checks the new replicas and adds any others. */
+static void rewritten(void *arg, bool stored)
+{
+    placed(arg, stored ? ST_OK : ST_UNAVAILABLE, stored, 0);
+}
+
+static void no_source(struct repair *repair, enum status st)
+{
+    struct locked_record *entry = &repair->entry;
+    if (!rewrite_start(entry->worker, request, &entry->key, &entry->rec, rewritten, repair))
+        placed(repair, st, 0, 0);
+}
+
+static void copy(struct repair *repair)
+{
+    struct locked_record *entry = &repair->entry;
+    enum status st =
+        place_copies_start(entry->worker, request, &entry->key, &entry->rec, copy_ended, repair);
+    if (st)
+        placed(repair, st, 0, 0);
+}
+
+static void surveyed(void *arg, const struct fanout_response *responses, size_t count UNUSED)
+{
+    struct repair *repair = arg;
+    uint32_t files = circumstances_of_files(&repair->entry.rec, repair->asked, responses);
+    if (files == repair->attempt.corrupt_files || ++repair->surveys == SURVEYS_MAX) {
+        no_source(repair, ST_CORRUPT);
+        return;
+    }
+    repair->attempt.corrupt_files = files;
+    copy(repair);
+}
+
+/* Asks the volumes which of the key's files they have. */
+static void survey(struct repair *repair)
+{
+    struct locked_record *entry = &repair->entry;
+    repair->asked = evidence_files_on(entry->worker->master->volumes, &entry->rec, volume_readable);
+    enum status st = evidence_ask(entry->worker, request, "HEAD", &entry->key, &entry->rec,
+                                  repair->asked, SURVEY_MS, surveyed, repair);
+    if (st)
+        placed(repair, st, 0, 0);
+}
+
+static void copy_ended(void *arg, enum status st, size_t copied, uint64_t bytes)
+{
+    struct repair *repair = arg;
+    if (st != ST_CORRUPT)
+        repair->attempt.corrupt_files = 0;
+    if (st == ST_CORRUPT)
+        survey(repair);
+    else if (st == ST_NOT_FOUND)
+        no_source(repair, st);
+    else
+        placed(repair, st, copied, bytes);
+}
+
+static void cleared(void *arg)
+{
+    struct repair *repair = arg;
+    struct worker *worker = repair->entry.worker;
+    struct record *rec = &repair->entry.rec;
+    if (repair->fix_replicas && record_bad_bits(rec) && !rec->suspect) {
+        rec->suspect = true;
+        rec->since = rec->since ? rec->since : loop_wall_ms();
+    }
+    repair->checked_replicas =
+        repair->fix_replicas && (rec->state == KEY_LIVE || rec->state == KEY_UNLINKED) &&
+        (rec->suspect ||
+         (rec->under_replicated && place_copies_would_help(worker, &repair->entry.key, rec))) &&
+        begin_attempt(repair, ATTEMPT_REPAIR, circumstances_of_repair(&repair->entry));
+    if (!repair->checked_replicas)
+        placed(repair, ST_OK, 0, 0);
+    else if (repair->attempt.corrupt_files)
+        survey(repair);
+    else
+        copy(repair);
 }
 
 /* Commits the record after all work on it has ended. A record that has nothing left in it becomes
@@ -199,6 +303,10 @@ static void placed(void *arg, enum status st, size_t copied, uint64_t bytes)
     /* A repair makes no progress if volumes are offline or no replica is intact. */
     repair->no_progress =
         repair->checked_replicas && (st || (!copied && (rec->suspect || rec->under_replicated)));
+    bool is_error = st && st != ST_NOT_FOUND && st != ST_CORRUPT;
+    enum attempt_result failure = is_error ? ATTEMPT_ERROR : ATTEMPT_BLOCKED;
+    end_attempt(repair, repair->no_progress ? failure : ATTEMPT_PROGRESS);
+    repair->is_undecided = is_error && repair->attempt.failures < ATTEMPTS_MAX;
     /*
      * If only garbage was removed, the commit is not synced. Should it be lost, the janitor's next
      * round finds that the files are already gone.

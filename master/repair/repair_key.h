@@ -10,6 +10,7 @@
 #include "common/base/attr.h"
 #include "common/format/objects/key.h"
 
+struct attempts;
 struct loop;
 struct worker;
 
@@ -20,22 +21,21 @@ enum repair_key_result {
      * yet. */
     REPAIR_KEY_LATER,
     REPAIR_KEY_UNREPAIRABLE, /* See place_copies_is_hopeless(). */
-    /* The same, after an attempt that has read corrupt files, which can take long. */
-    REPAIR_KEY_CORRUPT,
-    REPAIR_KEY_BUSY /* The key's lock was not available. */
+    REPAIR_KEY_BUSY          /* The key's lock was not available. */
 };
 
 /*
  * Starts work on the key, on `worker`'s event loop. May be called from any thread.
  *
  * Garbage and tombstones are always handled. If `fix_replicas` is set, the key is also repaired if
- * it is under-replicated, or if a replica is known or suspected to be missing or corrupt.
+ * it is under-replicated, or if a replica is known or suspected to be missing or corrupt. Work that
+ * must wait for a change (attempts.h) is skipped.
  *
  * `done` is called once, on the loop `home`. Returns false if out of memory, in which case `done`
  * is not called.
  */
-bool repair_key_start(struct worker *worker, struct loop *home, const struct key *key,
-                      bool fix_replicas, void (*done)(void *arg, enum repair_key_result end),
-                      void *arg) MUST_CHECK;
+bool repair_key_start(struct worker *worker, struct loop *home, struct attempts *attempts,
+                      const struct key *key, bool fix_replicas,
+                      void (*done)(void *arg, enum repair_key_result end), void *arg) MUST_CHECK;
 
 #endif

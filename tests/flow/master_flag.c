@@ -28,6 +28,11 @@ void janitor_wake(struct janitor *janitor UNUSED)
     rings++;
 }
 
+void janitor_retry(struct janitor *janitor UNUSED, const struct key *key UNUSED)
+{
+    ck_assert(fake_lock.held);
+}
+
 void census_invalidate(struct census *census UNUSED)
 {
 }

@@ -26,7 +26,8 @@ static struct {
     char last[KEY_MAX + 1];
 } repairs;
 
-bool repair_key_start(struct worker *worker, struct loop *home, const struct key *key, bool copies,
+bool repair_key_start(struct worker *worker, struct loop *home, struct attempts *attempts UNUSED,
+                      const struct key *key, bool copies,
                       void (*done)(void *arg, enum repair_key_result end), void *arg)
 {
     ck_assert_ptr_eq(worker, &fake_worker);
@@ -212,11 +213,6 @@ void index_commit(struct index *index UNUSED, struct index_change *change)
 bool volumes_take_rollback(struct volumes *volumes UNUSED)
 {
     return false;
-}
-
-uint64_t volumes_reach_stamp(struct volumes *volumes UNUSED)
-{
-    return 0;
 }
 
 uint64_t volumes_loss_count(struct volumes *volumes UNUSED)
@@ -605,29 +601,6 @@ START_TEST(failures_only_delay)
 }
 END_TEST
 
-static void rounds_pass(unsigned seconds)
-{
-    for (unsigned i = 0; i < seconds; i++) {
-        time_passes(1000);
-        round_ends(REPAIR_KEY_LATER);
-    }
-}
-
-START_TEST(a_costly_failure_is_not_repeated_soon)
-{
-    keys_are(1, SUSPECT);
-    time_passes(1000);
-    pool_runs();
-    time_passes(10000);
-    round_ends(REPAIR_KEY_CORRUPT);
-    ck_assert_uint_eq(repairs.repairs, 1);
-    rounds_pass(180);
-    ck_assert_uint_eq(repairs.repairs, 1);
-    rounds_pass(40);
-    ck_assert_uint_gt(repairs.repairs, 1);
-}
-END_TEST
-
 START_TEST(stopping_begins_no_more)
 {
     keys_are(100, GARBAGE);
@@ -667,7 +640,6 @@ int main(void)
                                    {garbage_that_is_not_due_stays, 1},
                                    {a_broken_index_is_tried_again, 1},
                                    {failures_only_delay, 1},
-                                   {a_costly_failure_is_not_repeated_soon, 1},
                                    {stopping_begins_no_more, 2},
                                    {NULL, 0}};
     return play_all("master_janitor", tests, setup, teardown);

@@ -431,6 +431,8 @@ START_TEST(knows_when_it_would_help)
     fake_volumes[2].state = VOLUME_FULL;
     ck_assert(!would_help("v1:1,v2:1"));
     ck_assert(would_help("v1:1,v2:1,v3:1")); /* enough: they need not be called too few */
+    fake_volumes[2].discounted = true;
+    ck_assert(!would_help("v1:1,v2:1,v3:1"));
 }
 END_TEST
 

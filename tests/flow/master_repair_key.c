@@ -1,16 +1,24 @@
 /* What the janitor does for one key, over fakes. */
 #include "master/copies/place_copies.h"
+#include "master/repair/attempts.h"
 #include "master/repair/census/census.h"
 #include "master/repair/repair_key.h"
 #include "master/repair/rewrite.h"
+#include "tests/flow/fake_heads.h"
 #include "tests/flow/fake_index.h"
 #include "tests/flow/fake_keylock.h"
 #include "tests/flow/fake_loop.h"
 #include "tests/flow/fake_master.h"
 #include "tests/flow/fake_no_history.h"
 #include "tests/flow/fake_purge.h"
+#include "tests/flow/fake_volumes.h"
 
 #define VALUE "HASH00000000000000000000000000000001v1:1,v2:1"
+
+uint64_t volumes_loss_count(struct volumes *volumes UNUSED)
+{
+    return 1;
+}
 
 void census_invalidate(struct census *census UNUSED)
 {
@@ -70,6 +78,7 @@ static void spreading_ends(enum status st, uint64_t moved)
 
 /* --- one key --- */
 
+static struct attempts *attempts;
 static bool copies;
 static unsigned ends;
 static enum repair_key_result ended;
@@ -85,6 +94,9 @@ static void has_tended(void *arg, enum repair_key_result end)
 static void setup(void)
 {
     master_is_new();
+    volumes_are(4);
+    attempts_free(attempts);
+    attempts = attempts_new();
     index_holds("", "");
     memset(&burial, 0, sizeof burial);
     memset(&spreading, 0, sizeof spreading);
@@ -104,8 +116,8 @@ static void teardown(void)
 static void tend(void)
 {
     ends = 0;
-    ck_assert(
-        repair_key_start(&fake_worker, fake_worker.loop, &fake_key, copies, has_tended, &ends));
+    ck_assert(repair_key_start(&fake_worker, fake_worker.loop, attempts, &fake_key, copies,
+                               has_tended, &ends));
     ck_assert_uint_eq(ends, 0); /* never before it has returned */
     loop_turns();
 }
@@ -371,13 +383,69 @@ START_TEST(a_key_with_much_garbage_is_waited_for)
 }
 END_TEST
 
+static const struct {
+    const char *work;
+    bool is_purge;
+} futile[] = {{"W1;few;", false}, {"W1;suspect;", false}, {"W1;garbage 0 larder v3:1;", true}};
+
+/* Returns the number of attempts in ten rounds, none of which succeeds. */
+static unsigned count_attempts(bool is_purge)
+{
+    unsigned count = 0;
+    for (int i = 0; i < 10; i++) {
+        tend();
+        count += burial.rec || spreading.rec;
+        if (is_purge && burial.rec)
+            burial_ends();
+        else if (spreading.rec)
+            spreading_ends(ST_OK, 0);
+        ck_ended(REPAIR_KEY_LATER);
+    }
+    return count;
+}
+
+START_TEST(futile_work_waits_for_a_change)
+{
+    index_holds(VALUE, futile[_i].work);
+    ck_assert_uint_eq(count_attempts(futile[_i].is_purge), ATTEMPTS_MAX);
+    fake_volumes[0].state = VOLUME_SLOW;
+    ck_assert_uint_eq(count_attempts(futile[_i].is_purge), 0);
+    fake_volumes[0].state = VOLUME_FULL;
+    ck_assert_uint_eq(count_attempts(futile[_i].is_purge), ATTEMPTS_MAX);
+}
+END_TEST
+
+START_TEST(corrupt_files_are_read_again_only_if_they_have_changed)
+{
+    const struct fanout_response quarantined = {.http = 404, .is_quarantined = true};
+    index_holds(VALUE, "W1;suspect;");
+    tend();
+    spreading_ends(ST_CORRUPT, 0);
+    copies_are(well);
+    spreading_ends(ST_CORRUPT, 0);
+    copies_are(quarantined);
+    spreading_ends(ST_CORRUPT, 0);
+    copies_are(quarantined);
+    ck_ended(REPAIR_KEY_LATER);
+
+    fake_volumes[3].state = VOLUME_DOWN;
+    tend();
+    copies_are(quarantined);
+    ck_ended(REPAIR_KEY_LATER);
+    tend();
+    copies_are(well);
+    spreading_ends(ST_UNAVAILABLE, 0);
+    ck_ended(REPAIR_KEY_LATER);
+}
+END_TEST
+
 static void play_without_memory(unsigned k)
 {
     setup();
     index_holds(VALUE, "W1;few;garbage 0 larder v3:1;");
     memory_arm(k);
-    bool started =
-        repair_key_start(&fake_worker, fake_worker.loop, &fake_key, copies, has_tended, &ends);
+    bool started = repair_key_start(&fake_worker, fake_worker.loop, attempts, &fake_key, copies,
+                                    has_tended, &ends);
     loop_turns();
     if (burial.rec) {
         record_drop_garbage(burial.rec, 0, replica_at("v3:1"));
@@ -420,6 +488,8 @@ int main(void)
                                    {copies_are_filled_up_before_garbage_is_due, 1},
                                    {garbage_is_removed_where_nothing_is_to_be_repaired_now, 2},
                                    {a_key_with_much_garbage_is_waited_for, 2},
+                                   {futile_work_waits_for_a_change, 3},
+                                   {corrupt_files_are_read_again_only_if_they_have_changed, 1},
                                    {memory_may_run_out_anywhere, 1},
                                    {NULL, 0}};
     return play_all("master_repair_key", tests, setup, teardown);

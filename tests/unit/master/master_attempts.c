@@ -1,0 +1,99 @@
+/* Work that keeps failing waits for a change, and the waiting keys take turns as probes. */
+#include <stdio.h>
+
+#include "common/format/objects/key.h"
+#include "master/repair/attempts.h"
+#include "tests/unit/suite.h"
+
+enum { KEYS = 1000, ROUND_MS = 1000, MINUTE = 60 };
+
+static struct attempts *attempts;
+static uint64_t now, circumstances;
+static enum attempt_result results[KEYS];
+static unsigned tries[KEYS];
+
+static struct key key_numbered(unsigned number)
+{
+    struct key key;
+    key.len = (size_t)snprintf(key.bytes, sizeof key.bytes, "/%u", number);
+    return key;
+}
+
+/* Offers the first `keys` in each round, and returns the number of attempts. */
+static unsigned run_rounds(unsigned rounds, unsigned keys)
+{
+    unsigned count = 0;
+    for (; rounds--; now += ROUND_MS) {
+        attempts_begin_round(attempts, now);
+        for (unsigned i = 0; i < keys; i++) {
+            const struct key key = key_numbered(i);
+            struct attempt attempt;
+            if (!attempts_begin(attempts, &key, ATTEMPT_REPAIR, circumstances, &attempt))
+                continue;
+            attempts_end(attempts, &attempt, results[i], now);
+            tries[i]++;
+            count++;
+        }
+        attempts_end_round(attempts);
+    }
+    return count;
+}
+
+static void settle(void)
+{
+    attempts = attempts_new();
+    for (unsigned i = 0; i < KEYS; i++) {
+        results[i] = ATTEMPT_BLOCKED;
+        tries[i] = 0;
+    }
+    results[KEYS - 1] = ATTEMPT_ERROR;
+    ck_assert_uint_eq(run_rounds(ATTEMPTS_MAX, KEYS), (size_t)ATTEMPTS_MAX * KEYS);
+    ck_assert_uint_eq(run_rounds(63, KEYS), 12); /* Six probes for each kind of failure. */
+}
+
+START_TEST(each_kind_of_failure_gets_one_probe_a_minute)
+{
+    settle();
+    ck_assert_uint_eq(run_rounds(3 * MINUTE, KEYS), 6);
+    for (unsigned i = 0; i < KEYS - 1; i++)
+        ck_assert_uint_eq(tries[i], ATTEMPTS_MAX + (i < 9));
+    attempts_free(attempts);
+}
+END_TEST
+
+START_TEST(a_successful_probe_ends_all_waits)
+{
+    settle();
+    results[KEYS - 1] = ATTEMPT_PROGRESS;
+    run_rounds(MINUTE + 1, KEYS);
+    ck_assert_uint_gt(tries[KEYS / 2], ATTEMPTS_MAX);
+    attempts_free(attempts);
+}
+END_TEST
+
+START_TEST(a_change_ends_the_wait)
+{
+    static const unsigned expected[] = {0, 1, KEYS, KEYS, KEYS - 10};
+    const struct key key = key_numbered(7);
+    settle();
+    if (_i == 1)
+        attempts_retry(attempts, &key);
+    else if (_i == 2)
+        circumstances++;
+    else if (_i == 3)
+        attempts_clear(attempts);
+    else if (_i == 4)
+        run_rounds(1, 10); /* The other keys have left the queue. */
+    ck_assert_uint_eq(run_rounds(1, KEYS), expected[_i]);
+    attempts_free(attempts);
+}
+END_TEST
+
+int main(void)
+{
+    const TTest *const tests[] = {each_kind_of_failure_gets_one_probe_a_minute,
+                                  a_successful_probe_ends_all_waits, NULL};
+    Suite *suite = suite_create("master_attempts");
+    tcase_add_loop_test(suite_case(suite, "attempts", tests), a_change_ends_the_wait, 0, 5);
+    return suite_run(suite);
+}
