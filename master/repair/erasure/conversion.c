@@ -101,6 +101,11 @@ void conversion_report(const struct master *master, struct conversion_report *re
     (void)pthread_mutex_lock(&master->conversion->lock);
     *report = master->conversion->report;
     (void)pthread_mutex_unlock(&master->conversion->lock);
+    /* The object that waited may be gone long before the next pass notices that. */
+    struct census_report census;
+    census_get_report(master->census, &census);
+    if (census.complete && !census.count.awaiting && !census.internal.awaiting)
+        report->waiting[0] = 0;
     if (master->config->converts && !conversion_is_possible(master, why))
         (void)snprintf(report->waiting, sizeof report->waiting, "%s", why);
 }

@@ -44,6 +44,8 @@ bool conversion_wants_view(const struct config *config, const char *key, size_t 
 bool conversion_wants_record(const struct config *config, const struct key *key,
                              const struct record *rec, const struct meta *meta)
 {
+    if (record_is_acknowledged_loss(rec))
+        return false;
     struct record_view view = {
         .state = rec->state, .naming = rec->naming, .location_count = rec->location_count};
     for (size_t i = 0; i < rec->location_count; i++)
