@@ -27,6 +27,7 @@
 #include "common/base/hashes/block_digest.h"
 #include "common/base/hashes/md5.h"
 #include "common/base/log.h"
+#include "common/base/log_repeat.h"
 #include "common/base/table.h"
 #include "common/format/objects/record.h"
 #include "common/http/client/http_client.h"
@@ -280,9 +281,12 @@ static void report_failure(const struct reader *reader, int http, enum status st
     unsigned shard = shards_other(master->shards, key);
     if (!shard && stored_may_be_outdated(master, spec->object))
         return;
-    log_event(LOG_WARN, "read", "request=%s place=%s http=%d received=%" PRIu64 " error=\"%s\"",
-              spec->request_id, reader->file.location, http, reader->received,
-              st && st != ST_CLOSED ? status_text(st) : "the volume did not return the object");
+    char failure[VOLUME_NAME_MAX + 48];
+    (void)snprintf(failure, sizeof failure, "%s %d %d", reader->file.location, http, (int)st);
+    if (!log_is_repeat(key->bytes, failure))
+        log_event(LOG_WARN, "read", "request=%s place=%s http=%d received=%" PRIu64 " error=\"%s\"",
+                  spec->request_id, reader->file.location, http, reader->received,
+                  st && st != ST_CLOSED ? status_text(st) : "the volume did not return the object");
     bool is_suspect =
         (http && http < 500) || (http == 503 && label_is_fragment(reader->file.label));
     if (st == ST_UNAVAILABLE)

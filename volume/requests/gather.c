@@ -11,6 +11,7 @@
 
 #include "common/access/secret.h"
 #include "common/base/log.h"
+#include "common/base/log_repeat.h"
 #include "common/format/erasure/gather_plan.h"
 #include "common/format/network/url.h"
 #include "common/gather/gatherer.h"
@@ -80,8 +81,9 @@ static void record_failure(const struct gather *gather, enum status st, struct b
 {
     atomic_fetch_add(&gather->flow.service->counters.gathers_failed, 1);
     gatherer_explain(gather->gatherer, st, why);
-    log_event(LOG_WARN, "gather", "request=%s path=\"%s\" error=\"%s\"",
-              http_request_id(gather->flow.req), gather->flow.path->text, buf_text(why));
+    if (!log_is_repeat(gather->flow.path->text, buf_text(why)))
+        log_event(LOG_WARN, "gather", "request=%s path=\"%s\" error=\"%s\"",
+                  http_request_id(gather->flow.req), gather->flow.path->text, buf_text(why));
 }
 
 static void fail(struct gather *gather, enum status st)

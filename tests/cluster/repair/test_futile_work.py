@@ -3,6 +3,7 @@ import contextlib
 import os
 import pathlib
 import re
+import time
 import unittest
 
 from coding import CodedTest, content, files_of
@@ -128,6 +129,20 @@ class CorruptObjects(FutileTest):
         self.assertEqual(done.returncode, 0, done)
         poll("the object is repaired", 60 * SLOW, lambda: len(files_of(c, "/lost")) >= 3)
         self.reads(c, "/lost", value)
+
+    def test_skipping_lost_blocks_does_not_flood_the_log(self):
+        def failures():
+            return sum(len(re.findall(" warn (?:read|gather) ", server.log_text())) for server in c.servers())
+        c = self.begin(volumes=2)
+        self.expect(c.put("/lost", content("lost", 2 * MIB)), 201)
+        for file in files_of(c, "/lost"):
+            for offset in range(0, MIB, 32 * 1024):
+                flip_in_file(file.path, offset)
+        began = time.monotonic()
+        done = c.larder("get", "--salvage", "/lost", c.path("rest"))
+        self.assertEqual(done.stdout.decode(), f"unreadable: bytes 0-{MIB - 1}\n")
+        # Each thread may repeat a line after ten seconds.
+        self.assertLess(failures(), 40 * (1 + (time.monotonic() - began) // 10))
 
 
 if __name__ == "__main__":

@@ -1,0 +1,13 @@
+/* Keeps a failure that a client provokes again and again from flooding the log. */
+#ifndef LARDER_COMMON_LOG_REPEAT_H
+#define LARDER_COMMON_LOG_REPEAT_H
+
+#include <stdbool.h>
+
+#include "common/base/attr.h"
+
+/* Returns true if this thread has logged the same `failure` for the same `subject` within the last
+ * ten seconds. Otherwise, it assumes that the caller does so now. It remembers only a few lines. */
+bool log_is_repeat(const char *subject, const char *failure) MUST_CHECK;
+
+#endif
