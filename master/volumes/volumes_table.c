@@ -27,7 +27,7 @@
 enum {
     SETTLED_MS = 3000,
     CLAIMS_MS = 10 * 1000,
-    AWAITED_MS = 60 * 1000 /* The janitor repeats a failed repair several times within this time. */
+    AWAITED_MS = 60 * 1000 /* The janitor offers a waiting repair several times in this time. */
 };
 
 struct volumes *volumes_new(unsigned subvolumes, uint64_t down_after_ms)
