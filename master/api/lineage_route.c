@@ -4,7 +4,9 @@
  * shard, with the members of struct lineage (master/index/lineage.h):
  *
  *     {"lineage":[{"shard":N,"store":ID,"index":ID,"reconciled":MS,"epoch":ID,"sequence":N,
- *                  "restored":BOOLEAN,"reached":N},...]}
+ *                  "created":MS,"restored":BOOLEAN,"reached":N},...]}
+ *
+ * "created" is when the index was created or rebuilt. Releases up to 1.4.0 leave it out.
  *
  * "reached" is the last sequence number of the earlier epoch that the query names. It is absent if
  * the index never had that epoch. "restored" is true while the index awaits reconciliation.
@@ -105,6 +107,7 @@ static void index_was_read(void *arg)
         json_put_uint(&item, "reconciled", reading->lineage.reconciled_ms);
         json_put_text(&item, "epoch", reading->lineage.epoch);
         json_put_uint(&item, "sequence", reading->lineage.sequence);
+        json_put_uint(&item, "created", index_created_ms(reading->master->index));
         json_put_bool(&item, "restored", reading->is_restored);
         if (reading->had_epoch)
             json_put_uint(&item, "reached", reading->reached);

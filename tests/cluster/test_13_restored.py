@@ -241,18 +241,15 @@ class WholeTest(BackupTest):
         self.lose_index(c)
         self.start_restored(c, path)
         done = self.run_tool(c, 1, "verify", "--repair")
-        for key in (b"/d/1", b"/d/new", b"/d/3", b"/d/gone"):
+        for key in (b"/d/1", b"/d/new", b"/d/3"):
             self.assertIn(key + b": its last replicas are corrupt", done.stderr)
-        self.assertEqual(done.stderr.count(b"corrupt"), 4, done.stderr)
+        self.assertEqual(done.stderr.count(b"corrupt"), 3, done.stderr)
         self.assertFalse(c.admin("/admin/status")["restored"])
-        self.assertEqual(c.list()["keys"], ["/d/0", "/d/1", "/d/3", "/d/gone"])
-        # One that was deleted looks the same: it is not read, and can be deleted once more.
-        self.assertIn(c.get("/d/gone").status, (404, 503))
-        self.expect(self.soon(lambda: c.delete("/d/gone"), 204), 204)
-        self.assertEqual(c.list()["keys"], ["/d/0", "/d/1", "/d/3"])
+        self.assertEqual(c.list()["keys"], ["/d/0", "/d/1", "/d/3", "/d/new"])
+        self.expect(c.get("/d/gone"), 404)
+        self.assertEqual(self.run_tool(c, 0, "lost").stdout.split()[1::2], [b"/d/1", b"/d/3", b"/d/new"])
         self.expect(c.get("/d/0"), 200)
         # Neither are they by a rebuild, which knows of no index.
-        c.wait_idle()
         c.master.stop()
         shutil.rmtree(c.path("index"))
         done = self.run_tool(c, 1, "rebuild", "--db", c.path("index"), "--volumes",

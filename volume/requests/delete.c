@@ -1,7 +1,7 @@
 /*
  * Handles DELETE and UNLINK. DELETE removes an object. UNLINK only marks it as unlinked, so that a
  * rebuilt index can restore that state. Both are durable before they return 204. They return 404 if
- * there is no such object.
+ * there is no such object. Both also leave a mark if the object is in the quarantine.
  *
  * The Larder-Tombstone header changes what DELETE does:
  *
@@ -20,6 +20,7 @@
 #include "volume/objects/early_join.h"
 #include "volume/objects/tombstone.h"
 #include "volume/requests/flow.h"
+#include "volume/scrub/quarantine.h"
 #include "volume/service.h"
 
 struct delete_request {
@@ -41,10 +42,17 @@ static void delete_finish(void *arg)
     flow_free(&del->flow);
 }
 
+/* Completes a deletion that had the result `st`, and returns its final result. */
+static enum status tell_quarantine(const struct store_op *op, enum status st)
+{
+    enum status noted = st && st != ST_NOT_FOUND ? ST_OK : quarantine_note_delete(op);
+    return noted ? noted : st;
+}
+
 static void delete_object(void *arg)
 {
     struct delete_request *del = arg;
-    del->flow.result = store_delete(&del->flow.op);
+    del->flow.result = tell_quarantine(&del->flow.op, store_delete(&del->flow.op));
 }
 
 /* Yields at once, because an unlink may have to wait for the disk. */
@@ -58,7 +66,7 @@ static void delete_objects(void *const *requests, unsigned count, struct disk_qu
         ops[i] = &((struct delete_request *)requests[i])->flow.op;
     store_delete_many(ops, results, count);
     for (unsigned i = 0; i < count; i++)
-        ((struct delete_request *)requests[i])->flow.result = results[i];
+        ((struct delete_request *)requests[i])->flow.result = tell_quarantine(ops[i], results[i]);
 }
 
 /* Writes the tombstone and then removes the file. In this order, a crash between the two steps
@@ -73,7 +81,7 @@ static void delete_with_tombstone(void *arg)
     if (st == ST_NOT_FOUND)
         st = ST_IO;
     if (!st)
-        st = store_delete(&del->flow.op);
+        st = tell_quarantine(&del->flow.op, store_delete(&del->flow.op));
     del->flow.result = st == ST_NOT_FOUND ? ST_OK : st;
 }
 
@@ -121,6 +129,9 @@ static void unlink_object(void *arg)
 {
     struct delete_request *del = arg;
     del->flow.result = store_unlink(&del->flow.op);
+    /* The response stays 404, because the master must not take that file for a replica. */
+    if (del->flow.result == ST_NOT_FOUND)
+        (void)!quarantine_unlink(&del->flow.op);
 }
 
 void unlink_start(struct service *service, struct http_request *req, struct path *path)

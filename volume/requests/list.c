@@ -130,7 +130,7 @@ static void list_fill(void *arg)
         break;
     case LIST_QUARANTINE:
         if (!list->quarantine)
-            st = quarantine_walk_begin(&list->quarantine, op);
+            st = quarantine_walk_begin(&list->quarantine, op, listing_describe);
         if (!st)
             st = quarantine_walk_next(list->quarantine, &list->piece, &list->more);
         break;

@@ -393,10 +393,10 @@ static void begin_below(struct listing *l, const char *name, struct buf *out)
 
 /* A listing with headers has `time` in milliseconds instead of nginx's `mtime`, and only for files.
  * Parsing the listings is a large part of a rebuild, so they leave out what it does not need. */
-static void add_time(const struct listing *l, const struct stat *info, struct buf *out)
+static void add_time(bool with_headers, const struct stat *info, struct buf *out)
 {
     const struct timespec *time = &info->st_mtim;
-    if (!l->with_headers) {
+    if (!with_headers) {
         char date[DATE_SIZE];
         date_format(time->tv_sec, date);
         buf_addf(out, ", \"mtime\":\"%s\"", date);
@@ -418,7 +418,7 @@ static void add_details(struct listing *l, struct level *level, const char *name
     buf_adds(out, level->has_output ? ",\r\n{ \"name\":" : "{ \"name\":");
     json_add_string(out, name, strlen(name));
     buf_addf(out, ", \"type\":\"%s\"", kinds[kind]);
-    add_time(l, &details->info, out);
+    add_time(l->with_headers, &details->info, out);
     if (kind == KIND_FILE)
         buf_addf(out, ", \"size\":%" PRIu64, (uint64_t)details->info.st_size);
     if (kind == KIND_FILE && l->form != LISTING_PLAIN)
@@ -427,6 +427,17 @@ static void add_details(struct listing *l, struct level *level, const char *name
         add_headers(details, l->headers, out);
     level->has_output = true;
     l->entries++;
+}
+
+void listing_describe(struct store_object *object, struct buf *out)
+{
+    struct details details = {.attributes = object->attributes};
+    if (fstat(object->fd, &details.info))
+        return;
+    add_time(true, &details.info, out);
+    buf_addf(out, ", \"size\":%" PRIu64, object->size);
+    add_meta(&details, out);
+    add_headers(&details, object->headers, out);
 }
 
 /* A fragment may have been copied in by hand. The listing from which a master learns of it

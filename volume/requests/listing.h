@@ -40,6 +40,10 @@ void listing_use_inode_order(struct listing *listing);
  * error, the listing can only be freed. */
 enum status listing_next(struct listing *listing, struct buf *out, bool *more) MUST_CHECK;
 
+/* Appends the members that a listing with headers has for an open file, from its time onwards.
+ * Changes object->headers. */
+void listing_describe(struct store_object *object, struct buf *out);
+
 /* Accepts NULL. */
 void listing_free(struct listing *listing);
 

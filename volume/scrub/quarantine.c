@@ -30,6 +30,7 @@
 #include "volume/disk/owner.h"
 #include "volume/disk/parents.h"
 #include "volume/disk/subvolume.h"
+#include "volume/disk/subvolumes.h"
 #include "volume/objects/checksum_file.h"
 #include "volume/objects/checksums.h"
 #include "volume/scrub/examine.h"
@@ -39,6 +40,8 @@
 #define REPORTED   ".reason"
 #define LATEST     ".latest"
 #define CHECKSUMS  ".checksums"
+#define NEEDED     ".needed"
+#define DELETED    ".deleted"
 
 enum {
     PIECE_BYTES = 64 * 1024,
@@ -79,7 +82,7 @@ static void unreported_path(const char *id, char path[FILE_PATH])
     (void)snprintf(path, FILE_PATH, DIRECTORY "/%s" UNREPORTED, id);
 }
 
-/* Builds the path of .HASH.latest or .HASH.checksums, relative to the disk's root. */
+/* Builds the path of a file such as .HASH.latest, relative to the disk's root. */
 static void hashed_path(const struct store_op *op, const char *suffix, char path[FILE_PATH])
 {
     char hash[CHECKSUM_NAME];
@@ -100,6 +103,19 @@ static void write_latest(const struct store_op *op, int quarantine, const char *
             LOG_WARN, "quarantine",
             "subvolume=%u path=\"%s\" error=\"the file's intact blocks cannot be used, because "
             "%s cannot be written: %s\" advice=\"check the disk\"",
+            op->subvolume, op->file, path, status_text(st));
+}
+
+/* Writes .HASH.needed. After a failure, a rebuild reports the file as uncertain. */
+static void write_needed(const struct store_op *op, int quarantine, const char *name)
+{
+    char path[FILE_PATH];
+    hashed_path(op, NEEDED, path);
+    enum status st = durable_write(quarantine, parents_name(path), name, strlen(name));
+    if (st)
+        log_event(
+            LOG_WARN, "quarantine",
+            "subvolume=%u path=\"%s\" error=\"cannot write %s: %s\" advice=\"check the disk\"",
             op->subvolume, op->file, path, status_text(st));
 }
 
@@ -143,6 +159,9 @@ static enum status move_object(const struct store_op *op, struct subvolume *sub,
     if (!failed && !replaced)
         failed = disk->rename(from, file, to, name);
     int err = errno;
+    /* A DELETE that no longer finds the file must see the new count. */
+    if (!failed && !replaced)
+        subvolume_add_quarantined(sub);
     owners_end_change(sub);
     if (replaced || (failed && err == ENOENT))
         return ST_NOT_FOUND;
@@ -168,6 +187,7 @@ static enum status move_with_note(const struct store_op *op, struct subvolume *s
         return st;
     bool moved = false;
     write_latest(op, to.fd, name);
+    write_needed(op, to.fd, name);
     st = parents_open(&from, sub, root, op->file, false, op->request);
     if (!st) {
         st = move_object(op, sub, from.fd, to.fd, name, examine);
@@ -176,7 +196,6 @@ static enum status move_with_note(const struct store_op *op, struct subvolume *s
         st = st ? st : closed;
     }
     if (moved) {
-        subvolume_add_quarantined(sub);
         hashed_path(op, CHECKSUMS, checksums);
         checksum_file_move(op, root, checksums);
     } else if (subvolume_disk(sub)->unlink(to.fd, parents_name(note))) {
@@ -272,6 +291,79 @@ int quarantine_open_checksums(const struct store_op *op, const char *md5, uint64
     int fd = checksum_file_open_moved(root, path, md5, size);
     (void)subvolume_disk(sub)->close(root);
     return fd;
+}
+
+/* --- Deletions --- */
+
+/* Opens the disk's root like store_enter(), unless the quarantine is empty, which costs no I/O. */
+static int enter_if_used(const struct store_op *op, struct subvolume **sub, enum status *st)
+{
+    struct subvolume_report report = {0};
+    *st = ST_NOT_FOUND;
+    *sub = subvolumes_get(op->disks, op->subvolume);
+    if (*sub)
+        subvolume_report(*sub, &report);
+    return report.quarantined ? store_enter(op, SUBVOLUME_DELETE, sub, st) : -1;
+}
+
+/* Renames .HASH.needed, which needs no free space. A file from an earlier release lacks it, so
+ * .HASH.deleted is written instead. If that fails, the file merely stays uncertain. */
+static enum status mark_deleted(const struct store_op *op, struct subvolume *sub, int root,
+                                int quarantine)
+{
+    char needed[FILE_PATH], deleted[FILE_PATH], latest[FILE_PATH];
+    hashed_path(op, NEEDED, needed);
+    hashed_path(op, DELETED, deleted);
+    enum status st = store_begin_change(op, root);
+    if (st)
+        return st;
+    int failed = subvolume_disk(sub)->rename(quarantine, parents_name(needed), quarantine,
+                                             parents_name(deleted));
+    int err = errno;
+    if (failed && err == ENOENT && find_latest(op, root, latest))
+        (void)!durable_write(quarantine, parents_name(deleted), parents_name(latest),
+                             strlen(parents_name(latest)));
+    owners_end_change(sub);
+    return failed && err != ENOENT ? subvolume_error(sub, op->request, "rename", needed, err)
+                                   : ST_OK;
+}
+
+enum status quarantine_note_delete(const struct store_op *op)
+{
+    char path[FILE_PATH];
+    struct subvolume *sub;
+    struct parents p;
+    enum status st;
+    int root = enter_if_used(op, &sub, &st);
+    if (root < 0)
+        return st == ST_NOT_FOUND ? ST_OK : st;
+    bool is_listed = find_latest(op, root, path);
+    hashed_path(op, NEEDED, path);
+    st = is_listed || faccessat(root, path, F_OK, 0) == 0
+             ? parents_open(&p, sub, root, path, false, op->request)
+             : ST_NOT_FOUND;
+    if (!st) {
+        st = mark_deleted(op, sub, root, p.fd);
+        enum status closed = parents_close(&p, !st);
+        st = st ? st : closed;
+    }
+    (void)subvolume_disk(sub)->close(root);
+    return st == ST_NOT_FOUND ? ST_OK : st;
+}
+
+enum status quarantine_unlink(const struct store_op *op)
+{
+    char path[FILE_PATH];
+    struct subvolume *sub;
+    enum status st;
+    int root = enter_if_used(op, &sub, &st);
+    if (root < 0)
+        return st;
+    bool exists = find_latest(op, root, path);
+    (void)subvolume_disk(sub)->close(root);
+    struct store_op moved = *op;
+    moved.file = path;
+    return exists ? store_unlink(&moved) : ST_NOT_FOUND;
 }
 
 /* --- Reporting and scanning --- */
@@ -426,15 +518,51 @@ struct quarantine_walk {
     /* The text before the next entry. The list is sent in pieces, so the JSON writer cannot tell
      * from the buffer whether an entry needs a comma. */
     const char *prefix;
+    quarantine_describer *describe;
+    struct store_object object; /* The current file. */
 };
 
-enum status quarantine_walk_begin(struct quarantine_walk **walk, const struct store_op *op)
+/* Compares a quarantined file's name with that in a .HASH file. A missing one is less than any. */
+static int compare_name(const struct store_op *op, DIR *dir, const char *suffix, const char *name)
+{
+    char path[FILE_PATH];
+    SCOPED_BUF named = BUF_INIT;
+    hashed_path(op, suffix, path);
+    return durable_read(dirfd(dir), parents_name(path), &named) ? 1
+                                                                : strcmp(name, buf_text(&named));
+}
+
+/* Adds what is known about the file of a note. A file that cannot be read gets only its state. */
+static void add_details(struct quarantine_walk *walk, const char *note, const char *path,
+                        struct buf *out)
+{
+    char name[FILE_NAME];
+    struct store_op op = *walk->op;
+    op.file = path;
+    object_name(note, note_id(note), path, name);
+    int order = compare_name(&op, walk->dir, NEEDED, name);
+    if (order == 0)
+        json_put_bool(out, "needed", true);
+    else if (order < 0 || compare_name(&op, walk->dir, DELETED, name) <= 0)
+        json_put_bool(out, "obsolete", true);
+    int fd =
+        openat(dirfd(walk->dir), name, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_NOCTTY | O_CLOEXEC);
+    if (fd < 0)
+        return;
+    if (!store_describe(walk->sub, fd, &op, &walk->object))
+        walk->describe(&walk->object, out);
+    (void)close(fd);
+}
+
+enum status quarantine_walk_begin(struct quarantine_walk **walk, const struct store_op *op,
+                                  quarantine_describer *describe)
 {
     enum status st = ST_NO_MEMORY;
     struct quarantine_walk *w = calloc(1, sizeof *w);
     if (!w)
         return st;
     w->op = op;
+    w->describe = describe;
     w->prefix = "{\"quarantine\":[\n";
     w->dir = open_quarantine(op, &w->sub, &st);
     if (st)
@@ -459,6 +587,7 @@ enum status quarantine_walk_next(struct quarantine_walk *walk, struct buf *out, 
         json_begin(out);
         json_put_bytes(out, "path", path.data, path.len);
         json_put_uint(out, "found", found_ms);
+        add_details(walk, entry->d_name, buf_text(&path), out);
         json_close_object(out);
         walk->prefix = ",\n";
     }

@@ -22,6 +22,14 @@
  *   .HASH.checksums  the block checksums, if the file had any
  *   .HASH.latest     the name of the file that was last moved here from that path
  *
+ * A quarantined file stays after its object has been deleted, replaced or moved. A rebuild of the
+ * index must be able to tell, so one more file records whether the store still counts on it:
+ *
+ *   .HASH.needed     the name of the last file, if no DELETE of its path has arrived since the move
+ *   .HASH.deleted    the same, after such a DELETE
+ *
+ * All earlier files from that path are obsolete in both cases. Releases up to 1.4.0 wrote neither.
+ *
  * All functions block.
  */
 #ifndef LARDER_VOLUME_QUARANTINE_H
@@ -58,6 +66,12 @@ bool quarantine_can_salvage(const struct store_op *op) MUST_CHECK;
 /* Works like checksum_file_open(), for the checksums of that file. */
 int quarantine_open_checksums(const struct store_op *op, const char *md5, uint64_t size) MUST_CHECK;
 
+/* Records durably that the operation's path has been deleted, if a file from it is in the
+ * quarantine. Call this after the deletion. See store_begin_change() for errors. */
+enum status quarantine_note_delete(const struct store_op *op) MUST_CHECK;
+/* Works like store_unlink(), for the file that was last quarantined from the operation's path. */
+enum status quarantine_unlink(const struct store_op *op) MUST_CHECK;
+
 /* Records durably that a master has received the report, by renaming ID.untold to ID.reason.
  * Returns ST_NOT_FOUND if the note has been removed. */
 enum status quarantine_mark_reported(const struct store_op *op, const char *id) MUST_CHECK;
@@ -76,10 +90,13 @@ void quarantine_complete(const struct store_op *op);
  * must not run at the same time as quarantine_add(). */
 void quarantine_recount(const struct store_op *op);
 
+/* Appends the members that describe an open file to its JSON object. */
+typedef void quarantine_describer(struct store_object *object, struct buf *out);
+
 /* Starts a walk over the quarantine of a disk. `op` must outlive the walk. After an error there is
  * nothing to free. */
-enum status quarantine_walk_begin(struct quarantine_walk **walk,
-                                  const struct store_op *op) MUST_CHECK;
+enum status quarantine_walk_begin(struct quarantine_walk **walk, const struct store_op *op,
+                                  quarantine_describer *describe) MUST_CHECK;
 /* Appends about 64 KiB of the JSON response to /admin/quarantine, and sets *more to false after the
  * last piece. After an error, the walk can only be freed. */
 enum status quarantine_walk_next(struct quarantine_walk *walk, struct buf *out,

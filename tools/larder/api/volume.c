@@ -282,6 +282,12 @@ bool listing_item(const struct listing *listing, size_t i, struct listing_item *
     return true;
 }
 
+void listing_item_of_quarantine(const struct json *entry, struct listing_item *item)
+{
+    *item = (struct listing_item){.size = json_unsigned(entry, "size")};
+    parse_attributes(entry, item);
+}
+
 /* --- Admin requests --- */
 
 /* Sends a request for /admin/PATH, with an optional extra `header`. Sets *json to NULL unless the

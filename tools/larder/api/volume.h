@@ -77,6 +77,9 @@ size_t listing_count(const struct listing *listing);
  * invalid. */
 bool listing_item(const struct listing *listing, size_t i, struct listing_item *item) MUST_CHECK;
 
+/* Reads the size, times and attributes of a file from its entry in the list of a quarantine. */
+void listing_item_of_quarantine(const struct json *entry, struct listing_item *item);
+
 /* --- Admin requests --- */
 
 /*

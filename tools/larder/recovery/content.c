@@ -8,6 +8,8 @@
 
 bool content_is_intact(const struct scan_file *file)
 {
+    if (file->is_needed) /* It stands in for the intact file. */
+        return true;
     if (naming_is_marker(file->naming) || file->is_empty_object)
         return file->size == 0;
     return file->has_expected ? file->expected == file->size : file->size > 0;

@@ -128,7 +128,8 @@ static void add_vote(void *arg, const struct scan_file *file)
         return;
     const struct meta meta = {size, file->modified, file->headers ? file->headers : ""};
     bool has_attributes = file->md5[0] || file->has_expected || meta.headers[0];
-    if (file->has_expected ? file->expected != file->size : !file->size && !metadata->is_empty)
+    if (file->has_expected ? file->expected != file->size
+                           : !file->size && !metadata->is_empty && !file->is_needed)
         return;
     metadata->evidence.unlisted |= file->unreadable || (has_attributes && !file->headers);
     metadata->evidence.on_larder |= inventory_volume(metadata->inventory, file->volume)->is_larder;

@@ -575,6 +575,76 @@ static void set_absent(const struct resolver *resolver, struct record *record)
     record->state = record->has_tombstone ? KEY_DELETED : KEY_ABSENT;
 }
 
+/* --- Quarantined files --- */
+
+/* Returns whether one of the files has the path that a quarantined file had. */
+static bool is_path_in_use(const struct scan_list *files, const struct scan_file *quarantined)
+{
+    for (size_t i = 0; i < files->count; i++)
+        if (files->items[i].generation == quarantined->generation &&
+            object_file_equal(scan_object_file(&files->items[i]), scan_object_file(quarantined)))
+            return true;
+    return false;
+}
+
+/* Returns whether the store has another file in place of a quarantined one: a file of its version,
+ * or of a later write. A key can start again at generation 0, so the times count too. */
+static bool is_replaced(const struct scan_list *files, const struct scan_file *quarantined)
+{
+    for (size_t i = 0; i < files->count; i++) {
+        const struct scan_file *file = &files->items[i];
+        if (file->is_needed || !(content_is_intact(file) || label_is_fragment(file->label)))
+            continue;
+        if (file->generation >= quarantined->generation ||
+            (file->md5[0] && file->modified > quarantined->generation &&
+             file->modified > quarantined->modified))
+            return true;
+    }
+    return false;
+}
+
+/* Lets the quarantined files that are still needed stand in for their versions. */
+static enum status add_stand_ins(struct scan_group *group)
+{
+    enum status st = ST_OK;
+    for (size_t i = 0; i < group->quarantined.count && !st; i++) {
+        const struct scan_file *file = &group->quarantined.items[i];
+        if (file->is_needed && !is_replaced(&group->files, file) &&
+            !is_path_in_use(&group->files, file))
+            st = scan_list_add(&group->files, file);
+    }
+    return st;
+}
+
+/* Marks all files of a version that was made from stand-ins as missing. */
+static void remember_loss(struct resolution *resolution)
+{
+    struct record *record = &resolution->record;
+    record->bad = (struct bad_replicas){0};
+    for (size_t i = 0; i < record->location_count; i++)
+        record->bad.missing |= UINT64_C(1) << i;
+    record->suspect = true;
+    record->md5_pending = 0;
+    resolution->quarantined = resolution->is_remembered = true;
+    resolution->lacks_fragments = false;
+}
+
+/* Adds the quarantined files that were deleted or replaced to the garbage. Their volumes would
+ * otherwise never get a DELETE, and a later rebuild would take the files for a lost object. */
+static enum status retire_quarantined(const struct scan_group *group, struct record *record)
+{
+    enum status st = ST_OK;
+    for (size_t i = 0; i < group->quarantined.count && !st; i++) {
+        const struct scan_file *file = &group->quarantined.items[i];
+        bool is_listed = file->generation == record->generation &&
+                         record_has_file(record, scan_object_file(file));
+        if (!is_listed && !is_path_in_use(&group->files, file) &&
+            (is_deleted(group, file->generation) || is_replaced(&group->files, file)))
+            st = record_add_garbage(record, file->generation, file->naming, scan_object_file(file));
+    }
+    return st;
+}
+
 /* Returns whether the key's newest version is in quarantine and is not known to have been deleted.
  * Quarantined files stay on disk even after their key is overwritten or deleted. They are therefore
  * ignored if a newer version exists or a tombstone covers them. */
@@ -587,7 +657,8 @@ static bool is_quarantined(const struct scan_group *group, const struct record *
         (known && known->has_tombstone && known->tombstone >= generation))
         return false;
     if (info_is_visible(record))
-        return generation > record->generation;
+        return generation > record->generation &&
+               !is_replaced(&group->files, &group->quarantined.items[count - 1]);
     return !info_is_visible(known) || generation >= known->generation;
 }
 
@@ -965,6 +1036,8 @@ enum status resolve(struct resolver *resolver, struct scan_group *group, const s
         st = apply_tombstones(resolver, &group->tombstones, record);
     if (!st)
         st = resolve_forms_drop_unsealed(&group->files, known, may_be_elsewhere(resolver), record);
+    if (!st)
+        st = add_stand_ins(group);
     if (st)
         return st;
     resolver->recreated = was_recreated(resolver, group);
@@ -985,9 +1058,13 @@ enum status resolve(struct resolver *resolver, struct scan_group *group, const s
     }
     if (!st)
         st = add_excluded_garbage(resolver, &group->key, record);
+    if (!st)
+        st = retire_quarantined(group, record);
     if (!st && !chosen)
         set_absent(resolver, record);
     resolution->quarantined = is_quarantined(group, known, record);
+    if (chosen && chosen->is_needed)
+        remember_loss(resolution);
     if (!st && (key_is_sidecar(&group->key) || key_is_settings(&group->key))) {
         resolution->quarantined = quarantine_has_newest(group, resolution, chosen);
         if (resolution->quarantined || has_vanished(resolver, group, record))

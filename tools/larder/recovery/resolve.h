@@ -30,6 +30,11 @@
  * If no version has an intact replica, the record keeps the newest version with its corrupt
  * replicas, so that nothing recoverable is removed.
  *
+ * A version that is only in quarantine takes part like an intact one, if its files are known to be
+ * needed (struct scan_file). If it wins, the record lists them as missing, so the object is lost
+ * and can be salvaged. Other quarantined files show no version; uncertain.h reports them. Those
+ * that the record has no use for become garbage, so that their volumes mark them as obsolete.
+ *
  * A sidecar or a bucket's settings must not silently disappear, because they protect other objects.
  * If their newest version is in quarantine, the record lists its replicas as missing. The master
  * then refuses what they might have forbidden.
@@ -118,9 +123,10 @@ struct resolution {
     bool none_intact;     /* Whether even the chosen version has no intact replica. */
     bool lacks_fragments; /* Whether the version has fragments, but no readable form was found. */
     unsigned unproven;    /* The number of its fragments that have lost their attributes. */
-    /* Whether the key's newest version is in quarantine. The key may have been deleted since, but
-     * there is no evidence of that. */
+    /* Whether the key's newest version is in quarantine. Unless `is_remembered` is set, the key may
+     * have been deleted since, but there is no evidence of that. */
     bool quarantined;
+    bool is_remembered; /* Whether the record was made from the quarantined files. */
     /* Whether the key is a sidecar or a bucket's settings, and the record describes a version of
      * which no replica is left. */
     bool lost;
@@ -135,7 +141,7 @@ struct resolution {
 struct resolver *resolver_new(const struct resolve_options *options) MUST_CHECK;
 void resolver_free(struct resolver *resolver);
 
-/* Computes the record for `group`. Reorders its files, and may drop unsealed ones. `known` is the
+/* Computes the record for `group`. Reorders its files, and may add or drop some. `known` is the
  * key's record in the earlier index. Pass an absent record if that index lacks the key, or NULL if
  * there is no earlier index. Fails with ST_NO_MEMORY or ST_INTERNAL. The caller must call
  * record_free() on `resolution->record`, even after a failure. */

@@ -491,15 +491,16 @@ static bool is_at_generation(const struct scan_reader *reader, const unsigned ch
 
 /* A reader always stops at the first entry of a generation. Callers ask in key order, so that is
  * usually the one they want next, which saves a seek. */
-enum status scan_each_replica(struct scan_reader *reader, const struct key *key,
-                              const struct record *record,
-                              void (*visit)(void *arg, const struct scan_file *file), void *arg)
+static enum status each_listed(struct scan_reader *reader, enum scan_kind kind,
+                               const struct key *key, const struct record *record,
+                               void (*visit)(void *arg, const struct scan_file *file), void *arg,
+                               bool *found)
 {
     unsigned char first[ENTRY_MAX];
     struct key home;
     if (!key_is_internal(key->bytes, key->len))
         key = scan_home_key(&home, key, record->generation, record->naming);
-    size_t first_len = write_entry(first, key, SCAN_FILE, record->generation, 0, 0, REPLICA_LABEL);
+    size_t first_len = write_entry(first, key, (int)kind, record->generation, 0, 0, REPLICA_LABEL);
     if (!is_at_generation(reader, first, first_len))
         ldb_iter_seek(reader->iter, first, first_len);
     for (; is_at_generation(reader, first, first_len); ldb_iter_next(reader->iter)) {
@@ -510,10 +511,23 @@ enum status scan_each_replica(struct scan_reader *reader, const struct key *key,
         if (st)
             return check_read(st);
         if ((file.naming == record->naming || label_is_fragment(file.label)) &&
-            record_has_file(record, scan_object_file(&file)))
+            record_has_file(record, scan_object_file(&file)) &&
+            (kind == SCAN_FILE || file.is_needed)) {
             visit(arg, &file);
+            *found = true;
+        }
     }
     return check_read(ldb_iter_status(reader->iter));
+}
+
+enum status scan_each_replica(struct scan_reader *reader, const struct key *key,
+                              const struct record *record,
+                              void (*visit)(void *arg, const struct scan_file *file), void *arg)
+{
+    bool found = false;
+    enum status st = each_listed(reader, SCAN_FILE, key, record, visit, arg, &found);
+    return st || found ? st
+                       : each_listed(reader, SCAN_QUARANTINED, key, record, visit, arg, &found);
 }
 
 /* Suspects sort first, so the first entry without their prefix ends the list. */

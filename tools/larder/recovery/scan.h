@@ -49,9 +49,9 @@ enum scan_kind {
 
 enum { SCAN_HEADERS_MAX = STORED_HEADERS_MAX + sizeof "Content-Type: \n" + META_TYPE_MAX };
 
-/* A file on a volume. Tombstones use only the first three members. A quarantined file also has its
- * naming and label, and a quarantined sidecar has in `modified` the time at which it was found
- * corrupt. */
+/* A file on a volume. Tombstones use only the first three members. A quarantined file has the
+ * size that it had when it was intact, and a quarantined sidecar has in `modified` the time at
+ * which it was found corrupt. */
 struct scan_file {
     const char *location; /* The name of the file's location. The struct does not own it. */
     size_t volume;        /* The position of the file's volume in the inventory. */
@@ -69,6 +69,9 @@ struct scan_file {
     bool has_manifest, is_unsealed;
     bool has_expected;
     bool unlinked;
+    /* Whether the file is in quarantine, and its version is known not to have been deleted. It
+     * is never set for sidecars and settings, which have their own rule in resolve.h. */
+    bool is_needed;
     bool is_empty_object; /* Set by resolve() if the file lacks attributes but is rightly empty. */
     bool bad_headers, unreadable, is_draft; /* See struct listing_item. */
     char md5[MD5_HEX + 1];                  /* The MD5 according to the file's attribute, or "". */
@@ -164,8 +167,9 @@ enum status scan_next(struct scan_reader *reader, struct scan_group *group) MUST
 /* Reads the group of one key. The group is empty if the scan does not have the key. */
 enum status scan_lookup(struct scan_reader *reader, const struct key *key,
                         struct scan_group *group) MUST_CHECK;
-/* Calls `visit` for each file that `record` lists, with its headers. `key` is the key under
- * which the index keeps the record. */
+/* Calls `visit` for each file that `record` lists, with its headers. If there is none, it visits
+ * the listed files that are in quarantine. `key` is the key under which the index keeps the
+ * record. */
 enum status scan_each_replica(struct scan_reader *reader, const struct key *key,
                               const struct record *record,
                               void (*visit)(void *arg, const struct scan_file *file),

@@ -26,9 +26,11 @@
 #include <sys/resource.h>
 
 #include "common/base/json.h"
+#include "common/base/loop.h"
 #include "common/format/network/scheme.h"
 #include "common/format/objects/guard_keys.h"
 #include "common/format/objects/name.h"
+#include "common/format/objects/properties.h"
 #include "common/http/client/http_fetch.h"
 #include "tools/larder/api/client.h"
 #include "tools/larder/api/volume.h"
@@ -162,21 +164,40 @@ static void read_seal(struct scan_file *file, const char *manifest)
         !manifest && file->md5[0] && (!file->has_expected || file->expected == file->size);
 }
 
+/* Completes a file whose name has been parsed. `headers` provides the memory for its headers. */
+static void describe_file(struct scan_file *file, const struct listing_item *item,
+                          char headers[SCAN_HEADERS_MAX + 1])
+{
+    file->size = item->size;
+    file->expected = item->expected;
+    file->has_expected = item->has_expected;
+    file->created = item->created;
+    file->modified = item->modified;
+    file->is_draft = item->is_draft;
+    file->unlinked = item->unlinked;
+    file->bad_headers = item->bad_headers;
+    file->unreadable = item->unreadable;
+    memcpy(file->md5, item->md5, sizeof file->md5);
+    if (label_is_fragment(file->label))
+        read_seal(file, item->manifest);
+    long decoded = item->headers
+                       ? key_decode(headers, SCAN_HEADERS_MAX, item->headers, strlen(item->headers))
+                       : -1;
+    if (decoded >= 0) {
+        headers[decoded] = '\0';
+        file->headers = headers;
+    }
+}
+
 /* Adds a file to the scan, and stores the result in `*st`. Returns false if the file's name does
  * not encode a key. */
 static bool add_file(struct walker *walker, const char *directory, const struct listing_item *item,
                      enum status *st)
 {
-    char path[DIRECTORY_MAX + 1024];
+    char path[DIRECTORY_MAX + 1024], headers[SCAN_HEADERS_MAX + 1];
     int len = snprintf(path, sizeof path, "%s%s", directory, item->name);
     struct key key;
-    struct scan_file file = {.size = item->size,
-                             .expected = item->expected,
-                             .has_expected = item->has_expected,
-                             .created = item->created,
-                             .modified = item->modified,
-                             .is_draft = item->is_draft,
-                             .unlinked = item->unlinked};
+    struct scan_file file = {0};
     if (len < 0 || (size_t)len >= sizeof path)
         return false;
     enum status parsed =
@@ -189,19 +210,7 @@ static bool add_file(struct walker *walker, const char *directory, const struct 
     }
     if (item->unreadable)
         count_unreadable(walker, directory, item->name);
-    memcpy(file.md5, item->md5, sizeof file.md5);
-    if (label_is_fragment(file.label))
-        read_seal(&file, item->manifest);
-    char headers[SCAN_HEADERS_MAX + 1];
-    long decoded = item->headers
-                       ? key_decode(headers, SCAN_HEADERS_MAX, item->headers, strlen(item->headers))
-                       : -1;
-    if (decoded >= 0) {
-        headers[decoded] = '\0';
-        file.headers = headers;
-    }
-    file.bad_headers = item->bad_headers;
-    file.unreadable = item->unreadable;
+    describe_file(&file, item, headers);
     *st = scan_add(walker->walk->scan, SCAN_FILE, &key, walker->location, &file);
     return true;
 }
@@ -340,24 +349,43 @@ static uint64_t last_quarantined(const struct json *list, const char *path)
     return last;
 }
 
-/* Adds quarantined files to the scan. The original path of each file gives its key and
- * generation. */
+/* Returns whether a version is under a compliance lock, so that nobody can have deleted it. */
+static bool is_undeletable(const struct scan_file *file)
+{
+    struct object_lock lock;
+    return file->naming == NAMING_VERSION && file->headers &&
+           object_lock_read(&lock, file->headers) && lock.retention.mode == RETENTION_COMPLIANCE &&
+           lock.retention.until_ms > loop_wall_ms();
+}
+
+/* Adds the quarantined files that are not obsolete to the scan. The original path of each file
+ * gives its key and generation. */
 static enum status add_quarantined(const struct walker *walker, const struct json *list)
 {
     enum status st = ST_OK;
     for (size_t i = 0; i < json_count(list) && !st; i++) {
-        const char *path = json_text(json_member(json_item(list, i), "path"));
+        const struct json *entry = json_item(list, i);
+        const char *path = json_text(json_member(entry, "path"));
+        char headers[SCAN_HEADERS_MAX + 1];
         struct key key;
+        struct listing_item item;
         struct scan_file file = {0};
-        if (!path)
+        if (!path || json_bool(json_member(entry, "obsolete"), false))
             continue;
         st = name_parse(path, strlen(path), &key, &file.generation, &file.naming, &file.label);
-        if (!st && key_is_sidecar(&key))
+        if (st) {
+            st = st == ST_NOT_FOUND ? ST_OK : st;
+            continue;
+        }
+        listing_item_of_quarantine(entry, &item);
+        if (item.has_expected || naming_is_marker(file.naming))
+            item.size = item.expected;
+        describe_file(&file, &item, headers);
+        file.is_needed = !file.is_draft && !key_is_sidecar(&key) && !key_is_settings(&key) &&
+                         (json_bool(json_member(entry, "needed"), false) || is_undeletable(&file));
+        if (key_is_sidecar(&key))
             file.modified = last_quarantined(list, path);
-        if (st == ST_NOT_FOUND)
-            st = ST_OK;
-        else if (!st)
-            st = scan_add(walker->walk->scan, SCAN_QUARANTINED, &key, walker->location, &file);
+        st = scan_add(walker->walk->scan, SCAN_QUARANTINED, &key, walker->location, &file);
     }
     return st;
 }

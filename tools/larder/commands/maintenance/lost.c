@@ -1,6 +1,7 @@
 /*
  * Implements `larder lost`. It lists all records to find the objects that cannot be read. With
  * --acknowledge, it sends a request for each, and the master decides whether the object is lost.
+ * Without it, the command also lists the keys of uncertain files in the quarantines.
  */
 #include <limits.h>
 #include <stdlib.h>
@@ -16,6 +17,7 @@
 #include "tools/larder/api/s3_url.h"
 #include "tools/larder/api/wait.h"
 #include "tools/larder/recovery/history.h"
+#include "tools/larder/recovery/uncertain.h"
 #include "tools/larder/terminal/arguments.h"
 #include "tools/larder/terminal/commands.h"
 #include "tools/larder/terminal/output.h"
@@ -37,6 +39,7 @@ struct lost_task {
     struct named_key *named; /* The arguments. */
     size_t named_count;
     bool has_failed;
+    struct buf uncertain; /* The lines about uncertain keys, each of which appears once. */
 };
 
 static bool covers(const struct key *named, const struct key *object)
@@ -122,6 +125,30 @@ static bool visit_losses(struct lost_task *task)
     return st == ST_NOT_FOUND;
 }
 
+static void add_uncertain(void *arg, const struct key *home, const struct scan_file *file UNUSED)
+{
+    struct lost_task *task = arg;
+    SCOPED_BUF line = BUF_INIT;
+    buf_adds(&line, "uncertain    ");
+    history_full_name(&line, home);
+    buf_addc(&line, '\n');
+    task->uncertain.failed |= !buf_ok(&line);
+    if (select_key(task, home) && !strstr(buf_text(&task->uncertain), buf_text(&line)))
+        buf_adds(&task->uncertain, buf_text(&line));
+}
+
+/* A volume that cannot be asked only causes a message, because a client may have access to the
+ * master alone. */
+static void list_uncertain(struct lost_task *task)
+{
+    (void)!uncertain_find(task->client, NULL, add_uncertain, task);
+    say("%s", buf_text(&task->uncertain));
+    task->has_failed |= !buf_ok(&task->uncertain);
+    if (task->uncertain.len)
+        output_error("an uncertain key was either deleted or lost; see " UNCERTAIN_HELP);
+    buf_free(&task->uncertain);
+}
+
 static int run_task(struct lost_task *task, char *const *args)
 {
     for (size_t i = 0; i < task->named_count; i++)
@@ -132,6 +159,8 @@ static int run_task(struct lost_task *task, char *const *args)
         return EXIT_TROUBLE;
     if (!visit_losses(task))
         return EXIT_FAILED;
+    if (!task->acknowledges)
+        list_uncertain(task);
     for (size_t i = 0; i < task->named_count; i++) {
         if (task->named[i].is_found)
             continue;
@@ -172,6 +201,8 @@ static int resolve_urls(void *arg, char *const *args, int count)
 
 static const char summary[] =
     "Lists the objects and versions that cannot be read, each as 'unreadable' or 'acknowledged'.\n"
+    "A key is 'uncertain' if the index was recovered, lacks a version that is in quarantine,\n"
+    "and cannot tell whether that version was deleted.\n"
     "A KEY limits the command to the versions of that object, or to a folder if it ends in '/'.\n\n"
     "With --acknowledge, declares them lost, so that 'larder status', repairs and drains no\n"
     "longer wait for them. Nothing is deleted: each keeps its record, its lock and any remaining\n"

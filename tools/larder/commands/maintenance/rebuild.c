@@ -293,7 +293,9 @@ static void count_problems(struct rebuild *rebuild, const struct key *key,
                               !key_is_internal(object.bytes, object.len);
     rebuild->lacks_objects |= resolution->may_hide_newer;
     const char *note =
-        resolution->quarantined ? "its newest version is corrupt and in quarantine, or was deleted"
+        resolution->is_remembered ? "all its files are corrupt and in quarantine; see 'larder lost'"
+        : resolution->quarantined
+            ? "its newest version is corrupt and in quarantine, or was deleted"
         : resolution->none_intact ? "all replicas are corrupt; they were left unchanged"
         : resolution->fell_back
             ? "all replicas of the newest version are corrupt; using an older version"

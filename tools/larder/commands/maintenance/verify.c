@@ -9,19 +9,21 @@
  *    suspects.
  * 4. verify_suspects() waits briefly and checks each suspect again. Problems that remain are
  *    printed and reported to the master.
- * 5. With --old-disk, old_disks_compare() looks up those disks' files in the scratch database.
+ * 5. uncertain_find() names the quarantined files that a recovery may have forgotten.
+ * 6. With --old-disk, old_disks_compare() looks up those disks' files in the scratch database.
  *
  * The second check keeps an object that is written, moved or deleted during the run from being
  * mistaken for a problem.
  *
  * If --repair is given and the index was restored from a backup, reconcile_run() replaces steps 3
- * and 4. With --missing-files, step 4 prints only the paths that unreadable objects need.
+ * to 5. With --missing-files, step 4 prints only the paths that unreadable objects need.
  */
 #include <inttypes.h>
 #include <limits.h>
 #include <pthread.h>
 #include <stdatomic.h>
 #include <stdbool.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -42,6 +44,7 @@
 #include "tools/larder/recovery/reconcile.h"
 #include "tools/larder/recovery/scan.h"
 #include "tools/larder/recovery/topology.h"
+#include "tools/larder/recovery/uncertain.h"
 #include "tools/larder/recovery/walk.h"
 #include "tools/larder/terminal/arguments.h"
 #include "tools/larder/terminal/commands.h"
@@ -87,6 +90,7 @@ struct verify {
     pthread_mutex_t lock; /* Protects the output and the members below. */
     uint64_t problems;    /* The total number of problems. One key may have several. */
     uint64_t by_problem[PROBLEM_COUNT];
+    uint64_t uncertain; /* How many of the unknown files are in a quarantine. */
 };
 
 /* The state of one worker thread. */
@@ -187,6 +191,19 @@ static void report_unknown(void *arg, const struct key *home, struct finding *fi
     report_key(arg, home, &(struct findings){.list = finding, .count = 1});
 }
 
+static void report_uncertain(void *arg, const struct key *home, const struct scan_file *file)
+{
+    struct verify *verify = arg;
+    struct finding finding = {.problem = PROBLEM_UNKNOWN,
+                              .generation = file->generation,
+                              .naming = file->naming,
+                              .label = file->label,
+                              .detail = "deleted or lost; a corrupt file was quarantined"};
+    (void)snprintf(finding.location, sizeof finding.location, "%s", file->location);
+    verify->uncertain++;
+    report_unknown(verify, home, &finding);
+}
+
 /* Prints the paths that a replica and the lacking fragments of the version have on any disk. */
 static enum status report_paths(struct verify *verify, const struct key *key,
                                 const struct findings *findings)
@@ -258,7 +275,9 @@ static void finish_text(const struct verify *verify, bool complete)
                  "'larder scrub --wait'. Any that remain may be an object's only copy. Save\n"
                  "those that you need, and then remove the files, not the keys. Their paths\n"
                  "are relative to their disk's directory, such as DIR/volume.\n");
-    if (verify->by_problem[PROBLEM_UNKNOWN])
+    if (verify->uncertain)
+        buf_adds(&text, "For the unknown objects in quarantine, see " UNCERTAIN_HELP ".\n");
+    if (verify->by_problem[PROBLEM_UNKNOWN] > verify->uncertain)
         buf_adds(&text,
                  "Unless you have deleted the unknown objects, recover them before you\n"
                  "erase the old disk; see larder-recovery(7), 'Before you erase an old disk'.\n");
@@ -585,6 +604,8 @@ static enum status verify_keys(struct verify *verify)
     if (verify->json)
         say("{\"findings\":[");
     st = verify_suspects(verify);
+    if (!st && !verify->missing_files)
+        st = uncertain_find(verify->client, verify->inventory, report_uncertain, verify);
     return st || !verify->has_old_disks ? st : old_disks_compare(&verify->old_disks, verify->scan);
 }
 
@@ -752,7 +773,7 @@ static const char summary[] =
     "  md5        a replica's MD5 differs from the index (only --deep computes it)\n"
     "  few        the object is under-replicated\n"
     "  tombstone  a volume records an existing object as deleted\n"
-    "  unknown    only an --old-disk has the object, so it was either deleted or lost\n\n"
+    "  unknown    only an --old-disk or a quarantine has the object, so it was deleted or lost\n\n"
     "With --missing-files, prints only the paths of the files that unreadable objects need,\n"
     "for 'rsync --files-from'; see larder-recovery(7), 'Recover objects from an old disk'.\n\n"
     "With --json, prints one JSON document with the following members:\n"

@@ -1,0 +1,72 @@
+/* What a rebuild makes of quarantined files, and which of them stay uncertain. */
+#include "tests/unit/tool/resolve_fixture.h"
+
+#include "tools/larder/recovery/uncertain.h"
+
+enum { NONE = -1 };
+
+static void setup(void)
+{
+    begin_key("/key");
+}
+
+/* Volume 1 has a quarantined file of generation 500. Volume 0 may have a replica or a tombstone. */
+static const struct {
+    int generation, written, tombstone;
+    int served; /* The generation of the record. */
+    unsigned garbage;
+    bool is_needed, is_lost, is_reported;
+} cases[] = {
+    /* The file is known to be needed. */
+    {NONE, 0, NONE, 500, 0, true, true, true},
+    {0, 100, NONE, 500, 1, true, true, true},     /* The overwritten object does not return. */
+    {500, 500, NONE, 500, 1, true, false, false}, /* Another replica is intact. */
+    {700, 700, NONE, 700, 1, true, false, false}, /* It was overwritten. */
+    {0, 900, NONE, 0, 1, true, false, false},     /* The key has started again. */
+    {NONE, 0, 500, NONE, 1, true, false, false},  /* It was deleted while its volume was down. */
+    {NONE, 0, 300, 500, 0, true, true, true},     /* An earlier object was deleted. */
+    /* An earlier release has quarantined the file. */
+    {NONE, 0, NONE, NONE, 0, false, false, true},
+    {0, 100, NONE, 0, 0, false, false, true},
+    {500, 500, NONE, 500, 1, false, false, false},
+    {700, 700, NONE, 700, 1, false, false, false},
+    {0, 900, NONE, 0, 1, false, false, false},
+    {NONE, 0, 500, NONE, 1, false, false, false},
+};
+
+START_TEST(a_quarantined_replica)
+{
+    add_mark(&group.quarantined, 1, 500);
+    struct scan_file *file = group.quarantined.items;
+    file->is_needed = cases[_i].is_needed;
+    file->size = 10;
+    file->modified = 500;
+    memcpy(file->md5, MD5_A, sizeof file->md5);
+    if (cases[_i].generation != NONE)
+        add_copy(0, (uint64_t)cases[_i].generation, MD5_B)->modified = (uint64_t)cases[_i].written;
+    if (cases[_i].tombstone != NONE)
+        add_mark(&group.tombstones, 0, (uint64_t)cases[_i].tombstone);
+    resolve_key(3, 2, NULL, 0);
+
+    const struct record *record = &got.record;
+    ck_assert_int_eq(record->state == KEY_LIVE ? (int)record->generation : NONE, cases[_i].served);
+    ck_assert_uint_eq(record->garbage.count, cases[_i].garbage);
+    ck_assert_int_eq(record_is_lost(record), cases[_i].is_lost);
+    ck_assert_int_eq(strcmp(record->md5, MD5_A) == 0, cases[_i].is_lost);
+    ck_assert_int_eq(got.quarantined, cases[_i].is_reported);
+    ck_assert_uint_eq(record_violations(record, &group.key), 0);
+    ck_assert_int_eq(
+        uncertain_is_explained(&group.key, (struct version_records){record, NULL}, file),
+        cases[_i].is_lost || !cases[_i].is_reported);
+}
+END_TEST
+
+int main(void)
+{
+    const TTest *const tests[] = {NULL};
+    Suite *suite = suite_create("tool/resolve_quarantined");
+    TCase *tcase = suite_case(suite, "quarantined", tests);
+    tcase_add_checked_fixture(tcase, setup, end_key);
+    tcase_add_loop_test(tcase, a_quarantined_replica, 0, sizeof cases / sizeof cases[0]);
+    return suite_run(suite);
+}
