@@ -91,10 +91,13 @@ class StoreDisk:
     def fail(self):
         self.images.disks[self.image_name].cut()
 
-    def exchange(self):
+    def unplug(self):
         disk = self.images.disks.pop(self.image_name)
         disk.close()
         os.rmdir(disk.path)
+
+    def exchange(self):
+        self.unplug()
         self.format()
 
 
@@ -108,7 +111,7 @@ class DrawnStoreTest(OrchestratedTest):
         means.need_tools("mkfs.ext3")
         machines = self.new_pods(len(layout.machines))
         for machine, capacities in zip(machines, layout.machines):
-            machine.disks = []
+            machine.disks, machine.letters = [], iter(string.ascii_lowercase)
             for capacity in capacities:
                 self.add_disk(machine, capacity)
             machine.options = ["--erasure", layout.code] if layout.code else ["--replicas", layout.replicas]
@@ -135,8 +138,15 @@ class DrawnStoreTest(OrchestratedTest):
         machine.disks[0].withhold(0)
 
     def add_disk(self, machine, capacity=ADDED_CAPACITY):
-        letter = string.ascii_lowercase[len(machine.disks)]
-        machine.disks.append(StoreDisk(self.images, machine, letter, capacity))
+        machine.disks.append(StoreDisk(self.images, machine, next(machine.letters), capacity))
+
+    def machine_that_lacks_a_disk(self):
+        """Returns a machine that needs a further disk before the code can survive any machine, or None."""
+        if not self.layout.code:
+            return None
+        data, parity = map(int, self.layout.code.split("+"))
+        suffice = sum(min(parity, len(machine.disks)) for machine in self.pods) >= data + parity
+        return None if suffice else min(self.pods, key=lambda machine: len(machine.disks))
 
     def all_disks(self):
         return [disk for machine in self.pods for disk in machine.disks]
@@ -151,3 +161,28 @@ class DrawnStoreTest(OrchestratedTest):
         if len(disk.machine.disks) > 1:
             self.launch(disk.machine, options=["--setup-only", "--replace", disk.path])
             disk.machine.await_exit(0)
+
+    def forget(self, disk):
+        """Does steps 2 and 3 of larder-disks(7), 'Remove a disk', while the disk's machine is stopped."""
+        disk.machine.disks.remove(disk)
+        disk.unplug()
+        self.launch(disk.machine, options=["--setup-only", "--forget", disk.path])
+        disk.machine.await_exit(0)
+
+    def rebuild_on(self, chosen):
+        """Deletes every index, and follows larder-failover(7), 'Recover when every index is lost'."""
+        for machine in self.pods:
+            machine.stop()
+        for machine in self.pods:
+            shutil.rmtree(machine.home / "index", ignore_errors=True)
+            machine.disks[0].withhold(0)
+        for machine in self.pods:
+            if machine is not chosen:
+                self.launch(machine)
+                machine.until("its volumes run", lambda pod=machine: len(pod.parts()) > len(pod.disks))
+        self.launch(chosen, options=["--sole-master"])
+        for machine in self.pods:
+            machine.await_banner()
+        self.await_cluster(*self.pods)
+        for machine in self.pods:
+            machine.disks[0].limit()

@@ -1,6 +1,7 @@
 """Stores with unequal machines and small disks are drawn from a seed. Under load, their machines are killed
-and wiped, disks fail and fill up, and bits flip. Whenever all probes pass, the files alone must show that
-every object would survive the loss of any one machine. In the end, every object must be readable.
+and wiped, disks fail, fill up and are removed, bits flip, and the index is rebuilt. Whenever all probes pass,
+the files alone must show that every object would survive the loss of any one machine. In the end, every
+object must be readable, and the idle store must come to rest, also while a machine is down.
 
 `make faults FAULTS=test_drawn_stores HOURS=0.5 REPEAT=2` draws new stores for half an hour, and prints their
 seeds. To repeat a store, set FAULTS_FULL=1 and FAULTS_SEED. The seed does not fix the timing."""
@@ -23,14 +24,16 @@ from harness import SLOW, patience, poll
 from orchestrated import probe
 from timing import real_timeouts
 
+import resting
 import table
 from drawn_store import MIB, DrawnStoreTest, Layout
 from survival import BLOCK, Inspector, describe, determine, needed
 from write_once import Client
 
 FAULTS = means.rounds(
-    ("flipped_bits", "wiped"),
-    ("flipped_bits", "wiped") * 3 + ("dead_disk", "filled") * 2 + ("killed", "restarted"))
+    ("flipped_bits", "wiped", "removed_disk", "rebuilt"),
+    ("flipped_bits", "wiped") * 3 + ("dead_disk", "filled") * 2
+    + ("killed", "restarted", "removed_disk", "rebuilt"))
 PAUSE = means.rounds(1, 0.2)  # The seconds between a client's steps.
 WARNING_OUTLASTS = 15  # The seconds for which the probes fail after the last upload to one machine.
 ADVICE_FOR_SPACE = re.compile(r"add a (disk|volume)|free (up |some )?space", re.IGNORECASE)
@@ -127,13 +130,14 @@ class DrawnStores(DrawnStoreTest):
         self.recovering -= keys
 
     def await_with_advice(self, what, condition, advice):
-        """A wait must end, unless a disk is full and the advice asks for space. The test then makes space,
+        """A wait must end, unless a disk is full or missing, and the advice says so. The test then makes space,
         once the files show that the repairs make no progress."""
         def has_ended():
             nonlocal due, fewest
             if condition():
                 return "ended"
-            if time.monotonic() < due or not self.has_full_disk() or not ADVICE_FOR_SPACE.search(advice()):
+            lacks_space = self.has_full_disk() or self.machine_that_lacks_a_disk()
+            if time.monotonic() < due or not lacks_space or not ADVICE_FOR_SPACE.search(advice()):
                 return None
             due, before = time.monotonic() + 2 * SLOW * min(4, patience()), fewest
             fewest = len(self.endangered(keys, [machine.disks for machine in self.pods]))
@@ -159,12 +163,13 @@ class DrawnStores(DrawnStoreTest):
 
     def make_space(self):
         filled = [disk for disk in self.all_disks() if disk.is_filled]
-        if filled:
+        if filled and not self.machine_that_lacks_a_disk():
             self.note("space freed")
             for disk in filled:
                 disk.limit()
         else:
-            machine = min(self.pods, key=lambda pod: sum(max(0, disk.free()) for disk in pod.disks))
+            machine = self.machine_that_lacks_a_disk() or min(
+                self.pods, key=lambda pod: sum(max(0, disk.free()) for disk in pod.disks))
             self.note("disk added", machine.host)
             with self.stopped(machine):
                 self.add_disk(machine)
@@ -253,6 +258,39 @@ class DrawnStores(DrawnStoreTest):
             disk.exchange()
             self.accept_new_disk(disk)
 
+    def removed_disk(self, _):
+        """Follows larder-disks(7), 'Remove a disk', for a disk that has died."""
+        if self.endangered(self.rotten, [[disk] for disk in self.all_disks()]):
+            self.scrub()
+        disk = self.rng.choice([disk for disk in self.all_disks() if not disk.is_first])
+        print("      " + disk.name)
+        with self.stopped(disk.machine):
+            self.forget(disk)
+
+    def rebuilt(self, machine):
+        """One object is corrupt beyond repair when every index is lost. Its loss is then acknowledged."""
+        key, body = self.put_victim()
+        for file in self.files(key, body):
+            flip_in_file(file.path, 0)
+
+        def is_quarantined():
+            self.command("scrub", "--wait", "--patience", "10s")
+            return not self.files(key, body)
+        poll("the corrupt files are in quarantine", 90 * SLOW, is_quarantined, every=0.5)
+        self.rebuild_on(machine)
+        poll("the corrupt object is listed as lost", 90 * SLOW, lambda: key in self.command("lost")[1], every=1)
+        self.assertNotIn(self.reader.ask("GET", key)[0], (200, 404))
+        poll("the loss is acknowledged", 90 * SLOW, every=1,
+             condition=lambda: self.command("lost", "--acknowledge", key)[0] == 0)
+
+    def put_victim(self):
+        """Returns an object that no client changes or checks."""
+        def is_stored():
+            self.reader.put(5000)
+            return self.reader.expected
+        self.await_with_advice("the store accepts an object", is_stored, self.problems)
+        return self.reader.expected.popitem()
+
     def filled(self, machine):
         """Other files fill the disks of all machines but this one."""
         for disk in self.all_disks():
@@ -311,7 +349,7 @@ class DrawnStores(DrawnStoreTest):
         with concurrent.futures.ThreadPoolExecutor() as pool:
             self.runs = [pool.submit(client.run, stopping) for client in self.clients]
             try:
-                for fault in self.rng.sample(FAULTS, len(FAULTS)):
+                for fault in self.rng.sample(self.faults, len(self.faults)):
                     self.await_safety()
                     machine = self.rng.choice(self.pods)
                     self.note(fault, machine.host)
@@ -332,10 +370,21 @@ class DrawnStores(DrawnStoreTest):
         self.assertEqual([f"{key}: {describe(files)}" for key, body in self.objects().items()
                           for files in [self.files(key, body)] if any(file.bad for file in files)], [])
 
-    def run_store(self, is_coded, fixed_seed):
+    def judge_rest(self):
+        print("      healthy:", resting.await_rest(self.pods))
+        absent = max(self.pods, key=lambda machine: len(machine.disks))
+        absent.stop()
+        self.in_service = [pod for pod in self.pods if pod is not absent]
+        for client in self.clients:
+            for key in self.rng.sample(list(client.expected), len(client.expected) // 2):
+                if client.expected[key]:
+                    client.delete(key)
+        print(f"      without {absent.host}:", resting.await_rest(self.in_service))
+
+    def run_store(self, is_coded, fixed_seed, layout=None, faults=FAULTS):
         self.seed, self.began = means.seed(fixed_seed), time.monotonic()
         self.rng = random.Random(f"{self.seed} {is_coded}")
-        self.layout = Layout.draw(self.rng, is_coded)
+        self.layout, self.faults = layout or Layout.draw(self.rng, is_coded), faults
         print(f"FAULTS_SEED={self.seed}: {self.layout}", flush=True)
         self.inspector, self.recovering, self.rotten = Inspector(), set(), set()
         self.events, self.checks, self.flips, self.runs = collections.Counter(), 0, 0, []
@@ -344,6 +393,7 @@ class DrawnStores(DrawnStoreTest):
         try:
             self.play()
             self.judge()
+            self.judge_rest()
             has_survived = True
         finally:
             self.add_row(has_survived)
@@ -365,6 +415,10 @@ class DrawnStores(DrawnStoreTest):
 
     def test_code(self):
         self.run_store(True, 24)
+
+    def test_rest_without_a_spare_disk(self):
+        """Most drawn stores can replace an absent machine's replicas. This one cannot."""
+        self.run_store(False, 1, Layout([[40]] * 3, 3, None, 0.3, "5s"), faults=())
 
 
 if __name__ == "__main__":
