@@ -46,15 +46,20 @@ bool web_session_may_claim(const char *policy)
             oidc_options_list_has(&options->policies, OIDC_ANY_POLICY));
 }
 
+bool web_session_grants_to_subject(const char *policy)
+{
+    for (size_t i = 0; options && i < options->subjects.count; i++)
+        if (!strcmp(strrchr(options->subjects.items[i], '=') + 1, policy))
+            return true;
+    return false;
+}
+
 bool web_session_relies_on(const struct account_table *table, const char *entry)
 {
     const char *policy = policy_entry_name(entry);
     if (!options || !policy || !builtin_policy(policy) || !account_table_line(table, entry))
         return false;
-    for (size_t i = 0; i < options->subjects.count; i++)
-        if (!strcmp(strrchr(options->subjects.items[i], '=') + 1, policy))
-            return true;
-    return web_session_may_claim(policy);
+    return web_session_grants_to_subject(policy) || web_session_may_claim(policy);
 }
 
 /* The result is safe in a log. A '/' is encoded, so that ${aws:username} names a single folder. */

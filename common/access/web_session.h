@@ -42,6 +42,8 @@ enum { POLICY_ALIAS_SIZE = sizeof "policy-0123456789abcdef" };
 const char *web_session_policy_name(const char *name, char alias[POLICY_ALIAS_SIZE]);
 /* Returns whether the options let a claim name this policy. */
 bool web_session_may_claim(const char *policy) MUST_CHECK;
+/* Returns whether an --oidc-subject names this policy. */
+bool web_session_grants_to_subject(const char *policy) MUST_CHECK;
 /* Returns whether a stored entry replaces a built-in policy that a claim or a subject could get.
  * Such an entry must not be removed, because the built-in policy may allow much more. It is false
  * without an issuer. */

@@ -94,6 +94,8 @@ static void add_policy(struct buf *out, const struct account_table *table, const
     if (policy.details[DETAIL_DIALECT])
         json_put_text(out, "dialect", policy.details[DETAIL_DIALECT]);
     json_put_bool(out, "builtin", !account_table_line(table, entry));
+    if (web_session_grants_to_subject(policy_entry_name(entry)))
+        json_put_bool(out, "has_subject", true);
     if (!add_check(out, &policy, &why))
         json_put_text(out, "error", buf_text(&why));
 }

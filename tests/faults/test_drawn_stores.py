@@ -130,8 +130,8 @@ class DrawnStores(DrawnStoreTest):
         self.recovering -= keys
 
     def await_with_advice(self, what, condition, advice):
-        """A wait must end, unless a disk is full or missing, and the advice says so. The test then makes space,
-        once the files show that the repairs make no progress."""
+        """A wait must end, unless a disk is full or missing, and the advice says so. The test then makes
+        space, once the files show that the repairs make no progress."""
         def has_ended():
             nonlocal due, fewest
             if condition():
@@ -278,7 +278,8 @@ class DrawnStores(DrawnStoreTest):
             return not self.files(key, body)
         poll("the corrupt files are in quarantine", 90 * SLOW, is_quarantined, every=0.5)
         self.rebuild_on(machine)
-        poll("the corrupt object is listed as lost", 90 * SLOW, lambda: key in self.command("lost")[1], every=1)
+        poll("the corrupt object is listed as lost", 90 * SLOW, every=1,
+             condition=lambda: key in self.command("lost")[1])
         self.assertNotIn(self.reader.ask("GET", key)[0], (200, 404))
         poll("the loss is acknowledged", 90 * SLOW, every=1,
              condition=lambda: self.command("lost", "--acknowledge", key)[0] == 0)

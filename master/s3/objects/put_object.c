@@ -18,6 +18,7 @@
 #include "common/format/objects/import_stamp.h"
 #include "common/format/objects/stored_headers.h"
 #include "common/http/conditions.h"
+#include "master/buckets/deletion_mark.h"
 #include "master/buckets/object_lock.h"
 #include "master/config.h"
 #include "master/context.h"
@@ -649,6 +650,8 @@ static void create_upload(void *arg, enum status st)
     char id[UPLOAD_ID + 1];
     if (st != ST_NOT_FOUND)
         s3_fail(s3, st ? st : ST_EXISTS, NULL);
+    else if (deletion_mark_of(s3_settings(s3)))
+        s3_fail(s3, ST_BUSY, DELETION_IN_PROGRESS);
     else if (!names_new_id(clock_latest_ms(s3->worker->master), id) ||
              !names_upload(&writing->key, &s3->key, id))
         s3_fail(s3, ST_IO, "cannot create an upload ID: no random bytes are available");

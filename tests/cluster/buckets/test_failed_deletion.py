@@ -154,7 +154,8 @@ class FailedDeletionTest(S3Test, ShardsTest):
         with self.paused_deletion(store, gate, bucket) as deletion:
             for key, upload in uploads.items():
                 for response in (self.s3.put(key, b"value"), self.s3.copy("/other/source", key),
-                                 self.s3.complete(key, upload, [b"part"]), self.s3.delete(key)):
+                                 self.s3.complete(key, upload, [b"part"]), self.s3.delete(key),
+                                 self.s3.post(key, uploads="")):
                     self.assertIn(b"<Code>SlowDown</Code>", response.body)
                 self.expect(fetch("PUT", store.master.url + key, b"value", follow=True), 503)
             self.refused(self.s3.delete(bucket), 503, "SlowDown")

@@ -61,6 +61,13 @@ class Names(WebIdentityTest):
         self.assertEqual((self.user_may("own"), self.user_may("ann"), self.token_may("app")),
                          ("rw", "r", "r"))
 
+    def test_a_subject_keeps_its_built_in_policy(self):
+        self.restart(*self.issuer.options("--oidc-subject", "ci=readonly"))
+        before = self.accounts()
+        output = self.run_import(export(policies={"readonly": EVERYTHING}), status=1)
+        self.assertIn("'readonly' is different in larder, and --oidc-subject grants it", output)
+        self.assertEqual(self.accounts(), before)
+
     def test_a_second_import_corrects_that_of_release_1_4_0(self):
         path = export(policies={"readwrite": READING, "a b": READING}, **users(ann="readwrite,a b"))
         with mock.patch.object(imported_users, "BIN", build_release("7081097b")):

@@ -173,19 +173,17 @@ static void report_conflict(void *arg, const char *original, const struct json *
     SCOPED_BUF document = BUF_INIT, why = BUF_INIT;
     const char *name = web_session_policy_name(original, alias), *holder = find_holder(run, name);
     const struct json *stored = accounts_find_policy(run->store, name);
+    bool has_subject = json_bool(json_member(stored, "has_subject"), false);
     json_add_value(&document, policy);
     if (has_document(stored, buf_text(&document)) ||
-        (!holder && (!is_custom(stored) || has_document(stored, PLACEHOLDER))))
+        (!holder && (is_custom(stored) ? has_document(stored, PLACEHOLDER) : !has_subject)))
         return;
     if (holder)
-        buf_addf(&why,
-                 ", and the access key '%s' uses it. Give such access keys a copy under "
-                 "another name%s",
-                 holder, is_custom(stored) ? ", and remove larder's policy" : "");
-    else
-        buf_adds(&why, ". Copy larder's policy to another name if you need it, and remove it");
-    if (is_custom(stored))
-        buf_adds(&why, ". Or make both policies equal, with 'mc admin policy create'");
+        buf_addf(&why, ", and the access key '%s' uses it", holder);
+    else if (has_subject)
+        buf_adds(&why, ", and --oidc-subject grants it");
+    buf_adds(&why, ". If MinIO's version is the right one, store it with 'mc admin policy create'. "
+                   "Otherwise, give larder's version another name");
     output_error("the policy '%s' is different in larder%s", name, buf_text(&why));
     run->has_conflict = true;
 }
@@ -259,8 +257,9 @@ static bool import_policy(struct step *step, const struct json *policy)
     buf_adds(&step->stored_name, name);
     if (name == alias)
         NOTE(step->run, say,
-             "The policy '%s' is named '%s' in larder, which does not allow its name. A token may "
-             "use either name.\n",
+             "The policy '%s' is named '%s' in larder, which does not allow its name. "
+             "--oidc-policies "
+             "must allow the new name, and a token may then use either.\n",
              step->name, name);
     if (!is_enforceable(step, &text, &step->why)) {
         if (!is_present && !is_custom(stored))
