@@ -94,6 +94,13 @@ struct fragment_call_spec {
 enum status fragment_call_start(const struct fragment_call_spec *spec,
                                 struct fragment_call **call) MUST_CHECK;
 
+/* Returns whether a salvage has failed on the content of its sources, and not on a slow one. */
+static inline bool fragment_lacks_blocks(const struct fragment_result *result)
+{
+    return result->outcome == FRAGMENT_WRONG ||
+           (result->outcome == FRAGMENT_NO_SOURCE && result->st != ST_PEER_TIMEOUT);
+}
+
 /* After a failed attempt to salvage a file, returns the number of the vote (gather_plan.h) to try
  * next, or 0 if no further attempt can succeed. `vote` is the number of the vote that failed, or 0
  * if the failed attempt was not a vote. */

@@ -538,9 +538,7 @@ static void salvaged(void *arg, const struct fragment_result *result)
 {
     struct place_copies *job = arg;
     const bool stored[PLACEMENT_BEST_MAX] = {true};
-    bool is_beyond_salvage =
-        result->outcome == FRAGMENT_NO_SOURCE || result->outcome == FRAGMENT_WRONG;
-    enum status st = is_beyond_salvage ? ST_CORRUPT : result->st;
+    enum status st = fragment_lacks_blocks(result) ? ST_CORRUPT : result->st;
     job->vote = fragment_next_vote(result, job->vote);
     if (st)
         st = job->vote ? salvage(job) : copy_instead(job, st);

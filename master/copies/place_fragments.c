@@ -193,8 +193,7 @@ static void restored(void *arg, const struct fragment_result *result)
     struct place_fragments *job = arg;
     enum status st = result->st ? result->st : add_stored(job, target_file(job, job->target));
     bool has_salvaged = job->method == SALVAGE + 1;
-    bool is_beyond_salvage = has_salvaged && (result->outcome == FRAGMENT_NO_SOURCE ||
-                                              result->outcome == FRAGMENT_WRONG);
+    bool is_beyond_salvage = has_salvaged && fragment_lacks_blocks(result);
     if (st)
         job->error = is_beyond_salvage ? ST_CORRUPT : st;
     /* Vote only with more than K fragments, because a corrupt byte cannot be outvoted otherwise. */

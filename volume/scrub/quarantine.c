@@ -144,6 +144,19 @@ static enum status write_note(const struct store_op *op, struct subvolume *sub, 
     return st;
 }
 
+static bool is_examined(const struct stat *info, const struct examine *examine)
+{
+    return !examine->inode || (info->st_dev == examine->device && info->st_ino == examine->inode);
+}
+
+/* Returns whether the file has been moved or replaced since it was examined. */
+static bool is_gone(const struct store_op *op, int root, const struct examine *examine)
+{
+    struct stat info;
+    return fstatat(root, op->file, &info, AT_SYMLINK_NOFOLLOW) ? errno == ENOENT
+                                                               : !is_examined(&info, examine);
+}
+
 /* Moves the file if it is still the one that was examined. Otherwise returns ST_NOT_FOUND. */
 static enum status move_object(const struct store_op *op, struct subvolume *sub, int from, int to,
                                const char *name, const struct examine *examine)
@@ -154,8 +167,7 @@ static enum status move_object(const struct store_op *op, struct subvolume *sub,
     /* No PUT can replace the file until owners_end_change(). */
     owners_stop_changes(sub);
     int failed = disk->stat_at(from, file, &info);
-    bool replaced = !failed && examine->inode &&
-                    (info.st_dev != examine->device || info.st_ino != examine->inode);
+    bool replaced = !failed && !is_examined(&info, examine);
     if (!failed && !replaced)
         failed = disk->rename(from, file, to, name);
     int err = errno;
@@ -218,7 +230,8 @@ enum status quarantine_add(const struct store_op *op, const struct examine *exam
         return st;
     (void)snprintf(id, QUARANTINE_ID, "%012" PRIx64 "-%x", loop_wall_ms(),
                    atomic_fetch_add(&count, 1));
-    st = move_with_note(op, sub, root, examine, id);
+    /* A second check of a file that is in quarantine must not redirect that file's marks. */
+    st = is_gone(op, root, examine) ? ST_NOT_FOUND : move_with_note(op, sub, root, examine, id);
     if (st)
         checksum_file_touch(op, root);
     (void)subvolume_disk(sub)->close(root);
@@ -522,14 +535,17 @@ struct quarantine_walk {
     struct store_object object; /* The current file. */
 };
 
-/* Compares a quarantined file's name with that in a .HASH file. A missing one is less than any. */
+/* Compares a quarantined file's name with that in a .HASH file. A missing .HASH file counts as
+ * less than any name, and so does a .HASH.needed whose move has failed. */
 static int compare_name(const struct store_op *op, DIR *dir, const char *suffix, const char *name)
 {
     char path[FILE_PATH];
     SCOPED_BUF named = BUF_INIT;
     hashed_path(op, suffix, path);
-    return durable_read(dirfd(dir), parents_name(path), &named) ? 1
-                                                                : strcmp(name, buf_text(&named));
+    if (durable_read(dirfd(dir), parents_name(path), &named) ||
+        (!strcmp(suffix, NEEDED) && faccessat(dirfd(dir), buf_text(&named), F_OK, 0)))
+        return 1;
+    return strcmp(name, buf_text(&named));
 }
 
 /* Adds what is known about the file of a note. A file that cannot be read gets only its state. */

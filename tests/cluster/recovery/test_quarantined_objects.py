@@ -140,6 +140,17 @@ class Salvage(RebuildTest, CodedTest):
         c = self.coded_store("2+1", volumes=3)
         self.check_salvaged(c, self.put_coded(c, "/key", 2 * (MIB + BLOCK)))
 
+    def test_a_replica_whose_corruption_is_found_after_the_rebuild(self):
+        c, value = self.new_cluster(volumes=2, replicas=2, subvolumes=1), content("key", MIB + BLOCK)
+        self.expect(c.put("/key", value), 201)
+        first, second = paths_of(c, "/key")
+        c.master.stop()
+        quarantine(c, [first])
+        flip_in_file(second, BLOCK)
+        self.rebuild(c, 0)
+        run(self, c, 0, "repair", "--wait")
+        self.assertTrue(self.expect(c.get("/key"), 200).body == value)
+
     def test_a_file_that_the_rebuilt_record_does_not_list(self):
         c = self.new_cluster(volumes=2, replicas=2, subvolumes=1, master_options=["--grace", "0"])
         self.expect(c.put("/key", "value"), 201)

@@ -20,9 +20,9 @@ static const struct {
     /* The file is known to be needed. */
     {NONE, 0, NONE, 500, 0, true, true, true},
     {0, 100, NONE, 500, 1, true, true, true},     /* The overwritten object does not return. */
-    {500, 500, NONE, 500, 1, true, false, false}, /* Another replica is intact. */
+    {500, 500, NONE, 500, 0, true, false, false}, /* It may complete another replica. */
     {700, 700, NONE, 700, 1, true, false, false}, /* It was overwritten. */
-    {0, 900, NONE, 0, 1, true, false, false},     /* The key has started again. */
+    {0, 900, NONE, 0, 0, true, false, false},     /* The key may have started again. */
     {NONE, 0, 500, NONE, 1, true, false, false},  /* It was deleted while its volume was down. */
     {NONE, 0, 300, 500, 0, true, true, true},     /* An earlier object was deleted. */
     /* An earlier release has quarantined the file. */
@@ -57,7 +57,7 @@ START_TEST(a_quarantined_replica)
     ck_assert_uint_eq(record_violations(record, &group.key), 0);
     ck_assert_int_eq(
         uncertain_is_explained(&group.key, (struct version_records){record, NULL}, file),
-        cases[_i].is_lost || !cases[_i].is_reported);
+        cases[_i].served >= 500 || cases[_i].garbage > 0);
 }
 END_TEST
 

@@ -170,6 +170,9 @@ START_TEST(test_quarantine)
     ck_assert_uint_eq(found.count, 1);
     ck_assert_str_eq(found.path, "aa/bb/name");
     ck_assert_str_eq(found.id, id);
+    char second_id[QUARANTINE_ID];
+    ck_assert_int_eq(quarantine_add(&where, &examine, second_id), ST_NOT_FOUND);
+    ck_assert(quarantine_can_salvage(&where));
     ck_assert_int_eq(quarantine_mark_reported(&where, id), ST_OK);
     ck_assert_uint_eq(scan().count, 0);
     ck_assert_int_eq(quarantine_mark_reported(&where, id), ST_NOT_FOUND);

@@ -494,16 +494,18 @@ static enum status assign_files(const struct resolver *resolver, const struct sc
     return st;
 }
 
-/* Replaces assign_files() for a version with fragments. */
-/* Lists the version's quarantined fragments as missing, so that the master can use their intact
- * blocks. A file of another object does no harm, because it lacks the manifest's MD5. */
+/* Lists the version's quarantined files as missing, so that the master can use their intact
+ * blocks. A fragment of another object does no harm, because it lacks the manifest's MD5. */
 static enum status list_quarantined(const struct scan_list *quarantined, struct record *record)
 {
     enum status st = ST_OK;
     for (size_t i = 0; i < quarantined->count && !st; i++) {
         const struct scan_file *file = &quarantined->items[i];
-        if (file->generation != record->generation || !label_is_fragment(file->label) ||
-            !record_manifest(record, file->label.code) ||
+        bool fits = label_is_fragment(file->label)
+                        ? record_manifest(record, file->label.code) != NULL
+                        : file->is_needed && file->naming == record->naming &&
+                              !record_has_fragments(record);
+        if (file->generation != record->generation || !fits ||
             record_has_file(record, scan_object_file(file)) ||
             record->location_count == RECORD_REPLICAS_MAX)
             continue;
@@ -514,6 +516,7 @@ static enum status list_quarantined(const struct scan_list *quarantined, struct 
     return st;
 }
 
+/* Replaces assign_files() for a version with fragments. */
 static enum status assign_forms(const struct resolver *resolver, const struct version *version,
                                 const struct scan_file *chosen, struct resolution *resolution)
 {
@@ -588,15 +591,17 @@ static bool is_path_in_use(const struct scan_list *files, const struct scan_file
 }
 
 /* Returns whether the store has another file in place of a quarantined one: a file of its version,
- * or of a later write. A key can start again at generation 0, so the times count too. */
-static bool is_replaced(const struct scan_list *files, const struct scan_file *quarantined)
+ * or of a later write. A key can start again at generation 0, so with `by_time` the times count
+ * too, although they prove nothing. */
+static bool is_replaced(const struct scan_list *files, const struct scan_file *quarantined,
+                        bool by_time)
 {
     for (size_t i = 0; i < files->count; i++) {
         const struct scan_file *file = &files->items[i];
         if (file->is_needed || !(content_is_intact(file) || label_is_fragment(file->label)))
             continue;
         if (file->generation >= quarantined->generation ||
-            (file->md5[0] && file->modified > quarantined->generation &&
+            (by_time && file->md5[0] && file->modified > quarantined->generation &&
              file->modified > quarantined->modified))
             return true;
     }
@@ -609,7 +614,7 @@ static enum status add_stand_ins(struct scan_group *group)
     enum status st = ST_OK;
     for (size_t i = 0; i < group->quarantined.count && !st; i++) {
         const struct scan_file *file = &group->quarantined.items[i];
-        if (file->is_needed && !is_replaced(&group->files, file) &&
+        if (file->is_needed && !is_replaced(&group->files, file, true) &&
             !is_path_in_use(&group->files, file))
             st = scan_list_add(&group->files, file);
     }
@@ -630,7 +635,8 @@ static void remember_loss(struct resolution *resolution)
 }
 
 /* Adds the quarantined files that were deleted or replaced to the garbage. Their volumes would
- * otherwise never get a DELETE, and a later rebuild would take the files for a lost object. */
+ * otherwise never get a DELETE, and a later rebuild would take the files for a lost object. A
+ * needed file against which only the times speak stays, and is reported as uncertain. */
 static enum status retire_quarantined(const struct scan_group *group, struct record *record)
 {
     enum status st = ST_OK;
@@ -639,7 +645,8 @@ static enum status retire_quarantined(const struct scan_group *group, struct rec
         bool is_listed = file->generation == record->generation &&
                          record_has_file(record, scan_object_file(file));
         if (!is_listed && !is_path_in_use(&group->files, file) &&
-            (is_deleted(group, file->generation) || is_replaced(&group->files, file)))
+            (is_deleted(group, file->generation) ||
+             is_replaced(&group->files, file, !file->is_needed)))
             st = record_add_garbage(record, file->generation, file->naming, scan_object_file(file));
     }
     return st;
@@ -658,7 +665,7 @@ static bool is_quarantined(const struct scan_group *group, const struct record *
         return false;
     if (info_is_visible(record))
         return generation > record->generation &&
-               !is_replaced(&group->files, &group->quarantined.items[count - 1]);
+               !is_replaced(&group->files, &group->quarantined.items[count - 1], true);
     return !info_is_visible(known) || generation >= known->generation;
 }
 
@@ -1058,6 +1065,8 @@ enum status resolve(struct resolver *resolver, struct scan_group *group, const s
     }
     if (!st)
         st = add_excluded_garbage(resolver, &group->key, record);
+    if (!st && chosen && record->under_replicated && !record_has_fragments(record))
+        st = list_quarantined(&group->quarantined, record);
     if (!st)
         st = retire_quarantined(group, record);
     if (!st && !chosen)

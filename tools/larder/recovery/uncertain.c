@@ -39,16 +39,17 @@ bool uncertain_is_explained(const struct key *home, struct version_records recor
            is_being_removed(records.alternate, file->generation);
 }
 
-/* Returns when an index of the store was last created or reconciled, or UINT64_MAX if that is not
- * known. An index cannot have forgotten an object that was quarantined later. */
+/* Returns when an index of the store was last created or reconciled, or UINT64_MAX if the request
+ * fails. An index cannot have forgotten an object that was quarantined later. A master of release
+ * 1.4.0 reports only reconciliations. */
 static uint64_t fetch_recovery_time(struct client *client)
 {
     enum status st;
     SCOPED_JSON *json = client_get_json(client, "/?list&limit=1&lineage", &st);
     const struct json *shards = json_member(json, "lineage");
-    int64_t last = json_count(shards) ? 0 : INT64_MAX;
+    int64_t last = json_count(shards) ? 1 : INT64_MAX;
     for (size_t i = 0; i < json_count(shards); i++) {
-        int64_t created = json_int(json_member(json_item(shards, i), "created"), INT64_MAX);
+        int64_t created = json_int(json_member(json_item(shards, i), "created"), 0);
         int64_t reconciled = json_int(json_member(json_item(shards, i), "reconciled"), 0);
         last = created > last ? created : last;
         last = reconciled > last ? reconciled : last;
@@ -107,16 +108,18 @@ enum status uncertain_find(struct client *client, const struct inventory *invent
     SCOPED_VOLUME_LIST volumes = {0};
     struct search search = {client, http_fetcher_new(), 0, visit, arg};
     enum status st = search.fetcher ? inventory_fetch_list(&volumes, client) : ST_NO_MEMORY;
-    for (size_t i = 0; i < volumes.count && !st; i++) {
+    for (size_t i = 0; i < volumes.count; i++) {
         const struct listed_volume *volume = &volumes.items[i];
-        for (size_t j = 0; j < volume->disk_count && !st; j++) {
+        for (size_t j = 0; j < volume->disk_count; j++) {
             const struct listed_disk *disk = &volume->disks[j];
             char location[INVENTORY_LOCATION];
             (void)snprintf(location, sizeof location, "%s%s%s", volume->name,
                            disk->name[0] ? "/" : "", disk->name);
             if (volume_can_scrub(volume) && volume_readable(disk->now.state) && !disk->given_up &&
-                !(inventory && inventory_excludes(inventory, location)))
-                st = check_disk(&search, volume, disk->name, location);
+                !(inventory && inventory_excludes(inventory, location))) {
+                enum status checked = check_disk(&search, volume, disk->name, location);
+                st = st ? st : checked;
+            }
         }
     }
     http_fetcher_free(search.fetcher);
