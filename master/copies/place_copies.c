@@ -283,11 +283,11 @@ static bool has_replica(const struct candidate *loc)
 }
 
 /* Chooses as targets the wanted locations that lack a replica and are writable, and returns their
- * number. A corrupt replica is overwritten only if a good replica was `found`, and the record has
- * an MD5 with which the copy can be verified. */
-static size_t choose_targets(struct place_copies *job, bool found)
+ * number. A corrupt replica is overwritten only if `may_overwrite` is set, and the record has an
+ * MD5 with which the new file can be verified first. */
+static size_t choose_targets(struct place_copies *job, bool may_overwrite)
 {
-    bool overwrites = found && job->rec->md5[0];
+    bool overwrites = may_overwrite && job->rec->md5[0];
     for (size_t i = 0; i < job->count; i++) {
         struct candidate *loc = &job->locations[i];
         loc->target = loc->wanted && !has_replica(loc) && (!loc->corrupt || overwrites) &&
@@ -463,6 +463,9 @@ static void place_copies_checked(void *arg, const struct fanout_response *respon
     bool again = !found && !job->check_all;
     bool has_source = found || (!again && (has_last_resort(job) || can_salvage(job)));
     size_t targets = has_source ? choose_targets(job, found) : 0;
+    /* If the corrupt replicas occupy all locations, a salvage must replace one of them. */
+    if (has_source && !targets && !found && can_salvage(job))
+        targets = choose_targets(job, true);
     if (job->presumed && !targets) {
         start_over(job);
         return;

@@ -709,7 +709,8 @@ static void report_warnings(const struct volume_summary *summary, struct health 
         health_add(health, HEALTH_WARNING,
                    "The master replaces each one if an intact replica exists. Check the disk: it "
                    "may be failing. To clear this warning, delete the files in .larder/quarantine "
-                   "on that disk once the objects are repaired",
+                   "on that disk once 'larder lost' prints nothing. A rebuild needs them to "
+                   "remember a lost object",
                    "%" PRIu64 " corrupt %s quarantined (%s)", summary->quarantined,
                    summary->quarantined == 1 ? "replica was" : "replicas were",
                    summary->quarantines.names);

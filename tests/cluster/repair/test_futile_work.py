@@ -115,6 +115,28 @@ class CorruptObjects(FutileTest):
             for key, value in values.items():
                 self.reads(c, key, value)
 
+    def test_replicas_that_verify_has_found_corrupt(self):
+        """These files are not in quarantine, so no location is free for the result."""
+        c, value = self.begin(volumes=2), content("/key", 2 * MIB)
+        self.expect(c.put("/key", value), 201)
+        for file, offset in zip(files_of(c, "/key"), (7, MIB), strict=True):
+            flip_in_file(file.path, offset)
+        self.assertIn(b"no intact replica", c.larder("verify", "--deep", "--settle", "1ms").stdout)
+        done = c.larder("repair", "--wait")
+        self.assertEqual(done.returncode, 0, done)
+        for file in files_of(c, "/key"):
+            self.assertTrue(pathlib.Path(file.path).read_bytes() == value)
+
+    def test_fragments_that_verify_has_found_corrupt(self):
+        c = self.coded_store("2+1", volumes=3)
+        value = self.put_coded(c, "/key", 4 * MIB)
+        for file, offset in zip(files_of(c, "/key"), (7, MIB // 2, MIB), strict=True):
+            flip_in_file(file.path, offset)
+        self.assertEqual(c.larder("verify", "--deep", "--settle", "1ms").returncode, 1)
+        done = c.larder("repair", "--wait")
+        self.assertEqual(done.returncode, 0, done)
+        self.reads(c, "/key", value)
+
     def test_a_lost_object_is_left_alone_until_a_file_returns(self):
         c = self.begin("--erasure", "2+1", "--erasure-pause", "1d", volumes=3)
         value, files = self.corrupt(c, "/lost", [MIB] * 3)
