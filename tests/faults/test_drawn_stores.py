@@ -245,6 +245,13 @@ class DrawnStores(DrawnStoreTest):
         self.scrub()
         with self.stopped(machine):
             self.wipe(machine)
+        # The new disks get consecutive ports, so a removed disk can leave an old volume without a successor.
+        for volume in machine.volumes():
+            host, _, port = volume["address"].rpartition(":")
+            if host == machine.host and int(port) > 3000 + len(machine.disks):
+                self.note("volume given up", volume["address"])
+                poll("the old volume is given up", 90 * SLOW, every=1, condition=lambda old=volume: (
+                    self.command("remove-volume", "--lost", old["address"])[0] == 0))
 
     def dead_disk(self, machine):
         """The disk fails without warning, unless the flipped bits have left an object no margin for that."""
