@@ -96,14 +96,19 @@ bool attempts_begin(struct attempts *attempts, const struct key *key, enum attem
     (void)pthread_mutex_lock(&attempts->lock);
     *attempt = (struct attempt){.id = id,
                                 .circumstances = (uint32_t)circumstances + attempts->successes,
+                                .successes = (uint8_t)attempts->successes,
                                 .is_current = true};
     struct attempt *last = find(attempts, id);
     if (last) {
         last->is_current = true;
-        attempt->corrupt_files = last->corrupt_files;
         attempt->failures = last->circumstances == attempt->circumstances ? last->failures : 0;
         attempt->is_probe =
             attempt->failures == ATTEMPTS_MAX && takes_turn(&attempts->probes[last->result]);
+        bool is_news = last->successes != attempt->successes;
+        attempt->probes = is_news ? 0 : (uint16_t)MIN(last->probes + attempt->is_probe, UINT16_MAX);
+        bool reads_again =
+            is_news || (attempt->is_probe && (attempt->probes == 1 || attempt->probes == 3));
+        attempt->corrupt_files = reads_again ? 0 : last->corrupt_files;
     }
     (void)pthread_mutex_unlock(&attempts->lock);
     return attempt->failures < ATTEMPTS_MAX || attempt->is_probe;

@@ -7,7 +7,7 @@ import time
 
 import means  # noqa: F401  first: it says where the harness is
 import settling
-from harness import SLOW, fetch
+from harness import SLOW, fetch, patience
 
 STEPS_PER_MINUTE = 12
 MINUTES_TO_SETTLE = 5
@@ -45,7 +45,7 @@ def await_rest(machines):
     """Returns the activity in the first quiet minute. A slow machine only reaches that minute later."""
     samples, minutes = [totals(machines)], []
     bounds = Activity(REQUESTS_PER_STORE, BYTES_PER_MACHINE * len(machines))
-    while len(minutes) < MINUTES_TO_SETTLE * STEPS_PER_MINUTE * SLOW:
+    while len(minutes) < MINUTES_TO_SETTLE * STEPS_PER_MINUTE * SLOW * patience():
         time.sleep(60 / STEPS_PER_MINUTE)
         samples.append(totals(machines))
         if len(samples) > STEPS_PER_MINUTE:

@@ -89,10 +89,39 @@ START_TEST(a_change_ends_the_wait)
 }
 END_TEST
 
+/* Runs rounds in which one key finds its files corrupt, and returns how often it reads them. */
+static unsigned count_reads(unsigned rounds)
+{
+    const struct key key = key_numbered(0);
+    unsigned reads = 0;
+    for (; rounds--; now += ROUND_MS) {
+        struct attempt attempt;
+        attempts_begin_round(attempts, now);
+        if (attempts_begin(attempts, &key, ATTEMPT_REPAIR, circumstances, &attempt)) {
+            reads += !attempt.corrupt_files;
+            attempt.corrupt_files = 1;
+            attempts_end(attempts, &attempt, ATTEMPT_BLOCKED, now);
+        }
+        attempts_end_round(attempts);
+    }
+    return reads;
+}
+
+START_TEST(corrupt_files_are_read_again_twice_at_most)
+{
+    attempts = attempts_new();
+    ck_assert_uint_eq(count_reads(ATTEMPTS_MAX), 1);
+    ck_assert_uint_eq(count_reads(MINUTE), 2);
+    ck_assert_uint_eq(count_reads(24 * 60 * MINUTE), 0);
+    attempts_free(attempts);
+}
+END_TEST
+
 int main(void)
 {
     const TTest *const tests[] = {each_kind_of_failure_gets_one_probe_a_minute,
-                                  a_successful_probe_ends_all_waits, NULL};
+                                  a_successful_probe_ends_all_waits,
+                                  corrupt_files_are_read_again_twice_at_most, NULL};
     Suite *suite = suite_create("master_attempts");
     tcase_add_loop_test(suite_case(suite, "attempts", tests), a_change_ends_the_wait, 0, 5);
     return suite_run(suite);
