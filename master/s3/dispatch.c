@@ -59,10 +59,9 @@ static const char repeated_headers[] =
 /* A read that ignored these headers would seem to confirm an encryption or a condition. */
 static const char refused_in_reads[] = "x-amz-server-side-encryption* x-amz-if-* ";
 
-/* These parameters have a value, but still make a read another operation: one of AWS's IAM API,
+/* These parameters have a value, but still make a listing another operation: one of AWS's IAM API,
  * another kind of listing, or one of MinIO's extensions. */
-static const char other_reads[] =
-    "Action list-type max-directory-buckets events lambdaArn replication-* ";
+static const char other_reads[] = "Action list-type max-directory-buckets events replication-* ";
 
 /* These standard HTTP headers restrict a change, so an operation must not ignore them. */
 static const char restricting_headers[] = CONDITIONS "Content-Range Range ";
@@ -220,6 +219,11 @@ static bool is_from_link(const struct s3 *s3)
            !s3_has_parameter(s3, "X-Amz-Signature") && !s3_has_parameter(s3, "Signature");
 }
 
+static bool is_ignorable(const struct parameter *parameter)
+{
+    return !could_select_operation(parameter) || allow_list_has(LISTING, parameter);
+}
+
 /* Returns whether a read names a stored setting besides the one whose permission is checked. */
 static bool names_second_setting(const struct s3 *s3, const char *selector)
 {
@@ -245,11 +249,11 @@ static bool accepts_parameter(const struct s3 *s3, const char *selector,
     /* Only GetObject uses these, but some clients add them to every URL that they presign. */
     if (op->target == ON_OBJECT && allow_list_has("response-* ", parameter))
         return true;
-    if ((op->start == s3_get_object || op->start == s3_head_bucket) && is_from_link(s3))
-        return true;
-    return s3_reads(s3) &&
-           (!could_select_operation(parameter) || allow_list_has(LISTING, parameter)) &&
-           !allow_list_has(other_reads, parameter) && !names_second_setting(s3, selector);
+    if (op->start == s3_get_object || op->start == s3_head_bucket)
+        return is_from_link(s3) ||
+               (!allow_list_has("lambdaArn ", parameter) && is_ignorable(parameter));
+    return s3_reads(s3) && is_ignorable(parameter) && !allow_list_has(other_reads, parameter) &&
+           !names_second_setting(s3, selector);
 }
 
 static bool accepts_header(const struct s3 *s3, const struct http_header *header)

@@ -93,6 +93,8 @@ class AllowListTest(S3Test):
                                   (self.b, "list-type", "3"), (self.b, "replication-metrics", "2"),
                                   (k, "lambdaArn", "arn:minio:s3-object-lambda::redact:webhook")):
             self.refused(s3.get(path, **{name: value}), 501, "NotImplemented")
+        for name in ("Action", "events", "list-type"):
+            self.assertEqual(self.ok(s3.get(k, **{name: "1"})).body, b"photo")
         # The permission for the first setting must not reveal the second.
         for name in ("policy", "acl"):
             self.unsupported(s3.get(self.b, location="", **{name: "1"}), name)
