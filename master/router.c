@@ -318,7 +318,9 @@ static void pass_gate(struct worker *worker, struct http_request *req, const str
     }
     bool for_client = route->start == shard_rpc_handle &&
                       !has_method(http_request_head(req), GET) && master_may_write(worker->master);
-    gate_start_eager(worker, req, is_local(req, route) && !for_client, dispatch, route);
+    enum gate_scope scope = route->permission == PERMIT_DOWNLOAD ? GATE_OBJECT : GATE_STORE;
+    gate_start_eager(worker, req, is_local(req, route) && !for_client ? GATE_LOCAL : scope,
+                     dispatch, route);
 }
 
 void router_handle(struct http_request *req, void *arg)

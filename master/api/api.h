@@ -43,11 +43,15 @@ enum permission {
  * gate_start_eager() calls `serve` once this member of a master cluster may handle the request.
  * Otherwise it redirects or refuses the request. Do not call it on a master without a cluster.
  *
- * Set `local` for a read that describes this master rather than the index. A local read does not
- * wait for the index to be up to date. `route` is only passed on to `serve`.
+ * `scope` says what the response depends on. `route` is only passed on to `serve`.
  */
+enum gate_scope {
+    GATE_STORE,  /* anything in the index, so a read waits for all changes */
+    GATE_OBJECT, /* the object in the path, so a read need not wait for changes of other objects */
+    GATE_LOCAL   /* this master rather than the index, so a read does not wait */
+};
 typedef void gate_route(struct worker *worker, struct http_request *req, const struct route *route);
-void gate_start_eager(struct worker *worker, struct http_request *req, bool local,
+void gate_start_eager(struct worker *worker, struct http_request *req, enum gate_scope scope,
                       gate_route *serve, const struct route *route);
 /* Adds the Larder-Sequence header to the response to a write. Call it when responding, because by
  * then the write is in the cluster's log. */

@@ -5,8 +5,8 @@
  * A write is handled only by the leader, and a follower redirects or forwards it there. During an
  * election, it first waits for the result, unless it is for an /admin/ route and has no account to
  * confirm. A read can be handled by any member, but first waits for the read index: the position in
- * the cluster's log that the local index must reach in order to include every acknowledged write. A
- * stale read skips that wait.
+ * the cluster's log that the local index must reach in order to include every acknowledged write
+ * that may concern the read. A stale read skips that wait.
  */
 #include <assert.h>
 #include <stdio.h>
@@ -20,6 +20,7 @@
 #include "common/http/server/http_server.h"
 #include "common/http/server/http_trace.h"
 #include "common/protocol/headers.h"
+#include "common/protocol/read_slots.h"
 #include "master/api/permit.h"
 #include "master/cluster/cluster.h"
 #include "master/cluster/etcd.h"
@@ -164,6 +165,7 @@ struct gate {
     /* If this is set, it is called instead of `serve`, and also after a refusal. */
     void (*done)(void *arg, bool passed);
     void *arg;
+    unsigned slot; /* See read_slots.h. */
     struct read_index_wait wait;
 };
 
@@ -171,6 +173,15 @@ static bool is_read(const struct http_request *req)
 {
     enum http_method method = http_request_method(req);
     return method == HTTP_GET || method == HTTP_HEAD;
+}
+
+static unsigned slot_of(const struct http_request *req, enum gate_scope scope)
+{
+    const struct http_head *head = http_request_head(req);
+    struct key key;
+    if (scope != GATE_OBJECT || key_from_path(&key, head->path, head->path_len))
+        return READ_SLOT_STORE;
+    return read_slot_of_object(key.bytes, key.len);
 }
 
 /* Redirects the client to the leader, or forwards its request. Returns false, without responding,
@@ -270,7 +281,8 @@ static struct gate *new_waiting(const struct gate *gate, void (*done)(void *arg,
         return NULL;
     }
     *copy = *gate;
-    copy->wait = (struct read_index_wait){.loop = gate->worker->loop, .done = done, .arg = copy};
+    copy->wait = (struct read_index_wait){
+        .loop = gate->worker->loop, .done = done, .arg = copy, .slot = gate->slot};
     return copy;
 }
 
@@ -324,7 +336,7 @@ static void pass_read(const struct gate *gate)
         refuse_lagging(gate, ST_LAGGING,
                        "this master has not compared its index with the log in etcd yet");
     else if (min_sequence <= index_sequence(master->index) &&
-             (stale || read_index_is_current(master->cluster)))
+             (stale || read_index_is_current(master->cluster, gate->slot)))
         read_now(gate);
     else
         wait_for(gate, min_sequence, stale);
@@ -338,6 +350,20 @@ static void send_head(struct worker *worker, struct http_request *req,
     http_reply(req, 200, NULL, 0);
 }
 
+/* Responds to a follower that asks about slots. Returns false if it must get the head instead. */
+static bool send_slots(struct cluster *cluster, struct http_request *req)
+{
+    const struct http_head *head = http_request_head(req);
+    char list[READ_SLOTS_REQUEST_SIZE];
+    SCOPED_BUF text = BUF_INIT;
+    if (key_query(head->query, head->query_len, HEAD_PARAMETER, list, sizeof list) <= 0 ||
+        !read_index_describe_slots(cluster, list, &text))
+        return false;
+    http_reply_header(req, HEADER_LOG_HEAD, buf_text(&text));
+    http_reply(req, 200, NULL, 0);
+    return true;
+}
+
 /* Serves a read that describes this master, or a follower's request for the head of the log. The
  * latter is never served stale. */
 static void pass_local(struct gate *gate)
@@ -348,8 +374,10 @@ static void pass_local(struct gate *gate)
         gate->serve(gate->worker, gate->req, gate->route);
         return;
     }
+    if (send_slots(cluster, gate->req))
+        return;
     gate->serve = send_head;
-    if (read_index_is_current(cluster))
+    if (read_index_is_current(cluster, READ_SLOT_STORE))
         read_now(gate);
     else
         wait_for(gate, 0, false);
@@ -406,10 +434,12 @@ static void hold_write(const struct gate *write)
 
 /* A POST to an /admin/ route also counts as a write. It either changes the store or starts a job of
  * the janitor, which is active only on the leader. Its senders try other masters themselves. */
-void gate_start_eager(struct worker *worker, struct http_request *req, bool local,
+void gate_start_eager(struct worker *worker, struct http_request *req, enum gate_scope scope,
                       gate_route *serve, const struct route *route)
 {
-    struct gate gate = {.worker = worker, .req = req, .serve = serve, .route = route};
+    struct gate gate = {
+        .worker = worker, .req = req, .serve = serve, .route = route, .slot = slot_of(req, scope)};
+    bool local = scope == GATE_LOCAL;
     if (is_read(req) && local)
         pass_local(&gate);
     else if (is_read(req))
@@ -420,11 +450,12 @@ void gate_start_eager(struct worker *worker, struct http_request *req, bool loca
         hold_write(&gate);
 }
 
-void gate_await_eager(struct worker *worker, struct http_request *req,
+void gate_await_eager(struct worker *worker, struct http_request *req, enum gate_scope scope,
                       void (*done)(void *arg, bool passed), void *arg)
 {
     assert(done);
-    const struct gate gate = {.worker = worker, .req = req, .done = done, .arg = arg};
+    const struct gate gate = {
+        .worker = worker, .req = req, .done = done, .arg = arg, .slot = slot_of(req, scope)};
     if (is_read(req))
         pass_read(&gate);
     else

@@ -302,7 +302,9 @@ static void authorize_key(const struct permit *start)
     }
     *permit = *start;
     if (master->cluster)
-        gate_await_eager(permit->worker, permit->req, index_current, permit);
+        gate_await_eager(permit->worker, permit->req,
+                         permit->permission == PERMIT_DOWNLOAD ? GATE_OBJECT : GATE_STORE,
+                         index_current, permit);
     else
         index_current(permit, true);
 }
@@ -472,7 +474,7 @@ static void pass_admin(struct permit *start)
     } else if ((permit = malloc(sizeof *permit))) {
         *permit = *start;
         start->account = NULL;
-        gate_await_eager(permit->worker, permit->req, admin_current, permit);
+        gate_await_eager(permit->worker, permit->req, GATE_STORE, admin_current, permit);
     } else {
         http_reply_status(start->req, ST_NO_MEMORY, NULL);
     }

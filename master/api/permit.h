@@ -27,7 +27,7 @@ bool permit_check_copy(struct worker *worker, struct http_request *req, const st
 /* These two functions split gate_start_eager() for a request on a key or prefix, so that it can be
  * authorized in between. The first waits until the local index is up to date, even for a write that
  * will be redirected. It calls `done` once, with false if it has refused the request. */
-void gate_await_eager(struct worker *worker, struct http_request *req,
+void gate_await_eager(struct worker *worker, struct http_request *req, enum gate_scope scope,
                       void (*done)(void *arg, bool passed), void *arg);
 void gate_resume_eager(struct worker *worker, struct http_request *req, gate_route *serve,
                        const struct route *route);

@@ -16,6 +16,7 @@
 #include "common/format/objects/stored_headers.h"
 #include "common/http/server/http_request.h"
 #include "common/protocol/headers.h"
+#include "common/protocol/read_slots.h"
 #include "common/protocol/routes.h"
 #include "master/api/api.h"
 #include "master/api/edit_request.h"
@@ -95,7 +96,11 @@ static void find(void *arg, enum status st)
 static void read_fresh(struct rpc *rpc)
 {
     struct cluster *cluster = rpc->worker->master->cluster;
-    rpc->wait = (struct read_index_wait){.loop = rpc->worker->loop, .done = find, .arg = rpc};
+    const struct key *key = &rpc->object.key;
+    rpc->wait = (struct read_index_wait){.loop = rpc->worker->loop,
+                                         .done = find,
+                                         .arg = rpc,
+                                         .slot = read_slot_of_object(key->bytes, key->len)};
     if (!cluster)
         find(rpc, ST_OK);
     else if (cluster_why_no_index(cluster) || cluster_is_attaching(cluster))

@@ -93,6 +93,7 @@ static enum status append(void *arg, uint64_t term, uint64_t first, uint32_t cou
         return ST_NOT_LEADER;
     if (st)
         return st;
+    read_slots_note(&cluster->slots, &entry);
     cluster->proposed = entry_last(&entry);
     uint64_t sent_ms = clock_boot_ms();
     st = oplog_append(&cluster->keys, cluster->etcd, &claim, &entry);
@@ -208,9 +209,11 @@ enum status cluster_new(struct cluster **to, const struct config *config, struct
     cluster->etcd = cluster->unanswered_ms ? new_client(cluster) : NULL;
     cluster->handover_fetcher = http_fetcher_new();
     cluster->head_fetcher = http_fetcher_new();
+    cluster->slots_fetcher = http_fetcher_new();
     cluster->led_ms = loop_now_ms();
-    enum status st =
-        cluster->etcd && cluster->handover_fetcher && cluster->head_fetcher ? ST_OK : ST_NO_MEMORY;
+    bool allocated = cluster->etcd && cluster->handover_fetcher && cluster->head_fetcher &&
+                     cluster->slots_fetcher;
+    enum status st = allocated ? ST_OK : ST_NO_MEMORY;
     if (!st && !oplog_keys_init(&cluster->keys, config->cluster_prefix)) {
         log_event(LOG_ERROR, "cluster",
                   "event=bad-prefix advice=\"use a shorter --cluster-prefix\"");
@@ -233,10 +236,10 @@ enum status cluster_new(struct cluster **to, const struct config *config, struct
 static enum status start_threads(struct cluster *cluster)
 {
     static void *(*const runs[])(void *) = {
-        [ELECTION] = election_run, [MAINTENANCE] = maintenance_run,
-        [HANDOVER] = handover_run, [MEMBER_KEYS] = member_keys_run,
-        [LOG_GC] = log_gc_run,     [READ_INDEX] = read_index_run,
-        [FOLLOWER] = follower_run};
+        [ELECTION] = election_run,     [MAINTENANCE] = maintenance_run,
+        [HANDOVER] = handover_run,     [MEMBER_KEYS] = member_keys_run,
+        [LOG_GC] = log_gc_run,         [SLOT_READS] = slot_reads_run,
+        [READ_INDEX] = read_index_run, [FOLLOWER] = follower_run};
     for (int i = THREAD_COUNT; i--;) {
         if (i == MAINTENANCE && !cluster->config->cluster_maintain)
             continue;
@@ -313,6 +316,7 @@ void cluster_free(struct cluster *cluster)
     etcd_health_free(cluster);
     http_fetcher_free(cluster->handover_fetcher);
     http_fetcher_free(cluster->head_fetcher);
+    http_fetcher_free(cluster->slots_fetcher);
     free((void *)cluster->unanswered_ms);
     buf_free(&cluster->members);
     buf_free(&cluster->masters);

@@ -133,6 +133,7 @@ struct read_index_wait {
     void (*done)(void *arg, enum status st);
     void *arg;
     uint64_t waited_ms; /* handover_await() holds the write for this much less. */
+    unsigned slot;      /* that of the only object that is read (read_slots.h), or 0 */
     /* Private to read_index.c and handover.c: */
     uint64_t sequence, until_ms;
     uint64_t arrived_ms; /* when a write arrived, by clock_boot_ms() */
@@ -142,10 +143,10 @@ struct read_index_wait {
     struct loop_message message;
     struct read_index_wait *next;
 };
-/* Returns true if a linearizable read need not wait, which is usual on the leader. */
-bool read_index_is_current(struct cluster *cluster);
-/* Waits until the index has applied everything that was in the log at the time of the call, and has
- * also reached `sequence`. */
+/* Returns true if a linearizable read in this slot need not wait, which is usual on the leader. */
+bool read_index_is_current(struct cluster *cluster, unsigned slot);
+/* Waits until the index has applied everything that was in the log at the time of the call and that
+ * concerns `wait->slot`, and has also reached `sequence`. */
 void read_index_pass(struct cluster *cluster, struct read_index_wait *wait, uint64_t sequence);
 /* Waits until the index has reached `sequence`. */
 void read_index_reach(struct cluster *cluster, struct read_index_wait *wait, uint64_t sequence);
@@ -155,6 +156,9 @@ void read_index_reach(struct cluster *cluster, struct read_index_wait *wait, uin
 #define HEAD_PARAMETER "log-head"
 enum { HEAD_TEXT = 48 };
 const char *read_index_describe(struct cluster *cluster, char text[HEAD_TEXT]);
+/* Appends the header's value for a request whose parameter lists slots. The leader sends it without
+ * waiting. Returns false if the list is invalid, or if this master has no read lease. */
+bool read_index_describe_slots(struct cluster *cluster, const char *list, struct buf *out);
 
 /* Returns true if this master has its epoch, and has a read lease to show that it is still the
  * leader. A write needs both, because its response may depend on the index alone, like a 404. */

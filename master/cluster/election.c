@@ -282,6 +282,7 @@ static void begin_term(struct election *election, uint64_t head)
 {
     struct master *master = election->cluster->master;
     election->begun = election->term;
+    election->cluster->slots.term_head = head;
     election->cluster->proposed = head;
     volumes_will_be_claimed(master->volumes);
     index_begin_term(master->index, (uint64_t)election->term);

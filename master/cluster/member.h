@@ -2,10 +2,10 @@
  * The state shared by the threads that make this master a member of a cluster. This header is
  * private to master/cluster.
  *
- * election.c, member_keys.c, log_gc.c, read_index.c, follower.c, handover.c and maintenance.c each
- * run a thread. In addition, the index's committer thread appends to the log (cluster.c). The
- * threads block on etcd, so each has its own client. etcd_health.c and lease_keeper.c each run one
- * more thread for each member of etcd.
+ * election.c, member_keys.c, log_gc.c, follower.c, handover.c and maintenance.c each run a thread,
+ * and read_index.c runs two. In addition, the index's committer thread appends to the log
+ * (cluster.c). The threads block on etcd, so each has its own client. etcd_health.c and
+ * lease_keeper.c each run one more thread for each member of etcd.
  */
 #ifndef LARDER_MASTER_MEMBER_H
 #define LARDER_MASTER_MEMBER_H
@@ -20,6 +20,7 @@
 #include "common/base/buf.h"
 #include "common/base/status.h"
 #include "common/base/thread.h"
+#include "common/protocol/read_slots.h"
 #include "common/protocol/store_status.h"
 #include "master/cluster/cluster.h"
 #include "master/cluster/oplog.h"
@@ -36,6 +37,7 @@ enum cluster_thread {
     HANDOVER,
     MEMBER_KEYS,
     LOG_GC,
+    SLOT_READS,
     READ_INDEX,
     FOLLOWER,
     THREAD_COUNT
@@ -68,8 +70,8 @@ struct cluster {
     struct etcd *etcds[THREAD_COUNT]; /* each thread's client; NULL if it was not started */
     struct etcd_probe *probes;        /* one for each URL in --cluster */
     struct lease_keeper *keepers;     /* likewise; see lease_keeper.h */
-    /* The clients with which the HANDOVER and READ_INDEX threads ask the leader. */
-    struct http_fetcher *handover_fetcher, *head_fetcher;
+    /* The clients with which the HANDOVER, READ_INDEX and SLOT_READS threads ask the leader. */
+    struct http_fetcher *handover_fetcher, *head_fetcher, *slots_fetcher;
 
     /* Any thread may read these members without the lock. */
     _Atomic int64_t lease;           /* the ID of this master's lease, or 0 */
@@ -81,6 +83,8 @@ struct cluster {
     _Atomic int64_t revision;        /* etcd's revision at the last poll; 0 if that failed */
     _Atomic uint64_t led_ms;         /* when there last was a leader, or when this master started */
     _Atomic uint64_t proposed; /* the end of the last entry that this leader may have appended */
+    struct read_slots slots;   /* what this leader's entries have changed */
+    _Atomic uint64_t avoids_leader_ms;    /* reads do not ask the leader until this time */
     _Atomic uint64_t read_lease_until_ms; /* see election_has_read_lease() */
     _Atomic size_t rank; /* the number of masters whose position keys come before this one's */
     _Atomic size_t member_count; /* the number of masters in `members` */
@@ -105,6 +109,7 @@ struct cluster {
     pthread_mutex_t lock;                    /* protects the members below */
     char leader[CLUSTER_ADDRESS_MAX];        /* the leader's address; "" if there is no leader */
     struct read_index_wait *awaiting_leader; /* writes that wait for a leader */
+    struct read_index_wait *awaiting_slot;   /* reads that wait for their slot's last change */
     struct read_index_wait *awaiting_head;   /* reads that wait for the head to be fetched */
     struct read_index_wait *awaiting_index;  /* reads that wait for the index to catch up */
 
@@ -129,6 +134,7 @@ struct cluster {
 void *election_run(void *arg);
 void *follower_run(void *arg);
 void *read_index_run(void *arg);
+void *slot_reads_run(void *arg);
 void *member_keys_run(void *arg);
 void *log_gc_run(void *arg);
 void *handover_run(void *arg);

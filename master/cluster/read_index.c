@@ -3,7 +3,7 @@
  * waiting reads, and each read continues when the index has reached that head.
  *
  * read_index_pass() puts a read on the list `awaiting_head`. Once the head is known, the read moves
- * to `awaiting_index`. Both lists are unordered and are scanned completely. They stay short,
+ * to `awaiting_index`. The lists are unordered and are scanned completely. They stay short,
  * because each request adds at most one read, and the number of connections is limited.
  *
  * There are three ways to learn the head:
@@ -15,13 +15,17 @@
  * - A follower asks the leader, which responds with its sequence number after a linearizable read.
  *   That read began after the follower's reads did, so it covers everything that they must see.
  * - If neither works at once, the master asks etcd.
+ *
+ * A read of one object needs only the last change of its slot (read_slots.h), which the leader
+ * knows while it has a read lease. On a follower, such a read starts on the list `awaiting_slot`.
+ * A second thread asks the leader about those slots, and the leader responds without waiting. If a
+ * slot is just being changed, its read moves to `awaiting_head`, so that it delays no other read.
  */
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 
 #include "common/base/loop.h"
-#include "common/base/text.h"
 #include "common/http/client/http_fetch.h"
 #include "common/protocol/headers.h"
 #include "common/protocol/routes.h"
@@ -34,6 +38,7 @@ enum {
     LEADER_MS = 250,    /* how long a read waits for the leader, or for the leader's own append */
     AVOID_MS = 3000,    /* how long the leader is not asked after it has failed to respond */
     PROBE_MS = 1000,    /* the shortest interval between extra probes of etcd's members */
+    IDLE_MS = 60000,    /* the pause of a thread that only needs to run when it is woken */
     POLL_MS = 100       /* the interval between checks for reads that have timed out */
 };
 
@@ -120,32 +125,61 @@ static void await_index(struct cluster *cluster, struct read_index_wait *list, u
     (void)pthread_mutex_unlock(&cluster->lock);
 }
 
-/* `proposed` is read before the index's sequence number, so that an append that begins in between
- * does not count. */
-bool read_index_is_current(struct cluster *cluster)
+/* Returns the sequence number that a read must see. This master must have a read lease. `proposed`
+ * alone is not the end of the log, because an earlier term's append may fail late and lower it. */
+static uint64_t needed_by(struct cluster *cluster, unsigned slot)
+{
+    uint64_t proposed = cluster->proposed, applied = index_sequence(cluster->master->index);
+    return read_slots_needed(&cluster->slots, slot, proposed > applied ? proposed : applied);
+}
+
+bool read_index_is_current(struct cluster *cluster, unsigned slot)
 {
     if (!election_has_read_lease(cluster))
         return false;
-    uint64_t proposed = cluster->proposed;
-    return proposed <= index_sequence(cluster->master->index);
+    uint64_t needed = needed_by(cluster, slot);
+    return needed <= index_sequence(cluster->master->index);
 }
 
-/* Only the first read on the list wakes the thread, which then takes the entire list. */
+/* Adds a read to the list of the thread that will ask on its behalf. Only the first read on the
+ * list wakes the thread, which then takes the entire list. */
+static void enqueue(struct cluster *cluster, struct read_index_wait *wait,
+                    enum cluster_thread thread)
+{
+    struct read_index_wait **list =
+        thread == SLOT_READS ? &cluster->awaiting_slot : &cluster->awaiting_head;
+    (void)pthread_mutex_lock(&cluster->lock);
+    bool first = !*list;
+    wait->next = *list;
+    *list = wait;
+    (void)pthread_mutex_unlock(&cluster->lock);
+    if (first)
+        thread_wake(&cluster->threads[thread]);
+}
+
+static struct read_index_wait *take_all(struct cluster *cluster, struct read_index_wait **list)
+{
+    (void)pthread_mutex_lock(&cluster->lock);
+    struct read_index_wait *taken = *list;
+    *list = NULL;
+    (void)pthread_mutex_unlock(&cluster->lock);
+    return taken;
+}
+
+/* If the index lacks `sequence`, the read asks for the head, which makes the follower catch up. */
 void read_index_pass(struct cluster *cluster, struct read_index_wait *wait, uint64_t sequence)
 {
     wait->sequence = wait->requested = sequence;
     wait->next = NULL;
     wait->leased = election_has_read_lease(cluster);
     if (wait->leased) {
-        await_index(cluster, wait, cluster->proposed);
+        await_index(cluster, wait, needed_by(cluster, wait->slot));
         return;
     }
-    (void)pthread_mutex_lock(&cluster->lock);
-    bool first = !cluster->awaiting_head;
-    await_head(cluster, wait, loop_now_ms() + ELECTION_MS);
-    (void)pthread_mutex_unlock(&cluster->lock);
-    if (first)
-        thread_wake(&cluster->threads[READ_INDEX]);
+    bool by_slot = wait->slot != READ_SLOT_STORE && !cluster_may_write(cluster) &&
+                   sequence <= index_sequence(cluster->master->index);
+    wait->until_ms = loop_now_ms() + ELECTION_MS;
+    enqueue(cluster, wait, by_slot ? SLOT_READS : READ_INDEX);
 }
 
 /* The head is not fetched, because the client has named the sequence number that it needs. That
@@ -163,9 +197,10 @@ void read_index_reach(struct cluster *cluster, struct read_index_wait *wait, uin
 void read_index_end(struct cluster *cluster)
 {
     (void)pthread_mutex_lock(&cluster->lock);
+    fail_all(cluster->awaiting_slot);
     fail_all(cluster->awaiting_head);
     fail_all(cluster->awaiting_index);
-    cluster->awaiting_head = cluster->awaiting_index = NULL;
+    cluster->awaiting_slot = cluster->awaiting_head = cluster->awaiting_index = NULL;
     (void)pthread_mutex_unlock(&cluster->lock);
 }
 
@@ -178,23 +213,100 @@ const char *read_index_describe(struct cluster *cluster, char text[HEAD_TEXT])
     return text;
 }
 
-/* Gets the head from the leader, unless that is being avoided until *avoid_ms. An older release
- * responds without it. */
-static bool ask_leader(struct cluster *cluster, uint64_t *avoid_ms, uint64_t *head)
+bool read_index_describe_slots(struct cluster *cluster, const char *list, struct buf *out)
+{
+    uint64_t numbers[READ_SLOTS_ASKED];
+    size_t count = read_slots_parse_request(list, numbers);
+    if (!count || !election_has_read_lease(cluster))
+        return false;
+    for (size_t i = 0; i < count; i++) {
+        uint64_t needed = needed_by(cluster, (unsigned)numbers[i]);
+        numbers[i] = needed <= index_sequence(cluster->master->index) ? needed : READ_SLOT_BUSY;
+    }
+    buf_addf(out, "%" PRId64 " ", (int64_t)cluster->lease);
+    read_slots_write(out, numbers, count);
+    return buf_ok(out);
+}
+
+/* Gets `count` sequence numbers from the leader, unless that is being avoided. A release before
+ * read leases responds without any, and one before slots responds with the head. */
+static bool ask_leader(struct cluster *cluster, struct http_fetcher *fetcher, const char *path,
+                       size_t count, uint64_t needed[READ_SLOTS_ASKED])
 {
     char leader[CLUSTER_ADDRESS_MAX], expected[HEAD_TEXT];
     int64_t lease = cluster->leader_lease;
-    if (!lease || loop_now_ms() < *avoid_ms || !cluster_leader(cluster, leader))
+    if (!lease || loop_now_ms() < cluster->avoids_leader_ms || !cluster_leader(cluster, leader))
         return false;
     size_t len = (size_t)snprintf(expected, sizeof expected, "%" PRId64 " ", lease);
-    int status =
-        handover_ask(cluster->head_fetcher, leader, ROUTE_HEALTH "?" HEAD_PARAMETER, LEADER_MS);
-    const char *text =
-        status == 200 ? http_fetch_header(cluster->head_fetcher, HEADER_LOG_HEAD) : NULL;
-    if (text && !strncmp(text, expected, len) && decimal_parse(text + len, head))
+    int status = handover_ask(fetcher, leader, path, LEADER_MS);
+    const char *text = status == 200 ? http_fetch_header(fetcher, HEADER_LOG_HEAD) : NULL;
+    if (text && !strncmp(text, expected, len) &&
+        read_slots_parse_response(text + len, count, needed))
         return true;
-    *avoid_ms = loop_now_ms() + AVOID_MS;
+    cluster->avoids_leader_ms = loop_now_ms() + AVOID_MS;
     return false;
+}
+
+/* Asks the leader about the slots of the first reads in `list`, and returns how many of these reads
+ * have a number in `needed`. */
+static size_t ask_for_slots(struct cluster *cluster, const struct read_index_wait *list,
+                            uint64_t needed[READ_SLOTS_ASKED])
+{
+    SCOPED_BUF path = BUF_INIT;
+    uint64_t slots[READ_SLOTS_ASKED];
+    size_t count = 0;
+    for (; list && count < READ_SLOTS_ASKED; list = list->next)
+        slots[count++] = list->slot;
+    buf_adds(&path, ROUTE_HEALTH "?" HEAD_PARAMETER "=");
+    read_slots_write(&path, slots, count);
+    return buf_ok(&path) && ask_leader(cluster, cluster->slots_fetcher, path.data, count, needed)
+               ? count
+               : 0;
+}
+
+/* Lets each read in `list` wait for its slot's last change, or else for the head. */
+static void pass_by_slots(struct cluster *cluster, struct read_index_wait *list)
+{
+    uint64_t needed[READ_SLOTS_ASKED], highest = 0;
+    struct read_index_wait *known = NULL;
+    size_t count = ask_for_slots(cluster, list, needed);
+    for (size_t i = 0; list; i++) {
+        struct read_index_wait *wait = list;
+        list = wait->next;
+        if (i >= count || needed[i] == READ_SLOT_BUSY) {
+            enqueue(cluster, wait, READ_INDEX);
+            continue;
+        }
+        if (wait->sequence < needed[i])
+            wait->sequence = needed[i];
+        if (highest < needed[i])
+            highest = needed[i];
+        wait->next = known;
+        known = wait;
+    }
+    follower_note_head(cluster, highest);
+    await_index(cluster, known, 0);
+}
+
+void *slot_reads_run(void *arg)
+{
+    struct cluster *cluster = arg;
+    while (!thread_pause(&cluster->threads[SLOT_READS], IDLE_MS)) {
+        struct read_index_wait *list = take_all(cluster, &cluster->awaiting_slot);
+        if (list)
+            pass_by_slots(cluster, list);
+    }
+    return NULL;
+}
+
+static bool ask_for_head(struct cluster *cluster, uint64_t *head)
+{
+    uint64_t needed[READ_SLOTS_ASKED];
+    if (!ask_leader(cluster, cluster->head_fetcher, ROUTE_HEALTH "?" HEAD_PARAMETER, 1, needed) ||
+        needed[0] == READ_SLOT_BUSY)
+        return false;
+    *head = needed[0];
+    return true;
 }
 
 /* If the leader has failed, its machine's member of etcd has probably failed too. */
@@ -229,15 +341,12 @@ static void retry(struct cluster *cluster, struct read_index_wait *list)
 void *read_index_run(void *arg)
 {
     struct cluster *cluster = arg;
-    uint64_t avoid_ms = 0, probed_ms = 0;
+    uint64_t probed_ms = 0;
     while (!thread_pause(&cluster->threads[READ_INDEX], POLL_MS)) {
-        (void)pthread_mutex_lock(&cluster->lock);
-        struct read_index_wait *list = cluster->awaiting_head;
-        cluster->awaiting_head = NULL;
-        (void)pthread_mutex_unlock(&cluster->lock);
+        struct read_index_wait *list = take_all(cluster, &cluster->awaiting_head);
         uint64_t head = 0;
         enum status st = ST_OK;
-        if (list && !ask_leader(cluster, &avoid_ms, &head))
+        if (list && !ask_for_head(cluster, &head))
             st = ask_etcd(cluster, &probed_ms, &head);
         if (st == ST_UNAVAILABLE)
             retry(cluster, list);

@@ -7,6 +7,7 @@
 #include "common/base/attr.h"
 
 struct http_request;
+struct s3;
 struct worker;
 
 /* Handles a request on the S3 port. This is an http_handler, and `arg` is the struct worker. */
@@ -20,5 +21,10 @@ bool s3_handle_forwarded(struct http_request *req, struct worker *worker) MUST_C
  * object's lock, for a request on the native API's port. The console and the larder command thus
  * need no S3 port. Refuses all other operations. */
 void s3_handle_buckets(struct worker *worker, struct http_request *req);
+
+/* A read of one object has waited only for the changes of that object and of the settings. Call
+ * this before such a read looks at other objects. If it returns true, the request will start over
+ * once the entire index is up to date, and the caller must abandon it. */
+bool s3_start_over_if_partial(struct s3 *s3) MUST_CHECK;
 
 #endif

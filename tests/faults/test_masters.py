@@ -5,7 +5,7 @@ import unittest
 
 import checker
 import means
-from harness import poll
+from harness import build_release, from_release, poll
 from masters import base64_of
 from network import Hosts
 from several import SeveralTest
@@ -89,6 +89,48 @@ class WriterTest(SeveralTest):
                 time.sleep(rng.random() * 0.5)
                 store.start_again()
         self.end(store, "several masters: kill -9 of masters, etcd nodes, volumes, all", rounds)
+
+
+class ReadsTest(SeveralTest):
+    """Clients mostly read, at every master, so that followers keep serving from indexes that lag."""
+
+    def reading(self, store):
+        return store.workload(self.seed, keys=12, puts=0.2, deletes=0.02, sizes=(300,), weights=(1,),
+                              timeout=5)
+
+    def make_leader(self, store, master):
+        for other in store.masters:
+            if other is not master:
+                other.process.kill()
+                other.kill()
+        store.writer(60)
+        store.start_again()
+        store.wait_master_ready()
+
+    def end(self, store, fault, tried, notes=""):
+        operations = [o for of_key in store.history.by_key.values() for o in of_key]
+        store.history.failures += checker.check_across_keys(operations)
+        super().end(store, fault, tried, notes)
+
+    def test_followers(self):
+        store = self.new_several()
+        with self.reading(store) as load:
+            load.more(means.rounds(100, 2000), 60)
+        self.end(store, "several masters: reads on followers", 1)
+
+    def test_one_master_of_1_4(self):
+        """The masters lead in turn, so the old one is both a leader and a follower of new ones."""
+        programs = build_release("7081097b")
+        rounds, store = means.rounds(4, 30), self.new_several()
+        old = store.masters[0]
+        old.stop()
+        old.argv[1:] = from_release(programs, old.argv[1:])  # The first word is "env".
+        old.start()
+        with self.reading(store) as load:
+            for number in range(rounds):
+                self.make_leader(store, store.masters[(number + 1) % 3])
+                load.more(100, 30)
+        self.end(store, "several masters: reads with changes of leader, and a master of 1.4.0", rounds)
 
 
 class BlindTest(SeveralTest):

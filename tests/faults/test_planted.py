@@ -19,6 +19,7 @@ WATCHERS = {
     "ack-before-commit": [("test_kill.KillTest", "test_slow_index")],
     "forget-tombstone": [("test_away.AwayTest", "test_rebuild_at_once")],
     "skip-removal-rule": [("test_late_return.LateReturn", "test_the_last_replicas_return")],
+    "skip-own-commit": [("test_masters.ReadsTest", "test_followers")],
     "take-twice": [("test_shards.ShardsTest", "test_kills")],
     "prefer-bare-replica": [("test_bad_days.BadDaysTest", "test_lost_attributes")],
     "resend-changes": [("test_bad_days.BadDaysTest", "test_lost_responses")],

@@ -33,6 +33,7 @@
 #include "master/s3/buckets/guarded_change.h"
 #include "master/s3/buckets/leftovers.h"
 #include "master/s3/document.h"
+#include "master/s3/endpoint.h"
 #include "master/s3/host.h"
 #include "master/s3/names.h"
 #include "master/s3/objects/properties.h"
@@ -175,6 +176,9 @@ static void find_bucket(struct s3 *s3, const struct key *key, const struct key *
                         bool will_mark, void (*found)(struct s3 *s3, enum status st))
 {
     enum status st = stored_exists(s3->worker, marker);
+    /* Without a marker in this index, the result depends on the bucket's other keys. */
+    if ((st == ST_NOT_FOUND || st == ST_WRONG_SHARD) && s3_start_over_if_partial(s3))
+        return;
     /* A cached witness replaces the lookup of the marker on another shard. The exception is a
      * change that is addressed to the bucket itself, such as CreateBucket, which must make sure
      * that the marker exists. */
