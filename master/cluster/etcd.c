@@ -18,6 +18,7 @@
 #include "common/base/text.h"
 #include "common/http/client/http_fetch.h"
 #include "common/http/http_tls.h"
+#include "master/cluster/etcd_return.h"
 
 enum {
     /* These timeouts are long, because each one costs a new TLS handshake, which makes a busy
@@ -25,6 +26,7 @@ enum {
     CONNECT_MS = 1500,
     ATTEMPT_MS = 1500, /* the timeout for one endpoint if others remain to be tried */
     SILENT_MS = 300,   /* an endpoint is avoided once a probe has waited this long */
+    RETURN_MS = 100,   /* the timeout for the test in etcd_return_to_own() */
     BODY_MAX = 64 * 1024 * 1024
 };
 
@@ -33,6 +35,7 @@ enum {
 struct etcd {
     char *const *endpoints;
     size_t count, current;
+    struct etcd_return returning;
     const struct http_tls_files *tls;
     const _Atomic uint64_t *unanswered_ms;
     struct http_fetcher *fetcher;
@@ -438,6 +441,32 @@ enum status etcd_range(struct etcd *etcd, const struct etcd_range *range, unsign
         add_number(out, "revision", range->revision);
     json_close_object(out);
     return send(etcd, "kv/range", range->local ? READ_LOCAL : READ, ms);
+}
+
+static enum own_member own_member(const struct etcd *etcd, uint64_t now)
+{
+    if (!etcd->current)
+        return OWN_IN_USE;
+    if (is_silent(etcd, 0, now))
+        return OWN_SICK;
+    return etcd->unanswered_ms[0] ? OWN_PROBED : OWN_HEALTHY;
+}
+
+/* The test is a linearizable read, which a member serves only after it has stored and applied all
+ * earlier commits. Unlike an append, a read that times out leaves nothing uncertain. Only a master
+ * of `larder server` pins its cluster, and its first endpoint is its own member, if it has one. */
+void etcd_return_to_own(struct etcd *etcd)
+{
+    uint64_t now = loop_now_ms();
+    if (!pinned_cluster || !etcd->unanswered_ms ||
+        !etcd_return_is_due(&etcd->returning, own_member(etcd, now), now))
+        return;
+    size_t other = etcd->current;
+    etcd->current = 0;
+    begin_range(&etcd->request, "/", NULL);
+    json_close_object(&etcd->request);
+    if (try_endpoint(etcd, "kv/range", RETURN_MS))
+        etcd->current = other;
 }
 
 enum status etcd_delete(struct etcd *etcd, const char *key, const char *end, unsigned ms)

@@ -49,6 +49,10 @@ void etcd_pin_cluster(const struct etcd *etcd);
 /* Returns the position of the endpoint that sent the last successful response. */
 size_t etcd_selected(const struct etcd *etcd);
 
+/* Under `larder server`, switches back to this machine's member of etcd if it has recovered
+ * (etcd_return.h). That occasionally takes a request, with a timeout of a tenth of a second. */
+void etcd_return_to_own(struct etcd *etcd);
+
 /* Records whether etcd has lost the log that this master was following. While it has,
  * etcd_problem() returns ETCD_EMPTIED. */
 #define ETCD_EMPTIED "etcd no longer has the log of this store, so it was emptied or replaced"

@@ -170,6 +170,7 @@ enum status oplog_append(const struct oplog_keys *keys, struct etcd *etcd,
     struct append append = {.keys = keys, .claim = claim, .bytes = BUF_INIT};
     uint64_t unknown_since_ms = 0; /* when an attempt first had an unknown outcome, or 0 */
     enum status st = prepare(&append, entry);
+    etcd_return_to_own(etcd);
     for (bool again = false; !st; again = true) {
         /* Check before the first attempt too, because the commit may have been queued for a long
          * time. */

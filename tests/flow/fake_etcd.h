@@ -194,6 +194,11 @@ const struct etcd_response *etcd_last(const struct etcd *etcd)
     return &etcd->answer;
 }
 
+/* The fake has only one member. */
+void etcd_return_to_own(struct etcd *etcd UNUSED)
+{
+}
+
 enum status etcd_txn(struct etcd *etcd, const struct etcd_txn *txn, unsigned ms UNUSED)
 {
     struct etcd_response lost = {0};
