@@ -22,6 +22,7 @@
 #include "master/copies/fragment_layout.h"
 #include "master/http/input.h"
 #include "master/index/index.h"
+#include "master/index/keylock.h"
 #include "master/repair/census/replica_counts.h"
 #include "master/repair/erasure/conversion_need.h"
 #include "master/repair/late_md5.h"
@@ -240,6 +241,18 @@ static bool add_merged_row(void *arg, const struct entry_op *row)
     return fits;
 }
 
+/* Reads a key's record, but hides that of a DELETE which has responded before its last commit. The
+ * state is checked too, because another leader may have stored the key again since. */
+static enum status read_record(const struct master *master, const struct key *key,
+                               struct record *rec)
+{
+    bool is_deleted = master->cluster && keylock_is_deleted(master->locks, key);
+    enum status st = index_get_all(master->index, key, rec);
+    if (!st && is_deleted && rec->state == KEY_DELETED)
+        record_free(rec);
+    return st;
+}
+
 static enum status add_records(struct keys *keys, const struct master *master)
 {
     const char *end = buf_text(&keys->names) + keys->names.len;
@@ -249,7 +262,7 @@ static enum status add_records(struct keys *keys, const struct master *master)
         struct key key;
         struct record rec;
         st = key_from_bytes(&key, name, strlen(name));
-        if (st || (st = index_get_all(master->index, &key, &rec)))
+        if (st || (st = read_record(master, &key, &rec)))
             continue;
         if (rec.state != KEY_ABSENT) { /* The key may have been deleted since the scan. */
             buf_clear(&json);
@@ -363,7 +376,7 @@ static void send_record(struct worker *worker, struct http_request *req, const s
 {
     struct record rec;
     SCOPED_BUF text = BUF_INIT;
-    enum status st = index_get_all(worker->master->index, key, &rec);
+    enum status st = read_record(worker->master, key, &rec);
     if (route_if_gone(worker, req, key)) {
         record_free(&rec);
         return;

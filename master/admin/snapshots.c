@@ -9,6 +9,7 @@
 #include "master/context.h"
 #include "master/index/index.h"
 #include "master/index/index_cursor.h"
+#include "master/index/index_later.h"
 #include "master/timed_job.h"
 
 enum { TICK_MS = 5000 };
@@ -125,6 +126,8 @@ enum status snapshots_take(struct snapshots *snapshots, struct snapshot **taken)
         free(snapshot);
         return st;
     }
+    /* A backup must not show an acknowledged DELETE as unfinished. */
+    index_await_later(snapshots->timed.worker->master->index);
     st = index_snapshot_take(snapshots->timed.worker->master->index, &snapshot->index,
                              &snapshot->header.sequence);
     index_id(snapshots->timed.worker->master->index, snapshot->header.store);

@@ -50,6 +50,7 @@
 #include "master/http/input.h"
 #include "master/http/request_log.h"
 #include "master/index/index_cursor.h"
+#include "master/index/index_later.h"
 #include "master/index/trust.h"
 #include "master/repair/flush_loops.h"
 #include "master/repair/janitor.h"
@@ -213,6 +214,7 @@ static void count_keys(void *arg)
     struct index_snapshot *snapshot = NULL;
     uint64_t sequence;
     SCOPED_BUF after = BUF_INIT; /* The work entries are the last ones before the records. */
+    index_await_later(change->worker->master->index); /* An acknowledged DELETE is no work. */
     buf_adds(&after, change->count.has_work || *change->last.leaving ? INDEX_WORK : INDEX_LAST);
     enum status st = buf_ok(&after)
                          ? index_snapshot_take(change->worker->master->index, &snapshot, &sequence)

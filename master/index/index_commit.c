@@ -19,6 +19,7 @@
 #include <string.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
+#include <unistd.h>
 
 #include "common/base/durable.h"
 #include "common/base/file_advice.h"
@@ -29,6 +30,7 @@
 #include "common/format/entry.h"
 #include "common/format/placement/shard_map.h"
 #include "common/format/sequence.h"
+#include "master/index/index_later.h"
 #include "master/index/index_notifications.h"
 #include "master/index/index_state.h"
 #include "master/index/ledger.h"
@@ -39,6 +41,8 @@ enum {
     /* How long a successful check of the free space stays valid. The usual reserve of 16 MiB cannot
      * be used up in this time. */
     SPACE_CHECK_MS = 10,
+    LATER_MS = 5,          /* How long index_commit_later() lets a change wait for another one. */
+    AWAIT_LATER_MS = 3000, /* The timeout of index_await_later(). */
     LAST_RESERVE = 2 * 1024 * 1024 /* What even a change with `uses_reserve` leaves free. */
 };
 
@@ -444,6 +448,14 @@ static bool fits(const struct index *index, size_t bytes, const struct index_cha
     return bytes < GROUP_MAX;
 }
 
+/* Gives another change the chance to join the queued ones. The caller must hold index->lock. */
+static void await_urgent_change(struct index *index)
+{
+    const struct timespec until = thread_deadline(LATER_MS);
+    while (!index->is_urgent && !index->ending && thread_wait(&index->queued, &index->lock, &until))
+        continue;
+}
+
 /* Waits for changes, and takes a group of them off the queue. All changes in a group have the same
  * term, which is stored in *term. Returns NULL when the index is stopping and the queue is
  * empty. */
@@ -452,6 +464,8 @@ static struct index_change *next_group(struct index *index, uint64_t *term, uint
     (void)pthread_mutex_lock(&index->lock);
     while (!index->first && !index->ending)
         (void)pthread_cond_wait(&index->queued, &index->lock);
+    if (!index->is_urgent)
+        await_urgent_change(index);
     struct index_change *group = index->first;
     struct index_change **end = &index->first;
     size_t bytes = 0;
@@ -466,6 +480,7 @@ static struct index_change *next_group(struct index *index, uint64_t *term, uint
     index->first = *end;
     if (!index->first)
         index->last = &index->first;
+    index->is_urgent = index->first != NULL;
     *end = NULL;
     (void)pthread_mutex_unlock(&index->lock);
     return group;
@@ -595,7 +610,7 @@ static void wake_committer(void *arg)
     (void)pthread_cond_signal(&index->queued);
 }
 
-void index_commit(struct index *index, struct index_change *change)
+static void enqueue(struct index *index, struct index_change *change, bool is_urgent)
 {
     if (change->refusal || !buf_ok(&change->ops)) {
         loop_post(change->loop,
@@ -614,9 +629,41 @@ void index_commit(struct index *index, struct index_change *change)
     *index->last = change;
     index->last = &change->next;
     index->waiting++;
+    index->enqueued++;
+    if (is_urgent)
+        index->is_urgent = true;
+    else
+        index->last_later = index->enqueued;
     if (!deferred)
         wake_committer(index);
     (void)pthread_mutex_unlock(&index->lock);
+}
+
+void index_commit(struct index *index, struct index_change *change)
+{
+    enqueue(index, change, true);
+}
+
+void index_commit_later(struct index *index, struct index_change *change)
+{
+    enqueue(index, change, false);
+}
+
+void index_hurry(struct index *index)
+{
+    (void)pthread_mutex_lock(&index->lock);
+    index->is_urgent = index->first != NULL;
+    if (index->is_urgent)
+        wake_committer(index);
+    (void)pthread_mutex_unlock(&index->lock);
+}
+
+void index_await_later(struct index *index)
+{
+    uint64_t last = index->last_later, until_ms = loop_now_ms() + AWAIT_LATER_MS;
+    index_hurry(index);
+    while (index->changes < last && loop_now_ms() < until_ms)
+        (void)usleep(1000);
 }
 
 /* --- Opening and closing --- */
@@ -702,7 +749,7 @@ static void init_locks(struct index *index)
     (void)pthread_mutex_init(&index->write_lock, NULL);
     (void)pthread_mutex_init(&index->snapshots_lock, NULL);
     (void)pthread_mutex_init(&index->corrupt_lock, NULL);
-    (void)pthread_cond_init(&index->queued, NULL);
+    (void)!thread_condition_init(&index->queued); /* glibc cannot fail here. */
 }
 
 enum status index_open(struct index **to, const struct index_options *options)

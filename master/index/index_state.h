@@ -80,6 +80,9 @@ struct index {
     pthread_cond_t queued;
     struct index_change *first, **last;
     _Atomic size_t waiting;
+    uint64_t enqueued; /* The number of changes so far. `changes` counts those that have ended. */
+    _Atomic uint64_t last_later; /* The value of `enqueued` after the last index_commit_later(). */
+    bool is_urgent;              /* The queued changes must not wait for another one. */
     bool ending;
     bool stopped; /* The committer has exited. */
     _Atomic uint64_t sequence;

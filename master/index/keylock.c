@@ -7,6 +7,7 @@
  */
 #include "master/index/keylock.h"
 
+#include <assert.h>
 #include <pthread.h>
 #include <stdint.h>
 #include <stdlib.h>
@@ -21,6 +22,7 @@ struct held {
     struct held *next;
     bool background; /* The holder is background work, not a client's request. */
     bool wanted;     /* An edit has failed to get this lock. */
+    bool is_deleted; /* See keylock_mark_deleted(). */
     size_t len;
     char bytes[];
 };
@@ -132,6 +134,22 @@ bool keylock_is_contended(struct keylock *locks, const struct key *key)
     bool wanted = held && held->wanted;
     (void)pthread_mutex_unlock(&locks->lock);
     return wanted || (locks->closed && locks->closed(locks->closed_arg, key));
+}
+
+void keylock_mark_deleted(struct keylock *locks, const struct key *key)
+{
+    struct held *held = *lock_and_find(locks, key);
+    assert(held);
+    held->background = held->is_deleted = true;
+    (void)pthread_mutex_unlock(&locks->lock);
+}
+
+bool keylock_is_deleted(struct keylock *locks, const struct key *key)
+{
+    const struct held *held = *lock_and_find(locks, key);
+    bool is_deleted = held && held->is_deleted;
+    (void)pthread_mutex_unlock(&locks->lock);
+    return is_deleted;
 }
 
 void keylock_release(struct keylock *locks, const struct key *key)

@@ -35,6 +35,11 @@ bool keylock_held_by_client(struct keylock *locks, const struct key *key);
 /* Returns true if background work that holds the key should give it up, because an edit has tried
  * to lock it since, or the guard now refuses it. */
 bool keylock_is_contended(struct keylock *locks, const struct key *key) MUST_CHECK;
+/* Records that the key and all its files are gone, and that the caller holds the lock only until
+ * the index has removed the key's work entry. The lock then counts as that of background work. */
+void keylock_mark_deleted(struct keylock *locks, const struct key *key);
+/* Returns true if the key's lock has that mark, so that the key counts as absent. */
+bool keylock_is_deleted(struct keylock *locks, const struct key *key) MUST_CHECK;
 /* Releases a lock that the caller holds. Any thread may do this. */
 void keylock_release(struct keylock *locks, const struct key *key);
 /* Calls fn for each locked key. fn must not call into this module. */

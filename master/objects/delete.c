@@ -7,7 +7,8 @@
  *    volume, the tombstone is also written to the available volumes. A rebuild of the index then
  *    does not bring the object back.
  * 3. delete_purged() removes the record, or keeps the unfinished work in it for the janitor.
- * 4. delete_finished() reports the result.
+ * 4. delete_finished() reports the result. In a cluster, it does not wait for step 3 if the record
+ *    is only removed, because etcd would sync that commit too.
  *
  * If the first commit fails, nothing has changed. If replicas remain and no volume can store the
  * tombstone, the edit fails with ST_UNAVAILABLE, but the key stays deleted and the janitor
@@ -112,7 +113,10 @@ static void delete_purged(struct edit *edit)
             record_move(rec, KEY_ABSENT);
         holders += rec->holder_count;
     }
-    edit_commit(edit, holders == 0, delete_finished);
+    if (edit->worker->master->cluster && edit->rec.state == KEY_ABSENT && edit_remove_later(edit))
+        delete_finished(edit, ST_OK);
+    else
+        edit_commit(edit, holders == 0, delete_finished);
 }
 
 /* Ignores a failure of the second commit, because the deletion has been durable since the first. */

@@ -21,6 +21,7 @@
  */
 #include "master/objects/edit.h"
 
+#include <assert.h>
 #include <stdatomic.h>
 #include <stdlib.h>
 #include <string.h>
@@ -33,6 +34,7 @@
 #include "master/context.h"
 #include "master/copies/fanout.h"
 #include "master/health/health.h"
+#include "master/index/index_later.h"
 #include "master/index/index_prefetch.h"
 #include "master/index/keylock.h"
 #include "master/index/trust.h"
@@ -243,6 +245,14 @@ static void probe_index(struct edit *edit)
     index_commit(edit->worker->master->index, &edit->change);
 }
 
+/* Handles a key that is locked only for the last commit of a DELETE, which takes about as long as
+ * one append. Makes that commit start now, and moves the edit's next attempt forward. */
+static void await_last_commit(struct edit *edit)
+{
+    index_hurry(edit->worker->master->index);
+    loop_timer_set(edit->timer, 1);
+}
+
 /* If this returns false, the edit has ended or will try again. */
 static bool take_lock(struct edit *edit)
 {
@@ -257,6 +267,8 @@ static bool take_lock(struct edit *edit)
     bool waits = !edit->op.exclusive || !keylock_held_by_client(master->locks, &edit->key);
     if (!waits || !retry_later(edit, LOCK_WAIT_MS))
         edit_end(edit, waits && !edit->timer ? ST_NO_MEMORY : ST_CONFLICT, NULL);
+    else if (keylock_is_deleted(master->locks, &edit->key))
+        await_last_commit(edit);
     return false;
 }
 
@@ -511,6 +523,45 @@ void edit_commit(struct edit *edit, bool lazy, void (*committed)(void *edit, enu
     begin_change(edit, NULL, committed);
     edit->change.lazy = lazy;
     index_commit(edit->worker->master->index, &edit->change);
+}
+
+/* The removal of a key's work entry, which holds the key's lock and outlives the edit. */
+struct removal {
+    struct keylock *locks;
+    struct key key;
+    struct index_change change;
+};
+
+/* Ignores a failure, because the janitor finds the work entry and removes it. */
+static void removal_committed(void *arg, enum status st UNUSED)
+{
+    struct removal *removal = arg;
+    keylock_release(removal->locks, &removal->key);
+    index_change_free(&removal->change);
+    free(removal);
+}
+
+/* The number of removals is limited by that of concurrent edits. An edit queues one only after its
+ * first commit has completed, and with it every removal that was queued before that commit. */
+bool edit_remove_later(struct edit *edit)
+{
+    struct master *master = edit->worker->master;
+    assert(edit->rec.state == KEY_ABSENT);
+    if (!edit->locked || edit->history || key_is_internal(edit->key.bytes, edit->key.len))
+        return false;
+    struct removal *removal = calloc(1, sizeof *removal);
+    if (!removal)
+        return false;
+    removal->locks = master->locks;
+    removal->key = edit->key;
+    edit->locked = false;
+    keylock_mark_deleted(master->locks, &edit->key);
+    index_change_begin(&removal->change, edit->worker->loop, removal_committed, removal);
+    removal->change.lazy = removal->change.uses_reserve = true;
+    removal->change.at_end_of_iteration = true;
+    index_change_record(&removal->change, &edit->key, &edit->rec);
+    index_commit_later(master->index, &removal->change);
+    return true;
 }
 
 void edit_publish(struct edit *edit, enum changes_event event, const struct meta *meta,

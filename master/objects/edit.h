@@ -185,6 +185,10 @@ enum status edit_submit_eager(struct worker *worker, const struct key *key,
 /* Writes edit->rec to the index, and then calls `committed`. A `lazy` commit is not synced, so a
  * power failure may lose it. */
 void edit_commit(struct edit *edit, bool lazy, void (*committed)(void *edit, enum status st));
+/* Queues the commit of edit->rec, which must be KEY_ABSENT, and hands the key's lock over to that
+ * commit. The flow must then call edit_end(), and does not learn the result. Returns false, and
+ * does nothing, if the edit involves internal keys or memory runs out. */
+bool edit_remove_later(struct edit *edit) MUST_CHECK;
 /* Commits edit->rec durably, and also sends `event` to watchers unless the key is internal. `meta`
  * is the metadata of a new object, or NULL. */
 void edit_publish(struct edit *edit, enum changes_event event, const struct meta *meta,

@@ -9,6 +9,7 @@
 #include "common/format/objects/meta.h"
 #include "common/format/objects/record.h"
 #include "master/index/index.h"
+#include "master/index/index_later.h"
 #include "master/index/record_cache.h"
 #include "master/webhooks/enqueue.h"
 #include "tests/flow/fake_base.h"
@@ -210,6 +211,18 @@ void index_commit(struct index *index UNUSED, struct index_change *change)
     ck_assert_ptr_null(fake_index.pending);
     fake_index.pending = change;
     note("%s", change->lazy ? "commit-lazy" : "commit");
+}
+
+void index_commit_later(struct index *index UNUSED, struct index_change *change)
+{
+    ck_assert_ptr_null(fake_index.pending);
+    fake_index.pending = change;
+    note("commit-later");
+}
+
+void index_hurry(struct index *index UNUSED)
+{
+    note("hurry");
 }
 
 /* Completes the pending commit. */

@@ -6,14 +6,15 @@
 #include "tests/flow/fake_base.h"
 
 static struct {
-    bool taken; /* by another */
-    bool held;  /* by the flow */
-    bool quiet; /* by the janitor */
+    bool taken;      /* by another */
+    bool held;       /* by the flow */
+    bool quiet;      /* by the janitor */
+    bool is_deleted; /* by the last commit of a DELETE */
 } fake_lock;
 
 bool keylock_try(struct keylock *locks UNUSED, const struct key *key UNUSED)
 {
-    if (fake_lock.taken || fake_lock.quiet)
+    if (fake_lock.taken || fake_lock.quiet || fake_lock.is_deleted)
         return false;
     ck_assert(!fake_lock.held);
     fake_lock.held = true;
@@ -31,10 +32,21 @@ bool keylock_held_by_client(struct keylock *locks UNUSED, const struct key *key 
     return fake_lock.taken;
 }
 
+void keylock_mark_deleted(struct keylock *locks UNUSED, const struct key *key UNUSED)
+{
+    ck_assert(fake_lock.held);
+    fake_lock.is_deleted = true;
+}
+
+bool keylock_is_deleted(struct keylock *locks UNUSED, const struct key *key UNUSED)
+{
+    return fake_lock.is_deleted;
+}
+
 void keylock_release(struct keylock *locks UNUSED, const struct key *key UNUSED)
 {
     ck_assert_msg(fake_lock.held, "a lock is released that is not held");
-    fake_lock.held = false;
+    fake_lock.held = fake_lock.is_deleted = false;
     note("unlock");
 }
 

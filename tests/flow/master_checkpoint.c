@@ -5,6 +5,7 @@
 #include "master/admin/snapshots.h"
 #include "master/index/index.h"
 #include "master/index/index_cursor.h"
+#include "master/index/index_later.h"
 #include "master/timed_job.h"
 #include "tests/flow/fake_http.h"
 #include "tests/flow/fake_loop.h"
@@ -37,6 +38,10 @@ enum status index_snapshot_take(struct index *index UNUSED, struct index_snapsho
     *sequence = 7;
     fake.open++;
     return ST_OK;
+}
+
+void index_await_later(struct index *index UNUSED)
+{
 }
 
 void index_snapshot_free(struct index_snapshot *snapshot)

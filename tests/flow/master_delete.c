@@ -46,6 +46,7 @@ static void teardown(void)
     ck_assert_ptr_null(burial.rec);
     ck_assert_ptr_null(fake_index.pending);
     ck_assert(!fake_lock.held);
+    fake_master.cluster = NULL;
     client_free();
 }
 
@@ -291,6 +292,75 @@ START_TEST(a_record_that_may_be_outdated_is_read_again)
 }
 END_TEST
 
+/* --- in a cluster --- */
+
+static bool leads(struct cluster *cluster UNUSED)
+{
+    return true;
+}
+
+static void join_cluster(void)
+{
+    static char cluster;
+    fake_master.cluster = (struct cluster *)&cluster;
+    fake_master.may_write = leads;
+}
+
+static void delete_in_cluster(void)
+{
+    join_cluster();
+    start();
+    index_commits();
+    ck_trace("lock commit bury ");
+    ck_assert_uint_eq(client.answers, 0);
+    burial_ends(NULL, NULL);
+    ck_trace("commit-later reply:204 ");
+}
+
+/* The janitor finishes the work if the last commit fails, as it does after a change of leader. */
+START_TEST(a_cluster_responds_before_the_last_commit)
+{
+    fake_index.fail_at = _i ? 2 : 0;
+    fake_index.fail_with = ST_NOT_LEADER;
+    delete_in_cluster();
+    ck_assert(fake_lock.is_deleted);
+    index_commits();
+    ck_trace("unlock ");
+    ck_index("", _i ? TOMBSTONE : "");
+    ck_assert_uint_eq(client.answers, 1);
+}
+END_TEST
+
+START_TEST(the_next_edit_hurries_the_last_commit_and_gets_no_conflict)
+{
+    delete_in_cluster();
+    start();
+    ck_trace("hurry ");
+    index_commits();
+    time_passes(1);
+    ck_trace("unlock lock unlock reply:404 ");
+}
+END_TEST
+
+START_TEST(a_cluster_waits_for_the_last_commit_if_a_replica_remains)
+{
+    join_cluster();
+    start();
+    index_commits();
+    burial_ends("v2:1", _i ? "v1:1" : NULL);
+    ck_assert_uint_eq(client.answers, 0);
+    index_commits();
+    ck_assert_int_eq(client.status, _i ? 204 : 503);
+}
+END_TEST
+
+START_TEST(memory_may_run_out_in_a_cluster)
+{
+    join_cluster();
+    memory_sweep(play_without_memory);
+}
+END_TEST
+
 int main(void)
 {
     const struct played tests[] = {{deletes_a_key, 1},
@@ -308,6 +378,10 @@ int main(void)
                                    {the_end_cannot_be_saved, 1},
                                    {a_record_that_may_be_outdated_is_read_again, 2},
                                    {memory_may_run_out_anywhere, 1},
+                                   {a_cluster_responds_before_the_last_commit, 2},
+                                   {the_next_edit_hurries_the_last_commit_and_gets_no_conflict, 1},
+                                   {a_cluster_waits_for_the_last_commit_if_a_replica_remains, 2},
+                                   {memory_may_run_out_in_a_cluster, 1},
                                    {NULL, 0}};
     return play_all("master_delete", tests, setup, teardown);
 }

@@ -1,6 +1,7 @@
 /* Volumes are drained and removed, over fakes; what is added goes on in join.c. */
 #include "master/admin/admin.h"
 #include "master/index/index_cursor.h"
+#include "master/index/index_later.h"
 #include "master/shards/broadcast.h"
 #include "master/shards/route.h"
 #include "master/shards/shard_requests.h"
@@ -49,6 +50,10 @@ enum status index_snapshot_take(struct index *index UNUSED, struct index_snapsho
     *taken = NULL;
     *sequence = 1;
     return ST_OK;
+}
+
+void index_await_later(struct index *index UNUSED)
+{
 }
 
 void index_snapshot_free(struct index_snapshot *snapshot UNUSED)

@@ -9,6 +9,7 @@
 #include "common/format/index_keys.h"
 #include "master/buckets/object_lock.h"
 #include "master/copies/purge.h"
+#include "master/index/index_later.h"
 #include "master/index/keylock.h"
 #include "master/objects/edit.h"
 #include "master/objects/put/put.h"
@@ -184,6 +185,17 @@ void index_commit(struct index *index UNUSED, struct index_change *change)
 {
     ck_assert_ptr_null(world.pending);
     world.pending = change;
+}
+
+/* Only a master in a cluster delays commits. */
+void index_commit_later(struct index *index UNUSED, struct index_change *change UNUSED)
+{
+    ck_abort();
+}
+
+void index_hurry(struct index *index UNUSED)
+{
+    ck_abort();
 }
 
 bool index_outdated(const struct index *index UNUSED)

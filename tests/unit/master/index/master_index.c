@@ -1,6 +1,7 @@
 /* The index over a real LevelDB, with a real loop and committer. */
 #include <errno.h>
 
+#include "master/index/index_later.h"
 #include "tests/unit/master/index/index_fixture.h"
 
 static struct index_options options(void)
@@ -110,6 +111,35 @@ START_TEST(commits_share_their_syncs)
     ck_assert_uint_eq(index_sequence(tested), MANY);
     ck_assert_uint_eq(index_queued(tested), 0);
     free(commits);
+}
+END_TEST
+
+/* The wait ends after a timeout, with another change, on request, or when the index closes. */
+START_TEST(a_change_that_may_wait_is_committed)
+{
+    struct commit commit;
+    fill(&commit, "/a", "v:1");
+    outstanding = 1;
+    index_commit_later(tested, &commit.change);
+    if (_i == 1) {
+        struct commit next;
+        fill(&next, "/a", "v:2");
+        outstanding++;
+        index_commit(tested, &next.change);
+        wait_for_commits();
+        index_change_free(&next.change);
+    } else if (_i == 2) {
+        index_await_later(tested);
+        ck_assert(is_at("/a", "v:1"));
+    } else if (_i == 3) {
+        close_index();
+        open_index();
+    }
+    if (outstanding)
+        wait_for_commits();
+    ck_assert_int_eq(commit.st, ST_OK);
+    ck_assert(is_at("/a", _i == 1 ? "v:2" : "v:1"));
+    index_change_free(&commit.change);
 }
 END_TEST
 
@@ -435,6 +465,8 @@ int main(void)
                                   a_scan_holds_up_nobody,
                                   NULL};
     Suite *suite = suite_create("master_index");
-    tcase_add_checked_fixture(suite_case(suite, "index", tests), setup, place_is_removed);
+    TCase *index = suite_case(suite, "index", tests);
+    tcase_add_loop_test(index, a_change_that_may_wait_is_committed, 0, 4);
+    tcase_add_checked_fixture(index, setup, place_is_removed);
     return suite_run(suite);
 }

@@ -1,0 +1,21 @@
+/*
+ * Commits that no client waits for. In a cluster, each group of changes costs an append to the log
+ * in etcd, and the next group waits for that append. Such a commit therefore stays in the queue for
+ * a few milliseconds, so that it can share the log entry of the next change.
+ */
+#ifndef LARDER_MASTER_INDEX_LATER_H
+#define LARDER_MASTER_INDEX_LATER_H
+
+struct index;
+struct index_change;
+
+/* Works like index_commit(), but lets the change wait for another one. Changes are still committed
+ * in the order of their submission. */
+void index_commit_later(struct index *index, struct index_change *change);
+/* Ends the wait of the changes from index_commit_later(). */
+void index_hurry(struct index *index);
+/* Calls index_hurry(), and blocks until those changes have ended, but at most for a few seconds.
+ * The caller must hold no lock of the index. */
+void index_await_later(struct index *index);
+
+#endif
