@@ -1,9 +1,10 @@
 """File systems that lose their power: images on loop devices, shut down without writing anything, then
-mounted again."""
+mounted again. Those disks keep every block that the kernel has sent, whereas SlowDisks lose some."""
 import os
 import tempfile
 
 import means  # first: it says where the harness is
+import slow_disk
 from harness import poll
 from means import run
 
@@ -122,12 +123,42 @@ class Disks:
         means.undo_now(self.undo)
 
 
-def disks_for(test, kind):
+class SlowDisks(Disks):
+    """Disks with a write cache (slow_disk.py). `options` go to each SlowDisk."""
+
+    def place(self, name, **options):
+        if name not in self.disks:
+            self.disks[name] = slow_disk.SlowDisk(self.folder, name, self.kind, **options)
+        return self.disks[name].path + "/data"
+
+    def cut(self, servers, during, keep_percent):
+        """Cuts the power of all disks during the next flush of the disk named `during`. The servers must
+        be busy, and are killed. Each disk keeps about `keep_percent` of its unflushed blocks."""
+        self.disks[during].hold_next_flush()
+        poll("%s flushes" % during, 60, self.disks[during].is_holding, 0.001)
+        for name, disk in self.disks.items():
+            if name != during:
+                disk.hold_next_flush()
+        for server in servers:
+            server.pause(wait=False)
+        for disk in self.disks.values():
+            disk.cut(keep_percent)
+        for server in servers:
+            server.kill()
+
+    def mount_again(self):
+        for disk in self.disks.values():
+            disk.mount_again()
+
+
+def disks_for(test, kind, slow=False):
     """Disks for the servers of a test, which is skipped where there can be none; gone at its end."""
     means.need_loop_devices()
     means.need_tools("mkfs." + kind)
+    if slow and (why := slow_disk.missing(kind)):
+        means.skip(why)
     folder = tempfile.TemporaryDirectory(prefix="larder-power.")
     test.addCleanup(folder.cleanup)
-    disks = Disks(folder.name, kind)
+    disks = (SlowDisks if slow else Disks)(folder.name, kind)
     test.addCleanup(disks.close)
     return disks

@@ -33,12 +33,19 @@ enum {
     VALID_SECONDS = 1000000,
 };
 
+enum hold {
+    HOLD_NONE,
+    HOLD_NEXT,   /* The next flush of unflushed blocks will last until the power is cut. */
+    HOLD_REACHED /* That flush has begun. */
+};
+
 /* The contents of CONTROL_FILE, which both programs map. slow_disk.py has the same fields. */
 struct control {
     _Atomic uint64_t flush_us;     /* The time of a flush, if anything was written before it. */
     _Atomic uint64_t spin_up_us;   /* The next read or write waits this long, and resets it. */
     _Atomic uint64_t keep_percent; /* The chance that an unflushed block survives a power cut. */
     _Atomic uint64_t cuts;         /* Incrementing this cuts the power. */
+    _Atomic uint64_t hold;         /* An enum hold. */
     _Atomic uint64_t reads, writes, flushes, lost_blocks;
 };
 
@@ -54,6 +61,7 @@ static char *disk;
 static uint64_t disk_size;
 static struct replaced unflushed[CACHE_BLOCKS];
 static size_t unflushed_count;
+static bool is_dirty; /* Something was written since the last flush, even if it changed nothing. */
 static uint64_t cuts_applied;
 static int fuse;
 
@@ -131,8 +139,6 @@ static void serve_read(const struct fuse_in_header *in, const struct fuse_read_i
         reply_error(in, EIO);
 }
 
-static bool is_dirty; /* Something was written since the last flush. */
-
 static void serve_write(const struct fuse_in_header *in, const struct fuse_write_in *io)
 {
     control->writes++;
@@ -150,6 +156,10 @@ static void serve_flush(const struct fuse_in_header *in, const struct fuse_fsync
 {
     if (is_dirty && has_power(io->fh))
         sleep_us(control->flush_us);
+    uint64_t next = HOLD_NEXT;
+    if (unflushed_count && atomic_compare_exchange_strong(&control->hold, &next, HOLD_REACHED))
+        while (control->hold == HOLD_REACHED)
+            sleep_us(1000);
     if (!has_power(io->fh)) {
         reply_error(in, EIO);
         return;

@@ -23,12 +23,14 @@ PATH = os.environ["PATH"] + ":/usr/sbin:/sbin"
 FORMATS = {"ext4": ["mkfs.ext4", "-q", "-F", "-b", "4096", "-I", "256", "-E",
                     "nodiscard,lazy_itable_init=0,lazy_journal_init=0"],
            "xfs": ["mkfs.xfs", "-q", "-f", "-K"]}
+HOLD_NONE, HOLD_NEXT, HOLD_REACHED = range(3)
 
 
 class Control(ctypes.Structure):
     """`struct control` of slow_disk.c."""
     _fields_ = [(name, ctypes.c_uint64) for name in (
-        "flush_us", "spin_up_us", "keep_percent", "cuts", "reads", "writes", "flushes", "lost_blocks")]
+        "flush_us", "spin_up_us", "keep_percent", "cuts", "hold", "reads", "writes", "flushes",
+        "lost_blocks")]
 
 
 def run(*argv):
@@ -132,11 +134,20 @@ class SlowDisk:
         """Makes the next read or write wait that long."""
         self._control.spin_up_us = round(seconds * 1e6)
 
+    def hold_next_flush(self):
+        """Makes the next flush last until cut(), so that the cut finds unflushed blocks."""
+        self._control.hold = HOLD_NEXT
+
+    def is_holding(self):
+        """Returns True once that flush has begun."""
+        return self._control.hold == HOLD_REACHED
+
     def cut(self, keep_percent=50):
         """Cuts the power at once, even during a flush. Each unflushed block survives with a chance of
         `keep_percent`. Every access fails until mount_again()."""
         self._control.keep_percent = keep_percent
         self._control.cuts += 1
+        self._control.hold = HOLD_NONE
 
     def mount_again(self):
         """Unmounts the file system, which must not be in use, and mounts it with the power on."""
@@ -147,6 +158,7 @@ class SlowDisk:
         """Unmounts the disk, and discards its contents."""
         atexit.unregister(self.close)
         self._control.flush_us = self._control.spin_up_us = 0
+        self._control.hold = HOLD_NONE
         for path in (self.path, self._fuse):
             if is_mounted(path):
                 run("umount", "--lazy", path)

@@ -6,20 +6,19 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <limits.h>
 #include <linux/magic.h>
 #include <linux/openat2.h>
 #include <stdio.h>
-#include <string.h>
 #include <sys/mman.h>
 #include <sys/stat.h>
 #include <sys/statfs.h>
 #include <sys/syscall.h>
-#include <sys/sysmacros.h>
 #include <sys/uio.h>
 #include <sys/utsname.h>
 #include <sys/xattr.h>
 #include <unistd.h>
+
+#include "volume/disk/journal.h"
 
 static int real_open(int dir, const char *path, int flags, mode_t mode)
 {
@@ -133,36 +132,19 @@ static enum disk_syncfs_use real_syncfs_use(int fd)
     return fs.f_type == XFS_SUPER_MAGIC ? DISK_SYNCFS_PER_THREAD : DISK_SYNCFS_NEVER;
 }
 
-/* Only sysfs shows whether an ext4 file system has a journal. Its `journal_task` is a process ID if
- * it has one, and "<none>" otherwise. */
-static bool ext4_has_journal(dev_t device)
+/* The test for syncfs excludes old kernels, in which write_out() could skip pages. A
+ * sync_file_range without flags does nothing, but fails if seccomp forbids the call. */
+static bool real_orders_data(int fd)
 {
-    char path[PATH_MAX], target[PATH_MAX], first;
-    (void)snprintf(path, sizeof path, "/sys/dev/block/%u:%u", major(device), minor(device));
-    ssize_t len = readlink(path, target, sizeof target - 1);
-    if (len < 0)
-        return false;
-    target[len] = '\0';
-    (void)snprintf(path, sizeof path, "/sys/fs/ext4/%.255s/journal_task", basename(target));
-    int fd = open(path, O_RDONLY | O_CLOEXEC);
-    if (fd < 0)
-        return false;
-    bool found = read(fd, &first, 1) == 1 && first >= '0' && first <= '9';
-    (void)close(fd);
-    return found;
+    return real_syncfs_use(fd) != DISK_SYNCFS_NEVER && journal_flushes_data(fd) &&
+           sync_file_range(fd, 0, 0, 0) == 0;
 }
 
-/* The result is not remembered, because another file system may later get the same device number.
- */
-static bool real_has_journal(int fd)
+/* Only with all three flags does the kernel write every dirty page, as it does for an fsync. */
+static int real_write_out(int fd)
 {
-    struct statfs fs;
-    struct stat info;
-    if (fstatfs(fd, &fs))
-        return false;
-    if (fs.f_type == EXT4_SUPER_MAGIC)
-        return fstat(fd, &info) == 0 && ext4_has_journal(info.st_dev);
-    return fs.f_type == XFS_SUPER_MAGIC;
+    return sync_file_range(
+        fd, 0, 0, SYNC_FILE_RANGE_WAIT_BEFORE | SYNC_FILE_RANGE_WRITE | SYNC_FILE_RANGE_WAIT_AFTER);
 }
 
 /* After XFS has shut down, an fsync of a directory succeeds although its changes are lost. Reading
@@ -209,7 +191,9 @@ const struct disk disk_real = {
     .sync = real_sync,
     .sync_all = syncfs,
     .syncfs_use = real_syncfs_use,
-    .has_journal = real_has_journal,
+    .has_journal = journal_exists,
+    .orders_data = real_orders_data,
+    .write_out = real_write_out,
     .wait_writeback = real_wait_writeback,
 };
 

@@ -61,6 +61,12 @@ struct disk {
      * A `sync` of a changed directory then makes all earlier such changes durable. It may be NULL,
      * which means false. */
     bool (*has_journal)(int fd);
+    /* Returns true if, on the file system of `fd`, a rename that follows `write_out` cannot become
+     * durable before the file's data and attributes. It may be NULL, which means false. */
+    bool (*orders_data)(int fd);
+    /* Sends all of the file's data to the disk and waits for that, but does not flush the disk's
+     * cache. Like `sync`, it reports a write error only once. */
+    int (*write_out)(int fd);
     /* Returns 0 unless writing the file's data has failed since `fd` was opened. Call it for each
      * file after `sync_all`, because `sync_all` reports only errors that occurred after its own
      * descriptor was opened. That descriptor may be newer than `fd`. */

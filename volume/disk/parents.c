@@ -407,7 +407,7 @@ static void sync_changed(struct parents *const *list, unsigned count)
     unsigned n = 0;
     for (unsigned i = 0; i < count; i++)
         if (list[i]->changed && !planted("skip-dir-fsync")) {
-            files[n].fd = list[i]->fd;
+            files[n] = (struct disk_sync){.fd = list[i]->fd, .is_committed = list[i]->is_committed};
             owners[n++] = list[i];
         }
     if (n > 0)

@@ -13,6 +13,19 @@
  *
  * A crash before the rename leaves a temporary file, which the next start removes. A crash after
  * the rename leaves either the old or the new object, and never a partial one.
+ *
+ * Those steps commit the file system's journal twice. A lone file with a new name needs only one
+ * commit, if the journal flushes the disk's cache before it commits (volume/disk/journal.h):
+ *
+ *     write_out          waits until the disk has the data, if only in its cache
+ *     publish            renames the file
+ *     sync_files         commits the file and its name
+ *     close_parents      finds nothing left to commit
+ *
+ * When write_out() returns, the file's size, extents and attributes are in the journal, ahead of
+ * the rename. Any commit that includes the rename therefore makes the complete file durable,
+ * whoever causes it. Both syncs still precede the response, so an acknowledged object does not
+ * depend on that order.
  */
 #include "volume/objects/writing.h"
 
@@ -71,7 +84,8 @@ struct writing {
     uint64_t counted;       /* Bytes already subtracted from the disk's free space. */
     uint64_t spread;        /* Bytes for which writeback has been started. */
     struct stat info;       /* The status of the finished file; st_ino is 0 if unknown. */
-    bool ready;             /* True once the file is synced, closed and ready to rename. */
+    bool ready;             /* True once the file is synced or written out, and may be renamed. */
+    bool written_out;       /* True if the file is synced only after its rename. */
     struct parents parents; /* The directory that the file is renamed into. */
     bool has_parents;       /* True while `parents` is open. */
 };
@@ -400,24 +414,29 @@ static enum status check_digest(struct writing *w, struct writing_end *end)
     return ST_OK;
 }
 
-/* Closes the synced file, after recording its inode for identify(). */
-static enum status close_file(struct writing *w)
+/* Records the finished file's inode for identify(). */
+static void note_inode(struct writing *w)
 {
     if (fstat(w->fd, &w->info))
         w->info.st_ino = 0;
+}
+
+static enum status close_file(struct writing *w)
+{
+    note_inode(w);
     int fd = w->fd;
     w->fd = -1;
     return w->disk->close(fd) ? failed(w, "close", errno) : ST_OK;
 }
 
-/* Syncs the data and attributes of each file that has not failed, and closes the file. */
+/* Syncs the data and attributes of each open file that has not failed, and closes the file. */
 static void sync_files(struct writing_item *list, unsigned count)
 {
     struct disk_sync files[WRITING_MANY];
     struct writing_item *items[WRITING_MANY];
     unsigned n = 0;
     for (unsigned i = 0; i < count; i++)
-        if (!list[i].result) {
+        if (!list[i].result && list[i].writing->fd >= 0) {
             files[n] = (struct disk_sync){.fd = list[i].writing->fd};
             items[n++] = &list[i];
         }
@@ -430,6 +449,30 @@ static void sync_files(struct writing_item *list, unsigned count)
                                         : close_file(w);
         w->ready = items[i]->result == ST_OK;
     }
+}
+
+/* Returns true if the file may be synced after its rename. It must come from a master, whose intent
+ * removes it unless it is acknowledged, and it must not replace a file. Even a disk that breaks the
+ * journal's order then cannot tear an acknowledged file. */
+static bool may_sync_after_rename(const struct writing *w)
+{
+    struct stat info;
+    return w->op->epoch.id[0] && !w->op->converts &&
+           disk_queue_may_write_out(subvolume_queue(w->sub), w->disk, w->fd) &&
+           w->disk->stat_at(w->root, w->op->file, &info) && errno == ENOENT;
+}
+
+/* Makes the file ready for its rename without flushing the disk's cache. */
+static enum status write_out(struct writing *w)
+{
+    int err = planted("skip-write-out")
+                  ? 0
+                  : disk_queue_write_out(subvolume_queue(w->sub), w->disk, w->fd);
+    if (err)
+        return subvolume_sync_error(w->sub, w->op->request, "sync_file_range", w->op->file, err);
+    note_inode(w);
+    w->ready = w->written_out = true;
+    return ST_OK;
 }
 
 /*
@@ -531,6 +574,7 @@ static void close_parents(struct writing_item *list, unsigned count)
     for (unsigned i = 0; i < count; i++)
         if (list[i].writing->has_parents) {
             placed[n] = &list[i].writing->parents;
+            placed[n]->is_committed = list[i].writing->written_out;
             placed[n++]->changed = list[i].result == ST_OK;
         }
     if (n > 0)
@@ -543,13 +587,14 @@ static void close_parents(struct writing_item *list, unsigned count)
     }
 }
 
-/* Publishes all files that were synced. A file is retried if its directory disappeared. */
+/* Publishes all files that are ready. A file is retried if its directory disappeared. */
 static void publish_all(struct writing_item *list, unsigned count)
 {
     for (int tries = 0; tries < RENAME_TRIES; tries++) {
         for (unsigned i = 0; i < count; i++)
             if (list[i].writing->ready && (tries == 0 || list[i].result == ST_NOT_FOUND))
                 list[i].result = publish(list[i].writing, list[i].end);
+        sync_files(list, count); /* Only a file that was written out is still open. */
         close_parents(list, count);
     }
     for (unsigned i = 0; i < count; i++)
@@ -607,7 +652,10 @@ void writing_finish_many(struct writing_item *list, unsigned count)
         if (!item->result)
             item->result = set_time(item->writing, item->end->time_ms);
     }
-    sync_files(list, count);
+    if (count == 1 && !list->result && may_sync_after_rename(list->writing))
+        list->result = write_out(list->writing);
+    else
+        sync_files(list, count);
     publish_all(list, count);
     for (unsigned i = 0; i < count; i++) {
         struct writing *w = list[i].writing;

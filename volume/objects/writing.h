@@ -3,10 +3,8 @@
  * final name. All functions block and must run on a thread pool. Only one thread at a time may use
  * a struct writing.
  *
- * The file is synced before the rename. Syncing afterwards would be safe only if the data always
- * reached the disk before the rename did, which no file system guarantees. O_TMPFILE with linkat()
- * is not used, because it is slower than a named temporary file and cannot replace an existing
- * file.
+ * The file's data always becomes durable before its final name does. O_TMPFILE with linkat() is not
+ * used, because it is slower than a named temporary file and cannot replace an existing file.
  */
 #ifndef LARDER_VOLUME_WRITING_H
 #define LARDER_VOLUME_WRITING_H
@@ -94,8 +92,8 @@ struct writing_end {
  * - ST_METADATA_TOO_LARGE if the stored headers do not fit.
  *
  * After an error, the temporary file is gone and any previous object is unchanged. The exception is
- * a failure to sync the directory after the rename, or to save the checksums of an object whose MD5
- * is pending. That leaves either the old or the new object.
+ * a failure to sync after the rename, or to save the checksums of an object whose MD5 is pending.
+ * That leaves either the old or the new object.
  */
 enum status writing_finish(struct writing *writing, struct writing_end *end) MUST_CHECK;
 

@@ -1,0 +1,84 @@
+"""A lone PUT commits the journal of its disk once, but only if that journal keeps the data ahead of the
+file's name."""
+import os
+import re
+import unittest
+
+import means  # first: it says where the harness is
+from means import run
+
+from inject import Injection
+from power import disks_for
+from store import FaultTest
+
+
+class FlushTest(FaultTest):
+    def store_on(self, disks, **options):
+        if tuple(map(int, re.findall(r"\d+", os.uname().release)[:2])) < (5, 17):
+            means.skip("needs Linux 5.17")
+        disks.place("volume1", **options)
+        store = self.new_store(volumes=1, replicas=1,
+                               place=lambda name: f"{disks.folder}/index" if name == "index" else
+                               disks.place(name))
+        client = store.new_client()
+        self.addCleanup(client.close)
+        self.assertEqual(client.put("/first", 4096), 201)
+        return store, client
+
+    def test_one_commit(self):
+        """A commit flushes this disk before and after its last block. The volume server's own files can
+        add flushes to some of the PUTs."""
+        for kind in "ext4", "xfs":
+            with self.subTest(kind):
+                disks = disks_for(self, kind, slow=True)
+                _, client = self.store_on(disks)
+                counts = []
+                for size in [4096, 1500000] * 5:
+                    before = disks.disks["volume1"].counts()["flushes"]
+                    self.assertEqual(client.put(f"/{len(counts)}", size), 201)
+                    counts.append(disks.disks["volume1"].counts()["flushes"] - before)
+                self.assertEqual((min(counts[::2]), min(counts[1::2])), (2, 2), counts)
+
+    def second_device(self, disks):
+        image = disks.folder + "/second"
+        run("truncate", "-s", "64M", image)
+        device = run("losetup", "--find", "--show", image).strip()
+        self.addCleanup(run, "losetup", "--detach", device)
+        return device
+
+    def calls_of_a_put(self, disks, **options):
+        means.need_strace()
+        store, client = self.store_on(disks, **options)
+        with Injection(store.volumes[0].process, "fsync,renameat,renameat2", "delay_enter=1") as trace:
+            self.assertEqual(client.put("/second", 4096), 201)
+        thread = re.search(r'(?m)^(\d+) +renameat2?\(\d+, "\.larder/tmp/', trace.text)[1]
+        return re.findall(rf"(?m)^{thread} +(fsync|rename)", trace.text)
+
+    def assert_syncs_first(self, disks, **options):
+        self.assertEqual(self.calls_of_a_put(disks, **options)[0], "fsync")
+
+    def test_ext4_renames_first(self):
+        self.assertEqual(self.calls_of_a_put(disks_for(self, "ext4", slow=True)),
+                         ["rename", "fsync", "fsync"])
+
+    def test_other_kinds_of_ext4(self):
+        for options in (dict(mkfs_options=["-O", "^has_journal"]), dict(mkfs_options=["-O", "fast_commit"]),
+                        dict(mount_options=["nobarrier"]),
+                        dict(mount_options=["data=writeback", "journal_async_commit"])):
+            with self.subTest(options):
+                self.assert_syncs_first(disks_for(self, "ext4", slow=True), **options)
+
+    def test_external_journal_of_ext4(self):
+        disks = disks_for(self, "ext4", slow=True)
+        device = self.second_device(disks)
+        run("mkfs.ext4", "-q", "-F", "-b", "4096", "-O", "journal_dev", device)
+        self.assert_syncs_first(disks, mkfs_options=["-J", "device=" + device])
+
+    def test_external_log_of_xfs(self):
+        disks = disks_for(self, "xfs", slow=True)
+        log = "logdev=" + self.second_device(disks)
+        self.assert_syncs_first(disks, mkfs_options=["-l", log], mount_options=[log])
+
+
+if __name__ == "__main__":
+    unittest.main()

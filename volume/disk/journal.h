@@ -1,0 +1,29 @@
+/*
+ * Finds out what the journal of a file system guarantees. The functions block, and return false if
+ * they cannot tell.
+ */
+#ifndef LARDER_VOLUME_JOURNAL_H
+#define LARDER_VOLUME_JOURNAL_H
+
+#include <stdbool.h>
+
+#include "common/base/attr.h"
+
+/* Returns true if the file system of `fd` is XFS, or ext4 with a journal. */
+bool journal_exists(int fd) MUST_CHECK;
+
+/*
+ * Returns true if the journal of the file system of `fd` flushes the cache of the disk that holds
+ * the files' data before every commit. Data that the disk has accepted is then durable no later
+ * than any change that is made afterwards, such as a rename.
+ *
+ * That holds for XFS without an external log or a realtime device, and for ext4 with an internal
+ * journal and suitable options.
+ */
+bool journal_flushes_data(int fd) MUST_CHECK;
+
+/* The rule for ext4. The arguments are the contents of the files `options` and `fc_info` in
+ * /proc/fs/ext4/DEVICE. */
+bool journal_ext4_options_suit(const char *options, const char *fast_commits) MUST_CHECK;
+
+#endif
