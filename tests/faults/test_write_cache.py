@@ -1,0 +1,97 @@
+"""Power cuts that keep a random part of the blocks in the disks' write caches, on ext4 and XFS.
+FAULTS_ROUNDS sets the number of cuts for each file system."""
+import contextlib
+import itertools
+import os
+import random
+import shutil
+import time
+import unittest
+
+import means  # first: it says where the harness is
+from layout import key_of_path
+
+from inject import Injection
+from power import disks_for
+from store import FaultTest
+from values import judge
+
+# The largest objects bypass the page cache. With a single replica, no other file can hide a loss.
+WORKLOAD = dict(keys=30, puts=0.75, deletes=0.2, sizes=(200, 4096, 20000, 300000, 1500000),
+                weights=(10, 10, 6, 2, 1))
+KEEP_PERCENT = (0, 50, 25, 75, 50)
+REBUILD_EVERY = 3
+
+
+def pauses_after_renames(volume):
+    """Makes each thread pause after a rename, as it may on a busy machine. Another writer's commit then
+    makes the name durable before the thread syncs its file."""
+    return Injection(volume.process, "renameat,renameat2", "delay_exit=30000")
+
+
+class WriteCacheTest(FaultTest):
+    def check_files(self, store, checked):
+        """Every file under a final name must be complete, even if nobody has acknowledged it. `checked`
+        has the files that were complete after an earlier cut."""
+        for volume in store.volumes:
+            for path in store.files(volume):
+                file = os.path.join(volume.dir, path)
+                identity = file, os.stat(file).st_ctime_ns
+                if identity in checked:
+                    continue
+                with open(file, "rb") as f:
+                    verdict, text = judge(key_of_path(path)[0].decode(), f.read())
+                self.assertEqual(verdict, "good", f"{file}: {text}")
+                self.assertTrue(os.listxattr(file), f"{file} has no attributes")
+                checked.add(identity)
+
+    def restart(self, store, rebuilds):
+        """A rebuild comes before the janitor can remove the files of the interrupted writes."""
+        for volume in store.volumes:
+            volume.start(wait=False).wait_ready()
+        if rebuilds:
+            shutil.rmtree(store.master.dir)
+            store.rebuild()
+        store.master.start(wait=False).wait_ready()
+        store.wait_master_ready()
+        store.volumes_up()
+
+    def cut_power(self, kind):
+        cuts = int(os.environ.get("FAULTS_ROUNDS") or means.rounds(REBUILD_EVERY + 1, 60))
+        means.need_strace()
+        rng = random.Random(self.seed)
+        disks = disks_for(self, kind, slow=True)
+        disks.place("volume1", megabytes=512 + 5 * cuts)  # The janitor has little time between the cuts.
+        store = self.new_store(volumes=1, replicas=1, place=disks.place)
+        data, index = disks.disks["volume1"], disks.disks["index"]
+        index.flush_ms = 1
+        checked, lossy_cuts, kept = set(), 0, itertools.cycle(KEEP_PERCENT)
+        for number in range(1, cuts + 1):
+            data.flush_ms = rng.choice((1, 4, 8))
+            lost_before = data.lost_blocks() + index.lost_blocks()
+            # Many writers share their syncs, so few and many take different paths.
+            with (pauses_after_renames(store.volumes[0]) if number % 2 else contextlib.nullcontext(),
+                  store.workload(self.seed + number, workers=rng.choice((3, 4, 10)), **WORKLOAD) as load):
+                self.assertTrue(load.more(rng.randrange(5, 60)), store.history.failures)
+                time.sleep(rng.random() * 0.03)
+                disks.cut(store.servers(), "index" if number % 8 == 2 else "volume1", next(kept))
+            disks.mount_again()
+            lossy_cuts += data.lost_blocks() + index.lost_blocks() > lost_before
+            self.check_files(store, checked)
+            self.restart(store, rebuilds=number % REBUILD_EVERY == 0)
+            store.read_back()  # The next writes would hide a loss.
+        self.assertGreater(data.lost_blocks(), 0)  # The first cut keeps nothing.
+        data.flush_ms = index.flush_ms = 0
+        self.end(store, f"power cuts with a write cache, {kind}", cuts,
+                 f"{lossy_cuts} cuts discarded {data.lost_blocks()} blocks of the volume and "
+                 f"{index.lost_blocks()} of the index; {cuts // REBUILD_EVERY} rebuilds")
+
+    def test_ext4(self):
+        self.cut_power("ext4")
+
+    def test_xfs(self):
+        self.cut_power("xfs")
+
+
+if __name__ == "__main__":
+    unittest.main()
