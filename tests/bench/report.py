@@ -5,6 +5,7 @@ import subprocess
 import time
 
 import means
+import processor
 
 
 def number(value, unit):
@@ -58,11 +59,9 @@ def line(row):
 
 
 def machine(bench):
-    model = next((ln.split(":", 1)[1].strip() for ln in open("/proc/cpuinfo")
-                  if ln.startswith("model name")), "unknown processor")
     memory = os.sysconf("SC_PAGE_SIZE") * os.sysconf("SC_PHYS_PAGES") / (1 << 30)
-    return "%d processors (%s), %.0f GiB; Linux %s; %s; load average before it %.1f" % (
-        os.cpu_count(), model, memory, os.uname().release,
+    return "%s; %.0f GiB; Linux %s; %s; load average before it %.1f" % (
+        processor.describe(), memory, os.uname().release,
         means.file_system(os.path.dirname(bench.root)), bench.load)
 
 

@@ -24,6 +24,9 @@ from servers import MIB, Failure, run
 from stores import STORES
 from tables import CLUSTER, SETUPS, Results, heading
 
+sys.path.append(str(Path(__file__).resolve().parents[1]))
+import processor  # noqa: E402
+
 ROOT = Path(__file__).resolve().parents[3]
 REPORT = ROOT / "build/bench-peers.md"
 OUTPUT = ROOT / "build/bench-peers"  # This holds the load generator, the logs and the raw results.
@@ -106,8 +109,9 @@ class Comparison:
             self.notes.append(f"The earlier larder is {os.environ.get('BASE')}.")
         file_system = self.results.file_system = run("df", "--output=fstype", data).split()[-1]
         self.notes += [f"Versions: {'; '.join(versions)}.",
-                       f"The servers and the load generator share {len(os.sched_getaffinity(0))} cores and "
-                       f"one {file_system} file system.",
+                       f"Processor: {processor.describe()}.",
+                       f"The servers and the load generator share these cores and one {file_system} "
+                       "file system.",
                        "Each machine uses TLS, and has two loop devices with XFS." if self.switch else
                        "larder runs with `--subvolumes 1`, as it does under `larder server`."]
 
