@@ -5,7 +5,6 @@ import math
 import os
 import shutil
 import sys
-import time
 from functools import partial
 from pathlib import Path
 
@@ -15,17 +14,19 @@ from rows import Row
 from rows_cpu import TOLERANCE, CpuRow, limit_for
 
 sys.path.append(os.path.join(means.HERE, "peers"))
+import idle  # noqa: E402
 import load as s3load  # noqa: E402
 import measure  # noqa: E402
 import switch  # noqa: E402
 from clusters import LarderCluster  # noqa: E402
 from servers import Failure  # noqa: E402
-from workload import exactly  # noqa: E402
+from workload import IDLE_BASE, IDLE_TARGETS, Layout, exactly  # noqa: E402
 
 OBJECTS_PER_MACHINE, CLIENTS_PER_MACHINE = 60, 4
 LINK_MBIT = 50  # At this rate, the links are the limit even if two cores run all machines.
 # These apply to one turn with BENCH_SECONDS=1.
-RATE_SECONDS, IDLE_SECONDS, FOLLOWER_PUTS = 4, 5, 48
+RATE_SECONDS, FOLLOWER_PUTS = 4, 48
+IDLE_TURNS = 3  # Each takes half a minute, so this row makes no more than these.
 
 
 @contextlib.contextmanager
@@ -35,7 +36,8 @@ def running(b, size, builds):
     s3load.build(binary)
     with switch.Switch() as network, s3load.Load(binary, MIB) as load, contextlib.ExitStack() as stack:
         for n, programs in enumerate(builds):
-            cluster = LarderCluster(Path(programs), Path(b.folder(f"machines{size}-{n}")), network, size)
+            cluster = LarderCluster(Path(programs), Path(b.folder(f"machines{size}-{n}")), network,
+                                    Layout(size))
             stack.callback(cluster.stop)
             measure.start(cluster, load)
             clusters.append(cluster)
@@ -127,17 +129,7 @@ def link_rows(b):
 # --- CPU time ---
 
 def measure_cpu(b, rows, load, *clusters):
-    idle, put = rows
-    shares = []
-
-    def watch_both():
-        """Measures both clusters during the same seconds, and returns the figure of this build."""
-        with turn_on(*clusters):
-            before = [cluster.cpu_seconds() for cluster in clusters]
-            time.sleep(IDLE_SECONDS * b.seconds)
-            shares[:] = [100 * (cluster.cpu_seconds() - used) / (IDLE_SECONDS * b.seconds)
-                         for cluster, used in zip(clusters, before)]
-            return shares[0]
+    idle_row, put_row = rows
 
     def cpu_per_put(cluster):
         count = math.ceil(FOLLOWER_PUTS * b.seconds)
@@ -149,16 +141,20 @@ def measure_cpu(b, rows, load, *clusters):
             cluster.settle()
             return 1e6 * used / count
 
-    if b.wants(idle.name):
-        time.sleep(2 * IDLE_SECONDS * b.seconds)  # The masters trim their log after the last write.
-    b.row(idle, watch_both, lambda: shares[1])
-    b.row(put, *(partial(cpu_per_put, cluster) for cluster in clusters))
+    if b.wants(idle_row.name):
+        with turn_on(*clusters):
+            idle.settle(clusters)
+            spans = [idle.watch(clusters) for _ in range(min(b.turns, IDLE_TURNS))]
+        this, base = (map(idle.cpu_ms, results) for results in zip(*spans))
+        # Passing `after` disables the warm-up of Bench.row(), which would use up a span.
+        b.row(idle_row, partial(next, this), partial(next, base), turns=len(spans), after=lambda: None)
+    b.row(put_row, *(partial(cpu_per_put, cluster) for cluster in clusters))
 
 
 def cpu_rows(b):
     with_clusters(b, 3, [means.BIN, b.base], [
-        CpuRow("cpu-machines-idle", "CPU time of three idle machines", limit_for(b, {"48906a1": 0.5}),
-               "% of a core"),
+        CpuRow("cpu-machines-idle", "CPU time per machine and minute of three idle machines",
+               limit_for(b, {"48906a1": 0.5, IDLE_BASE: IDLE_TARGETS["idle-cpu-three"]}), "ms"),
         CpuRow("cpu-machines-put", "CPU time of three machines per S3 PUT of 1 MiB through a follower",
                TOLERANCE),
     ], measure_cpu)

@@ -1,4 +1,4 @@
-"""larder and MinIO on several simulated machines, with TLS. Each machine has two disks with XFS."""
+"""larder and MinIO on simulated machines, with TLS. Each machine has several disks with XFS."""
 import base64
 import contextlib
 import http.client
@@ -8,6 +8,8 @@ import secrets
 import shutil
 import ssl
 import subprocess
+import sys
+import time
 from pathlib import Path
 
 from measure import xfs
@@ -15,9 +17,13 @@ from servers import ACCESS_KEY, CLUSTER_SECRET, KIB, SECRET_KEY, Failure, Store,
 from stores import MINIO_SETTINGS
 from workload import exactly
 
-MACHINES = 3
+sys.path.append(str(Path(__file__).resolve().parents[2] / "faults"))
+import slow_disk  # noqa: E402
+
 S3_PORT, NATIVE_PORT = 9000, 3000
 CODE, FRAGMENTS = "4+2", 6  # larder-erasure(7) recommends this for three machines with two disks each.
+# A small SSD for the index, and large hard disks. larder fills disks in proportion to their sizes.
+FIRST_SLOW_MEGABYTES, OTHER_SLOW_MEGABYTES = 2 << 10, 64 << 10
 
 
 class Cluster(Store):
@@ -26,25 +32,60 @@ class Cluster(Store):
     # Heartbeats alone can take a fifth of a core, in bursts.
     idle_share, idle_window = 0.3, 0.3
 
-    def __init__(self, programs, directory, switch, size=MACHINES):
+    def __init__(self, programs, directory, switch, layout):
         super().__init__(programs, directory, True)
-        self.machines = [switch.host(f"store{n + 1}") for n in range(size)]
+        self.layout = layout
+        self.machines = [switch.host(f"store{n + 1}") for n in range(layout.machines)]
         self.hosts, self.port = [machine.host for machine in self.machines], S3_PORT
-        self.disks = {host: [directory / f"store{n + 1}-disk{disk}" for disk in (1, 2)]
+        self.disks = {host: [directory / f"store{n + 1}-disk{disk + 1}" for disk in range(layout.disks)]
                       for n, host in enumerate(self.hosts)}
+        self.slow_disks = {}  # These are indexed by their mount points.
         self.mounts = contextlib.ExitStack()
         self.env["PATH"] = os.environ["PATH"]  # `larder server` looks for etcd there.
 
     def all_disks(self):
         return [disk for disks in self.disks.values() for disk in disks]
 
+    def mount_image(self, disk):
+        self.mounts.enter_context(xfs(disk))
+        # Otherwise, the image's page cache would serve the reads that should reach the disk.
+        run("losetup", "--direct-io=on", run("findmnt", "-no", "SOURCE", disk).strip())
+        return disk
+
+    def mount_slow_disk(self, name, megabytes):
+        disk = slow_disk.SlowDisk(self.directory, name, megabytes=megabytes)
+        self.mounts.callback(disk.close)
+        self.slow_disks[Path(disk.path)] = disk
+        return Path(disk.path)
+
     def start(self):
-        for disk in self.all_disks():
-            self.mounts.enter_context(xfs(disk))
-            run("mount", "-o", "remount,noatime", disk)
-            # Otherwise, the image's page cache would serve the reads that should reach the disk.
-            run("losetup", "--direct-io=on", run("findmnt", "-no", "SOURCE", disk).strip())
+        for disks in self.disks.values():
+            for n, disk in enumerate(disks):
+                megabytes = OTHER_SLOW_MEGABYTES if n else FIRST_SLOW_MEGABYTES
+                disks[n] = (self.mount_slow_disk(disk.name, megabytes) if self.layout.slow
+                            else self.mount_image(disk))
+                run("mount", "-o", "remount,noatime", disks[n])
         self.launch()
+
+    def delay_flushes(self, first_ms, other_ms):
+        for disks in self.disks.values():
+            for n, disk in enumerate(disks):
+                self.slow_disks[disk].flush_ms = other_ms if n else first_ms
+
+    @staticmethod
+    def accesses(disk):
+        """Returns how many reads, writes, discards and flushes have reached a disk's device."""
+        device = disk.stat().st_dev
+        fields = Path(f"/sys/dev/block/{os.major(device)}:{os.minor(device)}/stat").read_text().split()
+        return sum(int(fields[n]) for n in (0, 4, 11, 15) if n < len(fields))
+
+    def finish_writeback(self):
+        """Freezes each disk for a moment. Even after a sync, XFS would write for another 90 seconds."""
+        for disk in self.all_disks():
+            try:
+                run("fsfreeze", "--freeze", disk)
+            finally:
+                run("fsfreeze", "--unfreeze", disk)
 
     def fetch(self, host, port, path, **headers):
         context = ssl.create_default_context(cafile=self.ca)
@@ -72,10 +113,11 @@ class Cluster(Store):
 
 
 class LarderCluster(Cluster):
-    """The setup of larder-production(7)."""
+    """The setup of larder-production(7), or that of larder-one-machine(7)."""
 
     def start_machine(self, machine, log, *options):
-        self.spawn(log, "larder", "server", "--machines", ",".join(self.hosts), "--secret", "secret",
+        network = ["--machines", ",".join(self.hosts)] if len(self.hosts) > 1 else ["--listen", "0.0.0.0"]
+        self.spawn(log, "larder", "server", *network, "--secret", "secret",
                    "--root-user", ACCESS_KEY, "--root-password-file", "password", *options,
                    *(disk / "larder" for disk in self.disks[machine.host]), prefix=machine.prefix)
 
@@ -85,8 +127,9 @@ class LarderCluster(Cluster):
         for machine in self.machines:
             self.start_machine(machine, machine.host)
         self.ca = self.all_disks()[0] / "larder/security/ca.pem"
-        retry("the cluster", 180, self.require_failover, pause=0.2)
-        self.leader = retry("a leader", 30, self.find_leader)
+        retry("the cluster", 180, lambda: self.has_exited() or self.require_failover(), pause=0.2)
+        self.pids()
+        self.leader = retry("a leader", 30, self.find_leader) if len(self.hosts) > 1 else None
 
     def encode(self, count, size):
         """Restarts a follower with the code. If the store had it from the start, it would convert objects
@@ -123,7 +166,8 @@ class LarderCluster(Cluster):
             self.admin(host, "ready?serving")
             availability = json.loads(self.admin(host, "status")).get("availability", {})
             volumes = [volume["state"] for volume in json.loads(self.admin(host, "volumes"))["volumes"]]
-            if not availability.get("ready") or volumes != ["up"] * len(self.all_disks()):
+            lacks_failover = len(self.hosts) > 1 and not availability.get("ready")
+            if lacks_failover or volumes != ["up"] * len(self.all_disks()):
                 raise Failure(f"{host} lacks failover or a disk")
 
     def find_leader(self):
@@ -141,8 +185,16 @@ class LarderCluster(Cluster):
             raise Failure("some objects were stored with too few copies")
 
 
+class SleepingCluster(LarderCluster):
+    """Lets its disks sleep. The hours for the scrub and the audit are far from the present."""
+
+    def start_machine(self, machine, log, *options):
+        hours = "2-6" if time.localtime().tm_hour >= 12 else "14-18"
+        super().start_machine(machine, log, "--wake-hours", hours, *options)
+
+
 class MinioCluster(Cluster):
-    """One erasure set with the default parity: of six drives, three hold data and three parity."""
+    """One erasure set with the default parity: of four or six drives, half hold parity."""
 
     def launch(self):
         certs = self.directory / "certs"
@@ -153,6 +205,8 @@ class MinioCluster(Cluster):
             "-keyout", certs / "private.key", "-out", certs / "public.crt")
         self.ca = Path(shutil.copy(certs / "public.crt", certs / "CAs"))
         drives = [f"https://{host}:{self.port}{disk}" for host in self.hosts for disk in self.disks[host]]
+        if len(self.hosts) == 1:
+            drives = self.all_disks()
         for machine in self.machines:
             self.spawn(machine.host, "minio", "server", "--quiet", "--address", f"{machine.host}:{self.port}",
                        "--certs-dir", certs, *drives, prefix=machine.prefix, **MINIO_SETTINGS)
@@ -173,4 +227,5 @@ class MinioCluster(Cluster):
             raise Failure("a drive is being healed")
 
 
-CLUSTERS = {"larder": LarderCluster, "base": LarderCluster, "minio": MinioCluster}
+CLUSTERS = {"larder": LarderCluster, "base": LarderCluster, "minio": MinioCluster,
+            "larder-sleep": SleepingCluster}

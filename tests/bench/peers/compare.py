@@ -10,19 +10,21 @@ import sys
 import tempfile
 import time
 from concurrent.futures import ThreadPoolExecutor
+from itertools import product
 from pathlib import Path
 
+import idle
 import limits
 import load
 import stores
 import switch
 import usage
 import workload
-from clusters import CLUSTERS, MACHINES
-from measure import measure_store, xfs
+from clusters import CLUSTERS, slow_disk
+from measure import measure_store, start, stop, xfs
 from servers import MIB, Failure, run
 from stores import STORES
-from tables import CLUSTER, SETUPS, Results, heading
+from tables import CLUSTER, SETUPS, SLEEPING, Results
 
 sys.path.append(str(Path(__file__).resolve().parents[1]))
 import processor  # noqa: E402
@@ -52,8 +54,10 @@ def number(variable, kind, default):
 
 def find_programs(known, notes):
     """Returns the directory of the programs for each chosen store that is installed."""
-    default = ["larder", *(["base"] if os.environ.get("BENCH_BASE") else []), "minio", "garage", "weed"]
-    variables = {"larder": "LARDER_BIN", "larder-nosync": "LARDER_BIN", "base": "BENCH_BASE"}
+    default = ["larder", *(["base"] if os.environ.get("BENCH_BASE") else []), "minio", "garage", "weed",
+               SLEEPING]
+    variables = {"larder": "LARDER_BIN", "larder-nosync": "LARDER_BIN", SLEEPING: "LARDER_BIN",
+                 "base": "BENCH_BASE"}
     found = {}
     for name in names("STORES", known, [name for name in default if name in known]):
         kind, directory = STORES[name], os.environ.get(variables.get(name, "PEERS"))
@@ -77,6 +81,7 @@ class Comparison:
         self.time_limit = 60 * number("BENCH_MINUTES", float, 60)
         seconds = number("BENCH_SECONDS", float, 0.1 if quick else 1)
         keys, self.large, self.xfs_size = (100, 16 * MIB, 32 * MIB) if quick else (1000, 256 * MIB, 1 << 30)
+        self.idle_settle, self.idle_span = (1, 1) if quick else (idle.SETTLE_SECONDS, idle.SPAN_SECONDS)
         setups = names("SETUPS", [*SETUPS, CLUSTER], SETUPS)
         self.switch = None
         if CLUSTER in setups:
@@ -85,7 +90,7 @@ class Comparison:
             if reason := switch.missing():
                 raise Failure(reason)
             self.switch = switch.Switch()
-            rows, xfs_rows = workload.cluster_rows(seconds, keys, self.large, MACHINES), []
+            rows, xfs_rows = workload.cluster_rows(seconds, keys, self.large), []
         else:
             rows = workload.small_rows(seconds, keys) + workload.large_rows(seconds, self.large)
             xfs_rows = workload.xfs_rows(self.xfs_size)
@@ -93,9 +98,16 @@ class Comparison:
             if not workload.select(rows + xfs_rows, [prefix]):
                 known = ", ".join(row.name for row in rows + xfs_rows)
                 raise Failure(f"no row starts with '{prefix}'. The rows are: {known}.")
-        self.programs = find_programs(CLUSTERS if self.switch else STORES, self.notes)
-        columns = [(name, setup) for setup in setups for name in self.programs]
         rows = workload.select(rows, prefixes)
+        counts_accesses = any(row.unit == workload.IDLE_DISKS for row in rows)
+        known = [name for name in (CLUSTERS if self.switch else STORES)
+                 if name != SLEEPING or counts_accesses]
+        self.programs = find_programs(known, self.notes)
+        columns = [(name, setup) for setup in setups for name in self.programs]
+        if any(row.layout.slow for row in rows) and (reason := slow_disk.missing()):
+            self.notes.append(f"The rows with slow disks are left out, because such a disk {reason}.")
+            print(self.notes[-1], file=sys.stderr)
+            rows = [row for row in rows if not row.layout.slow]
         if any(row.counts_calls for row in rows) and not usage.syscall_counter():
             self.notes.append("The row `syscalls` is left out, because it needs `perf` or `strace`.")
             print(self.notes[-1], file=sys.stderr)
@@ -104,7 +116,7 @@ class Comparison:
 
     def describe(self, data):
         versions = [f"{STORES[name].title} {stores.version(name, programs, data)}"
-                    for name, programs in self.programs.items()]
+                    for name, programs in self.programs.items() if name != SLEEPING]
         if "base" in self.programs:
             self.notes.append(f"The earlier larder is {os.environ.get('BASE')}.")
         file_system = self.results.file_system = run("df", "--output=fstype", data).split()[-1]
@@ -112,33 +124,64 @@ class Comparison:
                        f"Processor: {processor.describe()}.",
                        f"The servers and the load generator share these cores and one {file_system} "
                        "file system.",
-                       "Each machine uses TLS, and has two loop devices with XFS." if self.switch else
+                       "Each machine uses TLS, and its disks are loop devices with XFS." if self.switch else
                        "larder runs with `--subvolumes 1`, as it does under `larder server`."]
 
-    def measure(self, column, turn, rows, generator, parent):
+    def new_store(self, column, layout, parent, turn):
         name, setup = column
+        if not self.switch:
+            return STORES[name](self.programs[name], parent / f"{name}-{setup}-{turn}", setup == "redundant")
+        directory = parent / f"{name}-{layout.machines}{'-slow' if layout.slow else ''}-{turn}"
+        return CLUSTERS[name](self.programs[name], directory, self.switch, layout)
+
+    def measure(self, column, turn, rows, generator, parent):
+        """Measures rows that have the same layout on one new store."""
         began = time.monotonic()
-        programs, directory = self.programs[name], parent / f"{name}-{setup}-{turn}"
-        store = (CLUSTERS[name](programs, directory, self.switch) if self.switch
-                 else STORES[name](programs, directory, setup == "redundant"))
+        store = self.new_store(column, rows[0].layout, parent, turn)
         results = measure_store(store, generator, rows, OUTPUT / "logs")
-        if turn == "xfs" and "error" not in results["store"]:
-            del results["store"]  # The memory target applies to the other rows.
+        if (turn == "xfs" or rows[0].layout != workload.Layout()) and "error" not in results["store"]:
+            del results["store"]  # The memory is reported only for the other rows.
         self.results.add(column, turn, results)
         store.free_space()
-        print(f"{heading(*column)}, turn {turn}: {time.monotonic() - began:.0f} s", file=sys.stderr)
+        print(f"{store.directory.name}: {time.monotonic() - began:.0f} s", file=sys.stderr)
 
-    def run_turns(self, data):
-        columns, began = self.results.columns, time.monotonic()
+    def run_turn(self, turn, rows, data):
+        columns = [column for column in self.results.columns if column[0] != SLEEPING]
+        if not self.switch and any(row.name in limits.ROWS for row in rows):
+            self.results.limits.append(limits.measure(data, self.large))
         with self.switch or contextlib.nullcontext(), load.Load(OUTPUT / "s3load", self.large) as generator:
-            for turn in range(1, self.turns + 1):
-                if not self.switch and any(row.name in limits.ROWS for row in self.results.rows):
-                    self.results.limits.append(limits.measure(data, self.large))
+            for layout in dict.fromkeys(row.layout for row in rows):
                 for column in columns if turn % 2 else reversed(columns):
-                    self.measure(column, turn, self.results.rows, generator, data)
-                if turn < self.turns and (time.monotonic() - began) / turn * (turn + 1) > self.time_limit:
-                    self.notes.append(f"Only {turn} of {self.turns} turns fitted into BENCH_MINUTES.")
-                    break
+                    self.measure(column, turn, [row for row in rows if row.layout == layout], generator, data)
+
+    def run_turns(self, rows, data):
+        began = time.monotonic()
+        for turn in range(1, self.turns + 1):
+            self.run_turn(turn, rows, data)
+            if turn < self.turns and (time.monotonic() - began) / turn * (turn + 1) > self.time_limit:
+                self.notes.append(f"Only {turn} of {self.turns} turns fitted into BENCH_MINUTES.")
+                break
+
+    def run_idle(self, rows, data):
+        """Starts all stores first, and then watches them together for one span per turn."""
+        watched = {}  # This maps each cluster to its column and its rows.
+        with self.switch, load.Load(OUTPUT / "s3load", MIB) as generator, contextlib.ExitStack() as cleanups:
+            for layout, column in product(dict.fromkeys(row.layout for row in rows), self.results.columns):
+                own = [row.name for row in rows if row.layout == layout
+                       and (column[0] != SLEEPING or row.unit == workload.IDLE_DISKS)]
+                if own:
+                    cluster = self.new_store(column, layout, data, "idle")
+                    cleanups.callback(stop, cluster, OUTPUT / "logs")
+                    with self.results.recording_failure(column, own[0]):
+                        start(cluster, generator)
+                        watched[cluster] = column, own
+            idle.settle(watched, self.idle_settle)
+            spans = [idle.watch(watched, self.idle_span) for _ in range(self.turns)]
+            for (cluster, (column, own)), results in zip(watched.items(), zip(*spans)):
+                with self.results.recording_failure(column, own[0]):
+                    cluster.check()
+                    for turn, result in enumerate(results, 1):
+                        self.results.add(column, turn, dict.fromkeys(own, result))
 
     def run_xfs(self, data):
         try:
@@ -152,8 +195,10 @@ class Comparison:
     def run(self, data):
         self.describe(data)
         try:
-            if self.results.rows:
-                self.run_turns(data)
+            if rows := [row for row in self.results.rows if not row.is_idle]:
+                self.run_turns(rows, data)
+            if rows := [row for row in self.results.rows if row.is_idle]:
+                self.run_idle(rows, data)
             if self.results.xfs_rows and "larder" in self.programs:
                 self.run_xfs(data)
         except KeyboardInterrupt:

@@ -41,6 +41,8 @@ class Load:
         defaults = {"Hosts": store.hosts, "Port": store.port, "CA": str(store.ca),
                     "AccessKey": ACCESS_KEY, "SecretKey": SECRET_KEY, "Bucket": "bench",
                     "Clients": 1, "Min": 1, "Max": 10**6, "Timeout": JOB_TIMEOUT}
+        if "Beside" in job:
+            job = job | {"Beside": defaults | {"Seconds": JOB_TIMEOUT} | job["Beside"]}
         print(json.dumps(defaults | job), file=self.process.stdin, flush=True)
         result = json.loads(self.process.stdout.readline() or '{"error": "the load generator has exited"}')
         if "error" in result:

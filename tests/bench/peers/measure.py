@@ -2,11 +2,10 @@
 import contextlib
 import os
 import shutil
-import time
 
 import usage
-from servers import KIB, Failure, cpu_seconds_of, retry, run
-from workload import exactly
+from servers import KIB, Failure, retry, run
+from workload import LEAST_WRITE_RATE, exactly
 
 
 def start(store, load):
@@ -22,21 +21,24 @@ def start(store, load):
     store.sync()
 
 
-def measure_idle(store, seconds):
-    def read_clocks():
-        return retry("the CPU time of the machines", 1, pause=0.001,
-                     attempt=lambda: [sum(map(cpu_seconds_of, pids)) for pids in store.machine_pids()])
+def stop(store, logs):
+    store.stop()
+    for log in store.directory.glob("*.log"):
+        shutil.copy(log, logs / f"{store.directory.name}-{log.name}")
 
-    time.sleep(seconds)  # The work that follows the start and the first writes does not count.
-    before = read_clocks()
-    time.sleep(seconds)
-    used = [new - old for new, old in zip(read_clocks(), before)]
-    return {"cpu": sum(used), "machine_cpu": used, "seconds": seconds}
+
+def require_progress(writers, result):
+    rate = result["ops"] / result["seconds"]
+    if rate < LEAST_WRITE_RATE * writers:
+        raise Failure(f"the writers made only {rate:.1f} PUTs per second")
 
 
 def measure_row(store, load, row):
-    if row.job["Op"] == "idle":
-        return measure_idle(store, row.job["Seconds"])
+    if row.flush_ms:
+        store.delay_flushes(*row.flush_ms)
+    if row.fill:
+        load.run(store, row.fill)
+        store.settle()
     if row.before:
         load.run(store, row.before)
     if row.coded:
@@ -51,10 +53,12 @@ def measure_row(store, load, row):
             result = usage.syscall_counter()(store.pids(), lambda: load.run(store, row.job))
         else:
             result = load.run(store, row.job)
-        if row.job["Op"] in ("put", "multipart", "copy", "delete"):
+        if row.job["Op"] in ("put", "multipart", "copy", "delete", "delete-one") or "Beside" in row.job:
             store.settle()
         result["cpu"] = store.cpu_seconds() - cpu_before
     result["machine_memory"] = peaks
+    if "Beside" in row.job:
+        require_progress(row.job["Beside"]["Clients"], result["beside"])
     if row.check:
         load.run(store, row.check)
     return result
@@ -78,9 +82,7 @@ def measure_store(store, load, rows, logs):
     except (Failure, OSError) as error:
         results = {"store": {"error": str(error)}}  # The rates of a store that misbehaved do not count.
     finally:
-        store.stop()
-        for log in store.directory.glob("*.log"):
-            shutil.copy(log, logs / f"{store.directory.name}-{log.name}")
+        stop(store, logs)
     return results
 
 

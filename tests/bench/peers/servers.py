@@ -131,8 +131,11 @@ class Store:
             raise Failure(response[-200:])
         return response
 
+    def has_exited(self):
+        return any(process.poll() is not None for process in self.processes)
+
     def pids(self):
-        if any(process.poll() is not None for process in self.processes):
+        if self.has_exited():
             raise Failure("a server has exited; see its log")
         return [pid for process in self.processes for pid in family(process.pid)]
 

@@ -45,6 +45,12 @@ class UnsyncedLarder(Larder):
     title, synced, sync_mode = "larder --sync none", "nothing", "none"
 
 
+class SleepingLarder(Larder):
+    """Only simulated machines run this store, and only for the disk accesses while idle."""
+
+    title = "larder --wake-hours"
+
+
 class Minio(Store):
     title, redundancy, synced = "MinIO", "2+2", "files"
     program, version_argument, version_pattern = "minio", "--version", r"RELEASE\S+"
@@ -143,7 +149,7 @@ class Seaweed(Store):
 
 
 STORES = {"larder": Larder, "base": EarlierLarder, "minio": Minio, "garage": Garage,
-          "larder-nosync": UnsyncedLarder, "weed": Seaweed}
+          "larder-nosync": UnsyncedLarder, "larder-sleep": SleepingLarder, "weed": Seaweed}
 
 
 def version(name, programs, home):

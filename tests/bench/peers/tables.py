@@ -1,14 +1,17 @@
 """Collects the results of the comparison and formats them as Markdown."""
+import contextlib
+import os
 import statistics
 
-from clusters import MACHINES
-from servers import MIB
+import idle
+from servers import MIB, Failure
 from stores import STORES
-from workload import (CLUSTER_TARGETS, MEMORY_TARGET, MULTIPART_TARGET, PUT_CPU_TARGET, SYSCALL_TARGET,
-                      XFS_TARGET)
+from workload import (CLUSTER_TARGETS, IDLE_BASE, IDLE_CPU, IDLE_DISKS, IDLE_TARGETS, LATENCY, MEMORY_TARGET,
+                      MULTIPART_TARGET, PUT_CPU_TARGET, SYSCALL_TARGET, XFS_TARGET)
 
 SETUPS = ("one", "redundant")
 CLUSTER = "cluster"  # This setup has its own rows and targets.
+SLEEPING = "larder-sleep"  # This store runs only for the disk accesses while idle.
 
 
 def figure(number):
@@ -23,8 +26,9 @@ def table(headings, lines):
 
 
 def heading(store, setup):
-    layouts = {"one": "1 copy", "redundant": STORES[store].redundancy, CLUSTER: f"{MACHINES} machines"}
-    return f"{STORES[store].title}, {layouts[setup]}"
+    if setup == CLUSTER:
+        return STORES[store].title
+    return f"{STORES[store].title}, {'1 copy' if setup == 'one' else STORES[store].redundancy}"
 
 
 class Results:
@@ -39,6 +43,13 @@ class Results:
     def add(self, column, turn, results):
         self.records += [{"column": column, "turn": turn, "row": row} | r for row, r in results.items()]
 
+    @contextlib.contextmanager
+    def recording_failure(self, column, row):
+        try:
+            yield
+        except (Failure, OSError) as error:
+            self.add(column, 1, {row: {"error": str(error)}})
+
     def failures(self):
         return [f"{heading(*r['column'])}, {r['row']}: {' '.join(r['error'].split())}"
                 for r in self.records if "error" in r]
@@ -51,12 +62,19 @@ class Results:
         values = self.values(column, row, value)
         return statistics.median(values) if values else None
 
-    def rate_with_spread(self, column, row):
-        rates = self.values(column, row.name, row.rate)
-        if len(rates) < 2:
-            return figure(rates[0] if rates else None)
-        median = statistics.median(rates)
-        return f"{figure(median)} ±{(max(rates) - min(rates)) / 2 / median:.0%}"
+    def average(self, column, row, value=None):
+        """The idle rows use the mean, because the median would hide work that only some turns contain."""
+        values = self.values(column, row.name, value or row.value)
+        return (statistics.mean if row.is_idle else statistics.median)(values) if values else None
+
+    def average_with_spread(self, column, row):
+        values, average = self.values(column, row.name, row.value), self.average(column, row)
+        if len(values) < 2 or not average:
+            return figure(average)
+        return f"{figure(average)} ±{(max(values) - min(values)) / 2 / average:.0%}"
+
+    def turns(self, column):
+        return max(len(self.values(column, row.name, bool)) for row in self.rows)
 
     def memory(self, column):
         return self.values(column, "store", lambda r: r["memory"] / MIB)
@@ -66,10 +84,10 @@ class Results:
         turns = self.values(column, row, lambda r: sorted(figures(r), reverse=True))
         return " / ".join(figure(pick(values)) for values in zip(*turns)) or "-"
 
-    def idle_per_machine(self, column):
-        return self.per_machine(column, "idle",
+    def idle_per_machine(self, column, row):
+        return self.per_machine(column, row.name,
                                 lambda r: [100 * cpu / r["seconds"] for cpu in r["machine_cpu"]],
-                                statistics.median)
+                                statistics.mean)
 
     def memory_per_machine(self, column):
         return self.per_machine(column, "store", lambda r: [peak / MIB for peak in r["machine_memory"]], max)
@@ -78,38 +96,48 @@ class Results:
         def line(title, unit, cell):
             return [title, unit, *map(cell, self.columns)]
 
+        def detail(row, unit, value):
+            return line("", unit, lambda c: figure(self.average(c, row, value)))
+
         def milliseconds(row, unit, seconds):
-            return line("", unit, lambda c: figure(self.median(c, row.name, lambda r: 1000 * seconds(r))))
+            return detail(row, unit, lambda r: 1000 * seconds(r))
 
         lines = [line("synced before the response", "", lambda c: STORES[c[0]].synced)]
         for row in self.rows:
             lines.append(line(f"**{row.title}** (`{row.name}`)", row.unit,
-                              lambda c, row=row: self.rate_with_spread(c, row)))
-            if row.job["Op"] == "idle":
-                lines.append(line("", "each machine", self.idle_per_machine))
+                              lambda c, row=row: self.average_with_spread(c, row)))
+            if row.unit == IDLE_CPU:
+                lines.append(line("", "each machine, % of a core",
+                                  lambda c, row=row: self.idle_per_machine(c, row)))
+            if row.unit == IDLE_DISKS:
+                lines.append(detail(row, "index disk", lambda r: idle.accesses(r, "first_disks")))
             if not row.is_timed:
                 continue
             if row.job.get("Max") != 1:
                 lines.append(milliseconds(row, "p99, ms", lambda r: r["p99"]))
             if row.job["Op"] == "multipart":
                 lines.append(milliseconds(row, "Complete, ms", lambda r: r["complete"]))
-            lines.append(milliseconds(row, "CPU, ms/op", lambda r: r["cpu"] / r["ops"]))
+            if "Beside" in row.job:
+                lines.append(detail(row, "GETs/s", lambda r: r["ops"] / r["seconds"]))
+                lines.append(detail(row, "PUTs/s", lambda r: r["beside"]["ops"] / r["beside"]["seconds"]))
+            else:
+                lines.append(milliseconds(row, "CPU, ms/op", lambda r: r["cpu"] / r["ops"]))
         if self.columns[0][1] == CLUSTER:
             lines.append(line("**peak memory of each machine**", "MiB", self.memory_per_machine))
         else:
             lines.append(line("**peak memory**", "MiB", lambda c: figure(max(self.memory(c), default=None))))
-        lines.append(line("turns", "", lambda c: str(len(self.values(c, "store", bool)))))
+        lines.append(line("turns", "", lambda c: str(self.turns(c))))
         return table(["Row", "Unit", *(heading(*column) for column in self.columns)], lines)
 
     def ratio(self, row, store, setup):
-        """Returns larder's rate divided by that of the other store, or None if either is missing."""
-        own, other = (self.median((name, setup), row.name, row.rate) for name in ("larder", store))
-        return own / other if own and other else None
+        """Returns larder's figure divided by that of the other store, or None if either is missing."""
+        own, other = (self.average((name, setup), row) for name in ("larder", store))
+        return own / other if own is not None and other else None
 
     def ratios(self, others):
-        lines = [[f"`{row.name}`", *(figure(self.ratio(row, *column)) for column in others)]
-                 for row in self.rows if row.is_timed]
-        return table(["Row", *(heading(*column) for column in others)], lines)
+        lines = [[f"`{row.name}`", row.unit, *(figure(self.ratio(row, *column)) for column in others)]
+                 for row in self.rows]
+        return table(["Row", "Unit", *(heading(*column) for column in others)], lines)
 
     def limit_lines(self):
         for title, unit in self.limits[0]:
@@ -124,11 +152,22 @@ class Results:
         for row in self.rows:
             target = (CLUSTER_TARGETS.get(row.name) if column[1] == CLUSTER
                       else row.targets[SETUPS.index(column[1])])
-            if target:
+            if target and row.unit == LATENCY:
+                yield line(f"{row.title}, ratio to MinIO's latency", self.ratio(row, "minio", column[1]),
+                           f"at most {target}", lambda ratio, target=target: ratio <= target)
+            elif target:
                 yield line(f"{row.title}, ratio to MinIO", self.ratio(row, "minio", column[1]),
                            f"at least {target}", lambda ratio, target=target: ratio >= target)
+            if target := IDLE_TARGETS.get(row.name):
+                comparable = f"/{IDLE_BASE}" in os.environ.get("BENCH_BASE", "")
+                ratio = self.ratio(row, "base", column[1]) if comparable else None
+                yield line(f"{row.title}, ratio to `BASE={IDLE_BASE}`", ratio,
+                           f"at most {target}", lambda ratio, target=target: ratio <= target)
+            if row.unit == IDLE_DISKS:
+                yield line(f"{row.title}, with `--wake-hours`", self.average((SLEEPING, column[1]), row),
+                           "0", lambda accesses: accesses == 0)
             if row.counts_calls:
-                yield line(f"{row.title}, {row.unit}", self.median(column, row.name, row.rate),
+                yield line(f"{row.title}, {row.unit}", self.average(column, row),
                            f"at most {SYSCALL_TARGET}", lambda calls: calls <= SYSCALL_TARGET)
         if column[1] == CLUSTER:
             return
@@ -139,8 +178,7 @@ class Results:
             yield line("CPU time of `put-large`, ratio to MinIO", own / minio if own and minio else None,
                        f"at most {PUT_CPU_TARGET}", lambda ratio: ratio <= PUT_CPU_TARGET)
         if self.file_system == "xfs" and {"multipart", "put-large"} <= set(rows):
-            parts, single = (self.median(column, name, rows[name].rate)
-                             for name in ("multipart", "put-large"))
+            parts, single = (self.average(column, rows[name]) for name in ("multipart", "put-large"))
             yield line("`multipart`, ratio to `put-large`", parts / single if parts and single else None,
                        f"at least {MULTIPART_TARGET}", lambda ratio: ratio >= MULTIPART_TARGET)
         if self.rows:
@@ -154,11 +192,13 @@ class Results:
         parts = ["# larder compared with other stores", "\n".join(f"- {note}" for note in notes)]
         if self.rows:
             parts += ["## Measurements", self.measurements(),
-                      "The figures are medians, and ± is half the range of the turns. Memory is the highest "
-                      "of all turns. tests/bench/README.md describes the method."]
-        others = [c for c in self.columns if c[0] != "larder" and ("larder", c[1]) in self.columns]
+                      "The figures are medians, or means in the idle rows, and ± is half the range of the "
+                      "turns. Memory is the highest of all turns. tests/bench/README.md describes the "
+                      "method."]
+        others = [c for c in self.columns
+                  if c[0] not in ("larder", SLEEPING) and ("larder", c[1]) in self.columns]
         if self.rows and others:
-            parts += ["## larder's rate divided by the other store's", self.ratios(others)]
+            parts += ["## larder's figure divided by the other store's", self.ratios(others)]
         targets = [line for c in self.columns if c[0] == "larder" for line in self.target_lines(c)]
         if targets:
             parts += ["## Targets", table(["Row", "Store", "Result", "Target", "Outcome"], targets)]

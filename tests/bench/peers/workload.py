@@ -1,15 +1,33 @@
 """The rows of the comparison and their targets."""
 from dataclasses import dataclass
 
+import idle
 from servers import KIB, MIB
 
 MEMORY_TARGET = 128 * MIB
 PUT_CPU_TARGET = 1.5  # times MinIO's, for the redundant put-large
 MULTIPART_TARGET = 0.85  # of put-large, on XFS
 XFS_TARGET = 0.5  # seconds
-# The lowest ratios to MinIO on three machines.
-CLUSTER_TARGETS = {"put-large": 1.0, "get-large": 2.0, "multipart": 1.0, "get-coded": 0.65}
+# The ratios to MinIO on simulated machines. A rate must be at least this, and a latency at most.
+CLUSTER_TARGETS = {"put-large": 1.0, "get-large": 2.0, "multipart": 1.0, "get-coded": 0.65,
+                   "get-beside-1": 0.5, "get-beside-8": 0.25, "delete-4K": 0.95,
+                   "hard-put-one": 0.8, "hard-put-three": 0.7}
 SYSCALL_TARGET = 350  # per uploaded MiB, on three machines
+# The highest ratios to release 1.4.0, which is this commit.
+IDLE_BASE, IDLE_TARGETS = "7081097", {"idle-cpu-three": 0.6, "idle-cpu-one": 0.5}
+MACHINES = 3
+READ_RATE = 100  # GETs per second beside writers
+LEAST_WRITE_RATE = 2  # PUTs per second and writer. Below this, the GETs have not really run beside writes.
+LATENCY, IDLE_CPU, IDLE_DISKS = "median, ms", "ms per machine and minute", "per minute"  # units
+
+
+@dataclass(frozen=True)
+class Layout:
+    """The hardware of a cluster."""
+
+    machines: int = MACHINES
+    disks: int = 2  # per machine
+    slow: bool = False  # Whether the disks are simulated in memory, so that a row can delay their flushes.
 
 
 @dataclass
@@ -25,16 +43,26 @@ class Row:
     check: dict = None  # A job that verifies the outcome and is not measured.
     coded: bool = False  # Whether to convert the large objects to fragments first.
     counts_calls: bool = False  # Whether the result is the system calls per MiB, instead of a rate.
+    fill: dict = None  # A job that writes the row's objects, even before `before`.
+    layout: Layout = Layout()  # Only simulated machines have one.
+    flush_ms: tuple = None  # The delays of each machine's first disk and of its others, in a slow layout.
+
+    @property
+    def is_idle(self):
+        return self.job["Op"] == "idle"
 
     @property
     def is_timed(self):
-        return self.job["Op"] != "idle" and not self.counts_calls
+        return not self.is_idle and not self.counts_calls
 
-    def rate(self, result):
+    def value(self, result):
+        """Returns the row's figure, in its unit."""
         if self.counts_calls:
             return result["calls"] / (result["ops"] * self.job["Size"] / MIB)
-        if self.job["Op"] == "idle":
-            return 100 * result["cpu"] / result["seconds"]
+        if self.is_idle:
+            return idle.cpu_ms(result) if self.unit == IDLE_CPU else idle.accesses(result)
+        if self.unit == LATENCY:
+            return 1000 * result["p50"]
         amount = {"/s": 1, "MiB/s": self.job["Size"] / MIB, "keys/s": self.job["Keys"]}[self.unit]
         return result["ops"] * amount / result["seconds"]
 
@@ -91,23 +119,59 @@ def large_rows(seconds, size, count=1):
     ]
 
 
-def cluster_rows(seconds, keys, size, machines):
-    """The rows of the project's README. Each machine gets one of the large requests."""
-    idle = Row("idle", "CPU time while idle", "% of a core", {"Op": "idle", "Seconds": 5 * seconds})
+def beside_row(writers, title, seconds, **fields):
+    """The readers have a fixed rate, so that a store with faster GETs does not get more of them."""
+    objects = {"Name": "read", "Size": 4 * KIB, "Keys": 32, "Clients": 8}
+    writes = {"Op": "put", "Name": "written", "Size": 4 * KIB, "Clients": writers}
+    reads = objects | {"Op": "get", "Rate": READ_RATE, "Beside": writes}
+    return Row(f"get-beside-{writers}", "GET 4 KiB beside " + title, LATENCY,
+               reads | exactly(round(READ_RATE * max(1, 3 * seconds))),
+               fill=objects | {"Op": "put"} | exactly(objects["Keys"]),
+               before=reads | {"Beside": writes | {"Name": "before-written"}} | exactly(objects["Keys"]),
+               **fields)
+
+
+def lone_delete_row(seconds):
+    count = max(2 * MACHINES, round(200 * seconds))
+    objects = {"Name": "deleted", "Size": 4 * KIB, "Keys": count} | exactly(count)
+    return Row("delete-4K", "DELETE 4 KiB, 1 client", "/s", objects | {"Op": "delete-one"},
+               fill=objects | {"Op": "put", "Clients": 32}, check=objects | {"Op": "missing"} | exactly(20))
+
+
+def slow_disk_rows(seconds):
+    put = {"Op": "put", "Name": "single", "Size": 4 * KIB, "Keys": 1000, "Min": 2 * MACHINES,
+           "Seconds": 3 * seconds}
+    hard = {"flush_ms": (1, 8), "before": put | {"Name": "before-single"} | exactly(2 * MACHINES)}
+    title, three = "PUT 4 KiB, 1 client, hard disks, ", Layout(slow=True)
+    return [Row("hard-put-three", title + "three machines", "/s", put, layout=three, **hard),
+            beside_row(8, "8 writers, flushes of 5 ms", seconds, layout=three, flush_ms=(5, 5)),
+            Row("hard-put-one", title + "one machine", "/s", put, layout=Layout(1, 4, slow=True), **hard)]
+
+
+def idle_rows():
+    return [Row(f"idle-{name}-{count}", f"{title} while idle, {where}", unit, {"Op": "idle"}, layout=layout)
+            for name, title, unit in (("cpu", "CPU time", IDLE_CPU), ("disks", "disk accesses", IDLE_DISKS))
+            for count, where, layout in (("three", "three machines", Layout()),
+                                         ("one", "one machine", Layout(machines=1)))]
+
+
+def cluster_rows(seconds, keys, size):
+    """The rows of simulated machines. Each machine gets one of the large requests."""
     small = select(small_rows(2 * seconds, keys), ["put-4K", "get-4K", "list-keys"])
     for row in small:
-        requests = 2 * machines * row.job.get("Clients", 1)
+        requests = 2 * MACHINES * row.job.get("Clients", 1)
         row.job.setdefault("Min", requests)
         row.before = row.job | exactly(requests)  # The servers connect to each other on demand.
         if row.job["Op"] == "put":
             row.before["Name"] = "before-" + row.name
-    put, get, multipart = select(large_rows(seconds, size, machines), ["get-large", "multipart"])
+    put, get, multipart = select(large_rows(seconds, size, MACHINES), ["get-large", "multipart"])
     # This upload replaces the multipart objects, and the last row deletes them, so that it converts less.
     spare = {"Name": multipart.job["Name"]}
     calls = Row("syscalls", f"system calls of {put.title}", "per MiB", put.job | spare, counts_calls=True)
     coded = Row("get-coded", f"{get.title}, erasure-coded", get.unit, get.job, put.name, cold=True,
                 coded=True, before=put.job | spare | {"Op": "delete"} | exactly(1))
-    return [idle, *small, put, get, multipart, calls, coded]
+    return [*small, beside_row(1, "1 writer", seconds), lone_delete_row(seconds), put, get, multipart, calls,
+            coded, *slow_disk_rows(seconds), *idle_rows()]
 
 
 def xfs_rows(size):

@@ -11,6 +11,7 @@ import (
 	"crypto/x509"
 	"encoding/binary"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"os"
@@ -37,7 +38,10 @@ type job struct {
 	Min, Max             int     // The limits on the number of operations.
 	Seconds              float64 // How long the job runs, within those limits.
 	Timeout              float64 // The job fails after this many seconds.
+	Rate                 float64 // The operations per second, at random times, or 0 for no limit.
+	Beside               *job    // A job that runs at the same time, and ends when this one does.
 	tls                  *tls.Config
+	stopped              atomic.Bool
 }
 
 // All times are in seconds.
@@ -47,8 +51,11 @@ type result struct {
 	P50      float64 `json:"p50"`
 	P99      float64 `json:"p99"`
 	Complete float64 `json:"complete,omitempty"`
+	Beside   *result `json:"beside,omitempty"`
 	Error    string  `json:"error,omitempty"`
 }
+
+func duration(seconds float64) time.Duration { return time.Duration(seconds * float64(time.Second)) }
 
 func (j *job) newClients(deadline time.Time, count int) []*client {
 	clients := make([]*client, count)
@@ -76,10 +83,14 @@ func run(clients []*client, least, most int, seconds float64, op func(*client, i
 		all.Add(1)
 		go func() {
 			defer all.Done()
-			for failure.Load() == nil {
+			for failure.Load() == nil && !c.stopped.Load() {
 				i, at := int(next.Add(1))-1, time.Now()
 				if i >= most || (i >= least && at.Sub(began).Seconds() >= seconds) {
 					return
+				}
+				if c.Rate > 0 {
+					time.Sleep(time.Until(began.Add(duration((float64(i) + rand.Float64()) / c.Rate))))
+					at = time.Now()
 				}
 				c.host = i % len(c.Hosts)
 				if err := op(c, i); err != nil {
@@ -101,25 +112,28 @@ func run(clients []*client, least, most int, seconds float64, op func(*client, i
 	return joined, nil
 }
 
-// measure opens all connections first, because their handshakes would distort a short job.
-func (j *job) measure(res *result) error {
+// connect returns the job's clients, which the caller must close even after an error.
+func (j *job) connect() ([]*client, error) {
 	if j.CA != "" {
 		pem, err := os.ReadFile(j.CA)
 		if err != nil {
-			return err
+			return nil, err
 		}
 		j.tls = &tls.Config{RootCAs: x509.NewCertPool()}
 		j.tls.RootCAs.AppendCertsFromPEM(pem)
 	}
-	clients := j.newClients(time.Now().Add(time.Duration(j.Timeout*float64(time.Second))), j.Clients)
-	defer closeAll(clients)
+	clients := j.newClients(time.Now().Add(duration(j.Timeout)), j.Clients)
 	for _, c := range clients {
 		for c.host = range j.Hosts {
 			if _, err := c.connect(); err != nil {
-				return err
+				return clients, err
 			}
 		}
 	}
+	return clients, nil
+}
+
+func (j *job) perform(clients []*client, res *result) error {
 	began := time.Now()
 	times, err := run(clients, j.Min, j.Max, j.Seconds, func(c *client, i int) error { return c.operation(i, res) })
 	res.Ops, res.Seconds = len(times), time.Since(began).Seconds()
@@ -127,6 +141,29 @@ func (j *job) measure(res *result) error {
 		res.P50, res.P99 = times[len(times)/2], times[len(times)*99/100]
 	}
 	return err
+}
+
+// measure opens all connections first, because their handshakes would distort a short job.
+func (j *job) measure(res *result) error {
+	clients, err := j.connect()
+	defer closeAll(clients)
+	if err != nil {
+		return err
+	}
+	if j.Beside == nil {
+		return j.perform(clients, res)
+	}
+	others, err := j.Beside.connect()
+	defer closeAll(others)
+	if err != nil {
+		return err
+	}
+	res.Beside = &result{}
+	ended := make(chan error)
+	go func() { ended <- j.Beside.perform(others, res.Beside) }()
+	err = j.perform(clients, res)
+	j.Beside.stopped.Store(true)
+	return errors.Join(err, <-ended)
 }
 
 func main() {

@@ -110,6 +110,8 @@ func (c *client) operation(i int, res *result) (err error) {
 		sum := md5.Sum(doc)
 		err = c.expectCount(&request{method: "POST", query: "delete=", body: doc, status: 200,
 			extra: "Content-MD5: " + base64.StdEncoding.EncodeToString(sum[:]) + "\r\n"}, "<Deleted>", last-i*1000)
+	case "delete-one":
+		_, err = c.do(&request{method: "DELETE", key: c.key(c.Name, i), status: 204})
 	case "missing":
 		_, err = c.do(&request{method: "HEAD", key: c.key(c.Name, rand.IntN(c.Keys)), status: 404})
 	default:
