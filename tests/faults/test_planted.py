@@ -15,6 +15,8 @@ WATCHERS = {
     "skip-fsync": POWER_LOSS,
     "skip-dir-fsync": POWER_LOSS,
     "skip-index-sync": POWER_LOSS,
+    "skip-write-out": [("test_write_cache.WriteCacheTest", "test_ext4"),
+                       ("test_write_cache.WriteCacheTest", "test_xfs")],
     "skip-md5": [("test_network.FlipTest", "test_flipped_bits")],
     "ack-before-commit": [("test_kill.KillTest", "test_slow_index")],
     "forget-tombstone": [("test_away.AwayTest", "test_rebuild_at_once")],
