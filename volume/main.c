@@ -61,7 +61,7 @@ static void prepare_signals(sigset_t *wanted)
  * TLS files and keeps waiting. It also reloads those files if they change. */
 static int wait_for_stop(const struct config *config, const sigset_t *wanted)
 {
-    const struct timespec interval = {.tv_nsec = FILE_WATCH_POLL_MS * 1000000L};
+    const struct timespec interval = {.tv_sec = FILE_WATCH_SLOW_POLL_MS / 1000};
     siginfo_t info;
     int number;
     while ((number = sigtimedwait(wanted, &info, &interval)) < 0 || number == SIGHUP)

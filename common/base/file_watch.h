@@ -18,7 +18,9 @@ struct buf;
 
 enum {
     FILE_WATCH_FILES = 3,
-    FILE_WATCH_POLL_MS = 250,  /* How often the owner should call file_watch_is_due(). */
+    FILE_WATCH_POLL_MS = 250, /* How often the owner should call file_watch_is_due(). */
+    /* This is often enough for certificates, which are renewed long before they expire. */
+    FILE_WATCH_SLOW_POLL_MS = 1000,
     FILE_WATCH_QUIET_MS = 1000 /* How long all files must stay unchanged after a change. */
 };
 

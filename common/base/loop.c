@@ -25,6 +25,7 @@ struct loop {
     struct event_base *base;
     struct event *wake; /* Fires when `wake_fd`, the eventfd, is readable. */
     int wake_fd;
+    unsigned clock_step_ms;   /* The resolution of the coarse clock. */
     struct loop_later *later; /* The deferred calls, oldest first. */
     struct loop_later **later_last;
     bool ended;                 /* loop_run() returns after the current iteration. */
@@ -35,6 +36,7 @@ struct loop {
 };
 
 struct loop_timer {
+    struct loop *loop;
     struct event *event;
     void (*fn)(void *arg);
     void *arg;
@@ -159,6 +161,9 @@ struct loop *loop_new(void)
         return NULL;
     loop->last = &loop->first;
     loop->later_last = &loop->later;
+    struct timespec step = {0};
+    (void)clock_getres(CLOCK_MONOTONIC_COARSE, &step);
+    loop->clock_step_ms = (unsigned)(step.tv_nsec / 1000000);
     loop->wake_fd = eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC);
     loop->lock = (pthread_mutex_t)PTHREAD_MUTEX_INITIALIZER;
     if (loop->wake_fd >= 0 && has_descriptors(loop->wake_fd))
@@ -334,6 +339,7 @@ struct loop_timer *loop_timer_new(struct loop *loop, void (*fn)(void *arg), void
     struct loop_timer *timer = malloc(sizeof *timer);
     if (!timer)
         return NULL;
+    timer->loop = loop;
     timer->fn = fn;
     timer->arg = arg;
     timer->event = event_new(loop->base, -1, 0, on_timer, timer);
@@ -344,9 +350,20 @@ struct loop_timer *loop_timer_new(struct loop *loop, void (*fn)(void *arg), void
     return timer;
 }
 
+/* Rounds a long delay up to just under a multiple of the coarse clock's step, and returns it in
+ * microseconds. libevent uses that clock, which advances every 1 to 10 ms. After any other delay,
+ * the loop would wake before the clock shows the deadline, and then poll once per millisecond. */
+static uint64_t rounded_delay_us(const struct loop *loop, uint64_t ms)
+{
+    enum { LONG_MS = 100, UNDER_US = 200 };
+    uint64_t step = loop->clock_step_ms;
+    return ms < LONG_MS || step <= 1 ? ms * 1000 : (ms + step - 1) / step * step * 1000 - UNDER_US;
+}
+
 void loop_timer_set(struct loop_timer *timer, uint64_t ms)
 {
-    struct timeval delay = {(time_t)(ms / 1000), (suseconds_t)(ms % 1000 * 1000)};
+    uint64_t us = rounded_delay_us(timer->loop, ms);
+    struct timeval delay = {(time_t)(us / 1000000), (suseconds_t)(us % 1000000)};
     (void)event_add(timer->event, &delay);
 }
 

@@ -15,17 +15,19 @@
  */
 #include "common/base/pool.h"
 
+#include <errno.h>
 #include <pthread.h>
+#include <semaphore.h>
 #include <stdint.h>
 #include <stdlib.h>
 
 #include "common/base/thread.h"
 
-enum { IDLE_CHECK_MS = 1000 }; /* How often an idle thread checks the queue without being woken. */
-
 struct pool {
-    pthread_mutex_t lock; /* Protects all other members. */
-    pthread_cond_t work;  /* Signaled when a job is queued or the pool is stopping. */
+    /* Posted once for each thread that is to wake up. A condition variable would need a timeout,
+     * because glibc before 2.41 can lose its signal (glibc bug 25847). */
+    sem_t work;
+    pthread_mutex_t lock; /* Protects the members below. */
     struct pool_job *first;
     struct pool_job **last; /* The link at which the next job is appended. */
     size_t queued;
@@ -53,8 +55,8 @@ static bool start_thread(struct pool *pool)
 }
 
 /* Releases the lock, and wakes or starts a thread if a job is waiting and `waking` is not set. The
- * signal is sent after the unlock, because the woken thread would otherwise block on the lock at
- * once. */
+ * semaphore is posted after the unlock, because the woken thread would otherwise block on the lock
+ * at once. */
 static void unlock_and_wake(struct pool *pool)
 {
     bool needed = pool->first && !pool->waking;
@@ -65,19 +67,18 @@ static void unlock_and_wake(struct pool *pool)
         (void)start_thread(pool);
     (void)pthread_mutex_unlock(&pool->lock);
     if (wake)
-        (void)pthread_cond_signal(&pool->work);
+        (void)sem_post(&pool->work);
 }
 
-/* Waits on the condition variable with a timeout, because glibc before 2.41 can lose a signal
- * (glibc bug 25847). `waking` would then stay set, and no thread would ever be woken again. */
+/* Waits until this thread is woken. The caller holds the lock, which is released meanwhile. */
 static void wait_for_work(struct pool *pool)
 {
-    const struct timespec until = thread_deadline(IDLE_CHECK_MS);
     pool->idle++;
-    (void)thread_wait(&pool->work, &pool->lock, &until);
+    (void)pthread_mutex_unlock(&pool->lock);
+    while (sem_wait(&pool->work) && errno == EINTR)
+        continue;
+    (void)pthread_mutex_lock(&pool->lock);
     pool->idle--;
-    /* After a timeout, `waking` may have been set for another thread. Clearing it then causes at
-     * worst one extra wakeup. */
     pool->waking = false;
 }
 
@@ -130,7 +131,7 @@ struct pool *pool_new(unsigned threads, size_t max_queued)
     pool->max_queued = max_queued;
     pool->max_threads = threads;
     pool->lock = (pthread_mutex_t)PTHREAD_MUTEX_INITIALIZER;
-    if (!thread_condition_init(&pool->work)) {
+    if (sem_init(&pool->work, 0, 0)) {
         free(pool);
         return NULL;
     }
@@ -151,12 +152,13 @@ void pool_free(struct pool *pool)
         return;
     (void)pthread_mutex_lock(&pool->lock);
     pool->stopping = true;
-    (void)pthread_cond_broadcast(&pool->work);
     unsigned threads = pool->threads; /* No thread is started once `stopping` is set. */
     (void)pthread_mutex_unlock(&pool->lock);
     for (unsigned i = 0; i < threads; i++)
+        (void)sem_post(&pool->work);
+    for (unsigned i = 0; i < threads; i++)
         (void)pthread_join(pool->thread[i], NULL);
-    (void)pthread_cond_destroy(&pool->work);
+    (void)sem_destroy(&pool->work);
     (void)pthread_mutex_destroy(&pool->lock);
     free(pool);
 }

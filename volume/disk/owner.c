@@ -37,9 +37,10 @@
 
 enum {
     ACTIVE_MS = 1000, /* an owner seen this recently is active; health checks come twice a second */
-    STALL_MS =
-        2 * OWNERS_TICK_MS, /* the time after a tick at which the process counts as stalled */
-    SAVE_MS = 5000,         /* minimum time between two saves of an epoch's number */
+    /* The process counts as stalled this long after a tick. Added to the interval between health
+     * checks, this must stay well below ACTIVE_MS. */
+    STALL_MS = OWNERS_TICK_MS + 30,
+    SAVE_MS = 5000, /* minimum time between two saves of an epoch's number */
     /* The master commits a change to its index after the disk has made it, so the epoch's number
      * rises later. The number is therefore still saved for this long after a change. */
     SETTLE_MS = 10000,

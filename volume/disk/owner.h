@@ -45,7 +45,7 @@ void owners_note_health_check(struct subvolumes *disks, const struct epoch *epoc
 
 /* An event loop calls this every OWNERS_TICK_MS. A late call shows that the process was stalled and
  * could not have seen any request, so that time does not make an owner inactive. Never blocks. */
-enum { OWNERS_TICK_MS = 100 };
+enum { OWNERS_TICK_MS = 250 };
 void owners_tick(struct subvolumes *disks);
 
 /* A change to one file, and the epoch that requests it. The caller owns the strings. */

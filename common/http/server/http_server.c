@@ -13,6 +13,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "common/base/beat.h"
 #include "common/base/log.h"
 #include "common/http/http_local.h"
 #include "common/http/server/http_conn.h"
@@ -109,7 +110,8 @@ static void sweep(void *arg)
     struct http_conn *conn;
     for (conn = TAILQ_FIRST(&server->conns); conn; conn = TAILQ_NEXT(conn, entry))
         check_timeouts(conn);
-    loop_timer_set(server->sweep, resume_accepting(server) ? server->sweep_ms : RETRY_MS);
+    loop_timer_set(server->sweep,
+                   resume_accepting(server) ? beat_delay_ms(server->sweep_ms) : RETRY_MS);
 }
 
 /* --- Evicting connections --- */

@@ -73,7 +73,7 @@ static void *renew_certificate(void *arg)
 {
     struct console_options *options = arg;
     char why[HTTP_TLS_WHY_SIZE];
-    for (; !interrupt_seen(); interrupt_sleep(FILE_WATCH_POLL_MS)) {
+    for (; !interrupt_seen(); interrupt_sleep(FILE_WATCH_SLOW_POLL_MS)) {
         tls_expiry_log();
         if (!file_watch_is_due(&options->certificate))
             continue;
