@@ -20,6 +20,7 @@
 
 #include "common/base/buf.h"
 #include "common/base/file_watch.h"
+#include "common/base/idle.h"
 #include "common/base/log.h"
 #include "common/base/notify.h"
 #include "common/base/reload.h"
@@ -209,6 +210,7 @@ static int wait_for_exit(struct server *server, const sigset_t *signals, pid_t c
         }
         if (number == SIGHUP) {
             SCOPED_BUF failures = BUF_INIT;
+            idle_note_work();
             log_reopen();
             server_reload(server, &failures);
             reload_respond(&info, &failures);
@@ -239,6 +241,7 @@ static int serve(struct config *config, const char *self, bool rebalance)
     http_tls_reload_if_changed(&config->tls); /* The first check starts to track writers. */
     if (!access_log_start(config) || server_start(&server, config))
         return EXIT_FAILURE;
+    idle_note_work();
     log_event(LOG_INFO, "master", "event=listening address=%s port=%u db=\"%s\" replicas=%u",
               config->listen, server_port(server), config->db, config->replicas);
     /* The rebalance and any commands that follow `systemctl start` expect to be able to write, so

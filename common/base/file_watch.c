@@ -7,6 +7,7 @@
 
 #include "common/base/buf.h"
 #include "common/base/file_writers.h"
+#include "common/base/idle.h"
 #include "common/base/log.h"
 #include "common/base/loop.h"
 
@@ -71,6 +72,7 @@ bool file_watch_is_due(struct file_watch *watch)
             watch->seen[i] = version;
             watch->seen_ms = loop_now_ms();
             watch->pending = true;
+            idle_note_work();
         }
     }
     if (!watch->pending || has_pipe || loop_now_ms() - watch->seen_ms < FILE_WATCH_QUIET_MS)

@@ -101,6 +101,11 @@
  * a warned master, this has crowding_failing_ms(). */
 #define HEADER_CROWDING "Larder-Crowding"
 
+/* `larder server` marks its periodic requests with the first header, so that they do not count as
+ * work. An idle master adds the second to its response to such a health check. */
+#define HEADER_ROUTINE "Larder-Routine"
+#define HEADER_IDLE    "Larder-Idle"
+
 #define HEADER_BATCH    "Larder-Batch" /* The range of the keys that move to another shard. */
 #define HEADER_LOG_HEAD "Larder-Log-Head"
 

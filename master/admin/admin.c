@@ -19,6 +19,7 @@
 #include "common/access/secret.h"
 #include "common/base/buf.h"
 #include "common/base/hashes/md5.h"
+#include "common/base/idle.h"
 #include "common/base/json.h"
 #include "common/base/json_writer.h"
 #include "common/base/log.h"
@@ -75,6 +76,9 @@ void admin_health(struct worker *worker, struct http_request *req)
         http_reply_header(req, HEADER_CERTIFICATE, generation);
         http_reply_header(req, HEADER_PADDING, padding);
     }
+    if (http_request_header(req, HEADER_ROUTINE) && idle_now() &&
+        (!secret_is_set() || secret_has_signed(http_request_head(req))))
+        http_reply_header(req, HEADER_IDLE, "1");
     http_reply_status(req, ST_OK, NULL);
 }
 

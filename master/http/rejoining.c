@@ -4,6 +4,7 @@
 #include <stdatomic.h>
 #include <string.h>
 
+#include "common/base/idle.h"
 #include "common/base/log.h"
 #include "common/base/pool.h"
 #include "common/format/network/address.h"
@@ -389,7 +390,7 @@ static void tick(void *arg)
     else
         stand_back(job);
     track_failing(master, passed);
-    loop_timer_set(job->timed.timer, serves && passes ? PASSING_TICK_MS : TICK_MS);
+    loop_timer_set(job->timed.timer, serves && passes ? idle_delay_ms(PASSING_TICK_MS) : TICK_MS);
 }
 
 const char *rejoining_obstacle(const struct master *master)

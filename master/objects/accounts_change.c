@@ -5,6 +5,7 @@
 
 #include "common/access/account_space.h"
 #include "common/access/secret.h"
+#include "common/base/idle.h"
 #include "common/base/log.h"
 #include "master/accounts/accounts.h"
 #include "master/buckets/encrypted_accounts.h"
@@ -141,6 +142,7 @@ enum status accounts_change(struct accounts_change *change)
 
 struct reencryption {
     struct timed_job timed;
+    uint64_t checked_ms; /* for idle_may_skip() */
     struct accounts_change change;
 };
 
@@ -161,11 +163,12 @@ static void tick(void *arg)
     const struct master *master = reencryption->change.worker->master;
     struct stored_accounts stored = {0};
     reencryption->timed.running =
-        master_may_write(master) && !accounts_read_stored(master, &stored) &&
-        stored.needs_reencryption && !accounts_change(&reencryption->change);
+        master_may_write(master) && !idle_may_skip(&reencryption->checked_ms) &&
+        !accounts_read_stored(master, &stored) && stored.needs_reencryption &&
+        !accounts_change(&reencryption->change);
     account_table_free(&stored.table);
     if (!reencryption->timed.running)
-        loop_timer_set(reencryption->timed.timer, REENCRYPT_MS);
+        loop_timer_set(reencryption->timed.timer, idle_delay_ms(REENCRYPT_MS));
 }
 
 struct reencryption *reencryption_new(struct worker *worker)

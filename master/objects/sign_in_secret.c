@@ -3,6 +3,7 @@
 
 #include "common/access/credentials.h"
 #include "common/access/web_session.h"
+#include "common/base/idle.h"
 #include "common/base/log.h"
 #include "master/accounts/accounts.h"
 #include "master/config.h"
@@ -53,7 +54,7 @@ static void set_timer(struct sign_in_secret_job *job)
 {
     job->timed.running = false;
     if (!job->timed.stopped)
-        loop_timer_set(job->timed.timer, CHECK_MS);
+        loop_timer_set(job->timed.timer, idle_delay_ms(CHECK_MS));
 }
 
 static void created(void *arg, enum status st, const char *why,

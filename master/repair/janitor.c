@@ -30,6 +30,7 @@
 #include <sys/param.h>
 
 #include "common/base/buf.h"
+#include "common/base/idle.h"
 #include "common/base/loop.h"
 #include "common/format/objects/record.h"
 #include "common/http/http_batch_format.h"
@@ -132,6 +133,7 @@ struct janitor {
     uint64_t soonest_ms; /* The earliest time for a requested round, from loop_now_ms(). */
     uint64_t repair_pause_ms; /* The delay before failed repairs are retried. */
     uint64_t repair_due_ms;
+    uint64_t checked_ms;  /* for idle_may_skip() */
     uint64_t progress_ms; /* When a repair last made progress, or 0. */
     size_t next_worker;
     size_t small_repairs; /* The repairs of small objects that are in progress. */
@@ -383,9 +385,10 @@ static void begin_round(void *arg)
     bool is_leader = is_settled_leader(janitor);
     if (is_leader)
         probe_index(janitor);
-    /* Skip the round. No key can be locked while the index is marked as restored. */
-    if (!is_leader || !trust_may_maintain(master)) {
-        loop_timer_set(janitor->timer, PAUSE_MS);
+    /* Skip the round. No key can be locked while the index is marked as restored. The queue of
+     * an idle master is empty, and stays so until the index changes. */
+    if (!is_leader || !trust_may_maintain(master) || idle_may_skip(&janitor->checked_ms)) {
+        loop_timer_set(janitor->timer, idle_delay_ms(PAUSE_MS));
         return;
     }
     uint64_t now = loop_now_ms();
@@ -509,6 +512,8 @@ static void end_pass(void *arg, enum status st UNUSED)
         atomic_store(&janitor->repairs_reported, true);
     atomic_store(&janitor->oldest_ms, round->oldest_ms);
     atomic_fetch_add(&janitor->rounds, 1);
+    if (round->keys)
+        idle_note_work();
     janitor->pausing = true;
     if (janitor->stopped)
         return;
@@ -521,6 +526,7 @@ static void end_pass(void *arg, enum status st UNUSED)
 
 static void request_round(struct janitor *janitor)
 {
+    idle_note_work();
     janitor->round_requested = true; /* If a round is in progress, end_pass() acts on this. */
     if (janitor->pausing && !janitor->stopped)
         shorten_pause(janitor);
@@ -608,7 +614,7 @@ static void watch_tick(void *arg)
     key_walk_advance(&janitor->walk);
     if (!janitor->pausing && now >= janitor->round.began_ms + LONG_ROUND_MS)
         watch_long_round(janitor);
-    loop_timer_set(janitor->watch, WATCH_MS);
+    loop_timer_set(janitor->watch, idle_delay_ms(WATCH_MS));
 }
 
 /* --- starting and stopping --- */

@@ -9,6 +9,7 @@
 #include <time.h>
 
 #include "common/access/payload.h"
+#include "common/base/idle.h"
 #include "common/format/xml.h"
 #include "common/http/server/http_trace.h"
 #include "master/context.h"
@@ -66,6 +67,8 @@ void *s3_state(struct s3 *s3, size_t size, void (*clear)(void *state))
 
 void s3_free(struct s3 *s3)
 {
+    if (!s3->probe)
+        idle_note_work();
     drop_state(s3);
     deposit_free(s3->deposit);
     receipt_free(s3->receipt);

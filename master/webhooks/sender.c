@@ -11,6 +11,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/idle.h"
 #include "common/base/log.h"
 #include "common/base/pool.h"
 #include "master/context.h"
@@ -164,7 +165,8 @@ static void tick(void *arg)
     for (struct named_queue *named = sender->queues; named; named = named->next)
         queue_tick(named->queue);
     publish(sender);
-    loop_timer_set(sender->timed.timer, sender->queues ? QUEUE_TICK_MS : SURVEY_MS / 2);
+    loop_timer_set(sender->timed.timer,
+                   sender->queues ? QUEUE_TICK_MS : idle_delay_ms(SURVEY_MS / 2));
 }
 
 struct sender *webhook_sender_new(struct worker *worker)

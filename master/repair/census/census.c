@@ -19,6 +19,7 @@
 #include <string.h>
 
 #include "common/base/buf.h"
+#include "common/base/idle.h"
 #include "common/base/loop.h"
 #include "common/format/erasure/form.h"
 #include "common/format/objects/meta.h"
@@ -492,7 +493,8 @@ static void census_tick(void *arg)
         begin_count(census, reach, list);
     else if (!census->walk.pause_factor)
         key_walk_advance(&census->walk);
-    loop_timer_set(census->timed.timer, census->report.count.doubtful ? CHECK_SOON_MS : CHECK_MS);
+    loop_timer_set(census->timed.timer,
+                   census->report.count.doubtful ? CHECK_SOON_MS : idle_delay_ms(CHECK_MS));
 }
 
 struct census *census_new(struct worker *worker)

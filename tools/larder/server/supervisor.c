@@ -6,6 +6,7 @@
  * 2. await_store() waits for the store to be usable, and prints the banner.
  * 3. keep_running() checks the store once per second. It follows the roster (failover.h), and
  *    runs `larder rebalance` after disks were added, and `larder remove-volume` for forgotten ones.
+ *    In an idle store, most checks only ask the master whether it is still idle.
  */
 #include "tools/larder/server/supervisor.h"
 
@@ -14,6 +15,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "common/base/idle.h"
 #include "common/base/loop.h"
 #include "common/base/notify.h"
 #include "common/protocol/routes.h"
@@ -379,28 +381,50 @@ static bool have_disks_changed(struct supervisor *supervisor)
                                 is_failing(part_at(supervisor, PART_ETCD)));
 }
 
+/* Returns whether this machine has its own master, all its programs are running, and the last check
+ * has left nothing to do. Only the master's work can then give the next check something to do. */
+static bool is_at_rest(const struct supervisor *supervisor, const struct observation *seen)
+{
+    const struct machine *machine = supervisor->machine;
+    for (size_t i = 0; i < PARTS; i++)
+        if (is_failing(part_at(supervisor, i)))
+            return false;
+    return part_at(supervisor, PART_MASTER)->child.pid &&
+           !part_at(supervisor, PART_JOB)->child.pid && seen->all_up && supervisor->job == IDLE &&
+           supervisor->failover.is_settled && !supervisor->failover.returning.awaits_judgment &&
+           !machine->provisions.is_pending && !is_changing_mode(machine->members->roster);
+}
+
 /* Returns true if the machine must start again, with credentials, another address or other disks,
  * or to wait for a rival. */
 static bool keep_running(struct supervisor *supervisor)
 {
-    uint64_t check_ms = 0, renewed_hour = UINT64_MAX;
+    uint64_t check_ms = 0, checked_ms = 0, renewed_hour = UINT64_MAX;
+    struct observation seen = {.responded = false};
+    bool has_skipped = false; /* The last check was skipped, because the store is idle. */
     bool owes_api_line = supervisor->machine->options->variables[LARDER_API_LINE];
     supervisor->parts->have_started = true;
     notify_manager("READY=1");
     while (parts_wait(supervisor->parts, pause_ms(supervisor->machine, check_ms))) {
         if (security_is_requested(supervisor->machine) ||
-            own_address_has_changed(supervisor->machine))
+            (!has_skipped && own_address_has_changed(supervisor->machine)))
             return true;
         /* This follows the wall clock, so that a corrected clock takes effect at once. */
         uint64_t hour = loop_wall_ms() / HOUR_MS;
         if (hour != renewed_hour && security_renew(supervisor->machine))
             parts_restart(part_at(supervisor, PART_CONSOLE)); /* It does not reload the CA. */
         renewed_hour = hour;
-        if (loop_now_ms() >= check_ms || returning_has_news(&supervisor->failover.returning)) {
+        bool has_news = returning_has_news(&supervisor->failover.returning);
+        if (has_news || !is_at_rest(supervisor, &seen))
+            idle_note_work();
+        if (loop_now_ms() >= check_ms || has_news) {
             if (have_disks_changed(supervisor) || rival_is_running(supervisor->machine))
                 return true;
-            struct observation seen = check_store(supervisor);
-            spread_objects(supervisor, &seen);
+            has_skipped = idle_may_skip(&checked_ms) && master_client_is_idle(supervisor->machine);
+            if (!has_skipped) {
+                seen = check_store(supervisor);
+                spread_objects(supervisor, &seen);
+            }
             owes_api_line = owes_api_line && !banner_print_api(supervisor->machine);
             check_ms = loop_now_ms() + (is_changing_mode(supervisor->machine->members->roster)
                                             ? CHANGING_CHECK_MS

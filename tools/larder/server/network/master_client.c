@@ -15,10 +15,14 @@
 #include "common/format/network/url.h"
 #include "common/http/client/http_fetch.h"
 #include "common/http/http_tls.h"
+#include "common/protocol/headers.h"
+#include "common/protocol/routes.h"
 #include "tools/larder/terminal/output.h"
 
 /* A POST may wait for the master to claim a volume's disks, which takes up to three seconds. */
 enum { POST_TIMEOUT_MS = 10000, WHY_SIZE = SECRET_WHY + HTTP_TLS_WHY_SIZE };
+/* This timeout is short, because it delays the full check of a master that hangs. */
+enum { IDLE_TIMEOUT_MS = 200 };
 
 static bool load_ca(const char *path, char *why)
 {
@@ -88,7 +92,9 @@ static int send_once(struct machine *machine, const char *address, const char *p
 int master_client_send(struct machine *machine, const char *address, const char *method,
                        const char *path, const char *text, unsigned timeout_ms)
 {
+    static const char *const routine[] = {HEADER_ROUTINE ": 1", NULL};
     const struct http_call_spec spec = {.method = method,
+                                        .headers = strcmp(method, "GET") == 0 ? routine : NULL,
                                         .has_body = text != NULL,
                                         .body = text,
                                         .body_length = text ? (int64_t)strlen(text) : 0,
@@ -121,6 +127,13 @@ struct json *master_client_get_from(struct machine *machine, const char *address
 struct json *master_client_get(struct machine *machine, const char *path)
 {
     return master_client_get_from(machine, machine->master, path, MASTER_GET_MS);
+}
+
+bool master_client_is_idle(struct machine *machine)
+{
+    return master_client_send(machine, machine->master, "GET", ROUTE_HEALTH, NULL,
+                              IDLE_TIMEOUT_MS) == 200 &&
+           http_fetch_header(machine->fetcher, HEADER_IDLE);
 }
 
 bool master_client_post(struct machine *machine, const char *path, const char *text)

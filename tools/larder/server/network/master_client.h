@@ -33,10 +33,12 @@ const char *master_client_body(const struct machine *machine, size_t *len);
 struct json *master_client_get_from(struct machine *machine, const char *address, const char *path,
                                     unsigned timeout_ms) MUST_CHECK;
 
-/* The next two functions send their request to `machine->master`. */
+/* The next three functions send their request to `machine->master`. */
 
 /* Works like master_client_get_from(). */
 struct json *master_client_get(struct machine *machine, const char *path) MUST_CHECK;
+/* Returns whether the master responds at once that it is idle (common/base/idle.h). */
+bool master_client_is_idle(struct machine *machine) MUST_CHECK;
 /* Sends a POST with `text` as its body, or with none if that is NULL. Returns whether the status
  * was 2xx. */
 bool master_client_post(struct machine *machine, const char *path, const char *text) MUST_CHECK;

@@ -1,0 +1,91 @@
+"""An idle store wakes up less often, and is prompt again as soon as it has work."""
+import json
+import os
+import pathlib
+import re
+import signal
+import time
+import unittest
+
+import settling
+from access import basic
+from harness import SLOW, fetch, poll
+from namespaces import NetworkTest
+from timing import real_timeouts
+
+ROUTINE = {"Larder-Routine": "1"}
+PERIOD = 6  # An idle store is watched for this many seconds.
+# The limit is per second, for a machine with two disks. Release 1.4.0 needs about 125.
+WAKEUPS = 70
+
+
+def is_idle(machine):
+    sign = settling.signer(machine.seen(machine.settings["secret"]), None)
+    headers = ROUTINE | sign("GET", machine.url.partition("//")[2], "/admin/health", ROUTINE)
+    return "larder-idle" in map(str.lower, fetch("GET", machine.url + "/admin/health", None, headers).headers)
+
+
+def rounds(machine):
+    """Returns the number of the janitor's rounds, without ending the store's idleness."""
+    headers = basic(":".join(machine.account())) | ROUTINE
+    return json.loads(fetch("GET", machine.url + "/admin/status", None, headers).body)["repair"]["rounds"]
+
+
+def wakeups(machine):
+    threads = [path for pid in [machine.server.pid, *machine.children()]
+               for path in pathlib.Path(f"/proc/{pid}/task").glob("*/status")]
+    return sum(int(re.search(r"(?m)^voluntary_ctxt_switches:\s+(\d+)", path.read_text())[1])
+               for path in threads)
+
+
+@real_timeouts
+class IdleStore(NetworkTest):
+    def await_idleness(self, machine):
+        """Probes and scrapes the store meanwhile, because that must not count as work."""
+        def has_begun():
+            for page in ("health", "ready", "metrics"):
+                self.expect(machine.request("GET", "/admin/" + page), 200)
+            self.expect(fetch("GET", machine.settings["s3"] + "/minio/health/live"), 200)
+            return is_idle(machine)
+        poll("the store is idle", 60 * SLOW, has_begun, every=1)
+
+    def await_quiet_period(self, machine):
+        """One such period is enough, because a busy machine causes more wakeups."""
+        def is_quiet():
+            first_round, began, before = rounds(machine), time.monotonic(), wakeups(machine)
+            time.sleep(PERIOD)
+            rate = (wakeups(machine) - before) / (time.monotonic() - began)
+            print(f"{rate:.0f} wakeups per second")
+            return rate < WAKEUPS and rounds(machine) - first_round <= 2
+        poll("the store rests", 60 * SLOW, is_quiet)
+
+    def test_it_rests_until_it_has_work(self):
+        machines = client, native, administrator, editor, failing = [self.host() for _ in range(5)]
+        for machine in machines:
+            machine.start("a", "b", "--listen", "0.0.0.0")
+        for machine in machines:
+            self.await_idleness(machine)
+        self.await_quiet_period(client)
+
+        self.expect(client.s3().request("GET", "/"), 200)
+        poll("an S3 request ends the idleness", 10, lambda: not is_idle(client))
+        # Six rounds of an idle janitor would outlast the 20 seconds after which the store is idle again.
+        goal = rounds(client) + 6
+        poll("the janitor is prompt", 60 * SLOW, lambda: rounds(client) >= goal, every=0.2)
+        self.assertFalse(is_idle(client))
+
+        self.assertTrue(all(map(is_idle, machines[1:])))
+        self.expect(native.request("GET", "/absent"), 404)
+        self.assertFalse(is_idle(native))
+        administrator.larder("status", status=None)
+        self.assertFalse(is_idle(administrator))
+        os.utime(editor.settings["accounts"])
+        poll("an edit of the access keys ends the idleness", 10, lambda: not is_idle(editor))
+        hung = failing.parts()["b"]
+        os.kill(hung, signal.SIGSTOP)
+        self.addCleanup(os.kill, hung, signal.SIGCONT)
+        poll("a volume's failure ends the idleness", 60 * SLOW, lambda: not is_idle(failing), every=0.2)
+
+
+if __name__ == "__main__":
+    unittest.main()
