@@ -1,0 +1,80 @@
+"""A store that has long been idle notices failures as quickly as a busy one.
+
+TEST_IDLE_SECONDS sets the length of the idle time. The test also runs with an earlier release in LARDER_BIN.
+"""
+import json
+import os
+import subprocess
+import tempfile
+import time
+import unittest
+
+from access import basic
+from block_devices import Disk, need_disks
+from failover import FailoverTest, status
+from harness import SLOW, fetch, poll
+from http11 import temp_root
+from supervised import objects
+from timing import has_speed_limit, real_timeouts, speed_limit
+
+IDLE_SECONDS = float(os.environ.get("TEST_IDLE_SECONDS", "30"))
+
+
+def sees_failure(machine):
+    """Returns whether the master has a volume or disk that is not up, without ending its idleness."""
+    headers = basic(":".join(machine.account())) | {"Larder-Routine": "1"}
+    volumes = json.loads(fetch("GET", machine.url + "/admin/volumes", None, headers).body)["volumes"]
+    return any(part["state"] != "up" for volume in volumes
+               for part in (volume, *volume["subvolumes"].values()))
+
+
+def seconds_until(what, condition):
+    began = time.monotonic()
+    poll(what, 60 * SLOW, condition, every=0.05)
+    return time.monotonic() - began
+
+
+@real_timeouts
+class FailuresWhileIdle(FailoverTest):
+    @has_speed_limit
+    def test_failover_and_failed_disks(self):
+        need_disks()
+        folder = self.enterContext(tempfile.TemporaryDirectory(prefix="larder-disk.", dir=temp_root()))
+        disk = Disk(folder)
+        self.addCleanup(disk.close)
+        # Otherwise, the page cache of the device's file would serve the reads that should hang.
+        subprocess.check_call(["losetup", "--direct-io=on", disk.device])
+        cluster = self.start_cluster()
+        dying, hanging = self.new_hosts(2)
+        hanging.more["volume"] = ["--reserve=0"]
+        for machine, second_disk in (dying, "b"), (hanging, disk.path + "/b"):
+            self.found(machine, second_disk)
+            self.fill(machine, objects(5))
+        address = status(cluster[0])["cluster"]["writer"]
+        leader, follower, _ = sorted(cluster, key=lambda machine: not machine.url.endswith(address))
+        time.sleep(IDLE_SECONDS)
+
+        self.assertFalse(any(map(sees_failure, (dying, hanging, follower))))
+        os.rename(dying / "b/volume", dying / "b/gone")
+        speed_limit("seconds until a dead disk is noticed",
+                    seconds_until("the dead disk is noticed", lambda: sees_failure(dying)), 2)
+
+        self.addCleanup(disk.go_on)
+        disk.hang()
+        speed_limit("seconds until a hung disk is noticed",
+                    seconds_until("the hung disk is noticed", lambda: sees_failure(hanging)), 13)
+        disk.go_on()
+
+        self.disconnect(leader)
+        self.addCleanup(self.reconnect, leader)
+        began = time.monotonic()
+        speed_limit("seconds until a follower notices the leader's volume",
+                    seconds_until("the volume is down", lambda: sees_failure(follower)), 3)
+        follower.until("a write succeeds",
+                       lambda: follower.request("PUT", "/after", b"x").status in (201, 204))
+        speed_limit("seconds until a write succeeds without the leader", time.monotonic() - began, 10)
+        self.assert_readable(follower, self.stored)
+
+
+if __name__ == "__main__":
+    unittest.main()
