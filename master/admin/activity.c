@@ -3,6 +3,7 @@
 
 #include <string.h>
 
+#include "common/base/beat.h"
 #include "common/base/idle.h"
 #include "common/format/objects/key.h"
 #include "common/http/server/http_request.h"
@@ -12,7 +13,17 @@
 #include "master/cluster/self_check.h"
 #include "master/context.h"
 #include "master/index/index.h"
+#include "master/timed_job.h"
 #include "master/volumes/volumes.h"
+
+enum { TICK_MS = 250 };
+
+struct activity {
+    struct timed_job timed;
+    /* What the last tick saw. */
+    uint64_t sequence, reach;
+    int64_t revision;
+};
 
 static bool has_path(const struct http_head *head, const char *path)
 {
@@ -37,16 +48,24 @@ void activity_note_request(const struct http_head *head)
 
 /* etcd's revision changes with the log, the leader and the list of masters, and is 0 while etcd is
  * unreachable. */
-void activity_watch(struct activity *seen, const struct master *master)
+static void tick(void *arg)
 {
+    struct activity *seen = arg;
+    const struct master *master = seen->timed.worker->master;
     struct cluster *cluster = master->cluster;
-    const struct activity now = {.sequence = index_sequence(master->index),
-                                 .reach = volumes_reach_stamp(master->volumes),
-                                 .revision = cluster ? cluster->revision : 0};
-    if (now.sequence != seen->sequence || now.reach != seen->reach ||
-        now.revision != seen->revision ||
+    uint64_t sequence = index_sequence(master->index), reach = volumes_reach_stamp(master->volumes);
+    int64_t revision = cluster ? cluster->revision : 0;
+    if (sequence != seen->sequence || reach != seen->reach || revision != seen->revision ||
         (cluster && (!cluster->leader_lease || !cluster_reaches_etcd(cluster))) ||
         self_check_result(master->self_check).kind != SICK_NOT)
         idle_note_work();
-    *seen = now;
+    seen->sequence = sequence;
+    seen->reach = reach;
+    seen->revision = revision;
+    loop_timer_set(seen->timed.timer, beat_delay_ms(TICK_MS));
+}
+
+struct activity *activity_new(struct worker *worker)
+{
+    return timed_job_new(sizeof(struct activity), worker, tick, 0);
 }

@@ -6,23 +6,18 @@
 #ifndef LARDER_MASTER_ACTIVITY_H
 #define LARDER_MASTER_ACTIVITY_H
 
-#include <stdint.h>
+#include "common/base/attr.h"
 
+struct activity;
 struct http_head;
-struct master;
+struct worker;
 
 /* Counts a request on the native port as work, unless servers or monitors send it periodically. */
 void activity_note_request(const struct http_head *head);
 
-/* What activity_watch() saw at its last call. It is zero at first. */
-struct activity {
-    uint64_t sequence, reach;
-    int64_t revision;
-};
-
-/* Counts it as work if the index, the set of readable disks or etcd has changed since the last
- * call, if this master is sick, or if the cluster has no leader. Call it several times per second.
- */
-void activity_watch(struct activity *seen, const struct master *master);
+/* Starts a timed job (timed_job.h) that counts it as work if the index, the set of readable disks
+ * or etcd has changed, if this master is sick, or if the cluster has no leader. Returns NULL if out
+ * of memory. */
+struct activity *activity_new(struct worker *worker) MUST_CHECK;
 
 #endif

@@ -3,7 +3,6 @@
 #ifndef LARDER_MASTER_CHECK_STATE_H
 #define LARDER_MASTER_CHECK_STATE_H
 
-#include "master/admin/activity.h"
 #include "master/context.h"
 #include "master/index/index.h"
 #include "master/volumes/disk_memory.h"
@@ -37,7 +36,6 @@ struct check {
 
 struct health_check {
     struct worker *worker;
-    struct activity activity;
     struct loop_timer *timer;
     struct check **checks; /* One for each entry of the volume table. */
     size_t count;

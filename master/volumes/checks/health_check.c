@@ -124,7 +124,6 @@ static void health_tick(void *arg)
     struct health_check *health = arg;
     if (health->stopping)
         return;
-    activity_watch(&health->activity, health->worker->master);
     check_begin_epoch(health);
     add_checks(health, volumes_count(health->worker->master->volumes));
     votes_update(health->votes);
