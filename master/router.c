@@ -28,6 +28,7 @@
 #include "common/http/server/http_latency.h"
 #include "common/http/server/http_server.h"
 #include "common/protocol/routes.h"
+#include "master/admin/activity.h"
 #include "master/admin/admin.h"
 #include "master/admin/totals_page.h"
 #include "master/api/api.h"
@@ -326,6 +327,7 @@ static void pass_gate(struct worker *worker, struct http_request *req, const str
 void router_handle(struct http_request *req, void *arg)
 {
     struct worker *worker = arg;
+    activity_note_request(http_request_head(req));
     if (cors_respond(worker->master->config, req) || welcome_respond(req))
         return;
     const struct route *route =
