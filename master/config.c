@@ -99,6 +99,9 @@ static const struct option_spec specs[] = {
     {"audit-days", 0, OPTION_UNSIGNED, &parsed.audit_days, 0, 3650, NULL, "DAYS",
      "compare the whole index with the volumes once in this many days; 0 means only on request "
      "(default: 30)"},
+    {"wake-hours", 0, OPTION_TEXT, &parsed.wake_hours_text, 0, 0, NULL, "FROM-TO",
+     "audit only in these hours of local time, such as 2-6, and let a single master's idle index "
+     "disk sleep (default: audit in the volume servers' hours, or at any time)"},
     {"down-after", 0, OPTION_DURATION, &parsed.down_after_ms, 1, 0xffffffff, NULL, "TIME",
      "recreate a volume's replicas elsewhere once it has been down this long (default: 10m)"},
     {"repair-share", 0, OPTION_UNSIGNED, &parsed.repair_share, 1, 100, NULL, "PERCENT",
@@ -385,6 +388,15 @@ static bool read_erasure(struct config *config)
     return !why;
 }
 
+static bool read_wake_hours(struct config *config)
+{
+    const char *why = wake_hours_parse(config->wake_hours_text, &config->wake_hours);
+    if (why)
+        (void)fprintf(stderr, "larder-master: --wake-hours: '%s' is not valid: %s. %s.\n",
+                      options_redact(config->wake_hours_text), why, WAKE_HOURS_ADVICE);
+    return !why;
+}
+
 static bool finish_settings(struct config *config)
 {
     config->overwrite = overwrite == OPTION_ON;
@@ -420,7 +432,7 @@ static bool finish_config(struct config *config)
 {
     if (!config->db)
         return usage_error("--db DIR is required; it names the directory of the index");
-    if (!finish_settings(config) || !check_access_log(config))
+    if (!finish_settings(config) || !check_access_log(config) || !read_wake_hours(config))
         return false;
     if ((!config->listen && !(config->listen = strdup("127.0.0.1"))) ||
         (!config->cluster_prefix && !(config->cluster_prefix = strdup("/larder"))))

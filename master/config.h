@@ -9,6 +9,7 @@
 #include "common/base/options.h"
 #include "common/format/erasure/fragment.h"
 #include "common/format/network/address.h"
+#include "common/format/wake_hours.h"
 #include "common/http/http_tls.h"
 
 struct config {
@@ -28,6 +29,8 @@ struct config {
     unsigned voltimeout_ms;              /* The timeout for one health check. */
     unsigned orphan_after_ms;            /* The age at which an unreferenced file may be deleted. */
     unsigned audit_days;                 /* The time for one audit; 0 to audit only on request. */
+    char *wake_hours_text;               /* --wake-hours as it was typed, or NULL. */
+    struct wake_hours wake_hours;        /* The same, parsed. It is in local time. */
     unsigned down_after_ms;              /* How long a volume may be down before it is lost. */
     unsigned repair_share;               /* The percentage of throughput that clients may lose. */
     unsigned sync;                       /* 0 for "full", 1 for "none". */

@@ -76,6 +76,9 @@ static const struct option_spec specs[] = {
     {"scrub-days", 0, OPTION_UNSIGNED, &parsed.scrub_days, 0, 3650, NULL, "DAYS",
      "check every file for corruption once in this many days; 0 means only on request (default: "
      "30)"},
+    {"wake-hours", 0, OPTION_TEXT, &parsed.wake_hours_text, 0, 0, NULL, "FROM-TO",
+     "let idle disks sleep, and scrub them only in these hours of local time, such as 2-6 "
+     "(default: off)"},
     {"log-level", 0, OPTION_CHOICE, &parsed.log_level, 0, 0, "debug|info|warn|error", "LEVEL",
      "least severe messages to log: debug, info, warn or error (default: info)"},
 };
@@ -177,6 +180,12 @@ static bool validate(struct config *c)
     if (!parse_zoning(c, "zone", c->zone, zoning_parse_zone) ||
         !parse_zoning(c, "weight", c->weight, zoning_parse_weight))
         return false;
+    const char *problem = wake_hours_parse(c->wake_hours_text, &c->wake_hours);
+    if (problem) {
+        (void)fprintf(stderr, "%s: --wake-hours: '%s' is not valid: %s. " WAKE_HOURS_ADVICE ".\n",
+                      name, options_redact(c->wake_hours_text), problem);
+        return false;
+    }
     char why[SECRET_WHY + HTTP_TLS_WHY_SIZE];
     if (!secret_setup(c->secret, why) || !http_tls_setup(&c->tls, why)) {
         (void)fprintf(stderr, "%s: %s\n", name, why);

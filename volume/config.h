@@ -12,6 +12,7 @@
 #include "common/base/attr.h"
 #include "common/base/options.h"
 #include "common/format/placement/zoning.h"
+#include "common/format/wake_hours.h"
 #include "common/http/http_tls.h"
 
 enum config_sync { CONFIG_SYNC_FULL, CONFIG_SYNC_NONE };
@@ -41,6 +42,8 @@ struct config {
     unsigned long long max_value; /* maximum object size in bytes; 0 for no limit */
     unsigned long long reserve;   /* bytes to keep free per disk; ULLONG_MAX for the default */
     unsigned scrub_days;          /* days per scrub pass; 0 to scrub only on request */
+    char *wake_hours_text;        /* as given, or NULL */
+    struct wake_hours wake_hours; /* in local time */
     char *zone, *weight;          /* as given, or NULL */
     struct zoning zoning;         /* the parsed form of `zone` and `weight` */
     bool encrypted_disks;         /* the operator's declaration, which is not verified */

@@ -284,6 +284,7 @@ static enum status start_scrub(struct server *server)
         .lookups = server->service.lookups,
         .base = config_base(server->service.config, server_port(server)),
         .period_ms = server->service.config->scrub_days * day_ms,
+        .hours = server->service.config->wake_hours,
     };
     if (!options.base)
         return ST_NO_MEMORY;
@@ -326,6 +327,7 @@ static enum status open_directory(struct server *server, const struct disk *disk
         .queues = server->service.queues,
         .reserve = config->reserve,
         .sync = config->sync == CONFIG_SYNC_FULL,
+        .spin_up_ms = wake_hours_spin_up_ms(config->wake_hours),
     };
     enum status st =
         options.queues ? subvolumes_open(&server->service.disks, &options, &error) : ST_NO_MEMORY;

@@ -62,6 +62,8 @@ struct service {
     struct buffer_pool *huge_chunks;  /* larger ones, for a few very large uploads */
     const struct service_lane *lanes; /* the first lane of the list */
     struct service_counters counters;
+    /* The loop_coarse_ms() of the last health check with HEADER_SPIN_UP, or 0. */
+    atomic_uint_least64_t spin_up_noted_ms;
     struct fence fence;  /* refuses changes from former leaders */
     uint64_t started_ms; /* Unix time in milliseconds */
 };

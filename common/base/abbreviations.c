@@ -52,7 +52,7 @@ static const struct {
      "a/dvertise|cluster-/prefix|co/nfig|cr/edentials|do/wn-after|f/allback|li/sten|"
      "no-s/tale-reads|o/verwrite|pr/otect|rep/licas|s3-/domain|se/ssion-ttl|t/hreads|"
      "u/pload-pause|w/atch-log"},
-    {"larder-volume", "d/ir|t/hreads"},
+    {"larder-volume", "d/ir|t/hreads|w/eight"},
 };
 
 static const char *options_of(const char *program)

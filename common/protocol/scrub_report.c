@@ -3,6 +3,16 @@
 
 #include "common/protocol/wire.h"
 
+/* Hours that are out of range are read as none. */
+static void wire_hours(struct wire *wire, struct wake_hours *hours)
+{
+    uint64_t start = hours->start, minutes = hours->minutes;
+    wire_uint_if_any(wire, "wake_start", &start);
+    wire_uint_if_any(wire, "wake_minutes", &minutes);
+    if (start < WAKE_DAY_MINUTES && minutes <= WAKE_DAY_MINUTES)
+        *hours = (struct wake_hours){.start = (uint16_t)start, .minutes = (uint16_t)minutes};
+}
+
 void wire_scrub_report(struct wire *wire, struct scrub_report *report)
 {
     bool has_forced = true;
@@ -21,6 +31,8 @@ void wire_scrub_report(struct wire *wire, struct scrub_report *report)
     wire_uint(wire, "finished", &report->finished);
     wire_uint(wire, "untold", &report->unreported);
     wire_uint(wire, "skipped", &report->skipped);
+    wire_hours(wire, &report->hours);
+    wire_flag(wire, "behind", &report->behind);
 }
 
 void scrub_report_write(struct buf *out, struct scrub_report report)

@@ -9,6 +9,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "common/format/wake_hours.h"
+
 struct buf;
 struct json;
 struct wire;
@@ -22,6 +24,8 @@ struct scrub_report {
     uint64_t unreported;              /* The corrupt replicas that no master knows about yet. */
     /* The files that the current or last round could not verify. A restart resets this count. */
     uint64_t skipped;
+    struct wake_hours hours; /* The server's --wake-hours, in UTC. */
+    bool behind;             /* These hours are too few for a round per --scrub-days. */
 };
 
 /* Writes or reads the members of an open object. */

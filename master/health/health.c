@@ -1043,6 +1043,7 @@ void health_assess(struct master *master, struct health *health)
         health_add(health, view.unavailable < view.count ? HEALTH_SOME_KEYS : HEALTH_ALL, NULL,
                    "%s", shards_why(master->shards, view.first_unavailable, why));
     health_of_replicas(master->volumes, &census, master->config->replicas, health);
+    health_of_wake_hours(master, health);
 }
 
 const char *health_explain(struct master *master, enum status st, char text[HEALTH_TEXT])

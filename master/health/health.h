@@ -93,6 +93,8 @@ void health_of_webhooks(struct master *master, const struct shard_view *view,
 void health_of_issuer(const struct master *master, struct health *health);
 /* Adds a finding if the TLS certificate of any server is about to expire. */
 void health_of_certificates(struct master *master, struct health *health);
+/* Adds findings if the hours of --wake-hours are too few, or differ between the servers. */
+void health_of_wake_hours(struct master *master, struct health *health);
 /* Adds a finding if a drain cannot finish because there are too few other volumes. */
 void health_of_draining(const struct master *master, struct health *health);
 /* Adds findings for failed conversions, and for a volume that is too old for a coded store. */

@@ -86,6 +86,9 @@ static struct http_call *call_location(struct worker *worker, const char *locati
     add_all(&headers, master, spec->headers, identity, sender, with_term);
     full.url = buf_text(&url);
     full.headers = headers.lines;
+    unsigned spin_up_ms = volumes_spin_up_ms(master->volumes, location);
+    full.timeout_ms += full.timeout_ms ? spin_up_ms : 0;
+    full.stall_ms += full.stall_ms ? spin_up_ms : 0;
     /* A PUT, DELETE or UNLINK may be repeated, because the master holds the key's lock until the
      * call ends, and a member list carries its version. */
     full.repeatable = spec->repeatable || strcmp(spec->method, "POST") != 0;

@@ -16,7 +16,8 @@ struct http_call_spec;
 /*
  * Starts a request for `path` ("/aa/bb/NAME") at the current address of a replica location. This
  * function sets `url` and, if the volume accepts batches (larder-protocol(7), 'Batches'),
- * `batch_url`. `spec` provides the rest, with up to REACH_CALLER_HEADERS headers.
+ * `batch_url`. `spec` provides the rest, with up to REACH_CALLER_HEADERS headers. Its timeouts are
+ * extended if the disk may be asleep.
  *
  * Returns NULL if memory runs out. For a write, it also returns NULL if this master is not the
  * leader, or if its shard has not joined the store or has left.

@@ -21,6 +21,7 @@
 #include "common/format/owner.h"
 #include "common/format/placement/placement.h"
 #include "common/format/placement/zoning.h"
+#include "common/format/wake_hours.h"
 #include "common/protocol/features.h"
 #include "common/protocol/volume_state.h"
 
@@ -92,6 +93,8 @@ struct volume_report {
     char host[ZONE_MAX + 1];             /* The machine's host name, or "". */
     char dir[VOLUME_DIR_SIZE];           /* The path of the volume's directory, or "". */
     uint64_t scrub_objects, scrub_bytes; /* What the current or last scrub has read. */
+    bool scrub_is_behind;                /* See struct scrub_report. */
+    struct wake_hours wake_hours;        /* The volume's --wake-hours, in UTC. */
     struct subvolume_report *subvolumes; /* The disks. volumes_checked() takes over this array. */
     size_t subvolume_count;
     /* One owner per disk, or NULL if none are reported. The caller frees it. */
@@ -259,6 +262,11 @@ bool volumes_has_responded(struct volumes *volumes, const char *location);
  * that is down or foreign keeps its last declaration. One that has not responded since this master
  * started, or since its address changed, has none. This function takes no lock. */
 bool volumes_all_encrypted(struct volumes *volumes);
+/* Returns the --wake-hours, in UTC, of the first volume that has any. This takes no lock. */
+struct wake_hours volumes_wake_hours(struct volumes *volumes);
+/* Returns the time to add to a timeout because the disk at `location` may be asleep, or 0. If
+ * `location` is NULL, the timeout is for any of the store's disks. */
+unsigned volumes_spin_up_ms(struct volumes *volumes, const char *location);
 /* Explains why a volume without FEATURE_VERSIONS cannot be used, and what to do. */
 void volume_explain_no_versions(const char *name, enum volume_kind kind, char *why, size_t size);
 

@@ -51,6 +51,8 @@ struct volume {
     uint64_t free, total;      /* The free and total space in bytes. */
     uint64_t used, usable;     /* As in struct subvolume_report. */
     uint64_t scrub_objects, scrub_bytes;
+    bool scrub_is_behind;
+    struct wake_hours wake_hours; /* From the last report, in UTC. */
     /* See struct volume_health. */
     uint64_t certificate_expires;
     unsigned missed_checks;   /* The number of consecutive checks without a response. */
@@ -97,9 +99,10 @@ struct volumes {
     struct share *shares; /* Working memory for shares_compute(), with `count` entries. */
     bool zoned;    /* There are several zones, and at least one of them has several volumes. */
     bool weighted; /* The effective weights are not all equal. */
-    uint64_t zoning_changes;   /* The number of calls of volumes_apply_zoning(). */
-    atomic_bool rolled_back;   /* See volumes_take_rollback(). It needs no lock. */
-    atomic_bool all_encrypted; /* It may be read without the lock. */
+    uint64_t zoning_changes;               /* The number of calls of volumes_apply_zoning(). */
+    atomic_bool rolled_back;               /* See volumes_take_rollback(). It needs no lock. */
+    atomic_bool all_encrypted;             /* It may be read without the lock. */
+    _Atomic(struct wake_hours) wake_hours; /* See volumes_wake_hours(). */
 };
 
 /* Returns the volume with this name, or NULL. */

@@ -203,6 +203,34 @@ void volumes_update_encrypted(struct volumes *volumes)
     atomic_store(&volumes->all_encrypted, members && encrypted == members);
 }
 
+/* The caller holds the write lock. */
+static void update_wake_hours(struct volumes *volumes)
+{
+    struct wake_hours hours = {0};
+    for (size_t i = 0; i < volumes->count && !hours.minutes; i++)
+        if (!volumes->list[i]->facts.removed)
+            hours = volumes->list[i]->wake_hours;
+    atomic_store(&volumes->wake_hours, hours);
+}
+
+struct wake_hours volumes_wake_hours(struct volumes *volumes)
+{
+    return atomic_load(&volumes->wake_hours);
+}
+
+unsigned volumes_spin_up_ms(struct volumes *volumes, const char *location)
+{
+    const char *disk;
+    unsigned ms = wake_hours_spin_up_ms(volumes_wake_hours(volumes));
+    if (!ms || !location)
+        return ms;
+    (void)pthread_rwlock_rdlock(&volumes->lock);
+    const struct volume *volume = volumes_by_location(volumes, location, &disk);
+    ms = volume ? wake_hours_spin_up_ms(volume->wake_hours) : 0;
+    (void)pthread_rwlock_unlock(&volumes->lock);
+    return ms;
+}
+
 bool volumes_all_encrypted(struct volumes *volumes)
 {
     return atomic_load(&volumes->all_encrypted);
@@ -539,9 +567,10 @@ bool volumes_lack_shards(struct volumes *volumes, char name[VOLUME_NAME_MAX + 1]
  * full disk. */
 bool volumes_is_settling(const struct volume *volume)
 {
+    unsigned limit_ms = CLAIMS_MS + wake_hours_spin_up_ms(volume->wake_hours);
     return !volume->facts.removed &&
            (!volume->checked ||
-            (volume->claims && loop_now_ms() - volume->claims_since_ms < CLAIMS_MS));
+            (volume->claims && loop_now_ms() - volume->claims_since_ms < limit_ms));
 }
 
 bool volumes_settling(struct volumes *volumes, unsigned enough)
@@ -640,6 +669,10 @@ static bool check_succeeded(struct volumes *volumes, struct volume *volume,
     volume->used = report->total > report->free ? report->total - report->free : 0;
     volume->scrub_objects = report->scrub_objects;
     volume->scrub_bytes = report->scrub_bytes;
+    volume->scrub_is_behind = report->scrub_is_behind;
+    volume->wake_hours = report->wake_hours;
+    if (report->wake_hours.minutes || volumes_wake_hours(volumes).minutes)
+        update_wake_hours(volumes);
     volume->certificate_expires = report->certificate_expires;
     volume->waits = report->waits;
     if (report->claims != volume->claims)

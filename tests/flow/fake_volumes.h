@@ -29,12 +29,14 @@ struct fake_volume {
 static struct fake_volume fake_volumes[FAKE_VOLUMES];
 static size_t fake_volume_count = FAKE_VOLUMES;
 static bool fake_settling; /* disks are being claimed */
+static struct wake_hours fake_wake_hours;
 
 /* The first `count` are there; all are up, settled, and larder's. */
 static inline void volumes_are(size_t count)
 {
     fake_volume_count = count;
     fake_settling = false;
+    fake_wake_hours = (struct wake_hours){0};
     for (size_t i = 0; i < FAKE_VOLUMES; i++)
         fake_volumes[i] =
             (struct fake_volume){.kind = VOLUME_LARDER, .state = VOLUME_UP, .settled = true};
@@ -197,6 +199,16 @@ void volumes_swept(struct volumes *volumes UNUSED, uint64_t loss_count UNUSED)
 bool volumes_stalled(struct volumes *volumes UNUSED, const char *location UNUSED)
 {
     return false;
+}
+
+struct wake_hours volumes_wake_hours(struct volumes *volumes UNUSED)
+{
+    return fake_wake_hours;
+}
+
+unsigned volumes_spin_up_ms(struct volumes *volumes UNUSED, const char *location UNUSED)
+{
+    return wake_hours_spin_up_ms(fake_wake_hours);
 }
 
 void volumes_failed(struct volumes *volumes UNUSED, const char *location)

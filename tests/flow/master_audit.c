@@ -325,6 +325,32 @@ START_TEST(the_pace_follows_the_size_of_the_store)
 }
 END_TEST
 
+/* The hours are ten minutes long, and begin in an hour. Each day does a 27th of the pass. */
+START_TEST(a_pass_keeps_to_the_wake_hours)
+{
+    enum { KEYS = 270000, HOURS_MS = 10 * 60000 };
+    fake_cursor.count = keys.counted = KEYS;
+    uint64_t start_ms = loop_wall_ms() / 60000 * 60000 + ROUND_MS;
+    fake_wake_hours = (struct wake_hours){(uint16_t)(start_ms / 60000 % WAKE_DAY_MINUTES), 10};
+    time_passes(FIRST_MS);
+    pool_runs();
+    for (unsigned day = 0; day < 3; day++, start_ms += (uint64_t)24 * ROUND_MS) {
+        unsigned earlier_saves = saves;
+        time_passes(start_ms - 1 - loop_wall_ms());
+        ck_assert(!pool.count && !asks.count && !walk.under_way && saves == earlier_saves);
+        ck_assert(report().running == (day > 0) && !report().behind);
+        steps_pass(HOURS_MS / PACE_MS + 1);
+        ck_assert(walk.stopped);
+        walk_ends();
+        ck_assert_double_eq_tol((double)report().keys, (day + 1) * KEYS / 27.0, KEYS / 27.0 * 0.3);
+    }
+    is_demanded();
+    ck_assert(report().forced && walk.under_way);
+    fake_cursor.count = 0;
+    master_restarts(0);
+}
+END_TEST
+
 /* After an outage of one day it catches up, and after four days it also reports being behind. */
 START_TEST(a_pass_resumes_after_a_restart)
 {
@@ -575,6 +601,7 @@ int main(void)
                                    {incomplete_passes_become_rare, 1},
                                    {zero_days_means_only_on_request, 1},
                                    {the_pace_follows_the_size_of_the_store, 2},
+                                   {a_pass_keeps_to_the_wake_hours, 1},
                                    {a_pass_resumes_after_a_restart, 2},
                                    {a_wrong_clock_does_not_remove_the_pace, 1},
                                    {a_requested_pass_resumes_at_full_speed, 1},

@@ -12,7 +12,7 @@
  *
  * Only one thread at a time checks a subvolume. It publishes all its results at once, so other
  * threads keep using the previous results if a check hangs. After CHECK_STUCK_MS, the disk counts
- * as missing.
+ * as missing. If the disk may sleep, that limit and the one for stalled syncs allow for a spin-up.
  *
  * Locks:
  * - `lock` may be taken while any other lock is held, and is never held during disk I/O.
@@ -49,6 +49,7 @@ enum {
     CHECK_SLOW_MS = 1000,   /* a check that takes longer may be hung */
     CHECK_STUCK_MS = 10000, /* a check that takes longer is considered hung */
     TEST_READ_MS = 500,     /* minimum time between test reads of one disk */
+    REST_AFTER_MS = 10000,  /* see subvolume_is_resting() */
     BLOCK = 4096            /* a multiple of the alignment that O_DIRECT needs on any disk */
 };
 
@@ -59,13 +60,15 @@ struct subvolume {
     struct disk_owner owner;
     _Atomic(struct disk_queue *) queue; /* the queue of the file system that was last found */
     atomic_uint_least64_t temps;        /* counter for the names of temporary files */
-    struct disk exact_calls;            /* replaces the home's table while `ignores_case` is set */
+    atomic_uint_least64_t used_ms; /* loop_coarse_ms() of the last use, if the disk may sleep */
+    struct disk exact_calls;       /* replaces the home's table while `ignores_case` is set */
     atomic_bool ignores_case;
     atomic_bool has_fragment_mark; /* changes only with `check_lock` held */
     atomic_bool saves_inodes;      /* likewise */
     _Atomic unsigned sweep_position;
     pthread_mutex_t small_files;
-    pthread_mutex_t check_lock; /* guards the next two members */
+    pthread_mutex_t check_lock; /* guards the next three members */
+    uint64_t id_version;        /* read_id_version() when the identity last matched */
     bool xattrs_logged;         /* The lack of extended attributes has been logged. */
     bool problem_logged;        /* The last check found a problem and logged it. */
     pthread_mutex_t lock;       /* guards the members below */
@@ -211,7 +214,30 @@ void subvolume_add_quarantined(struct subvolume *sub)
     (void)pthread_mutex_unlock(&sub->lock);
 }
 
+void subvolume_note_use(struct subvolume *sub)
+{
+    if (sub->home->spin_up_ms)
+        sub->used_ms = loop_coarse_ms();
+}
+
+bool subvolume_is_resting(const struct subvolume *sub)
+{
+    return sub->home->spin_up_ms && loop_coarse_ms() > sub->used_ms + REST_AFTER_MS;
+}
+
 /* --- The state --- */
+
+static uint64_t stuck_after_ms(const struct subvolume *sub)
+{
+    return CHECK_STUCK_MS + (uint64_t)sub->home->spin_up_ms;
+}
+
+/* Returns for how long the disk's syncs have been stalled, not counting a possible spin-up. */
+static uint64_t stalled_ms(struct subvolume *sub)
+{
+    uint64_t ms = disk_queue_stalled_ms(subvolume_queue(sub));
+    return ms > sub->home->spin_up_ms ? ms - sub->home->spin_up_ms : 0;
+}
 
 /*
  * Sets the state to the worst one that applies, and logs a change. The caller holds the lock.
@@ -244,7 +270,8 @@ static enum subvolume_state state_now(struct subvolume *sub)
     uint64_t since = sub->checking_since;
     if (since == 0 && sub->device != 0)
         since = disk_queue_check_start(subvolume_queue(sub));
-    return since != 0 && loop_now_ms() - since > CHECK_STUCK_MS ? SUBVOLUME_MISSING : sub->state;
+    return since != 0 && loop_now_ms() - since > stuck_after_ms(sub) ? SUBVOLUME_MISSING
+                                                                     : sub->state;
 }
 
 enum subvolume_state subvolume_state(struct subvolume *sub)
@@ -279,7 +306,7 @@ void subvolume_report(struct subvolume *sub, struct subvolume_report *report)
         .errors = sub->errors,
         .quarantined = sub->quarantined,
         .slow = sub->device && disk_queue_is_slow(subvolume_queue(sub)),
-        .stalled_ms = sub->device ? disk_queue_stalled_ms(subvolume_queue(sub)) : 0,
+        .stalled_ms = sub->device ? stalled_ms(sub) : 0,
         .stamp = sub->stamp,
         .device = sub->device,
         .present = sub->was_present || sub->id[0] || sub->failed || sub->refused,
@@ -507,8 +534,10 @@ static const char *directory_name(const struct subvolume *sub)
 struct check {
     enum log_level level; /* LOG_ERROR for a new problem, LOG_DEBUG for one that persists */
     enum identity_result result;
+    bool rests;   /* the disk must not be read, unless it is not the one that was last found */
     bool refused; /* something exists at the path, but must not be used */
     char id[IDENTITY_SIZE + 1];
+    uint64_t id_version;
     struct stat directory;
     struct statvfs fs;
     bool no_attributes, ignores_case;
@@ -584,6 +613,17 @@ static bool refuse_if_ignores_case(const struct subvolume *sub, int fd, enum log
     return true;
 }
 
+/* Returns a number that changes if the identity file is replaced or removed. Unlike reading the
+ * file, this sets no access time, which would wake a sleeping disk. */
+static uint64_t read_id_version(int root)
+{
+    struct stat info;
+    if (fstatat(root, ".larder/id", &info, 0))
+        return 0;
+    return info.st_ino + (uint64_t)info.st_ctim.tv_sec * 1000000000 +
+           (uint64_t)info.st_ctim.tv_nsec;
+}
+
 /* Reads the file system's statistics, and then checks the disk's identity. */
 static void examine(const struct subvolume *sub, struct check *check, int fd)
 {
@@ -591,6 +631,14 @@ static void examine(const struct subvolume *sub, struct check *check, int fd)
         log_event(check->level, "subvolume", "subvolume=\"%s\" doing=statvfs error=\"%s\"",
                   sub->name, strerror(errno));
         check->result = IDENTITY_UNREADABLE;
+        return;
+    }
+    check->first = check->directory.st_dev != sub->device || check->directory.st_ino != sub->inode;
+    check->id_version = sub->home->spin_up_ms ? read_id_version(fd) : 0;
+    if (check->rests && !check->first && check->id_version == sub->id_version) {
+        check->result = IDENTITY_MATCH;
+        check->no_attributes = sub->no_attributes;
+        memcpy(check->id, sub->id, sizeof check->id);
         return;
     }
     check->no_attributes =
@@ -770,9 +818,10 @@ static void postpone(struct subvolume *sub, enum log_level level)
  * A disk that has just appeared is synced before it is used. A killed process may have left files
  * that are visible but not durable, and a master could otherwise come to rely on them.
  */
-static void check_disk(struct subvolume *sub)
+static void check_disk(struct subvolume *sub, bool rests)
 {
     struct check check = {.result = IDENTITY_MISMATCH,
+                          .rests = rests,
                           .level = sub->problem_logged ? LOG_DEBUG : LOG_ERROR};
     bool there = home_is_unchanged(sub->home);
     int fd =
@@ -783,8 +832,8 @@ static void check_disk(struct subvolume *sub)
     else if (there)
         note_open_failure(sub, &check, errno);
     if (check.result == IDENTITY_MATCH) {
-        check.first = check.directory.st_dev != sub->device || check.directory.st_ino != sub->inode;
         if (check.first) {
+            subvolume_note_use(sub);
             clear_temp(sub, fd);
             sub->has_fragment_mark = identity_has_fragment_mark(fd);
             check.quarantined = count_quarantined(fd, 0);
@@ -792,6 +841,7 @@ static void check_disk(struct subvolume *sub)
             if (sub->home->sync && syncfs(fd))
                 (void)subvolume_sync_error(sub, "-", "syncfs", directory_name(sub), errno);
         }
+        sub->id_version = check.id_version;
         disk_owner_read(&sub->owner, sub->name, fd, check.first);
         note_letter_case(sub, check.ignores_case, check.first);
         note_inodes(sub, &check);
@@ -857,13 +907,15 @@ static void probe_sync(struct subvolume *sub)
     (void)disk->close(root);
 }
 
-/* Updates the write stamp (write_stamp.h). `root` is the subvolume's directory. */
+/* Updates the write stamp (write_stamp.h). `root` is the subvolume's directory. The stamp of a
+ * resting disk is not even read, unless it has to rise. */
 static void update_stamp(struct subvolume *sub, int root)
 {
     (void)pthread_mutex_lock(&sub->lock);
     struct write_stamp stamp = sub->stamp;
     uint64_t writes = sub->writes;
-    bool starts = sub->id[0] && !sub->stamping;
+    bool is_current = stamp.first && stamp.writes_covered == writes;
+    bool starts = sub->id[0] && !sub->stamping && !(is_current && subvolume_is_resting(sub));
     sub->stamping = sub->stamping || starts;
     (void)pthread_mutex_unlock(&sub->lock);
     if (!starts)
@@ -894,7 +946,7 @@ static void write_pending(struct subvolume *sub)
     if (root < 0)
         return;
     if (subvolume_is_at(sub, root)) {
-        if (disk_queue_stamp_begin(queue)) {
+        if (!subvolume_is_resting(sub) && disk_queue_stamp_begin(queue)) {
             disk_queue_test_freeze(queue, root);
             disk_queue_stamp_end(queue);
         }
@@ -917,7 +969,7 @@ static void set_checking(struct subvolume *sub, struct disk_queue *queue, uint64
     sub->checking_since = since;
     (void)pthread_mutex_unlock(&sub->lock);
     disk_queue_set_check_start(queue, since);
-    if (took > CHECK_STUCK_MS)
+    if (took > stuck_after_ms(sub))
         log_event(LOG_WARN, "subvolume",
                   "subvolume=\"%s\" event=hung seconds=%llu advice=\"the disk responds again; "
                   "check its load and the kernel log\"",
@@ -937,10 +989,11 @@ bool subvolume_check(struct subvolume *sub, bool wait)
     else if (pthread_mutex_trylock(&sub->check_lock))
         return false;
     set_checking(sub, queue, loop_now_ms());
-    check_disk(sub);
+    check_disk(sub, !wait && subvolume_is_resting(sub));
     set_checking(sub, queue, 0);
     queue = subvolume_queue(sub);
-    if (!wait && subvolume_device(sub) && disk_queue_test_read_due(queue, TEST_READ_MS)) {
+    if (!wait && subvolume_device(sub) && !subvolume_is_resting(sub) &&
+        disk_queue_test_read_due(queue, TEST_READ_MS)) {
         warn_if_no_xattrs(sub);
         set_checking(sub, queue, loop_now_ms());
         test_read(sub);
@@ -1074,6 +1127,7 @@ static enum status verify(struct subvolume *sub, int fd, enum subvolume_use use,
 int subvolume_enter(struct subvolume *sub, enum subvolume_use use, const char *request,
                     enum status *st)
 {
+    subvolume_note_use(sub);
     *st = admit_again(sub, use);
     if (*st)
         return -1;

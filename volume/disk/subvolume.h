@@ -69,6 +69,7 @@ struct subvolume_home {
     struct disk_queues *queues; /* not owned */
     uint64_t reserve;           /* bytes to keep free, or SUBVOLUME_RESERVE_DEFAULT */
     bool sync;                  /* false with --sync=none */
+    unsigned spin_up_ms;        /* 0, unless the disks may sleep; see subvolume_is_resting() */
     char temp_prefix[20];       /* starts the names of this process's temporary files */
 };
 
@@ -92,6 +93,13 @@ void subvolume_free(struct subvolume *sub);
  * were passed to subvolume_remove_temp_later().
  */
 bool subvolume_check(struct subvolume *sub, bool wait);
+
+/* If the disks may sleep, a disk is *resting* once it has not been used for ten seconds. A check
+ * without `wait` then does only what the kernel can answer from memory, so it notices an unmounted
+ * disk, but not one that hangs. Neither function waits for the disk. */
+bool subvolume_is_resting(const struct subvolume *sub);
+/* Ends the rest. subvolume_enter() does that too. */
+void subvolume_note_use(struct subvolume *sub);
 
 /* Returns the last known state, or SUBVOLUME_MISSING if a check of the disk has hung for 10
  * seconds. */

@@ -267,6 +267,7 @@ enum status subvolumes_open(struct subvolumes **disks, const struct subvolumes_o
         .queues = options->queues,
         .reserve = options->reserve,
         .sync = options->sync,
+        .spin_up_ms = options->spin_up_ms,
     };
     new->meta_fd = new->lock_fd = -1;
     (void)pthread_mutex_init(&new->lock, NULL);
@@ -330,10 +331,12 @@ struct subvolume *subvolumes_get(struct subvolumes *disks, unsigned index)
 }
 
 /* Adds subvolume directories that have appeared in DIR. If memory runs out, the next check tries
- * again. */
+ * again. A new access time would wake a sleeping disk, but only DIR's owner may avoid that. */
 static void discover(struct subvolumes *disks)
 {
-    DIR *dir = disk_list(disks->home.dir_fd, ".", 0);
+    DIR *dir = disks->home.spin_up_ms ? disk_list(disks->home.dir_fd, ".", O_NOATIME) : NULL;
+    if (!dir)
+        dir = disk_list(disks->home.dir_fd, ".", 0);
     if (!dir) {
         log_event(LOG_ERROR, "subvolume", "doing=\"list %s\" error=\"%s\"", disks->dir,
                   strerror(errno));

@@ -20,8 +20,9 @@ struct subvolumes_options {
     const char *dir;         /* copied; created if necessary, but its parent must exist */
     const struct disk *disk; /* must outlive the subvolumes, and so must `queues` */
     struct disk_queues *queues;
-    uint64_t reserve; /* as in struct subvolume_home */
-    bool sync;        /* false with --sync=none */
+    uint64_t reserve;    /* as in struct subvolume_home */
+    bool sync;           /* false with --sync=none */
+    unsigned spin_up_ms; /* as in struct subvolume_home */
 };
 
 /*

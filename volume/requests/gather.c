@@ -264,6 +264,14 @@ static void proof_start(struct gather *gather)
 
 /* --- The gatherer's host (common/gather/host.h) --- */
 
+static bool may_sources_sleep(const struct service *service)
+{
+    enum { MEMORY_MS = 60000 };
+    uint64_t noted_ms = service->spin_up_noted_ms;
+    return service->config->wake_hours.minutes ||
+           (noted_ms && loop_coarse_ms() < noted_ms + MEMORY_MS);
+}
+
 static struct http_call *call_source(void *arg, const char *address, const char *path,
                                      const struct http_call_spec *spec)
 {
@@ -276,6 +284,10 @@ static struct http_call *call_source(void *arg, const char *address, const char 
     struct http_call_spec full = *spec;
     full.url = buf_text(&url);
     full.headers = headers;
+    if (may_sources_sleep(gather->flow.service)) {
+        full.timeout_ms += full.timeout_ms ? SPIN_UP_MS : 0;
+        full.stall_ms += full.stall_ms ? SPIN_UP_MS : 0;
+    }
     return buf_ok(&url) ? http_call_start(gather->lane->client, &full) : NULL;
 }
 

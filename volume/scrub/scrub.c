@@ -10,6 +10,8 @@
  * rate and to yield to client requests. It also does its chores: it handles findings, loads the
  * saved position of a disk that has come online, and scans the quarantines for unreported replicas.
  *
+ * With --wake-hours, a periodic round stops at the end of those hours, and resumes the next day.
+ *
  * A finding is a replica that is, or may be, corrupt. All findings are in one list, in these
  * states:
  *
@@ -68,7 +70,8 @@ enum {
     SAVE_EVERY_MS = 10 * 60 * 1000,
     RETRY_MS = 250,   /* The delay before retrying after a temporary failure. */
     PRELOAD_MS = 500, /* The longest time for loading the inodes of one directory. */
-    TRIES = 5,        /* Attempts per file before it is skipped. */
+    HOURS_POLL_MS = 5000,
+    TRIES = 5, /* Attempts per file before it is skipped. */
     /* The longest time that a lane pauses after a step in order to yield to client requests.
      * Without a limit, the scrub of a slow, busy disk would never finish. */
     YIELD_MAX_US = 50 * 1000,
@@ -88,7 +91,8 @@ struct scrub_disk {
     bool present;
     bool loaded; /* True if the position has been read since the disk appeared. */
     bool busy;
-    bool requested; /* True if a forced round should start, at `requested_rate`. */
+    bool is_refreshed; /* True if refresh() has no reason to wake the disk. */
+    bool requested;    /* True if a forced round should start, at `requested_rate`. */
     uint64_t requested_rate;
     struct scrub_position position;
     uint64_t skipped;  /* Files that this round could not examine. */
@@ -104,6 +108,7 @@ struct lane {
     bool running;
     dev_t device;
     uint64_t refresh_at; /* When refresh_all() is due (loop_now_ms()), or 0 for now. */
+    bool was_in_hours;   /* The result of is_in_hours() at the last refresh_all(). */
     /* The suspect that the lane has taken off the list to examine, or NULL. */
     const struct finding *examining;
     /* These members are used only by the lane's thread. */
@@ -159,6 +164,22 @@ static struct store_op op_for(const struct scrub *scrub, const struct scrub_disk
                              .subvolume = disk->subvolume,
                              .file = path,
                              .request = "scrub"};
+}
+
+static bool is_in_hours(const struct scrub *scrub)
+{
+    uint64_t now_ms = loop_wall_ms();
+    return wake_hours_allow(wake_hours_to_utc(scrub->options.hours, now_ms), now_ms);
+}
+
+/* Returns the bytes per second at which a periodic round finishes in time. The caller must hold the
+ * lock. */
+static uint64_t periodic_rate(const struct scrub *scrub, const struct scrub_disk *disk)
+{
+    const struct scrub_options *options = &scrub->options;
+    return scrub_pace_rate(disk->used, disk->files,
+                           options->period_ms * wake_hours_per_day(options->hours) /
+                               WAKE_DAY_MINUTES);
 }
 
 /* Waits for a signal, or until now_us() reaches `until_us`. The caller must hold the lock. */
@@ -470,21 +491,29 @@ static bool refresh(struct lane *lane, struct scrub_disk *disk, bool loaded)
     }
     struct scrub_disk *reading = lane->disk;
     lane->disk = disk;
-    if (has_master(scrub))
+    if (has_master(scrub) || scrub->options.hours.minutes) /* The next scan may be a day later. */
         quarantine_scan(&op, found_in_quarantine, lane);
     lane->disk = reading;
     quarantine_recount(&op);
     return true;
 }
 
+/* A resting disk is left alone, except at the start of the wake hours. That daily use also reveals
+ * a disk that has begun to hang. */
 static void refresh_all(struct lane *lane)
 {
     struct scrub *scrub = lane->scrub;
+    bool in_hours = is_in_hours(scrub), hours_begin = in_hours && !lane->was_in_hours;
     (void)pthread_mutex_lock(&scrub->lock);
+    lane->was_in_hours = in_hours;
     lane->refresh_at = loop_now_ms() + REFRESH_EVERY_MS;
     for (unsigned i = 0; i < PATH_SUBVOLUMES && !scrub->stopping; i++) {
         struct scrub_disk *disk = scrub->disks[i];
         if (!disk || !disk->present || disk->lane != lane)
+            continue;
+        disk->is_refreshed &= disk->loaded && !hours_begin;
+        if (disk->is_refreshed &&
+            subvolume_is_resting(subvolumes_find(scrub->options.disks, disk->subvolume)))
             continue;
         bool loaded = disk->loaded, busy = disk->busy, done = false;
         /* The disk can be refreshed if it is idle, or if this lane is reading it and its position
@@ -494,6 +523,7 @@ static void refresh_all(struct lane *lane)
             (void)pthread_mutex_unlock(&scrub->lock);
             done = refresh(lane, disk, loaded);
             (void)pthread_mutex_lock(&scrub->lock);
+            disk->is_refreshed = done;
             disk->busy = busy;
         }
         if (!done)
@@ -538,6 +568,23 @@ static bool may_read(const struct lane *lane, const struct scrub_disk *disk)
            disk->lane == lane;
 }
 
+/* Returns true if the disk's round has to wait for the wake hours. The caller must hold the lock.
+ */
+static bool is_after_hours(const struct lane *lane, const struct scrub_disk *disk)
+{
+    return !disk->position.forced && !is_in_hours(lane->scrub);
+}
+
+/* Waits for the wake hours in the middle of a file. If the lane started the file over instead, it
+ * might never finish a large one. The caller must hold the lock. */
+static void await_hours(struct lane *lane, const struct scrub_disk *disk)
+{
+    while (may_read(lane, disk) && is_after_hours(lane, disk)) {
+        wait_until(lane->scrub, now_us() + HOURS_POLL_MS * 1000ULL);
+        do_chores(lane);
+    }
+}
+
 /* Sleeps after each step of a round, for the longer of two delays. The first delay enforces the
  * rate. The second applies if client requests arrived during the step, and equals the step's
  * duration, up to YIELD_MAX_US. Returns false if the round has to stop. */
@@ -551,12 +598,12 @@ static bool throttle(void *arg, uint64_t bytes)
     uint64_t now = now_us(), yield = requests == lane->requests ? 0 : now - lane->step_us;
     yield = yield < YIELD_MAX_US ? yield : YIELD_MAX_US;
     lane->requests = requests;
+    subvolume_note_use(subvolumes_find(scrub->options.disks, disk->subvolume));
     (void)pthread_mutex_lock(&scrub->lock);
-    uint64_t rate = disk->position.forced
-                        ? disk->position.rate
-                        : scrub_pace_rate(disk->used, disk->files, scrub->options.period_ms);
+    uint64_t rate = disk->position.forced ? disk->position.rate : periodic_rate(scrub, disk);
     uint64_t paid = scrub_pace_spend(&lane->pace, now, bytes + lane->cost, rate);
     uint64_t until = now + (paid > yield ? paid : yield);
+    bool is_first_step = lane->cost != 0;
     lane->cost = 0;
     /* scrub_force() may change the rate while this thread waits or does chores. */
     const uint64_t old_rate = disk->position.rate;
@@ -568,7 +615,9 @@ static bool throttle(void *arg, uint64_t bytes)
     /* Reads at the old rate do not count against the new one. */
     if (disk->position.rate != old_rate)
         lane->pace = (struct scrub_pace){.free_at_us = 0};
-    bool good = may_read(lane, disk);
+    if (!is_first_step)
+        await_hours(lane, disk);
+    bool good = may_read(lane, disk) && !is_after_hours(lane, disk);
     (void)pthread_mutex_unlock(&scrub->lock);
     lane->step_us = now_us();
     return good;
@@ -609,7 +658,7 @@ static bool read_object(struct lane *lane, struct scrub_disk *disk, const char *
     position->damaged += result == EXAMINE_CORRUPT;
     (void)snprintf(position->after, sizeof position->after, "%s", path);
     do_chores(lane);
-    bool good = may_read(lane, disk);
+    bool good = may_read(lane, disk) && !is_after_hours(lane, disk);
     if (good && loop_now_ms() - disk->saved_at > SAVE_EVERY_MS) {
         const struct scrub_position now = *position;
         (void)pthread_mutex_unlock(&scrub->lock);
@@ -827,6 +876,8 @@ static int urgency(const struct lane *lane, const struct scrub_disk *disk)
         return 0;
     if (disk->requested || (disk->position.running && disk->position.forced))
         return 3;
+    if (!is_in_hours(lane->scrub))
+        return 0;
     if (disk->position.running)
         return period ? 2 : 0;
     return scrub_position_due(&disk->position, period, loop_wall_ms());
@@ -915,6 +966,7 @@ void scrub_force(struct scrub *scrub, uint64_t rate)
             continue;
         disk->retry_at = 0;
         disk->lane->refresh_at = 0; /* Count the quarantine again. */
+        disk->is_refreshed = false;
         if (disk->loaded && disk->position.running && disk->position.forced) {
             disk->position.rate = rate;
             continue;
@@ -924,6 +976,17 @@ void scrub_force(struct scrub *scrub, uint64_t rate)
     }
     (void)pthread_cond_broadcast(&scrub->changed);
     (void)pthread_mutex_unlock(&scrub->lock);
+}
+
+/* Returns true if the hours of --wake-hours are too few. The caller must hold the lock. */
+static bool is_behind(const struct scrub *scrub, const struct scrub_disk *disk)
+{
+    const struct scrub_position *p = &disk->position;
+    uint64_t now_ms = loop_wall_ms();
+    uint64_t age_ms = p->started && p->started < now_ms && !p->forced ? now_ms - p->started : 0;
+    return scrub->options.hours.minutes &&
+           scrub_pace_is_behind(periodic_rate(scrub, disk), p->running, age_ms,
+                                scrub->options.period_ms);
 }
 
 /*
@@ -937,7 +1000,8 @@ void scrub_force(struct scrub *scrub, uint64_t rate)
 void scrub_report(struct scrub *scrub, struct scrub_report *report)
 {
     uint64_t counted = 0; /* One bit per lane. */
-    *report = (struct scrub_report){.running = false};
+    *report =
+        (struct scrub_report){.hours = wake_hours_to_utc(scrub->options.hours, loop_wall_ms())};
     (void)pthread_mutex_lock(&scrub->lock);
     for (unsigned i = 0; i < PATH_SUBVOLUMES; i++) {
         const struct scrub_disk *disk = scrub->disks[i];
@@ -947,6 +1011,7 @@ void scrub_report(struct scrub *scrub, struct scrub_report *report)
         uint64_t lane = 1ULL << (disk->lane - scrub->lanes);
         report->running |= disk->requested || p->running;
         report->forced |= disk->requested || (p->running && p->forced);
+        report->behind |= is_behind(scrub, disk);
         report->objects += disk->requested ? 0 : p->values;
         report->bytes += disk->requested ? 0 : p->bytes;
         report->corrupt += disk->requested ? 0 : p->damaged;

@@ -26,6 +26,7 @@
 #include <stdint.h>
 
 #include "common/base/attr.h"
+#include "common/format/wake_hours.h"
 #include "common/protocol/scrub_report.h"
 
 struct access_list;
@@ -42,6 +43,7 @@ struct scrub_options {
     char *base; /* This volume server's address. scrub_new() takes ownership, even if it fails. */
     /* The time between the starts of two rounds, or 0 for forced rounds only. */
     uint64_t period_ms;
+    struct wake_hours hours; /* Periodic rounds run only in these hours of local time. */
 };
 
 /* Starts the scrub. A disk that subvolumes_check() has not seen yet is picked up by a later

@@ -18,6 +18,13 @@ uint64_t scrub_pace_rate(uint64_t used, uint64_t files, uint64_t period_ms)
     return rate > SCRUB_PACE_FLOOR ? rate : SCRUB_PACE_FLOOR;
 }
 
+/* A round that has finished gets another period, in which the next one must begin. */
+bool scrub_pace_is_behind(uint64_t rate, bool running, uint64_t age_ms, uint64_t period_ms)
+{
+    enum { HARD_DISK_RATE = 150 * 1000 * 1000 };
+    return period_ms && (rate > HARD_DISK_RATE || age_ms > (running ? 1 : 2) * period_ms);
+}
+
 uint64_t scrub_pace_spend(struct scrub_pace *pace, uint64_t now_us, uint64_t cost, uint64_t rate)
 {
     /* Reads without a limit are not charged, even if a limit is set later. */

@@ -2,6 +2,7 @@
 #ifndef LARDER_VOLUME_SCRUB_PACE_H
 #define LARDER_VOLUME_SCRUB_PACE_H
 
+#include <stdbool.h>
 #include <stdint.h>
 
 #include "common/base/attr.h"
@@ -18,6 +19,11 @@ enum {
  * `period_ms`. The remaining tenth allows for data that is added during the round. The result is at
  * least SCRUB_PACE_FLOOR, and is UINT64_MAX if there is no period. */
 uint64_t scrub_pace_rate(uint64_t used, uint64_t files, uint64_t period_ms) MUST_CHECK;
+
+/* Returns true if a periodic round cannot finish within `period_ms`, because it needs a `rate` that
+ * a hard disk does not reach, or if the last round, which began `age_ms` ago, shows that. */
+bool scrub_pace_is_behind(uint64_t rate, bool running, uint64_t age_ms,
+                          uint64_t period_ms) MUST_CHECK;
 
 /* The pacing state of one thread. Initialize it with zeros. */
 struct scrub_pace {

@@ -14,6 +14,9 @@
  * 3. For each key, begin_key() sends the requests, and replicas_checked() flags the key if a
  *    replica is bad.
  * 4. When both have ended, part_ended() schedules the next pass.
+ *
+ * With --wake-hours, a background pass is interrupted at the end of those hours, and resumed the
+ * next day. The hours then count as a whole day, both in the age of the pass and in its pace.
  */
 #include "master/repair/audit/audit.h"
 
@@ -70,9 +73,10 @@ enum { AUDIT_STEP_MS = 200 };
 struct audit_pace {
     uint64_t period_ms; /* This must not be 0. */
     uint64_t elapsed_ms;
-    uint64_t items; /* An estimate of the number of items in the pass. */
-    double done;    /* The finished share of the work, from 0 to 1. */
-    double carry;   /* The fraction of an item that the last step left over. */
+    uint64_t step_ms; /* The time that one step adds to `elapsed_ms`. */
+    uint64_t items;   /* An estimate of the number of items in the pass. */
+    double done;      /* The finished share of the work, from 0 to 1. */
+    double carry;     /* The fraction of an item that the last step left over. */
 };
 
 struct audit {
@@ -286,7 +290,7 @@ static double lag(const struct audit_pace *pace)
  * store finishes long before the period ends. */
 static uint64_t audit_pace_step(struct audit_pace *pace)
 {
-    double steps = (double)pace->period_ms * planned / (double)AUDIT_STEP_MS;
+    double steps = (double)pace->period_ms * planned / (double)pace->step_ms;
     double items = (double)pace->items / steps * (1 + catch_up * lag(pace));
     items = pace->carry + (items < 1 ? 1 : items);
     uint64_t whole = (uint64_t)items;
@@ -297,6 +301,28 @@ static uint64_t audit_pace_step(struct audit_pace *pace)
 static bool audit_pace_is_behind(const struct audit_pace *pace)
 {
     return lag(pace) > 1 - planned;
+}
+
+/* --- The hours --- */
+
+struct wake_hours audit_hours(const struct master *master)
+{
+    struct wake_hours own = wake_hours_to_utc(master->config->wake_hours, loop_wall_ms());
+    return own.minutes ? own : volumes_wake_hours(master->volumes);
+}
+
+/* Returns true if only the time of day keeps a background pass from running. */
+static bool waits_for_hours(const struct audit *audit)
+{
+    const struct master *master = audit->worker->master;
+    return master_may_write(master) && !atomic_load(&audit->demanded) &&
+           !wake_hours_allow(audit_hours(master), loop_wall_ms());
+}
+
+/* Returns by how much `ms` of work age a background pass. */
+static uint64_t age_of(const struct audit *audit, uint64_t ms)
+{
+    return ms * WAKE_DAY_MINUTES / wake_hours_per_day(audit_hours(audit->worker->master));
 }
 
 /* --- the pass --- */
@@ -340,9 +366,11 @@ static void part_ended(struct audit *audit)
         atomic_store(&audit->finished_ms, loop_wall_ms());
         atomic_fetch_add(&audit->rounds, !position->skipped);
     }
-    atomic_store(&audit->running, false);
+    if (!audit->interrupted || !waits_for_hours(audit)) {
+        atomic_store(&audit->running, false);
+        atomic_store(&audit->behind, false);
+    }
     atomic_store(&audit->forced, false);
-    atomic_store(&audit->behind, false);
     log_pass(audit, audit->interrupted ? "interrupted" : "finished");
     if (audit->stopped)
         return;
@@ -385,6 +413,7 @@ static uint64_t allow(const struct audit *audit, struct audit_pace *pace, bool *
         return UINT64_MAX;
     pace->period_ms = (uint64_t)audit->worker->master->config->audit_days * DAY_MS;
     pace->elapsed_ms = audit->position.elapsed_ms;
+    pace->step_ms = age_of(audit, AUDIT_STEP_MS);
     *behind |= audit_pace_is_behind(pace);
     return audit_pace_step(pace);
 }
@@ -414,11 +443,12 @@ static void step(struct audit *audit)
 {
     uint64_t now = loop_now_ms();
     bool behind = false;
-    if (!audit->position.forced && !master_may_write(audit->worker->master)) {
+    if (!audit->position.forced &&
+        (!master_may_write(audit->worker->master) || waits_for_hours(audit))) {
         interrupt(audit);
         return;
     }
-    audit->position.elapsed_ms += now - audit->stepped_ms;
+    audit->position.elapsed_ms += age_of(audit, now - audit->stepped_ms);
     audit->position.wall_ms = loop_wall_ms();
     audit->stepped_ms = now;
     update_counts(audit);
@@ -458,13 +488,15 @@ static void start_parts(struct audit *audit)
 }
 
 /* The time for which a single master was down counts towards the period. In a cluster, another
- * master was auditing meanwhile. */
+ * master was auditing meanwhile. With --wake-hours, only whole days count, because a shorter pause
+ * is planned. */
 static void resume_pass(struct audit *audit)
 {
     struct audit_position *position = &audit->position;
     uint64_t now = loop_wall_ms();
-    if (!audit->worker->master->cluster && now > position->wall_ms)
-        position->elapsed_ms += now - position->wall_ms;
+    const struct master *master = audit->worker->master;
+    uint64_t pause_ms = !master->cluster && now > position->wall_ms ? now - position->wall_ms : 0;
+    position->elapsed_ms += pause_ms - (audit_hours(master).minutes ? pause_ms % DAY_MS : 0);
     log_pass(audit, "resumed");
 }
 
@@ -474,7 +506,12 @@ static void begin_pass(struct audit *audit)
     struct audit_position *position = &audit->position;
     const struct master *master = audit->worker->master;
     loop_timer_set(audit->timer, FIRST_PASS_MS);
-    if (!master_may_write(master) || (audit->storing && !audit->loaded))
+    if (!master_may_write(master)) { /* A pass may have been waiting for its hours. */
+        atomic_store(&audit->running, false);
+        atomic_store(&audit->behind, false);
+        return;
+    }
+    if (audit->storing && !audit->loaded)
         return;
     bool demanded = atomic_load(&audit->demanded);
     if (!demanded && !audit->loaded) {
@@ -485,6 +522,8 @@ static void begin_pass(struct audit *audit)
         loop_timer_clear(audit->timer);
         return;
     }
+    if (!demanded && !(position->in_pass && position->forced) && waits_for_hours(audit))
+        return;
     if (position->in_pass && !demanded)
         resume_pass(audit);
     else

@@ -16,15 +16,20 @@
 #include <stdbool.h>
 
 #include "common/base/attr.h"
+#include "common/format/wake_hours.h"
 
 struct audit;
 struct buf;
+struct master;
 struct status_audit;
 struct worker;
 
 /* Creates the audit. A minute later, it resumes the saved pass or begins a new one. If --audit-days
  * is 0, it only resumes a pass that an operator requested. Returns NULL if out of memory. */
 struct audit *audit_new(struct worker *worker) MUST_CHECK;
+/* Returns the hours, in UTC, to which background passes are limited. They are the master's
+ * --wake-hours, or otherwise those of the volumes. May be called from any thread. */
+struct wake_hours audit_hours(const struct master *master);
 /* Requests a pass at full speed, which the next audit_tick() acts on. May be called from any
  * thread. */
 void audit_request(struct audit *audit);

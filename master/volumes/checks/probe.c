@@ -144,6 +144,8 @@ void probe_parse(struct volume_report *report, const char *text, size_t len)
     copy_if_fits(report->dir, sizeof report->dir, health.dir);
     report->scrub_objects = health.scrub.objects;
     report->scrub_bytes = health.scrub.bytes;
+    report->scrub_is_behind = health.scrub.behind;
+    report->wake_hours = health.scrub.hours;
     copy_disks(report, &health);
     report->takes_batches = health.takes_batches && report->address &&
                             strcmp(health.batch_base, strchrnul(report->address, '/')) == 0;

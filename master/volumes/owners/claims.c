@@ -143,7 +143,11 @@ static struct http_call *post(struct claims *claims, const char *disk, const cha
     if (if_empty)
         headers[count] = HEADER_EMPTY ": 1";
     const struct http_call_spec spec = {
-        .method = "POST", .headers = headers, .done = done, .arg = arg, .timeout_ms = CLAIM_MS};
+        .method = "POST",
+        .headers = headers,
+        .done = done,
+        .arg = arg,
+        .timeout_ms = CLAIM_MS + volumes_spin_up_ms(claims->worker->master->volumes, NULL)};
     struct http_call *call = NULL;
     if (buf_ok(&line))
         call = reach_address(claims->worker, claims->address, path, REACH_AS_SHARD, &spec);

@@ -27,6 +27,26 @@ START_TEST(test_rate_follows_from_what_is_stored)
 }
 END_TEST
 
+START_TEST(test_when_the_wake_hours_are_too_few)
+{
+    static const struct {
+        unsigned terabytes, hours, period_days, age_days;
+        bool running, behind;
+    } cases[] = {{16, 4, 30, 26, true, false}, {16, 1, 30, 0, false, true},
+                 {16, 1, 90, 0, false, false}, {1, 4, 30, 31, true, true},
+                 {1, 4, 30, 31, false, false}, {1, 4, 30, 61, false, true},
+                 {16, 1, 0, 61, true, false}};
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        uint64_t period_ms = cases[i].period_days * day_ms;
+        uint64_t rate =
+            scrub_pace_rate((uint64_t)cases[i].terabytes << 40, 0, period_ms * cases[i].hours / 24);
+        ck_assert_msg(scrub_pace_is_behind(rate, cases[i].running, cases[i].age_days * day_ms,
+                                           period_ms) == cases[i].behind,
+                      "case %zu", i);
+    }
+}
+END_TEST
+
 START_TEST(test_pace_keeps_the_rate)
 {
     struct scrub_pace pace = {.free_at_us = 0};
@@ -232,9 +252,13 @@ END_TEST
 int main(void)
 {
     Suite *suite = suite_create("volume scrub");
-    const TTest *pure[] = {
-        test_rate_follows_from_what_is_stored, test_pace_keeps_the_rate, test_position_text,
-        test_damaged_position_is_none,         test_when_a_round_is_due, NULL};
+    const TTest *pure[] = {test_rate_follows_from_what_is_stored,
+                           test_pace_keeps_the_rate,
+                           test_position_text,
+                           test_damaged_position_is_none,
+                           test_when_a_round_is_due,
+                           test_when_the_wake_hours_are_too_few,
+                           NULL};
     const TTest *on_disk[] = {test_position_survives,
                               test_quarantine,
                               test_quarantine_leaves_a_new_value_alone,

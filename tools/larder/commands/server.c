@@ -9,6 +9,7 @@
 #include "common/base/text.h"
 #include "common/format/network/address.h"
 #include "common/format/placement/zoning.h"
+#include "common/format/wake_hours.h"
 #include "tools/larder/server/banner.h"
 #include "tools/larder/server/disks/directories.h"
 #include "tools/larder/server/disks/giving_up.h"
@@ -317,6 +318,16 @@ static bool check_secret(const struct server_options *options)
     return false;
 }
 
+static bool check_wake_hours(const char *text)
+{
+    struct wake_hours hours;
+    const char *why = wake_hours_parse(text, &hours);
+    if (why)
+        output_error("--wake-hours: '%s' is not valid: %s. " WAKE_HOURS_ADVICE,
+                     options_redact(text), why);
+    return !why;
+}
+
 static const char summary[] =
     "Runs a whole store on this machine: the master, one volume server for each DIR, the S3\n"
     "endpoint and the console. Put each DIR on a disk of its own. The store keeps one replica\n"
@@ -430,6 +441,9 @@ int server_run(int argc, char **argv)
          "CA certificates to trust with --tls-cert (default: the system's)"},
         {"encrypted-disks", 0, OPTION_FLAG, &o.encrypted_disks, 0, 0, NULL, NULL,
          "declare that you have encrypted this machine's disks"},
+        {"wake-hours", 0, OPTION_TEXT, &o.wake_hours, 0, 0, NULL, "FROM-TO",
+         "let this machine's idle disks sleep, and wake them for the scrub and the audit only in "
+         "these hours of local time, such as 2-6 (default: off)"},
         {"overwrite", 0, OPTION_SWITCH, &o.overwrite, 0, 0, NULL, NULL,
          "let a PUT replace an existing object; --no-overwrite forbids that (default: on)"},
         {"relay", 0, OPTION_SWITCH, &o.relay, 0, 0, NULL, NULL,
@@ -457,17 +471,18 @@ int server_run(int argc, char **argv)
     enum options_result parsed = stray_words_find(argc, argv, &stray)
                                      ? options_parse(&program, argc, argv, &rest)
                                      : OPTIONS_BAD;
-    bool ok =
-        parsed == OPTIONS_OK && add_directories(&o.dirs, argv + rest, (size_t)(argc - rest)) &&
-        stray_words_check(&stray, &o) && parse_number("s3", s3, "off", PORT_MAX, &o.s3_port) &&
-        parse_number("console", console, "off", PORT_MAX, &o.console_port) &&
-        parse_number("replicas", replicas, "auto", PLACEMENT_BEST_MAX, &o.replicas) &&
-        network_check_names(&names) && join_list(&program, "name", &names, &o.name) &&
-        join_list(&program, "trusted-proxy", &proxies, &o.trusted_proxies) &&
-        join_list(&program, "buckets", &buckets, &o.buckets) && variables_take(o.variables) &&
-        webhook_file_choose(&o) && minio_openid_take(&o.minio_openid) && variables_drop_unused() &&
-        peers_parse(&o.peers, &machines, o.port) && check_secret(&o) &&
-        (!o.sole_master || check_sole_master(argc, argv));
+    bool ok = parsed == OPTIONS_OK && check_wake_hours(o.wake_hours) &&
+              add_directories(&o.dirs, argv + rest, (size_t)(argc - rest)) &&
+              stray_words_check(&stray, &o) &&
+              parse_number("s3", s3, "off", PORT_MAX, &o.s3_port) &&
+              parse_number("console", console, "off", PORT_MAX, &o.console_port) &&
+              parse_number("replicas", replicas, "auto", PLACEMENT_BEST_MAX, &o.replicas) &&
+              network_check_names(&names) && join_list(&program, "name", &names, &o.name) &&
+              join_list(&program, "trusted-proxy", &proxies, &o.trusted_proxies) &&
+              join_list(&program, "buckets", &buckets, &o.buckets) && variables_take(o.variables) &&
+              webhook_file_choose(&o) && minio_openid_take(&o.minio_openid) &&
+              variables_drop_unused() && peers_parse(&o.peers, &machines, o.port) &&
+              check_secret(&o) && (!o.sole_master || check_sole_master(argc, argv));
     if (ok && !o.dirs.count && !o.replace.count) {
         output_error("server: give at least one directory, as in 'larder server data'; see "
                      "'larder server --help'");

@@ -56,7 +56,7 @@ struct server_options {
     unsigned s3_port, console_port; /* 0 means that the service is turned off. */
     unsigned replicas;
     bool automatic_replicas; /* --replicas auto was given. */
-    char *erasure, *s3_url;
+    char *erasure, *s3_url, *wake_hours;
     char *root_user, *root_password_file;
     char *variables[VARIABLES];
     char *name, *trusted_proxies, *buckets; /* Lists, separated by commas. */

@@ -106,6 +106,7 @@ void programs_master(const struct machine *machine, struct child *child)
     provisions_add_options(machine, child);
     add_text(child, "webhooks", machine->webhooks);
     sso_options_add(machine, child);
+    add_text(child, "wake-hours", options->wake_hours);
     add_text(child, "log-level", options->log_level);
     add_text(child, "access-log", options->access_log);
     if (options->access_log_dir && *options->access_log_dir)
@@ -175,6 +176,7 @@ void programs_volume(const struct machine *machine, const struct disk *disk, str
         child_add(child, "--weight=%" PRIu64 "M", size);
     if (machine->options->encrypted_disks)
         child_add(child, "--encrypted-disks");
+    add_text(child, "wake-hours", machine->options->wake_hours);
     add_text(child, "log-level", machine->options->log_level);
     add_text(child, "socket-dir", machine->sockets.path);
     add_text(child, "config", machine->options->volume_config);

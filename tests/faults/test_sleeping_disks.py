@@ -1,0 +1,207 @@
+"""With --wake-hours, an idle store leaves its disks alone, and a spin-up does no harm.
+
+IDLE_SECONDS is the time for which the disks must stay untouched. By default, it covers the timers of
+a minute; IDLE_SECONDS=3600 covers the hourly ones too.
+"""
+import concurrent.futures
+import os
+import re
+import shutil
+import tempfile
+import time
+import unittest
+
+import means  # noqa: F401  first: it says where the harness is
+from coding import content
+from failover import FailoverTest, status
+from harness import SLOW, poll
+from supervised import objects
+from timing import real_timeouts
+
+import slow_disk
+
+IDLE_SECONDS = int(os.environ.get("IDLE_SECONDS") or 65)
+SPIN_UP = 15
+QUIET = 17  # Ten seconds until a disk rests, and five until ext4 has committed its journal.
+TROUBLE = re.compile(r"(?m)^.*(?:to=(?:down|slow)|state=missing|event=hung|stalled|sick|error=).*$")
+
+
+def distant_hours():
+    hour = time.localtime().tm_hour
+    return f"--wake-hours={(hour + 6) % 24}-{(hour + 10) % 24}"
+
+
+def accesses(disks):
+    return [disk.counts() for disk in disks]
+
+
+@real_timeouts
+@unittest.skipIf(slow_disk.missing("ext4"), slow_disk.missing("ext4"))
+class SleepingDisks(FailoverTest):
+    def new_disks(self, count):
+        """Call this before the machines are created, so that they stop before the disks go."""
+        folder = tempfile.mkdtemp(prefix="larder-sleep.")
+        self.addCleanup(shutil.rmtree, folder)
+        return [self.enterContext(slow_disk.SlowDisk(folder, f"disk{number}", "ext4", 256))
+                for number in range(count)]
+
+    def new_machines(self, count):
+        machines = self.new_hosts(count)
+        for machine in machines:
+            machine.more = {"master": ["--audit-days=30", "--erasure-pause=1d"],
+                            "volume": ["--scrub-days=30"]}
+        return machines
+
+    def one_machine(self):
+        """The first of its three disks has the index too."""
+        disks = self.new_disks(3)
+        machine, = self.new_machines(1)
+        machine.start("--listen", "0.0.0.0", "--erasure", "2+1", distant_hours(),
+                      *(disk.path + "/larder" for disk in disks))
+        return machine, disks
+
+    def three_machines(self):
+        """The first machine, which has been the only master, lacks the option. The others have a disk for
+        the index, and a slow one."""
+        disks = self.new_disks(2)
+        first, *others = machines = self.new_machines(3)
+        self.found(first, "--replicas", "3", "--erasure", "2+1")
+        for machine, disk in zip(others, disks):
+            self.join(machine, first, disk.path + "/larder", distant_hours())
+        self.await_cluster(*machines)
+        for machine in others:  # Otherwise, reads could avoid the slow disks.
+            first.larder("drain", "--wait", machine.host + ":3001")
+        self.assertEqual(status(first)["cluster"]["writer"], first.host + ":3000")
+        return machines, disks
+
+    def store_objects(self, machine):
+        self.expect(machine.s3().put("/photos"), 200)
+        self.small = self.fill(machine, objects(12))
+        self.coded = self.fill(machine, {f"/photos/coded{number}": content(number) for number in range(6)})
+        for key in self.coded:
+            self.soon(lambda key=key: machine.request("REBALANCE", key), 204)
+        machine.settle()
+
+    def await_rest(self, disks):
+        def is_quiet():
+            before = accesses(disks)
+            time.sleep(QUIET)
+            return accesses(disks) == before
+        poll("the disks rest", 180 * SLOW, is_quiet)
+
+    def check_idle(self, machine, disks, index_disks=()):
+        """The administrator watches the store meanwhile. The index disk gets the time once an hour."""
+        self.await_rest([*disks, *index_disks])
+        before, index_before = accesses(disks), accesses(index_disks)
+        for second in range(0, IDLE_SECONDS, 13):
+            self.assertEqual(machine.larder("status", status=None).splitlines()[0], "ready")
+            self.expect(machine.request("GET", "/admin/metrics"), 200)
+            time.sleep(13)
+            self.assertEqual(accesses(disks), before, f"after {second} seconds")
+            if second < 600:
+                self.assertEqual(accesses(index_disks), index_before, f"after {second} seconds")
+
+    def wake(self, disks, requests):
+        """Lets the disks fall asleep, with no object in the cache, and then sends the requests at once."""
+        for disk in disks:
+            for folder, _, names in os.walk(disk.path + "/larder/volume"):
+                for name in () if "/.larder" in folder else names:
+                    with open(os.path.join(folder, name), "rb", opener=lambda path, flags: os.open(
+                            path, flags | os.O_NOATIME)) as file:
+                        os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
+        self.await_rest(disks)
+        for disk in disks:
+            disk.spin_up(SPIN_UP)
+        began = time.monotonic()
+        with concurrent.futures.ThreadPoolExecutor(len(requests)) as pool:
+            responses = list(pool.map(lambda request: request(), requests))
+        self.assertGreater(time.monotonic() - began, SPIN_UP - 1, "no request has met a sleeping disk")
+        return [self.expect(response, 200, 201, 204) for response in responses]
+
+    def check_spin_ups(self, machines, disks):
+        first = machines[0]
+        offsets = [len(machine.output()) for machine in machines]
+        terms = [status(machine).get("cluster", {}).get("term") for machine in machines]
+        repairs = [self.repairs(machine) for machine in machines]
+
+        stored = {**self.small, **self.coded}
+        reads = [(key, read) for key in stored for machine in machines for read in (
+            lambda key=key, machine=machine: machine.request("GET", key),
+            lambda key=key, machine=machine: machine.s3().get(key))]
+        for (key, _), response in zip(reads, self.wake(disks, [read for _, read in reads])):
+            self.assertEqual(response.body, stored[key], key)
+
+        large, written, changes = content("large", 12 << 20), {}, []
+        for number, machine in enumerate(machines):
+            for name, body in (("small", b"small"), ("large", large)):
+                native, s3 = f"/photos/native-{name}{number}", f"/photos/s3-{name}{number}"
+                written |= {native: body, s3: body}
+                changes += [lambda m=machine, key=native, body=body: m.request("PUT", key, body),
+                            lambda m=machine, key=s3, body=body: m.s3().put(key, body)]
+            for source in (f"/photos/{number + 6}", f"/photos/coded{number + 3}"):
+                written[source + "-copy"] = stored[source]
+                changes.append(lambda m=machine, key=source: m.s3().copy(key, key + "-copy"))
+            changes += [lambda m=machine, key=f"/photos/{number}": m.request("DELETE", key),
+                        lambda m=machine, key=f"/photos/{number + 3}": m.s3().delete(key),
+                        lambda m=machine, key=f"/photos/coded{number}": m.s3().delete(key)]
+        self.wake(disks, changes)
+        first.settle()
+        self.assert_readable(first, written)
+        self.assertEqual(status(first)["verdict"], "ready")
+        self.assertEqual([self.repairs(machine) for machine in machines], repairs)
+        self.assertEqual([status(machine).get("cluster", {}).get("term") for machine in machines], terms)
+        for machine, offset in zip(machines, offsets):
+            self.assertEqual(TROUBLE.findall(machine.output()[offset:]), [])
+
+    def repairs(self, machine):
+        metrics = machine.request("GET", "/admin/metrics").body
+        return re.search(rb"(?m)^larder_repairs_total (\d+)", metrics)[1]
+
+    def await_report(self, machine):
+        """Waits until the status names the third disk."""
+        machine.until("the disk is reported", lambda: machine.host + ":3003" in status(machine)["verdict"])
+
+    def test_idle_machine(self):
+        machine, disks = self.one_machine()
+        self.store_objects(machine)
+        self.check_idle(machine, disks[1:], disks[:1])
+
+    def test_idle_cluster(self):
+        machines, disks = self.three_machines()
+        self.store_objects(machines[0])
+        self.check_idle(machines[0], disks)
+
+    def test_spin_ups_on_one_machine(self):
+        """A change first wakes the index disk, and then the others."""
+        machine, disks = self.one_machine()
+        self.store_objects(machine)
+        self.check_spin_ups([machine], disks)
+
+    def test_spin_ups_in_a_cluster(self):
+        machines, disks = self.three_machines()
+        self.store_objects(machines[0])
+        self.check_spin_ups(machines, disks)
+
+    def test_a_new_leader_waits_for_the_disks(self):
+        (first, second, third), disks = self.three_machines()
+        self.await_rest(disks)
+        for disk in disks:
+            disk.spin_up(SPIN_UP)
+        first.stop()
+        second.until("there is a new leader", lambda: status(second).get("cluster", {}).get("writer") in (
+            second.host + ":3000", third.host + ":3000"))
+        self.expect(second.request("PUT", "/object", b"content"), 201)
+
+    def test_a_resting_disk_that_loses_its_identity_is_missing(self):
+        machine, disks = self.one_machine()
+        self.await_rest(disks[2:])
+        os.unlink(disks[2].path + "/larder/volume/.larder/id")
+        self.await_report(machine)
+
+    def test_a_hung_disk_is_found_once_it_is_used(self):
+        machine, disks = self.one_machine()
+        self.await_rest(disks[2:])
+        disks[2].spin_up(50)
+        self.expect(machine.request("PUT", "/object", b"content"), 201)
+        self.await_report(machine)
+        machine.settle(120)
