@@ -65,6 +65,7 @@
 /* These need no feature, because an older server may ignore them. */
 #define HEADER_COPY_TIMEOUT "Larder-Copy-Timeout" /* Milliseconds to wait for an idle source. */
 #define HEADER_HOLD         "Larder-Hold"         /* See volume/requests/hold.h. */
+#define HEADER_SPIN_UP      "Larder-Spin-Up"      /* Some volume of the store has --wake-hours. */
 #define HEADER_TIME         "Larder-Time"         /* The object's time in Unix milliseconds. */
 
 /* --- In a volume server's responses --- */

@@ -141,7 +141,8 @@ static void edit_try(void *arg)
         return;
     }
     bool settling = volumes_settling(master->volumes, master->config->replicas);
-    if (!settling || !retry_later(edit, VOLUMES_WAIT_MS))
+    if (!settling ||
+        !retry_later(edit, VOLUMES_WAIT_MS + volumes_spin_up_ms(master->volumes, NULL)))
         edit_lock(edit);
 }
 
@@ -265,7 +266,7 @@ static bool take_lock(struct edit *edit)
         return false;
     }
     bool waits = !edit->op.exclusive || !keylock_held_by_client(master->locks, &edit->key);
-    if (!waits || !retry_later(edit, LOCK_WAIT_MS))
+    if (!waits || !retry_later(edit, LOCK_WAIT_MS + volumes_spin_up_ms(master->volumes, NULL)))
         edit_end(edit, waits && !edit->timer ? ST_NO_MEMORY : ST_CONFLICT, NULL);
     else if (keylock_is_deleted(master->locks, &edit->key))
         await_last_commit(edit);

@@ -305,6 +305,8 @@ void admin_health_start(struct service *service, struct http_request *req)
     buf_add(&base, path, len - strlen(ROUTE_HEALTH));
     if (sender)
         access_list_note_check(service->masters, http_request_peer(req), sender);
+    if (http_request_header(req, HEADER_SPIN_UP))
+        service->spin_up_noted_ms = loop_coarse_ms();
     if (!access_list_live_master(service->masters, master))
         master[0] = '\0';
     store_name_get(service->name, name);

@@ -195,9 +195,11 @@ struct http_call *probe_start(struct worker *worker, const char *address, const 
     char identity[VOLUMES_HEADER];
     char master[VOLUME_NAME_MAX + 32];
     const struct config *config = worker->master->config;
-    const char *headers[3] = {NULL};
+    const char *headers[4] = {NULL};
     size_t count = 0;
 
+    if (volumes_spin_up_ms(worker->master->volumes, NULL))
+        headers[count++] = HEADER_SPIN_UP ": 1";
     if (shards_self(worker->master->shards))
         headers[count++] = master;
     if (config->advertise)
