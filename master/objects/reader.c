@@ -104,9 +104,10 @@ struct reader {
      * volume did not send Larder-Verified. */
     bool declined;
     bool resumable; /* All bytes received so far are known to be intact. */
-    /* If reader_free() is called from within the sink, or while another shard is being asked, it
-     * only sets `freed`. The reader is then freed afterwards. */
-    bool in_sink, asks_shard, freed;
+    /* If reader_free() is called from within the sink, or while look_up_again() waits, it only sets
+     * `freed`. The reader is then freed afterwards. */
+    bool in_sink, looks_up, freed;
+    struct read_index_wait catch_up;
     /* The arguments of reader_collect(). Its `arg` is in `spec`. */
     struct buf *into;
     void (*collected)(void *arg, enum status st);
@@ -172,7 +173,7 @@ void reader_free(struct http_source *source)
     if (!reader)
         return;
     reader->freed = true;
-    if (reader->in_sink || reader->asks_shard)
+    if (reader->in_sink || reader->looks_up)
         return;
     if (reader->call)
         http_call_cancel(reader->call);
@@ -321,10 +322,10 @@ static enum status give_up(const struct reader *reader)
     return ST_UNAVAILABLE;
 }
 
-static void shard_responded(void *arg, enum status st)
+static void looked_up(void *arg, enum status st)
 {
     struct reader *reader = arg;
-    reader->asks_shard = false;
+    reader->looks_up = false;
     if (st)
         stored_free(reader->fresh);
     if (reader->freed)
@@ -333,24 +334,50 @@ static void shard_responded(void *arg, enum status st)
         loop_timer_set(reader->timer, 0);
 }
 
-/* Looks the object up again, because it may have been moved or converted during a long read. A
- * failure leaves the record empty. Returns false if the result has to come from another shard;
- * advance() then runs again. */
+/* If the index cannot catch up, the record that it has decides. */
+static void caught_up(void *arg, enum status st UNUSED)
+{
+    struct reader *reader = arg;
+    if (reader->freed)
+        looked_up(reader, ST_OK);
+    else
+        stored_find_eager(reader->spec.worker, reader->fresh, looked_up, reader);
+}
+
+/* Returns true if the leader may have removed files whose removal this index does not show yet. */
+static bool may_lag(const struct master *master)
+{
+    struct cluster *cluster = master->cluster;
+    return cluster && !cluster_may_write(cluster) && !master->config->stale_reads &&
+           !cluster_why_no_index(cluster) && !cluster_is_attaching(cluster);
+}
+
+/* Looks the object up again, because it may have been moved, converted or replaced during the read.
+ * A failure leaves the record empty. Returns false if the result has to come from another shard, or
+ * if a follower has to catch up first; advance() then runs again. */
 static bool look_up_again(struct reader *reader)
 {
     const struct stored *old = reader->spec.object;
+    struct worker *worker = reader->spec.worker;
     struct stored *now = reader->fresh = malloc(sizeof *now);
     if (!now)
         return true;
     *now =
         (struct stored){.key = old->key, .version = stored_version(old), .unlinked = old->unlinked};
-    enum status st = stored_read(reader->spec.worker->master, now);
+    if (may_lag(worker->master)) {
+        reader->looks_up = true;
+        reader->catch_up =
+            (struct read_index_wait){.loop = worker->loop, .done = caught_up, .arg = reader};
+        read_index_pass(worker->master->cluster, &reader->catch_up, 0);
+        return false;
+    }
+    enum status st = stored_read(worker->master, now);
     if (st)
         stored_free(now);
     if (st != ST_WRONG_SHARD)
         return true;
-    reader->asks_shard = true;
-    stored_find_eager(reader->spec.worker, now, shard_responded, reader);
+    reader->looks_up = true;
+    stored_find_eager(worker, now, looked_up, reader);
     return false;
 }
 
@@ -552,7 +579,7 @@ static void advance(void *arg)
 {
     struct reader *reader = arg;
     loop_timer_clear(reader->timer);
-    if (reader->asks_shard || !flush_pending(reader))
+    if (reader->looks_up || !flush_pending(reader))
         return;
     if (reader->call && may_change_replica(reader) &&
         volumes_unresponsive(reader->spec.worker->master->volumes, reader->file.location)) {
