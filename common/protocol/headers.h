@@ -46,6 +46,7 @@
 #define HEADER_SAW       "Larder-Saw"
 #define HEADER_TERM      "Larder-Term"
 #define HEADER_TOMBSTONE "Larder-Tombstone"
+#define HEADER_INTENT    "Larder-Intent"
 #define HEADER_TURN      "Larder-Turn"
 
 /* A master sends these only to a server that has announced their feature (features.h). */

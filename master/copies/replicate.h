@@ -55,6 +55,7 @@ struct replicate_spec {
      * byte is then held back until replicate_end(), so that no volume can complete a rejected
      * object. */
     bool checked_late;
+    bool has_intent;   /* An intent in the index covers every candidate's file. */
     bool drop_stalled; /* A stalled volume is dropped even if it is needed to reach `minimum`. */
     /* If this is not NULL, each candidate builds the object by joining parts that it already has,
      * and this string lists them (larder-protocol(7), 'Parts'). The caller then supplies no bytes,

@@ -1,15 +1,22 @@
 """A lone PUT commits the journal of its disk once, but only if that journal keeps the data ahead of the
 file's name."""
+import glob
 import os
 import re
 import unittest
 
 import means  # first: it says where the harness is
+from harness import fetch
 from means import run
 
 from inject import Injection
 from power import disks_for
 from store import FaultTest
+
+
+def calls_around_rename(trace):
+    thread = re.search(r'(?m)^(\d+) +renameat2?\(\d+, "\.larder/tmp/', trace.text)[1]
+    return re.findall(rf"(?m)^{thread} +(fsync|rename)", trace.text)
 
 
 class FlushTest(FaultTest):
@@ -51,8 +58,7 @@ class FlushTest(FaultTest):
         store, client = self.store_on(disks, **options)
         with Injection(store.volumes[0].process, "fsync,renameat,renameat2", "delay_enter=1") as trace:
             self.assertEqual(client.put("/second", 4096), 201)
-        thread = re.search(r'(?m)^(\d+) +renameat2?\(\d+, "\.larder/tmp/', trace.text)[1]
-        return re.findall(rf"(?m)^{thread} +(fsync|rename)", trace.text)
+        return calls_around_rename(trace)
 
     def assert_syncs_first(self, disks, **options):
         self.assertEqual(self.calls_of_a_put(disks, **options)[0], "fsync")
@@ -60,6 +66,22 @@ class FlushTest(FaultTest):
     def test_ext4_renames_first(self):
         self.assertEqual(self.calls_of_a_put(disks_for(self, "ext4", slow=True)),
                          ["rename", "fsync", "fsync"])
+
+    def test_a_repair_syncs_first(self):
+        """The record may name the file already, so nothing would remove a torn one."""
+        means.need_strace()
+        disks = disks_for(self, "ext4", slow=True)
+        store = self.new_store(volumes=2, replicas=2,
+                               place=lambda name: f"{disks.folder}/index" if name == "index" else
+                               disks.place(name))
+        client = store.new_client()
+        self.addCleanup(client.close)
+        self.assertEqual(client.put("/first", 4096), 201)
+        replica, = glob.glob(disks.place("volume1") + "/**/L2ZpcnN0*", recursive=True)
+        os.unlink(replica)
+        with Injection(store.volumes[0].process, "fsync,renameat,renameat2", "delay_enter=1") as trace:
+            self.assertEqual(fetch("REBALANCE", store.url + "/first").status, 204)
+        self.assertEqual(calls_around_rename(trace)[0], "fsync")
 
     def test_other_kinds_of_ext4(self):
         for options in (dict(mkfs_options=["-O", "^has_journal"]), dict(mkfs_options=["-O", "fast_commit"]),

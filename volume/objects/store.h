@@ -38,8 +38,8 @@ struct store_op {
     const struct fence *fence; /* The fence to check before a change, or NULL to skip that check. */
     uint64_t term;             /* The master's term; see volume/fence.h. */
     struct epoch epoch;        /* The master's epoch; see volume/disk/owner.h. */
-    bool converts;             /* The write is part of a conversion; see volume/requests/pull.c.
-                                */
+    bool has_intent;           /* The master removes the file unless it is acknowledged. */
+    bool converts;             /* The write is part of a conversion (volume/requests/pull.c). */
 };
 
 /* Returns the kind of write that gives the file as much of the reserve as it may use. This computes

@@ -451,14 +451,13 @@ static void sync_files(struct writing_item *list, unsigned count)
     }
 }
 
-/* Returns true if the file may be synced after its rename. It must come from a master, whose intent
- * removes it unless it is acknowledged, and it must not replace a file. Even a disk that breaks the
+/* Returns true if the file may be synced after its rename. An intent must cover it, which
+ * is not always so for a repair, and it must not replace a file. Even a disk that breaks the
  * journal's order then cannot tear an acknowledged file. */
 static bool may_sync_after_rename(const struct writing *w)
 {
     struct stat info;
-    return w->op->epoch.id[0] && !w->op->converts &&
-           disk_queue_may_write_out(subvolume_queue(w->sub), w->disk, w->fd) &&
+    return w->op->has_intent && disk_queue_may_write_out(subvolume_queue(w->sub), w->disk, w->fd) &&
            w->disk->stat_at(w->root, w->op->file, &info) && errno == ENOENT;
 }
 

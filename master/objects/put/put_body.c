@@ -75,6 +75,7 @@ enum status put_start_replicas(struct put *put)
         .digest = !put->op.skip_md5,
         .expected_md5 = put->op.md5[0] && !put->copy ? put->op.md5 : NULL,
         .checked_late = put->state == PUT_COPYING_STAGED || (put->op.source && !may_complete_early),
+        .has_intent = true,
         .parts = put->op.parts,
         .adopts = put->op.adopts,
         .late_md5 = may_defer_md5(put),

@@ -72,19 +72,19 @@ static struct store_op from_master(const char *file)
 
 static const struct {
     const char *calls;
-    bool unordered, no_epoch, converts, replaces;
+    bool unordered, no_intent, replaces;
     char failing;
 } writes[] = {
-    {"WRFD", .failing = 0},    {"FRD", .unordered = true}, {"FRD", .no_epoch = true},
-    {"FRD", .converts = true}, {"FRD", .replaces = true},  {"W", .failing = 'W'},
-    {"WR", .failing = 'R'},    {"WRF", .failing = 'F'},    {"WRFD", .failing = 'D'},
+    {"WRFD", .failing = 0},    {"FRD", .unordered = true}, {"FRD", .no_intent = true},
+    {"FRD", .replaces = true}, {"W", .failing = 'W'},      {"WR", .failing = 'R'},
+    {"WRF", .failing = 'F'},   {"WRFD", .failing = 'D'},
 };
 
 START_TEST(order_of_calls)
 {
     const char *file = writes[_i].replaces ? "aa/bb/old" : "aa/bb/new";
-    struct store_op op = writes[_i].no_epoch ? at(file) : from_master(file);
-    op.converts = writes[_i].converts;
+    struct store_op op = from_master(file);
+    op.has_intent = !writes[_i].no_intent;
     is_ordered = !writes[_i].unordered;
     failing = writes[_i].failing;
     ck_assert_int_eq(put_at(&op, "data", NULL), failing ? ST_IO : ST_OK);
