@@ -37,7 +37,7 @@ unsigned read_slot_of_change(const char *name, size_t len);
 /* --- What the leader remembers --- */
 
 /* The sequence numbers up to which each slot may have changed. A number that is too high, as after
- * a failed append, only makes reads wait for more. Each member has one thread that writes it. */
+ * a failed append, only makes reads wait for more. Each field has one thread that writes it. */
 struct read_slots {
     _Atomic uint64_t term_head; /* The head of the log when the term began. */
     _Atomic uint64_t changed[READ_SLOTS];

@@ -28,8 +28,8 @@ struct etcd_return {
 
 /* Returns true if the member should be tested now. That is the case after a pause of ten seconds
  * since it was last used, tested or sick. Each test doubles the pause, up to about ten minutes, so
- * a member that passes its probes but fails commits is rarely tried. The pause is short again once
- * the member is in use that long after its test. */
+ * a member that passes its probes but fails commits is rarely tried. The pause returns to ten
+ * seconds if the member is in use ten minutes after its last test. */
 bool etcd_return_is_due(struct etcd_return *state, enum own_member member,
                         uint64_t now_ms) MUST_CHECK;
 

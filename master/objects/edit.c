@@ -542,8 +542,8 @@ static void removal_committed(void *arg, enum status st UNUSED)
     free(removal);
 }
 
-/* The number of removals is limited by that of concurrent edits. An edit queues one only after its
- * first commit has completed, and with it every removal that was queued before that commit. */
+/* Queues a struct removal. There are at most as many removals as concurrent edits, because an edit
+ * queues one only after its first commit, which also completes all removals before it. */
 bool edit_remove_later(struct edit *edit)
 {
     struct master *master = edit->worker->master;

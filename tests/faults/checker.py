@@ -8,9 +8,6 @@ makes it fast:
     done. That loses no explanation: unobserved, it may as well never have happened, and observed, it
     may as well have happened just before it was.
 """
-import bisect
-import itertools
-
 from history import ABSENT, DELETE, EXISTS, FOUND, GET, LIST, MISSING, OK, OPEN, PUT, UNKNOWN
 
 ANY, PRESENT = object(), object()  # what an operation needs, besides ABSENT or one value
@@ -149,34 +146,6 @@ def check_key(operations, overwrite=True, initial=ABSENT):
     about = [o for o in before if o.value == at.value and at.value][:10]
     return "no order explains %r; before it came:\n  %s\nand of the same value:\n  %s" % (
         at, "\n  ".join(map(repr, before[-40:])), "\n  ".join(map(repr, about)))
-
-
-def _replaced_at(operations):
-    """Maps each acknowledged value of one key to the time by which a later change was acknowledged."""
-    changes = sorted((o for o in operations if o.op in (PUT, DELETE) and o.result == OK),
-                     key=lambda o: o.start)
-    starts = [o.start for o in changes]
-    ends = list(itertools.accumulate((o.end for o in reversed(changes)), min, initial=OPEN))[::-1]
-    return {o.value: ends[bisect.bisect_right(starts, o.end)] for o in changes if o.op == PUT}
-
-
-def check_across_keys(operations):
-    """Returns a complaint for each read that misses a write although its client has seen a later write, of
-    any key. Each client must make one request at a time, and all values must differ."""
-    by_key, replaced = {}, {}
-    for o in operations:
-        by_key.setdefault(o.key, []).append(o)
-    for of_key in by_key.values():
-        replaced.update(_replaced_at(of_key))
-    puts = {o.value: o for o in operations if o.op == PUT}
-    newest, complaints = {}, []
-    for read in sorted((o for o in operations if o.op == GET and o.value in puts), key=lambda o: o.start):
-        seen = newest.get(read.client)
-        if seen and replaced.get(read.value, OPEN) < seen.start:
-            complaints.append("%r is outdated, although its client had seen %r" % (read, seen))
-        if not seen or seen.start < puts[read.value].start:
-            newest[read.client] = puts[read.value]
-    return complaints
 
 
 def check(history, overwrite=True):

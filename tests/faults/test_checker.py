@@ -9,7 +9,7 @@ import means  # noqa: F401  first: it says where the harness is
 from layout import file_path
 
 import copies
-from checker import check, check_across_keys, check_key
+from checker import check, check_key
 from history import (ABSENT, DELETE, EXISTS, FOUND, GET, LIST, MISSING, OK, OPEN, PUT, UNKNOWN,
                      History, Operation)
 from values import judge, make_value
@@ -40,16 +40,6 @@ class CheckerTest(unittest.TestCase):
 
     def test_old_value(self):
         self.bad((0, 1, PUT, "a", OK), (2, 3, PUT, "b", OK), (4, 5, GET, "a", FOUND))
-
-    def test_across_keys(self):
-        for second_ends, reader, value, complaints in ((3, "r", "a1", 1), (3, "r", "a2", 0),
-                                                       (3, "other", "a1", 0), (4.5, "r", "a1", 0)):
-            operations = [Operation("w", "/a", PUT, "a1", 0, 1, OK),
-                          Operation("w", "/a", PUT, "a2", 2, second_ends, OK),
-                          Operation("x", "/b", PUT, "b1", 4, 9, OK),
-                          Operation("r", "/b", GET, "b1", 5, 6, FOUND),
-                          Operation(reader, "/a", GET, value, 7, 8, FOUND)]
-            self.assertEqual(len(check_across_keys(operations)), complaints, operations)
 
     def test_never_written(self):
         self.bad((0, 1, PUT, "a", OK), (2, 3, GET, "x", FOUND))

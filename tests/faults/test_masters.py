@@ -92,7 +92,9 @@ class WriterTest(SeveralTest):
 
 
 class ReadsTest(SeveralTest):
-    """Clients mostly read, at every master, so that followers keep serving from indexes that lag."""
+    """Clients mostly read, at every master, so that followers keep serving from indexes that lag.
+
+    A history is linearizable across keys exactly if that of each key is, so the usual check suffices."""
 
     def reading(self, store):
         return store.workload(self.seed, keys=12, puts=0.2, deletes=0.02, sizes=(300,), weights=(1,),
@@ -106,11 +108,6 @@ class ReadsTest(SeveralTest):
         store.writer(60)
         store.start_again()
         store.wait_master_ready()
-
-    def end(self, store, fault, tried, notes=""):
-        operations = [o for of_key in store.history.by_key.values() for o in of_key]
-        store.history.failures += checker.check_across_keys(operations)
-        super().end(store, fault, tried, notes)
 
     def test_followers(self):
         store = self.new_several()
