@@ -56,6 +56,13 @@ class WriteCacheTest(FaultTest):
         store.wait_master_ready()
         store.volumes_up()
 
+    def repeat_deletions(self, store, listed):
+        """An interrupted DELETE may have changed only the index, so a rebuild could undo it. A client
+        repeats such a DELETE, and after that response the key must stay deleted."""
+        with contextlib.closing(store.new_client("repeats")) as client:
+            for key in set(store.history.keys()) - set(listed):
+                self.assertEqual(client.delete(key), 404)
+
     def cut_power(self, kind):
         cuts = int(os.environ.get("FAULTS_ROUNDS") or means.rounds(REBUILD_EVERY + 1, 60))
         means.need_strace()
@@ -79,7 +86,7 @@ class WriteCacheTest(FaultTest):
             lossy_cuts += data.lost_blocks() + index.lost_blocks() > lost_before
             self.check_files(store, checked)
             self.restart(store, rebuilds=number % REBUILD_EVERY == 0)
-            store.read_back()  # The next writes would hide a loss.
+            self.repeat_deletions(store, store.read_back())  # The next writes would hide a loss.
         self.assertGreater(data.lost_blocks(), 0)  # The first cut keeps nothing.
         data.flush_ms = index.flush_ms = 0
         self.end(store, f"power cuts with a write cache, {kind}", cuts,
