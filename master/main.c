@@ -200,8 +200,9 @@ static char **repeat_volumes_option(int *argc, char **argv)
  * master. Between signals, this function reloads those files if they change. */
 static int wait_for_exit(struct server *server, const sigset_t *signals, pid_t child)
 {
-    const struct timespec interval = {.tv_nsec = FILE_WATCH_POLL_MS * 1000000L};
     for (;;) {
+        long poll_ms = idle_delay_ms(FILE_WATCH_POLL_MS);
+        const struct timespec interval = {.tv_nsec = poll_ms * 1000000};
         siginfo_t info;
         int number = sigtimedwait(signals, &info, &interval);
         if (number < 0) {

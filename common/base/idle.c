@@ -25,7 +25,9 @@ bool idle_now(void)
 
 unsigned idle_delay_ms(unsigned period_ms)
 {
-    return idle_now() ? beat_delay_ms(period_ms) : period_ms;
+    if (!idle_now())
+        return period_ms;
+    return beat_delay_ms(period_ms < IDLE_TICK_MS ? IDLE_TICK_MS : period_ms);
 }
 
 bool idle_may_skip(uint64_t *checked_ms)

@@ -3,8 +3,9 @@
  * in two ways: they move to the beats (beat.h), where they share one wakeup, and they skip most of
  * their expensive checks.
  *
- * No timer gets a longer period, so none has to be woken. After the first work, each job makes its
- * full check at its next regular tick. Code that counts ticks also stays correct.
+ * After the first work, each job makes its full check at its next tick. A job with a period
+ * below IDLE_TICK_MS ticks less often while idle, so it must not need a count of ticks to be exact.
+ * A thread that pauses much longer while idle must be woken by new work (master/admin/activity.h).
  *
  * Any thread may call these functions.
  */
@@ -16,7 +17,8 @@
 
 enum {
     IDLE_AFTER_MS = 20000,
-    IDLE_CHECK_MS = 5000 /* An idle process still makes each check this often. */
+    IDLE_TICK_MS = 500,   /* The shortest period that idle_delay_ms() gives an idle process. */
+    IDLE_CHECK_MS = 15000 /* An idle process still makes each check this often. */
 };
 
 /* Ends or postpones idleness. A process that has never called this is not idle. */

@@ -5,6 +5,7 @@
 
 #include "common/base/beat.h"
 #include "common/base/idle.h"
+#include "common/format/network/address.h"
 #include "common/format/objects/key.h"
 #include "common/http/server/http_request.h"
 #include "common/protocol/headers.h"
@@ -23,6 +24,7 @@ struct activity {
     /* What the last tick saw. */
     uint64_t sequence, reach;
     int64_t revision;
+    bool was_idle;
 };
 
 static bool has_path(const struct http_head *head, const char *path)
@@ -46,12 +48,28 @@ void activity_note_request(const struct http_head *head)
         idle_note_work();
 }
 
+/* Returns the name of a volume on the machine of another master that leads, or NULL. */
+static const char *find_sentinel(const struct master *master)
+{
+    char leader[CLUSTER_ADDRESS_MAX];
+    struct volume_facts facts;
+    if (!master->cluster || !cluster_leader(master->cluster, leader))
+        return NULL;
+    for (size_t i = 0; i < volumes_count(master->volumes); i++) {
+        const char *name = volumes_name(master->volumes, i);
+        if (volumes_facts(master->volumes, name, &facts) && !facts.removed &&
+            address_same_host(facts.address, leader))
+            return name;
+    }
+    return NULL;
+}
+
 /* etcd's revision changes with the log, the leader and the list of masters, and is 0 while etcd is
  * unreachable. */
 static void tick(void *arg)
 {
     struct activity *seen = arg;
-    const struct master *master = seen->timed.worker->master;
+    struct master *master = seen->timed.worker->master;
     struct cluster *cluster = master->cluster;
     uint64_t sequence = index_sequence(master->index), reach = volumes_reach_stamp(master->volumes);
     int64_t revision = cluster ? cluster->revision : 0;
@@ -62,7 +80,14 @@ static void tick(void *arg)
     seen->sequence = sequence;
     seen->reach = reach;
     seen->revision = revision;
-    loop_timer_set(seen->timed.timer, beat_delay_ms(TICK_MS));
+    bool is_idle = idle_now();
+    if (seen->was_idle && !is_idle)
+        etcd_health_wake(cluster);
+    seen->was_idle = is_idle;
+    master->sentinel = is_idle ? find_sentinel(master) : NULL;
+    /* A follower keeps the short tick, so that it notices a lost leader at once. */
+    unsigned period_ms = is_idle && master_may_write(master) ? IDLE_TICK_MS : TICK_MS;
+    loop_timer_set(seen->timed.timer, beat_delay_ms(period_ms));
 }
 
 struct activity *activity_new(struct worker *worker)

@@ -14,6 +14,7 @@
 #include <string.h>
 
 #include "common/base/beat.h"
+#include "common/base/idle.h"
 #include "common/base/json.h"
 #include "common/base/log.h"
 #include "common/base/loop.h"
@@ -143,11 +144,16 @@ static bool probe_once(struct etcd_probe *probe)
     return healthy;
 }
 
+/* When the master's idleness ends, activity.c wakes the probes. */
+static unsigned healthy_pause_ms(void)
+{
+    return beat_delay_ms(idle_now() ? IDLE_CHECK_MS : HEALTHY_MS);
+}
+
 static void *probe_run(void *arg)
 {
     struct etcd_probe *probe = arg;
-    while (
-        !thread_pause(&probe->thread, probe_once(probe) ? beat_delay_ms(HEALTHY_MS) : UNHEALTHY_MS))
+    while (!thread_pause(&probe->thread, probe_once(probe) ? healthy_pause_ms() : UNHEALTHY_MS))
         continue;
     return NULL;
 }

@@ -89,6 +89,7 @@ struct cluster {
     _Atomic size_t rank; /* the number of masters whose position keys come before this one's */
     _Atomic size_t member_count; /* the number of masters in `members` */
     _Atomic enum follower_state state;
+    _Atomic bool read_index_sleeps; /* a read that begins to wait must wake the thread READ_INDEX */
     _Atomic bool space_alarm;       /* true if the last healthy member of etcd reported its quota */
     _Atomic bool parked;            /* see election_is_parked() */
     _Atomic bool read_lease_wanted; /* true once a request has asked for the next poll */

@@ -21,6 +21,7 @@
 
 #include "common/base/attr.h"
 #include "common/base/beat.h"
+#include "common/base/idle.h"
 #include "common/base/log.h"
 #include "common/base/loop.h"
 #include "common/base/text.h"
@@ -131,8 +132,10 @@ static void record(struct peer *peer, enum status st, const char *why)
 {
     bool was_unreachable = peer->is_unreachable;
     peer->failures = st ? peer->failures + 1 : 0;
-    if (peer->failures == 1)
+    if (peer->failures == 1) {
         peer->failing_ms = peer->sent_ms;
+        idle_note_work(); /* Another link may have failed too. */
+    }
     peer->is_unreachable =
         peer->failures >= FAILURES &&
         loop_now_ms() - peer->failing_ms >= sickness_onset_ms(peer->check->cluster->config);
@@ -379,6 +382,13 @@ static void forget_stopped(struct peer_check *check, uint64_t now)
     }
 }
 
+/* The leader is always checked at the full rate, because it must step down if it is cut off. */
+static bool is_due(const struct peer *peer, enum cluster_role role, uint64_t now)
+{
+    unsigned period_ms = idle_now() && role == CLUSTER_ROLE_FOLLOWER ? IDLE_CHECK_MS : PERIOD_MS;
+    return peer->failures || !peer->sent_ms || now - peer->sent_ms >= period_ms - TICK_MS / 2;
+}
+
 static void tick(void *arg)
 {
     struct peer_check *check = arg;
@@ -390,8 +400,7 @@ static void tick(void *arg)
         if (!peer)
             continue;
         peer->listed_ms = now;
-        if (!peer->call && !peer->knock &&
-            (peer->failures || now - peer->sent_ms >= PERIOD_MS - TICK_MS / 2))
+        if (!peer->call && !peer->knock && is_due(peer, master.role, now))
             send_check(peer);
     }
     forget_stopped(check, now);

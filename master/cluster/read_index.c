@@ -25,6 +25,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "common/base/idle.h"
 #include "common/base/loop.h"
 #include "common/http/client/http_fetch.h"
 #include "common/protocol/headers.h"
@@ -105,6 +106,12 @@ void read_index_applied(void *arg, uint64_t sequence)
     (void)pthread_mutex_unlock(&cluster->lock);
 }
 
+/* The lock must be held. */
+static bool has_waiting_reads(const struct cluster *cluster)
+{
+    return cluster->awaiting_head || cluster->awaiting_index;
+}
+
 /* Makes the reads in `list` wait until the index has reached `head`. They are added before the
  * index's sequence number is read, so an entry that is applied concurrently is noticed either here
  * or in read_index_applied(). */
@@ -122,7 +129,10 @@ static void await_index(struct cluster *cluster, struct read_index_wait *list, u
         cluster->awaiting_index = wait;
     }
     finish_ready(cluster, index_sequence(cluster->master->index));
+    bool wakes = cluster->read_index_sleeps && has_waiting_reads(cluster);
     (void)pthread_mutex_unlock(&cluster->lock);
+    if (wakes)
+        thread_wake(&cluster->threads[READ_INDEX]);
 }
 
 /* Returns the sequence number that a read must see. This master must have a read lease. `proposed`
@@ -336,13 +346,24 @@ static void retry(struct cluster *cluster, struct read_index_wait *list)
     (void)pthread_mutex_unlock(&cluster->lock);
 }
 
+/* A busy master polls even if no read is waiting, so that its reads need not wake the thread. */
+static unsigned plan_pause(struct cluster *cluster)
+{
+    (void)pthread_mutex_lock(&cluster->lock);
+    bool sleeps = idle_now() && !has_waiting_reads(cluster);
+    cluster->read_index_sleeps = sleeps;
+    (void)pthread_mutex_unlock(&cluster->lock);
+    return sleeps ? IDLE_MS : POLL_MS;
+}
+
 /* The thread fetches one head at a time. A read that arrives during a fetch waits for the next one,
  * because the current result may be older than the read. */
 void *read_index_run(void *arg)
 {
     struct cluster *cluster = arg;
     uint64_t probed_ms = 0;
-    while (!thread_pause(&cluster->threads[READ_INDEX], POLL_MS)) {
+    while (!thread_pause(&cluster->threads[READ_INDEX], plan_pause(cluster))) {
+        cluster->read_index_sleeps = false;
         struct read_index_wait *list = take_all(cluster, &cluster->awaiting_head);
         uint64_t head = 0;
         enum status st = ST_OK;

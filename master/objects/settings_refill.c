@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "common/base/beat.h"
+#include "common/base/idle.h"
 #include "common/base/log.h"
 #include "common/format/index_keys.h"
 #include "master/buckets/deletion_mark.h"
@@ -97,7 +98,9 @@ static void tick(void *arg)
     if (!next) {
         refill->bucket[0] = '\0';
         loop_timer_set(refill->timed.timer,
-                       master->buckets->list->outdated ? TICK_MS : beat_delay_ms(IDLE_MS));
+                       master->buckets->list->outdated
+                           ? TICK_MS
+                           : beat_delay_ms(idle_now() ? IDLE_TICK_MS : IDLE_MS));
         return;
     }
     struct key *key = &refill->object.key;

@@ -10,6 +10,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/idle.h"
 #include "common/base/log.h"
 #include "common/base/pool.h"
 #include "common/format/index_keys.h"
@@ -110,7 +111,7 @@ static void tick(void *arg)
 {
     struct clock_job *job = arg;
     struct master *master = job->timed.worker->master;
-    loop_timer_set(job->timed.timer, CLOCK_TICK_MS);
+    loop_timer_set(job->timed.timer, idle_delay_ms(CLOCK_TICK_MS));
     clock_tick(master);
     enum clock_state state = clock_state(master);
     uint64_t sequence = index_sequence(master->index);

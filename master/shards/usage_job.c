@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "common/base/beat.h"
+#include "common/base/idle.h"
 #include "common/base/json.h"
 #include "common/base/json_writer.h"
 #include "common/base/pool.h"
@@ -139,7 +140,7 @@ static void tick(void *arg)
 {
     struct usage_job *job = arg;
     const struct master *master = job->timed.worker->master;
-    loop_timer_set(job->timed.timer, beat_delay_ms(TICK_MS));
+    loop_timer_set(job->timed.timer, beat_delay_ms(idle_now() ? IDLE_TICK_MS : TICK_MS));
     choose_buckets(job);
     if (!job->counting && loop_now_ms() >= job->count_ms && ledger_take_uncounted(master->ledger)) {
         job->counting = true;

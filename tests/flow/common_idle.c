@@ -16,8 +16,8 @@ START_TEST(only_an_idle_process_skips_checks)
         {19999, PERIOD_MS, false, false},
         {20100, PERIOD_MS, true, true},
         {20100, NEVER, true, false},
-        {20100, 4999, true, true},
-        {20100, 5000, true, false},
+        {20100, 14999, true, true},
+        {20100, 15000, true, false},
         {600000, PERIOD_MS, true, true},
         {0, 0, false, false}, /* The first work ends idleness at once. */
     };
@@ -37,7 +37,7 @@ START_TEST(only_an_idle_process_skips_checks)
 }
 END_TEST
 
-START_TEST(idle_jobs_tick_together_and_as_often_as_before)
+START_TEST(idle_jobs_tick_together)
 {
     idle_note_work();
     fake_now += 123;
@@ -48,13 +48,15 @@ START_TEST(idle_jobs_tick_together_and_as_often_as_before)
         ck_assert_uint_eq(delay_ms, i ? PERIOD_MS : PERIOD_MS - loop_wall_ms() % PERIOD_MS);
         fake_now += delay_ms;
     }
+    ck_assert_uint_eq(idle_delay_ms(IDLE_TICK_MS / 2), IDLE_TICK_MS);
+    idle_note_work();
+    ck_assert_uint_eq(idle_delay_ms(IDLE_TICK_MS / 2), IDLE_TICK_MS / 2);
 }
 END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {only_an_idle_process_skips_checks,
-                                  idle_jobs_tick_together_and_as_often_as_before, NULL};
+    const TTest *const tests[] = {only_an_idle_process_skips_checks, idle_jobs_tick_together, NULL};
     Suite *suite = suite_create("idle");
     (void)suite_case(suite, "idle", tests);
     return suite_run(suite);

@@ -39,8 +39,10 @@ struct health_check {
     struct loop_timer *timer;
     struct check **checks; /* One for each entry of the volume table. */
     size_t count;
-    unsigned periods; /* The ticks since all volumes were checked. */
-    uint64_t beat;    /* The beat_number() of the last tick. */
+    unsigned periods;   /* The ticks since all volumes were checked. */
+    uint64_t beat;      /* The beat_number() of the last tick. */
+    uint64_t idle_beat; /* The same for the period of an idle follower. */
+    bool rests;         /* The last tick checked at the rate of an idle follower. */
     struct votes *votes;
     struct member_list *members;
     struct disk_saver saver;

@@ -5,6 +5,10 @@
  * At most one check per volume is in progress, so a hung volume ties up only one connection. A
  * volume's address may change during a check. Each check therefore records the address that it
  * used, and the table ignores a response from an old address.
+ *
+ * An idle follower checks only one volume at the full rate, the *sentinel*, which is on the
+ * leader's machine. If that machine fails, the follower thus knows which volumes are down by the
+ * time that it can be elected.
  */
 #include "master/volumes/checks/health_check.h"
 
@@ -12,6 +16,7 @@
 #include <string.h>
 
 #include "common/base/beat.h"
+#include "common/base/idle.h"
 #include "common/base/loop.h"
 #include "common/http/client/http_client.h"
 #include "master/volumes/checks/check_state.h"
@@ -27,7 +32,8 @@
  * volume. */
 enum {
     PERIOD_MS = 250,
-    UP_PERIODS = 2 /* A volume that is up is checked on every second tick. */
+    UP_PERIODS = 2,         /* A volume that is up is checked on every second tick. */
+    IDLE_FOLLOWER_MS = 5000 /* The period for the volumes other than the sentinel. */
 };
 
 static void send_check(struct check *check);
@@ -117,6 +123,21 @@ static void add_checks(struct health_check *health, size_t count)
     }
 }
 
+/* Returns true if the master is idle, all volumes are up, and no check is late or unfinished. */
+static bool is_calm(const struct health_check *health)
+{
+    struct volumes *volumes = health->worker->master->volumes;
+    if (!idle_now())
+        return false;
+    for (size_t i = 0; i < health->count; i++) {
+        const char *name = volumes_name(volumes, i);
+        if (!volumes_is_removed(volumes, name) &&
+            (health->checks[i]->needs_repeat || volumes_state(volumes, name) != VOLUME_UP))
+            return false;
+    }
+    return true;
+}
+
 /* Sends the checks that are due. Removed volumes keep their position in the table, but are not
  * checked. */
 static void health_tick(void *arg)
@@ -137,9 +158,17 @@ static void health_tick(void *arg)
     health->beat = beat;
     if (all)
         health->periods = 0;
+    bool calm = is_calm(health);
+    const char *sentinel = health->worker->master->sentinel;
+    bool rests = calm && sentinel && !master_may_write(health->worker->master);
+    uint64_t idle_beat = beat_number(IDLE_FOLLOWER_MS);
+    bool others_due = rests ? idle_beat != health->idle_beat : all || health->rests;
+    health->idle_beat = idle_beat;
+    health->rests = rests;
     struct volumes *volumes = health->worker->master->volumes;
     for (size_t i = 0; i < health->count; i++) {
         struct check *check = health->checks[i];
+        bool due = others_due || (all && rests && strcmp(check_volume_name(check), sentinel) == 0);
         bool up = volumes_state(volumes, volumes_name(volumes, i)) == VOLUME_UP;
         bool removed = volumes_is_removed(volumes, volumes_name(volumes, i));
         if (!removed && claims_owns(check->claims))
@@ -150,10 +179,12 @@ static void health_tick(void *arg)
             continue;
         if (removed) /* claims_end() does nothing if this store owns none of the disks. */
             claims_end(check->claims);
-        else if ((all || !up || check->needs_repeat) && plain_owner_is_due(check->plain))
+        else if ((due || !up || check->needs_repeat) && plain_owner_is_due(check->plain))
             send_check(check);
     }
-    loop_timer_set(health->timer, beat_delay_ms(PERIOD_MS));
+    /* A follower keeps every tick, because a tick begins its epoch if it is elected. */
+    unsigned periods = calm && master_may_write(health->worker->master) ? UP_PERIODS : 1;
+    loop_timer_set(health->timer, beat_delay_ms(periods * PERIOD_MS));
 }
 
 struct health_check *health_check_new(struct worker *worker)

@@ -9,9 +9,10 @@ import unittest
 
 import settling
 from access import basic
+from failover import FailoverTest, status
 from harness import SLOW, fetch, poll
 from namespaces import NetworkTest
-from timing import real_timeouts
+from timing import has_speed_limit, real_timeouts, speed_limit
 
 ROUTINE = {"Larder-Routine": "1"}
 PERIOD = 6  # An idle store is watched for this many seconds.
@@ -25,10 +26,20 @@ def is_idle(machine):
     return "larder-idle" in map(str.lower, fetch("GET", machine.url + "/admin/health", None, headers).headers)
 
 
-def rounds(machine):
-    """Returns the number of the janitor's rounds, without ending the store's idleness."""
+def peek(machine, page):
+    """Returns an admin page without ending the store's idleness."""
     headers = basic(":".join(machine.account())) | ROUTINE
-    return json.loads(fetch("GET", machine.url + "/admin/status", None, headers).body)["repair"]["rounds"]
+    return json.loads(fetch("GET", f"{machine.url}/admin/{page}", None, headers).body)
+
+
+def rounds(machine):
+    return peek(machine, "status")["repair"]["rounds"]
+
+
+def overdue(machine):
+    """Returns the hosts of the volumes that the master has not checked for two seconds, in order."""
+    return sorted(volume["address"].partition(":")[0] for volume in peek(machine, "volumes")["volumes"]
+                  if volume["check_age_ms"] > 2000)
 
 
 def wakeups(machine):
@@ -85,6 +96,29 @@ class IdleStore(NetworkTest):
         os.kill(hung, signal.SIGSTOP)
         self.addCleanup(os.kill, hung, signal.SIGCONT)
         poll("a volume's failure ends the idleness", 60 * SLOW, lambda: not is_idle(failing), every=0.2)
+
+
+@real_timeouts
+class IdleCluster(FailoverTest):
+    @has_speed_limit
+    def test_followers_check_less_until_they_have_work(self):
+        machines = self.start_cluster()
+        address = status(machines[0])["cluster"]["writer"]
+        leader, follower, other = sorted(machines, key=lambda machine: not machine.url.endswith(address))
+        poll("the follower checks only the leader's volume often", 90 * SLOW,
+             lambda: overdue(follower) == sorted([follower.host, other.host]), every=0.3)
+        poll("the leader checks all volumes often", 10 * SLOW, lambda: not overdue(leader))
+
+        # An idle follower has just probed etcd's members, and would not do so again for 15 seconds.
+        time.sleep(16 - time.time() % 15)
+        member = other.parts()["etcd"]
+        os.kill(member, signal.SIGSTOP)
+        self.addCleanup(os.kill, member, signal.SIGCONT)
+        began = time.monotonic()
+        poll("the follower finds the frozen member", 60 * SLOW,
+             lambda: not all(each["healthy"] for each in status(follower)["cluster"]["etcd"]), every=0.1)
+        speed_limit("seconds until a busy follower finds a frozen member", time.monotonic() - began, 8)
+        self.assertFalse(is_idle(follower))
 
 
 if __name__ == "__main__":

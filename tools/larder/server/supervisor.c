@@ -428,7 +428,7 @@ static bool keep_running(struct supervisor *supervisor)
             owes_api_line = owes_api_line && !banner_print_api(supervisor->machine);
             check_ms = loop_now_ms() + (is_changing_mode(supervisor->machine->members->roster)
                                             ? CHANGING_CHECK_MS
-                                            : CHECK_MS);
+                                            : idle_delay_ms(CHECK_MS));
         }
     }
     if (supervisor->parts->is_covered)
