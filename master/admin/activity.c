@@ -33,11 +33,14 @@ static bool has_path(const struct http_head *head, const char *path)
 }
 
 /* A volume server renews its registration once a minute. If that changes anything, the index
- * changes too. */
+ * changes too. The probe ?serving is work, because it decides whether a machine may be stopped, and
+ * therefore needs recent checks. */
 static bool is_routine(const struct http_head *head)
 {
     return key_is_admin(head->path, head->path_len) &&
-           (has_path(head, ROUTE_HEALTH) || has_path(head, ROUTE_READY) ||
+           (has_path(head, ROUTE_HEALTH) ||
+            (has_path(head, ROUTE_READY) &&
+             !key_query_has(head->query, head->query_len, "serving")) ||
             has_path(head, ROUTE_METRICS) || http_head_header(head, HEADER_ROUTINE) ||
             (has_path(head, ROUTE_ADD_VOLUME) && http_head_header(head, HEADER_IDENTITY)));
 }

@@ -71,7 +71,7 @@ class IdleStore(NetworkTest):
         poll("the store rests", 60 * SLOW, is_quiet)
 
     def test_it_rests_until_it_has_work(self):
-        machines = client, native, administrator, editor, failing = [self.host() for _ in range(5)]
+        machines = client, native, administrator, probed, editor, failing = [self.host() for _ in range(6)]
         for machine in machines:
             machine.start("a", "b", "--listen", "0.0.0.0")
         for machine in machines:
@@ -90,6 +90,8 @@ class IdleStore(NetworkTest):
         self.assertFalse(is_idle(native))
         administrator.larder("status", status=None)
         self.assertFalse(is_idle(administrator))
+        probed.request("GET", "/admin/ready?serving")
+        self.assertFalse(is_idle(probed))
         os.utime(editor.settings["accounts"])
         poll("an edit of the access keys ends the idleness", 10, lambda: not is_idle(editor))
         hung = failing.parts()["b"]
