@@ -100,8 +100,8 @@ static const struct option_spec specs[] = {
      "compare the whole index with the volumes once in this many days; 0 means only on request "
      "(default: 30)"},
     {"wake-hours", 0, OPTION_TEXT, &parsed.wake_hours_text, 0, 0, NULL, "FROM-TO",
-     "audit only in these hours of local time, such as 2-6, and let a single master's idle index "
-     "disk sleep (default: audit in the volume servers' hours, or at any time)"},
+     "audit only in these hours of local time, such as 2-6, and wait for sleeping disks when "
+     "stopping (default: audit in the volume servers' hours, or at any time)"},
     {"down-after", 0, OPTION_DURATION, &parsed.down_after_ms, 1, 0xffffffff, NULL, "TIME",
      "recreate a volume's replicas elsewhere once it has been down this long (default: 10m)"},
     {"repair-share", 0, OPTION_UNSIGNED, &parsed.repair_share, 1, 100, NULL, "PERCENT",

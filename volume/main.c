@@ -22,7 +22,7 @@
 #include "volume/disk/disk.h"
 #include "volume/server.h"
 
-/* At shutdown, requests in progress get DRAIN_MS to finish. */
+/* At shutdown, requests in progress get DRAIN_MS to finish, plus the time for a spin-up. */
 enum { DRAIN_MS = 10000, EXIT_FAILED = 1, EXIT_USAGE = 2 };
 
 /* Raises the limit on open files to the hard limit. A connection can need three descriptors: its
@@ -98,12 +98,13 @@ static int run(const struct config *config, const sigset_t *wanted)
     (void)signal(SIGTERM, SIG_DFL);
     (void)signal(SIGINT, SIG_DFL);
     (void)pthread_sigmask(SIG_UNBLOCK, wanted, NULL);
-    if (server_stop(server, DRAIN_MS)) {
+    unsigned drain_ms = DRAIN_MS + wake_hours_spin_up_ms(config->wake_hours);
+    if (server_stop(server, drain_ms)) {
         server_free(server);
         return 0;
     }
-    log_event(LOG_WARN, "volume", "error=\"requests were still in progress after %d s\"",
-              DRAIN_MS / 1000);
+    log_event(LOG_WARN, "volume", "error=\"requests were still in progress after %u s\"",
+              drain_ms / 1000);
     log_finish();
     _exit(0); /* threads may be stuck in disk I/O, so nothing can be freed */
 }

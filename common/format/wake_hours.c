@@ -73,7 +73,7 @@ const char *wake_hours_parse(const char *text, struct wake_hours *hours)
         return NULL;
     skip_spaces(&text);
     const char *rest = text;
-    (void)skip(&rest, (const char *const[]){"off", NULL});
+    (void)skip(&rest, (const char *const[]){"off", "none", "no", NULL});
     skip_spaces(&rest);
     if (!*rest)
         return NULL;

@@ -252,6 +252,9 @@ static void wire_audit(struct wire *wire, struct status_audit *audit)
     wire_uint(wire, "finished", &audit->finished);
     wire_uint(wire, "skipped", &audit->skipped);
     wire_bool(wire, "behind", &audit->behind);
+    wire_flag(wire, "paused", &audit->paused);
+    wire_uint_if_any(wire, "wake_start", &audit->wake_start);
+    wire_uint_if_any(wire, "wake_minutes", &audit->wake_minutes);
     wire_end_line(wire);
 }
 

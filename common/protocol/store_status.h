@@ -165,6 +165,8 @@ struct status_sweep {
 
 struct status_audit {
     bool running, forced, behind;
+    bool paused;                       /* The running pass waits for the wake hours. */
+    uint64_t wake_start, wake_minutes; /* Those hours in UTC, as in struct wake_hours. */
     uint64_t keys, suspects, files, orphans, rounds, skipped;
     uint64_t finished; /* The Unix time in milliseconds at which the last one ended, or 0. */
 };

@@ -21,7 +21,6 @@
 #include "master/context.h"
 #include "master/index/index.h"
 #include "master/index/trust.h"
-#include "master/shards/map/shards.h"
 #include "master/volumes/volumes.h"
 
 #define PROBE_FILE "self-check"
@@ -29,7 +28,6 @@
 enum {
     ROUND_MS = 1000,
     PROBE_ROUNDS = 2, /* A healthy disk is probed in every second round. */
-    REST_ROUNDS = 10, /* See is_resting(). */
     SLOW_MS = 500,    /* With slower syncs, etcd misses its heartbeats. */
     STREAK = 3        /* This many probes in a row make a disk failing, or fast again. */
 };
@@ -51,7 +49,6 @@ struct self_check {
     uint64_t slow_since_ms;            /* when the first of the slow ones began */
     bool is_slow;                      /* the verdict, which outlasts a single fast probe */
     uint64_t progress;                 /* changes whenever the index has worked */
-    unsigned unused;                   /* the rounds since the index last had work */
     unsigned stuck, blocked, deserted; /* the rounds for which each symptom has lasted */
     struct ping pings[];               /* one for each event loop */
 };
@@ -110,15 +107,6 @@ static void probe_disk(struct self_check *check)
         check->is_slow = false;
 }
 
-/* Returns true if the disk is left alone so that it can sleep. In a cluster, or with shards, the
- * probes keep it awake, because the other masters would take a spin-up for a failure. */
-static bool is_resting(const struct self_check *check)
-{
-    const struct master *master = check->master;
-    return master->config->wake_hours.minutes && check->unused >= REST_ROUNDS && !master->cluster &&
-           !shards_active(master->shards);
-}
-
 /* --- The other symptoms --- */
 
 /* Returns true if the index had changes to commit or to apply, and has done nothing since the last
@@ -129,8 +117,6 @@ static bool index_stands_still(struct self_check *check)
     uint64_t changes, writes, before = check->progress;
     index_counters(master->index, &changes, &writes);
     check->progress = writes + index_sequence(master->index);
-    check->unused =
-        check->progress != before || index_queued(master->index) ? 0 : check->unused + 1;
     if (check->progress != before || (master->cluster && !cluster_reaches_etcd(master->cluster)))
         return false;
     return index_queued(master->index) || (master->cluster && cluster_is_behind(master->cluster));
@@ -194,8 +180,7 @@ static void *run(void *arg)
 {
     struct self_check *check = arg;
     for (unsigned round = 1; !thread_pause(&check->thread, ROUND_MS); round++) {
-        if ((round % PROBE_ROUNDS == 0 && !is_resting(check)) || check->failed || check->slow ||
-            check->is_slow)
+        if (round % PROBE_ROUNDS == 0 || check->failed || check->slow || check->is_slow)
             probe_disk(check);
         struct sickness sickness = examine(check);
         (void)pthread_mutex_lock(&check->thread.lock);

@@ -74,9 +74,7 @@ const char *sickness_advice(enum sickness_kind kind)
     return kinds[kind].advice;
 }
 
-/* In a cluster, the index disk never sleeps (self_check.c). */
 unsigned sickness_onset_ms(const struct config *config)
 {
-    return (config->session_ttl_ms > ONSET_MS ? config->session_ttl_ms : ONSET_MS) +
-           (config->cluster.count ? 0 : wake_hours_spin_up_ms(config->wake_hours));
+    return config->session_ttl_ms > ONSET_MS ? config->session_ttl_ms : ONSET_MS;
 }

@@ -262,7 +262,7 @@ bool volumes_has_responded(struct volumes *volumes, const char *location);
  * that is down or foreign keeps its last declaration. One that has not responded since this master
  * started, or since its address changed, has none. This function takes no lock. */
 bool volumes_all_encrypted(struct volumes *volumes);
-/* Returns the --wake-hours, in UTC, of the first volume that has any. This takes no lock. */
+/* Returns the --wake-hours, in UTC, of the first responding volume with any. This takes no lock. */
 struct wake_hours volumes_wake_hours(struct volumes *volumes);
 /* Returns the time to add to a timeout because the disk at `location` may be asleep, or 0. If
  * `location` is NULL, the timeout is for any of the store's disks. */

@@ -203,12 +203,12 @@ void volumes_update_encrypted(struct volumes *volumes)
     atomic_store(&volumes->all_encrypted, members && encrypted == members);
 }
 
-/* The caller holds the write lock. */
+/* Ignores volumes that have stopped responding. The caller holds the write lock. */
 static void update_wake_hours(struct volumes *volumes)
 {
     struct wake_hours hours = {0};
     for (size_t i = 0; i < volumes->count && !hours.minutes; i++)
-        if (!volumes->list[i]->facts.removed)
+        if (!volumes->list[i]->facts.removed && volumes->list[i]->missed_checks < 2)
             hours = volumes->list[i]->wake_hours;
     atomic_store(&volumes->wake_hours, hours);
 }

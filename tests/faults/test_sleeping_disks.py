@@ -53,12 +53,12 @@ class SleepingDisks(FailoverTest):
         return machines
 
     def one_machine(self):
-        """The first of its three disks has the index too."""
+        """Returns the machine and its disks, except the first, which has the index and never sleeps."""
         disks = self.new_disks(3)
         machine, = self.new_machines(1)
         machine.start("--listen", "0.0.0.0", "--erasure", "2+1", distant_hours(),
                       *(disk.path + "/larder" for disk in disks))
-        return machine, disks
+        return machine, disks[1:]
 
     def three_machines(self):
         """The first machine, which has been the only master, lacks the option. The others have a disk for
@@ -89,17 +89,15 @@ class SleepingDisks(FailoverTest):
             return accesses(disks) == before
         poll("the disks rest", 180 * SLOW, is_quiet)
 
-    def check_idle(self, machine, disks, index_disks=()):
-        """The administrator watches the store meanwhile. The index disk gets the time once an hour."""
-        self.await_rest([*disks, *index_disks])
-        before, index_before = accesses(disks), accesses(index_disks)
+    def check_idle(self, machine, disks):
+        """The administrator watches the store meanwhile."""
+        self.await_rest(disks)
+        before = accesses(disks)
         for second in range(0, IDLE_SECONDS, 13):
             self.assertEqual(machine.larder("status", status=None).splitlines()[0], "ready")
             self.expect(machine.request("GET", "/admin/metrics"), 200)
             time.sleep(13)
             self.assertEqual(accesses(disks), before, f"after {second} seconds")
-            if second < 600:
-                self.assertEqual(accesses(index_disks), index_before, f"after {second} seconds")
 
     def wake(self, disks, requests):
         """Lets the disks fall asleep, with no object in the cache, and then sends the requests at once."""
@@ -164,7 +162,7 @@ class SleepingDisks(FailoverTest):
     def test_idle_machine(self):
         machine, disks = self.one_machine()
         self.store_objects(machine)
-        self.check_idle(machine, disks[1:], disks[:1])
+        self.check_idle(machine, disks)
 
     def test_idle_cluster(self):
         machines, disks = self.three_machines()
@@ -172,7 +170,6 @@ class SleepingDisks(FailoverTest):
         self.check_idle(machines[0], disks)
 
     def test_spin_ups_on_one_machine(self):
-        """A change first wakes the index disk, and then the others."""
         machine, disks = self.one_machine()
         self.store_objects(machine)
         self.check_spin_ups([machine], disks)
@@ -192,16 +189,26 @@ class SleepingDisks(FailoverTest):
             second.host + ":3000", third.host + ":3000"))
         self.expect(second.request("PUT", "/object", b"content"), 201)
 
+    def test_a_stop_waits_for_the_disks(self):
+        machine, disks = self.one_machine()
+        self.expect(machine.request("PUT", "/object", b"content"), 201)
+        self.await_rest(disks)
+        for disk in disks:
+            disk.spin_up(SPIN_UP)
+        offset = len(machine.output())
+        machine.stop()
+        self.assertNotRegex(machine.output()[offset:], "error=|cut-off|does not exit")
+
     def test_a_resting_disk_that_loses_its_identity_is_missing(self):
         machine, disks = self.one_machine()
-        self.await_rest(disks[2:])
-        os.unlink(disks[2].path + "/larder/volume/.larder/id")
+        self.await_rest(disks[1:])
+        os.unlink(disks[1].path + "/larder/volume/.larder/id")
         self.await_report(machine)
 
     def test_a_hung_disk_is_found_once_it_is_used(self):
         machine, disks = self.one_machine()
-        self.await_rest(disks[2:])
-        disks[2].spin_up(50)
+        self.await_rest(disks[1:])
+        disks[1].spin_up(50)
         self.expect(machine.request("PUT", "/object", b"content"), 201)
         self.await_report(machine)
         machine.settle(120)

@@ -334,11 +334,14 @@ START_TEST(a_pass_keeps_to_the_wake_hours)
     fake_wake_hours = (struct wake_hours){(uint16_t)(start_ms / 60000 % WAKE_DAY_MINUTES), 10};
     time_passes(FIRST_MS);
     pool_runs();
+    if (pool.count) /* The time at which the pass began to wait is saved. */
+        pool_runs();
     for (unsigned day = 0; day < 3; day++, start_ms += (uint64_t)24 * ROUND_MS) {
         unsigned earlier_saves = saves;
         time_passes(start_ms - 1 - loop_wall_ms());
         ck_assert(!pool.count && !asks.count && !walk.under_way && saves == earlier_saves);
         ck_assert(report().running == (day > 0) && !report().behind);
+        ck_assert(report().paused == (day > 0));
         steps_pass(HOURS_MS / PACE_MS + 1);
         ck_assert(walk.stopped);
         walk_ends();
@@ -348,6 +351,20 @@ START_TEST(a_pass_keeps_to_the_wake_hours)
     ck_assert(report().forced && walk.under_way);
     fake_cursor.count = 0;
     master_restarts(0);
+}
+END_TEST
+
+START_TEST(a_master_that_is_off_in_the_wake_hours_is_behind)
+{
+    uint64_t start_ms = loop_wall_ms() + (uint64_t)12 * ROUND_MS;
+    fake_wake_hours = (struct wake_hours){(uint16_t)(start_ms / 60000 % WAKE_DAY_MINUTES), 10};
+    for (unsigned days = 0; days <= 32; days += 16) {
+        time_passes(FIRST_MS);
+        while (pool.count)
+            pool_runs();
+        ck_assert(!walk.under_way && report().behind == (days > 30));
+        master_restarts((uint64_t)16 * 24 * ROUND_MS);
+    }
 }
 END_TEST
 
@@ -602,6 +619,7 @@ int main(void)
                                    {zero_days_means_only_on_request, 1},
                                    {the_pace_follows_the_size_of_the_store, 2},
                                    {a_pass_keeps_to_the_wake_hours, 1},
+                                   {a_master_that_is_off_in_the_wake_hours_is_behind, 1},
                                    {a_pass_resumes_after_a_restart, 2},
                                    {a_wrong_clock_does_not_remove_the_pace, 1},
                                    {a_requested_pass_resumes_at_full_speed, 1},

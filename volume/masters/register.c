@@ -62,6 +62,7 @@ struct registrar {
     char header[64]; /* the Larder-Identity header */
     struct access_list *masters;
     uint64_t started_ms; /* loop_now_ms() when the volume started */
+    unsigned spin_up_ms; /* 0, unless the disks may sleep */
     size_t shard;        /* index of the shard master to try */
     size_t count;
     struct registration list[]; /* one per entry of --master, then one for the shards */
@@ -160,10 +161,14 @@ static void explain(char *text, size_t size, struct http_call *call, enum status
 }
 
 /* Returns true for a failure that is not worth a warning. One master of several is enough, and all
- * of them are briefly unavailable during an election. */
+ * of them are briefly unavailable during an election. A master that stops no longer listens while
+ * it waits for sleeping disks. */
 static bool is_harmless(const struct registration *reg, int status)
 {
     enum { ELECTION_MS = 10000 };
+    if (status == 0 && reg->registered_ms &&
+        loop_now_ms() - reg->failing_ms < reg->registrar->spin_up_ms)
+        return true;
     size_t listed = reg->registrar->count - 1;
     bool has_other = false;
     for (size_t i = 0; i < listed; i++)
@@ -243,6 +248,7 @@ struct registrar *registrar_new(struct loop *loop, const struct config *config,
         return NULL;
     (void)snprintf(new->header, sizeof new->header, HEADER_IDENTITY ": %s", id);
     new->masters = masters;
+    new->spin_up_ms = wake_hours_spin_up_ms(config->wake_hours);
     new->started_ms = loop_now_ms();
     new->base = config_base(config, port);
     new->client = http_client_new(loop, 1);

@@ -108,7 +108,7 @@ struct lane {
     bool running;
     dev_t device;
     uint64_t refresh_at; /* When refresh_all() is due (loop_now_ms()), or 0 for now. */
-    bool was_in_hours;   /* The result of is_in_hours() at the last refresh_all(). */
+    uint64_t day;        /* The result of scrub_pace_day() at the last refresh_all(). */
     /* The suspect that the lane has taken off the list to examine, or NULL. */
     const struct finding *examining;
     /* These members are used only by the lane's thread. */
@@ -149,6 +149,7 @@ struct scrub {
 };
 
 static void *run_lane(void *arg);
+static void start_waiting_round(struct scrub *scrub, struct scrub_disk *disk);
 
 static uint64_t now_us(void)
 {
@@ -488,6 +489,7 @@ static bool refresh(struct lane *lane, struct scrub_disk *disk, bool loaded)
         disk->position = position;
         disk->loaded = true;
         (void)pthread_mutex_unlock(&scrub->lock);
+        start_waiting_round(scrub, disk);
     }
     struct scrub_disk *reading = lane->disk;
     lane->disk = disk;
@@ -503,9 +505,11 @@ static bool refresh(struct lane *lane, struct scrub_disk *disk, bool loaded)
 static void refresh_all(struct lane *lane)
 {
     struct scrub *scrub = lane->scrub;
-    bool in_hours = is_in_hours(scrub), hours_begin = in_hours && !lane->was_in_hours;
+    uint64_t now_ms = loop_wall_ms();
+    uint64_t day = scrub_pace_day(wake_hours_to_utc(scrub->options.hours, now_ms).start, now_ms);
+    bool hours_begin = day != lane->day;
     (void)pthread_mutex_lock(&scrub->lock);
-    lane->was_in_hours = in_hours;
+    lane->day = day;
     lane->refresh_at = loop_now_ms() + REFRESH_EVERY_MS;
     for (unsigned i = 0; i < PATH_SUBVOLUMES && !scrub->stopping; i++) {
         struct scrub_disk *disk = scrub->disks[i];
@@ -794,6 +798,23 @@ static void start_round(struct scrub_disk *disk)
     disk->requested = false;
 }
 
+/* Starts a round that is due but has to wait for the wake hours, while the disk is still awake. Its
+ * saved start lets is_behind() notice a machine that is never running in those hours. */
+static void start_waiting_round(struct scrub *scrub, struct scrub_disk *disk)
+{
+    (void)pthread_mutex_lock(&scrub->lock);
+    bool begins = !is_in_hours(scrub) && !disk->requested && !disk->position.running &&
+                  scrub_position_due(&disk->position, scrub->options.period_ms, loop_wall_ms());
+    if (begins)
+        start_round(disk);
+    const struct scrub_position p = disk->position;
+    (void)pthread_mutex_unlock(&scrub->lock);
+    if (begins) {
+        log_round(disk, &p);
+        save(scrub, disk, &p);
+    }
+}
+
 static bool may_clean_up(void *arg)
 {
     struct lane *lane = arg;
@@ -985,8 +1006,7 @@ static bool is_behind(const struct scrub *scrub, const struct scrub_disk *disk)
     uint64_t now_ms = loop_wall_ms();
     uint64_t age_ms = p->started && p->started < now_ms && !p->forced ? now_ms - p->started : 0;
     return scrub->options.hours.minutes &&
-           scrub_pace_is_behind(periodic_rate(scrub, disk), p->running, age_ms,
-                                scrub->options.period_ms);
+           scrub_pace_is_behind(p->running, age_ms, scrub->options.period_ms);
 }
 
 /*

@@ -5,6 +5,8 @@
  */
 #include "volume/scrub/scrub_pace.h"
 
+#include "common/format/wake_hours.h"
+
 enum { SECOND_US = 1000 * 1000 };
 
 uint64_t scrub_pace_rate(uint64_t used, uint64_t files, uint64_t period_ms)
@@ -19,10 +21,14 @@ uint64_t scrub_pace_rate(uint64_t used, uint64_t files, uint64_t period_ms)
 }
 
 /* A round that has finished gets another period, in which the next one must begin. */
-bool scrub_pace_is_behind(uint64_t rate, bool running, uint64_t age_ms, uint64_t period_ms)
+bool scrub_pace_is_behind(bool running, uint64_t age_ms, uint64_t period_ms)
 {
-    enum { HARD_DISK_RATE = 150 * 1000 * 1000 };
-    return period_ms && (rate > HARD_DISK_RATE || age_ms > (running ? 1 : 2) * period_ms);
+    return period_ms && age_ms > (running ? 1 : 2) * period_ms;
+}
+
+uint64_t scrub_pace_day(unsigned start_minute, uint64_t unix_ms)
+{
+    return (unix_ms / 60000 + WAKE_DAY_MINUTES - start_minute) / WAKE_DAY_MINUTES;
 }
 
 uint64_t scrub_pace_spend(struct scrub_pace *pace, uint64_t now_us, uint64_t cost, uint64_t rate)

@@ -20,10 +20,12 @@ enum {
  * least SCRUB_PACE_FLOOR, and is UINT64_MAX if there is no period. */
 uint64_t scrub_pace_rate(uint64_t used, uint64_t files, uint64_t period_ms) MUST_CHECK;
 
-/* Returns true if a periodic round cannot finish within `period_ms`, because it needs a `rate` that
- * a hard disk does not reach, or if the last round, which began `age_ms` ago, shows that. */
-bool scrub_pace_is_behind(uint64_t rate, bool running, uint64_t age_ms,
-                          uint64_t period_ms) MUST_CHECK;
+/* Returns true if the last round, which began `age_ms` ago, shows that the scrub does not manage
+ * one round per `period_ms`. */
+bool scrub_pace_is_behind(bool running, uint64_t age_ms, uint64_t period_ms) MUST_CHECK;
+
+/* Returns a number that changes once a day, at `start_minute` in UTC. */
+uint64_t scrub_pace_day(unsigned start_minute, uint64_t unix_ms) MUST_CHECK;
 
 /* The pacing state of one thread. Initialize it with zeros. */
 struct scrub_pace {

@@ -157,7 +157,8 @@ static void lock_wanted_eager(struct edit *edit, enum status st, history_locked 
         return;
     }
     edit->history->done = locked;
-    edit->history->deadline_ms = loop_now_ms() + WAIT_MS;
+    edit->history->deadline_ms =
+        loop_now_ms() + WAIT_MS + volumes_spin_up_ms(edit->worker->master->volumes, NULL);
     lock_slots(edit);
 }
 

@@ -315,8 +315,8 @@ struct wake_hours audit_hours(const struct master *master)
 static bool waits_for_hours(const struct audit *audit)
 {
     const struct master *master = audit->worker->master;
-    return master_may_write(master) && !atomic_load(&audit->demanded) &&
-           !wake_hours_allow(audit_hours(master), loop_wall_ms());
+    return !wake_hours_allow(audit_hours(master), loop_wall_ms()) && master_may_write(master) &&
+           !atomic_load(&audit->demanded);
 }
 
 /* Returns by how much `ms` of work age a background pass. */
@@ -500,6 +500,22 @@ static void resume_pass(struct audit *audit)
     log_pass(audit, "resumed");
 }
 
+/* Saves when a pass began to wait for its hours, so that a master that is never running in them
+ * notices that. In a cluster, another master may have audited since then. */
+static void await_hours(struct audit *audit)
+{
+    const struct master *master = audit->worker->master;
+    uint64_t now = loop_wall_ms(), period_ms = (uint64_t)master->config->audit_days * DAY_MS;
+    if (master->cluster)
+        return;
+    if (!audit->position.in_pass) {
+        audit->position = (struct audit_position){.in_pass = true, .wall_ms = now};
+        save_position(audit);
+    }
+    if (now > audit->position.wall_ms + period_ms)
+        atomic_store(&audit->behind, true);
+}
+
 /* Only the leader audits, because only its index is known to be up to date. */
 static void begin_pass(struct audit *audit)
 {
@@ -522,8 +538,10 @@ static void begin_pass(struct audit *audit)
         loop_timer_clear(audit->timer);
         return;
     }
-    if (!demanded && !(position->in_pass && position->forced) && waits_for_hours(audit))
+    if (!demanded && !(position->in_pass && position->forced) && waits_for_hours(audit)) {
+        await_hours(audit);
         return;
+    }
     if (position->in_pass && !demanded)
         resume_pass(audit);
     else
@@ -608,6 +626,10 @@ void audit_fill_status(struct audit *audit, struct status_audit *status)
 {
     status->running = atomic_load(&audit->demanded) || atomic_load(&audit->running);
     status->forced = atomic_load(&audit->forced);
+    status->paused = status->running && !status->forced && waits_for_hours(audit);
+    struct wake_hours hours = audit_hours(audit->worker->master);
+    status->wake_start = hours.start;
+    status->wake_minutes = hours.minutes;
     status->keys = atomic_load(&audit->keys);
     status->suspects = atomic_load(&audit->suspects);
     status->files = atomic_load(&audit->files);

@@ -49,7 +49,7 @@ class Hours(ClusterTest):
             return bytes_read() - before < MIB // 4
 
         self.expect(c.put("/large", os.urandom(size)), 201)
-        self.assertEqual(self.scrub()["started"], 0)
+        self.assertEqual(self.scrub()["bytes"], 0)
         start = bytes_read()
         self.clock.shift(INSIDE)
         poll("a part has been read", 30 * SLOW, lambda: bytes_read() > start + 4 * MIB)
@@ -74,6 +74,7 @@ class Hours(ClusterTest):
         self.clock.shift(OUTSIDE)
         poll("the audit pauses", 30 * SLOW, lambda: "audit event=interrupted" in c.master.log_text())
         self.assertEqual((audit()["running"], audit()["skipped"], problems(c)), (True, 0, []))
+        self.assertRegex(c.larder("status").stdout.decode(), "audit +paused until the wake hours")
         self.clock.shift(INSIDE)
         poll("the audit continues", 120 * SLOW, lambda: "audit event=resumed" in c.master.log_text(), every=1)
         poll("each key has been checked once", 60 * SLOW, lambda: audit()["keys"] == 100, every=0.2)
@@ -88,6 +89,27 @@ class Hours(ClusterTest):
         self.clock.shift(61 * DAY)  # As if the machine had been off during its hours.
         poll("the status says what to do", 30 * SLOW, lambda: any(
             "too few for the scrub" in text and "--scrub-days" in text for text in problems(c)))
+
+    def test_a_scrub_that_never_reads_is_reported_after_restarts(self):
+        c = self.store()
+        self.expect(c.put("/object", b"content"), 201)
+        self.assertRegex(c.larder("status").stdout.decode(), r"wake hours +[\d:]+-[\d:]+ .*may sleep")
+        for days, behind in ((0, False), (29, False), (31, True)):
+            c.volumes[0].stop()
+            self.clock.shift(days * DAY)
+            c.volumes[0].start()
+            poll("the round waits", 30 * SLOW, lambda: self.scrub()["running"])
+            self.assertEqual("behind" in self.scrub(), behind)
+
+    def test_the_hours_of_a_volume_that_is_down_do_not_count(self):
+        c = self.new_cluster(volumes=2, subvolumes=1, start=False, volume_options=["--wake-hours=2-6"])
+        c.volumes[0].start()
+        c.volumes[1].argv.append("--wake-hours=off")
+        c.volumes[1].start()
+        c.start_master()
+        self.assertEqual(c.admin("/admin/status")["audit"]["wake_minutes"], 240)
+        c.volumes[0].stop()
+        poll("the hours end", 30 * SLOW, lambda: "wake_minutes" not in c.admin("/admin/status")["audit"])
 
     def test_different_hours_are_reported(self):
         c = self.store(hours(7200, 9000))
@@ -107,6 +129,12 @@ class Option(ServerTest):
         self.assertEqual(parts_with_option(), {"master", "a", "b"})
         machine.restart("a", "b")
         self.assertEqual(parts_with_option(), set())
+
+    def test_it_works_in_the_file_of_the_volume_servers(self):
+        machine = self.local_machine()
+        (machine / "volume.conf").write_text("wake-hours = 2-6\n")
+        machine.start("--volume-config", "volume.conf", "a")
+        machine.until("the hours are shown", lambda: "02:00-06:00" in machine.larder("status", status=None))
 
     def test_invalid_hours_are_refused_before_anything_is_created(self):
         machine = self.local_machine()

@@ -30,19 +30,29 @@ END_TEST
 START_TEST(test_when_the_wake_hours_are_too_few)
 {
     static const struct {
-        unsigned terabytes, hours, period_days, age_days;
+        unsigned period_days, age_days;
         bool running, behind;
-    } cases[] = {{16, 4, 30, 26, true, false}, {16, 1, 30, 0, false, true},
-                 {16, 1, 90, 0, false, false}, {1, 4, 30, 31, true, true},
-                 {1, 4, 30, 31, false, false}, {1, 4, 30, 61, false, true},
-                 {16, 1, 0, 61, true, false}};
-    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
-        uint64_t period_ms = cases[i].period_days * day_ms;
-        uint64_t rate =
-            scrub_pace_rate((uint64_t)cases[i].terabytes << 40, 0, period_ms * cases[i].hours / 24);
-        ck_assert_msg(scrub_pace_is_behind(rate, cases[i].running, cases[i].age_days * day_ms,
-                                           period_ms) == cases[i].behind,
+    } cases[] = {{30, 26, true, false},  {30, 0, false, false}, {30, 31, true, true},
+                 {30, 31, false, false}, {30, 61, false, true}, {0, 61, true, false}};
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++)
+        ck_assert_msg(scrub_pace_is_behind(cases[i].running, cases[i].age_days * day_ms,
+                                           cases[i].period_days * day_ms) == cases[i].behind,
                       "case %zu", i);
+}
+END_TEST
+
+START_TEST(test_the_wake_hours_begin_once_a_day)
+{
+    static const struct {
+        uint64_t start, from, to; /* These are minutes after a midnight. */
+        uint64_t beginnings;
+    } cases[] = {{0, 0, 1439, 0},    {0, 1439, 1440, 1},  {120, 119, 120, 1},
+                 {120, 119, 125, 1}, {120, 120, 1559, 0}, {1439, 0, 2880, 2}};
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        unsigned start = (unsigned)cases[i].start;
+        ck_assert_uint_eq(scrub_pace_day(start, cases[i].to * 60000) -
+                              scrub_pace_day(start, cases[i].from * 60000),
+                          cases[i].beginnings);
     }
 }
 END_TEST
@@ -258,6 +268,7 @@ int main(void)
                            test_damaged_position_is_none,
                            test_when_a_round_is_due,
                            test_when_the_wake_hours_are_too_few,
+                           test_the_wake_hours_begin_once_a_day,
                            NULL};
     const TTest *on_disk[] = {test_position_survives,
                               test_quarantine,

@@ -5,10 +5,12 @@
 #include "tools/larder/status/figures.h"
 
 #include <string.h>
+#include <time.h>
 
 #include "common/base/buf.h"
 #include "common/base/json.h"
 #include "common/base/loop.h"
+#include "common/format/wake_hours.h"
 #include "common/http/client/http_fetch.h"
 #include "common/protocol/scrub_report.h"
 #include "common/protocol/store_status.h"
@@ -111,10 +113,13 @@ static void add_space(struct buf *out, const struct status_room *room)
 /* Appends the state of a sweep, audit or scrub, such as "running: " or "ended 0:07 ago: ". If it
  * has never run, appends "none yet" and returns false. The end time comes from the server's clock,
  * so it may lie in the future. */
-static bool add_run_state(struct buf *out, bool running, bool forced, uint64_t finished)
+static bool add_run_state(struct buf *out, bool running, bool paused, bool forced,
+                          uint64_t finished)
 {
     uint64_t now = loop_wall_ms();
-    if (running) {
+    if (running && paused && !forced) {
+        buf_adds(out, "paused until the wake hours: ");
+    } else if (running) {
         buf_adds(out, forced ? "running at full speed: " : "running: ");
     } else if (finished > 0) {
         buf_adds(out, "ended ");
@@ -131,7 +136,7 @@ static bool add_run_state(struct buf *out, bool running, bool forced, uint64_t f
  * repair and adds them to the repair queue. */
 static void add_sweep(struct buf *out, const struct status_sweep *sweep)
 {
-    if (add_run_state(out, sweep->running, false, sweep->finished))
+    if (add_run_state(out, sweep->running, false, false, sweep->finished))
         progress_counts(out, "# key~ checked, # queued for repair",
                         (uint64_t[]){sweep->keys, sweep->flagged});
 }
@@ -140,13 +145,28 @@ static void add_sweep(struct buf *out, const struct status_sweep *sweep)
 void figures_add_audit(struct buf *out, const struct store_status *status)
 {
     const struct status_audit *audit = &status->audit;
-    if (add_run_state(out, audit->running, audit->forced, audit->finished))
+    if (add_run_state(out, audit->running, audit->paused, audit->forced, audit->finished))
         progress_counts(out, "# key~ compared, # queued for repair, # file~, # orphaned",
                         (uint64_t[]){audit->keys, audit->suspects, audit->files, audit->orphans});
     else
         buf_adds(out, " since the master started");
     if (audit->behind)
         buf_adds(out, "; behind schedule, and may not finish within --audit-days");
+}
+
+void figures_add_wake_hours(struct buf *out, const struct store_status *status)
+{
+    const struct status_audit *audit = &status->audit;
+    const long utc_start = (long)(audit->wake_start % WAKE_DAY_MINUTES);
+    const time_t now = (time_t)(loop_wall_ms() / 1000);
+    struct tm local;
+    if (!audit->wake_minutes || !localtime_r(&now, &local))
+        return;
+    unsigned start =
+        (unsigned)(utc_start + WAKE_DAY_MINUTES + local.tm_gmtoff / 60) % WAKE_DAY_MINUTES;
+    unsigned end = (unsigned)((start + audit->wake_minutes - 1) % WAKE_DAY_MINUTES) + 1;
+    buf_addf(out, "%02u:%02u-%02u:%02u %s; idle disks may sleep", start / 60, start % 60, end / 60,
+             end % 60, local.tm_zone);
 }
 
 /* The members of /admin/status that figures_print() or sections.c show. */
@@ -191,6 +211,8 @@ void figures_print(const struct store_status *status)
     print_figure("sweep", status->has_sweep, &text);
     figures_add_audit(&text, status);
     print_figure("audit", status->has_audit, &text);
+    figures_add_wake_hours(&text, status);
+    print_figure("wake hours", text.len > 0, &text);
 }
 
 void figures_print_counters(const struct store_status *status)
@@ -224,7 +246,8 @@ void figures_print_scrub(const struct scrub_lines *scrubs, const struct listed_v
         return;
     struct scrub_report scrub;
     if (volume_get_scrub_within(scrubs->fetcher, volume->address, SCRUB_MS, &scrub) &&
-        add_run_state(&text, scrub.running, scrub.forced, scrub.finished)) {
+        add_run_state(&text, scrub.running, !wake_hours_allow(scrub.hours, loop_wall_ms()),
+                      scrub.forced, scrub.finished)) {
         figures_add_bytes_of(&text, scrub.bytes, scrub.total);
         progress_counts(&text, " read, # corrupt", (uint64_t[]){scrub.corrupt});
     }

@@ -17,6 +17,8 @@ void figures_print_counters(const struct store_status *status);
 /* These append the values of the lines "repair" and "audit" of figures_print(). */
 void figures_add_repair(struct buf *out, const struct store_status *status);
 void figures_add_audit(struct buf *out, const struct store_status *status);
+/* Appends the store's wake hours in this machine's local time, or nothing if it has none. */
+void figures_add_wake_hours(struct buf *out, const struct store_status *status);
 /* Appends "1.2G of 3.0T", or only "1.2G" if `total` is 0. */
 void figures_add_bytes_of(struct buf *out, uint64_t bytes, uint64_t total);
 

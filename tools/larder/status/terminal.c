@@ -64,6 +64,8 @@ static void print_summary(const struct store_status *status, const struct volume
     if (status->audit.behind)
         figures_add_audit(&text, status);
     section_remark(columns, "audit: ", &text);
+    figures_add_wake_hours(&text, status);
+    section_remark(columns, "wake hours: ", &text);
     say("\n");
 }
 

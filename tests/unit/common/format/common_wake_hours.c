@@ -26,6 +26,8 @@ START_TEST(ordinary_spellings_work)
                  {"24-6", 0, 360},
                  {"0-24", 0, 1440},
                  {" Off ", 0, 0},
+                 {"no", 0, 0},
+                 {"none", 0, 0},
                  {"", 0, 0},
                  {NULL, 0, 0}};
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {

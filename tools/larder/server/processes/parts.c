@@ -13,6 +13,7 @@
 
 #include "common/base/loop.h"
 #include "common/base/reload.h"
+#include "common/format/wake_hours.h"
 #include "common/http/client/http_fetch.h"
 #include "tools/larder/server/disks/inspection.h"
 #include "tools/larder/server/files.h"
@@ -211,9 +212,23 @@ static bool signal_and_wait(struct parts *parts, size_t first, size_t end, int n
     return true;
 }
 
+/* With --wake-hours, which may also be in its file of options, a server can wait for two spin-ups:
+ * one for its requests, and one to release the disks. */
+static unsigned stop_limit_ms(const struct parts *parts, size_t first, size_t end)
+{
+    for (size_t i = first; i < end; i++) {
+        const struct buf *arguments = &parts->list[i].child.arguments;
+        for (size_t at = 0; at < arguments->len; at += strlen(arguments->data + at) + 1)
+            if (!strncmp(arguments->data + at, "--wake-hours=", strlen("--wake-hours=")) ||
+                !strncmp(arguments->data + at, "--config=", strlen("--config=")))
+                return STOP_MS + 2 * SPIN_UP_MS;
+    }
+    return STOP_MS;
+}
+
 static bool stop_range(struct parts *parts, size_t first, size_t end)
 {
-    if (signal_and_wait(parts, first, end, SIGTERM, STOP_MS) ||
+    if (signal_and_wait(parts, first, end, SIGTERM, stop_limit_ms(parts, first, end)) ||
         signal_and_wait(parts, first, end, SIGKILL, KILL_MS))
         return true;
     output_error("a server does not exit, probably because its disk hangs");
