@@ -11,7 +11,7 @@ import tempfile
 import time
 import unittest
 
-import means  # noqa: F401  first: it says where the harness is
+import means  # first: it says where the harness is
 from coding import content
 from failover import FailoverTest, status
 from harness import SLOW, poll
@@ -91,6 +91,9 @@ class SleepingDisks(FailoverTest):
 
     def check_idle(self, machine, disks):
         """The administrator watches the store meanwhile."""
+        for disk in disks:  # Otherwise, the kernel writes earlier changes back, perhaps minutes later.
+            means.run("sync", "--file-system", disk.path)
+            means.run("blockdev", "--flushbufs", disk.device)
         self.await_rest(disks)
         before = accesses(disks)
         for second in range(0, IDLE_SECONDS, 13):
