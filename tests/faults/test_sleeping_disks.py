@@ -4,6 +4,7 @@ IDLE_SECONDS is the time for which the disks must stay untouched. By default, it
 a minute; IDLE_SECONDS=3600 covers the hourly ones too.
 """
 import concurrent.futures
+import contextlib
 import os
 import re
 import shutil
@@ -33,6 +34,19 @@ def distant_hours():
 
 def accesses(disks):
     return [disk.counts() for disk in disks]
+
+
+def files_below(top):
+    return [os.path.join(folder, name) for folder, _, names in os.walk(top) for name in names]
+
+
+def evict(files):
+    """Removes the files' contents from the page cache. A file may have been deleted meanwhile."""
+    for file in files:
+        with contextlib.suppress(FileNotFoundError):
+            fd = os.open(file, os.O_RDONLY | os.O_NOATIME)
+            os.posix_fadvise(fd, 0, 0, os.POSIX_FADV_DONTNEED)
+            os.close(fd)
 
 
 @real_timeouts
@@ -91,10 +105,13 @@ class SleepingDisks(FailoverTest):
 
     def check_idle(self, machine, disks):
         """The administrator watches the store meanwhile."""
+        files = [file for disk in disks for file in files_below(disk.path)]
+        self.await_rest(disks)
         for disk in disks:  # Otherwise, the kernel writes earlier changes back, perhaps minutes later.
             means.run("sync", "--file-system", disk.path)
+        evict(files)  # A machine that is short of memory would do this too.
+        for disk in disks:
             means.run("blockdev", "--flushbufs", disk.device)
-        self.await_rest(disks)
         before = accesses(disks)
         for second in range(0, IDLE_SECONDS, 13):
             self.assertEqual(machine.larder("status", status=None).splitlines()[0], "ready")
@@ -104,12 +121,8 @@ class SleepingDisks(FailoverTest):
 
     def wake(self, disks, requests):
         """Lets the disks fall asleep, with no object in the cache, and then sends the requests at once."""
-        for disk in disks:
-            for folder, _, names in os.walk(disk.path + "/larder/volume"):
-                for name in () if "/.larder" in folder else names:
-                    with open(os.path.join(folder, name), "rb", opener=lambda path, flags: os.open(
-                            path, flags | os.O_NOATIME)) as file:
-                        os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
+        evict(file for disk in disks for file in files_below(disk.path + "/larder/volume")
+              if "/.larder/" not in file)
         self.await_rest(disks)
         for disk in disks:
             disk.spin_up(SPIN_UP)

@@ -43,7 +43,8 @@ struct subvolumes {
     pthread_mutex_t lock; /* held while a subvolume is added to the table */
     /* Entries are never removed, so event loops can read the table without a lock. */
     _Atomic(struct subvolume *) table[PATH_SUBVOLUMES];
-    atomic_uint end; /* see subvolumes_end() */
+    atomic_uint end;                  /* see subvolumes_end() */
+    atomic_uint_least64_t changed_ns; /* DIR's ctime at the last call of may_have_changed() */
 };
 
 /* Stores a formatted message in *error, and returns `st`. */
@@ -330,13 +331,26 @@ struct subvolume *subvolumes_get(struct subvolumes *disks, unsigned index)
     return sub;
 }
 
+/* Returns false if DIR's disk is resting and DIR is unchanged. Listing DIR would wake that disk
+ * once the kernel has evicted the directory's blocks. A change ends the rest. */
+static bool may_have_changed(struct subvolumes *disks)
+{
+    struct subvolume *top = subvolumes_find(disks, 0);
+    struct stat info;
+    if (!disks->home.spin_up_ms || fstat(disks->home.dir_fd, &info))
+        return true;
+    uint64_t changed_ns =
+        (uint64_t)info.st_ctim.tv_sec * 1000000000 + (uint64_t)info.st_ctim.tv_nsec;
+    if (atomic_exchange(&disks->changed_ns, changed_ns) != changed_ns)
+        subvolume_note_use(top);
+    return !subvolume_is_resting(top);
+}
+
 /* Adds subvolume directories that have appeared in DIR. If memory runs out, the next check tries
- * again. A new access time would wake a sleeping disk, but only DIR's owner may avoid that. */
+ * again. */
 static void discover(struct subvolumes *disks)
 {
-    DIR *dir = disks->home.spin_up_ms ? disk_list(disks->home.dir_fd, ".", O_NOATIME) : NULL;
-    if (!dir)
-        dir = disk_list(disks->home.dir_fd, ".", 0);
+    DIR *dir = disk_list(disks->home.dir_fd, ".", 0);
     if (!dir) {
         log_event(LOG_ERROR, "subvolume", "doing=\"list %s\" error=\"%s\"", disks->dir,
                   strerror(errno));
@@ -357,7 +371,7 @@ static void discover(struct subvolumes *disks)
  * get stuck on DIR. */
 void subvolumes_check(struct subvolumes *disks)
 {
-    if (subvolume_check(subvolumes_find(disks, 0), false))
+    if (subvolume_check(subvolumes_find(disks, 0), false) && may_have_changed(disks))
         discover(disks);
     for (unsigned i = 1; i < disks->end; i++) {
         struct subvolume *sub = subvolumes_find(disks, i);
