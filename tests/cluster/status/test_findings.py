@@ -115,11 +115,12 @@ class VerifyTest(Checks, ClusterTest):
         self.expect(fetch("POST", c.url + "/admin/findings"), 400)
         self.expect(fetch("POST", url + "7&corrupt=1"), 204)
         self.assertNotIn("corrupt", c.record("/object/0"))
+        changed = [self.file(0, place).stat().st_ctime_ns for place in range(3)]
         self.expect(fetch("POST", url + "0&corrupt=255"), 204)
-        self.assertEqual(c.record("/object/0")["corrupt"], c.record("/object/0")["volumes"])
-        self.run_tool(c, 1, "repair", "--wait")
+        self.run_tool(c, 0, "repair", "--wait")  # It combines the replicas, whose blocks are all intact.
+        self.assertNotEqual([self.file(0, place).stat().st_ctime_ns for place in range(3)], changed)
+        self.assertNotIn("corrupt", c.record("/object/0"))
         self.run_tool(c, 0, "verify")
-        self.run_tool(c, 0, "repair", "--wait")
         replicas.confirm(c, self.objects)
 
     def test_a_lost_object_is_reported_promptly_and_remembered(self):
