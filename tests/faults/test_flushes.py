@@ -20,11 +20,11 @@ def calls_around_rename(trace):
 
 
 class FlushTest(FaultTest):
-    def store_on(self, disks, **options):
+    def store_on(self, disks, volumes=1, **options):
         if tuple(map(int, re.findall(r"\d+", os.uname().release)[:2])) < (5, 17):
             means.skip("needs Linux 5.17")
         disks.place("volume1", **options)
-        store = self.new_store(volumes=1, replicas=1,
+        store = self.new_store(volumes=volumes, replicas=volumes,
                                place=lambda name: f"{disks.folder}/index" if name == "index" else
                                disks.place(name))
         client = store.new_client()
@@ -71,12 +71,7 @@ class FlushTest(FaultTest):
         """The record may name the file already, so nothing would remove a torn one."""
         means.need_strace()
         disks = disks_for(self, "ext4", slow=True)
-        store = self.new_store(volumes=2, replicas=2,
-                               place=lambda name: f"{disks.folder}/index" if name == "index" else
-                               disks.place(name))
-        client = store.new_client()
-        self.addCleanup(client.close)
-        self.assertEqual(client.put("/first", 4096), 201)
+        store, _ = self.store_on(disks, volumes=2)
         replica, = glob.glob(disks.place("volume1") + "/**/L2ZpcnN0*", recursive=True)
         os.unlink(replica)
         with Injection(store.volumes[0].process, "fsync,renameat,renameat2", "delay_enter=1") as trace:
