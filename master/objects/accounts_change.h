@@ -9,7 +9,7 @@ struct worker;
 
 #define ACCOUNTS_TOO_LARGE                                                                         \
     "the store has no space for more access keys and policies; remove some first, or see "         \
-    "larder-key(1), 'Limits'"
+    "larder-security(7), 'Limits'"
 
 /* The caller owns this struct, which must stay valid until `done` is called. */
 struct accounts_change {

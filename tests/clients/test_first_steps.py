@@ -5,7 +5,7 @@ from clone import CloneTest
 from harness import ROOT
 from machines import AWS, MachinesTest, on, section
 from store import VENV
-from transcript import SECRET_KEY, TERMINAL, assert_shown, commands
+from transcript import SECRET_KEY, TERMINAL, assert_shown, commands, on_terminal
 
 TUTORIAL = "tools/manual/larder-tutorial.7.md"
 ONE_MACHINE = "tools/manual/larder-one-machine.7.md"
@@ -41,6 +41,8 @@ class TutorialTest(CloneTest):
         page = pathlib.Path(ROOT, TUTORIAL).read_text()
         self.env.update(AWS_EC2_METADATA_DISABLED="true", PATH="%s/bin:%s" % (VENV, self.env["PATH"]))
         script = commands(page).replace("larder key add app", AWAIT_RESTART + "larder key add app")
+        add_owner = "larder key add owner --permissions keys"
+        script = script.replace(add_owner, on_terminal(add_owner))
         said = self.apart(
             TERMINAL + script + sign_in("http://127.0.0.1:3080", "$owner")
             + """stop; start tools/start.sh
@@ -71,5 +73,6 @@ class OneMachineTest(MachinesTest):
             + on("client", "scp store1:/root/company-ca.pem .") + own_certificate
             + on("store1", ISSUE_CERTIFICATE.format(name="renewed")) + install_files
             + on("client", AWAIT_RENEWAL) + on("store1", "larder get photos/a"))
-        assert_shown(said, pathlib.Path(ROOT, ONE_MACHINE).read_text())
+        page = pathlib.Path(ROOT, ONE_MACHINE).read_text()
+        assert_shown(said, page.partition("## Serve public files")[0])  # test_public_files.py has the rest.
         self.assertRegex(said, r"(?s)\nhello\n.*>photos<.*ready\n.*renewed\nhello\n$")

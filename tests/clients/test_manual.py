@@ -119,6 +119,7 @@ class ManTest(TreeTest):
         self.run_tool("command-pages.py", BIN)
         self.run_tool("man.sh", "man")
         for page, command in [("@put.1", ["larder", "put"]), ("@key.1", ["larder", "key"]),
+                              ("@status.1", ["larder", "status"]),
                               ("@server.8", ["larder", "server"]), ("@master.8", ["larder-master"])]:
             text = subprocess.check_output([os.path.join(BIN, command[0]), *command[1:], "--help"], text=True)
             options = set(re.findall(r"(?m)^ +(?:-., )?(--[a-z0-9-]+)", text))
@@ -126,6 +127,12 @@ class ManTest(TreeTest):
             self.assertLessEqual(options, set(self.page(page).rpartition(" Option Meaning ")[2].split()))
         self.run_tool("man.sh", "--remove", "man")
         self.assertEqual(list(self.top.glob("man/*/*")), [])
+
+    def test_the_page_of_a_command_leads_to_its_tasks(self):
+        self.run_tool("man.sh", "man")
+        for page, guide in [("@key.1", "@security(7)"), ("@bucket.1", "@buckets(7)"),
+                            ("@import.1", "@migration(7)"), ("@bench.1", "@sizing(7)")]:
+            self.assertIn(guide, self.page(page))
 
     def test_the_man_of_the_image_finds_every_page(self):
         self.run_tool("man.sh", "man")

@@ -10,6 +10,7 @@ INDEX = "/var/lib/larder/index"
 OPTIONS = "--replicas 3 --subvolumes 2 --secret /etc/larder/secret --tls-ca /etc/larder/ca.pem"
 VOLUMES = "store1:3001,store2:3001,store3:3001"
 OFFSITE, BACKUP = "tools/manual/larder-offsite.7.md", "Back up the index"
+RECOVER = "Restore or rebuild the index of a separate master"
 SWAP = "Swap the disk of a subvolume"
 
 
@@ -29,13 +30,12 @@ class ServicesTest(MachinesTest):
             + on("store1", STORE_FILES)
             + runbook("store2", SWAP, [1], DIR=DIR, DISK="sv01") + self.mount_disk("store2", DIR + "/sv01")
             + runbook("store2", SWAP, [2, 3, 4], DIR=DIR, DISK="sv01")
-            + runbook("store1", "Restore the index of a separate master", INDEX=INDEX)
+            + runbook("store1", RECOVER, [1, 2, 4, 5, 6], INDEX=INDEX)
             + self.unplug("store3", "larder-volume") + self.install("store3")
             + on("store3", "cp -a $TOP/saved-store3/. /etc/larder")
             + self.blocks(setup[setup.index("Start the volume servers"):], ["store3"])
             + runbook("store3", "Refill an empty volume", VOLUME="store3:3001")
-            + runbook("store1", "Rebuild the index of a separate master", INDEX=INDEX, OPTIONS=OPTIONS,
-                      VOLUMES=VOLUMES)
+            + runbook("store1", RECOVER, [1, 3, 4, 6], INDEX=INDEX, OPTIONS=OPTIONS, VOLUMES=VOLUMES)
             + self.unplug("store1", "larder-master larder-volume") + self.install("store1")
             + on("store1", "cp -a $TOP/saved-store1/. /etc/larder")
             + runbook("store1", "Replace the master's machine", OPTIONS=OPTIONS, VOLUMES=VOLUMES,

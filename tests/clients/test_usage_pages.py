@@ -7,6 +7,7 @@ import subprocess
 from harness import BIN, ROOT, SLOW, patience
 from namespaces import NetworkTest
 from store import VENV, value
+from transcript import on_terminal
 
 MC = os.path.join(os.path.dirname(VENV), "mc/bin")
 FILES = {"cat.jpg": value(48213), "monday.tar": value(10240), "documents/a.txt": b"hello\n",
@@ -55,17 +56,18 @@ class PageTest(NetworkTest):
         return subprocess.run([*self.store.prefix, "env", "-C", self.home, *argv], env=environment,
                               input=b"", capture_output=True, timeout=180 * SLOW * patience())
 
-    def follow(self, *headings):
+    def follow(self, *headings, page=None):
         """Runs the sections. SECRET_KEY stands for the last secret key that a command has printed."""
         for heading in headings:
             said = ""
-            found = blocks(self.PAGE, heading)
+            found = blocks(page or self.PAGE, heading)
             self.assertTrue(found, heading)
             for kind, block in found:
                 if kind == "text":
                     self.assert_shows(said, block)
                     continue
                 block = re.sub(r"\bSECRET_KEY\b", self.secret_key, block)
+                block = re.sub(r"(?m)^larder key list$", lambda line: on_terminal(line[0]), block)
                 command = {"sh": ["bash", "-eo", "pipefail", "-c", block],
                            "python": ["python3", "-c", block]}[kind]
                 done = self.run_here(*command)
@@ -83,8 +85,11 @@ class PageTest(NetworkTest):
 class Applications(PageTest):
     PAGE = "larder-applications.7.md"
 
+    def setUp(self):
+        super().setUp()
+        self.follow("Create a user for one bucket", page=Security.PAGE)
+
     def test_aws_boto3_rclone_and_restic(self):
-        self.follow("Get the settings")
         for client in "aws", "boto3", "rclone", "restic":
             self.follow(client)
             self.assertEqual(self.run_here("larder", "rm", "-r", "photos/").returncode, 0)
@@ -92,7 +97,7 @@ class Applications(PageTest):
     def test_mc(self):
         if not os.path.exists(MC + "/mc"):
             self.skipTest("needs mc, which tools/deps.sh installs if it finds micromamba")
-        self.follow("Get the settings", "mc")
+        self.follow("mc")
 
 
 class Security(PageTest):
@@ -112,7 +117,7 @@ class Security(PageTest):
                          if kind == "sh")
         self.assertEqual(self.run_here("bash", "-ec", script).stdout, b"200\n")
         self.follow("Permissions")
-        self.assertEqual(self.statuses("auditor", "GET /reports", "PUT /reports/a"), [200, 403])
+        self.assertEqual(self.statuses("auditor", "GET /photos", "PUT /photos/a"), [200, 403])
         self.follow("Upload only")
         self.assertEqual(self.statuses("camera", "PUT /inbox/a", "PUT /inbox/a", "GET /inbox/a", "GET /inbox",
                                        "DELETE /inbox/a"), [200, 200, 403, 403, 403])
@@ -127,29 +132,28 @@ class Security(PageTest):
         version = re.search(r"\d+v", listed)[0]
         self.assertEqual(self.statuses("laptop", "DELETE /vault/a?versionId=" + version, "DELETE /vault",
                                        "PUT /vault?versioning", "DELETE /vault?lifecycle"), [403] * 4)
-        self.follow("Make a bucket public", "Rotate an access key")
+        self.follow("Make a bucket public", "Change an access key", "Rotate an access key")
 
 
-class Keys(PageTest):
-    PAGE = "larder-key.1.md"
-
-    def test_the_page(self):
-        self.follow("Add an access key", "List the access keys", "Change an access key",
-                    "Remove an access key")
-        self.secret_key = self.store.account()[1]
-        self.follow("From another machine")
+class AnotherMachine(PageTest):
+    def test_the_variables_reach_the_access_keys(self):
+        [(_, exports)] = blocks("larder.1.md", "Choosing a master")
+        exports = exports.replace("=gallery", "=admin").replace("=SECRET_KEY", "=" + self.store.account()[1])
+        exports = exports.replace(",https://store2:3000", "")
+        done = self.run_here("bash", "-ec", exports + "unset LARDER_STORE; larder key list")
+        self.assertRegex(done.stdout.decode(), r"\nadmin +admin,keys ", done)
 
 
 class Buckets(PageTest):
+    PAGE = "larder-buckets.7.md"
+
     def test_the_guide(self):
-        self.PAGE = "larder-buckets.7.md"
         self.follow("Turn on versioning", "Restore a deleted or overwritten object",
                     "Lock objects against deletion", "Delete old objects automatically",
                     "Limit a bucket's size", "Allow requests from web pages (CORS)")
 
     def test_the_command(self):
-        self.PAGE = "larder-bucket.1.md"
-        self.follow("Create a bucket", "Show and change the settings", "Remove a bucket")
+        self.follow("Create a bucket and see its settings", "Remove a bucket")
 
 
 class Objects(PageTest):
@@ -158,5 +162,5 @@ class Objects(PageTest):
 
     def test_the_page(self):
         self.follow("Store objects", "List objects", "Download objects", "Copy, move and delete objects",
-                    "Upload what has changed", "Use curl")
+                    "Upload what has changed")
         self.assertEqual(self.run_here("larder", "get", "www/index.html").stdout, b"<h1>Hello</h1>\n")

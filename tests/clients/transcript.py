@@ -4,6 +4,7 @@ Commands are in ```sh blocks, or follow `$ ` in ```console blocks. Output is in 
 other lines of ```console blocks. The line `...` stands for output that the page leaves out.
 """
 import re
+import shlex
 import textwrap
 
 # `start COMMAND...` stands for a second terminal, in which a store runs until `stop`.
@@ -32,6 +33,11 @@ def fenced(markdown):
     """Returns the kind and the text of each fenced block, including those within numbered steps."""
     return [(kind, textwrap.dedent(text))
             for kind, text in re.findall(r"^ *```(\w+)\n(.*?)^ *```", markdown, re.M | re.S)]
+
+
+def on_terminal(command):
+    """Returns a line of shell that prints what the command shows on a terminal."""
+    return "NO_COLOR=1 script -qec %s /dev/null </dev/null" % shlex.quote("stty -onlcr; " + command)
 
 
 def as_typed(script):

@@ -1,4 +1,4 @@
-"""The examples in larder-api(7), larder-bench(1) and larder-minikeyvalue(7) print what the pages show."""
+"""The examples in larder-api(7), larder-sizing(7) and larder-minikeyvalue(7) print what the pages show."""
 import os
 import pathlib
 import re
@@ -44,7 +44,7 @@ class ExamplesTest(ClusterTest):
 
     def test_bench(self):
         c = self.new_cluster(volumes=1)
-        [example] = examples("larder-bench.1.md")
+        [example] = examples("larder-sizing.7.md")
         self.check(c, example, varying=r"\d+\.\d+|:\d+")
         self.assertEqual(c.list("/")["keys"], [])
 

@@ -520,6 +520,7 @@ static const char summary[] =
     "Without --rate, each client starts an operation when its last one ends (closed loop). With\n"
     "--rate, operations are due at fixed times, and latency includes any wait for a free client\n"
     "(open loop). Reported percentiles are at most 0.8% too high; the maximum is exact.\n"
+    "Written objects stay until you delete them; see larder-sizing(7), 'Measure a store'.\n"
     "Exit status: 0 success, 1 operations failed or the server is unreachable, 2 usage error.\n\n"
     "Examples:\n"
     "  # Write 1000 objects of 4 KiB below /bench/.\n"

@@ -435,6 +435,7 @@ static const char summary[] =
     "With NAME, --json prints {\"bucket\":NAME, \"settings\": {\"versioning\":DOCUMENT, ...}}.\n"
     "DOCUMENT is S3's XML or JSON text as a string, or null if the setting is not configured.\n"
     "Settings that the access key may not read are left out.\n\n"
+    "For what each setting does, see larder-buckets(7).\n"
     "Exit status: 0 success, 1 failure, 2 usage error.\n"
     "\n"
     "Examples:\n"

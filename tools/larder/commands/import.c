@@ -319,6 +319,7 @@ static const char summary[] =
     "settings, and current objects with their metadata, tags and locks. It then compares both\n"
     "listings, and lists what it did not carry. Run it again to resume, or to copy what has "
     "changed.\n"
+    "For a complete move, and for objects that MinIO does not list, see larder-migration(7).\n"
     "Exit status: 0 every object and user has arrived, 1 some may not have, 2 usage error.\n\n"
     "Examples:\n"
     "  # See what an import of all buckets would do.\n"

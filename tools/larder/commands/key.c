@@ -11,6 +11,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
+#include <unistd.h>
 
 #include "common/access/account_links.h"
 #include "common/access/account_request.h"
@@ -352,9 +353,13 @@ static const char *shown_prefixes(const struct account_text *account)
 {
     if (account->permissions == RIGHT_POLICY)
         return "(what its policies or its parent allow)";
+    /* A pipe gets the word "keys", which scripts may match. People take it for access keys. */
+    bool on_terminal = isatty(STDOUT_FILENO);
     if (account->permissions == RIGHT_METRICS)
-        return "(no keys)";
-    return account->prefixes.len ? account->prefixes.data + 1 : "(all keys)";
+        return on_terminal ? "(no objects)" : "(no keys)";
+    if (!account->prefixes.len)
+        return on_terminal ? "(all objects)" : "(all keys)";
+    return account->prefixes.data + 1;
 }
 
 static const char *shown_scope(const struct account_text *account, struct buf *text)
@@ -962,6 +967,7 @@ int key_run(int argc, char **argv)
         "'end-sessions' signs out everyone who has used single sign-on, and needs only admin.\n"
         "Away from the store's machines, give --master, and set LARDER_ACCESS_KEY and\n"
         "LARDER_SECRET_KEY to an access key with the keys permission.\n"
+        "For permissions, policies, limits and the credentials file, see larder-security(7).\n"
         "Exit status: 0 success, 1 failure, 2 usage error.\n"
         "\n"
         "Examples:\n"

@@ -112,7 +112,7 @@ static bool change(struct client *client, const struct json *list, const char *n
     if (json_member(result, "ignored"))
         say("These actions have no effect here: %s\n", string_member(result, "ignored"));
     if (json_member(result, "dialect"))
-        say("It keeps MinIO's meaning; see larder-policies(7).\n");
+        say("It keeps MinIO's meaning; see larder-minio-policies(7).\n");
     return true;
 }
 

@@ -142,7 +142,7 @@ void page_policy(struct page *page, const struct json *stored, const char *name,
         html(out, "<p>These actions have no effect here: $t.</p>",
              string_member(stored, "ignored"));
     if (json_member(stored, "dialect"))
-        html(out, "<p>This policy has MinIO's meaning; see larder-policies(7).</p>");
+        html(out, "<p>This policy has MinIO's meaning; see larder-minio-policies(7).</p>");
     html(out, "<p class=buttons><a href=/access-keys>Cancel</a> <button class='primary busy'>Save "
               "policy</button>");
     if (!json_bool(json_member(stored, "builtin"), true))

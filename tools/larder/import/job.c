@@ -139,7 +139,8 @@ bool import_report(const struct import *import)
             counts[COUNT_LOCKED] ? "are" : "may be");
     if (import->may_miss_objects)
         say("Objects may be missing, because MinIO does not list a/b if it has an object a.\n"
-            "Keep MinIO, and run this again with %s; see larder-import(1).\n",
+            "Keep MinIO, and run this again with %s;\n"
+            "see larder-migration(7), 'Objects that MinIO hides'.\n",
             import->drives ? "all of its drives in --minio-data" : "--minio-data DIR");
     if (import->is_dry_run)
         say("This was a dry run, so nothing was changed.\n");

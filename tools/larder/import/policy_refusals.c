@@ -245,8 +245,9 @@ static void name_anonymous_refusals(const struct review *review, const char *loc
         buf_adds(out, "anonymous requests for ACLs and for settings such as logging: use an access "
                       "key\n");
     if (review->tests_tags)
-        buf_adds(out, "some anonymous requests under a condition on tags: larder may refuse "
-                      "copies and changes of tags, so try your clients; see larder-policies(7)\n");
+        buf_adds(out,
+                 "some anonymous requests under a condition on tags: larder may refuse "
+                 "copies and changes of tags, so try your clients; see larder-minio-policies(7)\n");
 }
 
 static void name_user_refusals(const struct review *review, const char *locked_buckets,

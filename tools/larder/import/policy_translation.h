@@ -1,5 +1,5 @@
-/* Translates a bucket policy of MinIO into AWS's language; see larder-policies(7), 'Policies from
- * MinIO'. The result never allows a request that MinIO refuses. */
+/* Translates a bucket policy of MinIO into AWS's language; see larder-minio-policies(7).
+ * The result never allows a request that MinIO refuses. */
 #ifndef LARDER_TOOLS_IMPORT_POLICY_TRANSLATION_H
 #define LARDER_TOOLS_IMPORT_POLICY_TRANSLATION_H
 

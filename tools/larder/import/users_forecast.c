@@ -141,7 +141,7 @@ bool users_report_refusals(const struct users_export *file, const struct json *i
     bool ok = buf_ok(&report.lines);
     if (report.lines.len)
         say("Requests that larder may refuse, although MinIO allows them:\n%s"
-            "If your applications send these, change the policy; see larder-policies(7).\n",
+            "If your applications send these, change the policy; see larder-minio-policies(7).\n",
             buf_text(&report.lines));
     buf_free(&report.lines);
     buf_free(&report.reviewed);
