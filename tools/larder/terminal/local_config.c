@@ -112,9 +112,9 @@ static bool keep_masters(void)
     return parsed.masters.count > 0;
 }
 
-/* Appends the directory of the configuration files. If that is not /etc/larder, `make install`
+/* If the directory is not /etc/larder, `make install`
  * records it in PREFIX/share/larder/config-dir, so that the program need not be compiled again. */
-static void find_config_dir(struct buf *dir)
+void local_config_find_dir(struct buf *dir)
 {
     const char *variable = getenv("LARDER_CONFIG_DIR");
     if (variable) {
@@ -245,7 +245,7 @@ bool local_config_load_store(const char *dir)
     int error = load_disk(dir);
     if (error != EACCES && !has_usable_disk()) {
         SCOPED_BUF config_dir = BUF_INIT;
-        find_config_dir(&config_dir);
+        local_config_find_dir(&config_dir);
         if (config_dir.len)
             (void)try_server(config_dir.data, "server.conf", dir);
     }
@@ -328,7 +328,7 @@ void local_config_discover(void)
 {
     SCOPED_BUF dir = BUF_INIT;
     has_searched = true;
-    find_config_dir(&dir);
+    local_config_find_dir(&dir);
     if (dir.len && !try_server(dir.data, "server.conf", NULL) && !try_master(dir.data) &&
         !try_volume(dir.data))
         (void)try_server(dir.data, "image.conf", NULL);

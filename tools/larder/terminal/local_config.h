@@ -14,6 +14,9 @@
 
 struct buf;
 
+/* Appends the directory of the configuration files, or nothing if LARDER_CONFIG_DIR is empty. */
+void local_config_find_dir(struct buf *dir);
+
 /* Loads DIR/client.conf. If that disk has failed and server.conf lists it, this loads another of
  * the disks there. On failure, it prints an error and returns false. */
 bool local_config_load_store(const char *dir) MUST_CHECK;

@@ -1,0 +1,180 @@
+/* Rewrites single lines. The option parser reads each line, so that both agree on its meaning. */
+#include "tools/larder/service/conf_edit.h"
+
+#include <string.h>
+
+#include "common/base/buf.h"
+#include "common/base/options.h"
+
+struct line {
+    const char *text;
+    size_t len;      /* The length without the line ending. */
+    size_t full_len; /* The length with it. */
+};
+
+/* Advances to the next line. A zeroed struct stands before the first line. */
+static bool next_line(const struct buf *text, struct line *line)
+{
+    line->text = line->text ? line->text + line->full_len : buf_text(text);
+    line->len = strcspn(line->text, "\r\n");
+    const char *end = line->text + line->len;
+    line->full_len = line->len + (strncmp(end, "\r\n", 2) == 0 ? 2U : *end != 0);
+    return line->full_len > 0;
+}
+
+/* Ends the last line of `out` in the way of `model`, unless it has an ending. */
+static void end_line(struct buf *out, const struct buf *model)
+{
+    if (out->len && !strchr("\r\n", out->data[out->len - 1]))
+        buf_adds(out, strstr(buf_text(model), "\r\n") ? "\r\n" : "\n");
+}
+
+static void replace_text(struct buf *text, struct buf *with)
+{
+    with->failed |= text->failed;
+    buf_free(text);
+    *text = *with;
+}
+
+/* --- Options --- */
+
+bool conf_edit_can_hold(const char *value)
+{
+    size_t len = strlen(value);
+    return len && !strpbrk(value, ",\"\r\n\t\v\f") && !strchr(" '", *value) &&
+           value[len - 1] != ' ';
+}
+
+static void add_setting(struct buf *out, const char *name, const char *value)
+{
+    const char *quote = strchr(value, '#') ? "\"" : "";
+    buf_addf(out, "%s = %s%s%s", name, quote, value, quote);
+}
+
+struct change {
+    const char *name;
+    bool removes;
+    const char *removed; /* The item to remove, or NULL for all items. */
+    const char *added;   /* The value of a new line, or NULL. */
+};
+
+/* Copies a line of the option without the removed items. If the line changes, a comment at its end
+ * gets a line of its own, because a directory's name cannot be followed by a comment. */
+static void copy_rest(struct buf *out, const struct buf *text, const struct line *line,
+                      const struct option_list *items, const struct change *change)
+{
+    SCOPED_BUF kept = BUF_INIT;
+    const char *at = strchr(line->text, '='), *end = line->text + line->len;
+    bool has_changed = change->removes && !change->removed;
+    for (size_t i = 0; i < items->count; i++) {
+        const char *item = items->items[i];
+        const char *found = memmem(at, (size_t)(end - at), item, strlen(item));
+        at = found ? found + strlen(item) : at;
+        if (change->removes && (!change->removed || strcmp(item, change->removed) == 0))
+            has_changed = true;
+        else
+            buf_addf(&kept, "%s%s", kept.len ? "," : "", item);
+    }
+    const char *comment = memchr(at, '#', (size_t)(end - at));
+    if (!has_changed)
+        buf_add(out, line->text, line->full_len);
+    else if (comment)
+        buf_add(out, comment, (size_t)(end - comment));
+    end_line(out, text);
+    if (has_changed && kept.len)
+        add_setting(out, change->name, kept.data);
+    end_line(out, text);
+    out->failed |= kept.failed;
+}
+
+/* Copies the line with the removal applied. Returns whether the line sets the option. */
+static bool copy_line(struct buf *out, const struct buf *text, const struct line *line,
+                      const struct change *change)
+{
+    char *value = NULL;
+    struct option_list items = {0};
+    bool is_dir = !strcmp(change->name, "dir") || !strcmp(change->name, "forget") ||
+                  !strcmp(change->name, "without");
+    const char *argument = is_dir ? "DIR" : NULL;
+    /* A line with an empty value has no items, so it is found only if it is read as text. */
+    const struct option_spec specs[] = {
+        {.name = change->name, .kind = OPTION_TEXT, .target = (void *)&value, .argument = argument},
+        {.name = change->name, .kind = OPTION_LIST, .target = &items, .argument = argument}};
+    for (size_t i = 0; i < 2; i++) {
+        const struct option_program program = {.name = "larder", .options = &specs[i], .count = 1};
+        out->failed |= !options_config_subset(&program, line->text, line->len, "server.conf");
+    }
+    bool is_match = value && memchr(line->text, '=', line->len);
+    if (is_match)
+        copy_rest(out, text, line, &items, change);
+    else
+        buf_add(out, line->text, line->full_len);
+    options_free(&(struct option_program){.options = specs, .count = 2});
+    return is_match;
+}
+
+static void apply(struct buf *text, const struct change *change)
+{
+    SCOPED_BUF lines = BUF_INIT;
+    struct buf out = BUF_INIT;
+    size_t split = SIZE_MAX;
+    for (struct line line = {0}; next_line(text, &line);)
+        if (copy_line(&lines, text, &line, change))
+            split = lines.len;
+    split = split < lines.len ? split : lines.len;
+    buf_add(&out, buf_text(&lines), split);
+    if (change->added) {
+        end_line(&out, text);
+        add_setting(&out, change->name, change->added);
+        end_line(&out, text);
+    }
+    buf_adds(&out, buf_text(&lines) + split);
+    out.failed |= lines.failed || (change->added && !conf_edit_can_hold(change->added));
+    replace_text(text, &out);
+}
+
+void conf_edit_add(struct buf *text, const char *name, const char *value)
+{
+    apply(text, &(struct change){.name = name, .added = value});
+}
+
+void conf_edit_remove(struct buf *text, const char *name, const char *item)
+{
+    apply(text, &(struct change){.name = name, .removes = true, .removed = item});
+}
+
+void conf_edit_set(struct buf *text, const char *name, const char *value)
+{
+    apply(text, &(struct change){.name = name, .removes = true, .added = value});
+}
+
+/* --- Comments --- */
+
+static bool is_comment(const struct line *line, const char *comment, bool is_prefix)
+{
+    size_t len = strlen(comment);
+    return strncmp(line->text, "# ", 2) == 0 && strncmp(line->text + 2, comment, len) == 0 &&
+           (is_prefix || line->len == len + 2);
+}
+
+bool conf_edit_has_comment(const struct buf *text, const char *comment, bool is_prefix)
+{
+    for (struct line line = {0}; next_line(text, &line);)
+        if (is_comment(&line, comment, is_prefix))
+            return true;
+    return false;
+}
+
+void conf_edit_set_comment(struct buf *text, const char *comment, bool is_wanted)
+{
+    struct buf out = BUF_INIT;
+    for (struct line line = {0}; next_line(text, &line);)
+        if (!is_comment(&line, comment, false))
+            buf_add(&out, line.text, line.full_len);
+    if (is_wanted) {
+        end_line(&out, text);
+        buf_addf(&out, "# %s", comment);
+        end_line(&out, text);
+    }
+    replace_text(text, &out);
+}

@@ -1,0 +1,30 @@
+/*
+ * Changes the text of a configuration file (common/base/options.h), and keeps its comments, its
+ * order and its line endings. The text must be valid, and must have passed through text_decode().
+ * The caller checks buf_ok().
+ */
+#ifndef LARDER_TOOLS_CONF_EDIT_H
+#define LARDER_TOOLS_CONF_EDIT_H
+
+#include <stdbool.h>
+
+#include "common/base/attr.h"
+
+struct buf;
+
+/* Returns whether a file can hold `value` as one item of a list. */
+bool conf_edit_can_hold(const char *value) MUST_CHECK;
+
+/* Adds the line "NAME = VALUE" after the last line of that option, or at the end. */
+void conf_edit_add(struct buf *text, const char *name, const char *value);
+/* Removes one item from the option's lines, or all items if `item` is NULL. */
+void conf_edit_remove(struct buf *text, const char *name, const char *item);
+/* Replaces all lines of the option with one line. */
+void conf_edit_set(struct buf *text, const char *name, const char *value);
+
+/* Returns whether a line is "# COMMENT". With `is_prefix`, the line may continue after that. */
+bool conf_edit_has_comment(const struct buf *text, const char *comment, bool is_prefix) MUST_CHECK;
+/* Appends or removes the line "# COMMENT". */
+void conf_edit_set_comment(struct buf *text, const char *comment, bool is_wanted);
+
+#endif

@@ -1,0 +1,152 @@
+/* Accesses the files in the service's configuration directory; see server_conf.h. */
+#include "tools/larder/service/server_conf.h"
+
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "common/base/text.h"
+#include "tools/larder/files/edited_file.h"
+#include "tools/larder/server/processes/child.h"
+#include "tools/larder/terminal/output.h"
+
+enum { DEFAULT_PORT = 3000, PORT_MAX = 65535, LISTED = 7, SPECS = LISTED + SETTINGS };
+
+/* --- Files --- */
+
+/* Becomes root, unless the service's user could have planted a link in the directory. */
+static void gain_access(const struct service *service)
+{
+    struct stat info;
+    const char *dir = buf_text(&service->config_dir);
+    if (!stat(dir, &info) && info.st_uid != service->uid && access(dir, W_OK))
+        service_become_root();
+}
+
+static bool close_file(const struct service *service, struct edited_file *file, bool ok,
+                       const struct buf *why)
+{
+    edited_file_close(file);
+    service_become_user(service);
+    if (!ok)
+        output_error("%s", why->len ? why->data : "out of memory");
+    return ok;
+}
+
+static bool read_file(const struct service *service, const struct buf *path, struct buf *text)
+{
+    SCOPED_BUF why = BUF_INIT;
+    struct edited_file file;
+    gain_access(service);
+    bool ok = edited_file_open(&file, buf_text(path), false, &why) &&
+              text_decode(text, buf_text(&file.content), file.content.len);
+    return close_file(service, &file, ok, &why);
+}
+
+static bool write_file(const struct service *service, const struct buf *path,
+                       const struct buf *text)
+{
+    SCOPED_BUF why = BUF_INIT;
+    struct edited_file file;
+    gain_access(service);
+    bool ok = edited_file_open(&file, buf_text(path), true, &why) && buf_ok(text) &&
+              edited_file_replace(&file, text, &why);
+    return close_file(service, &file, ok, &why);
+}
+
+bool server_conf_read_token(const struct service *service, struct buf *token)
+{
+    return read_file(service, &service->token_path, token);
+}
+
+bool server_conf_write_token(const struct service *service, const struct buf *token)
+{
+    const char *path = buf_text(&service->token_path);
+    if (token->len)
+        return write_file(service, &service->token_path, token);
+    gain_access(service);
+    bool ok = !unlink(path) || access(path, F_OK);
+    service_become_user(service);
+    if (!ok)
+        output_error("cannot delete %s", path);
+    return ok;
+}
+
+/* --- Options --- */
+
+static struct option_program describe(struct server_conf *conf, struct option_spec specs[SPECS])
+{
+    struct server_options *o = &conf->options;
+    const struct option_spec listed[LISTED] = {
+        {.name = "dir", .kind = OPTION_LIST, .target = &o->dirs, .argument = "DIR"},
+        {.name = "forget", .kind = OPTION_LIST, .target = &o->forget, .argument = "DIR"},
+        {.name = "without", .kind = OPTION_LIST, .target = &o->without, .argument = "DIR"},
+        {.name = "machines", .kind = OPTION_LIST, .target = &conf->machines},
+        {.name = "port", .kind = OPTION_UNSIGNED, .target = &o->port, .max = PORT_MAX},
+        {.name = "volume-port",
+         .kind = OPTION_UNSIGNED,
+         .target = &o->volume_port,
+         .max = PORT_MAX},
+        {.name = "tls", .kind = OPTION_SWITCH, .target = &o->tls}};
+    memcpy(specs, listed, sizeof listed);
+    for (size_t i = 0; i < SETTINGS; i++)
+        specs[LISTED + i] = (struct option_spec){
+            .name = setting_names[i], .kind = OPTION_TEXT, .target = (void *)&o->settings[i]};
+    return (struct option_program){.name = "larder", .options = specs, .count = SPECS};
+}
+
+void server_conf_free(struct server_conf *conf)
+{
+    struct option_spec specs[SPECS];
+    struct option_program program = describe(conf, specs);
+    options_free(&program);
+    buf_free(&conf->text);
+    buf_free(&conf->saved);
+    memset(conf, 0, sizeof *conf);
+}
+
+bool server_conf_load(struct server_conf *conf, const struct service *service)
+{
+    struct server_options *options = &conf->options;
+    struct option_spec specs[SPECS];
+    struct option_program program = describe(conf, specs);
+    server_conf_free(conf);
+    options->port = DEFAULT_PORT;
+    if (!read_file(service, &service->conf_path, &conf->saved) ||
+        !options_config_subset(&program, buf_text(&conf->saved), conf->saved.len,
+                               buf_text(&service->conf_path)))
+        return false;
+    buf_adds(&conf->text, buf_text(&conf->saved));
+    options->volume_port = options->volume_port ? options->volume_port : options->port + 1;
+    return peers_parse(&options->peers, &conf->machines, options->port);
+}
+
+/* The option parser reads the file before it reaches --version. */
+bool server_conf_check(const struct service *service)
+{
+    SCOPED_BUF version = BUF_INIT;
+    struct child command = {0};
+    service_begin_setup(service, &command);
+    child_add(&command, "--version");
+    if (service_run(service, &command, NULL, &version))
+        return true;
+    output_error("nothing was changed, because the service could not start with %s. Correct that "
+                 "file first",
+                 buf_text(&service->conf_path));
+    return false;
+}
+
+bool server_conf_save(struct server_conf *conf, const struct service *service)
+{
+    SCOPED_BUF now = BUF_INIT;
+    if (buf_ok(&conf->text) && buf_equal(&conf->text, &conf->saved))
+        return true;
+    if (!read_file(service, &service->conf_path, &now))
+        return false;
+    if (buf_equal(&now, &conf->saved))
+        return write_file(service, &service->conf_path, &conf->text) &&
+               server_conf_load(conf, service);
+    output_error("%s was edited while this command ran. Run the command again",
+                 buf_text(&service->conf_path));
+    return false;
+}

@@ -1,0 +1,37 @@
+/*
+ * Reads and replaces the service's server.conf and its token. A caller changes `text` with the
+ * functions of conf_edit.h, and then saves all its changes in one step.
+ *
+ * Functions that return false have printed an error.
+ */
+#ifndef LARDER_TOOLS_SERVER_CONF_H
+#define LARDER_TOOLS_SERVER_CONF_H
+
+#include <stdbool.h>
+
+#include "common/base/options.h"
+#include "tools/larder/server/machine.h"
+#include "tools/larder/service/service.h"
+
+struct server_conf {
+    struct buf text;
+    struct buf saved; /* The text as it was last loaded or saved. */
+    /* The options in `saved` that concern directories, addresses and TLS. The others are zero. */
+    struct server_options options;
+    struct option_list machines;
+};
+
+/* Loads the file into a struct that is zeroed or holds an earlier result. */
+bool server_conf_load(struct server_conf *conf, const struct service *service) MUST_CHECK;
+/* Checks that `larder server` accepts every line, so that a restart does not end in an outage. */
+bool server_conf_check(const struct service *service) MUST_CHECK;
+/* Replaces the file atomically with `text`. It fails if someone else has changed the file. */
+bool server_conf_save(struct server_conf *conf, const struct service *service) MUST_CHECK;
+void server_conf_free(struct server_conf *conf);
+
+/* Appends the token that the service gives to `larder server`, or nothing if there is none. */
+bool server_conf_read_token(const struct service *service, struct buf *token) MUST_CHECK;
+/* Replaces that token atomically. If `token` is empty, the file is deleted. */
+bool server_conf_write_token(const struct service *service, const struct buf *token) MUST_CHECK;
+
+#endif

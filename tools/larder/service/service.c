@@ -1,0 +1,254 @@
+/* Runs systemctl as root, and larder's own commands as the service's user. */
+#include "tools/larder/service/service.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <grp.h>
+#include <pwd.h>
+#include <signal.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/file.h>
+#include <sys/mman.h>
+#include <sys/prctl.h>
+#include <sys/stat.h>
+#include <sys/wait.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "common/base/durable.h"
+#include "tools/larder/server/processes/child.h"
+#include "tools/larder/terminal/commands.h"
+#include "tools/larder/terminal/local_config.h"
+#include "tools/larder/terminal/output.h"
+
+#define LOCK_FILE "/run/larder-command.lock"
+
+enum { OUTPUT_MAX = 16384, NOT_EXECUTED = 127, SERVICE_UMASK = 027 };
+
+/* --- Identities --- */
+
+/* The saved IDs stay root's, which also keeps the service's user from tracing this process. */
+static void become(uid_t uid, gid_t gid)
+{
+    if (!setresuid(0, 0, 0) && !setresgid(gid, gid, 0) && !setresuid(uid, uid, 0))
+        return;
+    output_error("cannot change to the user with the ID %u: %s", uid, strerror(errno));
+    _exit(EXIT_FAILED);
+}
+
+void service_become_root(void)
+{
+    become(0, 0);
+}
+
+void service_become_user(const struct service *service)
+{
+    become(service->uid, service->gid);
+}
+
+/* --- Running programs --- */
+
+/* Executes the command in a new child. If `user` is set, the child gets neither root's environment
+ * nor its controlling terminal, because the service's user can trace that child. */
+static void execute(const struct service *user, const struct buf *words, int input, int output)
+{
+    char **argv = (char **)calloc(words->len + 1, sizeof *argv);
+    if (!argv || !words->len || dup2(input, STDIN_FILENO) < 0 || dup2(output, STDOUT_FILENO) < 0)
+        _exit(NOT_EXECUTED);
+    for (size_t at = 0, count = 0; at < words->len; at += strlen(words->data + at) + 1)
+        argv[count++] = words->data + at;
+    if (!user) {
+        (void)execvp(words->data, argv);
+        _exit(NOT_EXECUTED);
+    }
+    (void)umask(SERVICE_UMASK);
+    if (setsid() >= 0 && !setresgid(user->gid, user->gid, user->gid) &&
+        !setresuid(user->uid, user->uid, user->uid) && !chdir("/") &&
+        !prctl(PR_SET_PDEATHSIG, SIGKILL))
+        (void)execve(words->data, argv, (char *[]){"PATH=/usr/local/bin:/usr/bin:/bin", NULL});
+    output_file_error("the service's user cannot run", words->data, strerror(errno));
+    _exit(NOT_EXECUTED);
+}
+
+/* Returns a file in memory that has `content`, or is empty if that is NULL. Returns -1 on failure.
+ */
+static int open_memory(const struct buf *content)
+{
+    int fd = memfd_create("larder", MFD_CLOEXEC);
+    if (fd < 0 || !content ||
+        (!durable_write_all(fd, buf_text(content), content->len) && lseek(fd, 0, SEEK_SET) == 0))
+        return fd;
+    (void)close(fd);
+    return -1;
+}
+
+bool service_run(const struct service *service, struct child *command, const struct buf *input,
+                 struct buf *output)
+{
+    int in = open_memory(input), out = output ? open_memory(NULL) : STDOUT_FILENO, status = -1;
+    (void)!output_flush();
+    (void)signal(SIGCHLD, SIG_DFL);
+    pid_t pid = in >= 0 && out >= 0 && buf_ok(&command->arguments) ? fork() : -1;
+    if (pid == 0)
+        execute(service, &command->arguments, in, out);
+    if (pid < 0)
+        output_file_error("cannot run", command->label, strerror(errno));
+    while (pid > 0 && waitpid(pid, &status, 0) < 0 && errno == EINTR) {
+    }
+    if (output && out >= 0) {
+        char text[OUTPUT_MAX];
+        ssize_t len = pread(out, text, sizeof text, 0);
+        buf_add(output, text, len > 0 ? (size_t)len : 0);
+        (void)close(out);
+    }
+    if (in >= 0)
+        (void)close(in);
+    child_free(command);
+    return status == 0;
+}
+
+void service_begin_setup(const struct service *service, struct child *command)
+{
+    child_set_program(command, "larder server", "larder");
+    child_add(command, "server");
+    child_add(command, "--config=%s", buf_text(&service->conf_path));
+    child_add(command, "--setup-only");
+}
+
+/* Runs one of systemd's programs for the unit, as the present user. It prints no error itself. */
+static bool run_for_unit(const char *program, const char *const *words, struct buf *output)
+{
+    struct child command = {0};
+    child_set_path(&command, program, program);
+    for (; *words; words++)
+        child_add(&command, "%s", *words);
+    child_add(&command, SERVICE_UNIT);
+    return service_run(NULL, &command, NULL, output);
+}
+
+/* --- Finding the service --- */
+
+/* Sets `value` to a property of the unit. It is empty if systemd is not running. */
+static const char *show(const char *property, struct buf *value)
+{
+    buf_clear(value);
+    if (access("/run/systemd/system", F_OK) == 0)
+        (void)run_for_unit("systemctl", (const char *[]){"show", "--value", "-p", property, NULL},
+                           value);
+    buf_truncate(value, strcspn(buf_text(value), "\n"));
+    return buf_text(value);
+}
+
+static bool is_in_state(const char *state)
+{
+    SCOPED_BUF value = BUF_INIT;
+    return strcmp(show("ActiveState", &value), state) == 0;
+}
+
+bool service_open(struct service *service, const char *by_hand)
+{
+    SCOPED_BUF value = BUF_INIT;
+    *service = (struct service){0};
+    local_config_find_dir(&service->config_dir);
+    buf_addf(&service->conf_path, "%s/server.conf", buf_text(&service->config_dir));
+    buf_addf(&service->token_path, "%s/token", buf_text(&service->config_dir));
+    const struct passwd *user = service->config_dir.len ? getpwnam(show("User", &value)) : NULL;
+    if (!user) {
+        output_error("this command manages the package's service, " SERVICE_UNIT
+                     ", which this machine does not have. %s",
+                     by_hand);
+        return false;
+    }
+    service->uid = user->pw_uid;
+    service->gid = user->pw_gid;
+    if (geteuid() != 0 || initgroups(buf_text(&value), service->gid)) {
+        output_error("only root can manage the service " SERVICE_UNIT
+                     ". Run the command with sudo");
+        return false;
+    }
+    bool is_confined = strcmp(show("ProtectSystem", &value), "strict") == 0;
+    buf_addf(&service->writable, SERVICE_STATE_DIR " %s",
+             is_confined ? show("ReadWritePaths", &value) : "/");
+    service->is_active = is_in_state("active");
+    service_become_user(service);
+    return true;
+}
+
+void service_close(struct service *service)
+{
+    service_unlock(service);
+    buf_free(&service->config_dir);
+    buf_free(&service->conf_path);
+    buf_free(&service->token_path);
+    buf_free(&service->writable);
+}
+
+/* --- Changing the service --- */
+
+bool service_lock(struct service *service)
+{
+    service_become_root();
+    int fd = open(LOCK_FILE, O_RDWR | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600);
+    service_become_user(service);
+    if (fd >= 0 && flock(fd, LOCK_EX | LOCK_NB))
+        output_note("Waiting for another command that is changing this machine.");
+    service->lock_fd = fd < 0 ? 0 : fd;
+    if (fd >= 0 && flock(fd, LOCK_EX) == 0)
+        return true;
+    output_file_error("cannot lock", LOCK_FILE, strerror(errno));
+    return false;
+}
+
+void service_unlock(struct service *service)
+{
+    if (service->lock_fd)
+        (void)close(service->lock_fd);
+    service->lock_fd = 0;
+}
+
+static bool control(struct service *service, const char *verb)
+{
+    SCOPED_BUF since = BUF_INIT, log = BUF_INIT;
+    buf_addf(&since, "--since=@%lld", (long long)time(NULL));
+    service_become_root();
+    /* systemd refuses to start a unit that has failed several times in a row. */
+    if (is_in_state("failed"))
+        (void)run_for_unit("systemctl", (const char *[]){"reset-failed", NULL}, NULL);
+    bool ok = run_for_unit("systemctl", (const char *[]){verb, "--quiet", NULL}, NULL);
+    if (!ok)
+        (void)run_for_unit("journalctl",
+                           (const char *[]){"-qn12", "-ocat", buf_text(&since), "-u", NULL}, &log);
+    service->is_active = is_in_state("active");
+    service_become_user(service);
+    if (log.len)
+        output_note(buf_text(&log));
+    if (!ok)
+        output_error("could not %s the service. Correct the cause that 'journalctl -u " SERVICE_UNIT
+                     "' shows, and run the command again",
+                     verb);
+    return ok;
+}
+
+bool service_stop(struct service *service)
+{
+    return control(service, "stop");
+}
+
+bool service_start(struct service *service)
+{
+    if (!service->is_active)
+        output_note("Starting the service.");
+    return control(service, "start");
+}
+
+bool service_restart(struct service *service)
+{
+    output_note("Restarting the service.");
+    return control(service, "restart");
+}
+
+bool service_enable(struct service *service)
+{
+    return control(service, "enable");
+}

@@ -1,0 +1,63 @@
+/*
+ * Controls the package's service, larder-server, for the commands that root runs on its machine.
+ *
+ * The service's user can plant links and false records on the disks. After service_open(), the
+ * process therefore runs as that user, and becomes root again only for single steps. The process
+ * must have no other threads while it does so.
+ *
+ * Functions that return false have printed an error, unless their comment says otherwise.
+ */
+#ifndef LARDER_TOOLS_SERVICE_H
+#define LARDER_TOOLS_SERVICE_H
+
+#include <stdbool.h>
+#include <sys/types.h>
+
+#include "common/base/attr.h"
+#include "common/base/buf.h"
+
+#define SERVICE_UNIT       "larder-server"
+#define SERVICE_STATE_DIR  "/var/lib/larder"
+#define SERVICE_STATE_FILE SERVICE_STATE_DIR "/has-store"
+
+struct child;
+
+struct service {
+    uid_t uid;
+    gid_t gid;
+    struct buf config_dir, conf_path, token_path;
+    /* The directories below which the unit may write, in the syntax of ReadWritePaths=. */
+    struct buf writable;
+    bool is_active;
+    int lock_fd; /* 0 unless the process holds the lock. */
+};
+
+/* Finds the service, and becomes its user. If there is no such service, the error ends with
+ * `by_hand`, which says what to do instead. Call service_close() even after a failure. */
+bool service_open(struct service *service, const char *by_hand) MUST_CHECK;
+void service_close(struct service *service);
+
+/* Makes the process root, or the service's user again. A failure ends the process. */
+void service_become_root(void);
+void service_become_user(const struct service *service);
+
+/* Waits until no other command is changing the service. */
+bool service_lock(struct service *service) MUST_CHECK;
+void service_unlock(struct service *service);
+
+bool service_stop(struct service *service) MUST_CHECK;
+/* These wait until the service is ready. If it fails, they print the end of its log. */
+bool service_start(struct service *service) MUST_CHECK;
+bool service_restart(struct service *service) MUST_CHECK;
+/* Makes the service start at every boot. */
+bool service_enable(struct service *service) MUST_CHECK;
+
+/* Begins the command line `larder server --setup-only`, with the service's configuration. */
+void service_begin_setup(const struct service *service, struct child *command);
+/* Runs a command as the service's user, frees it, and returns whether it has succeeded. The command
+ * prints its own errors. If `input` or `output` is not NULL, that buffer is its standard input, or
+ * receives the beginning of its standard output. */
+bool service_run(const struct service *service, struct child *command, const struct buf *input,
+                 struct buf *output) MUST_CHECK;
+
+#endif
