@@ -4,7 +4,10 @@
  * A GET reads this master's own index, so it works without a leader. A PUT is a compare-and-swap:
  * `log` and `revision` must be those of the stored roster, or 0 if there is none. Neither depends
  * on whether the index is trusted, because the roster is needed to recover from that state.
+ *
+ * With ?resolve, a GET looks up a host name instead (common/protocol/resolved_name.h).
  */
+#include <netdb.h>
 #include <stdlib.h>
 
 #include "common/access/secret.h"
@@ -12,6 +15,7 @@
 #include "common/format/roster.h"
 #include "common/http/server/http_server.h"
 #include "common/http/server/http_text.h"
+#include "common/protocol/resolved_name.h"
 #include "master/admin/admin.h"
 #include "master/context.h"
 #include "master/health/health.h"
@@ -24,8 +28,8 @@ struct exchange {
     struct pool_job job;
     enum status st;
     struct buf stored;
+    struct buf given; /* The body of a PUT, or the name to resolve. */
     /* The remaining members are for a PUT. */
-    struct buf given;
     uint64_t term;
     struct index_change change;
 };
@@ -49,12 +53,12 @@ static void read_stored(void *arg)
         health_note_roster();
 }
 
-/* Reads the stored roster on the thread pool, and then calls `done`. */
-static void begin(struct exchange *exchange, void (*done)(void *arg))
+/* Calls `run` on the thread pool, and then calls `done`. */
+static void begin(struct exchange *exchange, void (*run)(void *arg), void (*done)(void *arg))
 {
     struct worker *worker = exchange->worker;
     exchange->job =
-        (struct pool_job){.run = read_stored, .done = done, .arg = exchange, .loop = worker->loop};
+        (struct pool_job){.run = run, .done = done, .arg = exchange, .loop = worker->loop};
     if (!pool_submit(worker->master->pool, &exchange->job)) {
         exchange->st = ST_BUSY;
         done(exchange);
@@ -84,11 +88,37 @@ static void show(void *arg)
     finish(exchange);
 }
 
+/* Only one name is resolved at a time, so that a dead name server cannot occupy the whole pool. */
+static void resolve(void *arg)
+{
+    static atomic_flag is_resolving = ATOMIC_FLAG_INIT;
+    const struct addrinfo hints = {.ai_socktype = SOCK_STREAM};
+    struct exchange *exchange = arg;
+    struct addrinfo *list;
+    char address[NI_MAXHOST] = "";
+    if (atomic_flag_test_and_set(&is_resolving)) {
+        exchange->st = ST_BUSY;
+        return;
+    }
+    if (getaddrinfo(buf_text(&exchange->given), NULL, &hints, &list) == 0) {
+        (void)getnameinfo(list->ai_addr, list->ai_addrlen, address, sizeof address, NULL, 0,
+                          NI_NUMERICHOST);
+        freeaddrinfo(list);
+    }
+    atomic_flag_clear(&is_resolving);
+    resolved_name_write(&exchange->stored, address);
+}
+
 void machines_show(struct worker *worker, struct http_request *req)
 {
     struct exchange *exchange = exchange_new(worker, req);
-    if (exchange)
-        begin(exchange, show);
+    if (!exchange)
+        return;
+    exchange->st = input_text(req, RESOLVE_PARAMETER, &exchange->given);
+    if (exchange->st)
+        show(exchange);
+    else
+        begin(exchange, exchange->given.len ? resolve : read_stored, show);
 }
 
 /* --- PUT --- */
@@ -148,7 +178,7 @@ static void body_read(struct worker *worker, struct http_request *req, enum stat
         return;
     }
     exchange->term = index_reading_term(worker->master->index);
-    begin(exchange, compare);
+    begin(exchange, read_stored, compare);
 }
 
 void machines_change(struct worker *worker, struct http_request *req)

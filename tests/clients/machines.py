@@ -28,6 +28,12 @@ aws() {{ PYTHONPATH=$(echo "$TOP"/venv/lib/python*/site-packages) python3 -m aws
 export -f aws
 export AWS_EC2_METADATA_DISABLED=true
 """
+# Lets programs call a function of machines.sh. If KILL_AT is "before stop", for example, the caller dies there.
+PROGRAM = """#!/bin/bash
+[ "${KILL_AT:-}" != "before $1" ] || { kill -KILL $PPID; exit; }
+"${0##*/}" "$@" || exit
+[ "${KILL_AT:-}" != "after $1" ] || kill -KILL $PPID
+"""
 
 
 def on(host, commands):
@@ -86,6 +92,9 @@ class MachinesTest(CloneTest):
         self.env.update(TOP=str(self.home), PATH="%s/package/usr/bin:%s" % (self.home, self.env["PATH"]),
                         BASH_ENV=str(self.home / "machines.sh"))
         (self.home / "machines.sh").write_text(pathlib.Path(__file__).with_name("machines.sh").read_text())
+        for name in "systemctl", "journalctl":
+            (self.home / "package/usr/bin" / name).write_text(PROGRAM)
+            (self.home / "package/usr/bin" / name).chmod(0o755)
 
     def new_disk(self):
         image = self.home / ("disk%d" % len(list(self.home.glob("disk*"))))

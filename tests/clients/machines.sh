@@ -1,5 +1,5 @@
 # Simulates the machines of larder-production(7) for machines.py. Each machine has its own network,
-# host name, /etc and data directories. Functions stand in for ssh, scp, apt and systemctl.
+# host name, /etc and data directories. Functions stand in for ssh, scp, apt and systemd.
 # Every shell of the test reads this file through BASH_ENV. TOP is the test's directory.
 # shellcheck shell=bash
 
@@ -50,7 +50,8 @@ apt()
     case $* in
     *larder_*)
         cp -r "$TOP/package/etc/larder" /etc
-        sh "$TOP/clone/tools/package/debian/postinst" configure
+        sh "$TOP/clone/tools/package/debian/postinst" configure >/dev/null
+        mkdir -p /run/systemd/system
         ;;
     *nginx*)
         mkdir -p /etc/nginx/conf.d /var/l{ib,og}/nginx
@@ -90,21 +91,47 @@ while not select.select([manager], [], [], 0.05)[0]:
 END
 }
 
+is_running()
+{
+    [ -s "/run/$1.pid" ] && [ -e "/proc/$(cat "/run/$1.pid")/exe" ]
+}
+
+# Prints the property $1 of the unit $2.
+show_property()
+{
+    if [ "$1" != ActiveState ]; then
+        sed -n "s/^$1=//p" "$TOP/package/usr/lib/systemd/system/$2.service"
+    elif is_running "$2"; then
+        echo active
+    else
+        echo inactive
+    fi
+}
+
+journalctl()
+{
+    tail -n 12 "$TOP/clone/$HOSTNAME-${!#}.log"
+}
+
 systemctl()
 {
     local unit
+    case "$1 ${2:-}" in
+    'show --value') show_property "$4" "$5" && return ;;
+    'enable --quiet') touch "/etc/$3.enabled" && return ;;
+    esac
     for unit in "${@:2}"; do
         case "$1 $unit" in
-        'start larder-'* | 'enable larder-'*) start_unit "$unit" ;;
+        'start larder-'* | 'enable larder-'*) is_running "$unit" || start_unit "$unit" ;;
         'stop larder-'* | 'disable larder-'*)
-            [ -e "/run/$unit.pid" ] || continue
+            is_running "$unit" || continue
             kill "$(cat "/run/$unit.pid")"
-            while [ -e "/proc/$(cat "/run/$unit.pid")/exe" ]; do sleep 0.05; done
+            while is_running "$unit"; do sleep 0.05; done
             ;;
         'restart larder-'*) systemctl stop "$unit" && start_unit "$unit" ;;
         'restart nginx') nginx ;;
         'restart haproxy') haproxy -D -f /etc/haproxy/haproxy.cfg ;;
-        'restart prometheus' | 'mask etcd' | *' --now') ;;
+        'restart prometheus' | 'mask etcd' | *' --now' | *' --quiet') ;;
         *) return 1 ;;
         esac
     done

@@ -49,7 +49,7 @@ class UnknownCommands(unittest.TestCase):
             self.assertIn(f"'larder {advice}'", self.refusal(line))
 
     def test_tasks_that_have_no_command(self):
-        self.assertIn("'Replace a disk' in larder-disks(7)", self.refusal("replace /mnt/disk2"))
+        self.assertIn("'larder disk replace DIR'", self.refusal("replace /mnt/disk2"))
         self.assertRegex(self.refusal("erasure"), r"'larder server' .*--erasure .*larder-erasure\(7\)")
 
     def test_the_verbs_of_key(self):

@@ -150,17 +150,17 @@ void conf_edit_set(struct buf *text, const char *name, const char *value)
 
 /* --- Comments --- */
 
-static bool is_comment(const struct line *line, const char *comment, bool is_prefix)
+static bool is_comment(const struct line *line, const char *comment)
 {
     size_t len = strlen(comment);
     return strncmp(line->text, "# ", 2) == 0 && strncmp(line->text + 2, comment, len) == 0 &&
-           (is_prefix || line->len == len + 2);
+           line->len == len + 2;
 }
 
-bool conf_edit_has_comment(const struct buf *text, const char *comment, bool is_prefix)
+bool conf_edit_has_comment(const struct buf *text, const char *comment)
 {
     for (struct line line = {0}; next_line(text, &line);)
-        if (is_comment(&line, comment, is_prefix))
+        if (is_comment(&line, comment))
             return true;
     return false;
 }
@@ -169,7 +169,7 @@ void conf_edit_set_comment(struct buf *text, const char *comment, bool is_wanted
 {
     struct buf out = BUF_INIT;
     for (struct line line = {0}; next_line(text, &line);)
-        if (!is_comment(&line, comment, false))
+        if (!is_comment(&line, comment))
             buf_add(&out, line.text, line.full_len);
     if (is_wanted) {
         end_line(&out, text);

@@ -22,8 +22,8 @@ void conf_edit_remove(struct buf *text, const char *name, const char *item);
 /* Replaces all lines of the option with one line. */
 void conf_edit_set(struct buf *text, const char *name, const char *value);
 
-/* Returns whether a line is "# COMMENT". With `is_prefix`, the line may continue after that. */
-bool conf_edit_has_comment(const struct buf *text, const char *comment, bool is_prefix) MUST_CHECK;
+/* Returns whether a line is "# COMMENT". */
+bool conf_edit_has_comment(const struct buf *text, const char *comment) MUST_CHECK;
 /* Appends or removes the line "# COMMENT". */
 void conf_edit_set_comment(struct buf *text, const char *comment, bool is_wanted);
 

@@ -140,10 +140,14 @@ static const char *show(const char *property, struct buf *value)
     return buf_text(value);
 }
 
-static bool is_in_state(const char *state)
+/* Updates the service's state, and returns whether the unit has failed. */
+static bool learn_state(struct service *service)
 {
     SCOPED_BUF value = BUF_INIT;
-    return strcmp(show("ActiveState", &value), state) == 0;
+    const char *state = show("ActiveState", &value);
+    service->is_active = strcmp(state, "active") == 0;
+    service->is_stopped = strcmp(state, "inactive") == 0 || strcmp(state, "failed") == 0;
+    return strcmp(state, "failed") == 0;
 }
 
 bool service_open(struct service *service, const char *by_hand)
@@ -170,7 +174,7 @@ bool service_open(struct service *service, const char *by_hand)
     bool is_confined = strcmp(show("ProtectSystem", &value), "strict") == 0;
     buf_addf(&service->writable, SERVICE_STATE_DIR " %s",
              is_confined ? show("ReadWritePaths", &value) : "/");
-    service->is_active = is_in_state("active");
+    (void)learn_state(service);
     service_become_user(service);
     return true;
 }
@@ -190,14 +194,15 @@ bool service_lock(struct service *service)
 {
     service_become_root();
     int fd = open(LOCK_FILE, O_RDWR | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600);
-    service_become_user(service);
     if (fd >= 0 && flock(fd, LOCK_EX | LOCK_NB))
         output_note("Waiting for another command that is changing this machine.");
     service->lock_fd = fd < 0 ? 0 : fd;
-    if (fd >= 0 && flock(fd, LOCK_EX) == 0)
-        return true;
-    output_file_error("cannot lock", LOCK_FILE, strerror(errno));
-    return false;
+    bool ok = fd >= 0 && flock(fd, LOCK_EX) == 0;
+    if (!ok)
+        output_file_error("cannot lock", LOCK_FILE, strerror(errno));
+    (void)learn_state(service);
+    service_become_user(service);
+    return ok;
 }
 
 void service_unlock(struct service *service)
@@ -213,13 +218,13 @@ static bool control(struct service *service, const char *verb)
     buf_addf(&since, "--since=@%lld", (long long)time(NULL));
     service_become_root();
     /* systemd refuses to start a unit that has failed several times in a row. */
-    if (is_in_state("failed"))
+    if (learn_state(service))
         (void)run_for_unit("systemctl", (const char *[]){"reset-failed", NULL}, NULL);
     bool ok = run_for_unit("systemctl", (const char *[]){verb, "--quiet", NULL}, NULL);
     if (!ok)
         (void)run_for_unit("journalctl",
                            (const char *[]){"-qn12", "-ocat", buf_text(&since), "-u", NULL}, &log);
-    service->is_active = is_in_state("active");
+    (void)learn_state(service);
     service_become_user(service);
     if (log.len)
         output_note(buf_text(&log));

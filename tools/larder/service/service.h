@@ -28,8 +28,8 @@ struct service {
     struct buf config_dir, conf_path, token_path;
     /* The directories below which the unit may write, in the syntax of ReadWritePaths=. */
     struct buf writable;
-    bool is_active;
-    int lock_fd; /* 0 unless the process holds the lock. */
+    bool is_active, is_stopped; /* Neither is set while the unit starts or stops. */
+    int lock_fd;                /* 0 unless the process holds the lock. */
 };
 
 /* Finds the service, and becomes its user. If there is no such service, the error ends with

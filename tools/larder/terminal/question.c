@@ -13,10 +13,24 @@ bool question_can_ask(void)
     return isatty(STDIN_FILENO) && output_is_terminal();
 }
 
-bool question_ask(const char *question)
+static bool ask(FILE *input, const char *question)
 {
     char line[16];
     (void)fprintf(stderr, "%s [y/N] ", question);
-    const char *answer = fgets(line, sizeof line, stdin) ? text_trim(line) : "";
+    const char *answer = fgets(line, sizeof line, input) ? text_trim(line) : "";
     return !strcasecmp(answer, "y") || !strcasecmp(answer, "yes");
+}
+
+bool question_ask(const char *question)
+{
+    return ask(stdin, question);
+}
+
+bool question_ask_tty(const char *question)
+{
+    FILE *terminal = output_is_terminal() ? fopen("/dev/tty", "re") : NULL;
+    bool agrees = terminal && ask(terminal, question);
+    if (terminal)
+        (void)fclose(terminal);
+    return agrees;
 }

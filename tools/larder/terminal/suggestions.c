@@ -46,12 +46,14 @@ static const struct {
                      "NAME FILE'"},
     {"info|health|ready|ping|stats|df|node", "To see the state of the store, run 'larder status'"},
     {"heal", "To check and repair every object, run 'larder scrub --wait'"},
-    {"decommission|decom", "To empty a disk, use 'larder drain'; for a machine, 'larder retire'"},
-    {"replace", "To replace a disk, follow 'Replace a disk' in larder-disks(7)"},
+    {"decommission|decom",
+     "To empty a disk, use 'larder disk remove'; for a machine, 'larder retire'"},
+    {"replace",
+     "To replace a disk, run 'larder disk replace DIR'; for a machine, use 'larder join'"},
     {"erasure", "To turn on erasure coding, give 'larder server' an option such as --erasure 4+2, "
                 "as described in larder-erasure(7)"},
     {"layout", "larder places objects automatically. 'larder status' shows the disks, and 'larder "
-               "server' adds disks and machines"},
+               "disk' and 'larder join' add disks and machines"},
     {"alias|configure|config|login",
      "To choose a store, set LARDER_MASTER, LARDER_ACCESS_KEY and LARDER_SECRET_KEY. On the "
      "store's machine, --store DIR is enough"},

@@ -161,7 +161,7 @@ int inspection_open(const char *path)
 }
 
 /* A new file system has lost+found, and a crash can leave the record's temporary file. */
-static bool is_ignored(const char *name)
+bool inspection_ignores(const char *name)
 {
     return !strcmp(name, ".") || !strcmp(name, "..") || !strcmp(name, "lost+found") ||
            !strcmp(name, RECORD_FILE ".new");
@@ -175,7 +175,7 @@ static bool is_empty(const struct inspected *dir)
     if (!listing)
         return false;
     while ((entry = readdir(listing)) &&
-           (is_ignored(entry->d_name) ||
+           (inspection_ignores(entry->d_name) ||
             (dir->founds_store && bucket_folders_is_one(dir->path, entry->d_name)))) {
     }
     bool empty = !entry;

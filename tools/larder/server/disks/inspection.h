@@ -39,6 +39,8 @@ void inspection_free(struct inspection *inspection);
 /* Checks that a directory without a record is fit to become a disk. inspection_run() has done that,
  * unless the directory is `missing`. */
 bool inspection_check_new(const struct inspected *dir) MUST_CHECK;
+/* Returns whether a directory still counts as empty if it has an entry with this name. */
+bool inspection_ignores(const char *name) MUST_CHECK;
 /* Opens and locks a directory that exists. Returns -1 after printing an error. */
 int inspection_open(const char *path) MUST_CHECK;
 /* Returns whether one of the paths that the user typed in `list` is the absolute path `path`. */

@@ -145,7 +145,12 @@ static bool check_options(struct machine *machine)
     bool needs_etcd = options->peers.count > 1;
     if (needs_etcd)
         etcd_program_examine(machine);
-    if (options->setup_only || options->sole_master)
+    if (needs_etcd && options->peers.count < ROSTER_SEATS)
+        output_error(
+            "on an empty machine, --machines needs at least three machines, because two cannot "
+            "have failover. For "
+            "a store of two, start one alone, and add the other with 'larder join' or --token");
+    else if (options->setup_only || options->sole_master)
         output_error(
             "--machines cannot join or create a store with --%s, because the machines must "
             "be running. Leave one of them out",
@@ -270,6 +275,27 @@ static bool has_machine(const struct roster *roster, const struct peer *peer)
     for (size_t i = 0; i < roster->count; i++)
         if (address_same(roster->machines[i].address, peer->address))
             return true;
+    return false;
+}
+
+bool founding_fetch_token(struct machine *machine)
+{
+    const struct peers *peers = &machine->options->peers;
+    struct membership *members = machine->members;
+    const struct peer *self =
+        peers_find_self(peers, machine->options->port, members->settings[SETTING_ADVERTISE],
+                        members->settings[SETTING_LISTEN]);
+    members->tls = uses_tls(machine);
+    if (!self || !begin_token(machine) || !master_client_open(machine) ||
+        (members->tls && !derives_ca(machine) && !load_given_certificate(members)))
+        return false;
+    for (size_t i = 0; i < peers->count; i++) {
+        bool responded;
+        struct roster *roster = roster_client_fetch(machine, peers->list[i].address, &responded);
+        if (roster && has_machine(roster, self))
+            return founding_make_token(machine, roster);
+        roster_free(roster);
+    }
     return false;
 }
 

@@ -32,6 +32,9 @@ enum founding_end {
 enum founding_end founding_decide(struct machine *machine) MUST_CHECK;
 /* Sets `machine->token` for the store that has this roster, which it takes over. */
 bool founding_make_token(struct machine *machine, struct roster *roster) MUST_CHECK;
+/* Asks each peer once, and sets `machine->token` for the first store that lists this machine. It
+ * prints nothing if there is no such store. The record must have the settings already. */
+bool founding_fetch_token(struct machine *machine) MUST_CHECK;
 /* Warns if --machines is too short for the store, or the store's CA was not derived. */
 void founding_warn(const struct machine *machine);
 

@@ -14,8 +14,8 @@
 
 enum { FORMAT = 1 };
 
-static const char not_a_token[] =
-    "it is not a complete token. Copy the file DIR/security/token from the first machine";
+static const char not_a_token[] = "it is not a complete token. Use the output of 'larder token', "
+                                  "or the file DIR/security/token from a machine of the store";
 
 /* The secret is in base64, because its file may be binary. */
 static bool read_secret(struct buf *secret, const char *text)

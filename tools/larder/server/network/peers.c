@@ -8,7 +8,6 @@
 #include <strings.h>
 
 #include "common/format/network/address.h"
-#include "common/format/roster.h"
 #include "tools/larder/terminal/output.h"
 
 /* --- Parsing --- */
@@ -51,11 +50,7 @@ static bool check_list(const struct peers *peers)
             output_error("--machines names %s twice", peers->list[i].address);
             return false;
         }
-    if (peers->count <= 1 || peers->count >= ROSTER_SEATS)
-        return true;
-    output_error("--machines needs at least three machines, because two cannot have failover. For "
-                 "a store of two, start one alone, and add the other with --token");
-    return false;
+    return true;
 }
 
 bool peers_parse(struct peers *peers, const struct option_list *typed, unsigned port)

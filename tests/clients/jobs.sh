@@ -1,0 +1,87 @@
+# Functions for the tests of `larder disk`, `larder token` and `larder join`, on the machines of machines.sh.
+# shellcheck shell=bash
+
+# plug IMAGE MOUNT: mounts a disk in place of any disk at MOUNT. A new IMAGE is an empty disk.
+plug()
+{
+    [ -e "$TOP/$1.img" ] || mkfs.ext4 -q "$TOP/$1.img" 512M >/dev/null
+    ! mountpoint -q "$2" || umount --lazy "$2"
+    mkdir -p "$2"
+    mount -o loop "$TOP/$1.img" "$2"
+}
+
+# Stores small and large objects, which `intact` compares.
+fill()
+{
+    mkdir "$TOP/objects"
+    for i in {1..30}; do head -c $((i > 27 ? 1500000 : i)) /dev/urandom >"$TOP/objects/$i"; done
+    larder put -r "$TOP/objects" objects/
+}
+
+intact()
+{
+    rm -rf ~/objects
+    larder get -r objects/ ~/objects
+    diff -r ~/objects "$TOP/objects"
+}
+
+# expect STATUS PATTERN COMMAND...: checks the command's exit status, and matches all its output.
+expect()
+{
+    local said status=0
+    said=$("${@:3}" 2>&1) || status=$?
+    printf '%s# %s\n%s\n' "$HOSTNAME" "${*:3}" "$said"
+    [[ $status = "$1" && $said =~ $2 ]] || { echo "expected $1 and '$2', but the status is $status" && false; }
+}
+
+says()
+{
+    expect 0 "$@"
+}
+
+describe_machine()
+{
+    cat /etc/larder/* /run/larder-server.pid 2>&1 | md5sum || true
+    find /mnt /srv -maxdepth 2 -printf '%p %u %m\n' | sort
+}
+
+# Works like `expect`, and checks that the command has neither changed nor restarted anything.
+harmless()
+{
+    local before
+    before=$(describe_machine)
+    expect "$@"
+    diff <(echo "$before") <(describe_machine)
+}
+
+refuses()
+{
+    harmless 1 "$@"
+}
+
+# killed POINT COMMAND...: kills the command before or after a verb of systemctl, as in "before stop".
+# Any other POINT is the beginning of a line of output.
+killed()
+{
+    KILL_AT=$1 python3 - "$@" <<'END'
+import signal, subprocess, sys
+command = subprocess.Popen(sys.argv[2:], stderr=subprocess.PIPE, text=True)
+for line in command.stderr:
+    print(line, end="", flush=True)
+    if line.startswith(sys.argv[1]):
+        command.kill()
+assert command.wait() == -signal.SIGKILL, f"the command did not reach '{sys.argv[1]}'"
+END
+}
+
+# answers TEXT COMMAND: runs a shell command on a terminal, on which TEXT is typed.
+answers()
+{
+    printf '%b\n' "$1" | SHELL=/bin/bash script -qec "$2" /dev/null
+}
+
+# Waits until a command succeeds.
+await()
+{
+    until eval "$*" &>/dev/null; do sleep 0.2; done
+}

@@ -1,0 +1,139 @@
+"""`larder disk` on the service of one machine: the usual cases, the usual mistakes, and kills at each step."""
+from jobs import CONF, KEEP, VERIFY, JobsTest
+from machines import on
+
+
+class Basics(JobsTest):
+    def test_disks_and_a_machine_come_and_go(self):
+        """Directories stand in for disks here, so that the first tier needs no tools for file systems."""
+        self.check(self.installed("store1", 0), on("store1", f"""
+            refuses 'no store yet' larder disk add /mnt/a
+            systemctl start larder-server; fill; cp {CONF} before
+            says 'port, 3002.*Done: /mnt/a is up' larder disk add --allow-shared /mnt/a
+            larder repair --wait; mv /mnt/a /mnt/old
+            says 'Done: /mnt/a is up.*{KEEP}' larder disk replace --allow-shared /mnt/a
+            refuses 'only on loopback.*https.*access key.*--listen' larder token
+            larder token --listen 0.0.0.0 >$TOP/token
+            """), self.installed("store2", 0), on("store2", """
+            says 'as the volume store2:3001' larder join /var/lib/larder/store <$TOP/token
+            test -e /etc/larder-server.enabled; larder repair --wait
+            """), on("store1", f"""
+            refuses "add '--replicas 2'" larder disk remove /mnt/a
+            says 'You may erase' larder disk remove --replicas 2 /mnt/a
+            printf 'listen = 0.0.0.0\\nreplicas = 2\\n' | cat before - | diff - {CONF}; {VERIFY}"""))
+
+    def test_a_store_moves_off_the_system_disk(self):
+        self.check(self.installed("store1", 1), on("store1", f"""
+            systemctl start larder-server; fill
+            refuses 'objects depend on that disk' larder disk replace /var/lib/larder/store
+            refuses 'no working disk left' larder disk remove /var/lib/larder/store
+            larder disk add /mnt/disk1/larder; larder repair --wait
+            says 'rebuilds its index.*You may erase' larder disk remove --replicas 1 /var/lib/larder/store
+            rm -r /var/lib/larder/store; systemctl restart larder-server; {VERIFY}
+            systemctl stop larder-server; plug new /mnt/disk1
+            refuses 'mount the old disk again' larder disk replace /mnt/disk1/larder"""))
+
+
+class Mistakes(JobsTest):
+    def test_wrong_directories_change_nothing(self):
+        self.check(self.alone("store1", 2), on("store1", f"""
+            fill; mkdir /mnt/disk3
+            refuses 'root file system' larder disk add /mnt/disk3/larder
+            echo '/dev/none /mnt/disk3 xfs nofail 0 0' >/etc/fstab
+            refuses 'is not mounted' larder disk add --allow-shared /mnt/disk3/larder
+            plug new /mnt/disk3; mkdir /mnt/disk3/photos /mnt/disk3/private; touch /mnt/disk3/photos/a
+            refuses 'not empty' larder disk add /mnt/disk3/photos
+            refuses 'same file system as /mnt/disk2/larder' larder disk add /mnt/disk2/more
+            refuses 'inside the other' larder disk add --allow-shared /mnt/disk2/larder/more
+            refuses 'ReadWritePaths=-/data' larder disk add /data/larder
+            refuses 'with spaces' larder disk add /mnt/disk3/a,/mnt/disk3/b
+            runuser -u larder -- ln -s /mnt/disk3/private /var/lib/larder/planted
+            refuses 'follows no links' larder disk add /var/lib/larder/planted
+            refuses 'follows no links' larder disk add /var/lib/larder/planted/larder
+            refuses 'not a disk of this machine' larder disk replace /mnt/disk3/larder
+            refuses 'not a disk of this machine' larder disk remove /mnt/disk3/larder
+            refuses 'working disk.*can do without' larder disk replace /mnt/disk2/larder/volume
+            refuses sudo runuser -u nobody -- larder disk add /mnt/disk3/larder
+            refuses 'by hand.*--replace DIR' env LARDER_CONFIG_DIR= larder disk replace /mnt/disk2/larder
+            refuses 'by hand.*--forget DIR' larder --store /mnt/other disk remove /mnt/disk2/larder
+            harmless 0 'port, 3003.*--dry-run' larder disk add --dry-run /mnt/disk3/larder/
+            harmless 0 'will move.*--dry-run' larder disk remove --dry-run --replicas 1 /mnt/disk2
+            echo 'replica = 2' >>{CONF}
+            refuses 'unknown option' larder disk add /mnt/disk3/larder
+            sed -i '$s/.*/console = 3003/' {CONF}; cp {CONF} before
+            expect 1 'would use port 3003.*undone' larder disk add /mnt/disk3/larder
+            cmp before {CONF}; intact
+            umount --lazy /mnt/disk2
+            refuses 'root file system' larder disk replace /mnt/disk2/larder
+            refuses 'larder disk replace /mnt/disk2/larder' larder disk add /mnt/disk3/larder
+            plug boot1-2 /mnt/disk2; systemctl restart larder-server; {VERIFY}"""))
+
+    def test_a_second_replacement_comes_too_early(self):
+        """The first replacement is killed before its refill, so the test does not depend on speed."""
+        self.check(self.alone("store1", 3, "replicas=2"), on("store1", f"""
+            fill; plug new /mnt/disk2
+            await '! larder status'
+            refuses 'must stay for now' larder disk remove --replicas 1 /mnt/disk3/larder
+            refuses 'must stay for now' larder disk replace /mnt/disk3/larder
+            killed 'before start' larder disk replace /mnt/disk2/larder
+            plug early /mnt/disk1
+            refuses 'may be lost.*--allow-loss' larder disk replace /mnt/disk1/larder
+            plug boot1-1 /mnt/disk1; plug early /mnt/disk3; systemctl start larder-server
+            refuses 'would be lost.*--allow-loss' larder disk replace /mnt/disk3/larder
+            refuses 'would be lost.*--allow-loss' larder disk remove /mnt/disk3/larder
+            refuses 'accept the loss' answers n 'larder disk replace /mnt/disk3/larder'
+            plug boot1-3 /mnt/disk3; systemctl restart larder-server
+            says 'continued.*Done' larder disk replace /mnt/disk2/larder; {VERIFY}"""))
+
+    def test_an_accepted_loss_is_reported_and_can_be_recovered(self):
+        self.check(self.alone("store1", 2, "replicas=1"), on("store1", f"""
+            fill; plug new /mnt/disk2
+            expect 1 'would be lost.*lack replicas.*{KEEP}' answers y 'larder disk replace /mnt/disk2'
+            plug boot1-2 /mnt/old; larder recover /mnt/old
+            says Done larder disk replace /mnt/disk2; {VERIFY}"""))
+
+    def test_two_disks_are_dead(self):
+        self.check(self.alone("store1", 4), on("store1", f"""
+            fill; systemctl stop larder-server; plug a /mnt/disk1; plug b /mnt/disk2
+            refuses 'add its directory' larder disk replace /mnt/disk2
+            says 'rebuilds its index.*Done' larder disk replace /mnt/disk1 /mnt/disk2; {VERIFY}
+            umount --lazy /mnt/disk3; plug c /mnt/disk4
+            expect 1 'has accepted the change' larder disk replace /mnt/disk4
+            says 'without a drain.*Done.*{KEEP}' larder disk remove /mnt/disk3; {VERIFY}"""))
+
+
+class Kills(JobsTest):
+    """After each kill, the service must start with all objects, and the same command must finish the job."""
+
+    def test_adding_and_removing(self):
+        self.check(self.alone("store1", 2, "replicas=2"), on("store1", f"""
+            fill; cp {CONF} before
+            for point in 'before restart' 'after restart' 'Moving the' 'Waiting until every'; do
+                plug "$point" /mnt/disk3
+                [[ $point != *restart ]] || killed "$point" larder disk add /mnt/disk3/larder
+                [[ $point != *restart ]] || systemctl restart larder-server
+                says Done larder disk add /mnt/disk3/larder; larder rebalance
+                killed "$point" larder disk remove /mnt/disk3/larder
+                systemctl restart larder-server; intact
+                says 'Done: /mnt/disk3/larder is removed' larder disk remove /mnt/disk3/larder
+                cmp before {CONF}
+            done
+            plug last /mnt/disk3
+            for verb in add remove; do
+                killed 'before restart' larder disk $verb /mnt/disk3/larder
+                says Done larder disk $verb /mnt/disk3/larder
+            done
+            cmp before {CONF}; {VERIFY}"""))
+
+    def test_replacing(self):
+        self.check(self.alone("store1", 2), on("store1", f"""
+            fill; cp {CONF} before
+            for point in 'before stop' 'after stop' 'before start' 'after start' 'Waiting until every'; do
+                for disk in 2 1; do
+                    plug "$disk $point" /mnt/disk$disk
+                    killed "$point" larder disk replace /mnt/disk$disk/larder
+                    [[ "$disk $point" = 1*stop ]] || {{ systemctl restart larder-server; intact; }}
+                    says Done larder disk replace /mnt/disk$disk/larder
+                done
+            done
+            cmp before {CONF}; {VERIFY}"""))

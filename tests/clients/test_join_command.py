@@ -1,0 +1,120 @@
+"""`larder token`, `larder join` and `larder disk` on the services of several machines."""
+from jobs import CONF, FAILOVER, KEEP, VERIFY, JobsTest
+from machines import HOSTS, PRODUCTION, on, section
+
+ONE, TWO = "/mnt/disk1/larder", "/mnt/disk1/larder /mnt/disk2/larder"
+
+
+class Grown(JobsTest):
+    """The store begins on one machine, and keeps replicas."""
+
+    def first(self, *lines):
+        return self.alone("store1", 1, *lines) + on("store1", "fill; larder token --listen 0.0.0.0 >/dev/null")
+
+    def joined(self, host):
+        return self.installed(host, 1) + on(host, f"ssh store1 larder token | says Done larder join {ONE}")
+
+    def test_growing_and_replacing_with_kills(self):
+        join = f"larder join --yes --token token {ONE}"
+        self.check(self.alone("store1", 1), on("store1", """
+            fill
+            killed 'before restart' larder token --listen 0.0.0.0
+            killed 'after restart' larder token --listen 0.0.0.0
+            larder token --listen 0.0.0.0 >/dev/null
+            """), self.installed("store2", 1), on("store2", f"""
+            ssh store1 larder token >token
+            for point in {{before,after}}' stop' {{before,after}}' enable' {{before,after}}' start'; do
+                killed "$point" {join}
+            done
+            says 'store2:3001.*third machine' {join}
+            """), self.installed("store3", 1), on("store3", f"""
+            ssh store2 larder token | says {FAILOVER} larder join {ONE}; larder repair --wait
+            plug only /mnt/disk1
+            killed 'before start' larder disk replace {ONE}
+            says {FAILOVER} larder disk replace {ONE}
+            """), self.unplug("store1"), self.installed("store1", 1), on("store1", f"""
+            ssh store2 larder token >token
+            refuses 'old disks will be given up.*--yes' larder join {ONE} <token
+            for point in 'after stop' 'before enable' 'after start' 'Waiting until every'; do
+                killed "$point" {join}
+                [ "$point" = 'after stop' ] || systemctl restart larder-server
+            done
+            says {FAILOVER}'.*{KEEP}' {join}; {VERIFY}"""))
+
+    def test_another_address_and_a_return(self):
+        """No machine can resolve the name store6. The new store1 has another address than the old one."""
+        self.check(self.first(), self.joined("store2"), self.installed("store6", 1), on("store6", f"""
+            echo 127.0.1.1 store6 >>/etc/hosts
+            ssh store1 larder token | says 'volume 192.0.2.6:3001' larder join {ONE}; larder repair --wait
+            """), self.unplug("store1"), self.installed("store1", 1, number=7), on("store1", f"""
+            says 'knows this machine as 192.0.2.1.*volume 192.0.2.7:3001' \\
+                answers y 'ssh store2 larder token | larder join {ONE}'
+            """), self.joined("store3"), on("store3", f"""
+            larder retire store3; systemctl stop larder-server; plug again /mnt/disk1
+            ssh store1 larder token | says 'volume store3:3001' larder join --yes {ONE}
+            systemctl stop larder-server; rm /etc/larder/*; apt install larder_.deb
+            ssh store1 larder token | says 'already belong.*volume store3:3001' larder join {ONE}; {VERIFY}"""))
+
+    def test_the_machine_with_the_only_index_is_replaced(self):
+        self.check(self.first(), self.joined("store2"), on("store1", f"""
+            larder repair --wait; systemctl stop larder-server; plug new /mnt/disk1
+            refuses 'larder token . larder join' larder disk replace {ONE}
+            ssh store2 larder token | refuses 'only index.*--allow-loss' larder join --yes {ONE}
+            ssh store2 larder token | says Done larder join --yes --allow-loss {ONE}; {VERIFY}"""))
+
+    def test_wrong_tokens_and_names_change_nothing(self):
+        self.check(self.first("replicas=1"), self.alone("store5", 1, "listen=0.0.0.0"),
+                   self.joined("store2"), on("store2", f"""
+            larder rebalance
+            ssh store5 larder token | refuses 'different store' larder join --yes {ONE}
+            ssh store1 larder token | refuses 'larder disk add' larder join {TWO}
+            ssh store1 larder token | harmless 0 Done larder join {ONE}
+            harmless 2 'no token' larder join {ONE}
+            echo 'Permission denied' | refuses 'not a complete token' larder join {ONE}
+            systemctl stop larder-server; umount /mnt/disk1
+            ssh store1 larder token | refuses 'root file system' larder join --yes {ONE}
+            plug new /mnt/disk1
+            ssh store5 larder token | refuses 'wrong token' larder join {ONE}
+            refuses 'would be lost' larder disk replace {ONE}
+            ssh store1 larder token | refuses 'would be lost' larder join --yes {ONE}
+            plug boot3-1 /mnt/disk1; systemctl start larder-server
+            """), self.installed("store3", 1), on("store3", f"""
+            ssh store1 larder token | harmless 0 'as store3.*--dry-run' larder join --dry-run {ONE}
+            hostname store2
+            ssh store1 larder token | refuses 'another host name' larder join --yes --allow-loss {ONE}
+            """), on("store1", VERIFY))
+
+
+class Founded(JobsTest):
+    """The store is founded with the line `machines`, and has an erasure code."""
+
+    def founded(self, line):
+        return ("".join(self.installed(host, 2) + self.blocks(section(PRODUCTION, "Step 2"), [host])
+                        + on(host, f"echo {line} >>{CONF}") for host in HOSTS)
+                + self.blocks(section(PRODUCTION, "Step 3"), HOSTS)
+                + on("store1", "await 'larder status | grep \"any one machine fails\"'; fill"))
+
+    def test_every_job_with_a_code(self):
+        self.check(self.founded("erasure=4+2"), on("store2", f"""
+            for i in 28 29 30; do await "larder stat objects/$i | grep of4+2"; done
+            refuses 'fragments cannot be recreated' larder disk remove /mnt/disk2/larder
+            plug third /mnt/disk3; says 'volume store2:3003' larder disk add /mnt/disk3/larder
+            says 'You may erase' larder disk remove /mnt/disk1/larder
+            plug second /mnt/disk2; says {FAILOVER} larder disk replace /mnt/disk2/larder
+            """), on("store3", f"""
+            systemctl stop larder-server; plug a /mnt/disk1; plug b /mnt/disk2
+            refuses 'add its directory' larder disk replace {ONE}
+            ssh store1 'umount --lazy /mnt/disk2; await "larder lost | grep objects"'
+            refuses '3 objects would be lost' larder disk replace {TWO}
+            ssh store1 'plug boot1-2 /mnt/disk2; await intact'
+            says {FAILOVER} larder disk replace {TWO}; grep ^machines {CONF}
+            plug boot3-2 /mnt/old; larder recover /mnt/old
+            """), self.unplug("store2"), self.installed("store2", 2), on("store2", f"""
+            ssh store3 larder token | says {FAILOVER} larder join --yes {TWO}
+            """), self.installed("store5", 1), on("store5", f"""
+            ssh store2 larder token | says 'volume store5:3001' larder join {ONE}; {VERIFY}"""))
+
+    def test_two_machines_need_not_name_a_third(self):
+        self.check(self.founded(""), on("store3", "larder retire store3"), self.unplug("store3"),
+                   *(on(host, f"sed -i s/,store3// {CONF}; systemctl restart larder-server")
+                     for host in HOSTS[:2]), on("store2", "await larder status; " + VERIFY))

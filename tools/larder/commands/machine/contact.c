@@ -1,0 +1,248 @@
+/* Asks a store's masters what they know of this machine; see contact.h. */
+#include "tools/larder/commands/machine/contact.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <strings.h>
+
+#include "common/base/json.h"
+#include "common/base/loop.h"
+#include "common/format/network/address.h"
+#include "common/format/network/url.h"
+#include "common/http/client/http_fetch.h"
+#include "common/protocol/resolved_name.h"
+#include "common/protocol/routes.h"
+#include "tools/larder/commands/machine/job_store.h"
+#include "tools/larder/server/failover/roster_client.h"
+#include "tools/larder/server/joining/founding.h"
+#include "tools/larder/server/network/addresses.h"
+#include "tools/larder/server/network/master_client.h"
+#include "tools/larder/terminal/interrupt.h"
+#include "tools/larder/terminal/output.h"
+
+enum { MASTERS_KEPT = 8, RETRY_MS = 500, PATIENCE_MS = 15 * 1000, RESOLVE_MS = 30 * 1000 };
+
+/* --- Finding the masters --- */
+
+static bool begin(struct contact *contact, const struct job *job)
+{
+    *contact = (struct contact){.machine = {.options = &job->conf.options, .is_new = true}};
+    contact->machine.members = calloc(1, sizeof *contact->machine.members);
+    if (!contact->machine.members)
+        output_error("out of memory");
+    return contact->machine.members != NULL;
+}
+
+bool contact_open(struct contact *contact, const struct job *job, const struct buf *token)
+{
+    struct machine *machine = &contact->machine;
+    if (!begin(contact, job))
+        return false;
+    const char *why = token_parse(&machine->token, buf_text(token), token->len);
+    if (why)
+        output_error("cannot use the token: %s", why);
+    machine->members->tls = machine->token.tls;
+    return !why && master_client_open(machine);
+}
+
+void contact_close(struct contact *contact)
+{
+    master_client_close(&contact->machine);
+    token_free(&contact->machine.token);
+    membership_free(contact->machine.members);
+    buf_free(&contact->masters);
+}
+
+/* The cluster secret does not prove that a master belongs to the store, but its roster does. */
+static bool is_master(struct machine *machine, const char *address)
+{
+    bool responded;
+    struct roster *roster = roster_client_fetch(machine, address, &responded);
+    bool fits = roster ? strcmp(roster->store, machine->token.store) == 0 : responded;
+    roster_free(roster);
+    return fits;
+}
+
+/* The token's own master is asked last, so that an error can give the reason for that master. */
+static bool find_masters(struct contact *contact)
+{
+    const struct token *token = &contact->machine.token;
+    size_t count = token->roster ? token->roster->count : 0;
+    for (size_t i = 0, found = 0; i <= count && found < MASTERS_KEPT; i++) {
+        const char *address = i < count ? token->roster->machines[i].address : token->master;
+        if ((i == count || !address_same(address, token->master)) &&
+            is_master(&contact->machine, address))
+            buf_addf(&contact->masters, "%s%s", found++ ? "," : "", address);
+    }
+    return contact->masters.len > 0;
+}
+
+/* Repeats the search for a while, because a sole master restarts whenever a machine has joined. */
+static bool await_masters(struct contact *contact)
+{
+    uint64_t until_ms = loop_now_ms() + PATIENCE_MS;
+    while (!find_masters(contact) && loop_now_ms() < until_ms &&
+           !http_fault_is_rejection(http_fetch_fault(contact->machine.fetcher)))
+        interrupt_sleep(RETRY_MS);
+    return contact->masters.len > 0;
+}
+
+static bool derive_token(const struct job *job, struct buf *token)
+{
+    const struct server_options *options = &job->conf.options;
+    struct contact contact;
+    bool ok = begin(&contact, job) && options->peers.count && options->settings[SETTING_SECRET];
+    for (size_t i = 0; i < SETTINGS && ok; i++)
+        if (options->settings[i])
+            (void)snprintf(contact.machine.members->settings[i], DISK_PATH_SIZE, "%s",
+                           options->settings[i]);
+    ok = ok && founding_fetch_token(&contact.machine);
+    if (ok)
+        token_format(&contact.machine.token, token);
+    contact_close(&contact);
+    return ok;
+}
+
+bool contact_recall_token(const struct job *job, struct buf *token)
+{
+    struct contact contact;
+    if (derive_token(job, token))
+        return true;
+    if (!server_conf_read_token(&job->service, token) || !token->len)
+        return false;
+    bool ok = contact_open(&contact, job, token) && await_masters(&contact);
+    contact_close(&contact);
+    return ok;
+}
+
+/* --- Names --- */
+
+enum resolution { RESOLVES_HERE, RESOLVES_ELSEWHERE, RESOLUTION_UNKNOWN };
+
+static enum resolution ask_masters(struct contact *contact, const char *name)
+{
+    SCOPED_BUF path = BUF_INIT;
+    enum resolution result = RESOLVES_HERE;
+    buf_adds(&path, ROUTE_MACHINES);
+    url_put_text(&path, RESOLVE_PARAMETER, name);
+    for (const char *at = buf_text(&contact->masters); *at; at += strspn(at, ",")) {
+        char master[VOLUME_NAME_MAX + 1];
+        at += snprintf(master, sizeof master, "%.*s", (int)strcspn(at, ","), at);
+        SCOPED_JSON *json =
+            master_client_get_from(&contact->machine, master, buf_text(&path), RESOLVE_MS);
+        const char *address = resolved_name_read(json);
+        if (!address)
+            result = RESOLUTION_UNKNOWN;
+        else if (!network_is_numeric(address) || address_is_loopback(address) ||
+                 !network_has_address(address))
+            return RESOLVES_ELSEWHERE;
+    }
+    return result;
+}
+
+static const char *setting(const struct job *job, enum setting which)
+{
+    const char *value = job->conf.options.settings[which];
+    return value ? value : "";
+}
+
+static bool is_own_host(const struct job *job, const char *host)
+{
+    char name[NETWORK_HOST_SIZE];
+    network_host_name(name);
+    return address_hosts_equal(host, setting(job, SETTING_ADVERTISE)) ||
+           address_hosts_equal(host, name) ||
+           (!network_is_numeric_loopback(host) && network_has_address(host));
+}
+
+static bool find_by_address(const struct job *job, char host[NETWORK_HOST_SIZE])
+{
+    for (size_t i = 0; i < job->store.volumes.count; i++)
+        if (addresses_split(job->store.volumes.items[i].address, host) && is_own_host(job, host))
+            return true;
+    host[0] = 0;
+    return false;
+}
+
+/* Finds this machine's predecessor at another address. Machines that were installed from one image
+ * share their host name, so there must be exactly one machine with that name, which is offline. */
+static void find_by_host_name(const struct volume_list *volumes, char host[NETWORK_HOST_SIZE])
+{
+    char name[NETWORK_HOST_SIZE];
+    network_host_name(name);
+    for (size_t i = 0; i < volumes->count; i++) {
+        const struct listed_volume *volume = &volumes->items[i];
+        if (strcasecmp(*volume->host ? volume->host : volume->zoning.zone, name) != 0)
+            continue;
+        if (!volume_offline(volume->now.state) ||
+            (*host && !address_has_host(volume->address, host))) {
+            host[0] = 0;
+            return;
+        }
+        (void)addresses_split(volume->address, host);
+    }
+}
+
+/* A machine without a name follows its address, so an address is fixed only if that is needed. */
+static void keep_old_host(struct contact *contact, const struct job *job)
+{
+    char master[NETWORK_HOST_SIZE], own[NETWORK_HOST_SIZE];
+    (void)addresses_split(contact->machine.token.master, master);
+    if (*setting(job, SETTING_ADVERTISE) || !network_address_towards(master, own) ||
+        strcmp(own, contact->old_host) != 0)
+        network_copy_host(contact->advertise, contact->old_host);
+}
+
+/* --- Identifying this machine --- */
+
+static bool identify_without_master(struct contact *contact, const struct job *job)
+{
+    const struct token *token = &contact->machine.token;
+    (void)addresses_split(token->master, contact->old_host);
+    bool had_one_master = !roster_is_clustered(token->roster);
+    contact->takes_over = had_one_master && is_own_host(job, contact->old_host);
+    if (contact->takes_over) {
+        keep_old_host(contact, job);
+        return job_check_other_machines(&token->volumes, contact->old_host);
+    }
+    output_error("cannot join the store at %s: %s. Check that the store is running, that no "
+                 "firewall blocks its ports, and that the token is current%s",
+                 token->master,
+                 http_fetch_status(contact->machine.fetcher) == 200
+                     ? "it is a different store from the token's"
+                     : master_client_why(&contact->machine),
+                 had_one_master ? ". To replace that machine, this machine needs its address" : "");
+    return false;
+}
+
+bool contact_identify(struct contact *contact, struct job *job)
+{
+    char name[NETWORK_HOST_SIZE];
+    if (!await_masters(contact))
+        return identify_without_master(contact, job);
+    if (!job_store_examine(job, buf_text(&contact->masters))) {
+        output_error("the store at %s does not list its volumes. Run 'larder status' there",
+                     buf_text(&contact->masters));
+        return false;
+    }
+    if (find_by_address(job, contact->old_host)) {
+        keep_old_host(contact, job);
+        if (network_is_numeric(contact->old_host) || *setting(job, SETTING_ADVERTISE) ||
+            ask_masters(contact, contact->old_host) != RESOLVES_ELSEWHERE)
+            return true;
+        output_error("the store has a machine %s, but on its other machines, that name does not "
+                     "lead here. To replace that machine, switch it off, and correct the name in "
+                     "DNS or /etc/hosts. To add this machine, give it another host name",
+                     contact->old_host);
+        return false;
+    }
+    find_by_host_name(&job->store.volumes, contact->old_host);
+    network_host_name(name);
+    /* With the operator's own certificate, `larder server` chooses a name that it covers. */
+    if (!*setting(job, SETTING_ADVERTISE) && !*setting(job, SETTING_TLS_CERT) &&
+        (!*setting(job, SETTING_LISTEN) || address_is_wildcard(setting(job, SETTING_LISTEN))) &&
+        network_has_address(name) && ask_masters(contact, name) == RESOLVES_HERE)
+        network_copy_host(contact->advertise, name);
+    return true;
+}

@@ -1,0 +1,31 @@
+/*
+ * The first contact of an empty machine with a store: it finds the store's masters, and the name
+ * under which the store knows this machine or should know it. It writes nothing.
+ *
+ * Functions that return false have printed an error, unless their comment says otherwise.
+ */
+#ifndef LARDER_TOOLS_CONTACT_H
+#define LARDER_TOOLS_CONTACT_H
+
+#include "tools/larder/commands/machine/job.h"
+
+struct contact {
+    struct machine machine; /* It has the token and an HTTP client, and is never started. */
+    struct buf masters;     /* The masters that have responded, separated by commas. */
+    /* The host in the addresses of this machine's lost volumes, or "" if the machine is new. */
+    char old_host[NETWORK_HOST_SIZE];
+    char advertise[NETWORK_HOST_SIZE]; /* The value for --advertise, or "" to leave it alone. */
+    bool takes_over;                   /* This machine had the store's only master. */
+};
+
+/* Begins a contact with this token. Call contact_close() even after a failure. */
+bool contact_open(struct contact *contact, const struct job *job,
+                  const struct buf *token) MUST_CHECK;
+/* Appends a token that is derived from the lines `machines` and `secret`, or that the service has
+ * kept. Returns false, and prints nothing, unless a master accepts that token. */
+bool contact_recall_token(const struct job *job, struct buf *token) MUST_CHECK;
+/* Finds the masters, examines the store (job_store.h), and sets the other members. */
+bool contact_identify(struct contact *contact, struct job *job) MUST_CHECK;
+void contact_close(struct contact *contact);
+
+#endif

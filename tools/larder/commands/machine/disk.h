@@ -1,0 +1,11 @@
+/* The jobs (job.h) of `larder disk`. Each prints an error and returns false on failure. */
+#ifndef LARDER_TOOLS_DISK_H
+#define LARDER_TOOLS_DISK_H
+
+#include "tools/larder/commands/machine/job.h"
+
+bool disk_add(struct job *job) MUST_CHECK;
+bool disk_replace(struct job *job) MUST_CHECK;
+bool disk_remove(struct job *job) MUST_CHECK;
+
+#endif

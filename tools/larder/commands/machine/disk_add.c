@@ -1,0 +1,93 @@
+/* Implements `larder disk add`. A start of the service adds any empty directory in server.conf. */
+#include <errno.h>
+
+#include "tools/larder/commands/machine/disk.h"
+#include "tools/larder/commands/machine/job_store.h"
+#include "tools/larder/service/conf_edit.h"
+#include "tools/larder/service/new_directory.h"
+#include "tools/larder/terminal/output.h"
+
+static bool check_none_missing(const struct job *job)
+{
+    const struct membership *members = job->survey.members;
+    for (size_t i = 0; i < members->disk_count; i++) {
+        const char *path = members->disks[i].path;
+        if (!members->disks[i].initialized ||
+            disk_survey_condition(&job->survey, &members->disks[i]) == DISK_WORKS)
+            continue;
+        output_error("cannot add a disk, because the disk of %s is missing or has failed. Mount "
+                     "that disk again, or mount the new disk in its place and run 'larder disk "
+                     "replace %s', or run 'larder disk remove %s'",
+                     path, path, path);
+        return false;
+    }
+    return true;
+}
+
+static bool check_port(const struct job *job, unsigned port)
+{
+    int error = network_check_port(job->survey.members->host, port);
+    if (error == EADDRINUSE)
+        output_error("the new disk needs port %u, but another program is using it. Stop that "
+                     "program first",
+                     port);
+    return error != EADDRINUSE;
+}
+
+static bool is_new(const struct job *job, size_t i)
+{
+    return !disk_survey_find_disk(&job->survey, job->paths[i]);
+}
+
+/* Checks the new directories, and adds them to the text of server.conf. */
+static bool plan(struct job *job, unsigned *added)
+{
+    unsigned first_port = job->conf.options.volume_port + job->survey.members->next_slot;
+    job_unlist(job, "forget");
+    for (size_t i = 0; i < job->count; i++) {
+        const char *path = job->paths[i];
+        if (!is_new(job, i))
+            continue;
+        if (!disk_survey_find_dir(&job->survey, path))
+            conf_edit_add(&job->conf.text, "dir", path);
+        job_set_unfinished(job, "remove", path, false);
+        if (!new_directory_check(&job->service, &job->survey, path, job->options.allow_shared) ||
+            !disk_survey_add(&job->survey, path) || !check_port(job, first_port + (*added)++))
+            return false;
+    }
+    const struct membership *members = job->survey.members;
+    for (size_t i = 0; i < job->count; i++)
+        if (is_new(job, i))
+            say("%s will be added. In a firewall, open its port, %u.\n", job->paths[i],
+                first_port++);
+        else
+            say("%s is already a disk of the store.\n", job->paths[i]);
+    if (*added && !members->fixed_replicas && members->replicas < AUTOMATIC_REPLICAS_MAX)
+        say("The store keeps one replica per disk, up to three, so you gain safety before you gain "
+            "space.\n");
+    return true;
+}
+
+static bool apply(struct job *job)
+{
+    for (size_t i = 0; i < job->count; i++)
+        if (is_new(job, i) && !new_directory_create(&job->service, job->paths[i]))
+            return false;
+    return job_restart_or_undo(job);
+}
+
+bool disk_add(struct job *job)
+{
+    unsigned added = 0;
+    if (!job_require_store(job) || !check_none_missing(job) || !plan(job, &added))
+        return false;
+    if (added)
+        job_say_restart(job, false);
+    if (job_is_dry(job))
+        return true;
+    if (!(added ? apply(job) : service_start(&job->service)) || !job_store_await_disks(job) ||
+        !job_store_await_failover(job))
+        return false;
+    job_store_say_state(job);
+    return true;
+}

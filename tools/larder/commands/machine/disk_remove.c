@@ -1,0 +1,243 @@
+/*
+ * Implements `larder disk remove`, with `larder drain` and the option --forget.
+ *
+ * The service starts only if server.conf and the membership record have the same disks, and no
+ * single write changes both. One edit therefore moves the directory from `dir` to `forget`. The
+ * service starts with that file both before and after it has forgotten the disk.
+ */
+#include <stdio.h>
+
+#include "tools/larder/commands/machine/disk.h"
+#include "tools/larder/commands/machine/job_store.h"
+#include "tools/larder/server/failover/role.h"
+#include "tools/larder/server/files.h"
+#include "tools/larder/service/conf_edit.h"
+#include "tools/larder/terminal/output.h"
+
+/* What the checks have found. The arrays have an entry for each of the job's directories. */
+struct removal {
+    char drained[DISKS_MAX][VOLUME_NAME_MAX + 1]; /* The volume to drain, or "". */
+    bool has_log[DISKS_MAX];                      /* The disk has the access log. */
+    bool drains;
+};
+
+/* --- Checks --- */
+
+static bool needs_rebuild(const struct job *job)
+{
+    for (size_t i = 0; i < job->count; i++)
+        if (job_has_only_index(job, disk_survey_find_disk(&job->survey, job->paths[i])))
+            return true;
+    return job->survey.members->needs_rebuild;
+}
+
+static bool check_directories(const struct job *job)
+{
+    const struct membership *members = job->survey.members;
+    for (size_t i = 0; i < job->count; i++)
+        if (!job_knows(job, job->paths[i]))
+            return job_refuse_unknown(job, job->paths[i]);
+    for (size_t i = 0; i < members->disk_count; i++)
+        if (!job_names(job, members->disks[i].path) &&
+            disk_survey_condition(&job->survey, &members->disks[i]) == DISK_WORKS)
+            return job_check_other_disks(job, needs_rebuild(job));
+    output_error("this machine would have no working disk left. Add another disk first, with "
+                 "'larder disk add'. To take the machine out of a larger store, run 'larder retire "
+                 "%s'",
+                 members->host);
+    return false;
+}
+
+/* A disk that still has its files is given up only after a drain, or if the store has dropped it.
+ */
+static bool check_drains(struct job *job, struct removal *removal)
+{
+    for (size_t i = 0; i < job->count; i++) {
+        const struct disk *disk = disk_survey_find_disk(&job->survey, job->paths[i]);
+        enum disk_condition condition =
+            disk ? disk_survey_condition(&job->survey, disk) : DISK_GONE;
+        if (condition == DISK_GONE || condition == DISK_WIPED)
+            continue;
+        const struct chosen_volume volume = {
+            .entry = volume_list_by_name(&job->store.volumes, disk->name)};
+        if (condition == DISK_READ_ONLY || (volume.entry && !departure_is_running(&volume))) {
+            output_error("cannot drain %s, because it is read-only, or its volume is not up; see "
+                         "'larder status'. To give the disk up as failed, unmount it with 'umount "
+                         "--lazy', and run this command again",
+                         disk->path);
+            return false;
+        }
+        bool has_begun = volume.entry ? volume.entry->now.state == VOLUME_DRAINING
+                                      : job->store.volumes.count > 0;
+        if (!has_begun && !job_store_check_complete(job, disk->path))
+            return false;
+        removal->has_log[i] = files_exist_at_path(disk, "access-log");
+        removal->drains |= volume.entry != NULL;
+        if (volume.entry)
+            (void)snprintf(removal->drained[i], sizeof removal->drained[i], "%s", disk->name);
+    }
+    return true;
+}
+
+static bool check_remaining(struct job *job)
+{
+    const struct membership *members = job->survey.members;
+    struct chosen_volume items[DISKS_MAX];
+    struct volume_choice choice = {.items = items};
+    unsigned replicas = job->options.replicas ? job->options.replicas : members->replicas;
+    size_t remaining = 0;
+    for (size_t i = 0; i < members->volumes.count; i++)
+        remaining += !members->volumes.items[i].lost && !members->volumes.items[i].removed;
+    for (size_t i = 0; i < job->count; i++) {
+        const struct disk *disk = disk_survey_find_disk(&job->survey, job->paths[i]);
+        const struct member_volume *volume =
+            disk ? member_volumes_find(&members->volumes, disk->name) : NULL;
+        remaining -= volume && !volume->lost && !volume->removed;
+        if (disk)
+            job_store_choose(job, disk->name, &choice);
+    }
+    job->store.replicas = replicas;
+    if (role_of(members) == ROLE_VOLUMES && (job->options.replicas || remaining < replicas))
+        output_error("%zu disks would remain for %u replicas, and only a machine with a master can "
+                     "change the number of replicas. Add a disk first, or set 'replicas' in the "
+                     "server.conf of that machine, and restart its service",
+                     remaining, members->replicas);
+    else if (remaining < replicas)
+        output_error("keeping %u replicas requires %u disks, but only %zu would remain. Add or "
+                     "replace a disk instead. To keep fewer replicas, add '--replicas %zu'",
+                     replicas, replicas, remaining, remaining);
+    else
+        return !choice.count || !departure_lacks_volumes(&job->store, &choice);
+    return false;
+}
+
+static bool plan(struct job *job, struct removal *removal)
+{
+    (void)job_store_examine(job, NULL);
+    if (!check_drains(job, removal) || !check_remaining(job) || !job_store_check_lost_disks(job))
+        return false;
+    if (job->options.replicas)
+        say("The store will keep %u replica%s of each object from now on.\n", job->options.replicas,
+            job->options.replicas == 1 ? "" : "s");
+    for (size_t i = 0; i < job->count; i++)
+        say(removal->drained[i][0]
+                ? "The objects on %s will move to the other disks, and the disk will be given up.\n"
+                : "%s is not in use, so it will be given up without a drain.\n",
+            job->paths[i]);
+    job_say_restart(job, needs_rebuild(job));
+    return true;
+}
+
+/* --- Changes --- */
+
+static void set_replicas(struct job *job)
+{
+    char number[16];
+    (void)snprintf(number, sizeof number, "%u", job->options.replicas);
+    if (job->options.replicas)
+        conf_edit_set(&job->conf.text, "replicas", number);
+}
+
+static bool has_new_replicas(const struct job *job)
+{
+    return job->status.replicas == job->options.replicas;
+}
+
+/* All drains begin first, so that no object moves to another of the disks. They may take days, so
+ * the service's lock is released meanwhile, and the checks are repeated afterwards. */
+static bool drain(struct job *job, const struct removal *removal)
+{
+    SCOPED_BUF advice = BUF_INIT;
+    bool ok = true;
+    if (job->options.replicas && job->options.replicas != job->status.replicas) {
+        set_replicas(job);
+        ok = job_restart_or_undo(job) &&
+             job_store_await(job, has_new_replicas, "the store keeps the new number of replicas");
+    }
+    service_unlock(&job->service);
+    if (ok)
+        output_note("Moving the objects. To cancel that, press Ctrl-C, and run 'larder drain "
+                    "--stop DIR'.");
+    for (size_t i = 0; i < 2 * job->count && ok; i++) {
+        const char *volume = removal->drained[i % job->count];
+        const char *words[] = {"drain", i < job->count ? "--no-wait" : "--wait", volume, NULL};
+        ok = !*volume || job_store_command(job, words, &advice);
+    }
+    if (!ok)
+        output_error("the disk was not removed, and must stay. Correct the cause above, and run "
+                     "the same command again");
+    return ok && service_lock(&job->service) && server_conf_check(&job->service) &&
+           job_reload(job) && job_require_store(job) && check_directories(job);
+}
+
+static bool forget(struct job *job)
+{
+    job_unlist(job, "dir");
+    job_unlist(job, "without");
+    job_unlist(job, "forget");
+    set_replicas(job);
+    for (size_t i = 0; i < job->count; i++) {
+        conf_edit_add(&job->conf.text, "forget", job->paths[i]);
+        job_set_unfinished(job, "remove", job->paths[i], true);
+    }
+    return job_restart_or_undo(job);
+}
+
+/* A drain does not move what is left of a lost object, so any loss is a reason to keep the disk. */
+static void say_verdict(const struct job *job, const struct removal *removal)
+{
+    SCOPED_BUF losses = BUF_INIT;
+    bool may_erase = removal->drains &&
+                     job_store_command(job, (const char *[]){"lost", NULL}, &losses) && !losses.len;
+    for (size_t i = 0; i < job->count; i++) {
+        say("Done: %s is removed, and every object has its replicas.\n", job->paths[i]);
+        if (removal->has_log[i])
+            say("If you need the access log, copy %s/access-log.\n", job->paths[i]);
+        may_erase = may_erase && removal->drained[i][0];
+    }
+    if (may_erase)
+        say("You may erase the disk. Do so before it leaves your control, because it has the "
+            "store's secrets.\n");
+    else
+        job_store_say_keep();
+}
+
+static bool is_forgotten(const struct job *job)
+{
+    for (size_t i = 0; i < job->count; i++)
+        if (disk_survey_find_disk(&job->survey, job->paths[i]) ||
+            disk_survey_find_dir(&job->survey, job->paths[i]))
+            return false;
+    return true;
+}
+
+bool disk_remove(struct job *job)
+{
+    struct removal removal = {0};
+    if (!job_require_store(job) || !check_directories(job) || !job_store_start(job))
+        return false;
+    bool continues = is_forgotten(job);
+    if (continues)
+        say("An earlier run has begun this removal, so it will be continued.\n");
+    /* A working disk may already have been deleted from server.conf by hand. */
+    for (size_t i = 0; i < job->count; i++)
+        if (disk_survey_find_disk(&job->survey, job->paths[i]) &&
+            !disk_survey_find_dir(&job->survey, job->paths[i]) &&
+            !disk_survey_add(&job->survey, job->paths[i]))
+            return false;
+    if (!continues && !plan(job, &removal))
+        return false;
+    if (job_is_dry(job))
+        return true;
+    if ((removal.drains && !drain(job, &removal)) ||
+        !(continues ? service_start(&job->service) : forget(job)))
+        return false;
+    job_unlist(job, "forget");
+    bool ok = job_save(job) && job_store_await_disks(job) && job_store_await_repair(job) &&
+              job_store_finish(job);
+    if (ok)
+        say_verdict(job, &removal);
+    else
+        job_store_say_keep();
+    return ok;
+}

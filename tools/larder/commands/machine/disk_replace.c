@@ -1,0 +1,146 @@
+/*
+ * Implements `larder disk replace`, with `larder server --setup-only --replace`. A machine that has
+ * lost all its disks has forgotten the store, so it joins again instead (join.h).
+ */
+#include <unistd.h>
+
+#include "tools/larder/commands/machine/disk.h"
+#include "tools/larder/commands/machine/job_store.h"
+#include "tools/larder/commands/machine/join.h"
+#include "tools/larder/server/disks/inspection.h"
+#include "tools/larder/server/processes/child.h"
+#include "tools/larder/service/new_directory.h"
+#include "tools/larder/terminal/output.h"
+
+static bool replace_all(struct job *job)
+{
+    if (access(SERVICE_STATE_FILE, F_OK))
+        return job_require_store(job);
+    for (size_t i = 0; i < job->count; i++)
+        if (!disk_survey_find_dir(&job->survey, job->paths[i]))
+            return job_refuse_unknown(job, job->paths[i]);
+    for (size_t i = 0; i < job->survey.count; i++)
+        if (!job_names(job, job->survey.dirs[i].path)) {
+            output_error("the disk of %s is missing or has failed too. Mount that disk. If it is "
+                         "lost, add its directory to this command, or use 'larder join' with the "
+                         "directories that you have",
+                         job->survey.dirs[i].path);
+            return false;
+        }
+    return join_again(job);
+}
+
+/* Explains why a working disk is not replaced, and whether the store could do without it. */
+static bool refuse_working(struct job *job, const struct disk *disk)
+{
+    struct chosen_volume items[DISKS_MAX];
+    struct volume_choice choice = {.items = items};
+    struct last_keys last = {0};
+    (void)job_store_examine(job, NULL);
+    output_error("nothing was changed, because %s still holds a working disk of the store",
+                 disk->path);
+    if (!job_store_check_complete(job, disk->path))
+        return false;
+    job_store_choose(job, disk->name, &choice);
+    if (choice.count)
+        last = departure_count_last(&choice, job->client);
+    if (!last.is_known || last.readable || last.unreadable)
+        output_error("objects depend on that disk. Mount the new disk at another path, add it with "
+                     "'larder disk add', and then run 'larder disk remove %s'",
+                     disk->path);
+    else
+        output_error("the store can do without that disk. Unmount it with 'umount --lazy', mount "
+                     "the new disk in its place, and run this command again");
+    return false;
+}
+
+static bool check_directories(struct job *job)
+{
+    for (size_t i = 0; i < job->count; i++) {
+        const char *path = job->paths[i];
+        const struct disk *disk = disk_survey_find_disk(&job->survey, path);
+        if (!disk || !disk_survey_find_dir(&job->survey, path))
+            return job_refuse_unknown(job, path);
+        enum disk_condition condition = disk_survey_condition(&job->survey, disk);
+        if (condition == DISK_WORKS && !job_is_unfinished(job, "replace", path))
+            return refuse_working(job, disk);
+        if (condition != DISK_WORKS && condition != DISK_WIPED &&
+            !new_directory_check(&job->service, &job->survey, path, job->options.allow_shared))
+            return false;
+    }
+    return true;
+}
+
+/* A disk that was never initialized is left over from an interrupted run. */
+static bool is_replaced(const struct job *job, const struct disk *disk)
+{
+    return job_names(job, disk->path) &&
+           (!disk->initialized || disk_survey_condition(&job->survey, disk) != DISK_WORKS);
+}
+
+static bool plan(struct job *job, bool rebuilds)
+{
+    if (!job_check_other_disks(job, rebuilds) || !job_store_start(job))
+        return false;
+    (void)job_store_examine(job, NULL);
+    if (!job_store_check_lost_disks(job))
+        return false;
+    for (size_t i = 0; i < job->count; i++)
+        say("The old disk of %s will be given up, and the new disk will be filled.\n",
+            job->paths[i]);
+    job_say_restart(job, rebuilds);
+    return true;
+}
+
+/* --setup-only needs every disk, so the other missing disks are excused with --without. */
+static bool set_up(struct job *job)
+{
+    const struct membership *members = job->survey.members;
+    struct child setup = {0};
+    bool ok = true;
+    service_begin_setup(&job->service, &setup);
+    job_unlist(job, "without");
+    for (size_t i = 0; i < members->disk_count && ok; i++) {
+        const struct disk *disk = &members->disks[i];
+        enum disk_condition condition = disk_survey_condition(&job->survey, disk);
+        if (is_replaced(job, disk)) {
+            child_add(&setup, "--replace=%s", disk->path);
+            job_set_unfinished(job, "replace", disk->path, true);
+            ok = condition != DISK_GONE || new_directory_create(&job->service, disk->path);
+        } else if (condition != DISK_WORKS &&
+                   !inspection_is_listed(&job->conf.options.without, disk->path)) {
+            child_add(&setup, "--without=%s", disk->path);
+        }
+    }
+    if (!ok || !job_save(job) || !service_stop(&job->service)) {
+        child_free(&setup);
+        return false;
+    }
+    SCOPED_BUF banner = BUF_INIT;
+    if (service_run(&job->service, &setup, NULL, &banner))
+        return true;
+    (void)!job_store_start(job);
+    output_error("the disk was not replaced. Correct the cause above, and run the command again");
+    return false;
+}
+
+bool disk_replace(struct job *job)
+{
+    const struct membership *members = job->survey.members;
+    if (!members)
+        return replace_all(job);
+    if (!check_directories(job))
+        return false;
+    bool replaces = false, rebuilds = members->needs_rebuild;
+    for (size_t i = 0; i < members->disk_count; i++) {
+        const struct disk *disk = &members->disks[i];
+        replaces |= is_replaced(job, disk);
+        rebuilds |= is_replaced(job, disk) && job_has_only_index(job, disk) &&
+                    disk_survey_lacks_index(&job->survey, disk);
+    }
+    if (!replaces)
+        say("An earlier run has begun this replacement, so it will be continued.\n");
+    else if (!plan(job, rebuilds))
+        return false;
+    return job_is_dry(job) || ((!replaces || set_up(job)) && join_refill(job, NULL));
+}

@@ -1,0 +1,297 @@
+/* Implements the steps that the jobs share on this machine; see job.h. */
+#include "tools/larder/commands/machine/job.h"
+
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "common/format/network/address.h"
+#include "tools/larder/api/client.h"
+#include "tools/larder/files/tree.h"
+#include "tools/larder/server/failover/role.h"
+#include "tools/larder/server/files.h"
+#include "tools/larder/server/network/addresses.h"
+#include "tools/larder/service/conf_edit.h"
+#include "tools/larder/terminal/commands.h"
+#include "tools/larder/terminal/output.h"
+#include "tools/larder/terminal/question.h"
+
+#define UNFINISHED "Unfinished, so run it again: larder disk %s %s"
+
+/* --- Beginning and ending --- */
+
+bool job_reload(struct job *job)
+{
+    const struct server_options *options = &job->conf.options;
+    disk_survey_free(&job->survey);
+    bool ok = server_conf_load(&job->conf, &job->service);
+    for (size_t i = 0; i < options->dirs.count && ok; i++)
+        ok = disk_survey_add(&job->survey, options->dirs.items[i]);
+    for (size_t i = 0; i < options->forget.count && ok; i++)
+        if (disk_survey_find_disk(&job->survey, options->forget.items[i]))
+            ok = disk_survey_add(&job->survey, options->forget.items[i]);
+    return ok;
+}
+
+bool job_knows(const struct job *job, const char *path)
+{
+    return disk_survey_find_dir(&job->survey, path) || disk_survey_find_disk(&job->survey, path) ||
+           job_is_unfinished(job, "remove", path);
+}
+
+/* Lets a known disk be named by its mount point, or by its volume, as `larder status` shows it. */
+static void normalize(const struct job *job, char path[DISK_PATH_SIZE])
+{
+    SCOPED_BUF other = BUF_INIT;
+    buf_adds(&other, path);
+    if (strcmp(tree_name(path), "volume") == 0)
+        buf_truncate(&other, other.len - strlen("/volume"));
+    else
+        buf_adds(&other, "/larder");
+    if (!job_knows(job, path) && job_knows(job, buf_text(&other)))
+        (void)snprintf(path, DISK_PATH_SIZE, "%s", buf_text(&other));
+    /* A link is followed only if it leads to a disk of the store, which root leaves alone. */
+    const struct surveyed *dir = disk_survey_find_dir(&job->survey, path);
+    if (dir && dir->id[0])
+        memcpy(path, dir->path, DISK_PATH_SIZE);
+}
+
+/* Ignores the variables of clients, which may name another store or an application's access key. */
+static bool check_environment(const struct job *job, const char *store)
+{
+    static const char *const names[] = {"LARDER_MASTER",      "LARDER_TLS_CA", "LARDER_SECRET_FILE",
+                                        "LARDER_CREDENTIALS", "LARDER_PROXY",  "LARDER_ACCESS_KEY",
+                                        "LARDER_SECRET_KEY"};
+    for (size_t i = 0; i < sizeof names / sizeof *names; i++)
+        (void)unsetenv(names[i]);
+    if (*store && !job_knows(job, store))
+        output_error("--store or LARDER_STORE names %s, which the service does not use. %s", store,
+                     job->by_hand);
+    else if (job->service.is_stopped && disk_survey_is_in_use(&job->survey))
+        output_error("the service is stopped, but another 'larder server' is using its disks. %s",
+                     job->by_hand);
+    else
+        return true;
+    return false;
+}
+
+static bool begin(struct job *job, char *const *dirs, size_t count)
+{
+    const char *variable = getenv("LARDER_STORE");
+    char store[DISK_PATH_SIZE] = "";
+    bool ok = !variable || !*variable || files_absolute(variable, false, store);
+    for (size_t i = 0; i < count && ok; i++)
+        ok = files_absolute(dirs[i], false, job->paths[i]);
+    /* Relative paths in server.conf begin at the root, as they do for the service. */
+    ok = ok && service_open(&job->service, job->by_hand) && chdir("/") == 0 &&
+         (!count || (service_lock(&job->service) && server_conf_check(&job->service))) &&
+         job_reload(job) && check_environment(job, store);
+    for (size_t i = 0; i < count && ok; i++) {
+        normalize(job, job->paths[i]);
+        if (!job_names(job, job->paths[i]))
+            memmove(job->paths[job->count++], job->paths[i], DISK_PATH_SIZE);
+    }
+    return ok;
+}
+
+static void on_signal(int number UNUSED)
+{
+    static const char text[] = "\nlarder: interrupted, perhaps while the service was stopped. Run "
+                               "the same command again to continue.\n";
+    (void)!write(STDERR_FILENO, text, sizeof text - 1);
+    _exit(EXIT_FAILED);
+}
+
+int job_run(bool (*work)(struct job *job), const struct job_options *options, const char *by_hand,
+            char *const *dirs, size_t count)
+{
+    struct job *job = calloc(1, sizeof *job);
+    if (!job) {
+        output_error("out of memory");
+        return EXIT_FAILED;
+    }
+    job->options = *options;
+    job->by_hand = by_hand;
+    (void)setvbuf(stdout, NULL, _IOLBF, 0);
+    (void)signal(SIGINT, on_signal);
+    (void)signal(SIGTERM, on_signal);
+    (void)signal(SIGPIPE, SIG_IGN); /* A closed pipe must not leave the service stopped. */
+    bool ok = begin(job, dirs, count) && work(job);
+    client_free(job->client);
+    departure_free(&job->store);
+    store_status_free(&job->status);
+    disk_survey_free(&job->survey);
+    server_conf_free(&job->conf);
+    service_close(&job->service);
+    free(job);
+    return output_flush() && ok ? EXIT_OK : EXIT_FAILED;
+}
+
+/* --- Checks --- */
+
+bool job_require_store(const struct job *job)
+{
+    if (job->survey.members)
+        return true;
+    if (access(SERVICE_STATE_FILE, F_OK) == 0)
+        output_error("all disks of this machine are missing. Mount them, or mount new disks in "
+                     "their place and run 'larder disk replace DIR...'");
+    else
+        output_error("the service has no store yet. To create a store, list its directories in the "
+                     "line 'dir' of %s, and run 'systemctl enable --now " SERVICE_UNIT
+                     "'. To add this machine to a store, use 'larder join'. %s",
+                     buf_text(&job->service.conf_path), job->by_hand);
+    return false;
+}
+
+bool job_names(const struct job *job, const char *path)
+{
+    for (size_t i = 0; i < job->count; i++)
+        if (strcmp(job->paths[i], path) == 0)
+            return true;
+    return false;
+}
+
+bool job_refuse_unknown(const struct job *job, const char *path)
+{
+    SCOPED_BUF list = BUF_INIT;
+    for (size_t i = 0; i < job->survey.count; i++)
+        buf_addf(&list, "%s%s", i ? ", " : "", job->survey.dirs[i].path);
+    output_error("%s is not a disk of this machine, which has: %s. Name one of those, or run the "
+                 "command on the disk's machine. For a further disk, use 'larder disk add'",
+                 path, buf_text(&list));
+    return false;
+}
+
+bool job_has_only_index(const struct job *job, const struct disk *disk)
+{
+    return disk && disk->has_index && role_of(job->survey.members) == ROLE_SOLE;
+}
+
+bool job_check_other_machines(const struct member_volumes *volumes, const char *host)
+{
+    for (size_t i = 0; i < volumes->count; i++) {
+        const struct member_volume *volume = &volumes->items[i];
+        char other[NETWORK_HOST_SIZE];
+        unsigned port = addresses_split(volume->address, other);
+        if (volume->lost || volume->removed || address_hosts_equal(other, host) ||
+            network_accepts(other, port))
+            continue;
+        output_error("the index must be rebuilt from all other disks, but %s does not respond. "
+                     "Start that machine, and mount its disks. If that disk is lost too, see "
+                     "larder-by-hand(7), 'Replace a disk'",
+                     volume->address);
+        return false;
+    }
+    return true;
+}
+
+bool job_check_other_disks(const struct job *job, bool rebuilds)
+{
+    const struct membership *members = job->survey.members;
+    for (size_t i = 0; i < members->disk_count; i++) {
+        const struct disk *disk = &members->disks[i];
+        enum disk_condition condition = disk_survey_condition(&job->survey, disk);
+        if (job_names(job, disk->path) || !disk->initialized)
+            continue;
+        if (!disk_survey_find_dir(&job->survey, disk->path))
+            output_error("the store has the disk %s, but %s does not list it. Add it to the line "
+                         "'dir' again, or run 'larder disk remove %s'",
+                         disk->path, buf_text(&job->service.conf_path), disk->path);
+        else if (condition == DISK_WIPED ||
+                 (condition != DISK_WORKS && (rebuilds || job_has_only_index(job, disk))))
+            output_error("the disk of %s is missing or has failed too, and the service could not "
+                         "start without it. Mount that disk, or add its directory to this command",
+                         disk->path);
+        else
+            continue;
+        return false;
+    }
+    return !rebuilds || job_check_other_machines(&members->volumes, members->host);
+}
+
+/* --- Consent --- */
+
+void job_say_restart(const struct job *job, bool rebuilds)
+{
+    if (rebuilds)
+        say("The store will be unavailable while it rebuilds its index from the other disks.\n"
+            "'journalctl -fu " SERVICE_UNIT "' shows the progress.\n");
+    else
+        say("The service will restart, so %s will be unavailable for a few seconds.\n",
+            role_of(job->survey.members) == ROLE_SOLE ? "the store" : "this machine");
+}
+
+bool job_accept_loss(struct job *job)
+{
+    if (!job->options.allow_loss && !job->options.dry_run)
+        job->options.allow_loss = question_ask_tty("Continue, and accept the loss?");
+    if (!job->options.allow_loss)
+        output_error("nothing was changed. To accept the loss, add --allow-loss");
+    return job->options.allow_loss;
+}
+
+bool job_is_dry(const struct job *job)
+{
+    if (job->options.dry_run)
+        say("Nothing was changed, because of --dry-run.\n");
+    return job->options.dry_run;
+}
+
+/* --- Changes --- */
+
+bool job_is_unfinished(const struct job *job, const char *verb, const char *path)
+{
+    SCOPED_BUF comment = BUF_INIT;
+    buf_addf(&comment, UNFINISHED, verb, path);
+    return conf_edit_has_comment(&job->conf.saved, buf_text(&comment));
+}
+
+void job_set_unfinished(struct job *job, const char *verb, const char *path, bool is_unfinished)
+{
+    SCOPED_BUF comment = BUF_INIT;
+    buf_addf(&comment, UNFINISHED, verb, path);
+    conf_edit_set_comment(&job->conf.text, buf_text(&comment), is_unfinished);
+}
+
+void job_unlist(struct job *job, const char *option)
+{
+    for (size_t i = 0; i < job->count; i++) {
+        const struct surveyed *dir = disk_survey_find_dir(&job->survey, job->paths[i]);
+        conf_edit_remove(&job->conf.text, option, job->paths[i]);
+        if (dir)
+            conf_edit_remove(&job->conf.text, option, dir->listed);
+    }
+}
+
+bool job_save(struct job *job)
+{
+    return server_conf_save(&job->conf, &job->service);
+}
+
+void job_undo(struct job *job, const struct buf *text)
+{
+    buf_clear(&job->conf.text);
+    buf_adds(&job->conf.text, buf_text(text));
+    if (buf_ok(text) && job_save(job))
+        output_error("the change to %s was undone", buf_text(&job->service.conf_path));
+}
+
+bool job_restart_or_undo(struct job *job)
+{
+    SCOPED_BUF before = BUF_INIT;
+    size_t disks = job->survey.members->disk_count;
+    buf_adds(&before, buf_text(&job->conf.saved));
+    if (!job_save(job))
+        return false;
+    if (service_restart(&job->service))
+        return true;
+    /* Without the stop, systemd's next attempt could change the record after this check. */
+    if (service_stop(&job->service) && job_reload(job) && job->survey.members &&
+        job->survey.members->disk_count == disks)
+        job_undo(job, &before);
+    (void)!service_start(&job->service);
+    return false;
+}

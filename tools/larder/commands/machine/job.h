@@ -1,0 +1,110 @@
+/*
+ * A *job* is one run of `larder disk`, `larder join` or `larder token`. These commands change the
+ * package's service by editing server.conf, and by running `larder server --setup-only`, systemctl,
+ * and other commands of larder. Each job has the same stages:
+ *
+ * 1. It checks the directories and the store (job_store.h), and changes nothing if a check fails.
+ * 2. It says what will happen, and asks if objects would be lost.
+ * 3. It makes its changes, in such an order that the service can start after each.
+ * 4. It waits for the store, and prints a verdict.
+ *
+ * From stage 3 until the verdict, a comment in server.conf marks a replacement or a removal as
+ * *unfinished*. The same command then continues, although the disk already works, or is gone.
+ *
+ * Functions that return false have printed an error, unless their comment says otherwise.
+ */
+#ifndef LARDER_TOOLS_MACHINE_JOB_H
+#define LARDER_TOOLS_MACHINE_JOB_H
+
+#include <stdbool.h>
+
+#include "common/protocol/store_status.h"
+#include "tools/larder/commands/maintenance/departure.h"
+#include "tools/larder/service/disk_survey.h"
+#include "tools/larder/service/server_conf.h"
+
+struct job_options {
+    bool dry_run, allow_loss, allow_shared, yes;
+    unsigned replicas;
+    char *listen;
+    const struct buf *token;
+};
+
+struct job {
+    struct job_options options;
+    const char *by_hand; /* What to do instead if the service does not run the store. */
+    char paths[DISKS_MAX][DISK_PATH_SIZE]; /* The directories on the command line. */
+    size_t count;
+
+    struct service service;
+    struct server_conf conf;
+    struct disk_survey survey; /* It covers the directories in server.conf. */
+
+    /* What the store's leader has last reported. */
+    struct client *client;
+    struct departure store;
+    struct store_status status;
+};
+
+/* Builds the text for `by_hand`. */
+#define BY_HAND(advice)                                                                            \
+    "In a container, or for a store that you start by hand, " advice "; see larder-by-hand(7)"
+
+/* clang-format off */
+#define JOB_OPTIONS(o)                                                                             \
+    {"dry-run", 'n', OPTION_FLAG, &(o).dry_run, 0, 0, NULL, NULL,                                  \
+     "only check, and say what would happen"},                                                     \
+    {"allow-loss", 0, OPTION_FLAG, &(o).allow_loss, 0, 0, NULL, NULL,                              \
+     "continue without asking even if objects would be lost"},                                     \
+    {"allow-shared", 0, OPTION_FLAG, &(o).allow_shared, 0, 0, NULL, NULL,                          \
+     "accept a DIR that shares its disk with the system or with another DIR"}
+/* clang-format on */
+
+/* Opens the service, surveys the machine, calls `work`, and returns the exit status. If there are
+ * directories, `work` begins with the service's lock. */
+int job_run(bool (*work)(struct job *job), const struct job_options *options, const char *by_hand,
+            char *const *dirs, size_t count);
+/* Loads server.conf, and surveys the machine again. Pointers to disks become invalid. */
+bool job_reload(struct job *job) MUST_CHECK;
+
+/* --- Checks --- */
+
+bool job_require_store(const struct job *job) MUST_CHECK;
+/* Returns whether the command line has this directory. It prints nothing. */
+bool job_names(const struct job *job, const char *path) MUST_CHECK;
+/* Returns whether server.conf or the record has this directory. It prints nothing. */
+bool job_knows(const struct job *job, const char *path) MUST_CHECK;
+/* Reports that `path` is not a disk of this machine, and returns false. */
+bool job_refuse_unknown(const struct job *job, const char *path);
+/* Returns whether the disk holds the store's only index. It prints nothing. */
+bool job_has_only_index(const struct job *job, const struct disk *disk) MUST_CHECK;
+/* Checks that the service can start without the job's disks, and rebuild its index if it must. */
+bool job_check_other_disks(const struct job *job, bool rebuilds) MUST_CHECK;
+/* Checks that the volumes on hosts other than `host` are running, which a rebuild requires. */
+bool job_check_other_machines(const struct member_volumes *volumes, const char *host) MUST_CHECK;
+
+/* --- Consent --- */
+
+/* Says what the restart of the service will mean for clients. */
+void job_say_restart(const struct job *job, bool rebuilds);
+/* Asks whether to accept the loss that has just been described, unless the options decide. */
+bool job_accept_loss(struct job *job) MUST_CHECK;
+/* Returns true, after saying so, if the job ends here because of --dry-run. */
+bool job_is_dry(const struct job *job) MUST_CHECK;
+
+/* --- Changes --- */
+
+/* Returns whether `larder disk VERB PATH` is unfinished. It prints nothing. */
+bool job_is_unfinished(const struct job *job, const char *verb, const char *path) MUST_CHECK;
+/* These two change `job->conf.text`, which job_save() then writes. */
+void job_set_unfinished(struct job *job, const char *verb, const char *path, bool is_unfinished);
+/* Removes the job's directories from an option. */
+void job_unlist(struct job *job, const char *option);
+bool job_save(struct job *job) MUST_CHECK;
+/* Puts an earlier text of server.conf back, after a change has failed. */
+void job_undo(struct job *job, const struct buf *text);
+/* Saves server.conf, and restarts the service. If the service fails before it has changed its
+ * disks, it is started again with the previous file. Pointers to disks may become invalid. */
+bool job_restart_or_undo(struct job *job) MUST_CHECK;
+
+#endif

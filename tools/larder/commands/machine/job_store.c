@@ -1,0 +1,322 @@
+/* Asks the store's leader, and runs larder's commands for a job; see job_store.h. */
+#include "tools/larder/commands/machine/job_store.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "common/base/loop.h"
+#include "common/format/network/address.h"
+#include "common/protocol/routes.h"
+#include "tools/larder/api/client.h"
+#include "tools/larder/server/disks/inspection.h"
+#include "tools/larder/server/processes/child.h"
+#include "tools/larder/service/disk_rules.h"
+#include "tools/larder/terminal/arguments.h"
+#include "tools/larder/terminal/interrupt.h"
+#include "tools/larder/terminal/local_config.h"
+#include "tools/larder/terminal/output.h"
+
+#define CLIENT_CONF "client.conf"
+
+enum { POLL_MS = 250, READY_MS = 15 * 1000, HINT_MS = 30 * 1000, WAIT_MS = 120 * 1000 };
+
+/* --- Asking --- */
+
+/* Connects again for each request, because the masters change while machines join. */
+static bool fetch(struct job *job, const char *masters)
+{
+    const char *dir = masters ? NULL : disk_survey_find_file(&job->survey, CLIENT_CONF);
+    enum status st;
+    client_free(job->client);
+    departure_free(&job->store);
+    store_status_free(&job->status);
+    job->store = (struct departure){0};
+    if (dir && local_config_load_store(dir) && arguments_connect(local_config_master(), NULL, NULL))
+        masters = local_config_master();
+    job->client = masters ? client_new(masters) : NULL;
+    if (!job->client)
+        return false;
+    client_find_leader(job->client);
+    return departure_fetch_rest(&job->store, job->client, &st) &&
+           store_status_take(&job->status, client_get_json(job->client, ROUTE_STATUS, NULL)) &&
+           !departure_fetch_volumes(&job->store, job->client) && job->store.volumes.count;
+}
+
+/* Gives a store that has just restarted a moment to become ready and to count its objects. */
+static bool fetch_when_ready(struct job *job, const char *masters)
+{
+    for (uint64_t until_ms = loop_now_ms() + READY_MS;; interrupt_sleep(POLL_MS)) {
+        bool responded = fetch(job, masters);
+        if ((responded && job->status.ready && job->status.census.whole) || !job->client ||
+            loop_now_ms() >= until_ms)
+            return responded;
+    }
+}
+
+static bool lacks_only_index(const struct job *job)
+{
+    const struct membership *members = job->survey.members;
+    for (size_t i = 0; members && i < members->disk_count; i++)
+        if (job_has_only_index(job, &members->disks[i]))
+            return disk_survey_lacks_index(&job->survey, &members->disks[i]);
+    return false;
+}
+
+bool job_store_start(struct job *job)
+{
+    const struct membership *members = job->survey.members;
+    bool starts = !job->service.is_active && !job->options.dry_run && !lacks_only_index(job);
+    for (size_t i = 0; i < members->disk_count && starts; i++)
+        starts = disk_survey_condition(&job->survey, &members->disks[i]) != DISK_WIPED &&
+                 disk_survey_find_dir(&job->survey, members->disks[i].path);
+    if (!starts)
+        return true;
+    (void)!service_start(&job->service);
+    return job_reload(job) && job_require_store(job);
+}
+
+bool job_store_examine(struct job *job, const char *masters)
+{
+    output_note("Checking the store.");
+    if (lacks_only_index(job) || !fetch_when_ready(job, masters))
+        return false;
+    departure_await_checks(job->client);
+    return fetch(job, masters);
+}
+
+void job_store_choose(const struct job *job, const char *name, struct volume_choice *choice)
+{
+    const struct listed_volume *entry = volume_list_by_name(&job->store.volumes, name);
+    if (!entry || choice->count == DISKS_MAX)
+        return;
+    struct chosen_volume *volume = &choice->items[choice->count++];
+    *volume = (struct chosen_volume){.entry = entry};
+    (void)snprintf(volume->name, sizeof volume->name, "%s", entry->name);
+}
+
+/* --- Checks --- */
+
+bool job_store_check_loss(struct job *job, const struct volume_choice *choice)
+{
+    struct last_keys last = {.is_known = job->store.volumes.count && !job->store.is_restored};
+    if (last.is_known && choice->count)
+        last = departure_count_last(choice, job->client);
+    uint64_t lost = last.readable + last.unreadable;
+    if (!last.is_known)
+        output_error(
+            "objects may be lost, because no master can tell whether the other disks have "
+            "them all. Start the service on the store's machines, and see 'larder status'");
+    else if (lost)
+        output_error("%" PRIu64 " object%s would be lost, because the disks that are up have no "
+                     "replica, or too few fragments. Start any machine that is down. If the old "
+                     "disk still works, mount it again, and run 'larder repair --wait'. 'larder "
+                     "disk remove' can then move its objects to other disks",
+                     lost, lost == 1 ? "" : "s");
+    return (last.is_known && !lost) || job_accept_loss(job);
+}
+
+bool job_store_check_lost_disks(struct job *job)
+{
+    const struct membership *members = job->survey.members;
+    struct chosen_volume items[DISKS_MAX];
+    struct volume_choice choice = {.items = items};
+    size_t lost = 0, unfilled = 0;
+    for (size_t i = 0; i < members->disk_count; i++) {
+        const struct disk *disk = &members->disks[i];
+        if (!disk->name[0])
+            continue;
+        if (job_names(job, disk->path) && disk_survey_condition(&job->survey, disk) != DISK_WORKS) {
+            job_store_choose(job, disk->name, &choice);
+            lost++;
+        } else {
+            unfilled += job_is_unfinished(job, "replace", disk->path);
+        }
+    }
+    if (!lost || !lacks_only_index(job))
+        return !lost || job_store_check_loss(job, &choice);
+    if (disk_rules_survives(members, lost + unfilled))
+        return true;
+    output_error(
+        "objects may be lost, because the other disks have too few replicas or fragments, "
+        "or are still being filled. The old disk had the only index, so the objects cannot "
+        "be counted. If that disk still works, mount it again, start the service, and run "
+        "'larder repair --wait'. 'larder disk remove' can then move its objects to other "
+        "disks");
+    return job_accept_loss(job);
+}
+
+bool job_store_check_complete(const struct job *job, const char *path)
+{
+    if (!job->store.volumes.count || job->store.is_restored)
+        output_error("%s must stay for now, because the store cannot tell which objects depend on "
+                     "it. See 'larder status'",
+                     path);
+    else if (disk_rules_is_refilling(&job->status, &job->store.volumes))
+        output_error("%s must stay for now, because another disk is down or is being refilled. "
+                     "Wait until 'larder repair --wait' succeeds",
+                     path);
+    else
+        return true;
+    return false;
+}
+
+/* --- Waiting --- */
+
+bool job_store_command(const struct job *job, const char *const *words, struct buf *output)
+{
+    const char *dir = disk_survey_find_file(&job->survey, CLIENT_CONF);
+    struct child command = {0};
+    if (!dir) {
+        output_error("cannot run 'larder %s', because no disk has a " CLIENT_CONF, *words);
+        return false;
+    }
+    child_set_program(&command, *words, "larder");
+    child_add(&command, "--store=%s", dir);
+    for (; *words; words++)
+        child_add(&command, "%s", *words);
+    return service_run(&job->service, &command, NULL, output);
+}
+
+bool job_store_await(struct job *job, bool (*has_happened)(const struct job *job), const char *what)
+{
+    SCOPED_BUF note = BUF_INIT;
+    const struct server_options *options = &job->conf.options;
+    buf_addf(&note, "Waiting until %s.", what);
+    uint64_t began_ms = loop_now_ms();
+    for (bool has_said = false, has_hinted = false; loop_now_ms() - began_ms < WAIT_MS;) {
+        disk_survey_refresh(&job->survey);
+        if (fetch(job, NULL) && has_happened(job))
+            return true;
+        if (!has_said)
+            output_note(buf_text(&note));
+        bool is_late = loop_now_ms() - began_ms >= HINT_MS;
+        if (is_late && !has_hinted)
+            output_error("this takes longer than usual. A firewall must let the store's machines "
+                         "reach each other at the ports %u to %u, and %u to %u",
+                         options->port - ETCD_CLIENT_PORT, options->port, options->volume_port,
+                         options->volume_port + job->survey.members->next_slot - 1);
+        has_said = true;
+        has_hinted = is_late;
+        interrupt_sleep(POLL_MS);
+    }
+    output_error("gave up waiting until %s. 'larder status' and 'journalctl -u " SERVICE_UNIT
+                 "' show the cause. Run the same command again to continue",
+                 what);
+    return false;
+}
+
+static bool has_disks(const struct job *job)
+{
+    const struct membership *members = job->survey.members;
+    for (size_t i = 0; i < members->volumes.count; i++)
+        if (members->volumes.items[i].lost && !members->volumes.items[i].removed)
+            return false;
+    for (size_t i = 0; i < members->disk_count; i++) {
+        const struct disk *disk = &members->disks[i];
+        const struct listed_volume *entry = volume_list_by_name(&job->store.volumes, disk->name);
+        bool is_expected = job_names(job, disk->path) ||
+                           (disk_survey_condition(&job->survey, disk) == DISK_WORKS &&
+                            !inspection_is_listed(&job->conf.options.without, disk->path) &&
+                            (!disk->name[0] || (entry && entry->now.state != VOLUME_FOREIGN)));
+        if (is_expected && (disk->replaces || !entry || !volume_accepted(entry->now.state) ||
+                            !address_has_host(entry->address, members->host)))
+            return false;
+    }
+    return job->status.replicas == members->replicas;
+}
+
+bool job_store_await_disks(struct job *job)
+{
+    service_unlock(&job->service);
+    return job_reload(job) && job_require_store(job) &&
+           job_store_await(job, has_disks, "the store has accepted the change");
+}
+
+/* Returns true if the store has failover, or could not have it with the machines that are up. */
+static bool has_failover(const struct job *job)
+{
+    const struct roster *roster = job->store.roster;
+    size_t candidates = 0;
+    for (size_t i = 0; i < job->store.volumes.count; i++)
+        if (volume_offline(job->store.volumes.items[i].now.state))
+            return true;
+    if (!roster)
+        return !job->survey.members->joined || !job->survey.members->roster;
+    for (size_t i = 0; i < roster->count; i++)
+        candidates += roster_can_seat(&roster->machines[i]);
+    if (!roster_find(roster, job->survey.members->machine))
+        return false;
+    if (roster->failover != FAILOVER_ON || candidates < ROSTER_SEATS)
+        return true;
+    for (size_t i = 0; i < job->status.availability.machine_count; i++) {
+        const struct status_machine *machine = &job->status.availability.machines[i];
+        if ((machine->etcd != SEAT_NONE && machine->etcd != SEAT_UP) ||
+            (machine->master != MASTER_NONE && machine->master < MASTER_SINGLE))
+            return false;
+    }
+    return job->status.availability.is_cluster;
+}
+
+bool job_store_await_failover(struct job *job)
+{
+    return job_store_await(job, has_failover, "the machines have formed their cluster");
+}
+
+bool job_store_await_repair(struct job *job)
+{
+    output_note("Waiting until every object has its replicas. The store continues if you press "
+                "Ctrl-C.");
+    (void)fetch_when_ready(job, NULL);
+    if (!job_store_command(job, (const char *[]){"repair", "--wait", NULL}, NULL)) {
+        output_error("the store has accepted the change, but some objects still lack replicas. "
+                     "Correct the cause above, and run the same command again");
+        return false;
+    }
+    return true;
+}
+
+bool job_store_finish(struct job *job)
+{
+    if (!job_store_await_failover(job) || !service_lock(&job->service) ||
+        !server_conf_load(&job->conf, &job->service))
+        return false;
+    for (size_t i = 0; i < job->count; i++) {
+        job_set_unfinished(job, "replace", job->paths[i], false);
+        job_set_unfinished(job, "remove", job->paths[i], false);
+    }
+    return job_save(job);
+}
+
+/* --- Verdicts --- */
+
+void job_store_say_state(const struct job *job)
+{
+    const struct membership *members = job->survey.members;
+    const struct status_statement *availability = &job->status.availability.statement;
+    for (size_t i = 0; i < job->count; i++) {
+        const struct disk *disk = disk_survey_find_disk(&job->survey, job->paths[i]);
+        const struct listed_volume *entry =
+            disk ? volume_list_by_name(&job->store.volumes, disk->name) : NULL;
+        if (entry)
+            say("Done: %s is %s, as the volume %s.\n", disk->path, entry->now.state_text,
+                entry->address);
+    }
+    if (members->fixed_replicas && members->replicas < AUTOMATIC_REPLICAS_MAX &&
+        members->replicas < job->store.volumes.count)
+        say("The number of replicas is fixed at %u. For more replicas, write 'replicas = "
+            "auto' in the server.conf that has set that number, and restart that service.\n",
+            members->replicas);
+    if (!job->status.has_availability)
+        return;
+    say("Availability: %s.\n", availability->text);
+    for (size_t i = 0; i < status_count_notes(availability); i++)
+        say("  %s\n", availability->notes.list[i]);
+}
+
+void job_store_say_keep(void)
+{
+    say("Do not erase an old disk yet. If it can still be read, mount it elsewhere, and run\n"
+        "'larder recover MOUNT', which brings back any lost object, and says whether you may "
+        "erase it.\n");
+}

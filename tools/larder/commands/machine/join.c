@@ -1,0 +1,360 @@
+/*
+ * Implements `larder join`, with `larder server --setup-only --token`.
+ *
+ * The token is saved for the service before server.conf names the directories. A start at any
+ * moment therefore joins the store or fails, and never creates a second store on those directories.
+ */
+#include "tools/larder/commands/machine/join.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "common/format/network/address.h"
+#include "tools/larder/commands/machine/contact.h"
+#include "tools/larder/commands/machine/job_store.h"
+#include "tools/larder/server/disks/inspection.h"
+#include "tools/larder/server/network/addresses.h"
+#include "tools/larder/server/processes/child.h"
+#include "tools/larder/service/conf_edit.h"
+#include "tools/larder/service/new_directory.h"
+#include "tools/larder/terminal/arguments.h"
+#include "tools/larder/terminal/commands.h"
+#include "tools/larder/terminal/output.h"
+#include "tools/larder/terminal/question.h"
+
+#define EXAMPLE "'ssh OTHER larder token | larder join DIR...'"
+
+enum { TOKEN_MAX = 1024 * 1024 };
+
+/* --- Checks --- */
+
+/* Surveys the job's directories in place of those in server.conf, unless those have a store. */
+static bool check_directories(struct job *job)
+{
+    if (!job->survey.members)
+        disk_survey_free(&job->survey);
+    for (size_t i = 0; i < job->count; i++)
+        if (!disk_survey_add(&job->survey, job->paths[i]))
+            return false;
+    for (size_t i = 0; i < job->count && !job->survey.members; i++)
+        if (!new_directory_check(&job->service, &job->survey, job->paths[i],
+                                 job->options.allow_shared))
+            return false;
+    return true;
+}
+
+/* Checks directories that have a record: after an interrupted run, or a new operating system. */
+static bool check_member(const struct job *job, const struct token *token)
+{
+    const struct membership *members = job->survey.members;
+    bool fits = members->disk_count == job->count;
+    for (size_t i = 0; i < members->disk_count && fits; i++)
+        fits = job_names(job, members->disks[i].path) &&
+               (!members->disks[i].initialized ||
+                disk_survey_condition(&job->survey, &members->disks[i]) == DISK_WORKS);
+    if (strcmp(members->store, token->store) != 0)
+        output_error("%s belongs to a different store from the token, so nothing was changed. If "
+                     "you no longer need that store, run 'systemctl stop " SERVICE_UNIT
+                     "', and move its directories away",
+                     members->disks[0].path);
+    else if (!fits)
+        output_error("this machine is already part of the store, with %zu disk%s, beginning with "
+                     "%s. To change its disks, use 'larder disk add', 'replace' or 'remove'",
+                     members->disk_count, members->disk_count == 1 ? "" : "s",
+                     members->disks[0].path);
+    else
+        return true;
+    return false;
+}
+
+static bool check_token(const struct job *job, const struct token *token)
+{
+    char host[NETWORK_HOST_SIZE];
+    (void)addresses_split(token->master, host);
+    if (network_is_numeric_loopback(host))
+        output_error("the token's store listens only on loopback. Run 'larder token' on its "
+                     "machine to see what must change");
+    else if (token->tls && !token->ca_key.len && !job->conf.options.settings[SETTING_TLS_CERT])
+        output_error("the store uses your own certificates, so this machine needs a certificate "
+                     "too. Name its files in the lines 'tls-cert' and 'tls-key' of %s",
+                     buf_text(&job->service.conf_path));
+    else
+        return true;
+    return false;
+}
+
+static bool confirm(const struct job *job)
+{
+    if (job->options.yes || job->options.dry_run || question_ask_tty("Continue?"))
+        return true;
+    output_error("nothing was changed. To continue without a question, add --yes");
+    return false;
+}
+
+static bool plan_replacement(struct job *job, const struct contact *contact)
+{
+    struct chosen_volume items[DISKS_MAX];
+    struct volume_choice choice = {.items = items};
+    for (size_t i = 0; i < job->store.volumes.count; i++)
+        if (address_has_host(job->store.volumes.items[i].address, contact->old_host))
+            job_store_choose(job, job->store.volumes.items[i].name, &choice);
+    /* This machine's own service may not have noticed yet that its disks were unmounted. */
+    for (size_t i = 0; i < choice.count && !job->service.is_active; i++)
+        if (departure_is_running(&items[i])) {
+            output_error("the store's volume %s is still running. To replace that machine, switch "
+                         "it off first. To add this machine, give it another host name and address",
+                         items[i].entry->address);
+            return false;
+        }
+    say("The store knows this machine as %s. Its old disks will be given up, and the new disks "
+        "will be filled.\n",
+        contact->old_host);
+    if (!contact->takes_over)
+        return job_store_check_loss(job, &choice) && confirm(job);
+    output_error("the old machine had the only index, which will be rebuilt from the other "
+                 "machines. Any object that was only on the old disks will be lost, and larder "
+                 "cannot count those objects. The old machine must stay switched off");
+    return job_accept_loss(job) && confirm(job);
+}
+
+static bool plan(struct job *job, struct contact *contact)
+{
+    const struct server_options *options = &job->conf.options;
+    if (!check_token(job, &contact->machine.token) || !contact_identify(contact, job))
+        return false;
+    say("This machine will join the store at %s%s%s.\n", contact->machine.token.master,
+        *contact->advertise ? ", as " : "", contact->advertise);
+    say("In a firewall, open the ports %u to %u, and one port for each disk from %u on.\n",
+        options->port - ETCD_CLIENT_PORT, options->port, options->volume_port);
+    if (contact->old_host[0])
+        return plan_replacement(job, contact);
+    if (access(SERVICE_STATE_FILE, F_OK))
+        return true;
+    say("This machine has been part of a store, but the token's store does not know it. If its "
+        "disks are only unmounted, or this is the wrong token, do not continue.\n");
+    return confirm(job);
+}
+
+/* --- Changes --- */
+
+/* Returns whether the lines `machines` and `secret` can stay, because they describe this store. */
+static bool has_same_secret(const struct job *job, const struct token *token)
+{
+    const char *path = job->conf.options.settings[SETTING_SECRET];
+    SCOPED_BUF secret = BUF_INIT;
+    return job->conf.machines.count && path && !durable_read(AT_FDCWD, path, &secret) &&
+           buf_equal(&secret, &token->secret);
+}
+
+static bool is_configured(const struct job *job)
+{
+    const struct option_list *dirs = &job->conf.options.dirs;
+    bool is_same = dirs->count == job->count;
+    for (size_t i = 0; i < job->count && is_same; i++)
+        is_same = inspection_is_listed(dirs, job->paths[i]);
+    return is_same;
+}
+
+static void edit_conf(struct job *job, const struct contact *contact)
+{
+    const struct token *token = &contact->machine.token;
+    const char *listen = job->conf.options.settings[SETTING_LISTEN];
+    struct buf *text = &job->conf.text;
+    bool lists_directories = !is_configured(job);
+    for (size_t i = 0; i < job->count && lists_directories; i++)
+        (i ? conf_edit_add : conf_edit_set)(text, "dir", job->paths[i]);
+    if (job->survey.members)
+        return;
+    conf_edit_remove(text, "without", NULL);
+    conf_edit_remove(text, "forget", NULL);
+    if (!has_same_secret(job, token)) {
+        conf_edit_remove(text, "machines", NULL);
+        conf_edit_remove(text, "secret", NULL);
+    }
+    if (!listen || !*listen || address_is_loopback(listen))
+        conf_edit_set(text, "listen", *token->master == '[' ? "::" : "0.0.0.0");
+    if (contact->advertise[0])
+        conf_edit_set(text, "advertise", contact->advertise);
+    for (size_t i = 0; i < job->count; i++)
+        job_set_unfinished(job, "replace", job->paths[i], contact->old_host[0]);
+}
+
+static bool run_setup(struct job *job, const struct buf *token)
+{
+    SCOPED_BUF banner = BUF_INIT;
+    struct child setup = {0};
+    service_begin_setup(&job->service, &setup);
+    child_add(&setup, "--token=/dev/stdin");
+    for (size_t i = 0; i < job->count; i++)
+        if (job_is_unfinished(job, "replace", job->paths[i]) && !job->survey.members)
+            child_add(&setup, "--replace=%s", job->paths[i]);
+    return service_run(&job->service, &setup, token, &banner);
+}
+
+static bool set_up(struct job *job, const struct contact *contact, const struct buf *token)
+{
+    SCOPED_BUF old_conf = BUF_INIT, old_token = BUF_INIT;
+    bool is_member = job->survey.members != NULL;
+    buf_adds(&old_conf, buf_text(&job->conf.saved));
+    edit_conf(job, contact);
+    bool ok = server_conf_read_token(&job->service, &old_token) && service_stop(&job->service);
+    for (size_t i = 0; i < job->count && ok && !is_member; i++)
+        ok = new_directory_create(&job->service, job->paths[i]);
+    if (!ok || !server_conf_write_token(&job->service, token) || !job_save(job))
+        return false;
+    if (run_setup(job, token))
+        return true;
+    if (job_reload(job) && !job->survey.members) {
+        job_undo(job, &old_conf);
+        (void)!server_conf_write_token(&job->service, &old_token);
+    }
+    output_error("this machine has not joined. Correct the cause above, and run the command again");
+    return false;
+}
+
+/* --- Waiting --- */
+
+static bool give_up_old_volumes(const struct job *job, const char *old_host)
+{
+    const struct membership *members = job->survey.members;
+    bool ok = true;
+    for (size_t i = 0; i < job->store.volumes.count && ok; i++) {
+        const struct listed_volume *volume = &job->store.volumes.items[i];
+        const struct member_volume *known = member_volumes_find(&members->volumes, volume->name);
+        const char *words[] = {"remove-volume", "--lost", volume->name,
+                               job->options.allow_loss ? "--yes" : NULL, NULL};
+        if (known && !addresses_is_local(members, known) && volume_offline(volume->now.state) &&
+            address_has_host(volume->address, old_host))
+            ok = job_store_command(job, words, NULL);
+    }
+    return ok;
+}
+
+bool join_refill(struct job *job, const char *old_host)
+{
+    bool ok = service_start(&job->service) && job_store_await_disks(job);
+    if (ok && job->count == job->survey.members->disk_count)
+        ok = give_up_old_volumes(job, old_host && *old_host ? old_host : job->survey.members->host);
+    ok = ok && job_store_await_repair(job) && job_store_finish(job);
+    if (ok)
+        job_store_say_state(job);
+    job_store_say_keep();
+    return ok;
+}
+
+/* --- The job --- */
+
+static bool join_store(struct job *job, struct contact *contact, const struct buf *token)
+{
+    bool is_member = job->survey.members != NULL;
+    if (!(is_member ? check_member(job, &contact->machine.token) : plan(job, contact)))
+        return false;
+    if (is_member)
+        say("These directories already belong to the store, so the service will run with them.\n");
+    if (job_is_dry(job))
+        return true;
+    if ((!(is_member && is_configured(job)) && !set_up(job, contact, token)) ||
+        !service_enable(&job->service))
+        return false;
+    if (job_is_unfinished(job, "replace", job->paths[0]))
+        return join_refill(job, contact->old_host);
+    if (!service_start(&job->service) || !job_store_await_disks(job) ||
+        !job_store_await_failover(job))
+        return false;
+    job_store_say_state(job);
+    return true;
+}
+
+static bool join_with(struct job *job, const struct buf *token)
+{
+    struct contact contact;
+    bool ok = contact_open(&contact, job, token) && join_store(job, &contact, token);
+    contact_close(&contact);
+    return ok;
+}
+
+bool join_again(struct job *job)
+{
+    SCOPED_BUF token = BUF_INIT;
+    job->options.yes = true; /* The operator has asked for a replacement. */
+    if (!check_directories(job))
+        return false;
+    if (contact_recall_token(job, &token))
+        return join_with(job, &token);
+    output_error("this machine has lost all its disks, and cannot reach its store without a new "
+                 "token. Run " EXAMPLE
+                 ", where OTHER is another machine of the store. If the store "
+                 "has no other machine, mount the old disk again, or see larder-offsite(7), "
+                 "'Restore the objects'");
+    return false;
+}
+
+static bool join(struct job *job)
+{
+    return check_directories(job) && join_with(job, job->options.token);
+}
+
+/* --- The command line --- */
+
+/* Standard input may be a socket, which cannot be opened again as /dev/stdin. */
+static bool read_token(const char *path, struct buf *token)
+{
+    bool is_input = !path || strcmp(path, "-") == 0;
+    int fd = is_input ? STDIN_FILENO : open(path, O_RDONLY | O_CLOEXEC);
+    ssize_t len = fd < 0 ? -1 : path || !isatty(fd);
+    for (char chunk[4096]; len > 0 && token->len <= TOKEN_MAX && buf_ok(token);)
+        if ((len = read(fd, chunk, sizeof chunk)) > 0)
+            buf_add(token, chunk, (size_t)len);
+    if (len)
+        output_file_error("cannot read the token from", is_input ? "standard input" : path,
+                          len < 0 ? strerror(errno) : "it is larger than 1 MiB");
+    else if (!token->len)
+        output_error("join: no token was given. Run " EXAMPLE
+                     ", where OTHER is a machine of the store, or add '--token FILE'");
+    if (fd >= 0 && !is_input)
+        (void)close(fd);
+    return !len && token->len;
+}
+
+static const char summary[] =
+    "Adds this machine to a store, or replaces a lost machine. Run it as root, after you have\n"
+    "installed the package and mounted the disks. Give one DIR for each disk. The command reads\n"
+    "the output of 'larder token' from standard input, writes /etc/larder/server.conf, starts\n"
+    "the service, and waits for the result. If it is interrupted, run it again.\n\n"
+    "A store gets failover as soon as three of its machines have the package etcd-server.\n\n"
+    "To replace a machine, switch it off, and give the new machine its host name or address.\n"
+    "The command then asks before it gives up the old disks. If objects would be lost, it asks\n"
+    "on a terminal, and otherwise refuses. To remove a machine, use 'larder retire'.\n"
+    "Exit status: 0 the machine has joined, 1 it was refused or is unfinished, 2 usage error.\n\n"
+    "Examples:\n"
+    "  # Join the store that runs on store1.\n"
+    "  ssh store1 larder token | larder join /mnt/disk1/larder\n"
+    "  # Replace a machine with two disks, from a script.\n"
+    "  larder join --yes --token token /mnt/disk1/larder /mnt/disk2/larder";
+
+int join_run(int argc, char **argv)
+{
+    SCOPED_BUF token = BUF_INIT;
+    struct job_options o = {.token = &token};
+    char *path = NULL;
+    const struct option_spec options[] = {
+        {"token", 0, OPTION_TEXT, (void *)&path, 0, 0, NULL, "FILE",
+         "read the token from this file (default: standard input)"},
+        {"yes", 'y', OPTION_FLAG, &o.yes, 0, 0, NULL, NULL,
+         "give up this machine's old disks without asking, if no object is lost"},
+        JOB_OPTIONS(o),
+    };
+    const struct option_program program = {"larder join", "[OPTION]... DIR...", summary, options,
+                                           sizeof options / sizeof *options};
+    int rest = argc;
+    enum options_result parsed = options_parse(&program, argc, argv, &rest);
+    int result = parsed == OPTIONS_EXIT ? EXIT_OK : EXIT_TROUBLE;
+    if (parsed == OPTIONS_OK && arguments_check_count(program.name, argc - rest, 1, DISKS_MAX) &&
+        read_token(path, &token))
+        result = job_run(join, &o, BY_HAND("start 'larder server' with '--token FILE'"),
+                         argv + rest, (size_t)(argc - rest));
+    options_free(&program);
+    return result;
+}

@@ -1,0 +1,14 @@
+/* The parts of `larder join` that `larder disk replace` uses too. They print their errors. */
+#ifndef LARDER_TOOLS_MACHINE_JOIN_H
+#define LARDER_TOOLS_MACHINE_JOIN_H
+
+#include "tools/larder/commands/machine/job.h"
+
+/* Brings back a machine that has lost all its disks, with what remains in its configuration. */
+bool join_again(struct job *job) MUST_CHECK;
+/* Starts the service after disks were replaced, waits until they are filled, and prints the
+ * verdict. It gives up the volumes that no disk has replaced, at this machine's host and at
+ * `old_host`, which may be NULL. */
+bool join_refill(struct job *job, const char *old_host) MUST_CHECK;
+
+#endif

@@ -1,0 +1,63 @@
+/* Implements the rules in disk_rules.h. */
+#include "tools/larder/service/disk_rules.h"
+
+#include <string.h>
+
+#include "common/protocol/store_status.h"
+#include "common/protocol/volume_list.h"
+#include "tools/larder/server/disks/membership.h"
+#include "tools/larder/service/service.h"
+
+static bool is_below(const char *path, const char *top, size_t len)
+{
+    while (len && top[len - 1] == '/')
+        len--;
+    return *top == '/' && strncmp(path, top, len) == 0 && (!path[len] || path[len] == '/');
+}
+
+bool disk_rules_is_below(const char *path, const char *top)
+{
+    return is_below(path, top, strlen(top));
+}
+
+bool disk_rules_is_writable(const char *path, const char *writable)
+{
+    for (const char *at = writable; *(at += strspn(at, " "));) {
+        bool is_quoted = *at == '"';
+        at += strspn(at, "\"-+");
+        size_t len = strcspn(at, is_quoted ? "\"" : " ");
+        if (is_below(path, at, len))
+            return true;
+        at += len + (at[len] != 0);
+    }
+    return false;
+}
+
+bool disk_rules_seems_unmounted(const char *path, bool has_mounted_neighbor)
+{
+    return disk_rules_is_below(path, "/mnt") || disk_rules_is_below(path, "/media") ||
+           (has_mounted_neighbor && !disk_rules_is_below(path, SERVICE_STATE_DIR));
+}
+
+bool disk_rules_is_refilling(const struct store_status *status, const struct volume_list *volumes)
+{
+    for (size_t i = 0; i < volumes->count; i++)
+        if (volumes->items[i].unswept)
+            return true;
+    return status->census.below || status->census.own_below;
+}
+
+/* While a rebalance is due, the objects may not have the present number of replicas yet. */
+bool disk_rules_survives(const struct membership *members, size_t lost)
+{
+    struct code code;
+    size_t remaining = 0;
+    for (size_t i = 0; i < members->volumes.count; i++)
+        remaining += !members->volumes.items[i].lost && !members->volumes.items[i].removed;
+    if (members->needs_rebalance || lost >= remaining)
+        return false;
+    for (size_t i = 0; i < members->volumes.count; i++)
+        lost += members->volumes.items[i].lost && !members->volumes.items[i].removed;
+    bool is_coded = code_parse(members->erasure, strlen(members->erasure), &code);
+    return lost < members->replicas && (!is_coded || lost <= code.parity);
+}

@@ -1,0 +1,29 @@
+/* The rules by which `larder disk` and `larder join` accept or refuse a change. They do no I/O. */
+#ifndef LARDER_TOOLS_DISK_RULES_H
+#define LARDER_TOOLS_DISK_RULES_H
+
+#include <stdbool.h>
+#include <stddef.h>
+
+#include "common/base/attr.h"
+
+struct membership;
+struct store_status;
+struct volume_list;
+
+/* Returns whether `path` is the directory `top`, or is below it. Both are absolute. */
+bool disk_rules_is_below(const char *path, const char *top) MUST_CHECK;
+/* Returns whether `path` is below one of the directories in a value of ReadWritePaths=. */
+bool disk_rules_is_writable(const char *path, const char *writable) MUST_CHECK;
+/* Returns whether a new directory on the root file system suggests that its disk is not mounted.
+ * `has_mounted_neighbor` says that another directory of the machine is on another file system. */
+bool disk_rules_seems_unmounted(const char *path, bool has_mounted_neighbor) MUST_CHECK;
+
+/* Returns whether the store has yet to restore replicas that it has lost. */
+bool disk_rules_is_refilling(const struct store_status *status,
+                             const struct volume_list *volumes) MUST_CHECK;
+/* Returns whether the store's layout survives the loss of this many more disks. This stands in for
+ * a count of the objects if the only index is lost too. */
+bool disk_rules_survives(const struct membership *members, size_t lost) MUST_CHECK;
+
+#endif

@@ -1,0 +1,194 @@
+/* Walks along a path as root, one component at a time; see new_directory.h. */
+#include "tools/larder/service/new_directory.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <sys/statvfs.h>
+#include <unistd.h>
+
+#include "tools/larder/server/disks/inspection.h"
+#include "tools/larder/server/disks/mounts.h"
+#include "tools/larder/server/disks/probe.h"
+#include "tools/larder/server/files.h"
+#include "tools/larder/service/conf_edit.h"
+#include "tools/larder/service/disk_rules.h"
+#include "tools/larder/terminal/output.h"
+
+#define IF_MEANT ". Mount the new disk first. If you mean to share a disk, add --allow-shared"
+
+/* --- As root --- */
+
+/* Opens the directory. If a component is absent, this creates it if `creates` is set, and otherwise
+ * opens its parent and clears `*exists`. Returns -1 and sets errno on failure. */
+static int walk(const char *path, bool creates, bool *exists)
+{
+    const int flags = O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC;
+    char copy[DISK_PATH_SIZE], *rest = copy;
+    (void)snprintf(copy, sizeof copy, "%s", path);
+    int fd = open("/", flags);
+    *exists = true;
+    for (const char *name; fd >= 0 && (name = strtok_r(rest, "/", &rest));) {
+        int next = openat(fd, name, flags);
+        bool is_absent = next < 0 && errno == ENOENT;
+        if (is_absent && !creates) {
+            *exists = false;
+            break;
+        }
+        if (is_absent && !mkdirat(fd, name, 0755) && !fsync(fd))
+            next = openat(fd, name, flags);
+        int error = errno;
+        (void)close(fd);
+        errno = error;
+        fd = next;
+    }
+    return fd;
+}
+
+/* Returns 0 if the directory is empty, EEXIST if it has a membership record, or another errno. */
+static int check_empty(int fd)
+{
+    DIR *listing = fdopendir(fcntl(fd, F_DUPFD_CLOEXEC, 0));
+    if (!listing)
+        return errno;
+    int error = 0;
+    for (const struct dirent *entry; error != EEXIST && (entry = readdir(listing));)
+        if (!inspection_ignores(entry->d_name))
+            error = strcmp(entry->d_name, RECORD_FILE) == 0 ? EEXIST : ENOTEMPTY;
+    (void)closedir(listing);
+    return error;
+}
+
+/* Sets `*device` to the directory's file system, or to 0. Returns 0 if the directory could become a
+ * disk, and otherwise an errno. */
+static int examine(const struct service *service, const char *path, dev_t *device)
+{
+    struct stat info = {0};
+    struct statvfs system = {0};
+    bool exists;
+    service_become_root();
+    int fd = walk(path, false, &exists);
+    int error = fd < 0 || fstat(fd, &info) || fstatvfs(fd, &system) ? errno : 0;
+    if (!error && exists)
+        error = check_empty(fd);
+    if (fd >= 0)
+        (void)close(fd);
+    service_become_user(service);
+    *device = info.st_dev;
+    return !error && system.f_flag & ST_RDONLY ? EROFS : error;
+}
+
+bool new_directory_create(const struct service *service, const char *path)
+{
+    bool exists;
+    service_become_root();
+    mode_t mask = umask(022);
+    int fd = walk(path, true, &exists);
+    int error = fd < 0 ? errno : check_empty(fd);
+    if (!error && (fchown(fd, service->uid, service->gid) || fchmod(fd, 0750) || fsync(fd)))
+        error = errno;
+    if (fd >= 0)
+        (void)close(fd);
+    (void)umask(mask);
+    service_become_user(service);
+    if (error)
+        output_file_error("cannot prepare", path, strerror(error));
+    return !error;
+}
+
+/* --- Checks --- */
+
+static bool check_path(const struct service *service, const char *path)
+{
+    char other[DISK_PATH_SIZE];
+    if (!files_absolute(path, true, other))
+        return false;
+    if (strcmp(path, other) != 0)
+        output_error("cannot use %s, because it leads to %s, and this command follows no links. If "
+                     "you mean that directory, give its own path",
+                     path, other);
+    else if (!conf_edit_can_hold(path) || strstr(path, "..") || strpbrk(path, "*{"))
+        output_error("cannot use '%s'. Separate directories with spaces, and write each without "
+                     "',', '..', '*' or '{'",
+                     path);
+    else if (mounts_find_missing(path, other))
+        output_error("cannot use %s, because %s is in /etc/fstab, but is not mounted. Run 'mount "
+                     "%s' first",
+                     path, other, other);
+    else if (!disk_rules_is_writable(path, buf_text(&service->writable)))
+        output_error("cannot use %s, because systemd does not let the service write there. Mount "
+                     "the disk below /mnt, /srv or /media. Alternatively, run 'systemctl "
+                     "edit " SERVICE_UNIT "', and add the lines '[Service]' and "
+                     "'ReadWritePaths=-%.*s'",
+                     path, (int)strcspn(path + 1, "/") + 1, path);
+    else if (access(path, F_OK) && errno == EACCES)
+        files_report_directory("the service cannot reach", path, EACCES);
+    else
+        return true;
+    return false;
+}
+
+static bool report_contents(const char *path, int error)
+{
+    if (error == EEXIST)
+        output_error("cannot use %s, because it still has the files of a store. If that is an old "
+                     "disk of this store, check it with 'larder recover %s' before you empty it",
+                     path, path);
+    else if (error == ENOTEMPTY)
+        output_error("cannot use %s, because it is not empty. Give a directory that is empty, or "
+                     "that does not exist yet",
+                     path);
+    else if (error)
+        output_error("cannot use %s: %s%s", path, strerror(error),
+                     probe_is_disk_failure(error)
+                         ? ". Unmount that disk with 'umount --lazy', and mount a disk that works"
+                         : "");
+    return !error;
+}
+
+static bool check_neighbors(const struct service *service, const struct disk_survey *survey,
+                            const char *path, dev_t device, bool may_share)
+{
+    struct stat root = {0};
+    const char *sharer = NULL;
+    bool has_mounted_neighbor = false;
+    (void)stat("/", &root);
+    for (const struct surveyed *dir = survey->dirs; dir < survey->dirs + survey->count; dir++) {
+        dev_t other = 0;
+        if (strcmp(dir->path, path) == 0)
+            continue;
+        if (disk_rules_is_below(path, dir->path) || disk_rules_is_below(dir->path, path)) {
+            output_error("one of %s and %s is inside the other. Give each disk a separate "
+                         "directory",
+                         path, dir->path);
+            return false;
+        }
+        if (!probe_is_disk_failure(dir->error))
+            (void)examine(service, dir->path, &other);
+        sharer = other == device ? dir->path : sharer;
+        has_mounted_neighbor |= other != root.st_dev;
+    }
+    if (may_share)
+        return true;
+    if (device == root.st_dev && disk_rules_seems_unmounted(path, has_mounted_neighbor))
+        output_error("%s is on the root file system" IF_MEANT, path);
+    else if (sharer)
+        output_error("%s is on the same file system as %s" IF_MEANT, path, sharer);
+    else
+        return true;
+    return false;
+}
+
+bool new_directory_check(const struct service *service, const struct disk_survey *survey,
+                         const char *path, bool may_share)
+{
+    const struct surveyed *dir = disk_survey_find_dir(survey, path);
+    dev_t device;
+    if (dir && probe_is_disk_failure(dir->error))
+        return report_contents(path, dir->error);
+    return check_path(service, path) && report_contents(path, examine(service, path, &device)) &&
+           check_neighbors(service, survey, path, device, may_share);
+}
