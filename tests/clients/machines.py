@@ -15,6 +15,7 @@ from store import VENV
 from transcript import SECRET_KEY, as_typed, fenced
 
 PAGES = ["tools/manual/larder-%s.7.md" % name for name in ("disks", "failover", "recovery", "services")]
+BY_HAND = "tools/manual/internals/larder-by-hand.7.md"
 SECURITY = "tools/manual/larder-security.7.md"
 PRODUCTION = "tools/manual/larder-production.7.md"
 HOSTS = ["store1", "store2", "store3"]
@@ -40,12 +41,12 @@ def on(host, commands):
     return "ssh %s %s\n" % (host, shlex.quote(commands))
 
 
-def runbook(host, heading, steps=None, **fill):
+def runbook(host, heading, steps=None, page=None, **fill):
     """Returns a script with the procedure below a heading, or with the steps that have these numbers.
 
-    By default, it is for `larder server`.
+    By default, it is for `larder server`, and takes the steps by hand if a command can replace them.
     """
-    page, = [page for page in PAGES if heading in procedures.headings(page)]
+    page = page or next(page for page in [BY_HAND, *PAGES] if heading in procedures.headings(page))
     text = "\n".join(line for number, step in enumerate(procedures.steps(page, heading), 1)
                      if not steps or number in steps for line in step)
     for word, value in {**SERVER, **fill}.items():

@@ -1,15 +1,17 @@
 """Follows the procedures of larder-disks(7), larder-failover(7) and larder-recovery(7) on simulated machines.
 
-test_production.py follows those that are not here.
+That includes the steps of larder-by-hand(7). test_production.py follows the procedures that are not here.
 """
 import procedures
-from machines import COMPARE_FILES, HOSTS, PRODUCTION, STORE_FILES, MachinesTest, on, runbook, section
+from machines import (BY_HAND, COMPARE_FILES, HOSTS, PRODUCTION, STORE_FILES, MachinesTest, on, runbook,
+                      section)
 
 DISKS, FAILOVER, RECOVERY = ("tools/manual/larder-%s.7.md" % name
                              for name in ("disks", "failover", "recovery"))
 CONF = "/etc/larder/server.conf"
 ONLY_DISK, FETCH = "Replace a machine's only disk", "Fetch the index from another machine"
 TAKE_OVER, NO_INDEX = "Continue after losing two machines", "Recover when every index is lost"
+GROW = "Grow from one machine to three"
 STOP = "systemctl stop larder-server"
 
 
@@ -56,9 +58,29 @@ class DisksPageTest(MachinesTest):
             + self.unplug("store5") + await_down("store1", "store5")
             + runbook("store1", "Give up a dead machine", MACHINE="store5")
             + await_status("store1") + on("store1", COMPARE_FILES + "; larder verify --deep"))
-        for heading in ONLY_DISK, "Add a machine", "Zones and weights":
-            procedures.assert_shown(DISKS, heading, said)
+        for heading in ONLY_DISK, "Add a machine":
+            procedures.assert_shown(BY_HAND, heading, said)
+        procedures.assert_shown(DISKS, "Zones and weights", said)
         self.assertTrue(said.endswith("all is well\n"), said)
+
+    def test_each_job_is_one_command(self):
+        def follow(host, heading, steps=None, **fill):
+            return runbook(host, heading, steps, DISKS, OTHER="store1", **fill)
+
+        said = self.apart(
+            self.boot(HOSTS) + on("store1", "apt install larder_; systemctl start larder-server")
+            + on("store1", STORE_FILES) + follow("store1", GROW, [1]) + follow("store2", "Add a machine")
+            + follow("store3", "Add a machine") + follow("store1", GROW, [3])
+            + self.mount_disk("store2", "/mnt/disk3") + follow("store2", "Add a disk", MOUNT="/mnt/disk3")
+            + follow("store2", "Replace a disk", [1], MOUNT="/mnt/disk1")
+            + self.mount_disk("store2", "/mnt/disk1")
+            + follow("store2", "Replace a disk", [3], MOUNT="/mnt/disk1")
+            + follow("store2", "Remove a disk", MOUNT="/mnt/disk2")
+            + self.unplug("store3") + self.boot(["store3"]) + follow("store3", "Add a machine", [1])
+            + follow("store3", "Replace a machine", join="join --yes") + on("store3", COMPARE_FILES))
+        for heading in (GROW, "Add a machine", "Replace a machine", "Add a disk", "Replace a disk",
+                        "Remove a disk"):
+            procedures.assert_shown(DISKS, heading, said)
 
     def test_indexes_and_machines_are_lost(self):
         old = "/mnt/disk2/larder"

@@ -1,6 +1,6 @@
 """`larder token`, `larder join` and `larder disk` on the services of several machines."""
 from jobs import CONF, FAILOVER, KEEP, VERIFY, JobsTest
-from machines import HOSTS, PRODUCTION, on, section
+from machines import HOSTS, PRODUCTION, on, runbook, section
 
 ONE, TWO = "/mnt/disk1/larder", "/mnt/disk1/larder /mnt/disk2/larder"
 
@@ -113,6 +113,13 @@ class Founded(JobsTest):
             ssh store3 larder token | says {FAILOVER} larder join --yes {TWO}
             """), self.installed("store5", 1), on("store5", f"""
             ssh store2 larder token | says 'volume store5:3001' larder join {ONE}; {VERIFY}"""))
+
+    def test_two_wiped_machines_are_refilled(self):
+        join = f"larder join --yes {TWO} < <(ssh store1 larder token)"
+        self.check(self.founded(""), *(self.unplug(host) + self.installed(host, 2) for host in HOSTS[1:]),
+                   runbook("store1", "Refill two wiped machines", [1, 2, 3], MACHINES="store2,store3"),
+                   on("store2", f"expect 1 'still lack replicas' {join}"),
+                   on("store3", f"says {FAILOVER} {join}"), on("store2", f"says Done {join}; {VERIFY}"))
 
     def test_two_machines_need_not_name_a_third(self):
         self.check(self.founded(""), on("store3", "larder retire store3"), self.unplug("store3"),

@@ -157,13 +157,13 @@ class DrawnStoreTest(OrchestratedTest):
             super().launch(machine)
 
     def accept_new_disk(self, disk):
-        """Does step 3 of larder-disks(7), 'Replace a disk'."""
+        """Does step 3 of larder-by-hand(7), 'Replace a disk'."""
         if len(disk.machine.disks) > 1:
             self.launch(disk.machine, options=["--setup-only", "--replace", disk.path])
             disk.machine.await_exit(0)
 
     def forget(self, disk):
-        """Does steps 2 and 3 of larder-disks(7), 'Remove a disk', while the disk's machine is stopped."""
+        """Does steps 2 and 3 of larder-by-hand(7), 'Remove a disk', while the disk's machine is stopped."""
         disk.machine.disks.remove(disk)
         disk.unplug()
         self.launch(disk.machine, options=["--setup-only", "--forget", disk.path])

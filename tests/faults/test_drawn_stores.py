@@ -206,7 +206,7 @@ class DrawnStores(DrawnStoreTest):
                 run.result()
 
     def scrub(self):
-        """Follows larder-disks(7), 'Scrub before a planned replacement'."""
+        """Follows larder-by-hand(7), 'Scrub before a planned replacement'."""
         def is_clean():
             code, _ = self.command("scrub", "--wait", "--patience", "10s")
             self.await_readable(self.rotten)
@@ -266,7 +266,7 @@ class DrawnStores(DrawnStoreTest):
             self.accept_new_disk(disk)
 
     def removed_disk(self, _):
-        """Follows larder-disks(7), 'Remove a disk', for a disk that has died."""
+        """Follows larder-by-hand(7), 'Remove a disk', for a disk that has died."""
         if self.endangered(self.rotten, [[disk] for disk in self.all_disks()]):
             self.scrub()
         disk = self.rng.choice([disk for disk in self.all_disks() if not disk.is_first])

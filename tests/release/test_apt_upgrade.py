@@ -79,3 +79,21 @@ class AptUpgradeTest(ContainerTest):
             larder undo photos/small; larder get photos/small | cmp first
             larder verify --deep""")
         self.assertIn("AccessDenied", self.inside("curl -s localhost:9000/photos/new"))
+        self.check_routine_jobs()
+
+    def check_routine_jobs(self):
+        """The other tests of these commands have only a stand-in for systemd."""
+        self.assertIn("ReadWritePaths=-/data", self.inside("! larder disk add /data/larder 2>&1"))
+        self.inside("echo 'console = 3002' >>/etc/larder/server.conf")
+        self.assertRegex(self.inside("! larder disk add --allow-shared /srv/a 2>&1"),
+                         r"(?s)would use port 3002.*was undone")
+        self.assertRegex(self.inside("""
+            systemctl is-active larder-server; sed -i /^console/d /etc/larder/server.conf
+            larder disk add --allow-shared /srv/a /srv/b; larder repair --wait
+            mv /srv/a /srv/old; larder disk replace --allow-shared /srv/a; larder recover /srv/old
+            larder disk remove --replicas 2 /var/lib/larder/store
+            systemctl stop larder-server; rm -r /srv/a; systemctl start larder-server && exit 1
+            larder disk replace --allow-shared --allow-loss /srv/a
+            larder config | grep '^replicas .*server.conf'
+            larder get photos/large | cmp large; larder verify --deep"""),
+                         r"(?s)store is removed.*You may erase.*Done: /srv/a is up.*all is well")

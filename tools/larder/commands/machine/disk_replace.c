@@ -49,8 +49,10 @@ static bool refuse_working(struct job *job, const struct disk *disk)
                      "'larder disk add', and then run 'larder disk remove %s'",
                      disk->path);
     else
-        output_error("the store can do without that disk. Unmount it with 'umount --lazy', mount "
-                     "the new disk in its place, and run this command again");
+        output_error(
+            "the store can do without that disk if the other disks are intact, which 'larder scrub "
+            "--wait' checks. Unmount the old disk with 'umount --lazy', and keep it as it is. Then "
+            "mount the new disk in its place, and run this command again");
     return false;
 }
 

@@ -1,0 +1,98 @@
+/* The rules by which `larder disk` and `larder join` accept or refuse a change. */
+#include <stdio.h>
+
+#include "common/protocol/store_status.h"
+#include "common/protocol/volume_list.h"
+#include "tests/unit/suite.h"
+#include "tools/larder/server/disks/membership.h"
+#include "tools/larder/service/disk_rules.h"
+
+START_TEST(the_unit_limits_the_paths)
+{
+    static const struct {
+        const char *path, *writable;
+        bool expected;
+    } cases[] = {
+        {"/mnt/a", "-/srv -/mnt", true},
+        {"/mnt", "/mnt/", true},
+        {"/mnt2/a", "-/mnt", false},
+        {"/data", "", false},
+        {"/data", "/srv /", true},
+        {"/data", "- ", false},
+        {"/my disks/a", "\"-/my disks\" /srv", true},
+        {"/my/a", "\"-/my disks\"", false},
+        {"/srv/a", "\"/my disks\" -+/srv", true},
+    };
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++)
+        ck_assert_msg(disk_rules_is_writable(cases[i].path, cases[i].writable) == cases[i].expected,
+                      "case %zu", i);
+}
+END_TEST
+
+START_TEST(the_root_file_system_suggests_a_missing_mount)
+{
+    static const struct {
+        const char *path;
+        bool has_mounted_neighbor, expected;
+    } cases[] = {
+        {"/mnt/disk1/larder", false, true},     {"/media/usb", false, true},
+        {"/srv/larder", false, false},          {"/srv/larder", true, true},
+        {"/var/lib/larder/store", true, false},
+    };
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++)
+        ck_assert_msg(disk_rules_seems_unmounted(cases[i].path, cases[i].has_mounted_neighbor) ==
+                          cases[i].expected,
+                      "case %zu", i);
+}
+END_TEST
+
+START_TEST(any_missing_replica_is_a_refill)
+{
+    for (unsigned bits = 0; bits < 8; bits++) {
+        struct listed_volume items[] = {{.unswept = false}, {.unswept = bits & 1}};
+        const struct volume_list volumes = {.items = items, .count = 2};
+        const struct store_status status = {.census = {.below = bits & 2, .own_below = bits & 4}};
+        ck_assert_int_eq(disk_rules_is_refilling(&status, &volumes), bits != 0);
+    }
+}
+END_TEST
+
+START_TEST(the_layout_decides_without_an_index)
+{
+    static const struct {
+        const char *volumes; /* 'u' is in use, 'l' is being given up, and 'r' was removed. */
+        const char *erasure;
+        unsigned replicas, lost;
+        bool needs_rebalance, expected;
+    } cases[] = {
+        {"uu", "", 1, 1, false, false},       {"uu", "", 2, 1, false, true},
+        {"uu", "", 2, 1, true, false},        {"uuu", "off", 3, 2, false, true},
+        {"uuuu", "", 3, 3, false, false},     {"uur", "", 3, 2, false, false},
+        {"uul", "", 2, 1, false, false},      {"uur", "", 2, 1, false, true},
+        {"uuuuuu", "4+2", 3, 2, false, true}, {"uuuuuu", "4+1", 3, 2, false, false},
+    };
+    static struct membership members;
+    static struct member_volume items[8];
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        members.volumes = (struct member_volumes){items, 0};
+        for (const char *at = cases[i].volumes; *at; at++)
+            items[members.volumes.count++] =
+                (struct member_volume){.lost = *at != 'u', .removed = *at == 'r'};
+        members.replicas = cases[i].replicas;
+        members.needs_rebalance = cases[i].needs_rebalance;
+        (void)snprintf(members.erasure, sizeof members.erasure, "%s", cases[i].erasure);
+        ck_assert_msg(disk_rules_survives(&members, cases[i].lost) == cases[i].expected, "case %zu",
+                      i);
+    }
+}
+END_TEST
+
+int main(void)
+{
+    const TTest *const tests[] = {
+        the_unit_limits_the_paths, the_root_file_system_suggests_a_missing_mount,
+        any_missing_replica_is_a_refill, the_layout_decides_without_an_index, NULL};
+    Suite *suite = suite_create("disk_rules");
+    (void)suite_case(suite, "disk_rules", tests);
+    return suite_run(suite);
+}
