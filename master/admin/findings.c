@@ -14,6 +14,8 @@
  * tombstone file (struct drop). The response is 204 once it is gone, and 409 if it is needed.
  * The query key=K&extra=LOCATION&generation=N&written=MS does the same for a file in larder's
  * naming that may be superseded (superseded.h). For a fragment, it also has label=LABEL.
+ *
+ * arrivals.c handles the query with arrival=LOCATION.
  */
 #include <stdio.h>
 #include <stdlib.h>
@@ -23,6 +25,7 @@
 #include "common/http/server/http_server.h"
 #include "common/protocol/headers.h"
 #include "master/admin/admin.h"
+#include "master/admin/arrivals.h"
 #include "master/context.h"
 #include "master/copies/fanout.h"
 #include "master/copies/surplus.h"
@@ -189,7 +192,9 @@ void findings_start(struct worker *worker, struct http_request *req)
     struct key key;
     if (!findings_accept_key(worker, req, &key))
         return;
-    if (http_request_has(req, "extra"))
+    if (http_request_has(req, "arrival"))
+        route_by_key(worker, req, &key, arrivals_start);
+    else if (http_request_has(req, "extra"))
         route_by_key(worker, req, &key, findings_remove);
     else
         route_by_key(worker, req, &key,

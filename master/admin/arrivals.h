@@ -1,0 +1,18 @@
+/* Prepares a record for files from an old disk; see common/protocol/arrival.h. */
+#ifndef LARDER_MASTER_ARRIVALS_H
+#define LARDER_MASTER_ARRIVALS_H
+
+#include <stdbool.h>
+
+struct http_request;
+struct key;
+struct worker;
+
+/* Responds with 204 if the files may be added now, and with 412 if they hold another object. */
+void arrivals_start(struct worker *worker, struct http_request *req, const struct key *key);
+
+/* Returns true if no key is locked for an arrival. Such a lock outlasts its request, and a master
+ * that stops must wait for it. */
+bool arrivals_idle(void);
+
+#endif
