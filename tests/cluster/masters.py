@@ -9,7 +9,7 @@ import time
 import unittest
 
 import harness
-from harness import (BIN, SLOW, Cluster, ClusterTest, Server, fetch, free_port, poll,
+from harness import (BIN, SLOW, Cluster, ClusterTest, Server, curl, fetch, free_port, poll,
                      start_together)
 
 
@@ -157,6 +157,15 @@ class Masters(Cluster):
     def followers(self):
         writer = self.writer()
         return [m for m in self.masters if m is not writer and m.running()]
+
+    def leader_and_follower(self, account):
+        """Waits until one of two masters redirects a write and the other does not. `account` is the
+        access key and its secret key, because writer() does not work in a store with credentials."""
+        def find():
+            redirects = {curl("-u", ":".join(account), "-X", "DELETE", master.url + "/k").status == 307:
+                         master for master in self.masters}
+            return len(redirects) == 2 and (redirects[False], redirects[True])
+        return poll("one master follows the other", 20 * SLOW, find, every=0.1)
 
     def url_at(self, master, key, query=""):
         return master.url + harness.quote(key) + ("?" + query if query else "")

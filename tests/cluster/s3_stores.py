@@ -3,7 +3,7 @@ import json
 import tempfile
 
 import access
-from harness import curl, free_port
+from harness import free_port
 from masters import Masters
 from s3 import PART, S3Test, delete_document, texts, with_endpoint
 from shards import Shards, ShardsTest, owner
@@ -31,9 +31,7 @@ class S3Masters(Masters):
 
     def only_follower(self):
         """Returns the one master that redirects a write. The store must have the access key ROOT."""
-        follower, = (master for master in self.masters
-                     if curl("-u", ":".join(ROOT), "-X", "DELETE", master.url + "/k").status == 307)
-        return follower
+        return self.leader_and_follower(ROOT)[1]
 
 
 def basic(account):

@@ -310,6 +310,9 @@ class MixedReleases(Accounts):
         master.argv = argv
         master.start()
 
+    def keep_from_leading(self, other):
+        """Only a cluster has elections."""
+
     def put_policy(self):
         document = policy(for_all("Deny", "*", self.b[1:] + "/*", Condition=self.CONDITION))
         return self.s3.put(self.b, json.dumps(document).encode(), policy="")
@@ -323,8 +326,11 @@ class MixedReleases(Accounts):
         poll("the earlier release serves", 60 * SLOW, lambda: old.put(key, b"v").status == 200)
         # The leader learns of the earlier release from its next announcement.
         number = iter(range(10000))
-        poll("the earlier release is noticed", 60 * SLOW, every=0.2,
-             condition=lambda: advice in self.add_policy(f"unused{next(number)}", unsigned).body)
+
+        def is_noticed():
+            self.keep_from_leading(other)
+            return advice in self.add_policy(f"unused{next(number)}", unsigned).body
+        poll("the earlier release is noticed", 60 * SLOW, is_noticed, every=0.2)
         self.assertIn(advice, self.expect(self.put_policy(), 501).body)
         self.ok(old.get(key))
         self.restart(other, current)
@@ -336,10 +342,18 @@ class MixedReleases(Accounts):
 class Followers(MixedReleases, MastersTest):
     cluster_class = S3Masters
 
+    def keep_from_leading(self, other):
+        """A leader of the earlier release would refuse the policy itself, without the advice."""
+        if self.c.leader_and_follower(ROOT)[0] is other:
+            other.stop()
+            poll("the current release leads", 60 * SLOW, lambda: fetch(
+                "DELETE", self.master.url + "/k", None, basic(ROOT), follow=False).status == 404)
+            other.start()
+            self.c.wait_master_ready()
+
     def test_new_conditions_wait_for_every_master(self):
-        c = self.new_masters(masters=2, **self.options())
-        self.master, follower = sorted(
-            c.masters, key=lambda master: fetch("DELETE", master.url + "/k", None, basic(ROOT)).status == 307)
+        c = self.c = self.new_masters(masters=2, **self.options())
+        self.master, follower = c.leader_and_follower(ROOT)
         self.enter(self.master, account=ROOT)
         self.check_upgrade(follower, self.b + "/k")
 

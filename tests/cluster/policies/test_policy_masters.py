@@ -41,8 +41,7 @@ class Followers(PolicyTest, MastersTest):
         secret = Secret().options
         c = self.new_masters(masters=2, volumes=1, master_options=credentials(self) + secret,
                              volume_options=secret)
-        leader, follower = sorted(
-            c.masters, key=lambda master: curl(*ADMIN, "-X", "DELETE", master.url + "/k").status == 307)
+        leader, follower = c.leader_and_follower(ROOT)
         self.enter(leader, account=ROOT)
         key = self.b + "/k"
         self.expect_address_decides(follower, [key])

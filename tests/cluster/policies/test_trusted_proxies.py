@@ -58,8 +58,7 @@ class Followers(ProxyTest, MastersTest):
         secret = Secret().options
         c = self.new_masters(masters=2, volumes=1, volume_options=secret,
                              master_options=[*credentials(self), *secret, *TRUST, "--overwrite"])
-        leader, follower = sorted(c.masters, key=lambda master: curl(
-            "-u", ":".join(ROOT), "-X", "DELETE", master.url + "/k").status == 307)
+        leader, follower = c.leader_and_follower(ROOT)
         self.enter(leader, account=ROOT)
         self.check(follower, self.b + "/k", BRIEF)
         self.await_log(c.masters)

@@ -4,7 +4,7 @@ import json
 import re
 
 from access import file_with
-from harness import Cluster, ClusterTest, curl, fetch, free_port
+from harness import Cluster, ClusterTest, fetch, free_port
 from imported_users import SECRET, UNENFORCEABLE, USER, ImportsUsers, export, policy, statement, users
 from masters import MastersTest
 from s3 import endpoint_of, with_endpoint
@@ -163,8 +163,7 @@ class SeveralMasters(Case, MastersTest):
 
     def test_through_a_follower(self):
         c = self.new_masters(masters=2, etcds=1, **self.options())
-        self.prepare(next(m for m in c.masters
-                          if curl("-u", ":".join(ROOT), "-X", "DELETE", m.url + "/k").status == 307))
+        self.prepare(c.leader_and_follower(ROOT)[1])
         self.import_a_reader()
 
 

@@ -280,8 +280,7 @@ class SeveralMasters(PolicyTest, MastersTest):
 
     def test_a_follower_has_the_policies(self):
         c = self.new_masters(masters=2, etcds=1, **self.options())
-        self.furnish(next(master for master in c.masters
-                          if curl("-u", ":".join(ROOT), "-X", "DELETE", master.url + "/k").status == 307))
+        self.furnish(c.leader_and_follower(ROOT)[1])
         self.check_everywhere(c.masters)
 
 

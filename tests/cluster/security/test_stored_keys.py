@@ -225,8 +225,7 @@ class SeveralMasters(KeysTest, MastersTest):
 
     def two_masters(self):
         c = self.new_masters(masters=2, etcds=1, **self.options())
-        return c, *sorted(
-            c.masters, key=lambda master: curl("-u", OWNER, "-X", "DELETE", master.url + "/k").status == 307)
+        return c, *c.leader_and_follower(OWNER.split(":"))
 
     def while_lagging(self, follower, change, requests):
         """Returns the statuses of (method, URL) requests that reach the follower before the change does.

@@ -366,8 +366,7 @@ class SeveralMasters(ParentTest, MastersTest):
         secret = Secret().options
         c = self.new_masters(masters=2, etcds=1, volumes=1, volume_options=secret,
                              master_options=["--credentials", file_with(CREDENTIALS), *secret])
-        leader, follower = sorted(c.masters, key=lambda master: curl(
-            "-u", ":".join(ROOT), "-X", "DELETE", master.url + "/k").status == 307)
+        leader, follower = c.leader_and_follower(ROOT)
         self.enter(leader, account=ROOT)
         self.follow_parent([leader, follower], [self.b + "/a"])
 
