@@ -132,7 +132,7 @@ class Security(PageTest):
         version = re.search(r"\d+v", listed)[0]
         self.assertEqual(self.statuses("laptop", "DELETE /vault/a?versionId=" + version, "DELETE /vault",
                                        "PUT /vault?versioning", "DELETE /vault?lifecycle"), [403] * 4)
-        self.follow("Make a bucket public", "Change an access key", "Rotate an access key")
+        self.follow("Make a bucket public", "Change or remove an access key", "Rotate an access key")
 
 
 class AnotherMachine(PageTest):
