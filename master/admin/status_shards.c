@@ -192,12 +192,13 @@ void status_add_problems(const struct shard_statuses *shards, struct health *hea
         if (response->json)
             health_merge_shard(health, &shards->list[i].problems, name, response->address);
         else
-            health_add(health, HEALTH_SOME_KEYS,
-                       "Start its master. If it is running, check its --advertise and --db. If its "
-                       "index is lost, see larder-services(7)",
-                       "shard %u (%s) does not respond: its keys and all listings are unavailable, "
-                       "and counts are partial",
-                       name, response->address);
+            health_add(
+                health, HEALTH_SOME_KEYS,
+                "Start its master. If it is running, check its --advertise and --db. If its "
+                "index is lost, see larder-services(7)",
+                "shard %u (%s) does not respond: its objects and all listings are unavailable, "
+                "and counts are partial",
+                name, response->address);
     }
 }
 

@@ -112,14 +112,14 @@ static const char *why_no_failure(const struct census_report *census, const stru
 {
     if (census->count.replicas[0] || census->internal.replicas[0])
         return census->count.coded || census->internal.coded
-                   ? "some keys already cannot be read"
-                   : "some keys already have no available replica";
+                   ? "some objects already cannot be read"
+                   : "some objects already have no available replica";
     if (config->replicas == 1)
         return "there is only one replica";
     if (census->count.replicas[1] || census->internal.replicas[1])
-        return "some keys have only one available replica";
+        return "some objects have only one available replica";
     if (census->count.coded_below || census->internal.coded_below)
-        return "some erasure-coded keys have no fragment to spare";
+        return "some erasure-coded objects have no fragment to spare";
     return "some objects are, or would be, stored on only one volume";
 }
 
@@ -191,7 +191,7 @@ static void add_notes(struct store_status *status, const struct survival *surviv
     }
     if (survival->crowded && !survival->unknown) {
         buf_addf(&note, "%" PRIu64 " %s replicas %s too few %ss; repair %s.", survival->crowded,
-                 survival->crowded == 1 ? "key has its" : "keys have their",
+                 survival->crowded == 1 ? "object has its" : "objects have their",
                  survival->machines ? "on" : "in", zone_word(survival),
                  survival->zone_closed ? "will move them when other volumes can accept them"
                                        : "is moving them");

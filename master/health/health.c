@@ -98,7 +98,7 @@ void health_summary(const struct health *health, char text[HEALTH_TEXT])
     static const char *const prefixes[] = {
         "ready",
         "ready, but ",
-        "ready, but some keys cannot be read: ",
+        "ready, but some objects cannot be read: ",
         "ready, but some writes are refused: ",
         "ready, but some reads and writes are refused: ",
         "writes are refused: ",
@@ -173,10 +173,10 @@ static void check_shard(struct master *master, const struct shard_view *view, st
     if (view->removed)
         health_add(health, HEALTH_WARNING,
                    "Point clients and volumes at another master, then stop this one",
-                   "this master has no keys: its shard %u was removed", view->name);
+                   "this master has no objects: its shard %u was removed", view->name);
     if (view->low_on_space)
         health_add(health, HEALTH_WARNING, "Free up space on that disk",
-                   "shard %u accepts no keys from other shards: its index disk is nearly full",
+                   "shard %u accepts no objects from other shards: its index disk is nearly full",
                    view->name);
     if (view->wanted[0])
         health_add(health, HEALTH_WARNING, "Restart that shard's master with matching options",
@@ -186,12 +186,14 @@ static void check_shard(struct master *master, const struct shard_view *view, st
         health_add(
             health, HEALTH_WARNING,
             "The move resumes when that shard is up and can reach the volumes (their --base) and "
-            "all masters (their --advertise). A new shard that has received no keys can be removed",
-            "the move of keys is waiting for shard %u", view->awaited);
+            "all masters (their --advertise). A new shard that has received no objects can be "
+            "removed",
+            "the move of objects is waiting for shard %u", view->awaited);
     else if (view->stalled_ms >= STILL_MS)
         health_add(health, HEALTH_WARNING,
                    "A long upload can delay the move. Otherwise, check that master's log",
-                   "the move of keys from shard %u has been stalled for over a minute", view->name);
+                   "the move of objects from shard %u has been stalled for over a minute",
+                   view->name);
 }
 
 /* --- The index and the master cluster --- */
@@ -821,7 +823,7 @@ static void report_fragments(const struct census_count *count, const char *what,
             down ? "Bring back the volumes or disks that are down. Until then, do "
                    "not erase, replace or give up any disk"
                  : "Run 'larder verify', then 'larder repair --wait'. If that does "
-                   "not help, keep these keys and every old disk, and see "
+                   "not help, keep these objects and every old disk, and see "
                    "larder-recovery(7), 'Recover objects from an old disk'" ACKNOWLEDGE_ADVICE,
             "%" PRIu64 " of %" PRIu64
             " %s have no available replica, and too few fragments to be read",
@@ -881,10 +883,10 @@ void health_of_replicas(struct volumes *volumes, const struct census_report *cen
                         unsigned wanted, struct health *health)
 {
     bool down = any_is_down(volumes);
-    report_replicas(&census->count, "keys", wanted, down, health);
+    report_replicas(&census->count, "objects", wanted, down, health);
     bool has_unlinked = census->internal.coded && census->count.unlinked;
     report_replicas(&census->internal,
-                    has_unlinked ? "buckets, upload parts, old versions and unlinked keys"
+                    has_unlinked ? "buckets, upload parts, old versions and unlinked objects"
                                  : "buckets, upload parts and old versions",
                     wanted, down, health);
     uint64_t lost = census->count.acknowledged;
@@ -898,14 +900,16 @@ void health_of_replicas(struct volumes *volumes, const struct census_report *cen
         health_add(health, HEALTH_WARNING,
                    "Do not erase or replace a machine until 'larder repair --wait' has succeeded. "
                    "If a machine is full or has too few disks, add a disk there",
-                   "%" PRIu64 " of %" PRIu64 " keys have too many fragments or all their replicas "
+                   "%" PRIu64 " of %" PRIu64
+                   " objects have too many fragments or all their replicas "
                    "on one machine or in one zone, and would be lost with it",
                    confined, census->count.keys + census->internal.keys);
     else if (confined)
         health_add(health, HEALTH_WARNING,
                    "Do not erase or replace that machine. If the other machines are full, free "
                    "space or add a disk there. Then run 'larder repair --wait'",
-                   "%" PRIu64 " of %" PRIu64 " keys have all their replicas on one machine or in "
+                   "%" PRIu64 " of %" PRIu64
+                   " objects have all their replicas on one machine or in "
                    "one zone, and would be lost with it",
                    confined, census->count.keys + census->internal.keys);
 }

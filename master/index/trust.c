@@ -48,11 +48,11 @@ static const struct {
                          "remove-volume --lost HOST:PORT'"},
     [TRUST_UNCONFIRMED] = {BASIC | READ | WRITE,
                            "the index is empty and most of its volumes have not responded, so it "
-                           "cannot tell which keys exist",
+                           "cannot tell which objects exist",
                            "Start or add the volumes. If this is a new store, writing any object "
                            "also ends this state"},
     [TRUST_MIXED] = {BASIC | READ | WRITE,
-                     "a volume belongs to another store, so this index may lack keys that exist",
+                     "a volume belongs to another store, so this index may lack objects that exist",
                      WRONG_INDEX_ADVICE},
     [TRUST_NO_VOLUME] = {BASIC, "the index is new, and no volume has accepted it yet",
                          "Start a volume, and add it with 'larder add-volume HOST:PORT' unless it "

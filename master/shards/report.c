@@ -204,7 +204,7 @@ static const char *stale_reason(const struct shard_map *map, const struct shard_
             us && us->incarnation == self->incarnation && !report->stale &&
             (strcmp(us->taken, map->sent) > 0 || (shard_map_sends(map, sender->name, map->self) &&
                                                   strcmp(theirs->given, sender->taken) > 0));
-    return behind ? "keys have moved since this index was current" : NULL;
+    return behind ? "objects have moved since this index was current" : NULL;
 }
 
 /* Makes this master a shard if the report's list names its index as the joining shard. */

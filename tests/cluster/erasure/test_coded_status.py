@@ -81,7 +81,7 @@ class Status(StatusTest):
 
         c.volumes[0].kill()
         self.await_status(c, census={"below": 3, "coded_below": 1, "unreadable": 0}, survives={"volumes": 0})
-        self.says(c, ["status"], 1, "1 of 3 keys lack a fragment", "have no fragment to spare",
+        self.says(c, ["status"], 1, "1 of 3 objects lack a fragment", "have no fragment to spare",
                   "Conversion waits: 2+1 needs 3 volumes, but 1 of the store's 3 cannot accept")
         c.volumes[1].kill()
         self.await_status(c, census={"below": 3, "copies": [1, 2, 0, 0], "unreadable": 1})
@@ -105,7 +105,7 @@ class Status(StatusTest):
         self.await_status(c, census={"keys": 0, "unlinked": 1}, survives={"zones": 1})
         c.volumes[0].kill()
         self.await_status(c, survives={"zones": 0})
-        self.says(c, ["repair", "--wait"], 1, "unlinked keys lack a fragment")
+        self.says(c, ["repair", "--wait"], 1, "unlinked objects lack a fragment")
 
     def test_a_code_that_does_not_fit(self):
         c = self.coded_store("4+2", volumes=4)

@@ -157,7 +157,7 @@ class Status(Operated):
             self.assertEqual(console.get("/download?key=" + store.own_keys(second)[0]).body, b"12345")
         store.volumes[0].kill()
         self.status(store, second,
-                    lambda s: len(s["problems"]) == 2 and "30 of 30 keys" in str(s["problems"]))
+                    lambda s: len(s["problems"]) == 2 and "30 of 30 objects" in str(s["problems"]))
 
     def test_a_frozen_shard_is_told(self):
         store = self.new_store(shards=2, **SMALL)

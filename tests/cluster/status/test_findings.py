@@ -59,7 +59,7 @@ class VerifyTest(Checks, ClusterTest):
         flip(self.file(1))
         first = self.run_tool(c, 1, "verify", "--deep")
         status = self.run_tool(c, 1, "status")
-        self.assertIn("2 of 5 keys have fewer than 3 available replicas", status)
+        self.assertIn("2 of 5 objects have fewer than 3 available replicas", status)
         self.assertIn("Run 'larder repair --wait'", status)
         self.assertNotIn("is copying", status)
         self.assertEqual(replicas.metric(c.master, "larder_keys_below"), 2)
@@ -133,7 +133,7 @@ class VerifyTest(Checks, ClusterTest):
         self.run_tool(c, 1, "verify")
         repair = self.run_tool(c, 1, "repair", "--wait", "--patience", "1h")
         self.assertIn("no intact replica", repair)
-        self.assertIn("1 of 5 keys have no available replica", repair)
+        self.assertIn("1 of 5 objects have no available replica", repair)
         c.master.kill()
         c.start_master()
         self.wait_unreadable(c.master)
@@ -151,7 +151,7 @@ class WithShardsTest(Checks, ShardsTest):
         for shard in c.shards:
             file_of(c.volumes[0], objects[c.own_keys(shard)[0]]).unlink()
         self.run_tool(c, 1, "verify")
-        self.assertIn("2 of 20 keys have fewer than 3 available replicas", self.run_tool(c, 1, "status"))
+        self.assertIn("2 of 20 objects have fewer than 3 available replicas", self.run_tool(c, 1, "status"))
         self.run_tool(c, 0, "repair", "--wait")
         replicas.confirm(c, objects)
 

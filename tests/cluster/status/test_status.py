@@ -90,7 +90,7 @@ class VerdictTest(ClusterTest):
         c.start_master()
         poll("it was met", 30 * SLOW, lambda: c.admin("/admin/status")["damaged_records"] == 1)
         first, rest = self.verdict(c, 1)
-        self.assertEqual(first, "ready, but some keys cannot be read: the index has corrupt "
+        self.assertEqual(first, "ready, but some objects cannot be read: the index has corrupt "
                                 "records (1)")
         self.assertIn("log lists them", rest)
         self.assertIn("/bad", c.master.log_text())
@@ -200,7 +200,7 @@ class CensusTest(ClusterTest):
             self.assertEqual(self.wait_copies(c, *left)["below"], 19)
             text = c.larder("status").stdout.decode()
             self.assertRegex(text, r"\n  %d replicas? +19 keys +<- TOO FEW\n" % (2 - i))
-        self.assertIn("also: 19 of 19 keys have no available replica", text)
+        self.assertIn("also: 19 of 19 objects have no available replica", text)
         self.assertIn("\nlarder_keys_unreadable 19\n",
                       fetch("GET", c.url + "/admin/metrics").body.decode())
         for volume in c.volumes:

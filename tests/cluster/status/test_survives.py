@@ -101,8 +101,8 @@ class SurvivesTest(ShardsTest):
         self.fill(store)
         self.wait_text(store, "any two zones")
         for volume, text in zip(store.volumes, (
-                "any one zone", "no failure: some keys have only one available replica",
-                "no failure: some keys already have no available replica"), strict=True):
+                "any one zone", "no failure: some objects have only one available replica",
+                "no failure: some objects already have no available replica"), strict=True):
             volume.kill()
             self.assertFalse(self.wait_text(store, text)["machines"])
 
@@ -118,7 +118,7 @@ class SurvivesTest(ShardsTest):
         store.master.stop()
         start_together(store.volumes)
         store.start_master(ready=False)
-        note = "  %d keys have their replicas in too few zones; repair will move them" % in_a
+        note = "  %d objects have their replicas in too few zones; repair will move them" % in_a
         poll(note, 30 * SLOW, lambda: note in store.larder("status").stdout.decode(), every=0.2)
         survives = self.wait_text(store, SHARED_DISK.replace("two volumes", "one volume"))
         self.assertEqual((survives["zones"], survives["crowded"]), (0, in_a))

@@ -189,7 +189,7 @@ class CorruptTest(ClusterTest):
         poll("it counts as unreadable", 30,
              lambda: replicas.metric(c.master, "larder_keys_unreadable") == 1, every=0.1)
         status = c.larder("status").stdout.decode()
-        self.assertIn("1 of 1 keys have no available replica", status.splitlines()[0])
+        self.assertIn("1 of 1 objects have no available replica", status.splitlines()[0])
         self.assertNotIn("is copying", status)
         repair = c.larder("repair", "--wait", "--patience", "1s")
         self.assertEqual(repair.returncode, 1)
@@ -226,7 +226,7 @@ class DownTest(ClusterTest):
         os.rename(volume.dir + "/sv01", c.path("failed"))
         missing = len(replicas.short(c, objects))
         count_below(c, missing)
-        sentence = "%d of %d keys have fewer than 3 available replicas" % (missing, len(objects))
+        sentence = "%d of %d objects have fewer than 3 available replicas" % (missing, len(objects))
         repair, status = c.larder("repair", "--wait"), c.larder("status")
         self.assertEqual((repair.returncode, status.returncode), (1, 1))
         self.assertIn("; %d under-replicated" % missing, repair.stdout.decode())

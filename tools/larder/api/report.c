@@ -373,8 +373,8 @@ void report_describe_shard_move(struct buf *out, const struct status_move *move)
 {
     progress_counts(
         out,
-        move->joins ? "shard # is joining: # of about # keys checked, # moved"
-                    : "shard # is leaving: # of about # keys moved",
+        move->joins ? "shard # is joining: # of about # objects checked, # moved"
+                    : "shard # is leaving: # of about # objects moved",
         (uint64_t[]){move->joins + move->leaves, move->passed, move->total, move->moved});
     if (move->awaited)
         progress_counts(out, "; waiting for shard #", &move->awaited);
