@@ -29,8 +29,8 @@ static const char *or_dash(const char *text)
     return *text ? text : "-";
 }
 
-/* Returns the state for a volume's line. A running volume is full if no disk has space left.
- * Scripts do not know the further states of report_volume_state(). */
+/* Returns the state for a volume's line, as one word. A running volume is full if no disk has space
+ * left. */
 static const char *state_for_scripts(const struct listed_volume *volume)
 {
     bool any_full = false, any_up = false;
@@ -39,7 +39,10 @@ static const char *state_for_scripts(const struct listed_volume *volume)
         any_up |= volume->disks[i].now.state == VOLUME_UP && *volume->disks[i].name;
     }
     bool is_full = volume->now.state == VOLUME_UP && any_full && !any_up;
-    return is_full ? volume_state_text(VOLUME_FULL) : or_dash(volume->now.state_text);
+    if (is_full)
+        return volume_state_text(VOLUME_FULL);
+    struct shown_state state = report_volume_state(volume);
+    return state.kind == SHOWN_DISK_DOWN ? "disk-down" : or_dash(state.text);
 }
 
 /* A disk is never lost, so one that is down has the state of a lost volume. */
