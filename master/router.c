@@ -31,6 +31,7 @@
 #include "master/admin/activity.h"
 #include "master/admin/admin.h"
 #include "master/admin/totals_page.h"
+#include "master/admin/traffic_page.h"
 #include "master/api/api.h"
 #include "master/api/permit.h"
 #include "master/context.h"
@@ -132,6 +133,7 @@ static const struct route routes[] = {
     {ANY, PERMIT_ANYONE, ROUTE_BUCKETS "/", .start = s3_handle_buckets},
     {GET, PERMIT_ADMIN, ROUTE_STATUS, .start = status_page_start},
     {GET, PERMIT_METRICS, ROUTE_METRICS, .start = status_page_metrics},
+    {GET, PERMIT_ADMIN, ROUTE_TRAFFIC, .start = status_page_traffic},
     {GET, PERMIT_ADMIN, ROUTE_VOLUMES, .start = admin_volumes},
     {GET, PERMIT_ADMIN, ROUTE_VOLUME_KEYS, volume_changes_count, .reads_index = true},
     {GET, PERMIT_ADMIN, ROUTE_KEYS, keys_start, .reads_index = true},

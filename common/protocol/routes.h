@@ -37,6 +37,7 @@
 #define ROUTE_REPLICA_INFO     "/admin/replica-info"
 #define ROUTE_STATUS           "/admin/status"
 #define ROUTE_TOTALS           "/admin/totals"
+#define ROUTE_TRAFFIC          "/admin/traffic"
 #define ROUTE_VOLUME_KEYS      "/admin/volume-keys"
 #define ROUTE_VOLUMES          "/admin/volumes"
 

@@ -90,13 +90,20 @@ static void add_text(struct buf *line, const char *label, const char *text)
     add_bytes(line, label, text, text ? strlen(text) : 0);
 }
 
-static void add_key(struct buf *line, const char *key, size_t len)
+static void add_if_any(struct buf *line, const char *label, const char *text)
 {
-    const char *name = len ? key + 1 : "", *end = len ? key + len : name;
+    if (text && *text)
+        add_text(line, label, text);
+}
+
+struct access_target access_log_target(const struct access_entry *entry)
+{
+    size_t len = entry->key_len;
+    const char *name = len ? entry->key + 1 : "", *end = len ? entry->key + len : name;
     const char *slash = memchr(name, '/', (size_t)(end - name));
     const char *object = slash && slash > name ? slash + 1 : name;
-    add_bytes(line, ",\"bucket\":", name, slash ? (size_t)(slash - name) : 0);
-    add_bytes(line, ",\"object\":", object, (size_t)(end - object));
+    return (struct access_target){name, object, slash ? (size_t)(slash - name) : 0,
+                                  (size_t)(end - object)};
 }
 
 /* json_writer.h is not used, because it would escape the names of the members for every line. */
@@ -106,18 +113,25 @@ static void format_line(struct buf *line, const struct access_entry *entry)
     buf_adds(line, "{\"time\":\"");
     add_time(line);
     add_text(line, "\",\"access_key\":", entry->access_key);
+    add_if_any(line, ",\"claimed_access_key\":", entry->claim);
     if (entry->session)
         add_text(line, ",\"session\":", entry->session);
     add_text(line, ",\"client\":", entry->client);
     if (entry->via)
         add_text(line, ",\"via\":", entry->via);
     add_text(line, ",\"operation\":", entry->operation);
-    if (entry->detail && *entry->detail)
-        add_text(line, ",\"detail\":", entry->detail);
-    add_key(line, entry->key, entry->key_len);
+    add_if_any(line, ",\"detail\":", entry->detail);
+    struct access_target target = access_log_target(entry);
+    add_bytes(line, ",\"bucket\":", target.bucket, target.bucket_len);
+    add_bytes(line, ",\"object\":", target.object, target.object_len);
     add_text(line, ",\"version\":", entry->version);
     buf_adds(line, ",\"status\":");
     buf_add_number(line, (uint64_t)entry->status);
+    add_if_any(line, ",\"error\":", entry->error);
+    add_if_any(line, ",\"reason\":", entry->reason);
+    add_if_any(line, ",\"action\":", entry->action);
+    add_if_any(line, ",\"policy\":", entry->policy);
+    add_if_any(line, ",\"statement\":", entry->statement);
     if (entry->was_absent)
         buf_adds(line, ",\"absent\":true");
     buf_adds(line, ",\"bytes\":");

@@ -35,7 +35,18 @@ struct access_entry {
     bool was_absent; /* A deletion has succeeded, but found nothing to delete. */
     uint64_t bytes;
     const char *request_id;
+    /* The remaining members describe a refusal, and are left out if they are NULL or empty. */
+    const char *claim; /* The access key that the sender has named, but not proven. */
+    const char *error, *reason, *action, *policy, *statement;
 };
+
+struct access_target {
+    const char *bucket, *object;
+    size_t bucket_len, object_len;
+};
+
+/* Splits the entry's key. A part that it lacks has the length 0. */
+struct access_target access_log_target(const struct access_entry *entry);
 
 /* Starts the log's thread, unless the log is off. Call it before the event loops run. */
 bool access_log_start(const struct config *config) MUST_CHECK;

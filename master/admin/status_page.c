@@ -18,6 +18,7 @@
 #include "common/http/server/http_server.h"
 #include "common/http/server/http_text.h"
 #include "master/access_log/access_log.h"
+#include "master/access_log/traffic.h"
 #include "master/admin/admin.h"
 #include "master/admin/availability.h"
 #include "master/admin/bucket_metrics.h"
@@ -25,6 +26,7 @@
 #include "master/admin/status_shards.h"
 #include "master/admin/survival.h"
 #include "master/admin/totals_page.h"
+#include "master/admin/traffic_page.h"
 #include "master/admin/webhook_status.h"
 #include "master/cluster/cluster.h"
 #include "master/config.h"
@@ -49,7 +51,7 @@ enum {
 
 /* --- Reading the roster --- */
 
-/* A request for either page. It first reads the roster on the thread pool. The pages are needed
+/* A request for a page. It first reads the roster on the thread pool. The pages are needed
  * most when the index disk hangs, so the read may outlast the response. The same job makes the
  * status's forecast, which takes many milliseconds in a large store. */
 struct page_request {
@@ -604,6 +606,7 @@ static void reply_metrics(struct page_request *request)
     cluster_metrics(master->cluster, &text);
     volumes_metrics(master->volumes, &text);
     bucket_metrics(master, &text);
+    traffic_metrics(&text);
     webhook_status_metrics(master, &text);
     http_text_reply(request->req, 200, HTTP_TEXT_METRICS, &text);
     release(request);
@@ -612,4 +615,15 @@ static void reply_metrics(struct page_request *request)
 void status_page_metrics(struct worker *worker, struct http_request *req)
 {
     begin_page(worker, req, false, reply_metrics);
+}
+
+static void respond_with_traffic(struct page_request *request)
+{
+    traffic_page_start(request->worker, request->req, request->input.roster);
+    release(request);
+}
+
+void status_page_traffic(struct worker *worker, struct http_request *req)
+{
+    begin_page(worker, req, false, respond_with_traffic);
 }

@@ -124,7 +124,7 @@ void account_start(struct worker *worker, struct http_request *req);
 
 /* --- The access log --- */
 
-/* Logs a request whose response is complete, unless it is routine between servers. */
+/* Counts and logs a request whose response is complete, unless it is routine between servers. */
 void api_log_request(const struct master *master, struct http_request *req);
 
 #endif

@@ -30,6 +30,7 @@
 #include "master/http/client_address.h"
 #include "master/http/forward.h"
 #include "master/http/input.h"
+#include "master/http/request_log.h"
 #include "master/index/index.h"
 #include "master/shards/route.h"
 
@@ -119,6 +120,7 @@ static void copy_header(void *req, const char *name, const char *value)
 
 static void leader_responded(struct forward *forward, struct http_call *call)
 {
+    request_log_note_forwarded(forward->req, forward->address);
     http_call_each_header(call, copy_header, forward->req);
     http_reply(forward->req, http_call_status(call), forward->response.data, forward->response.len);
     forward_clear(forward);

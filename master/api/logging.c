@@ -7,7 +7,10 @@
 #include "common/http/server/http_trace.h"
 #include "common/protocol/headers.h"
 #include "common/protocol/routes.h"
+#include "master/access_log/traffic.h"
 #include "master/api/api.h"
+#include "master/config.h"
+#include "master/context.h"
 #include "master/http/client_address.h"
 #include "master/http/request_log.h"
 
@@ -58,15 +61,14 @@ static const char *name_key_operation(const struct http_request *req)
     return head->method == HTTP_GET ? "GetObject" : "HeadObject";
 }
 
-void api_log_request(const struct master *master, struct http_request *req)
+static void log_request(const struct master *master, struct http_request *req)
 {
     const struct http_trace *trace = http_request_trace(req);
     struct access_entry entry = request_log_begin(req);
     const struct http_head *head = http_request_head(req);
     char key[KEY_CAPACITY], operation[REQUEST_LOG_OPERATION], version[VERSION_ID_TEXT];
     bool is_admin = key_is_admin(head->path, head->path_len);
-    if (is_admin && !trace->user[0] && !request_log_is_denial(entry.status) &&
-        is_between_servers(req))
+    if (is_admin && !trace->user[0] && !request_log_is_refusal(trace) && is_between_servers(req))
         return;
     if (trace->user[0] || trace->by_secret)
         entry.access_key = trace->by_secret ? REQUEST_LOG_BY_SECRET : trace->user;
@@ -88,5 +90,66 @@ void api_log_request(const struct master *master, struct http_request *req)
     if (!request_log_is_read(head) && !is_maintenance(head))
         entry.stream = request_log_stream(
             master, &entry, head->method == HTTP_DELETE || head->method == HTTP_UNLINK);
-    access_log_add(&entry);
+    if (request_log_is_refusal(trace)) {
+        char claim[CLAIM_SIZE];
+        claim_read(head, claim);
+        request_log_add_refusal(master, trace, entry, claim);
+    } else {
+        access_log_add(&entry);
+    }
+}
+
+/* Returns whether the request is only a step of another one, which is counted. A client finds a
+ * key's shard with a POST, a shard fetches ?rows for a listing, and a volume server sends a client
+ * back with ?avoid. */
+static bool is_auxiliary(const struct master *master, const struct http_request *req,
+                         const struct http_head *head, const struct http_trace *trace)
+{
+    return (head->method == HTTP_POST && trace->status == 405) ||
+           (head->query_len && (trace->by_secret || !master->credentials) && trace->status < 400 &&
+            request_log_is_read(head) &&
+            (http_request_has(req, "rows") || http_request_has(req, "avoid")));
+}
+
+/* A listing, a watch, a preflight and a redirect to --fallback succeed for any name. */
+static bool proves_bucket(const struct master *master, const struct http_request *req,
+                          const struct http_head *head, int status)
+{
+    size_t len;
+    if (status == 302)
+        return !*master->config->fallback_url || http_reply_find_header(req, "Key-Volumes", &len);
+    return status < 300 && (head->method == HTTP_PUT || head->method == HTTP_DELETE ||
+                            http_reply_find_header(req, "ETag", &len));
+}
+
+static void count_request(const struct master *master, const struct http_request *req,
+                          const struct http_head *head, const struct http_trace *trace)
+{
+    char decoded[KEY_CAPACITY];
+    const char *key = head->path;
+    long len = (long)head->path_len;
+    if (memchr(key, '%', head->path_len)) {
+        len = key_decode(decoded, sizeof decoded, key, head->path_len);
+        key = decoded;
+    }
+    const char *slash = len > 1 ? memchr(key + 1, '/', (size_t)len - 1) : NULL;
+    struct traffic_request request = {.bucket = key + 1,
+                                      .bucket_len = slash ? (size_t)(slash - key - 1) : 0,
+                                      .proves_bucket =
+                                          proves_bucket(master, req, head, trace->status),
+                                      .figures[TRAFFIC_RECEIVED] = trace->received};
+    if (trace->user[0] || trace->by_secret)
+        request.access_key = trace->by_secret ? REQUEST_LOG_BY_SECRET : trace->user;
+    request_log_count(trace, head, &request);
+}
+
+void api_log_request(const struct master *master, struct http_request *req)
+{
+    const struct http_trace *trace = http_request_trace(req);
+    const struct http_head *head = http_request_head(req);
+    if (!trace->is_passed_on && !key_is_admin(head->path, head->path_len) &&
+        !is_auxiliary(master, req, head, trace))
+        count_request(master, req, head, trace);
+    if (request_log_is_wanted(trace, head))
+        log_request(master, req);
 }

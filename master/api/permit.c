@@ -194,6 +194,7 @@ static struct access describe(const struct permit *permit, const char *key, size
                            .len = len,
                            .head = http_request_head(permit->req),
                            .native = true,
+                           .denial = &http_request_trace(permit->req)->denial,
                            .peer = client_address(permit->req)};
 }
 

@@ -320,6 +320,7 @@ void cluster_free(struct cluster *cluster)
     free((void *)cluster->unanswered_ms);
     buf_free(&cluster->members);
     buf_free(&cluster->masters);
+    buf_free(&cluster->known_masters);
     buf_free(&cluster->difference);
     buf_free(&cluster->unreachable);
     buf_free(&cluster->checkers);

@@ -119,6 +119,9 @@ struct cluster_master {
 /* Copies the `i`th running master, which may be this one. Returns false if there is none. Accepts
  * NULL. */
 bool cluster_running_master(struct cluster *cluster, size_t i, struct cluster_master *master);
+/* Copies the address of the `i`th master, running or not, for which etcd keeps the log. Returns
+ * false if there is none. */
+bool cluster_known_master(struct cluster *cluster, size_t i, char address[CLUSTER_ADDRESS_MAX]);
 
 /* Returns true if the running masters have disagreed for 10 seconds about an option that must be
  * the same on all. `text` is then like "b:3000 runs with --replicas=2, but a:3000 with

@@ -129,6 +129,7 @@ struct cluster {
     _Atomic bool all_know_long_skips; /* see entry_long_skip() */
     bool releases_known;              /* true once `old_master` has been read from etcd */
     char old_master[CLUSTER_ADDRESS_MAX]; /* see cluster_old_master() */
+    struct buf known_masters;             /* an array of addresses; see cluster_known_master() */
 };
 
 /* The main functions of the threads. `arg` is the cluster. */

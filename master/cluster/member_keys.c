@@ -147,8 +147,24 @@ static int64_t read_releases(struct publisher *publisher)
     (void)pthread_mutex_lock(&cluster->lock);
     (void)snprintf(cluster->old_master, sizeof cluster->old_master, "%s", old);
     cluster->releases_known = true;
+    buf_clear(&cluster->known_masters);
+    for (size_t i = 0; i < response->count; i++) {
+        char address[CLUSTER_ADDRESS_MAX] = "";
+        (void)snprintf(address, sizeof address, "%s", response->kvs[i].key + strlen(range.key));
+        buf_add(&cluster->known_masters, address, sizeof address);
+    }
     (void)pthread_mutex_unlock(&cluster->lock);
     return response->revision;
+}
+
+bool cluster_known_master(struct cluster *cluster, size_t i, char address[CLUSTER_ADDRESS_MAX])
+{
+    (void)pthread_mutex_lock(&cluster->lock);
+    bool exists = i < cluster->known_masters.len / CLUSTER_ADDRESS_MAX;
+    if (exists)
+        memcpy(address, cluster->known_masters.data + i * CLUSTER_ADDRESS_MAX, CLUSTER_ADDRESS_MAX);
+    (void)pthread_mutex_unlock(&cluster->lock);
+    return exists;
 }
 
 bool cluster_accepts_deposits(struct cluster *cluster)

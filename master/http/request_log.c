@@ -2,15 +2,58 @@
 #include "master/http/request_log.h"
 
 #include <string.h>
+#include <time.h>
 
+#include "common/access/credentials.h"
 #include "common/http/server/http_request.h"
 #include "common/http/server/http_trace.h"
+#include "master/access_log/traffic.h"
 #include "master/context.h"
 
-bool request_log_is_wanted(struct http_request *req)
+void request_log_count(const struct http_trace *trace, const struct http_head *head,
+                       struct traffic_request *request)
 {
-    return !request_log_is_read(http_request_head(req)) || access_log_level() == ACCESS_LOG_ALL ||
-           request_log_is_denial(http_request_trace(req)->status);
+    if (!request->access_key)
+        request->access_key =
+            request_log_is_refusal(trace) ? "(not authenticated)" : "(no access key)";
+    request->figures[TRAFFIC_REQUESTS] = 1;
+    request->figures[TRAFFIC_ERRORS] =
+        trace->status >= 400 && (trace->status != 404 || !request_log_is_read(head));
+    request->figures[TRAFFIC_SENT] = trace->sent;
+    traffic_count(request, (uint64_t)time(NULL) * 1000);
+}
+
+/* Some responses call a disabled or expired access key unknown, but the log tells them apart. */
+static void describe_claim(struct credentials *credentials, const struct http_trace *trace,
+                           struct access_entry *entry, char claim[CLAIM_SIZE])
+{
+    struct account *account = NULL;
+    entry->claim = claim;
+    if (!credentials || !credentials_find(credentials, claim, &account))
+        claim_conceal(claim);
+    else if (trace->failure == ST_NO_ACCOUNT && credentials_have_expired(credentials, account, 0))
+        entry->reason = account_is_disabled(account)
+                            ? "the access key is disabled, or its parent is disabled or removed"
+                            : "the access key has expired";
+    account_release(account);
+}
+
+void request_log_add_refusal(const struct master *master, const struct http_trace *trace,
+                             struct access_entry entry, char claim[CLAIM_SIZE])
+{
+    entry.stream = ACCESS_OTHER;
+    entry.error = trace->error;
+    entry.reason = trace->reason;
+    if (trace->denial.action && (trace->failure == ST_DENIED || trace->failure == ST_UNSIGNED)) {
+        entry.action = trace->denial.action;
+        entry.policy = trace->denial.policy;
+        entry.statement = trace->denial.statement;
+    }
+    if (!entry.access_key)
+        describe_claim(master->credentials, trace, &entry, claim);
+    if (!trace->is_passed_on)
+        traffic_note_refusal(&entry, loop_wall_ms());
+    access_log_add(&entry);
 }
 
 struct access_entry request_log_begin(struct http_request *req)

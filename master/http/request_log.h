@@ -1,13 +1,14 @@
 /*
  * What the native API and S3 share to describe a request in the access log. Of the query and the
- * headers, only a valid version ID is ever logged, because they may contain a signature, a ticket
- * or a secret key.
+ * headers, only a valid version ID and the access key are logged, because they may contain a
+ * signature, a ticket or a secret key.
  */
 #ifndef LARDER_MASTER_HTTP_REQUEST_LOG_H
 #define LARDER_MASTER_HTTP_REQUEST_LOG_H
 
 #include <stdio.h>
 
+#include "common/access/claim.h"
 #include "common/format/objects/version.h"
 #include "common/http/http_head.h"
 #include "common/http/server/http_trace.h"
@@ -15,6 +16,7 @@
 
 struct http_request;
 struct master;
+struct traffic_request;
 
 /* No access key contains a space. */
 #define REQUEST_LOG_BY_SECRET "(cluster secret)"
@@ -31,6 +33,22 @@ static inline bool request_log_is_denial(int status)
     return status == 401 || status == 403;
 }
 
+static inline bool request_log_is_refusal(const struct http_trace *trace)
+{
+    return request_log_is_denial(trace->status) || trace->has_bad_credentials ||
+           trace->failure == ST_AUTHORIZATION;
+}
+
+/* Notes that the response comes from the master at `address`, which counts the request. */
+static inline void request_log_note_forwarded(struct http_request *req, const char *address)
+{
+    struct http_trace *trace = http_request_trace(req);
+    trace->is_passed_on = true;
+    trace->denial.action = NULL;
+    (void)snprintf(trace->reason, sizeof trace->reason,
+                   "the request was forwarded to %.280s, whose access log has the reason", address);
+}
+
 /* Names the access key or volume that an admin request has changed, after the log's `event`. */
 static inline void request_log_note_change(struct http_request *req, const char *event,
                                            const char *name)
@@ -39,8 +57,22 @@ static inline void request_log_note_change(struct http_request *req, const char 
     (void)snprintf(trace->detail, sizeof trace->detail, "%.30s %.128s", event, name);
 }
 
-/* Returns false for a read that is not logged. */
-bool request_log_is_wanted(struct http_request *req);
+/* Returns whether the access log or the list of the latest refusals needs the request. */
+static inline bool request_log_is_wanted(const struct http_trace *trace,
+                                         const struct http_head *head)
+{
+    return request_log_is_refusal(trace) ||
+           access_log_level() >= (request_log_is_read(head) ? ACCESS_LOG_ALL : ACCESS_LOG_CHANGES);
+}
+
+/* Counts a request for `larder top`. The caller sets the bucket, the bytes received, and the
+ * access key if one was proven. */
+void request_log_count(const struct http_trace *trace, const struct http_head *head,
+                       struct traffic_request *request);
+/* Logs a refusal with the cause in the trace, and keeps it for `larder top`. `claim` is the access
+ * key that the request names, and may be changed. */
+void request_log_add_refusal(const struct master *master, const struct http_trace *trace,
+                             struct access_entry entry, char claim[CLAIM_SIZE]);
 /* Returns an entry of the stream ACCESS_OTHER, with the status and the bytes of the request. */
 struct access_entry request_log_begin(struct http_request *req);
 /* Sets the addresses and the request ID. `client` is NULL if it is unknown. */

@@ -23,6 +23,7 @@
 #include "master/context.h"
 #include "master/health/health.h"
 #include "master/http/forward.h"
+#include "master/http/request_log.h"
 #include "master/objects/shard_client.h"
 #include "master/s3/dispatch.h"
 #include "master/s3/lifecycle/lifecycle.h"
@@ -80,6 +81,7 @@ static void responded(struct forward *forward, struct http_call *call)
                             "make sure that it runs with --s3");
         return;
     }
+    request_log_note_forwarded(s3->req, forward->address);
     if (s3->deposit)
         deposit_note_response(s3->deposit, http_call_status(call), text);
     if (s3->operation->needs & MC_COMMAND && http_call_status(call) < 300 && !s3->started) {

@@ -7,20 +7,27 @@
 
 #include "common/access/secret.h"
 #include "common/protocol/headers.h"
+#include "master/access_log/traffic.h"
 #include "master/context.h"
 #include "master/http/request_log.h"
 #include "master/s3/dispatch.h"
+#include "master/s3/objects/post_object.h"
 #include "master/s3/objects/receipt.h"
 #include "master/s3/operations.h"
 #include "master/s3/s3.h"
 
+static const char *name_sender(const struct s3 *s3)
+{
+    const struct account *account = s3->signer.account;
+    if (account)
+        return account_is_anonymous(account) ? NULL : account_label(account);
+    return secret_has_signed(s3->sent) ? REQUEST_LOG_BY_SECRET : NULL;
+}
+
 static void describe_s3_sender(struct access_entry *entry, const struct s3 *s3)
 {
     const struct account *account = s3->signer.account;
-    if (account && !account_is_anonymous(account))
-        entry->access_key = account_label(account);
-    else if (!account && secret_has_signed(s3->sent))
-        entry->access_key = REQUEST_LOG_BY_SECRET;
+    entry->access_key = name_sender(s3);
     entry->session = s3->issued_key[0] ? s3->issued_key : account_session_key(account);
     entry->may_write =
         entry->access_key && (!account || account_permissions(account) & RIGHT_WRITE);
@@ -91,15 +98,45 @@ void s3_log_as_absent(struct s3 *s3)
         http_reply_header(s3->req, HEADER_ABSENT, "1");
 }
 
-void s3_log_request(const struct s3 *s3)
+static void set_error(struct http_trace *trace, enum s3_error error, const char *message)
+{
+    trace->error = s3_errors[error].code;
+    trace->has_bad_credentials = error == S3_AuthorizationHeaderMalformed ||
+                                 error == S3_AuthorizationQueryParametersError ||
+                                 error == S3_ExpiredToken || error == S3_ExpiredTokenException ||
+                                 error == S3_InvalidIdentityToken;
+    (void)snprintf(trace->reason, sizeof trace->reason, "%s",
+                   message ? message : s3_errors[error].text);
+}
+
+void s3_log_as_failed(struct s3 *s3, enum s3_error error, const char *message)
+{
+    set_error(http_request_trace(s3->req), error, message);
+}
+
+static void add_entry(const struct s3 *s3, const struct http_trace *trace,
+                      const struct access_entry *entry)
+{
+    if (!request_log_is_refusal(trace)) {
+        access_log_add(entry);
+        return;
+    }
+    char claim[CLAIM_SIZE];
+    const char *in_form = s3->post ? post_object_credential(s3) : NULL;
+    if (in_form)
+        (void)snprintf(claim, sizeof claim, "%.*s", (int)strcspn(in_form, "/"), in_form);
+    else
+        claim_read(s3->sent, claim);
+    request_log_add_refusal(s3->worker->master, trace, *entry, claim);
+}
+
+static void log_request(const struct s3 *s3, const struct http_trace *trace)
 {
     struct access_entry entry = request_log_begin(s3->req);
     char operation[REQUEST_LOG_OPERATION], version[VERSION_ID_TEXT];
-    if (s3->probe && !s3->operation)
-        return;
     describe_s3_sender(&entry, s3);
     entry.operation = name_s3_operation(s3, operation);
-    entry.detail = http_request_trace(s3->req)->detail;
+    entry.detail = trace->detail;
     if (s3->receipt)
         entry.bytes = (uint64_t)s3->receipt->body.length;
     entry.key = s3->key.bytes;
@@ -111,23 +148,53 @@ void s3_log_request(const struct s3 *s3)
         s3->operation->start != s3_delete_objects)
         entry.stream =
             request_log_stream(s3->worker->master, &entry, s3->head->method == HTTP_DELETE);
-    access_log_add(&entry);
+    add_entry(s3, trace, &entry);
+}
+
+static void count_request(const struct s3 *s3, const struct http_trace *trace)
+{
+    bool has_bucket = s3->bucket_len && !(s3->operation && s3->operation->needs & MC_COMMAND);
+    struct traffic_request request = {
+        .access_key = name_sender(s3),
+        .bucket = s3->key.bytes + 1,
+        .bucket_len = has_bucket ? s3->bucket_len - 2 : 0,
+        .proves_bucket =
+            s3->operation && (trace->status < 400 || trace->error == s3_errors[S3_NoSuchKey].code),
+        .figures[TRAFFIC_RECEIVED] =
+            s3->receipt ? (uint64_t)s3->receipt->body.length : trace->received};
+    request_log_count(trace, s3->head, &request);
+}
+
+void s3_log_request(const struct s3 *s3)
+{
+    const struct http_trace *trace = http_request_trace(s3->req);
+    if (s3->probe && !s3->operation)
+        return;
+    if (!trace->is_passed_on && !s3->probe)
+        count_request(s3, trace);
+    if (request_log_is_wanted(trace, http_request_head(s3->req)))
+        log_request(s3, trace);
 }
 
 void s3_log_deletion(const struct s3 *s3, const char *key, struct version_id named,
-                     const struct version_result *result, int status)
+                     const struct version_result *result, enum s3_error error, const char *why)
 {
     char version[VERSION_ID_TEXT];
-    if (access_log_level() == ACCESS_LOG_OFF)
-        return;
-    struct access_entry entry = {.operation = named.kind ? "DeleteObjectVersion" : "DeleteObject",
-                                 .key = key,
-                                 .key_len = strnlen(key, KEY_CAPACITY),
-                                 .version =
-                                     version_id_text(named.kind ? named : result->id, version),
-                                 .status = status,
-                                 .was_absent = result->was_absent};
+    struct http_trace trace = {.status = error ? s3_errors[error].http : 204};
+    if (error)
+        set_error(&trace, error, why);
+    if (!result) {
+        trace.failure = ST_DENIED;
+        trace.denial = http_request_trace(s3->req)->denial;
+    }
+    struct access_entry entry = {
+        .operation = named.kind ? "DeleteObjectVersion" : "DeleteObject",
+        .key = key,
+        .key_len = strnlen(key, KEY_CAPACITY),
+        .version = version_id_text(named.kind || !result ? named : result->id, version),
+        .status = trace.status,
+        .was_absent = result && result->was_absent};
     describe_s3_sender(&entry, s3);
     entry.stream = request_log_stream(s3->worker->master, &entry, true);
-    access_log_add(&entry);
+    add_entry(s3, &trace, &entry);
 }

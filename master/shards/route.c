@@ -8,19 +8,14 @@
 #include "common/http/server/http_request.h"
 #include "common/http/server/http_trace.h"
 #include "common/protocol/headers.h"
-#include "master/access_log/access_log.h"
 #include "master/shards/map/state.h"
 
-/* The ticket names the sender if the access log needs that, and always for a copy. The source of a
- * copy may change before the ticket is used, so the master that makes the copy decides again
- * (api/permit.h). */
+/* The ticket names the sender, because the next master counts and logs the request. Also, the
+ * source of a copy may change before the ticket is used, so the master that makes the copy decides
+ * again (api/permit.h). */
 static void name_sender(struct http_request *req, struct buf *url)
 {
-    enum http_method method = http_request_method(req);
-    bool is_copy = method == HTTP_PUT && http_request_has(req, "from");
-    bool is_read = method == HTTP_GET || method == HTTP_HEAD;
-    bool is_logged = access_log_level() >= (is_read ? ACCESS_LOG_ALL : ACCESS_LOG_CHANGES);
-    if ((is_copy || is_logged) && !secret_is_claimed(http_request_head(req)))
+    if (!secret_is_claimed(http_request_head(req)))
         secret_add_holder(url, http_request_trace(req)->user);
 }
 
@@ -46,6 +41,7 @@ void route_to_master(struct worker *worker, struct http_request *req, const char
     route_url(worker, req, address, &url);
     if (buf_ok(&url)) {
         http_reply_header(req, "Location", buf_text(&url));
+        http_request_trace(req)->is_passed_on = true;
         http_reply(req, 307, NULL, 0);
     } else {
         http_reply_status(req, ST_NO_MEMORY, NULL);

@@ -3,6 +3,7 @@
 
 #include <string.h>
 
+#include "common/access/claim.h"
 #include "tests/fuzz/credentials_file.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
@@ -18,9 +19,14 @@ int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
     char *copy = len ? malloc(len) : NULL;
     struct http_head head;
     struct signer signer;
-    if (copy && !http_head_parse(&head, memcpy(copy, bytes, len), len))
+    if (copy && !http_head_parse(&head, memcpy(copy, bytes, len), len)) {
         check(signature_check(credentials, &head, &context, &signer) && !signer.account,
               "it is refused");
+        char claim[CLAIM_SIZE];
+        claim_read(&head, claim);
+        claim_conceal(claim);
+        check(strlen(claim) <= strlen("four..."), "the log gets only the start of its claim");
+    }
     free(copy);
     return 0;
 }

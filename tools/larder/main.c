@@ -28,6 +28,7 @@ static const struct command commands[] = {
     {"server", "run a store on this machine's disks, or add them to a store", server_run},
     {"status", "show the health of the store and its volumes", status_run},
     {"console", "show the store in a web browser", console_run},
+    {"top", "show the busiest access keys and buckets, and the latest refusals", top_run},
     {"put", "store a file, a directory or standard input", put_run},
     {"get", "download an object or a folder", get_run},
     {"sync", "store the new and changed files of a directory", sync_run},

@@ -366,7 +366,8 @@ static void begin_request(struct http_conn *conn, size_t len, enum status refusa
     enum status st = http_head_parse(&req->head, req->bytes.data, len);
     req->is_valid = !st;
     memset(&req->trace, 0, offsetof(struct http_trace, user) + 1);
-    req->trace.detail[0] = 0;
+    req->trace.detail[0] = req->trace.reason[0] = 0;
+    req->trace.denial.action = NULL;
     req->client[0] = 0;
     req->hides_client = !st && !http_proxies_find_client(conn->peer, &req->head, req->client);
     write_id(req->id, server->number, ++server->last_id);

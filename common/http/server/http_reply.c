@@ -203,6 +203,10 @@ void http_reply_status(struct http_request *req, enum status st, const char *det
         http_reply(req, status, NULL, 0);
         return;
     }
+    req->trace.failure = st;
+    if (st)
+        (void)snprintf(req->trace.reason, sizeof req->trace.reason, "%s",
+                       detail ? detail : status_text(st));
     if (status >= 400 && !has_header(req, HEADER_ERROR ": "))
         http_reply_header(req, HEADER_ERROR, refusal_code(refusal_for_status(st)));
     SCOPED_BUF text = BUF_INIT;

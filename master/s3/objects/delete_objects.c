@@ -138,8 +138,7 @@ static bool add_object(struct deleting *deleting)
         add_error(s3, key->data, buf_text(&deleting->version), deleting->error, why);
         if (deleting->error == S3_NoSuchVersion)
             id = (struct version_id){VERSION_NONE, 0};
-        s3_log_deletion(s3, key->data, id, &(struct version_result){0},
-                        s3_errors[deleting->error].http);
+        s3_log_deletion(s3, key->data, id, NULL, deleting->error, why);
     } else {
         removal_add_version(&deleting->removal, key->data, buf_text(&deleting->match), id,
                             s3_bypasses_governance(s3, key->data, key->len));
@@ -193,8 +192,8 @@ static void each_deleted(void *arg, const char *key, enum status st, const char 
     const struct version_result *result = &deleting->removal.result;
     char id[VERSION_ID_TEXT];
     (void)version_id_text(deleting->removal.version, id);
-    s3_log_deletion(s3, key, deleting->removal.version, result,
-                    st ? s3_errors[s3_error_of(st)].http : 204);
+    s3_log_deletion(s3, key, deleting->removal.version, result, st ? s3_error_of(st) : S3_OK,
+                    why ? why : s3_status_text(st));
     if (st) {
         add_error(s3, key, id, s3_error_of(st), why ? why : s3_status_text(st));
     } else if (!deleting->quiet) {

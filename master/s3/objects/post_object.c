@@ -123,6 +123,12 @@ static bool expand_fields(struct s3 *s3)
                                          "is missing or empty. It must come before the file");
 }
 
+const char *post_object_credential(const struct s3 *s3)
+{
+    const char *credential = field(s3, "x-amz-credential");
+    return credential ? credential : field(s3, "AWSAccessKeyId");
+}
+
 static bool check_signature(struct s3 *s3)
 {
     static const char *const v4[] = {"x-amz-signature", "x-amz-credential", "x-amz-algorithm",

@@ -37,5 +37,7 @@ void s3_xml_post_limit(struct s3 *s3);
  */
 int s3_post_result(struct s3 *s3, const char *md5);
 void post_object_free(struct post_object *post); /* Accepts NULL. */
+/* Returns the field of the form that begins with the access key, or NULL. */
+const char *post_object_credential(const struct s3 *s3);
 
 #endif

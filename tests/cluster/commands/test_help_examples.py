@@ -68,7 +68,7 @@ class AgainstAStore(ClusterTest):
     # How many of a command's first examples need nothing but a healthy store. The others name
     # machines or files that do not exist here.
     RUNNABLE = {"status": 1, "confirm-clock": 1, "lost": 1, "verify": 3, "rebalance": 2, "repair": 1,
-                "scrub": 2, "backup": 2, "restore": 1, "bench": 3}
+                "scrub": 2, "backup": 2, "restore": 1, "bench": 3, "top": 2}
 
     def test_examples_succeed(self):
         folder = self.cluster.path("examples")

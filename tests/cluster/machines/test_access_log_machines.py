@@ -45,6 +45,7 @@ class WhoDeleted(FailoverTest):
         client = line["client"].rpartition(":")[0]
         self.assertNotIn(client, [machine.host for machine in machines])
 
+        self.assertRegex(third.larder("top"), r"(?s)  admin\n.*  photos\n")
         leader.stop(signal.SIGKILL)
         self.assertEqual(self.deletions([follower, third], "cat.jpg"), [("admin", client)])
         rules = f"<LifecycleConfiguration>{rule(PAST, '1')}</LifecycleConfiguration>".encode()
@@ -56,6 +57,9 @@ class WhoDeleted(FailoverTest):
                     lambda: " info lifecycle " in follower.output() + third.output())
         self.assertEqual(self.deletions(machines, "cat.jpg"), [("admin", client)] * 2)
         self.assertEqual(self.deletions(machines, "0"), [("admin", client)])
+
+        traffic = json.loads(third.request("GET", "/admin/traffic").body)
+        self.assertEqual([gap["master"] for gap in traffic["missing"]], [address])
 
         # Without a quorum, a deletion fails before its permission is checked.
         self.soon(lambda: Endpoint(third.settings["s3"], reader).delete("/photos/2"), 403)

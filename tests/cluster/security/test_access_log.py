@@ -96,7 +96,8 @@ class AccessLog(LifecycleTest, ShardsTest):
 
         self.assertEqual({line["access_key"] for line in lines(log, "changes")}, {"root", "(lifecycle rule)"})
         self.assertEqual([line["status"] for line in lines(log) if line["operation"] == "GetObject"], [403])
-        self.assertNotRegex(str(lines(log)), "the-secret|ticket|Signature|[0-9a-f]{40}")
+        cause = "'SignatureDoesNotMatch', 'reason': 'the ticket in the URL is not for this request;"
+        self.assertNotRegex(str(lines(log)).replace(cause, ""), "the-secret|ticket|Signature|[0-9a-f]{40}")
 
     def test_another_shard_names_the_real_sender(self):
         (first_log, first_options), (log, options) = self.logging("all"), self.logging("all")
@@ -179,7 +180,7 @@ class AccessLog(LifecycleTest, ShardsTest):
         await_line(log, "changes", operation="CreateBucket")
         with socket.create_server(("127.0.0.1", 0)) as server:
             server.settimeout(60 * SLOW)
-            recipe = re.findall(r"```sh\n(.*?)```", PAGE.read_text(), re.S)[1]
+            recipe = re.findall(r"```sh\n(.*?)```", PAGE.read_text(), re.S)[-1]
             recipe = recipe.replace("514", str(server.getsockname()[1])).replace("HOST", "127.0.0.1")
             shell = subprocess.Popen(["sh", "-c", recipe.replace("DIR/access-log", str(log))],
                                      start_new_session=True)

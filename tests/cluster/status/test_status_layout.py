@@ -115,7 +115,7 @@ class LayoutTest(ClusterTest):
         self.assertNotIn("sv00", self.shows(c, volume.address + " degraded", "sv01 down"))
         with Console(c) as console:
             console.shows(f"{hidden} of 40 objects have no available replica")
-            self.assertNotRegex(console.text(), r"(?<!Access )\bkeys?\b")
+            self.assertNotRegex(console.text(), r"(?<![Aa]ccess )\bkeys?\b")
 
     def test_encryption_is_declared_by_every_volume(self):
         c = self.new_cluster(volumes=0, replicas=1, start=False)

@@ -1,13 +1,12 @@
 /* This file renders the overview. pages.c explains which elements need an id. */
 #include <stdio.h>
-#include <string.h>
-#include <strings.h>
 #include <time.h>
 
 #include "tools/larder/api/report.h"
 #include "tools/larder/console/html.h"
 #include "tools/larder/console/pages.h"
 #include "tools/larder/console/store.h"
+#include "tools/larder/console/traffic_section.h"
 #include "tools/larder/diagnosis/outage.h"
 #include "tools/larder/diagnosis/story.h"
 
@@ -19,40 +18,13 @@ static void add_button(struct page *page, const char *action, const char *volume
          action, volume, action, page->token, volume, label);
 }
 
-/* Returns true if the word "key" would mean an access key after the text from `start` to `end`. */
-static bool precedes_access_key(const char *start, const char *end)
-{
-    static const char *const words[] = {"access", "secret", "stored", "'larder", "admin or"};
-    for (size_t i = 0; i < sizeof words / sizeof *words; i++) {
-        size_t len = strlen(words[i]);
-        if ((size_t)(end - start) >= len && strncasecmp(end - len, words[i], len) == 0)
-            return true;
-    }
-    return false;
-}
-
-/* Appends one of the master's sentences in place of the only placeholder of `markup`. The master
- * calls objects "keys", a word that the console keeps for access keys. */
-static void add_statement(struct buf *out, const char *markup, const char *text)
-{
-    SCOPED_BUF reworded = BUF_INIT;
-    for (const char *word; (word = strstr(text, " key")); text = word + strlen(" key")) {
-        const char *end = word + strlen(" key") + (word[strlen(" key")] == 's');
-        buf_add(&reworded, text, (size_t)(word - text));
-        bool is_object = strchr(" ,.:;", *end) && !precedes_access_key(text, word);
-        buf_adds(&reworded, is_object ? " object" : " key");
-    }
-    buf_adds(&reworded, text);
-    html(out, markup, buf_text(&reworded));
-}
-
 /* Appends a statement in place of the only placeholder of `markup`, and then its notes. */
 static void add_with_notes(struct buf *out, const char *markup,
                            const struct status_statement *statement)
 {
-    add_statement(out, markup, statement->text);
+    html(out, markup, statement->text);
     for (size_t i = 0; i < status_count_notes(statement); i++)
-        add_statement(out, "$t ", statement->notes.list[i]);
+        html(out, "$t ", statement->notes.list[i]);
     html(out, "</p>");
 }
 
@@ -145,9 +117,9 @@ static void add_heading(struct page *page, const struct store_status *status)
 static void add_problem(struct buf *out, const char *markup, const char *problem,
                         const char *advice)
 {
-    add_statement(out, markup, problem);
+    html(out, markup, problem);
     if (*advice)
-        add_statement(out, "<br>$s.", advice);
+        html(out, "<br>$s.", advice);
     html(out, "</p>");
 }
 
@@ -473,7 +445,7 @@ static void add_shards(struct buf *out, const struct store_status *status)
         const struct status_move *move = &status->move;
         SCOPED_BUF text = BUF_INIT;
         report_describe_shard_move(&text, move);
-        add_statement(out, "<div id=move class=work><h3>Move</h3><p>$s.", buf_text(&text));
+        html(out, "<div id=move class=work><h3>Move</h3><p>$s.", buf_text(&text));
         add_progress(out, move->passed, move->total);
         html(out, "</p></div>\n");
     }
@@ -500,6 +472,7 @@ void page_overview(struct page *page, const struct survey *survey)
     if (!survey->count)
         html(out, "</div></section><section id=volumes><h2>Volumes</h2><div class=card>"
                   "<p class=empty>The store has no volumes yet.</p>");
-    html(out, "</div></section><footer>larder $t at $t</footer></main>\n", status->version,
-         page->master);
+    html(out, "</div></section>");
+    traffic_section_add(out, survey);
+    html(out, "<footer>larder $t at $t</footer></main>\n", status->version, page->master);
 }

@@ -333,6 +333,16 @@ static bool fetch_leader_status(struct session *session, struct store_status *st
     return store_status_take(status, store_json(session, ROUTE_STATUS));
 }
 
+static void fetch_traffic(struct session *session, struct survey *survey)
+{
+    if (!traffic_report_take(&survey->traffic, store_json(session, ROUTE_TRAFFIC)))
+        survey->why_no_traffic = session->status == 404
+                                     ? "The master's release does not count requests."
+                                     : "The master has not sent its counts.";
+    for (size_t i = 0; i < TRAFFIC_GROUPS; i++)
+        traffic_rows_rank(&survey->traffic.groups[i], TRAFFIC_REQUESTS, SURVEY_TRAFFIC_ROWS);
+}
+
 bool store_survey(struct session *session, struct survey *survey)
 {
     *survey = (struct survey){0};
@@ -342,6 +352,7 @@ bool store_survey(struct session *session, struct survey *survey)
     if (!(survey->volumes = calloc(survey->list.count + 1, sizeof *survey->volumes)))
         return false;
     survey->count = survey->list.count;
+    fetch_traffic(session, survey);
     struct http_fetcher *fetcher = http_fetcher_new();
     uint64_t until = loop_now_ms() + SCRUB_QUERY_MS;
     for (size_t i = 0; i < survey->count; i++) {
@@ -361,6 +372,7 @@ bool store_survey(struct session *session, struct survey *survey)
 void survey_free(struct survey *survey)
 {
     free(survey->volumes);
+    wire_memory_free(&survey->traffic.memory);
     volume_list_free(&survey->list);
     store_status_free(&survey->status);
 }

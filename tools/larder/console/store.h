@@ -13,6 +13,7 @@
 #include "common/protocol/account_report.h"
 #include "common/protocol/scrub_report.h"
 #include "common/protocol/store_status.h"
+#include "common/protocol/traffic_report.h"
 #include "common/protocol/volume_list.h"
 
 struct http_call_spec;
@@ -105,12 +106,16 @@ struct survey_volume {
     struct drain_count drain;
 };
 
+enum { SURVEY_TRAFFIC_ROWS = 5 };
+
 /* All the data that the overview page shows. */
 struct survey {
     struct store_status status; /* The leader's. */
     struct volume_list list;
     size_t count;
     struct survey_volume *volumes;
+    struct traffic_report traffic; /* Its rows are ranked. */
+    const char *why_no_traffic;    /* A sentence, or NULL if `traffic` is valid. */
 };
 
 /* Fills in `survey`. The caller must call survey_free() even if this returns false. */

@@ -31,6 +31,7 @@ int ls_run(int argc, char **argv);
 int stat_run(int argc, char **argv);
 int status_run(int argc, char **argv);
 int console_run(int argc, char **argv);
+int top_run(int argc, char **argv);
 int add_volume_run(int argc, char **argv);
 int disk_run(int argc, char **argv);
 int token_run(int argc, char **argv);

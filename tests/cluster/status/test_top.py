@@ -1,0 +1,210 @@
+"""The access log, `larder top` and the console show who uses the store, and who is refused."""
+import json
+import pathlib
+import re
+import tempfile
+
+from access import Secret, file_with
+from access_logs import await_line, lines
+from console import Console
+from console_user import User, text_of
+from depositing import BODY, DepositTest
+from harness import SLOW, build_release, fetch, free_port, from_release, poll
+from replicas import metric
+from s3 import S3Test, delete_document, endpoint_of, text, with_endpoint
+from s3_stores import ANN, READER, ROOT, Guarded, basic, credentials
+from sessions import Session, policy, statement
+from shards import ShardsTest
+
+PAGE = pathlib.Path(__file__).parents[3] / "tools/manual/larder-access-log.7.md"
+RELEASE_1_4 = "7081097b"
+SECRET = Secret().options
+
+
+def top(c, *options, status=0):
+    done = c.larder("top", "--json", "--minutes", "60", *options)
+    assert done.returncode == status, done.stderr
+    return json.loads(done.stdout)
+
+
+def rows(report, group):
+    return {row["name"]: (row["requests"], row["errors"], row["received"]) for row in report[group]}
+
+
+class OneMaster(S3Test):
+    def setUp(self):
+        self.log = self.enterContext(tempfile.TemporaryDirectory())
+        self.c = self.store(*credentials(self), *SECRET, "--access-log=changes", "--access-log-dir", self.log,
+                            account=ROOT, volumes=1, volume_options=SECRET)
+
+    def tool(self, *args):
+        done = self.c.larder(*args, *SECRET)
+        self.assertEqual(done.returncode, 0, done.stderr)
+        return done.stdout.decode()
+
+    def new_key(self, name, *options):
+        return name, json.loads(self.tool("key", "add", name, "--json", *options))["secret_key"]
+
+    def client(self, account, **options):
+        return endpoint_of(self.c.master, account=account, **options)
+
+    def line_of(self, response, **members):
+        request = response.headers.get("x-amz-request-id") or response.headers["larder-request-id"]
+        return await_line(self.log, "other", request_id=request, **members)
+
+    def test_failed_authentication(self):
+        key, url = self.b + "/k", self.c.master.url
+        disabled = self.new_key("retired", "--status", "disabled")
+        expired = self.new_key("visitor", "--expires", "2s")
+        poll("the access key expires", 30 * SLOW, lambda: self.client(expired).get(key).status == 403, 0.2)
+        for account, claim, error, reason in (
+                (("reader", "wrong"), "reader", "SignatureDoesNotMatch", "secret key is wrong"),
+                (READER[::-1], "the-...", "InvalidAccessKeyId", "not known"),
+                (disabled, "retired", "InvalidAccessKeyId", "disabled"),
+                (expired, "visitor", "InvalidAccessKeyId", "expired")):
+            fields = {"key": "k", "AWSAccessKeyId": account[0], "policy": "e30=", "signature": "x", "file": ""}
+            form = "".join(f'--b\r\nContent-Disposition: form-data; name="{name}"\r\n\r\n{value}\r\n'
+                           for name, value in fields.items()) + "--b--\r\n"
+            posted = self.client(None).post(self.b, form.encode(),
+                                            {"Content-Type": "multipart/form-data; boundary=b"})
+            self.line_of(posted, claimed_access_key=claim, status=403)
+            for response in (self.client(account).get(key), self.client(account).put(key, b"", expires=60),
+                             fetch("GET", url + key, None, basic(account)),
+                             fetch("GET", url + "/admin/account", None, basic(account))):
+                line = self.line_of(response, access_key=None, claimed_access_key=claim, error=error)
+                self.assertIn(reason, line["reason"])
+        self.line_of(self.client(READER, skew=3600).get(key), claimed_access_key="reader",
+                     error="RequestTimeTooSkewed")
+        self.line_of(self.client(("the-secret/with-a-slash", "x")).get(key), claimed_access_key="the-...",
+                     status=400)
+        shown = self.tool("top", "--limit", "50")
+        self.assertIn(f"reader (claimed) at 127.0.0.1: GetObject {key[1:]}\n  SignatureDoesNotMatch: ", shown)
+        self.assertNotIn("the-secret", shown + str(lines(self.log)))
+        self.assertNotIn("reader", rows(top(self.c, *SECRET), "access_keys"))
+        self.assertEqual([line for line in lines(self.log, "changes") if line["status"] >= 400], [])
+
+    def test_policies(self):
+        arn = f"arn:aws:s3:::{self.b[1:]}/"
+        self.expect(self.s3.put(self.b, policy(
+            statement("s3:DeleteObject", arn + "a", "Deny", Principal="*", Sid="KeepOriginals"),
+            statement("s3:DeleteObject", arn + "b", "Deny", Principal="*")).encode(), policy=""), 204)
+        for name, rule in (("viewing", statement("s3:GetObject", arn + "*")),
+                           ("guarding", statement("s3:*", arn + "c", "Deny", Sid="KeepOut"))):
+            self.tool("key", "policy", "set", name, file_with(policy(rule)))
+        gallery = self.new_key("gallery", "--policy", "guarding,viewing")
+        for account, name, cause in ((READER, "d", (None, None)), (gallery, "d", ("guarding,viewing", None)),
+                                     (gallery, "c", ("guarding", "KeepOut")),
+                                     (ROOT, "b", ("(bucket policy)", "2")),
+                                     (ROOT, "a", ("(bucket policy)", "KeepOriginals"))):
+            key, client = f"{self.b}/{name}", self.client(account)
+            for response in (client.post(self.b, delete_document([name]), delete=""), client.delete(key),
+                             fetch("DELETE", self.c.master.url + key, None, basic(account))):
+                line = self.line_of(response, access_key=account[0], status=403, error="AccessDenied",
+                                    action="s3:DeleteObject")
+                self.assertEqual((line.get("policy"), line.get("statement")), cause)
+                self.assertNotRegex(f"{response.headers} {response.body}", "KeepO|guarding|s3:Delete")
+        sample = json.loads(re.search(r'{"time".*"statement".*', PAGE.read_text())[0])
+        self.assertEqual((list(line), line["reason"]), (list(sample), sample["reason"]))
+
+        session = Session.of(self.s3, Policy=policy(statement("s3:PutObject", arn + "*")))
+        self.line_of(session.get(self.b + "/d"), action="s3:GetObject", policy="(inline policy)")
+        response = self.client(ANN).get(self.b + "/missing")
+        self.line_of(response, action="s3:GetObject", reason=text(response, "Message"))
+        shown = self.tool("top")
+        self.assertIn("/a (3 times)\n  AccessDenied: the bucket's policy denies this request\n"
+                      "  Statement KeepOriginals of the bucket's policy denies s3:DeleteObject", shown)
+        self.assertIn("No statement of the policies guarding,viewing allows s3:DeleteObject", shown)
+
+    def test_counts(self):
+        url, bucket, reader = self.c.master.url, self.b[1:], self.client(READER)
+        self.ok(self.s3.put(self.b + "/k", bytes(5000)))
+        self.expect(fetch("PUT", url + "/n%61tive/k", b"123", basic(ROOT)), 201)
+        for _ in range(3):
+            self.ok(reader.get(self.b + "/k"))
+        self.ok(fetch("GET", url + self.b + "/k", None, basic(READER)))
+        self.expect(reader.get(self.b + "/missing"), 404)
+        self.expect(self.client(("<i>", "x")).get(self.b + "/k"), 403)
+        self.expect(reader.get("/invented/k"), 404)
+        self.ok(fetch("GET", url + "/invented/?list", None, basic(READER)))
+        self.expect(self.s3.delete("/invented/k"), 404)
+        self.expect(fetch("DELETE", url + "/invented/k", None, basic(ROOT)), 404)
+        report = top(self.c, *SECRET)
+        self.assertEqual(list(rows(report, "access_keys").items()),
+                         [("reader", (7, 0, 0)), ("root", (5, 2, 5003)), ("(not authenticated)", (1, 1, 0))])
+        self.assertEqual(rows(report, "buckets"),
+                         {bucket: (8, 1, 5000), "native": (1, 0, 3), "(all others)": (4, 2, 0)})
+        self.assertRegex(self.tool("top", "--sort", "received", "-n", "1"),
+                         r"ACCESS KEY\n +5 +2 +4\.9K +\d+B  root\n +8 +1 +0B +1[56]K  \(all others\)\n\n")
+
+        metrics = self.ok(fetch("GET", url + "/admin/metrics", None, basic(ROOT))).body.decode()
+        self.assertIn(f'\nlarder_bucket_requests_total{{bucket="{bucket}"}} 8\n', metrics)
+        self.assertNotRegex(metrics, '"reader"|invented')
+        local_admin = self.new_key("local", "--permissions", "admin", "--bucket", bucket)
+        with Console(self.c, "--login", *SECRET) as console:
+            page = User(console, *ROOT).get("/")
+            self.assertRegex(page.body.decode(), r"(?s)<svg.* v-60.*<td>reader<td>7<td>0")
+            self.assertNotIn(b"<i>", page.body)
+            self.assertIn("InvalidAccessKeyId", text_of(page))
+            self.assertNotIn(b"reader", User(console, *local_admin).get("/").body)
+        for account in READER, local_admin, self.new_key("prometheus", "--permissions", "metrics"):
+            self.expect(fetch("GET", url + "/admin/traffic?part", None, basic(account)), 403)
+        self.expect(fetch("GET", url + "/admin/traffic?minutes=61", None, basic(ROOT)), 400)
+
+
+class Followers(DepositTest):
+    def test_a_request_counts_once_and_a_stopped_master_is_named(self):
+        c = self.new_masters(master_options=[*credentials(self), "--relay"], volumes=1)
+        self.use(c, account=ROOT)
+        self.ok(self.s3.put("/home"))
+        self.await_deposits()
+        ann = endpoint_of(self.follower, account=ANN)
+        self.ok(ann.put("/home/ann/forwarded", b"1"))
+        self.ok(ann.put("/home/ann/deposited", BODY))
+        self.ok(ann.get("/home/ann/forwarded"))
+        self.expect(ann.delete("/home/bob"), 403)
+        for query in "", "?redirect":
+            self.expect(fetch("PUT", f"{self.follower.url}/home/native{len(query)}{query}", b"22"), 201)
+        for master in c.masters:
+            report = top(c, "-m", master.url)
+            self.assertEqual(rows(report, "access_keys")["ann"], (4, 1, 1 + len(BODY)))
+            self.assertEqual(rows(report, "buckets")["home"], (7, 1, 5 + len(BODY)))
+            self.assertEqual([(refusal["count"], refusal["action"]) for refusal in report["refusals"]
+                              if refusal.get("access_key") == "ann"], [(1, "s3:DeleteObject")])
+        name = 'larder_bucket_requests_total{bucket="home"}'
+        self.assertEqual(sum(metric(master, name) for master in c.masters), 7)
+
+        self.follower.stop()
+        poll("the follower has left", 30 * SLOW, lambda: len(c.state(self.leader)["members"]) == 1)
+        done = c.larder("top", "-m", self.leader.url)
+        self.assertEqual(done.returncode, 1)
+        self.assertIn(b"  ann\n", done.stdout)
+        self.assertIn(f"{self.follower.address} are missing, because it does not respond", done.stderr.decode())
+
+
+class Sharded(S3Test, ShardsTest):
+    def test_a_request_counts_once(self):
+        shared = [*credentials(self), *SECRET]
+        store = self.new_store(Guarded, **with_endpoint(*shared, volumes=1, volume_options=SECRET))
+        self.enter(store.master, account=ROOT)
+        other = store.join([*shared, "--s3", str(free_port())])
+        for key in (store.key_of(master, self.b + "/k") for master in (store.master, other)):
+            self.ok(self.s3.put(key, b"1234"))
+            self.ok(self.s3.get(key))
+            self.ok(fetch("GET", store.master.url + key, None, basic(READER)))
+        self.ok(self.s3.get(self.b))
+        self.ok(fetch("GET", f"{store.master.url}{self.b}/?list", None, basic(READER)))
+        for master in store.master, other:
+            self.assertEqual(rows(top(store, "-m", master.url, *SECRET), "access_keys"),
+                             {"root": (6, 0, 8), "reader": (3, 0, 0)})
+
+    def test_a_master_of_1_4_0_is_named(self):
+        store = self.new_store(volumes=1)
+        old = store.new_shard()
+        old.argv = from_release(build_release(RELEASE_1_4), old.argv)
+        old.start()
+        store.wait_settled()
+        why = "its release does not count requests; upgrade it"
+        self.assertEqual(top(store, status=1)["missing"], [{"master": old.address, "why": why}])
+        self.assertIn(b"does not count requests", store.larder("top", "-m", old.url).stderr)
+        with Console(store) as console:
+            self.assertIn(f"The requests of {old.address} are missing", console.text())

@@ -1,0 +1,98 @@
+/* The graph is an inline SVG without styles, which the Content-Security-Policy would block. */
+#include "tools/larder/console/traffic_section.h"
+
+#include "tools/larder/api/refused.h"
+#include "tools/larder/console/html.h"
+#include "tools/larder/console/store.h"
+
+enum { BAR_STEP = 10, GRAPH_HEIGHT = 60 };
+
+/* Appends a bar for each minute. Even a single request gets a visible bar. */
+static void add_bars(struct buf *out, const struct traffic_report *report,
+                     enum traffic_figure figure, uint64_t peak)
+{
+    html(out, "<path class=$t d='M0 0", figure == TRAFFIC_ERRORS ? "bad" : "busy");
+    for (uint64_t i = 0; i < TRAFFIC_MINUTES; i++) {
+        uint64_t height = (report->minutes[i][figure] * GRAPH_HEIGHT + peak - 1) / peak;
+        if (height)
+            html(out, "M$i $i v-$i", i * BAR_STEP + BAR_STEP / 2, (uint64_t)GRAPH_HEIGHT, height);
+    }
+    html(out, "'></path>");
+}
+
+static void add_graph(struct buf *out, const struct traffic_report *report)
+{
+    uint64_t peak = 0;
+    for (size_t i = 0; i < TRAFFIC_MINUTES; i++)
+        if (peak < report->minutes[i][TRAFFIC_REQUESTS])
+            peak = report->minutes[i][TRAFFIC_REQUESTS];
+    if (!peak) {
+        html(out, "<p class=empty>There were no requests.</p>");
+        return;
+    }
+    html(out,
+         "<figure><svg role=img aria-label='Requests and errors per minute' "
+         "viewBox='0 0 $i $i' preserveAspectRatio=none>",
+         (uint64_t)TRAFFIC_MINUTES * BAR_STEP, (uint64_t)GRAPH_HEIGHT);
+    add_bars(out, report, TRAFFIC_REQUESTS, peak);
+    add_bars(out, report, TRAFFIC_ERRORS, peak);
+    html(out,
+         "</svg><figcaption><small>An hour ago</small><small><span class='state busy'>up to $n "
+         "request$p per minute</span> <span class='state bad'>errors</span></small>"
+         "<small>Now</small></figcaption></figure>",
+         peak);
+}
+
+static void add_rows(struct buf *out, const struct traffic_rows *rows, const char *heading)
+{
+    if (!rows->count)
+        return;
+    html(out,
+         "<table><thead><tr><th>$t<th>Requests<th>Errors<th class=wide>Received"
+         "<th class=wide>Sent<tbody>",
+         heading);
+    for (const struct traffic_row *row = rows->list; row < rows->list + rows->count; row++)
+        html(out, "<tr><td>$t<td>$n<td>$n<td class=wide>$b<td class=wide>$b", row->name,
+             row->figures[TRAFFIC_REQUESTS], row->figures[TRAFFIC_ERRORS],
+             row->figures[TRAFFIC_RECEIVED], row->figures[TRAFFIC_SENT]);
+    html(out, "</table>\n");
+}
+
+static void add_refusals(struct buf *out, const struct traffic_report *report)
+{
+    html(out, "<section id=refusals><h2>Latest refusals</h2><div class=card>");
+    for (size_t i = 0; i < report->refusal_count && i < SURVEY_TRAFFIC_ROWS; i++) {
+        const struct traffic_refusal *refusal = &report->refusals[i];
+        SCOPED_BUF request = BUF_INIT;
+        SCOPED_BUF rule = BUF_INIT;
+        refused_describe_request(&request, refusal);
+        refused_describe_rule(&rule, refusal);
+        html(out,
+             "<div class=work><p>$t<small>$t: "
+             "$t</small><small>$t</small></p><small>$d</small></div>\n",
+             buf_text(&request), refusal->texts[REFUSED_ERROR], refusal->texts[REFUSED_REASON],
+             buf_text(&rule), refusal->time_ms);
+    }
+    html(out, "</div></section>\n");
+}
+
+void traffic_section_add(struct buf *out, const struct survey *survey)
+{
+    const struct traffic_report *report = &survey->traffic;
+    html(out, "<section id=traffic><h2>Requests in the last hour</h2><div class=card>");
+    if (survey->why_no_traffic) {
+        html(out, "<p class=empty>$t</p></div></section>\n", survey->why_no_traffic);
+        return;
+    }
+    for (size_t i = 0; i < report->gap_count; i++)
+        html(
+            out,
+            "<div class=work><p class='problem care'>The requests of $t are missing. $s.</p></div>",
+            report->gaps[i].master, report->gaps[i].why);
+    add_graph(out, report);
+    add_rows(out, &report->groups[TRAFFIC_BY_ACCESS_KEY], "Access key");
+    add_rows(out, &report->groups[TRAFFIC_BY_BUCKET], "Bucket");
+    html(out, "</div></section>\n");
+    if (report->refusal_count)
+        add_refusals(out, report);
+}
