@@ -3,6 +3,7 @@ import gzip
 import os
 import pathlib
 import re
+import string
 import subprocess
 import time
 
@@ -15,12 +16,15 @@ from supervised import ServerTest
 
 PAGE = "tools/manual/larder-offsite.7.md"
 SETUP, RESTORE, BRING_BACK = "Set up the copy", "Restore the objects", "Bring the objects back"
+NIGHTLY, FOLDER = "Copy once a night instead", "Restore one folder"
+ALLOW = "Let the second site write to the store"
 BACKUP = "Back up the index"  # test_services.py runs this one.
 ACCESS_KEYS = "Restore the access keys"  # test_restored_keys.py runs this one.
 HEADERS = {"Content-Type": "application/x-ledger", "Cache-Control": "max-age=60", "x-amz-meta-owner": "Ann"}
 GZIPPED = "/files/page.js"
 OBJECTS = {"/photos/empty": b"", "/photos/2030/large": os.urandom(300000), "/files/deleted": b"confidential",
            "/files/overwritten": b"confidential", GZIPPED: gzip.compress(b"script"),
+           "/photos/2030/may/small": b"small", "/photos/2030-drafts": b"draft",
            **{"/files/" + name: name.encode() for name in [*ODD_NAMES, "\u00e9"] if len(name) < 100}}
 
 
@@ -37,13 +41,27 @@ class OffsiteTest(ServerTest):
     def localize(self, text):
         """Fills in the page's placeholders, and moves its paths into the test's directory."""
         text = re.sub(r"(?<==)[A-Z_]+\b(?!=)|READER_SECRET", lambda word: self.values[word[0]], text)
-        return re.sub(r"/etc/larder|/run", str(self.home), text).replace("/usr/bin/larder", BIN + "/larder")
+        text = re.sub(r"/etc/larder|/(run|var/lib)/larder-offsite", str(self.home), text)
+        return text.replace("/usr/bin/larder", BIN + "/larder")
 
-    def start_service(self, unit):
-        unit = self.localize(unit)
+    def install_units(self):
+        """Installs the package's units into the test's directory, with the page's settings."""
+        env = dict(os.environ, BIN=BIN, DESTDIR=str(self.home / "package"), PREFIX="/usr", SYSCONFDIR="/etc")
+        subprocess.run(["tools/package/install.sh", "install"], cwd=ROOT, env=env, check=True)
+        for unit in self.home.glob("package/usr/lib/systemd/system/larder-offsite*"):
+            (self.home / unit.name).write_text(self.localize(unit.read_text()))
+        self.assertNotIn("offsite", self.follow(["cd; systemd-analyze --man=no verify ./larder-offsite*"]))
+        (name, text), = re.findall(r"(?s)```ini\n +# (\S+)\n(.*?)```", pathlib.Path(ROOT, PAGE).read_text())
+        pathlib.Path(self.localize(name)).write_text(self.localize(text))
+
+    def start_service(self, name):
+        unit = (self.home / f"{name}.service").read_text().replace("\\\n", " ")
+        unit = dict(re.findall(r"(?m)^(\w+)=(.*)", unit))
+        settings = unit["Environment"].split() + pathlib.Path(unit["EnvironmentFile"]).read_text().split()
         env = {"HOME": str(self.home), "PATH": "/usr/bin:/bin", "LARDER_CONFIG_DIR": "",
-               **dict(re.findall(r"Environment=(\w+)=(.*)", unit))}
-        return Follower(self, re.search(r"ExecStart=(.*)", unit)[1].split(), env, self.home / "offsite")
+               **dict(setting.split("=") for setting in settings)}
+        argv = [string.Template(word).substitute(env) for word in unit["ExecStart"].split()]
+        return Follower(self, argv, env, self.home / "stamp")
 
     def follow(self, lines, machine=None):
         """Runs lines of the page. `larder` uses the machine's store."""
@@ -74,13 +92,12 @@ class OffsiteTest(ServerTest):
         return time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(moment))
 
     def test_the_copy_survives_damage_to_the_store(self):
-        self.assertEqual(procedures.headings(PAGE), [BACKUP, SETUP, RESTORE, ACCESS_KEYS, BRING_BACK])
+        self.assertEqual(procedures.headings(PAGE),
+                         [BACKUP, SETUP, NIGHTLY, ALLOW, FOLDER, RESTORE, ACCESS_KEYS, BRING_BACK])
         source, offsite, new = self.store(), self.store(), self.store()
         self.home, self.values = offsite.root, {"PASSPHRASE": "for-this-test"}
         self.values["MASTER_URLS"] = source.settings["master"]
-        (name, unit), = re.findall(r"(?s)```ini\n +# (\S+)\n(.*?)```", pathlib.Path(ROOT, PAGE).read_text())
-        (self.home / name).write_text(self.localize(unit))
-        self.assertNotIn("offsite", self.follow(["cd; systemd-analyze verify ./larder-offsite.service"]))
+        self.install_units()
         s3 = source.s3()
         for bucket in "/photos", "/files":
             self.expect(s3.request("PUT", bucket), 200)
@@ -92,7 +109,7 @@ class OffsiteTest(ServerTest):
         self.create_key(writer, offsite, "OFFSITE_URL", "WRITER_SECRET")
         self.follow(remotes + save_key)
         self.assertEqual(enable, "systemctl enable --now larder-offsite")
-        service = self.start_service(unit)
+        service = self.start_service("larder-offsite")
         service.wait_for_stamp(1)
         procedures.assert_shown(PAGE, SETUP, self.follow(check))
         service.wait_for_change(
@@ -109,27 +126,63 @@ class OffsiteTest(ServerTest):
         self.assertIn(" 0 differences found", self.follow(check))
         self.assertEqual(service.comparisons(), 1)
 
-        stop, restorer, remote, choose_time, restore = procedures.steps(PAGE, RESTORE)
-        self.assertEqual(stop, ["systemctl disable --now larder-offsite"])
+        self.restore_folder(source, service)
+
+        stop, _, choose_time, restore = procedures.steps(PAGE, RESTORE)
+        self.assertEqual(stop, ["systemctl disable --now larder-offsite larder-offsite-nightly.timer"])
+        self.assertEqual(self.start_service("larder-offsite-nightly").exit_status(), 1)  # It gets no lock.
         service.stop()
-        self.create_key(restorer, new, "NEW_URL", "RESTORER_SECRET")
-        procedures.assert_shown(PAGE, RESTORE, self.follow(remote + choose_time + restore))
+        self.copy_at_night(source, check)
+        self.allow_writing(new)
+        procedures.assert_shown(PAGE, RESTORE, self.follow(choose_time + restore))
         self.assertEqual(self.contents(new), OBJECTS)
         for key in OBJECTS:
             found = new.s3().request("HEAD", key).headers
             self.assertEqual({name: found.get(name.lower()) for name in headers_of(key)}, headers_of(key))
 
         self.follow(restore)
-        self.assertEqual(self.contents(new), {**self.contents(source), "/files/deleted": b"confidential"})
-        self.bring_back(new, restorer)
+        self.assertEqual(self.contents(new), {**OBJECTS, **self.contents(source)})
+        self.bring_back(new)
 
-    def bring_back(self, machine, restorer):
+    def allow_writing(self, machine):
+        add_key, remote = procedures.steps(PAGE, ALLOW)
+        self.create_key(add_key, machine, "NEW_URL", "RESTORER_SECRET")
+        self.follow(remote)
+
+    def restore_folder(self, machine, service):
+        """The deletion has reached the copy. The folder's neighbour must stay deleted."""
+        s3 = machine.s3()
+        self.expect(s3.request("DELETE", "/photos/2030-drafts"), 204)
+        before = self.contents(machine)
+        self.follow(["larder rm -r photos/2030/"], machine)
+        service.wait_for_change(lambda: self.expect(s3.request("PUT", "/files/last", b"x"), 200))
+        self.assertNotIn("2030", self.follow(["rclone lsf -R --files-only vault:"]))
+        self.allow_writing(machine)
+        _, choose_time, copy, check = procedures.steps(PAGE, FOLDER)
+        said = self.follow(choose_time + copy + check)
+        self.assertIn(" 5 may/small\n", said)
+        procedures.assert_shown(PAGE, FOLDER, said)
+        self.assertEqual(self.contents(machine), before)
+        self.assertEqual(s3.request("HEAD", "/photos/2030/large").headers["x-amz-meta-owner"], "Ann")
+        self.expect(s3.request("PUT", "/photos/2030/large", b"newer"), 200)
+        self.follow(choose_time + copy)
+        self.assertEqual(self.contents(machine), {**before, "/photos/2030/large": b"newer"})
+
+    def copy_at_night(self, machine, check):
+        _, (_, enable), (start, _) = procedures.steps(PAGE, NIGHTLY)
+        self.assertIn("OnCalendar=03:00", (self.home / enable.split()[-1]).read_text())
+        self.expect(machine.s3().request("PUT", "/files/by-day", b"x"), 200)
+        job = self.start_service(start.split()[-1])
+        self.assertEqual(job.exit_status(), 0, job.log())
+        procedures.assert_shown(PAGE, NIGHTLY, job.log())
+        self.assertIn(" 0 differences found", self.follow(check))
+
+    def bring_back(self, machine):
         """The store loses one object, and has an outdated form of another."""
         before, s3 = self.contents(machine), machine.s3()
         self.expect(s3.request("DELETE", "/photos/2030/large"), 204)
         self.expect(s3.request("PUT", "/files/last", b"outdated"), 200)
-        _, add_key, copy_missing, (find,), _, (copy_listed, _), check = procedures.steps(PAGE, BRING_BACK)
-        self.assertEqual(add_key, restorer)
+        _, _, copy_missing, (find,), _, (copy_listed, _), check = procedures.steps(PAGE, BRING_BACK)
         self.follow(["cd", *copy_missing, find + " || test $? = 1"])  # It exits with 1 for a difference.
         self.assertEqual((self.home / "list").read_text(), "files/last\n")
         procedures.assert_shown(PAGE, BRING_BACK, self.follow(["cd", copy_listed, *check]))

@@ -30,13 +30,19 @@ configuration()
     fi
 }
 
-# unit PART TITLE CONFIG: prints a systemd unit. PART is "server", "master" or "volume". A line of the
-# template that starts with a list of parts, such as "master volume: ", goes only into those units.
+# render PART TEMPLATE: prints a systemd unit. A line of the template that starts with a list of parts,
+# such as "master volume: ", goes only into the units of those parts.
+render()
+{
+    sed -e "s/^[a-z ]*$1[a-z ]*: //; /^[a-z ]*: /d; s/@PART@/$1/; s|@ETC@|$SYSCONFDIR/larder|" \
+        -e "s|@TOKEN@|$SYSCONFDIR/larder/token|" \
+        -e "s|@PREFIX@|${PREFIX// /\\\\x20}|g; s|@SYSCONFDIR@|${SYSCONFDIR// /\\\\x20}|" "$here/$2"
+}
+
+# unit PART TITLE CONFIG: prints the unit of a server. PART is "server", "master" or "volume".
 unit()
 {
-    sed -e "s/^[a-z ]*$1[a-z ]*: //; /^[a-z ]*: /d; s/@PART@/$1/; s/@TITLE@/$2/; s/@CONFIG@/$3/" \
-        -e "s|@TOKEN@|$SYSCONFDIR/larder/token|" \
-        -e "s|@PREFIX@|${PREFIX// /\\\\x20}|g; s|@SYSCONFDIR@|${SYSCONFDIR// /\\\\x20}|" $here/larder.service.in
+    render "$1" larder.service.in | sed "s/@TITLE@/$2/; s/@CONFIG@/$3/"
 }
 
 # document FILE: prints a Markdown file. The tests are not installed, so a link into tests/ becomes text.
@@ -58,6 +64,9 @@ place "$top/lib/systemd/system/larder-server.service" 644 unit server "object st
 place "$top/lib/systemd/system/larder-master.service" 644 unit master master master
 place "$top/lib/systemd/system/larder-volume.service" 644 unit volume volume volume
 place "$top/lib/systemd/system/larder-volume@.service" 644 unit volume "volume %i" volume-%i
+place "$top/lib/systemd/system/larder-offsite.service" 644 render continuous larder-offsite.service.in
+place "$top/lib/systemd/system/larder-offsite-nightly.service" 644 render nightly larder-offsite.service.in
+place "$top/lib/systemd/system/larder-offsite-nightly.timer" 644 cat $here/larder-offsite-nightly.timer
 place "$top/lib/sysusers.d/larder.conf" 644 cat $here/sysusers.conf
 # The pages keep their paths, so that the links in the README and between the pages resolve.
 for page in README.md tools/manual/{,*/}*.md $here/NEWS.md; do

@@ -7,6 +7,8 @@
  * 3. Compare everything, if the target may lack changes for which there is no event.
  * 4. If the target has every change that was taken, update the stamp.
  *
+ * With --once, the command ends after the first comparison that succeeds.
+ *
  * An event only says which key to check, and the bytes always come from the current object. A
  * comparison is requested only once the watch is open, so no change falls between them. It follows
  * the events from before a gap, so an outdated deletion cannot undo its work.
@@ -61,6 +63,8 @@ enum {
     RETRY_MAX_MS = 5 * 60 * 1000,
     REST_FACTOR = 4, /* After a comparison, batches get this many times its duration. */
     REST_MAX_MS = 60 * 60 * 1000,
+    ONCE_TRIES = 3,            /* With --once, the number of comparisons that may fail. */
+    ONCE_WATCH_MS = 60 * 1000, /* With --once, how long to wait for the master to accept a watch. */
     DAY_MS = 24 * 60 * 60 * 1000
 };
 
@@ -80,6 +84,7 @@ struct news {
 
 struct follower {
     char *master, *stamp; /* The options. */
+    bool once;
     struct rclone_remotes remotes;
     struct buf prefix; /* The prefix of the source's keys, which ends with '/'. */
 
@@ -618,7 +623,7 @@ static enum comparison compare(struct follower *follower)
         buf_free(&follower->unapplied.events);
         follower->unapplied.count = 0;
         log_event(LOG_INFO, "follow", "event=compared");
-    } else if (result == COMPARISON_FAILED && !interrupt_seen()) {
+    } else if (result == COMPARISON_FAILED && !follower->once && !interrupt_seen()) {
         unsigned doubled_ms = follower->retry_ms ? 2 * follower->retry_ms : RETRY_MS;
         follower->retry_ms = doubled_ms < RETRY_MAX_MS ? doubled_ms : RETRY_MAX_MS;
         rest_ms = rest_ms > follower->retry_ms ? rest_ms : follower->retry_ms;
@@ -640,35 +645,90 @@ static bool is_comparison_due(const struct follower *follower)
 /* --- The command --- */
 
 /* The stamp gets the time of the news, so that its age includes the time spent copying. */
-static void update_stamp(struct follower *follower)
+static bool update_stamp(struct follower *follower)
 {
     const struct timespec times[] = {follower->unstamped, follower->unstamped};
     int file = open(follower->stamp, O_WRONLY | O_CREAT | O_CLOEXEC | O_NONBLOCK, 0666);
-    if (file < 0 || futimens(file, times))
+    bool is_updated = file >= 0 && !futimens(file, times);
+    if (!is_updated)
         output_file_error("cannot update the stamp", follower->stamp, strerror(errno));
     if (file >= 0)
         (void)close(file);
     follower->unstamped = (struct timespec){0};
+    return is_updated;
+}
+
+/* Does steps 1 and 2 at the top of this file, and returns the news without its events. */
+static struct news apply_news(struct follower *follower)
+{
+    pthread_mutex_lock(&follower->lock);
+    struct news news = follower->news;
+    follower->news = (struct news){0};
+    pthread_mutex_unlock(&follower->lock);
+    if (news.has_gap && !history_is_reported(&follower->history))
+        history_doubt(&follower->history);
+    if (news.count)
+        apply_events(follower, &news);
+    buf_free(&news.events);
+    follower->has_impossible_key |= news.has_impossible_key;
+    follower->needs_comparison |= news.has_gap || news.has_encoded_name ||
+                                  (news.has_freed_key && follower->has_impossible_key);
+    return news;
+}
+
+/* Returns false if the watch has not opened. Its first news has a gap, and so needs a comparison.
+ */
+static bool await_watch(struct follower *follower)
+{
+    uint64_t until_ms = loop_now_ms() + ONCE_WATCH_MS;
+    while (!apply_news(follower).has_ended) {
+        if (follower->needs_comparison)
+            return true;
+        if (loop_now_ms() >= until_ms)
+            break;
+        interrupt_sleep(IDLE_MS);
+    }
+    return false;
+}
+
+static int report_incomplete(const char *why)
+{
+    output_error("the copy is incomplete, because %s",
+                 interrupt_seen() ? "the command was stopped. Run it again to continue" : why);
+    return EXIT_FAILED;
+}
+
+/* Implements --once. It needs the watch too, because the guards rely on the changes that clients
+ * make during a comparison. Those changes can also make a comparison fail, so it is repeated. */
+static int copy_once(struct follower *follower)
+{
+    if (!await_watch(follower))
+        return report_incomplete("SOURCE's master did not accept a watch. Check that store with "
+                                 "'larder status'");
+    for (unsigned tries = 1;; tries++) {
+        (void)clock_gettime(CLOCK_REALTIME, &follower->unstamped);
+        if (compare(follower) == COMPARISON_REFUSED)
+            return EXIT_TROUBLE;
+        if (update_history(follower) && !follower->needs_comparison && !interrupt_seen())
+            break;
+        interrupt_sleep(tries < ONCE_TRIES ? tries * RETRY_MS : 0);
+        if (tries == ONCE_TRIES || interrupt_seen() || apply_news(follower).has_ended)
+            return report_incomplete("changes failed or were withheld. See the messages above");
+    }
+    if (follower->has_impossible_key)
+        return report_incomplete("rclone cannot copy the objects that are logged as 'skipped'. "
+                                 "Rename them with 'larder mv'");
+    log_event(LOG_INFO, "follow", "event=complete");
+    return !follower->stamp || update_stamp(follower) ? EXIT_OK : EXIT_FAILED;
 }
 
 /* Repeats the steps at the top of this file, and returns the exit status. */
 static int keep_up(struct follower *follower)
 {
     while (!interrupt_seen()) {
-        pthread_mutex_lock(&follower->lock);
-        struct news news = follower->news;
-        follower->news = (struct news){0};
-        pthread_mutex_unlock(&follower->lock);
-        if (news.has_gap && !history_is_reported(&follower->history))
-            history_doubt(&follower->history);
-        if (news.count)
-            apply_events(follower, &news);
-        buf_free(&news.events);
+        struct news news = apply_news(follower);
         if (news.has_ended && !interrupt_seen())
             return EXIT_FAILED;
-        follower->has_impossible_key |= news.has_impossible_key;
-        follower->needs_comparison |= news.has_gap || news.has_encoded_name ||
-                                      (news.has_freed_key && follower->has_impossible_key);
         if (news.has_gap && !follower->retry_ms)
             follower->rest_until_ms = 0;
         bool compares = is_comparison_due(follower);
@@ -681,7 +741,7 @@ static int keep_up(struct follower *follower)
             follower->unstamped = (struct timespec){0};
         if (follower->stamp && follower->unstamped.tv_sec && !follower->needs_comparison &&
             !follower->has_impossible_key && !interrupt_seen())
-            update_stamp(follower);
+            (void)update_stamp(follower);
         interrupt_sleep(IDLE_MS);
     }
     return EXIT_OK;
@@ -701,7 +761,7 @@ static int watch_and_keep_up(struct follower *follower)
         output_error("cannot start the watch: out of memory or threads");
         return EXIT_FAILED;
     }
-    int result = keep_up(follower);
+    int result = follower->once ? copy_once(follower) : keep_up(follower);
     if (!interrupt_seen())
         (void)raise(SIGTERM); /* This ends the watch. */
     pthread_join(thread, NULL);
@@ -755,7 +815,7 @@ static int follow(void *arg, char *const *args, int count UNUSED)
         rclone_find_prefix(&follower->remotes, &follower->prefix) &&
         history_open(&follower->history, follower->master, &follower->prefix, target))
         result = watch_and_keep_up(follower);
-    else if (interrupt_seen())
+    else if (interrupt_seen() && !follower->once)
         result = EXIT_OK;
     history_close(&follower->history);
     withheld_forget(&follower->withheld);
@@ -775,6 +835,8 @@ int follow_run(int argc, char **argv)
     const struct option_spec options[] = {
         {"master", 'm', OPTION_TEXT, &follower.master, 0, 0, NULL, "URL",
          "address of the master of SOURCE's store (required, unless LARDER_MASTER is set)"},
+        {"once", 0, OPTION_FLAG, &follower.once, 0, 0, NULL, NULL,
+         "make one copy and exit, as for a nightly job"},
         {"stamp", 0, OPTION_TEXT, &follower.stamp, 0, 0, NULL, "FILE",
          "keep FILE's modification time as old as the copy is behind, for monitoring (default: "
          "none)"},
@@ -792,12 +854,13 @@ int follow_run(int argc, char **argv)
         "Changes are copied within seconds. Everything is compared at the start, once a day, and\n"
         "if changes were missed. If SOURCE was replaced or restored, objects are only added.\n"
         "See larder-offsite(7).\n"
-        "Exit status: 0 stopped by a signal, 1 failure, 2 usage error or an empty SOURCE.\n\n"
+        "Exit status: 0 stopped by a signal, 1 failure, 2 usage error or an empty SOURCE.\n"
+        "With --once, 0 means that the copy is complete, and withheld changes are a failure.\n\n"
         "Examples:\n"
         "  # Keep a copy of all buckets in the rclone remote 'vault:'.\n"
         "  larder follow -m store1:3000 store: vault:\n"
-        "  # Keep a copy of one bucket in a local directory.\n"
-        "  larder follow -m store1:3000 store:photos /mnt/backup/photos",
+        "  # Copy one bucket to a local directory, and exit.\n"
+        "  larder follow --once -m store1:3000 store:photos /mnt/backup/photos",
         options, sizeof options / sizeof options[0]};
     return arguments_run(&program, argc, argv, 2, 2, follow, &follower);
 }

@@ -1,0 +1,67 @@
+"""`larder follow --once` keeps the guards of the service, and exits with 0 only for a complete copy."""
+import os
+import shutil
+import time
+
+from following import SAME_TIME, FollowCase
+from s3 import endpoint_of
+
+
+class OnceTest(FollowCase):
+    def setUp(self):
+        self.start_stores()
+        for name in "a", "b":
+            self.put(name, fields=SAME_TIME)
+
+    def once(self, status, *options, **variables):
+        began = time.time()
+        job = self.follow("--once", *options, "store:", "copy:", **variables)
+        self.assertEqual(job.exit_status(), status, job.log())
+        if status:
+            self.assertFalse(job.stamped())
+        else:
+            self.assertGreaterEqual(job.stamped(), began)
+            self.assertEqual(self.contents(self.target), self.contents(self.source))
+        return job.log()
+
+    def path_with(self, command):
+        """Returns a PATH whose rclone runs a shell command before it copies."""
+        script = self.home / "bin/rclone"
+        script.parent.mkdir(exist_ok=True)
+        script.write_text(f'#!/bin/sh\ncase " $* " in *" copy "*) {command}\nesac\n'
+                          f'exec {shutil.which("rclone")} "$@"\n')
+        script.chmod(0o755)
+        return f"{script.parent}:{os.environ['PATH']}"
+
+    def test_each_run_copies_the_changes(self):
+        self.once(0)
+        self.put("a", fields=SAME_TIME)
+        self.put("c")
+        self.expect(self.s3.delete("/photos/b"), 204)
+        self.assertEqual(self.once(0).count("event=comparing"), 1)
+        self.put("no//path")
+        self.assertRegex(self.once(1), "(?s)key=/photos/no//path.*the copy is incomplete")
+
+    def test_a_replaced_store_erases_nothing(self):
+        self.once(0)
+        before = self.contents(self.target)
+        self.source.lose_index(self.source.master)
+        self.source.master = self.source.new_master(volumes=[self.source.new_volume().address])
+        self.source.start_master()
+        self.source.client.close()
+        self.s3 = endpoint_of(self.source.master)
+        self.assertIn("SOURCE has no objects", self.once(2))
+        self.ok(self.s3.put("/photos"))
+        self.put("a")
+        self.put("new", b"new")
+        self.assertIn("event=deletions_withheld objects=1", self.once(1))
+        self.assertEqual(self.contents(self.target), {**before, "photos/new": b"new"})
+        self.once(0, "--allow-deletions", "1")
+
+    def test_failures(self):
+        self.assertEqual(self.once(1, PATH=self.path_with("exit 1")).count("event=comparing"), 3)
+        self.assertIn("was stopped", self.once(1, PATH=self.path_with("kill $PPID; exec sleep 60")))
+        self.assertEqual(self.once(0, PATH=self.path_with("mkdir ~/x && exit 1")).count("event=comparing"), 2)
+        self.source.master.stop()
+        self.assertIn("the copy is incomplete", self.once(1))
+        self.source.start_master()
