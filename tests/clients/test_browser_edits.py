@@ -1,6 +1,7 @@
 """The console's uploads, deletions, buckets and sign-in in Chromium."""
 import pathlib
 import tempfile
+import zipfile
 
 from browser import ENTER, BrowserCase
 from access import basic, file_with
@@ -43,6 +44,38 @@ class BrowserEditTest(BrowserCase):
     def buckets(self):
         s3 = endpoint_of(self.cluster.master, account=("root", "root-secret"))
         return texts(s3.get("/"), "Buckets/Bucket/Name")
+
+    def downloaded(self, name):
+        path = self.browser.downloads / name
+        poll(name + " is downloaded", 30 * SLOW, lambda: zipfile.is_zipfile(path))
+        with zipfile.ZipFile(path) as archive:
+            return {entry: archive.read(entry).decode() for entry in archive.namelist()}
+
+    def test_a_folder_is_picked_and_downloaded(self):
+        b = self.browser
+        files = {name: name for name in [*("trip/" + name for name in NAMES), "trip/day 1/map"]}
+        for name in files:
+            self.write(name, name)
+        self.sign_in("root", "root-secret", "Maintenance")
+        b.do("url", url=self.console.url + "/keys?prefix=/albums/")
+        self.element("body.uploads #upload")
+        b.value("void (document.getElementById('folder-picker').onclick = () => !(window.opened = true))")
+        b.choose("Upload a folder")
+        self.assertTrue(b.value("window.opened"))
+        self.type("#folder-picker", str(self.files / "trip"))
+        b.shows("6 uploaded")
+        self.click("#uploads button")
+        self.click("[aria-label='Download /albums/trip/']")
+        self.assertEqual(self.downloaded("trip.zip"), files)
+        self.click("#bucket-links [href^='/zip']")
+        self.assertEqual(self.downloaded("albums.zip"), {"albums/" + name: name for name in files})
+
+        (b.downloads / "trip.zip").unlink()
+        self.click("a.folder")
+        self.click("[aria-label='Select day 1/']")
+        self.click(f"[aria-label='Select {NAMES[3]}']")
+        b.choose("Download selected")
+        self.assertEqual(set(self.downloaded("trip.zip")), {"trip/day 1/map", "trip/" + NAMES[3]})
 
     def test_the_life_of_a_bucket(self):
         b = self.browser

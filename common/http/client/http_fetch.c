@@ -195,7 +195,8 @@ int http_fetch_status(const struct http_fetcher *fetcher)
 
 const char *http_fetch_header(const struct http_fetcher *fetcher, const char *name)
 {
-    return http_response_header(&fetcher->response, name);
+    return fetcher->call ? http_call_header(fetcher->call, name)
+                         : http_response_header(&fetcher->response, name);
 }
 
 void http_fetch_each_header(const struct http_fetcher *fetcher,

@@ -52,8 +52,8 @@ class DailyWorkTest(ClusterTest):
 
     def test_only_permitted_controls_are_offered(self):
         pages = ("/buckets", "/bucket?prefix=/team/", "/keys?prefix=/team/", "/object?key=/team/plan")
-        controls = ["Access keys", "name=quota", "name=versioning", "Create bucket", "type=checkbox",
-                    "Save tags", "Create link"]
+        controls = ["Access keys", "name=quota", "name=versioning", "Create bucket", "Delete selected",
+                    "Save tags", "Create link", "type=checkbox", "Download selected", "Download folder"]
         for user, first in ((self.root, 0), (self.monitor, 1), (self.owner, 2), (self.writer, 3),
                             (self.reader, 6)):
             markup = "".join(self.expect(user.get(page), 200).body.decode() for page in pages)

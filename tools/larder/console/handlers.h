@@ -53,6 +53,12 @@ void route_edit_access_key(struct visit *visit);
 void route_policy(struct visit *visit);
 void route_change_policy(struct visit *visit);
 
+/* --- objects/archives.c --- */
+
+/* GET /zip?prefix= sends a folder as a ZIP archive, and POST sends the selection in that folder. */
+void route_zip_folder(struct visit *visit);
+void route_zip_selected(struct visit *visit);
+
 /* --- objects/folder_routes.c --- */
 
 void route_folder(struct visit *visit);

@@ -132,10 +132,15 @@ void page_add_copyable(struct buf *out, const char *label, const char *text)
 }
 
 void page_add_selection(struct page *page, const char *action, const char *folder,
-                        const char *label)
+                        const char *label, bool offers_zip)
 {
     html(&page->out,
-         "<form id=selection class='card work' method=post action='$t?prefix=$u'>"
-         "<input type=hidden name=token value=$t><p>selected</p><button>$t</button></form>\n",
-         action, folder, page->token, label);
+         "<form id=selection class='card work' method=post>"
+         "<input type=hidden name=token value=$t><p>selected</p>",
+         page->token);
+    if (action)
+        html(&page->out, "<button formaction='$t?prefix=$u'>$t</button>", action, folder, label);
+    if (offers_zip)
+        html(&page->out, "<button formaction='/zip?prefix=$u'>Download selected</button>", folder);
+    html(&page->out, "</form>\n");
 }

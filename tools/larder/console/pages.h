@@ -57,9 +57,10 @@ void page_add_select(struct buf *out, const char *name, const struct choice *cho
                      const char *chosen);
 /* Appends a read-only field with a button that copies it. */
 void page_add_copyable(struct buf *out, const char *label, const char *text);
-/* Appends the form for the ticked rows of a folder. It is shown only while there are any. */
+/* Appends the form for the ticked rows of a folder. It is shown only while there are any. It has a
+ * button for `action` unless that is NULL. */
 void page_add_selection(struct page *page, const char *action, const char *folder,
-                        const char *label);
+                        const char *label, bool offers_zip);
 
 void page_overview(struct page *page, const struct survey *survey);
 void page_error(struct page *page, const char *title, const char *text);

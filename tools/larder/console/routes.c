@@ -32,10 +32,6 @@
 #include "tools/larder/console/objects/preview.h"
 #include "tools/larder/console/visit.h"
 
-enum {
-    STALL_MS = 40 * 1000 /* The idle timeout of streams. A watch sends a heartbeat every 15 s. */
-};
-
 /* The actions behind the buttons on the overview. */
 static const struct change {
     const char *path;
@@ -85,9 +81,7 @@ static void show_overview(struct visit *visit)
 static bool forward_chunk(void *arg, const char *data, size_t len)
 {
     struct visit *visit = arg;
-    struct logins *logins = visit->console->logins;
-    struct login login;
-    if (logins && !logins_find(logins, visit->login.id, loop_wall_ms(), &login))
+    if (!visit_is_signed_in(visit))
         return false; /* A stream ends with its login. */
     visit->streaming = client_status(visit->session.client) == 200;
     return !visit->streaming || web_send(visit->request, data, len);
@@ -103,17 +97,14 @@ static void stream(struct visit *visit, atomic_uint *count, const char *header, 
                                         .headers = fields,
                                         .write = forward_chunk,
                                         .arg = visit,
-                                        .stall_ms = STALL_MS};
-    if (atomic_fetch_add(count, 1) < STREAMS_MAX) {
-        enum status st = client_send(session->client, &spec, visit->path.data);
-        session->status = st ? 0 : client_status(session->client);
-        if (!visit->streaming && session->status != 200) {
-            client_why(session->client, st, &session->why);
-            visit_fail(visit, doing);
-        }
-    } else {
-        visit_refuse(visit, 503, "Too many downloads or open pages",
-                     "Try again when one has ended.");
+                                        .stall_ms = STREAM_STALL_MS};
+    if (!visit_begin_stream(visit, count))
+        return;
+    enum status st = client_send(session->client, &spec, visit->path.data);
+    session->status = st ? 0 : client_status(session->client);
+    if (!visit->streaming && session->status != 200) {
+        client_why(session->client, st, &session->why);
+        visit_fail(visit, doing);
     }
     atomic_fetch_sub(count, 1);
 }
@@ -215,6 +206,8 @@ static const struct {
     {HTTP_POST, TAB_OBJECTS, "/new-folder", route_create_folder},
     {HTTP_GET, TAB_OBJECTS, "/events", watch},
     {HTTP_GET, TAB_OBJECTS, "/download", download},
+    {HTTP_GET, TAB_OBJECTS, "/zip", route_zip_folder},
+    {HTTP_POST, TAB_OBJECTS, "/zip", route_zip_selected},
     {HTTP_GET, TAB_OBJECTS, "/preview", preview},
     {HTTP_GET, TAB_OBJECTS, "/object", route_object},
     {HTTP_POST, TAB_OBJECTS, "/tags", route_tags},

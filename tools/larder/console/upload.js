@@ -159,15 +159,23 @@ async function collect(entry, files) {
   }
 }
 
-const picker = element("input", {id: "picker", type: "file", multiple: true, hidden: true});
-picker.onchange = () => {
-  if (target()) enqueue([...picker.files].map(file => [file.name, file]), target().dataset);
-  picker.value = "";
-};
-document.body.append(picker);
+function addPicker(properties) {
+  const input = element("input", {type: "file", hidden: true, ...properties});
+  input.onchange = () => {
+    const files = [...input.files].map(file => [file.webkitRelativePath || file.name, file]);
+    if (target()) enqueue(files, target().dataset);
+    input.value = "";
+  };
+  document.body.append(input);
+  return input;
+}
+
+const picker = addPicker({id: "picker", multiple: true});
+const folderPicker = addPicker({id: "folder-picker", webkitdirectory: true});
 document.body.classList.add("uploads");
 document.addEventListener("click", event => {
-  if (event.target.closest("#upload button")) picker.click();
+  if (event.target.closest("#upload-folder")) folderPicker.click();
+  else if (event.target.closest("#upload button")) picker.click();
 });
 
 // A drop is refused on other pages, because the browser would otherwise open the file.

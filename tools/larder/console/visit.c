@@ -3,6 +3,7 @@
 
 #include <string.h>
 
+#include "common/base/loop.h"
 #include "common/base/text.h"
 #include "common/format/network/query.h"
 #include "common/format/network/url.h"
@@ -65,6 +66,22 @@ void visit_return(struct visit *visit, const char *path, const char *name, const
     visit_redirect(visit, path);
     url_put_text(&visit->request->location, name, value);
     url_put_text(&visit->request->location, "done", done);
+}
+
+bool visit_begin_stream(struct visit *visit, atomic_uint *count)
+{
+    if (atomic_fetch_add(count, 1) < STREAMS_MAX)
+        return true;
+    atomic_fetch_sub(count, 1);
+    visit_refuse(visit, 503, "Too many downloads or open pages", "Try again when one has ended.");
+    return false;
+}
+
+bool visit_is_signed_in(const struct visit *visit)
+{
+    struct logins *logins = visit->console->logins;
+    struct login login;
+    return !logins || logins_find(logins, visit->login.id, loop_wall_ms(), &login);
 }
 
 bool visit_has(const struct visit *visit, const char *name)

@@ -36,6 +36,9 @@ _Static_assert(2 * STREAMS_MAX + 2 * UPLOADS_MAX + SIGN_INS_MAX + SIGN_ONS_MAX +
 
 enum { ROUND_MS = 3000 }; /* One request deletes or restores objects for about this long. */
 
+/* The idle timeout of streams. A watch sends a heartbeat every 15 seconds. */
+enum { STREAM_STALL_MS = 40 * 1000 };
+
 struct visit {
     struct console *console;
     struct web_request *request;
@@ -62,6 +65,12 @@ void visit_redirect(struct visit *visit, const char *location);
 /* Redirects to `path` with one parameter. `done` selects a notice from the table in routes.c. */
 void visit_return(struct visit *visit, const char *path, const char *name, const char *value,
                   const char *done);
+
+/* Counts a stream in `count`, which the caller decrements at the stream's end. If there are too
+ * many, renders an error page and returns false instead. */
+bool visit_begin_stream(struct visit *visit, atomic_uint *count) MUST_CHECK;
+/* Returns false if the visitor's login has ended since the request arrived. */
+bool visit_is_signed_in(const struct visit *visit);
 
 bool visit_has(const struct visit *visit, const char *name);
 /* Decodes a query or form parameter into `to`, which becomes "" if the parameter is absent. Returns

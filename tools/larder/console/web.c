@@ -31,6 +31,7 @@ struct exchange {
     struct web *web;
     struct connection *connection; /* NULL after the response has ended. */
     struct pool_job job;
+    bool is_head;
     bool has_headers; /* The handler's headers have been added to the response. */
     /* The piece being sent. The loop sets `sent` and posts `done` to wake the handler. */
     const char *data;
@@ -80,8 +81,10 @@ static void add_headers(struct exchange *exchange, int64_t length)
 static void end_response(struct exchange *exchange)
 {
     const struct web_request *request = &exchange->request;
-    if (buf_ok(&request->body) && buf_ok(&request->location) && buf_ok(&request->cookie) &&
-        buf_ok(&request->flow_cookie)) {
+    if (request->aborted && !exchange->is_head) {
+        connection_abort(exchange->connection);
+    } else if (buf_ok(&request->body) && buf_ok(&request->location) && buf_ok(&request->cookie) &&
+               buf_ok(&request->flow_cookie)) {
         add_headers(exchange, (int64_t)request->body.len);
         connection_end(exchange->connection, request->status, buf_text(&request->body),
                        request->body.len);
@@ -282,6 +285,7 @@ static void begin_exchange(struct web *web, struct connection *connection)
                     .length = -1},
         .web = web,
         .connection = connection,
+        .is_head = connection_method(connection) == HTTP_HEAD,
         .job = {.run = handle, .done = handled, .arg = exchange, .loop = web->loop}};
     (void)sem_init(&exchange->done, 0, 0);
     web->exchanges++;

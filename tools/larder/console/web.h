@@ -40,6 +40,7 @@ struct web_request {
     /* The Location, Content-Disposition and two Set-Cookie headers, which are omitted if empty. */
     struct buf location, disposition, cookie, flow_cookie;
     struct buf body; /* The response body, unless the handler streams it with web_send(). */
+    bool aborted;    /* The handler sets this if it cannot complete a streamed response. */
 };
 
 /* Handles a request. The response ends when the handler returns. */

@@ -352,6 +352,13 @@ void connection_end(struct connection *connection, int status, const char *body,
         evhttp_send_reply(req, status, NULL, NULL);
 }
 
+void connection_abort(struct connection *connection)
+{
+    if (connection->http)
+        evhttp_connection_free(connection->http);
+    free(connection);
+}
+
 /* --- The server --- */
 
 struct connections *connections_new(struct loop *loop, bool tls, connection_handler *handler,

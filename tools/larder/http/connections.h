@@ -62,5 +62,7 @@ bool connection_send(struct connection *connection, int status, const char *data
                      void (*done)(void *arg, bool sent), void *arg) MUST_CHECK;
 /* Releases the connection. Unless pieces have been sent, it responds with `status` and `body`. */
 void connection_end(struct connection *connection, int status, const char *body, size_t len);
+/* Releases the connection and closes it, so that the browser sees the response as incomplete. */
+void connection_abort(struct connection *connection);
 
 #endif

@@ -36,21 +36,34 @@ bool page_may_have_versions(enum bucket_versioning versioning)
     return versioning != BUCKET_ABSENT && versioning != BUCKET_UNVERSIONED;
 }
 
+static bool offers_zip(const struct folder *folder)
+{
+    return folder->may.list && folder->may.download;
+}
+
+static bool is_selectable(const struct folder *folder)
+{
+    return folder->may.write || offers_zip(folder);
+}
+
 /* `parent` is the prefix through its last slash. */
 static void add_actions(struct page *page, const struct folder *folder, const char *parent)
 {
     struct buf *out = &page->out;
-    if (!folder->may.write && folder->versioning == BUCKET_ABSENT)
+    if (!is_selectable(folder) && folder->versioning == BUCKET_ABSENT)
         return;
     html(out, "<section id=actions>");
     if (folder->may.write)
         html(out,
              "<p id=upload data-folder='$u' data-token=$t$t><button class='primary busy'>Upload "
-             "files</button> <small>or drop files and folders on this page</small></p>",
+             "files</button> <button id=upload-folder>Upload a folder</button> "
+             "<small>or drop files and folders on this page</small></p>",
              parent, page->token, folder->versioning == BUCKET_VERSIONED ? " data-versioned" : "");
     html(out, "<p id=bucket-links>");
     if (folder->may.write && parent[1])
         html(out, "<a href='/new-folder?prefix=$u'>New folder</a> ", parent);
+    if (offers_zip(folder) && parent[1])
+        html(out, "<a href='/zip?prefix=$u'>Download folder</a> ", parent);
     if (folder->may.list && page_may_have_versions(folder->versioning))
         html(out, "<a href='/deleted?prefix=$u'>Deleted objects</a> ", parent);
     if (folder->may.list && folder->versioning != BUCKET_ABSENT)
@@ -74,11 +87,14 @@ static void add_folder_row(struct buf *out, const struct folder *folder, const c
                            size_t above)
 {
     html(out, "<tr id='folder:$u'><td>", prefix);
-    if (folder->may.write && above > 1)
+    if (is_selectable(folder) && above > 1)
         selection_add_checkbox(out, "folder", prefix + above, "");
     html(out,
          "<a class=folder href='/keys?prefix=$u'>$t</a><td><td class=wide><td class='links wide'>",
          prefix, prefix + above);
+    if (offers_zip(folder))
+        html(out, "<a href='/zip?prefix=$u' aria-label='Download $t'>Download</a> ", prefix,
+             prefix);
     end_row(out, folder, "prefix", prefix);
 }
 
@@ -87,7 +103,7 @@ static void add_object_row(struct buf *out, const struct folder *folder,
 {
     const char *key = row->key;
     html(out, "<tr id='key:$u'><td>", key);
-    if (folder->may.write)
+    if (is_selectable(folder))
         selection_add_checkbox(out, "object", key + above, "");
     html(out,
          "<a href='/object?key=$u'>$t</a><td>$b<td class=wide>$d<td class='links wide'>"
@@ -179,7 +195,7 @@ static void add_listing(struct page *page, const struct folder *folder, size_t a
     html(out, "<section id=keys class=card$t>", listing->requests > 1 ? "" : " data-watch");
     add_filter(page, view);
     add_coverage(out, folder, above);
-    selection_begin_table(out, folder->may.write);
+    selection_begin_table(out, is_selectable(folder));
     add_heading(out, view, COLUMN_NAME, "Name");
     html(out, "<th>");
     add_heading(out, view, COLUMN_SIZE, "Size");
@@ -285,8 +301,9 @@ void page_folder(struct page *page, const struct folder *folder)
         add_listing(page, folder, above);
     else
         add_unlisted(out, folder, above);
-    if (folder->may.list && folder->may.write)
-        page_add_selection(page, "/delete-selected", parent, "Delete selected");
+    if (folder->may.list && is_selectable(folder))
+        page_add_selection(page, folder->may.write ? "/delete-selected" : NULL, parent,
+                           "Delete selected", offers_zip(folder));
     html(out, "<footer>$t</footer></main>\n", page->master);
 }
 

@@ -170,7 +170,7 @@ void page_deleted(struct page *page, const struct version_page *versions)
              json_count(folders) ? "outside these folders" : "here");
     html(out, "</section>");
     if (versions->may.write)
-        page_add_selection(page, "/restore-selected", parent, "Restore selected");
+        page_add_selection(page, "/restore-selected", parent, "Restore selected", false);
     html(out, "</main>\n");
 }
 

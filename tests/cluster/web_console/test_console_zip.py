@@ -1,0 +1,120 @@
+"""The console sends folders and selections as ZIP files, with the visitor's own permissions."""
+import http.client
+import io
+import os
+import time
+import zipfile
+
+from access import Secret, basic, file_with
+from console import Console
+from console_user import User, text_of
+from harness import ClusterTest, fetch
+from http11 import quote
+from s3 import endpoint_of, with_endpoint
+from sessions import policy, statement
+
+ACCOUNTS = "root root-secret keys\nreader reader-secret read /team/\n"
+SECRET = Secret().options
+ROOT = basic("root:root-secret")
+LARGE = os.urandom(1 << 20) * 24  # This is more than the sockets to the browser can hold.
+
+
+def entries(body):
+    with zipfile.ZipFile(io.BytesIO(body)) as archive:
+        return {name: archive.read(name) for name in archive.namelist()}
+
+
+class ZipTest(ClusterTest):
+    OPTIONS = with_endpoint("--overwrite", "--credentials", file_with(ACCOUNTS), *SECRET,
+                            volume_options=SECRET, volumes=1, subvolumes=1)
+
+    @classmethod
+    def setUpClass(cls):
+        super().setUpClass()
+        cls.console = cls.enterClassContext(Console(cls.cluster, "--login", *SECRET))
+        cls.s3 = endpoint_of(cls.cluster.master, account=("root", "root-secret"))
+        cls.s3.put("/team")
+
+    def setUp(self):
+        self.user = User(self.console, "reader", "reader-secret")
+
+    def store(self, objects):
+        for name, body in objects.items():
+            self.expect(self.s3.put("/team/" + name, body), 200)
+
+    def begin(self, prefix):
+        connection = http.client.HTTPConnection("127.0.0.1", self.console.port, timeout=180)
+        connection.request("GET", "/zip?prefix=" + quote(prefix), headers=self.user.cookie)
+        response = self.enterContext(connection.getresponse())
+        self.assertEqual(response.status, 200)
+        return response
+
+    def expect_aborted(self, response, reason):
+        with self.assertRaises(http.client.IncompleteRead) as caught:
+            response.read()
+        self.assertRaises(zipfile.BadZipFile, entries, caught.exception.partial)
+        self.assertRegex(self.console.log_text(), reason)
+
+    def test_a_folder_and_a_selection(self):
+        objects = {"é/a b+%41?": b"a", "é/empty": b"", "é/new/": b"", "é/sub/large": LARGE[:700000]}
+        self.store({**objects, "é2": b"outside"})
+        response = self.expect(self.user.get("/zip?prefix=/team/%C3%A9/"), 200)
+        self.assertEqual(entries(response.body), objects)
+        self.assertEqual(response.headers["content-disposition"], "attachment; filename*=UTF-8''%C3%A9.zip")
+        stored = zipfile.ZipFile(io.BytesIO(response.body)).getinfo("é/empty").date_time
+        self.assertAlmostEqual(time.mktime((*stored, 0, 0, -1)), time.time(), delta=4000)
+        self.expect(fetch("HEAD", self.user.url + "/zip?prefix=/team/%C3%A9/", headers=self.user.cookie), 200)
+        response = self.expect(self.user.post("/zip", prefix="/team/é/", object="empty", folder="sub/"), 200)
+        self.assertEqual(list(entries(response.body)), ["é/empty", "é/sub/large"])
+        self.expect(self.user.post("/zip", prefix="/team/é/", object="missing", folder="sub/"), 404)
+        for prefix, status in ("/team/none/", 404), ("/team/x", 400), ("/admin/", 400):
+            self.expect(self.user.get("/zip?prefix=" + prefix), status)
+
+    def test_a_folder_of_several_pages(self):
+        objects = {f"many/{number}": b"" for number in range(1005)}
+        self.store(objects)
+        self.assertEqual(entries(self.begin("/team/many/").read()), objects)
+
+    def test_no_name_leaves_the_folder(self):
+        objects = {"odd/" + name: name.encode() for name in ("../../a", "__/__/a", "/a", "..\\a", "full/")}
+        self.store(objects)
+        found = entries(self.begin("/team/odd/").read())
+        self.assertCountEqual(found.values(), objects.values())
+        for name in [*found, *entries(self.begin("/team/odd/../").read())]:
+            self.assertRegex(name, r"^\w[\w~.]*(/\w[\w~.]*)+$")
+
+    def test_the_visitors_permissions_apply_to_every_object(self):
+        self.expect(self.cluster.put("/private/a", "secret", **ROOT), 201)
+        for response in (self.user.get("/zip?prefix=/private/"), self.user.get("/zip?prefix=/"),
+                         self.user.post("/zip", prefix="/private/", object="a")):
+            self.assertIn("denied access", text_of(self.expect(response, 502)))
+            self.assertNotIn("content-disposition", response.headers)
+        self.expect(self.console.get("/zip?prefix=/team/"), 401)
+
+        # Wherever the response ends, the end of a complete inner archive is near.
+        inner = io.BytesIO()
+        with zipfile.ZipFile(inner, "w") as archive:
+            archive.writestr("inner", LARGE[:20000])
+        self.store({**{f"mixed/{n}.zip": inner.getvalue() for n in range(20)}, "mixed/secret": b"secret"})
+        deny = statement("s3:GetObject", "arn:aws:s3:::team/*/secret", "Deny", Principal={"AWS": "reader"})
+        self.expect(self.s3.put("/team", policy(deny).encode(), policy=""), 204)
+        self.expect_aborted(self.begin("/team/mixed/"), "could not read /team/mixed/secret.*403")
+
+    def test_changes_during_a_download(self):
+        self.store({"busy/a": LARGE, "busy/deleted": b"old", "busy/replaced": b"old"})
+        response = self.begin("/team/busy/")
+        self.expect(self.s3.delete("/team/busy/deleted"), 204)
+        self.store({"busy/replaced": b"longer"})
+        self.assertTrue(entries(response.read()) == {"busy/a": LARGE, "busy/replaced": b"longer"})
+
+        self.begin("/team/busy/").close()
+        response = self.begin("/team/busy/")
+        self.expect(self.user.post("/sign-out"), 303)
+        self.expect_aborted(response, "the sign-in has ended")
+
+    def test_the_master_fails_within_an_object(self):
+        self.store({"cut/a": LARGE * 3})
+        response = self.begin("/team/cut/")
+        self.cluster.master.kill()
+        self.addCleanup(self.cluster.start_master)
+        self.expect_aborted(response, "could not read /team/cut/a")

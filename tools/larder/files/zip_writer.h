@@ -1,0 +1,54 @@
+/*
+ * Writes an uncompressed ZIP archive of any size as a stream, in about 3 MiB of memory. libzip
+ * would need to seek in its output, and keeps every entry in memory.
+ */
+#ifndef LARDER_TOOLS_ZIP_WRITER_H
+#define LARDER_TOOLS_ZIP_WRITER_H
+
+#include <stdbool.h>
+#include <stdint.h>
+#include <stdio.h>
+#include <time.h>
+
+#include "common/base/buf.h"
+
+struct zip_entry {
+    uint64_t offset, size, written;
+    uint32_t crc;
+    time_t modified;
+};
+
+/* The caller sets `send` and `arg`, and zeroes the rest. */
+struct zip_writer {
+    bool (*send)(void *arg, const char *data, size_t len); /* Returns false to stop. */
+    void *arg;
+    struct buf why; /* The reason for a failure. It is empty if `send` has returned false. */
+    uint64_t sent, count;
+    struct buf unsent;
+    struct zip_entry entry; /* The current entry. */
+    struct buf name;
+    /* The central directory consists of the temporary file, if there is one, and the buffer. */
+    FILE *spilled;
+    struct buf directory;
+};
+
+/* These functions return false on failure, after which the archive can only be abandoned. */
+
+/* Begins an entry of exactly `size` bytes. `path` is a part of a key; see zip_add_safe_name(). */
+bool zip_writer_begin(struct zip_writer *zip, const char *path, uint64_t size,
+                      time_t modified) MUST_CHECK;
+bool zip_writer_add(struct zip_writer *zip, const char *data, size_t len) MUST_CHECK;
+bool zip_writer_end(struct zip_writer *zip) MUST_CHECK;
+/* Completes the archive after its last entry. */
+bool zip_writer_finish(struct zip_writer *zip) MUST_CHECK;
+
+/* Makes sure that the bytes sent so far, if there are any, cannot be opened as an archive. */
+void zip_writer_abandon(struct zip_writer *zip);
+void zip_writer_free(struct zip_writer *zip);
+
+/* Appends `path` as UTF-8 that cannot leave the folder into which it is extracted, on Unix or
+ * Windows. In an unsafe component, '_' replaces each offending byte, and a checksum in front keeps
+ * the component apart from its neighbours. A final slash makes a directory only if `is_empty`. */
+void zip_add_safe_name(struct buf *out, const char *path, bool is_empty);
+
+#endif
