@@ -927,7 +927,7 @@ static void check_accounts(const struct master *master, struct health *health)
         health_add(
             health, HEALTH_WARNING,
             "Remove unused access keys and policies, or let users share a policy; see "
-            "larder-key(1), 'Limits'",
+            "larder-security(7), 'Limits'",
             "the access keys and policies take %u%% of the space that the store has for them",
             percent);
     if (accounts_have_oversized_file(master))

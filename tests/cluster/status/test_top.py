@@ -62,7 +62,8 @@ class OneMaster(S3Test):
                 (READER[::-1], "the-...", "InvalidAccessKeyId", "not known"),
                 (disabled, "retired", "InvalidAccessKeyId", "disabled"),
                 (expired, "visitor", "InvalidAccessKeyId", "expired")):
-            fields = {"key": "k", "AWSAccessKeyId": account[0], "policy": "e30=", "signature": "x", "file": ""}
+            fields = {"key": "k", "AWSAccessKeyId": account[0], "policy": "e30=", "signature": "x",
+                      "file": ""}
             form = "".join(f'--b\r\nContent-Disposition: form-data; name="{name}"\r\n\r\n{value}\r\n'
                            for name, value in fields.items()) + "--b--\r\n"
             posted = self.client(None).post(self.b, form.encode(),
@@ -178,7 +179,8 @@ class Followers(DepositTest):
         done = c.larder("top", "-m", self.leader.url)
         self.assertEqual(done.returncode, 1)
         self.assertIn(b"  ann\n", done.stdout)
-        self.assertIn(f"{self.follower.address} are missing, because it does not respond", done.stderr.decode())
+        self.assertIn(f"{self.follower.address} are missing, because it does not respond",
+                      done.stderr.decode())
 
 
 class Sharded(S3Test, ShardsTest):
