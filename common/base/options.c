@@ -24,13 +24,24 @@
 #include "common/base/buf.h"
 #include "common/base/durable.h"
 #include "common/base/file_advice.h"
+#include "common/base/options_trace.h"
 #include "common/base/quantity.h"
 #include "common/base/text.h"
 #include "common/base/version.h"
 
-enum { OPTIONS_MAX = 80 };
+enum { OPTIONS_MAX = 128 };
 
 static bool was_set[OPTIONS_MAX]; /* Which options have been set, indexed like the option table. */
+
+/* The state of the functions in options_trace.h. */
+static const struct option_trace *tracing;
+static bool only_traces;
+
+/* Returns how many options the command line accepts. */
+static size_t count_listed(const struct option_program *program)
+{
+    return program->count - (tracing ? tracing->file_only : 0);
+}
 
 static bool is_flag(const struct option_spec *option)
 {
@@ -127,19 +138,25 @@ static bool set_number(const struct option_program *program, const struct option
     return true;
 }
 
-/* Sets a flag or a switch. The first four of `words` mean false. A NULL value, as in a bare
- * "--name", means true. */
+/* Returns OPTION_UNSET for an invalid value. A NULL value, as in a bare "--name", means true. */
+static enum option_switch parse_flag(const char *value)
+{
+    if (!value || text_choice("true|yes|on|1", value, strlen(value)) >= 0)
+        return OPTION_ON;
+    return text_choice("false|no|off|0", value, strlen(value)) >= 0 ? OPTION_OFF : OPTION_UNSET;
+}
+
+/* Sets a flag or a switch. */
 static bool set_flag(const struct option_program *program, const struct option_spec *option,
                      const char *where, const char *value)
 {
-    static const char words[] = "false|no|off|0|true|yes|on|1";
-    int choice = value ? text_choice(words, value, strlen(value)) : 4;
-    if (choice < 0)
+    enum option_switch state = parse_flag(value);
+    if (state == OPTION_UNSET)
         return bad_value(program, where, value, "is not true or false");
     if (option->kind == OPTION_SWITCH)
-        *(enum option_switch *)option->target = choice >= 4 ? OPTION_ON : OPTION_OFF;
+        *(enum option_switch *)option->target = state;
     else
-        *(bool *)option->target = choice >= 4;
+        *(bool *)option->target = state == OPTION_ON;
     return true;
 }
 
@@ -224,6 +241,17 @@ static bool set_option(const struct option_program *program, const struct option
     default:
         return set_number(program, option, where, value);
     }
+}
+
+/* Sets an option, and reports it to the trace. `file` is NULL for the command line. */
+static bool apply(const struct option_program *program, const struct option_spec *option,
+                  const char *where, const char *value, const char *file, unsigned line)
+{
+    if (!only_traces && !set_option(program, option, where, value))
+        return false;
+    if (is_flag(option))
+        value = parse_flag(value) == OPTION_ON ? "true" : "false";
+    return !tracing || tracing->note(tracing->arg, option, value, file, line);
 }
 
 /* --- Config files --- */
@@ -337,7 +365,7 @@ static bool config_line(const struct option_program *program, char *line, const 
         strchr("-_", name[2])) {
         option = find_option(program, name + 3);
         if (option && is_flag(option))
-            return set_option(program, option, where, "false");
+            return apply(program, option, where, "false", origin, number);
         option = NULL;
     }
     if (!option)
@@ -349,7 +377,7 @@ static bool config_line(const struct option_program *program, char *line, const 
         return fail(program, where, "the value is missing; write NAME = VALUE");
     if (value && !(value = clean_value(program, option, where, value)))
         return false;
-    return set_option(program, option, where, value);
+    return apply(program, option, where, value, origin, number);
 }
 
 /* Parsing stops at the first invalid line. The options that were set before it do not matter,
@@ -453,7 +481,7 @@ static void print_help(const struct option_program *program)
 {
     (void)printf("Usage: %s%s%s\n%s\n\nOptions:\n", program->name, *program->synopsis ? " " : "",
                  program->synopsis, program->summary);
-    for (size_t i = 0; i < program->count; i++)
+    for (size_t i = 0; i < count_listed(program); i++)
         print_option(&program->options[i]);
     (void)printf("      --config FILE            read 'name = value' lines; the command line "
                  "overrides them\n"
@@ -483,7 +511,7 @@ static void make_tables(const struct option_program *program, struct tables *tab
     struct option *to = tables->longs;
     char *letter = tables->letters;
     assert(program->count <= OPTIONS_MAX);
-    for (size_t i = 0; i < program->count; i++) {
+    for (size_t i = 0; i < count_listed(program); i++) {
         const struct option_spec *option = &program->options[i];
         bool flag = is_flag(option);
         *to++ = (struct option){option->name, flag ? optional_argument : required_argument, NULL,
@@ -626,7 +654,7 @@ static enum options_result parse_arguments(const struct option_program *program,
         bool negated = code >= CODE_NEGATED && code < CODE_OPTION;
         char where[80];
         (void)snprintf(where, sizeof where, "--%s", option->name);
-        if (!set_option(program, option, where, negated ? "false" : optarg))
+        if (!apply(program, option, where, negated ? "false" : optarg, NULL, 0))
             return OPTIONS_BAD;
     }
     return OPTIONS_OK;
@@ -644,6 +672,26 @@ enum options_result options_parse(const struct option_program *program, int argc
         result = parse_arguments(program, &tables, argc, argv, false);
     *rest = optind;
     return result;
+}
+
+enum options_result options_trace_parse(const struct option_program *program, int argc, char **argv,
+                                        int *rest, const struct option_trace *trace)
+{
+    tracing = trace;
+    enum options_result result = options_parse(program, argc, argv, rest);
+    tracing = NULL;
+    return result;
+}
+
+bool options_trace_subset(const struct option_program *program, const char *text, size_t len,
+                          const char *origin, const struct option_trace *trace)
+{
+    tracing = trace;
+    only_traces = true;
+    bool ok = config_lines(program, text, len, origin, true);
+    only_traces = false;
+    tracing = NULL;
+    return ok;
 }
 
 bool options_was_set(const struct option_program *program, const char *name)

@@ -26,6 +26,7 @@ struct command {
 
 static const struct command commands[] = {
     {"server", "run a store on this machine's disks, or add them to a store", server_run},
+    {"config", "show the settings in force, or drop a remembered setting", config_run},
     {"status", "show the health of the store and its volumes", status_run},
     {"console", "show the store in a web browser", console_run},
     {"top", "show the busiest access keys and buckets, and the latest refusals", top_run},

@@ -23,12 +23,15 @@
 #include "tools/larder/server/network/listed_name.h"
 #include "tools/larder/server/network/master_client.h"
 #include "tools/larder/server/options/erasure_option.h"
+#include "tools/larder/server/options/given.h"
 #include "tools/larder/server/options/minio_openid.h"
 #include "tools/larder/server/options/minio_options.h"
+#include "tools/larder/server/options/part_options.h"
 #include "tools/larder/server/options/shared_options.h"
 #include "tools/larder/server/options/stray_words.h"
 #include "tools/larder/server/options/webhook_file.h"
 #include "tools/larder/server/security/security.h"
+#include "tools/larder/server/settings/unset.h"
 #include "tools/larder/server/supervisor.h"
 #include "tools/larder/terminal/commands.h"
 #include "tools/larder/terminal/output.h"
@@ -37,7 +40,8 @@ enum {
     PORT_MAX = 65535,
     EXIT_AGAIN = -1,   /* The machine has run, and must start again. */
     EXIT_MOUNTED = -2, /* A disk was mounted before the start had written anything. */
-    NEXT_PHASE = -3
+    EXIT_RETRY = -3,   /* The start was refused while it tried to drop a setting. */
+    NEXT_PHASE = -4
 };
 
 /* --- Settings that the directories remember --- */
@@ -121,6 +125,8 @@ static int load_directories(struct machine *machine)
 {
     if (!directories_load(machine) || !state_file_check(machine) || !check_rebuild(machine))
         return EXIT_FAILED;
+    part_options_read_files(machine);
+    unset_begin(machine);
     if (!shared_options_read(machine) || !erasure_option_check(machine) || !parse_settings(machine))
         return EXIT_TROUBLE;
     return NEXT_PHASE;
@@ -230,6 +236,10 @@ static int run_once(const struct server_options *options)
         say("\nThe store now has a credentials file, so it restarts to require access keys.\n");
     if (result == EXIT_MOUNTED)
         output_error("a disk has been mounted, so the directories are examined again");
+    if (result > EXIT_OK && unset_cancel(&machine))
+        result = EXIT_RETRY;
+    given_free(machine.part_lines);
+    buf_free(&machine.report);
     master_client_close(&machine);
     security_free(&machine);
     provisions_free(&machine);
@@ -242,7 +252,7 @@ static int run_once(const struct server_options *options)
 static int run(struct server_options *options)
 {
     int result = run_once(options);
-    while (result == EXIT_MOUNTED)
+    while (result == EXIT_MOUNTED || result == EXIT_RETRY)
         result = run_once(options);
     if (result == EXIT_AGAIN &&
         !add_directories(&options->dirs, options->replace.items, options->replace.count))
@@ -251,7 +261,7 @@ static int run(struct server_options *options)
     again.replace = again.forget = (struct option_list){0};
     again.sole_master = false;
     again.token = NULL;
-    while (result == EXIT_AGAIN || result == EXIT_MOUNTED)
+    while (result == EXIT_AGAIN || result == EXIT_MOUNTED || result == EXIT_RETRY)
         result = run_once(&again);
     return result;
 }
@@ -338,9 +348,10 @@ static const char summary[] =
     "disks. From three machines on, if etcd is installed, every machine serves clients, and any\n"
     "one may fail. With --machines and --secret, all machines start with the same command, in\n"
     "any order. Ctrl-C or SIGTERM stops everything.\n\n"
-    "The store remembers many options, such as --replicas and --erasure. Their defaults apply "
-    "only\n"
-    "until you first set them. See larder-server(8), 'Options that are remembered'.\n\n"
+    "The file of --config also accepts options of larder-master and larder-volume, such as\n"
+    "'cors' and 'scrub-days'. 'larder config' lists all settings. The store remembers many of\n"
+    "them, such as --replicas and --erasure, until you run 'larder config unset NAME'. See\n"
+    "larder-server(8), 'Options that are remembered'.\n\n"
     "Examples:\n"
     "  # Try larder on this machine, with everything in the directory 'data'.\n"
     "  larder server data\n"
@@ -359,7 +370,7 @@ int server_run(int argc, char **argv)
     char *s3 = NULL, *console = NULL, *replicas = NULL, **settings = o.settings;
     struct option_list names = {0}, proxies = {0}, buckets = {0}, machines = {0};
     unsigned level = 2, logged = 1;
-    const struct option_spec options[] = {
+    const struct option_spec own[] = {
         {"dir", 0, OPTION_LIST, &o.dirs, 0, 0, NULL, "DIR",
          "directories to use in addition to the arguments; meant for the file of --config"},
         {"token", 0, OPTION_TEXT, &o.token, 0, 0, NULL, "FILE",
@@ -464,12 +475,16 @@ int server_run(int argc, char **argv)
         {"setup-only", 0, OPTION_FLAG, &o.setup_only, 0, 0, NULL, NULL,
          "prepare the directories, and exit without starting the store"},
     };
+    struct option_spec options[sizeof own / sizeof *own + PART_OPTIONS];
+    memcpy(options, own, sizeof own);
+    part_options_describe(options + sizeof own / sizeof *own);
     const struct option_program program = {"larder server", "[OPTION]... DIR...", summary, options,
                                            sizeof options / sizeof options[0]};
+    o.program = &program;
     int rest = argc;
     struct stray_word stray;
     enum options_result parsed = stray_words_find(argc, argv, &stray)
-                                     ? options_parse(&program, argc, argv, &rest)
+                                     ? part_options_parse(&o, argc, argv, &rest)
                                      : OPTIONS_BAD;
     bool ok = parsed == OPTIONS_OK && check_wake_hours(o.wake_hours) &&
               add_directories(&o.dirs, argv + rest, (size_t)(argc - rest)) &&
@@ -496,6 +511,7 @@ int server_run(int argc, char **argv)
     /* NOLINTBEGIN(clang-analyzer-unix.Malloc): options_free() frees the directories. */
     int result = ok ? run(&o) : parsed == OPTIONS_EXIT ? EXIT_OK : EXIT_TROUBLE;
     options_free(&program);
+    given_free(o.given);
     variables_free(o.variables);
     buf_free(&o.minio_webhooks);
     minio_openid_free(&o.minio_openid);

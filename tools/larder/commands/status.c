@@ -13,10 +13,12 @@
 #include "common/protocol/routes.h"
 #include "tools/larder/api/client.h"
 #include "tools/larder/api/report.h"
+#include "tools/larder/server/settings/report.h"
 #include "tools/larder/status/layouts.h"
 #include "tools/larder/terminal/arguments.h"
 #include "tools/larder/terminal/commands.h"
 #include "tools/larder/terminal/interrupt.h"
+#include "tools/larder/terminal/local_config.h"
 #include "tools/larder/terminal/output.h"
 
 struct status_options {
@@ -114,6 +116,15 @@ static int print_status(const struct buf *master, const struct buf *volumes,
     return output_flush() ? result : EXIT_FAILED;
 }
 
+/* Only this machine knows which lines were deleted from its configuration. */
+static void warn_of_deleted_lines(void)
+{
+    struct settings_report report = {.dir = -1};
+    if (local_config_disk() && !settings_report_open(&report, local_config_disk()))
+        settings_report_warn(&report);
+    settings_report_close(&report);
+}
+
 /* Runs the command and returns its exit status. Both responses are fetched before anything is
  * printed, because partial output would look like a store with no volumes. */
 static int show_status(void *arg, char *const *none UNUSED, int count UNUSED)
@@ -126,7 +137,10 @@ static int show_status(void *arg, char *const *none UNUSED, int count UNUSED)
         return EXIT_TROUBLE;
     if (!fetch_when_counted(client, &master) || !fetch(client, ROUTE_VOLUMES, &volumes))
         return EXIT_FAILED;
-    return print_status(&master, &volumes, options);
+    int result = print_status(&master, &volumes, options);
+    if (!options->json)
+        warn_of_deleted_lines();
+    return result;
 }
 
 int status_run(int argc, char **argv)

@@ -18,6 +18,7 @@
  * - rival.c holds the machine back while its peers run another store.
  * - returning.c brings the machine back if the store has continued without it.
  * - provisions.c creates the *provisions*: the root access key and the buckets that were given.
+ * - in_force.c reports the settings to `larder config`, and unset.c drops remembered ones.
  *
  * Functions that return false have printed an error, unless their comment says otherwise.
  */
@@ -43,7 +44,8 @@
 
 enum {
     FILE_PATH_SIZE = DISK_PATH_SIZE + 64, /* Large enough for a file in one of the directories. */
-    SECURITY_FILES = 6                    /* The number of files in DIR/security. */
+    SETTING_NAME_SIZE = 40,
+    SECURITY_FILES = 6 /* The number of files in DIR/security. */
 };
 
 /* The command line. A string is NULL, and a number is 0, if its option was not given. */
@@ -68,6 +70,8 @@ struct server_options {
     struct buf minio_webhooks; /* The targets in MinIO's variables, as the lines of a file. */
     struct sso_options *sso;   /* sso_options_choose() normalizes these in place. */
     struct minio_openid minio_openid;
+    const struct option_program *program; /* The option table. */
+    struct given *given; /* Every option of the command line and of --config, as text. */
 };
 
 /* The paths that the programs are given. A path is "" if the store does not use that file. */
@@ -125,6 +129,12 @@ struct machine {
     /* The shared options that this start was given, or NULL (shared_options.h). */
     char *given[ROSTER_OPTIONS];
     bool has_new_options; /* The roster has yet to receive them. */
+
+    struct given *part_lines;      /* What applies of --master-config and --volume-config. */
+    struct buf report;             /* The settings as they were last reported (in_force.h). */
+    uint64_t reported_revision;    /* The record's revision at that time. */
+    char unset[SETTING_NAME_SIZE]; /* The setting that this start is dropping (unset.h), or "". */
+    struct server_options changed_options; /* In such a start, `options` points here. */
 
     enum absence absence;     /* returning.c resets it when it has acted on it. */
     bool has_met_other_store; /* A master has sent the roster of another store (rival.h). */

@@ -37,6 +37,8 @@
 #include "tools/larder/server/processes/parts.h"
 #include "tools/larder/server/processes/programs.h"
 #include "tools/larder/server/security/security.h"
+#include "tools/larder/server/settings/in_force.h"
+#include "tools/larder/server/settings/unset.h"
 #include "tools/larder/terminal/commands.h"
 #include "tools/larder/terminal/output.h"
 
@@ -271,6 +273,7 @@ static struct observation check_store(struct supervisor *supervisor)
     bool is_starting = failover_check(&supervisor->failover, &seen);
     returning_check_superseded(&supervisor->failover.returning, seen.has_foreign);
     security_refresh(machine);
+    in_force_report(machine);
     if (!is_starting)
         return seen;
     supervisor->requested_repair = false;
@@ -392,11 +395,12 @@ static bool is_at_rest(const struct supervisor *supervisor, const struct observa
     return part_at(supervisor, PART_MASTER)->child.pid &&
            !part_at(supervisor, PART_JOB)->child.pid && seen->all_up && supervisor->job == IDLE &&
            supervisor->failover.is_settled && !supervisor->failover.returning.awaits_judgment &&
-           !machine->provisions.is_pending && !is_changing_mode(machine->members->roster);
+           !machine->provisions.is_pending && !machine->unset[0] &&
+           !is_changing_mode(machine->members->roster);
 }
 
 /* Returns true if the machine must start again, with credentials, another address or other disks,
- * or to wait for a rival. */
+ * without a setting, or to wait for a rival. */
 static bool keep_running(struct supervisor *supervisor)
 {
     uint64_t check_ms = 0, checked_ms = 0, renewed_hour = UINT64_MAX;
@@ -418,12 +422,14 @@ static bool keep_running(struct supervisor *supervisor)
         if (has_news || !is_at_rest(supervisor, &seen))
             idle_note_work();
         if (loop_now_ms() >= check_ms || has_news) {
-            if (have_disks_changed(supervisor) || rival_is_running(supervisor->machine))
+            if (have_disks_changed(supervisor) || rival_is_running(supervisor->machine) ||
+                unset_is_requested(supervisor->machine))
                 return true;
             has_skipped = idle_may_skip(&checked_ms) && master_client_is_idle(supervisor->machine);
             if (!has_skipped) {
                 seen = check_store(supervisor);
                 spread_objects(supervisor, &seen);
+                unset_finish(supervisor->machine);
             }
             owes_api_line = owes_api_line && !banner_print_api(supervisor->machine);
             check_ms = loop_now_ms() + (is_changing_mode(supervisor->machine->members->roster)

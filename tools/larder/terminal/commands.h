@@ -15,6 +15,7 @@ enum {
 };
 
 int server_run(int argc, char **argv);
+int config_run(int argc, char **argv);
 int put_run(int argc, char **argv);
 int get_run(int argc, char **argv);
 int sync_run(int argc, char **argv);

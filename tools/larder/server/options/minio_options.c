@@ -37,8 +37,8 @@ static const struct mapping {
     const char *replacement;
     const char *(*normalize)(const char *text, char normal[ORIGIN_SIZE]);
 } mappings[] = {
-    {MINIO_API_CORS_ALLOW_ORIGIN, SHARED_CORS, "'cors' in --master-config", normalize_origin},
-    {MINIO_DOMAIN, SHARED_S3_DOMAIN, "'s3-domain' in --master-config", origin_domain},
+    {MINIO_API_CORS_ALLOW_ORIGIN, SHARED_CORS, "'cors' in the file of --config", normalize_origin},
+    {MINIO_DOMAIN, SHARED_S3_DOMAIN, "'s3-domain' in the file of --config", origin_domain},
     {MINIO_SERVER_URL, SHARED_S3_URL, "--s3-url", normalize_url},
 };
 enum { MAPPINGS = sizeof mappings / sizeof *mappings };
@@ -91,7 +91,8 @@ static bool apply(struct machine *machine, const struct mapping *mapping)
     const char *name = variable_names[mapping->variable];
     char **given = &machine->given[mapping->option];
     if (*given) {
-        output_error("%s is ignored, because %s is set", name, mapping->replacement);
+        output_error("%s is ignored, because the option '%s' is set", name,
+                     roster_option_names[mapping->option]);
         return true;
     }
     SCOPED_BUF value = BUF_INIT;

@@ -9,7 +9,16 @@
 
 #include "tools/larder/server/failover/role.h"
 #include "tools/larder/server/options/erasure_option.h"
+#include "tools/larder/server/options/given.h"
 #include "tools/larder/terminal/output.h"
+
+enum roster_option shared_options_find(const char *name)
+{
+    enum roster_option option = 0;
+    while (option < ROSTER_OPTIONS && strcmp(roster_option_names[option], name) != 0)
+        option++;
+    return option;
+}
 
 /* --- Reading what was given --- */
 
@@ -74,6 +83,17 @@ static bool read_config(struct machine *machine, const struct buf *text, enum ro
     return ok;
 }
 
+/* Takes the options of the command line and of --config. Returns false if memory runs out. */
+static bool take_given(struct machine *machine)
+{
+    for (enum roster_option i = SHARED_OVERWRITE; i < ROSTER_OPTIONS; i++) {
+        const struct given *given = given_find(machine->options->given, roster_option_names[i]);
+        if (given && !take(machine, i, &(struct typed){.text = (char *)buf_text(&given->value)}))
+            return false;
+    }
+    return true;
+}
+
 static bool has_replicas(const struct server_options *options)
 {
     return options->replicas || options->automatic_replicas;
@@ -101,9 +121,7 @@ bool shared_options_read(struct machine *machine)
         members->has_new_name = true;
         (void)snprintf(members->new_name, sizeof members->new_name, "%s", options->name);
     }
-    if (take(machine, SHARED_OVERWRITE, &(struct typed){.flag = options->overwrite}) &&
-        take(machine, SHARED_RELAY, &(struct typed){.flag = options->relay}) &&
-        take(machine, SHARED_S3_URL, &(struct typed){.text = options->s3_url}) &&
+    if (take_given(machine) &&
         take(machine, SHARED_ERASURE, &(struct typed){.text = options->erasure}) &&
         take(machine, SHARED_TRUSTED_PROXY, &(struct typed){.text = options->trusted_proxies}))
         return true;
@@ -138,7 +156,8 @@ const char *shared_options_value(const struct machine *machine, enum roster_opti
         return roster ? roster->options[option] : NULL;
     if (!roster || (role_of(members) == ROLE_SOLE && !roster->remembers_options))
         return given;
-    return given && machine->has_new_options ? given : roster->options[option];
+    bool is_chosen = given || strcmp(machine->unset, roster_option_names[option]) == 0;
+    return is_chosen && machine->has_new_options ? given : roster->options[option];
 }
 
 static bool decides_replicas(const struct machine *machine)

@@ -1,7 +1,7 @@
 /*
  * Handles the options that must be equal on all masters, which the roster holds.
  *
- * An option that the operator gives to a machine, on its command line or in --master-config, first
+ * An option that the operator gives to a machine, on its command line or in a file, first
  * applies to that machine's own master. It enters the roster only after that master has accepted
  * it, so a mistyped value cannot stop the other masters. From then on, the roster's value counts,
  * so the machine that was started last has the last word. For --erasure, see erasure_option.h.
@@ -14,6 +14,8 @@
 #include "common/base/attr.h"
 #include "tools/larder/server/machine.h"
 
+/* Returns the option with this name, or ROSTER_OPTIONS if it is not shared. */
+enum roster_option shared_options_find(const char *name);
 /* Collects the options that this start was given. */
 bool shared_options_read(struct machine *machine) MUST_CHECK;
 /* Leaves --replicas in the record for the next start to publish. Call it only after the last check,

@@ -107,6 +107,15 @@ bool sso_options_prepare(const struct machine *machine)
     return files_write(home, SECRET_FILE, &content, FILE_PRIVATE);
 }
 
+void sso_options_format(const struct option_spec *option, struct buf *value)
+{
+    const struct option_list *list = option->kind == OPTION_LIST ? option->target : NULL;
+    for (size_t n = 0; list && n < list->count; n++)
+        buf_addf(value, "%s%s", n ? "," : "", list->items[n]);
+    if (!list && *(char **)option->target)
+        buf_adds(value, *(char **)option->target);
+}
+
 /* An option that was given empty is passed too, so that it overrides --master-config. */
 void sso_options_add(const struct machine *machine, struct child *master)
 {
@@ -114,11 +123,7 @@ void sso_options_add(const struct machine *machine, struct child *master)
     const struct option_spec specs[] = {OIDC_OPTION_SPECS(sso.oidc)};
     for (size_t i = 0; i < sizeof specs / sizeof *specs; i++) {
         SCOPED_BUF value = BUF_INIT;
-        const struct option_list *list = specs[i].kind == OPTION_LIST ? specs[i].target : NULL;
-        for (size_t n = 0; list && n < list->count; n++)
-            buf_addf(&value, "%s%s", n ? "," : "", list->items[n]);
-        if (!list && *(char **)specs[i].target)
-            buf_adds(&value, *(char **)specs[i].target);
+        sso_options_format(&specs[i], &value);
         if (value.len || (sso.given & 1U << i))
             child_add(master, "--%s=%s", specs[i].name, buf_text(&value));
         master->arguments.failed |= !buf_ok(&value);

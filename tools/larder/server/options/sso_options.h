@@ -30,5 +30,7 @@ bool sso_options_choose(struct machine *machine) MUST_CHECK;
 /* Writes or deletes DIR/minio-client-secret. */
 bool sso_options_prepare(const struct machine *machine) MUST_CHECK;
 void sso_options_add(const struct machine *machine, struct child *master);
+/* Appends the value of one row of OIDC_OPTION_SPECS. */
+void sso_options_format(const struct option_spec *option, struct buf *value);
 
 #endif

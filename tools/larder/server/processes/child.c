@@ -20,7 +20,7 @@
 
 enum {
     ARGUMENT_MAX = 64 * 1024,
-    ARGUMENTS_MAX = 64,
+    ARGUMENTS_MAX = 128,
     /* This many reads empty a full pipe. The limit keeps a noisy child from delaying the others. */
     READS_MAX = 16
 };

@@ -11,6 +11,7 @@
 #include "tools/larder/server/disks/directories.h"
 #include "tools/larder/server/failover/role.h"
 #include "tools/larder/server/network/addresses.h"
+#include "tools/larder/server/options/part_options.h"
 #include "tools/larder/server/options/shared_options.h"
 
 /* Adds the option unless its value is NULL or empty. */
@@ -114,6 +115,7 @@ void programs_master(const struct machine *machine, struct child *child)
     else
         child_add(child, "--access-log-dir=%s/access-log", directories_home(machine)->path);
     add_text(child, "socket-dir", machine->sockets.path);
+    part_options_add(machine, TO_MASTER, child);
     add_text(child, "config", options->master_config);
     add_listener_options(machine, child, machine->port);
     add_client_options(machine, child);
@@ -179,6 +181,7 @@ void programs_volume(const struct machine *machine, const struct disk *disk, str
     add_text(child, "wake-hours", machine->options->wake_hours);
     add_text(child, "log-level", machine->options->log_level);
     add_text(child, "socket-dir", machine->sockets.path);
+    part_options_add(machine, TO_VOLUMES, child);
     add_text(child, "config", machine->options->volume_config);
     add_listener_options(machine, child, addresses_port(machine, disk));
     add_client_options(machine, child);

@@ -1,0 +1,341 @@
+/* Implements `larder config`, which shows the report of `larder server` (server/settings/report.h),
+ * and `larder config unset`, which leaves the work to that server (server/settings/unset.h). */
+#include <ctype.h>
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "common/base/loop.h"
+#include "tools/larder/server/options/given.h"
+#include "tools/larder/server/settings/report.h"
+#include "tools/larder/server/settings/unset.h"
+#include "tools/larder/terminal/commands.h"
+#include "tools/larder/terminal/interrupt.h"
+#include "tools/larder/terminal/local_config.h"
+#include "tools/larder/terminal/output.h"
+#include "tools/larder/terminal/question.h"
+#include "tools/larder/terminal/running_store.h"
+
+#define ROW "%-24s %-26s  "
+
+enum { POLL_MS = 100, UNSET_MS = 3 * 60 * 1000 };
+
+struct config_options {
+    char *store;
+    bool json, yes, dry_run;
+};
+
+static struct json *find_row(const struct settings_report *report, const char *name)
+{
+    return json_find(report->rows, "name", name);
+}
+
+/* --- Showing --- */
+
+static void print_row(const struct setting_row *row)
+{
+    say(ROW, row->name, row->value);
+    if (row->origin == FROM_STORE && *row->place)
+        say("store, which overrides %s\n", row->place);
+    else if (row->origin == FROM_VARIABLE)
+        say("variable %s\n", row->place);
+    else
+        say("%s\n", *row->place ? row->place : setting_origin_name(row->origin));
+}
+
+static void print_rows(const struct settings_report *report, const char *name, bool defaults)
+{
+    for (size_t i = 0; i < json_count(report->rows); i++) {
+        struct setting_row row = setting_row_read(json_item(report->rows, i));
+        if ((row.origin == FROM_DEFAULT) == defaults && (!name || strcmp(name, row.name) == 0))
+            print_row(&row);
+    }
+}
+
+static void warn_if_outdated(const struct settings_report *report)
+{
+    if (!settings_report_is_running(report)) {
+        output_error("warning: 'larder server' is not running on this disk, or is still starting. "
+                     "These are the settings of its last run");
+        return;
+    }
+    for (size_t i = 0; i < json_count(report->rows); i++) {
+        struct setting_row row = setting_row_read(json_item(report->rows, i));
+        if (row.stamp && row.stamp != given_stamp(row.file)) {
+            output_error("warning: %s has changed since the start. Restart the server to apply it",
+                         row.file);
+            return;
+        }
+    }
+}
+
+static int show(const struct settings_report *report, const char *name, bool as_json)
+{
+    SCOPED_BUF text = BUF_INIT;
+    if (as_json) {
+        json_add_value(&text, name ? find_row(report, name) : report->rows);
+        say("%s\n", buf_text(&text));
+    } else {
+        say(ROW "ORIGIN\n", "SETTING", "VALUE");
+        print_rows(report, name, false);
+        print_rows(report, name, true);
+    }
+    bool ok = output_flush() && buf_ok(&text);
+    settings_report_warn(report);
+    warn_if_outdated(report);
+    return ok ? EXIT_OK : EXIT_FAILED;
+}
+
+/* --- Unsetting --- */
+
+/* A setting without an entry needs confirmation too. */
+static const struct effect {
+    const char *name;
+    bool is_harmless;
+    const char *text;
+} effects[] = {
+    {"abandon-after", false, "Multipart uploads that have been open for longer will be deleted."},
+    {"advertise", false,
+     "Clients will be redirected to the IP address, and the certificate may lose the name."},
+    {"cors", true, "Web pages can then use only the buckets whose own CORS rules allow that."},
+    {"credentials", false,
+     "The store keeps its access keys and still requires them, but editing this file will no "
+     "longer change or revoke any."},
+    {"down-after", false, "That changes how long objects stay under-replicated after a failure."},
+    {"erasure", false,
+     "All coded objects will be converted to replicas, which may need much more space, and may "
+     "survive fewer failures."},
+    {"failover", false, "With three or more machines, each will run a master and serve clients."},
+    {"lifecycle-day", true, "Lifecycle rules will count real days."},
+    {"max-value", false, "Clients can then store objects of any size."},
+    {"md5sum", true, "The store will record the MD5 of each new object."},
+    {"min-replicas", false, "A write may then succeed with fewer replicas than now, or need more."},
+    {"name", false, "The console will refuse these names, and new certificates will lack them."},
+    {"overwrite", false, "A PUT can then replace an existing object."},
+    {"protect", false, "A DELETE will then remove an object without an UNLINK before it."},
+    {"relay", false, "Native clients must then be able to reach every volume server."},
+    {"repair-share", false, "That changes how fast lost replicas are recreated in a busy store."},
+    {"replicas", false,
+     "The number of replicas will not fall. It rises with the disks, up to 3, and each further "
+     "replica needs space."},
+    {"s3-domain", false, "S3 clients must then put the bucket into the path."},
+    {"s3-url", true, "New shared links will have the machine's own address."},
+    {"secret", false,
+     "The store will use the secret in security/secret, and create it if it is missing. Tokens "
+     "with the present secret will stop working."},
+    {"tls", false,
+     "The store will use TLS only if it listens beyond loopback or has a tls-cert. Clients may "
+     "have to change between http:// and https://."},
+    {"tls-cert", false,
+     "tls-key and tls-ca are dropped too. Clients must then trust the store's own CA, in "
+     "security/ca.pem."},
+    {"trusted-proxy", false,
+     "The store will ignore X-Forwarded-For. Policies will see a proxy's address for all its "
+     "clients, and may therefore allow or deny other requests."},
+    {"zone", false,
+     "Several replicas of an object may then be put on machines that fail together."},
+};
+
+/* Says what will change, and returns whether that needs no confirmation. */
+static bool announce(const struct settings_report *report, const struct setting_row *row)
+{
+    bool is_harmless = false;
+    say("%s will change from %s to its default (%s).\n", row->name, row->value, row->standard);
+    for (size_t i = 0; i < sizeof effects / sizeof *effects; i++)
+        if (strcmp(effects[i].name, row->name) == 0) {
+            say("%s\n", effects[i].text);
+            is_harmless = effects[i].is_harmless;
+        }
+    say("This machine's servers will restart.\n");
+    for (size_t i = 0; i < json_count(report->rows); i++) {
+        struct setting_row other = setting_row_read(json_item(report->rows, i));
+        if (other.origin != FROM_STORE || !*other.place)
+            continue;
+        say("The restart may also replace the store's '%s = %s' with this machine's value (%s).\n",
+            other.name, other.value, other.place);
+        is_harmless = false;
+    }
+    if (row->origin == FROM_STORE)
+        say("If another machine is configured with this setting, its next start sets it again.\n");
+    return is_harmless;
+}
+
+static bool can_unset(const struct settings_report *report, const struct setting_row *row)
+{
+    if (!settings_report_is_running(report))
+        output_error("cannot unset %s, because 'larder server' is not running on this disk. Start "
+                     "it, and run the command again",
+                     row->name);
+    else if (*row->place)
+        output_error("cannot unset %s, because the server was started with it (%s). Remove it "
+                     "there, restart the server, and run the command again",
+                     row->name, row->place);
+    else if (*row->obstacle)
+        output_error("cannot unset %s, because %s", row->name, row->obstacle);
+    else
+        return true;
+    return false;
+}
+
+static bool is_pending(const struct settings_report *report, const char *name)
+{
+    char pending[SETTING_NAME_SIZE];
+    return unset_read_request(report->dir, pending) && strcmp(pending, name) == 0;
+}
+
+static int await_server(struct settings_report *report, const char *name)
+{
+    for (uint64_t until_ms = loop_now_ms() + UNSET_MS; is_pending(report, name);) {
+        if (loop_now_ms() >= until_ms) {
+            output_error("%s has not been dropped yet. The server will drop it once it is running "
+                         "and the store accepts writes; see its log, and 'larder status'",
+                         name);
+            return EXIT_FAILED;
+        }
+        interrupt_sleep(POLL_MS);
+    }
+    int error = settings_report_reload(report);
+    struct setting_row row = setting_row_read(find_row(report, name));
+    if (error || (row.origin != FROM_DEFAULT && row.origin != FROM_VARIABLE)) {
+        output_error("the server has not %s %s. Its log has the reason",
+                     error ? "reported the new value of" : "dropped", name);
+        return EXIT_FAILED;
+    }
+    say("Done. The setting is now:\n");
+    print_row(&row);
+    return EXIT_OK;
+}
+
+static int unset(struct settings_report *report, const char *name,
+                 const struct config_options *options)
+{
+    struct setting_row row = setting_row_read(find_row(report, name));
+    if (is_pending(report, name) && !options->dry_run) {
+        output_note("Waiting for the server, which has already been asked to drop the setting.");
+        return await_server(report, name);
+    }
+    if (!can_unset(report, &row))
+        return EXIT_FAILED;
+    if (row.origin == FROM_DEFAULT) {
+        say("%s already has its default: %s\n", name, row.value);
+        return EXIT_OK;
+    }
+    bool is_confirmed = announce(report, &row) || options->yes;
+    if (!output_flush())
+        return EXIT_FAILED;
+    if (options->dry_run)
+        return EXIT_OK;
+    if (!is_confirmed && !(question_can_ask() && question_ask("Drop the setting?"))) {
+        output_error("nothing was changed. To confirm the change, add --yes");
+        return EXIT_FAILED;
+    }
+    if (symlinkat(name, report->dir, UNSET_REQUEST) == 0)
+        return await_server(report, name);
+    output_error("cannot ask the server to drop %s: %s", name,
+                 errno == EEXIST ? "it is still dropping another setting. Try again later"
+                                 : strerror(errno));
+    return EXIT_FAILED;
+}
+
+/* --- The command --- */
+
+static bool find_directory(const char *store, struct buf *dir)
+{
+    if (!store)
+        store = getenv("LARDER_STORE");
+    if (!store || !*store)
+        local_config_discover();
+    else if (!local_config_load_store(store))
+        return false;
+    if (local_config_disk())
+        buf_adds(dir, local_config_disk());
+    if (dir->len || running_store_find(dir))
+        return true;
+    output_error("found no store that 'larder server' has run on this machine. %s one of its "
+                 "directories with --store DIR",
+                 geteuid() ? "Run the command with sudo, or name" : "Name");
+    return false;
+}
+
+static bool open_report(struct settings_report *report, const char *dir)
+{
+    int error = settings_report_open(report, dir);
+    if (!error)
+        settings_report_find_home(report);
+    else if (error == ELOOP)
+        output_error("cannot read %s/" REPORT_FILE ", because that path has a symbolic link that "
+                     "another user could have made. Give the real directory with --store",
+                     dir);
+    else
+        output_error("cannot read %s/" REPORT_FILE ": %s. %s", dir, strerror(error),
+                     error == EACCES ? "Run the command with sudo"
+                                     : "Start or restart 'larder server', which writes that file");
+    return !error;
+}
+
+static int run(const struct config_options *options, char **args, int count)
+{
+    SCOPED_BUF dir = BUF_INIT;
+    bool unsets = count && strcmp(args[0], "unset") == 0;
+    if (unsets ? count != 2 || options->json : count > 1) {
+        output_error(
+            "config: use 'larder config [--json] [NAME]' or 'larder config unset NAME'. To "
+            "set a value, edit server.conf or the server's command line, and restart it");
+        return EXIT_TROUBLE;
+    }
+    char *name = count ? args[count - 1] : NULL;
+    for (char *at = name; at && *at; at++)
+        *at = (char)(*at == '_' ? '-' : tolower((unsigned char)*at));
+    if (name && strncmp(name, "no-", strlen("no-")) == 0)
+        name += strlen("no-");
+    struct settings_report report = {.dir = -1};
+    int result = EXIT_TROUBLE;
+    if (!find_directory(options->store, &dir) || !open_report(&report, buf_text(&dir)))
+        result = EXIT_FAILED;
+    else if (name && !find_row(&report, name))
+        output_error("there is no setting '%s'. 'larder config' lists them all",
+                     options_redact(name));
+    else
+        result = unsets ? unset(&report, name, options) : show(&report, name, options->json);
+    settings_report_close(&report);
+    return result == EXIT_OK && !output_flush() ? EXIT_FAILED : result;
+}
+
+int config_run(int argc, char **argv)
+{
+    struct config_options o = {0};
+    const struct option_spec options[] = {
+        {"store", 0, OPTION_TEXT, &o.store, 0, 0, NULL, "DIR",
+         "use the store that 'larder server' runs on DIR (default: LARDER_STORE, otherwise the "
+         "store that is configured in /etc/larder)"},
+        {"json", 'j', OPTION_FLAG, &o.json, 0, 0, NULL, NULL, "print the settings as JSON"},
+        {"dry-run", 'n', OPTION_FLAG, &o.dry_run, 0, 0, NULL, NULL,
+         "with unset, only say what would change"},
+        {"yes", 'y', OPTION_FLAG, &o.yes, 0, 0, NULL, NULL,
+         "with unset, do not ask for confirmation"},
+    };
+    const struct option_program program = {
+        "larder config", "[OPTION]... [NAME | unset NAME]",
+        "Shows the settings with which 'larder server' runs on this machine, and the origin of\n"
+        "each: a file and line, the command line, a variable, a disk, the store, or the default.\n"
+        "It prints no secret. To change a setting, edit /etc/larder/server.conf, and restart the\n"
+        "service.\n\n"
+        "A setting from a disk or the store is remembered, and applies even without its line.\n"
+        "'unset' restores its default. It says what will change, asks if that could do harm, and\n"
+        "restarts this machine's servers. See larder-server(8), 'Options that are remembered'.\n\n"
+        "Exit status: 0 success, 1 failure or refusal, 2 usage error.\n\n"
+        "Examples:\n"
+        "  # Show all settings.\n"
+        "  larder config\n"
+        "  # Stop trusting a proxy whose line you have deleted.\n"
+        "  larder config unset trusted-proxy",
+        options, sizeof options / sizeof options[0]};
+    int rest = argc;
+    enum options_result parsed = options_parse(&program, argc, argv, &rest);
+    int result = parsed == OPTIONS_EXIT ? EXIT_OK : EXIT_TROUBLE;
+    if (parsed == OPTIONS_OK)
+        result = run(&o, argv + rest, argc - rest);
+    options_free(&program);
+    return result;
+}

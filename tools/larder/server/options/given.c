@@ -1,0 +1,70 @@
+/* See given.h. */
+#include "tools/larder/server/options/given.h"
+
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+
+#include "tools/larder/server/files.h"
+#include "tools/larder/terminal/output.h"
+
+uint64_t given_stamp(const char *file)
+{
+    struct stat info;
+    if (stat(file, &info) || !S_ISREG(info.st_mode) || info.st_mtime < 0)
+        return 0;
+    return 1 + (uint64_t)info.st_mtime * 1000 + (uint64_t)info.st_mtim.tv_nsec / 1000000;
+}
+
+/* A list grows, except that the command line replaces the items from files. */
+static bool update(struct given *entry, bool is_list, const char *value, const char *file,
+                   unsigned line)
+{
+    bool is_same_place = strcmp(buf_text(&entry->file), file) == 0;
+    if (!is_list || (!*file && !is_same_place))
+        buf_clear(&entry->value);
+    if (!is_list || !is_same_place)
+        buf_clear(&entry->lines);
+    buf_clear(&entry->file);
+    buf_adds(&entry->file, file);
+    buf_addf(&entry->value, "%s%s", entry->value.len && *value ? "," : "", value);
+    buf_addf(&entry->lines, "%s%u", entry->lines.len ? "," : "", line);
+    entry->stamp = given_stamp(file);
+    return buf_ok(&entry->name) && buf_ok(&entry->value) && buf_ok(&entry->file) &&
+           buf_ok(&entry->lines);
+}
+
+bool given_add(struct given **list, const struct option_spec *option, const char *value,
+               const char *file, unsigned line)
+{
+    char path[DISK_PATH_SIZE] = "";
+    if (!file || !files_make_absolute(file, false, path))
+        file = path;
+    while (*list && strcmp(buf_text(&(*list)->name), option->name) != 0)
+        list = &(*list)->next;
+    if (!*list && (*list = calloc(1, sizeof **list)))
+        buf_adds(&(*list)->name, option->name);
+    if (*list && update(*list, option->kind == OPTION_LIST, value, file, line))
+        return true;
+    output_error("out of memory");
+    return false;
+}
+
+const struct given *given_find(const struct given *list, const char *name)
+{
+    while (list && strcmp(buf_text(&list->name), name) != 0)
+        list = list->next;
+    return list;
+}
+
+void given_free(struct given *list)
+{
+    for (struct given *next; list; list = next) {
+        next = list->next;
+        buf_free(&list->name);
+        buf_free(&list->value);
+        buf_free(&list->file);
+        buf_free(&list->lines);
+        free(list);
+    }
+}

@@ -1,0 +1,30 @@
+/* Lists the options that the operator has given, as text, with the place where each was set. */
+#ifndef LARDER_TOOLS_GIVEN_H
+#define LARDER_TOOLS_GIVEN_H
+
+#include <stdint.h>
+
+#include "common/base/buf.h"
+#include "common/base/options.h"
+
+/* A list is a pointer to its first entry, and is NULL if it is empty. */
+struct given {
+    struct given *next;
+    struct buf name, value;
+    struct buf file;  /* An absolute path, or empty for the command line. */
+    struct buf lines; /* The line numbers, such as "8", or "8,9" for a list. */
+    uint64_t stamp;   /* given_stamp() of the file when it was read. */
+};
+
+/* Adds a value as the parser applies it (options_trace.h). Returns false after printing an error.
+ */
+bool given_add(struct given **list, const struct option_spec *option, const char *value,
+               const char *file, unsigned line) MUST_CHECK;
+/* Returns NULL if the option was not given. */
+const struct given *given_find(const struct given *list, const char *name);
+void given_free(struct given *list);
+
+/* Returns a number that changes when the file is edited, or 0 if it is not a regular file. */
+uint64_t given_stamp(const char *file);
+
+#endif

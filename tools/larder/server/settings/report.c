@@ -1,0 +1,207 @@
+/* Formats and reads the report. Root reads it too, so the directories' owner is not trusted. */
+#include "tools/larder/server/settings/report.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "common/base/json_writer.h"
+#include "tools/larder/terminal/output.h"
+
+enum { REPORT_MAX = 1 << 20, LINKS_MAX = 40 };
+
+/* --- Rows --- */
+
+const char *setting_origin_name(enum setting_origin origin)
+{
+    static const char *const names[] = {"default",  "file", "command line",
+                                        "variable", "disk", "store"};
+    return names[origin];
+}
+
+static void put_optional(struct buf *out, const char *name, const char *text)
+{
+    if (*text)
+        json_put_text(out, name, text);
+}
+
+void setting_row_write(const struct setting_row *row, struct buf *out)
+{
+    json_open_object(out, NULL);
+    json_put_text(out, "name", row->name);
+    json_put_text(out, "value", row->value);
+    json_put_text(out, "origin", setting_origin_name(row->origin));
+    put_optional(out, "default", row->standard);
+    put_optional(out, "place", row->place);
+    put_optional(out, "file", row->file);
+    put_optional(out, "obstacle", row->obstacle);
+    if (row->stamp)
+        json_put_uint(out, "stamp", row->stamp);
+    json_close_object(out);
+    json_break(out);
+}
+
+struct setting_row setting_row_read(const struct json *json)
+{
+    struct setting_row row = {.name = string_member(json, "name"),
+                              .value = string_member(json, "value"),
+                              .standard = string_member(json, "default"),
+                              .place = string_member(json, "place"),
+                              .file = string_member(json, "file"),
+                              .stamp = json_unsigned(json, "stamp"),
+                              .obstacle = string_member(json, "obstacle")};
+    for (enum setting_origin origin = FROM_FILE; origin <= FROM_STORE; origin++)
+        if (strcmp(string_member(json, "origin"), setting_origin_name(origin)) == 0)
+            row.origin = origin;
+    return row;
+}
+
+bool setting_is_remembered(const struct setting_row *row)
+{
+    return (row->origin == FROM_DISK || row->origin == FROM_STORE) && !*row->place;
+}
+
+bool setting_is_left_over(const struct setting_row *row)
+{
+    return setting_is_remembered(row) && *row->file;
+}
+
+void setting_follow(struct setting_row *row, const struct setting_row *before)
+{
+    if (setting_is_remembered(row) && strcmp(row->value, before->value) == 0 &&
+        (before->origin == FROM_FILE || setting_is_left_over(before)))
+        row->file = before->file;
+}
+
+void setting_warn(const struct setting_row *row)
+{
+    SCOPED_BUF advice = BUF_INIT;
+    if (!setting_is_left_over(row))
+        return;
+    if (*row->obstacle)
+        buf_addf(&advice, "It cannot simply be dropped, because %s", row->obstacle);
+    else
+        buf_addf(&advice, "To drop it, run 'larder config unset %s'", row->name);
+    output_error("warning: '%s = %s' is no longer set by %s, but still applies, because the %s it. "
+                 "To keep it, put the line back. %s",
+                 row->name, row->value, row->file,
+                 row->origin == FROM_DISK ? "disks remember" : "store remembers",
+                 buf_text(&advice));
+}
+
+/* --- Reading --- */
+
+/* Replaces `path` with the link's target, followed by `rest`. Returns 0 or an errno. */
+static int expand_link(int link, const char *rest, char path[PATH_MAX])
+{
+    char joined[PATH_MAX];
+    ssize_t len = readlinkat(link, "", joined, sizeof joined);
+    if (len < 0)
+        return errno;
+    if ((size_t)len + 1 + strlen(rest) >= sizeof joined)
+        return ENAMETOOLONG;
+    (void)snprintf(joined + len, sizeof joined - (size_t)len, "/%s", rest);
+    memcpy(path, joined, strlen(joined) + 1);
+    return 0;
+}
+
+/* Opens a directory, and follows only the links of root and of this user. Returns 0 or an errno. */
+static int open_directory(const char *typed, int *dir)
+{
+    char path[PATH_MAX], *rest = path;
+    (void)snprintf(path, sizeof path, "%s", typed);
+    int at = AT_FDCWD, error = *path ? 0 : ENOENT;
+    for (unsigned links = 0; !error && rest;) {
+        const char *empty = rest == path ? "/" : ".", *name = strsep(&rest, "/");
+        int next = openat(at, *name ? name : empty, O_PATH | O_NOFOLLOW | O_CLOEXEC), unused = next;
+        struct stat info;
+        if (next < 0 || fstat(next, &info)) {
+            error = errno;
+        } else if (S_ISLNK(info.st_mode)) {
+            bool may_follow = (!info.st_uid || info.st_uid == geteuid()) && ++links < LINKS_MAX;
+            error = may_follow ? expand_link(next, rest ? rest : "", path) : ELOOP;
+            rest = path;
+        } else {
+            unused = at;
+            at = next;
+        }
+        if (unused >= 0)
+            (void)close(unused);
+    }
+    if (!error && (*dir = openat(at, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC)) < 0)
+        error = errno;
+    if (at >= 0)
+        (void)close(at);
+    return error;
+}
+
+int settings_report_reload(struct settings_report *report)
+{
+    SCOPED_BUF text = BUF_INIT;
+    int fd = openat(report->dir, REPORT_FILE, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
+    if (fd < 0)
+        return errno;
+    char *bytes = buf_extend(&text, REPORT_MAX);
+    ssize_t len = bytes ? pread(fd, bytes, REPORT_MAX, 0) : -1;
+    int error = len < 0 ? errno : EBADMSG;
+    (void)close(fd);
+    json_free(report->json);
+    report->json = len > 0 ? json_parse_names(bytes, (size_t)len, NULL) : NULL;
+    report->rows = json_member(report->json, "settings");
+    return json_is_list(report->rows) ? 0 : error;
+}
+
+/* Both reports must have the
+ * same owner, so that a false report cannot lead root to another user's store. */
+void settings_report_find_home(struct settings_report *report)
+{
+    struct settings_report home = {.dir = -1};
+    struct stat first, second;
+    if (!open_directory(string_member(report->json, "home"), &home.dir) &&
+        !fstatat(report->dir, REPORT_FILE, &first, AT_SYMLINK_NOFOLLOW) &&
+        !fstatat(home.dir, REPORT_FILE, &second, AT_SYMLINK_NOFOLLOW) &&
+        first.st_uid == second.st_uid && !settings_report_reload(&home)) {
+        settings_report_close(report);
+        *report = home;
+    } else {
+        settings_report_close(&home);
+    }
+}
+
+int settings_report_open(struct settings_report *report, const char *dir)
+{
+    *report = (struct settings_report){.dir = -1};
+    int error = open_directory(dir, &report->dir);
+    return error ? error : settings_report_reload(report);
+}
+
+void settings_report_warn(const struct settings_report *report)
+{
+    for (size_t i = 0; i < json_count(report->rows); i++) {
+        struct setting_row row = setting_row_read(json_item(report->rows, i));
+        setting_warn(&row);
+    }
+}
+
+void settings_report_close(struct settings_report *report)
+{
+    if (report->dir >= 0)
+        (void)close(report->dir);
+    json_free(report->json);
+}
+
+/* Unlike the directory's flock(), this lock can be tested without making a start fail. */
+void settings_report_mark_running(int home)
+{
+    (void)fcntl(home, F_OFD_SETLK, &(struct flock){.l_type = F_RDLCK});
+}
+
+bool settings_report_is_running(const struct settings_report *report)
+{
+    struct flock lock = {.l_type = F_WRLCK};
+    return fcntl(report->dir, F_OFD_GETLK, &lock) || lock.l_type != F_UNLCK;
+}

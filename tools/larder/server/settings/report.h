@@ -1,0 +1,73 @@
+/*
+ * The *report* lists the settings in force. The supervisor keeps it in each directory, and
+ * `larder config` and `larder status` read it. No setting depends on it. The format is described in
+ * larder-files(5), 'Report of the settings'.
+ */
+#ifndef LARDER_TOOLS_SETTINGS_REPORT_H
+#define LARDER_TOOLS_SETTINGS_REPORT_H
+
+#include <stdint.h>
+
+#include "common/base/buf.h"
+#include "common/base/json.h"
+
+#define REPORT_FILE "settings.json"
+
+enum setting_origin {
+    FROM_DEFAULT,
+    FROM_FILE,
+    FROM_COMMAND_LINE,
+    FROM_VARIABLE,
+    FROM_DISK,
+    FROM_STORE
+};
+
+/* One setting. A string that does not apply is "". */
+struct setting_row {
+    const char *name, *value, *standard; /* `standard` describes the default. */
+    enum setting_origin origin;
+    /* The FILE:LINE, the variable or "command line" that gives the setting. If the origin is the
+     * store, the store's value overrides that. */
+    const char *place;
+    const char *file;     /* The file that has the line, or that had it before it was deleted. */
+    uint64_t stamp;       /* given_stamp() of a file that has the line. */
+    const char *obstacle; /* Why `larder config unset` cannot drop the value, and what to do. */
+};
+
+void setting_row_write(const struct setting_row *row, struct buf *out);
+/* The strings belong to `json`, which may be NULL. */
+struct setting_row setting_row_read(const struct json *json);
+const char *setting_origin_name(enum setting_origin origin);
+
+/* Returns whether only the disks or the store keep the value in force. */
+bool setting_is_remembered(const struct setting_row *row) MUST_CHECK;
+/* Returns whether a remembered value is that of a deleted line. */
+bool setting_is_left_over(const struct setting_row *row) MUST_CHECK;
+/* Marks the setting as left over if `before`, its row in the previous report, shows that. */
+void setting_follow(struct setting_row *row, const struct setting_row *before);
+/* Prints a warning if the setting is left over. */
+void setting_warn(const struct setting_row *row);
+
+/* A report as a command sees it. */
+struct settings_report {
+    int dir; /* The directory from which it was read, or -1. */
+    struct json *json;
+    const struct json *rows;
+};
+
+/* Reads the report in `dir`. Returns 0 or an errno, which is ELOOP if
+ * the path has another user's symbolic link. Close the report even after a failure. */
+int settings_report_open(struct settings_report *report, const char *dir) MUST_CHECK;
+/* Reads the report in `report->dir` again. Returns 0 or an errno. */
+int settings_report_reload(struct settings_report *report) MUST_CHECK;
+/* Changes to the report in the machine's home directory (directories_home()), if that works. */
+void settings_report_find_home(struct settings_report *report);
+/* Prints a warning for each setting that is left over. */
+void settings_report_warn(const struct settings_report *report);
+void settings_report_close(struct settings_report *report);
+
+/* The supervisor marks its home directory until it closes it, to show that it is running. */
+void settings_report_mark_running(int home);
+bool settings_report_is_running(const struct settings_report *report) MUST_CHECK;
+
+#endif

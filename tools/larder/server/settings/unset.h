@@ -1,0 +1,31 @@
+/*
+ * Drops a remembered setting for `larder config unset`.
+ *
+ * The command creates UNSET_REQUEST in the home directory. That is a symbolic link whose text is
+ * the setting's name, because creating a link is atomic and follows no other link. The machine then
+ * starts again as if it had been given the default. It deletes the request when the record and the
+ * roster have the change, so a start after a crash continues the job.
+ */
+#ifndef LARDER_TOOLS_UNSET_H
+#define LARDER_TOOLS_UNSET_H
+
+#include "tools/larder/server/machine.h"
+
+#define UNSET_REQUEST "unset.request"
+
+/* Returns whether the directory has a request, and copies its name, or otherwise "". */
+bool unset_read_request(int dir, char name[SETTING_NAME_SIZE]) MUST_CHECK;
+/* Returns why this machine cannot drop the remembered setting and what to do, or otherwise "". */
+const char *unset_find_obstacle(const struct machine *machine, const char *name);
+
+/* Returns whether a new request is waiting, so that the machine must start again. */
+bool unset_is_requested(const struct machine *machine) MUST_CHECK;
+/* If there is a request, this changes the options of this start. Call it once the record is loaded.
+ */
+void unset_begin(struct machine *machine);
+/* Deletes a request that has been carried out. Call it after in_force_report(). */
+void unset_finish(struct machine *machine);
+/* Deletes the request of a start that was refused. Returns true if there was one. */
+bool unset_cancel(struct machine *machine) MUST_CHECK;
+
+#endif
