@@ -92,7 +92,8 @@ class DisksTest(ServerTest):
         wipe(store / "b")
         store.until("the disk is down", lambda: "but 1 disk is down" in store.admin("status")["verdict"])
         self.assertRegex(store.larder("status", status=1),
-                         r"(?s)server is running.*--replace DIR.*:\d+ +disk-down +larder .*\n  \(its disk\) +down")
+                         r"(?s)server is running.*--replace DIR.*"
+                         r":\d+ +disk-down +larder .*\n  \(its disk\) +down")
         wipe(store / "a")
         store.home = store / "c"
         self.assertRegex(store.larder("status", status=1), "^writes are refused: the index dir.* is missing")
