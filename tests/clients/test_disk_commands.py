@@ -99,7 +99,21 @@ class Mistakes(JobsTest):
             says 'rebuilds its index.*Done' larder disk replace /mnt/disk1 /mnt/disk2; {VERIFY}
             umount --lazy /mnt/disk3; plug c /mnt/disk4
             expect 1 'has accepted the change' larder disk replace /mnt/disk4
-            says 'without a drain.*Done.*{KEEP}' larder disk remove /mnt/disk3; {VERIFY}"""))
+            says 'without a drain.*Done.*{KEEP}' larder disk remove /mnt/disk3; {VERIFY}
+            systemctl stop larder-server; rm -r /mnt/disk2/larder/volume
+            says Done larder disk replace /mnt/disk2; {VERIFY}"""))
+
+    def test_a_removal_needs_space_and_must_finish(self):
+        self.check(self.alone("store1", 3, "replicas=2"), on("store1", f"""
+            fill
+            for i in 1 2; do fallocate -l 512M /mnt/disk$i/ballast || true; done
+            await '[ $(larder status | grep -c ":300[12] *full") = 2 ]'
+            refuses 'must move.*free' larder disk remove /mnt/disk3
+            rm /mnt/disk?/ballast; systemctl restart larder-server; umount --lazy /mnt/disk3
+            killed 'Waiting until every' larder disk remove /mnt/disk3
+            systemctl stop larder-server; plug early /mnt/disk1
+            refuses 'may be lost' larder disk replace /mnt/disk1
+            plug boot1-1 /mnt/disk1; says Done larder disk remove /mnt/disk3; {VERIFY}"""))
 
 
 class Kills(JobsTest):
@@ -121,6 +135,7 @@ class Kills(JobsTest):
             plug last /mnt/disk3
             for verb in add remove; do
                 killed 'before restart' larder disk $verb /mnt/disk3/larder
+                [ $verb = add ] || refuses 'being removed' larder disk add /mnt/disk3/larder
                 says Done larder disk $verb /mnt/disk3/larder
             done
             cmp before {CONF}; {VERIFY}"""))

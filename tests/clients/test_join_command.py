@@ -47,8 +47,10 @@ class Grown(JobsTest):
             echo 127.0.1.1 store6 >>/etc/hosts
             ssh store1 larder token | says 'volume 192.0.2.6:3001' larder join {ONE}; larder repair --wait
             """), self.unplug("store1"), self.installed("store1", 1, number=7), on("store1", f"""
-            says 'knows this machine as 192.0.2.1.*volume 192.0.2.7:3001' \\
+            KILL_AT='after start' expect 137 'knows this machine as 192.0.2.1' \\
                 answers y 'ssh store2 larder token | larder join {ONE}'
+            ssh store2 larder token | says 'volume 192.0.2.7:3001.*'{FAILOVER} larder join {ONE}
+            expect 1 '' grep Unfinished {CONF}
             """), self.joined("store3"), on("store3", f"""
             larder retire store3; systemctl stop larder-server; plug again /mnt/disk1
             ssh store1 larder token | says 'volume store3:3001' larder join --yes {ONE}

@@ -54,12 +54,16 @@ START_TEST(a_comment_comes_and_goes)
 {
     SCOPED_BUF text = BUF_INIT;
     buf_adds(&text, "# disk10\n");
-    ck_assert(!conf_edit_has_comment(&text, "disk1"));
+    ck_assert(!conf_edit_count_comments(&text, "disk1"));
     conf_edit_set_comment(&text, "disk1", true);
     conf_edit_set_comment(&text, "disk1", true);
     ck_assert_str_eq(buf_text(&text), "# disk10\n# disk1\n");
-    ck_assert(conf_edit_has_comment(&text, "disk1"));
+    ck_assert(conf_edit_count_comments(&text, "disk1"));
     conf_edit_set_comment(&text, "disk1", false);
+    ck_assert_str_eq(buf_text(&text), "# disk10\n");
+    buf_adds(&text, "# remove a\r\n# remove b");
+    ck_assert_uint_eq(conf_edit_count_comments(&text, "remove "), 2);
+    conf_edit_set_comment(&text, "remove ", false);
     ck_assert_str_eq(buf_text(&text), "# disk10\n");
 }
 END_TEST

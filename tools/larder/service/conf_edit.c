@@ -154,15 +154,15 @@ static bool is_comment(const struct line *line, const char *comment)
 {
     size_t len = strlen(comment);
     return strncmp(line->text, "# ", 2) == 0 && strncmp(line->text + 2, comment, len) == 0 &&
-           line->len == len + 2;
+           (line->len == len + 2 || (len && comment[len - 1] == ' '));
 }
 
-bool conf_edit_has_comment(const struct buf *text, const char *comment)
+size_t conf_edit_count_comments(const struct buf *text, const char *comment)
 {
+    size_t count = 0;
     for (struct line line = {0}; next_line(text, &line);)
-        if (is_comment(&line, comment))
-            return true;
-    return false;
+        count += is_comment(&line, comment);
+    return count;
 }
 
 void conf_edit_set_comment(struct buf *text, const char *comment, bool is_wanted)

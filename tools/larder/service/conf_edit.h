@@ -7,6 +7,7 @@
 #define LARDER_TOOLS_CONF_EDIT_H
 
 #include <stdbool.h>
+#include <stddef.h>
 
 #include "common/base/attr.h"
 
@@ -22,9 +23,9 @@ void conf_edit_remove(struct buf *text, const char *name, const char *item);
 /* Replaces all lines of the option with one line. */
 void conf_edit_set(struct buf *text, const char *name, const char *value);
 
-/* Returns whether a line is "# COMMENT". */
-bool conf_edit_has_comment(const struct buf *text, const char *comment) MUST_CHECK;
-/* Appends or removes the line "# COMMENT". */
+/* Counts the lines "# COMMENT". If `comment` ends with a space, any text may follow it. */
+size_t conf_edit_count_comments(const struct buf *text, const char *comment) MUST_CHECK;
+/* Removes those lines, and appends one if `is_wanted` is set. */
 void conf_edit_set_comment(struct buf *text, const char *comment, bool is_wanted);
 
 #endif

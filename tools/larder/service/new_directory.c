@@ -104,6 +104,7 @@ bool new_directory_create(const struct service *service, const char *path)
 static bool check_path(const struct service *service, const char *path)
 {
     char other[DISK_PATH_SIZE];
+    const char *slash = strrchr(path, '/');
     if (!files_absolute(path, true, other))
         return false;
     if (strcmp(path, other) != 0)
@@ -118,12 +119,17 @@ static bool check_path(const struct service *service, const char *path)
         output_error("cannot use %s, because %s is in /etc/fstab, but is not mounted. Run 'mount "
                      "%s' first",
                      path, other, other);
+    else if (disk_rules_is_below(path, "/home") || disk_rules_is_below(path, "/root") ||
+             disk_rules_is_below(path, "/tmp") || disk_rules_is_below(path, "/var/tmp"))
+        output_error("cannot use %s, because systemd hides that directory from the service. Mount "
+                     "the disk below /mnt, /srv or /media",
+                     path);
     else if (!disk_rules_is_writable(path, buf_text(&service->writable)))
         output_error("cannot use %s, because systemd does not let the service write there. Mount "
                      "the disk below /mnt, /srv or /media. Alternatively, run 'systemctl "
                      "edit " SERVICE_UNIT "', and add the lines '[Service]' and "
                      "'ReadWritePaths=-%.*s'",
-                     path, (int)strcspn(path + 1, "/") + 1, path);
+                     path, (int)(slash > path ? (size_t)(slash - path) : strlen(path)), path);
     else if (access(path, F_OK) && errno == EACCES)
         files_report_directory("the service cannot reach", path, EACCES);
     else
@@ -133,7 +139,12 @@ static bool check_path(const struct service *service, const char *path)
 
 static bool report_contents(const char *path, int error)
 {
-    if (error == EEXIST)
+    if (error == EEXIST && access(path, R_OK | W_OK))
+        output_error(
+            "%s has the files of a store, but they belong to another user. If you have reinstalled "
+            "this machine, run 'chown -R larder: %s', and then this command again",
+            path, path);
+    else if (error == EEXIST)
         output_error("cannot use %s, because it still has the files of a store. If that is an old "
                      "disk of this store, check it with 'larder recover %s' before you empty it",
                      path, path);

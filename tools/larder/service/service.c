@@ -6,6 +6,7 @@
 #include <grp.h>
 #include <pwd.h>
 #include <signal.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/file.h>
@@ -50,11 +51,13 @@ void service_become_user(const struct service *service)
 /* --- Running programs --- */
 
 /* Executes the command in a new child. If `user` is set, the child gets neither root's environment
- * nor its controlling terminal, because the service's user can trace that child. */
-static void execute(const struct service *user, const struct buf *words, int input, int output)
+ * nor its terminal or other open files, because the service's user can trace that child. */
+static void execute(const struct service *user, const struct buf *words, int input, int output,
+                    int errors)
 {
     char **argv = (char **)calloc(words->len + 1, sizeof *argv);
-    if (!argv || !words->len || dup2(input, STDIN_FILENO) < 0 || dup2(output, STDOUT_FILENO) < 0)
+    if (!argv || !words->len || dup2(input, STDIN_FILENO) < 0 || dup2(output, STDOUT_FILENO) < 0 ||
+        dup2(errors, STDERR_FILENO) < 0)
         _exit(NOT_EXECUTED);
     for (size_t at = 0, count = 0; at < words->len; at += strlen(words->data + at) + 1)
         argv[count++] = words->data + at;
@@ -63,9 +66,10 @@ static void execute(const struct service *user, const struct buf *words, int inp
         _exit(NOT_EXECUTED);
     }
     (void)umask(SERVICE_UMASK);
+    closefrom(STDERR_FILENO + 1);
     if (setsid() >= 0 && !setresgid(user->gid, user->gid, user->gid) &&
         !setresuid(user->uid, user->uid, user->uid) && !chdir("/") &&
-        !prctl(PR_SET_PDEATHSIG, SIGKILL))
+        !prctl(PR_SET_PDEATHSIG, SIGKILL) && !prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0))
         (void)execve(words->data, argv, (char *[]){"PATH=/usr/local/bin:/usr/bin:/bin", NULL});
     output_file_error("the service's user cannot run", words->data, strerror(errno));
     _exit(NOT_EXECUTED);
@@ -83,17 +87,34 @@ static int open_memory(const struct buf *content)
     return -1;
 }
 
+/* Copies a child's messages to standard error until they end, and closes the pipe. */
+static void relay(const int ends[2])
+{
+    char line[CHILD_LINE_MAX];
+    (void)close(ends[1]);
+    FILE *messages = fdopen(ends[0], "r");
+    while (messages && fgets(line, sizeof line, messages)) {
+        line[strcspn(line, "\n")] = 0;
+        output_note(line);
+    }
+    (void)(messages ? fclose(messages) : close(ends[0]));
+}
+
 bool service_run(const struct service *service, struct child *command, const struct buf *input,
                  struct buf *output)
 {
-    int in = open_memory(input), out = output ? open_memory(NULL) : STDOUT_FILENO, status = -1;
+    int ends[2] = {-1, -1}, status = -1;
+    bool has_pipe = pipe2(ends, O_CLOEXEC) == 0;
+    int in = open_memory(input), out = output ? open_memory(NULL) : ends[1];
     (void)!output_flush();
     (void)signal(SIGCHLD, SIG_DFL);
-    pid_t pid = in >= 0 && out >= 0 && buf_ok(&command->arguments) ? fork() : -1;
+    pid_t pid = has_pipe && in >= 0 && out >= 0 && buf_ok(&command->arguments) ? fork() : -1;
     if (pid == 0)
-        execute(service, &command->arguments, in, out);
+        execute(service, &command->arguments, in, out, ends[1]);
     if (pid < 0)
         output_file_error("cannot run", command->label, strerror(errno));
+    if (has_pipe)
+        relay(ends);
     while (pid > 0 && waitpid(pid, &status, 0) < 0 && errno == EINTR) {
     }
     if (output && out >= 0) {

@@ -46,6 +46,11 @@ static bool plan(struct job *job, unsigned *added)
     job_unlist(job, "forget");
     for (size_t i = 0; i < job->count; i++) {
         const char *path = job->paths[i];
+        if (!is_new(job, i) && job_is_unfinished(job, "remove", path)) {
+            output_error("%s is being removed. Run 'larder disk remove %s' to finish that first",
+                         path, path);
+            return false;
+        }
         if (!is_new(job, i))
             continue;
         if (!disk_survey_find_dir(&job->survey, path))
@@ -63,8 +68,8 @@ static bool plan(struct job *job, unsigned *added)
         else
             say("%s is already a disk of the store.\n", job->paths[i]);
     if (*added && !members->fixed_replicas && members->replicas < AUTOMATIC_REPLICAS_MAX)
-        say("The store keeps one replica per disk, up to three, so you gain safety before you gain "
-            "space.\n");
+        say("The store keeps one replica per disk, up to three, so its first three disks add no "
+            "capacity.\n");
     return true;
 }
 

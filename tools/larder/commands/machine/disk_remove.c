@@ -5,7 +5,9 @@
  * single write changes both. One edit therefore moves the directory from `dir` to `forget`. The
  * service starts with that file both before and after it has forgotten the disk.
  */
+#include <errno.h>
 #include <stdio.h>
+#include <string.h>
 
 #include "tools/larder/commands/machine/disk.h"
 #include "tools/larder/commands/machine/job_store.h"
@@ -19,6 +21,7 @@ struct removal {
     char drained[DISKS_MAX][VOLUME_NAME_MAX + 1]; /* The volume to drain, or "". */
     bool has_log[DISKS_MAX];                      /* The disk has the access log. */
     bool drains;
+    bool has_no_losses; /* After the drain, `larder lost` has listed nothing. */
 };
 
 /* --- Checks --- */
@@ -34,9 +37,17 @@ static bool needs_rebuild(const struct job *job)
 static bool check_directories(const struct job *job)
 {
     const struct membership *members = job->survey.members;
-    for (size_t i = 0; i < job->count; i++)
+    for (size_t i = 0; i < job->count; i++) {
+        const struct surveyed *dir = disk_survey_find_dir(&job->survey, job->paths[i]);
         if (!job_knows(job, job->paths[i]))
             return job_refuse_unknown(job, job->paths[i]);
+        if (dir && dir->error == ETIMEDOUT) {
+            output_error("%s does not respond, and could block the service's start. Unmount it "
+                         "with 'umount --lazy', and run this command again",
+                         dir->path);
+            return false;
+        }
+    }
     for (size_t i = 0; i < members->disk_count; i++)
         if (!job_names(job, members->disks[i].path) &&
             disk_survey_condition(&job->survey, &members->disks[i]) == DISK_WORKS)
@@ -97,24 +108,61 @@ static bool check_remaining(struct job *job)
             job_store_choose(job, disk->name, &choice);
     }
     job->store.replicas = replicas;
+    struct code code;
+    bool is_coded = code_parse(members->erasure, strlen(members->erasure), &code);
     if (role_of(members) == ROLE_VOLUMES && (job->options.replicas || remaining < replicas))
         output_error("%zu disks would remain for %u replicas, and only a machine with a master can "
                      "change the number of replicas. Add a disk first, or set 'replicas' in the "
                      "server.conf of that machine, and restart its service",
                      remaining, members->replicas);
     else if (remaining < replicas)
-        output_error("keeping %u replicas requires %u disks, but only %zu would remain. Add or "
-                     "replace a disk instead. To keep fewer replicas, add '--replicas %zu'",
+        output_error("keeping %u replicas requires %u disks, but only %zu would remain. Replace "
+                     "the disk instead or, if it still works, add another first. To keep fewer "
+                     "replicas, add '--replicas %zu'",
                      replicas, replicas, remaining, remaining);
+    else if (is_coded && !job->store.volumes.count && remaining < code_fragments(code))
+        output_error("the erasure code %s requires %u disks, but only %zu would remain. Replace "
+                     "the disk instead",
+                     members->erasure, code_fragments(code), remaining);
     else
         return !choice.count || !departure_lacks_volumes(&job->store, &choice);
+    return false;
+}
+
+/* Fewer replicas free space, and a drain that has begun is the operator's decision. */
+static bool check_space(const struct job *job, const struct removal *removal)
+{
+    uint64_t needed = 0, available = 0;
+    for (size_t i = 0; i < job->store.volumes.count; i++) {
+        const struct listed_volume *volume = &job->store.volumes.items[i];
+        /* The disk may hold other files too, but has at most one replica of each object. */
+        uint64_t most = job->status.room.values_estimate;
+        bool leaves = false;
+        for (size_t n = 0; n < job->count; n++)
+            leaves |= strcmp(removal->drained[n], volume->name) == 0;
+        if (leaves && volume_staying(volume->now.state))
+            needed += volume->now.used < most ? volume->now.used : most;
+        else if (volume_writable(volume->now.state))
+            available += volume->now.usable;
+    }
+    if (needed <= available ||
+        (job->options.replicas && job->options.replicas < job->status.replicas))
+        return true;
+    SCOPED_BUF sizes = BUF_INIT;
+    progress_bytes(&sizes, needed);
+    buf_adds(&sizes, " must move, but the other disks have only ");
+    progress_bytes(&sizes, available);
+    output_error("up to %s free. Add a disk first, or delete objects. To try nevertheless, run "
+                 "'larder drain --wait DIR' before this command",
+                 buf_text(&sizes));
     return false;
 }
 
 static bool plan(struct job *job, struct removal *removal)
 {
     (void)job_store_examine(job, NULL);
-    if (!check_drains(job, removal) || !check_remaining(job) || !job_store_check_lost_disks(job))
+    if (!check_drains(job, removal) || !check_remaining(job) || !check_space(job, removal) ||
+        !job_store_check_lost_disks(job))
         return false;
     if (job->options.replicas)
         say("The store will keep %u replica%s of each object from now on.\n", job->options.replicas,
@@ -145,9 +193,9 @@ static bool has_new_replicas(const struct job *job)
 
 /* All drains begin first, so that no object moves to another of the disks. They may take days, so
  * the service's lock is released meanwhile, and the checks are repeated afterwards. */
-static bool drain(struct job *job, const struct removal *removal)
+static bool drain(struct job *job, struct removal *removal)
 {
-    SCOPED_BUF advice = BUF_INIT;
+    SCOPED_BUF advice = BUF_INIT, losses = BUF_INIT;
     bool ok = true;
     if (job->options.replicas && job->options.replicas != job->status.replicas) {
         set_replicas(job);
@@ -156,8 +204,7 @@ static bool drain(struct job *job, const struct removal *removal)
     }
     service_unlock(&job->service);
     if (ok)
-        output_note("Moving the objects. To cancel that, press Ctrl-C, and run 'larder drain "
-                    "--stop DIR'.");
+        output_note("Moving the objects. The store continues if you press Ctrl-C.");
     for (size_t i = 0; i < 2 * job->count && ok; i++) {
         const char *volume = removal->drained[i % job->count];
         const char *words[] = {"drain", i < job->count ? "--no-wait" : "--wait", volume, NULL};
@@ -166,6 +213,9 @@ static bool drain(struct job *job, const struct removal *removal)
     if (!ok)
         output_error("the disk was not removed, and must stay. Correct the cause above, and run "
                      "the same command again");
+    /* A drain does not move what is left of a lost object, and a rebuild may forget that object. */
+    removal->has_no_losses =
+        ok && job_store_command(job, (const char *[]){"lost", NULL}, &losses) && !losses.len;
     return ok && service_lock(&job->service) && server_conf_check(&job->service) &&
            job_reload(job) && job_require_store(job) && check_directories(job);
 }
@@ -183,12 +233,9 @@ static bool forget(struct job *job)
     return job_restart_or_undo(job);
 }
 
-/* A drain does not move what is left of a lost object, so any loss is a reason to keep the disk. */
 static void say_verdict(const struct job *job, const struct removal *removal)
 {
-    SCOPED_BUF losses = BUF_INIT;
-    bool may_erase = removal->drains &&
-                     job_store_command(job, (const char *[]){"lost", NULL}, &losses) && !losses.len;
+    bool may_erase = removal->has_no_losses;
     for (size_t i = 0; i < job->count; i++) {
         say("Done: %s is removed, and every object has its replicas.\n", job->paths[i]);
         if (removal->has_log[i])
@@ -196,8 +243,9 @@ static void say_verdict(const struct job *job, const struct removal *removal)
         may_erase = may_erase && removal->drained[i][0];
     }
     if (may_erase)
-        say("You may erase the disk. Do so before it leaves your control, because it has the "
-            "store's secrets.\n");
+        say("You may erase %s. Do so before the disk leaves your control, because it has the "
+            "store's secrets.\n",
+            job->count == 1 ? "that directory" : "those directories");
     else
         job_store_say_keep();
 }

@@ -36,6 +36,12 @@ static bool refuse_working(struct job *job, const struct disk *disk)
     struct chosen_volume items[DISKS_MAX];
     struct volume_choice choice = {.items = items};
     struct last_keys last = {0};
+    if (job_has_only_index(job, disk) && disk_survey_lacks_index(&job->survey, disk)) {
+        output_error("%s still has its objects, and has lost only the index. See "
+                     "larder-recovery(7), 'The index is corrupt or lost'",
+                     disk->path);
+        return false;
+    }
     (void)job_store_examine(job, NULL);
     output_error("nothing was changed, because %s still holds a working disk of the store",
                  disk->path);
@@ -99,7 +105,9 @@ static bool set_up(struct job *job)
 {
     const struct membership *members = job->survey.members;
     struct child setup = {0};
+    SCOPED_BUF before = BUF_INIT, banner = BUF_INIT;
     bool ok = true;
+    buf_adds(&before, buf_text(&job->conf.saved));
     service_begin_setup(&job->service, &setup);
     job_unlist(job, "without");
     for (size_t i = 0; i < members->disk_count && ok; i++) {
@@ -118,9 +126,13 @@ static bool set_up(struct job *job)
         child_free(&setup);
         return false;
     }
-    SCOPED_BUF banner = BUF_INIT;
     if (service_run(&job->service, &setup, NULL, &banner))
         return true;
+    uint64_t revision = members->revision;
+    if (!job_reload(job) || !job_require_store(job))
+        return false;
+    if (job->survey.members->revision == revision)
+        job_undo(job, &before);
     (void)!job_store_start(job);
     output_error("the disk was not replaced. Correct the cause above, and run the command again");
     return false;
@@ -141,8 +153,9 @@ bool disk_replace(struct job *job)
                     disk_survey_lacks_index(&job->survey, disk);
     }
     if (!replaces)
-        say("An earlier run has begun this replacement, so it will be continued.\n");
+        say("An earlier replacement is unfinished, and will be continued. The disk that is mounted "
+            "now stays in the store.\n");
     else if (!plan(job, rebuilds))
         return false;
-    return job_is_dry(job) || ((!replaces || set_up(job)) && join_refill(job, NULL));
+    return job_is_dry(job) || ((!replaces || set_up(job)) && join_refill(job));
 }

@@ -18,8 +18,6 @@
 #include "tools/larder/terminal/output.h"
 #include "tools/larder/terminal/question.h"
 
-#define UNFINISHED "Unfinished, so run it again: larder disk %s %s"
-
 /* --- Beginning and ending --- */
 
 bool job_reload(struct job *job)
@@ -218,7 +216,8 @@ void job_say_restart(const struct job *job, bool rebuilds)
 {
     if (rebuilds)
         say("The store will be unavailable while it rebuilds its index from the other disks.\n"
-            "'journalctl -fu " SERVICE_UNIT "' shows the progress.\n");
+            "'journalctl -fu " SERVICE_UNIT "' shows the progress. For the limits, see\n"
+            "larder-recovery(7), 'What a rebuild cannot recover'.\n");
     else
         say("The service will restart, so %s will be unavailable for a few seconds.\n",
             role_of(job->survey.members) == ROLE_SOLE ? "the store" : "this machine");
@@ -245,14 +244,14 @@ bool job_is_dry(const struct job *job)
 bool job_is_unfinished(const struct job *job, const char *verb, const char *path)
 {
     SCOPED_BUF comment = BUF_INIT;
-    buf_addf(&comment, UNFINISHED, verb, path);
-    return conf_edit_has_comment(&job->conf.saved, buf_text(&comment));
+    buf_addf(&comment, JOB_UNFINISHED "%s %s", verb, path);
+    return conf_edit_count_comments(&job->conf.saved, buf_text(&comment)) > 0;
 }
 
 void job_set_unfinished(struct job *job, const char *verb, const char *path, bool is_unfinished)
 {
     SCOPED_BUF comment = BUF_INIT;
-    buf_addf(&comment, UNFINISHED, verb, path);
+    buf_addf(&comment, JOB_UNFINISHED "%s %s", verb, path);
     conf_edit_set_comment(&job->conf.text, buf_text(&comment), is_unfinished);
 }
 

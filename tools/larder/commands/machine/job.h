@@ -23,6 +23,11 @@
 #include "tools/larder/service/disk_survey.h"
 #include "tools/larder/service/server_conf.h"
 
+/* The beginnings of those comments. A verb and a directory follow the first, and a host the second.
+ */
+#define JOB_UNFINISHED "Unfinished, so run it again: larder disk "
+#define JOB_REPLACES   "Unfinished: this machine replaces "
+
 struct job_options {
     bool dry_run, allow_loss, allow_shared, yes;
     unsigned replicas;

@@ -10,7 +10,9 @@
 #include "common/protocol/routes.h"
 #include "tools/larder/api/client.h"
 #include "tools/larder/server/disks/inspection.h"
+#include "tools/larder/server/failover/role.h"
 #include "tools/larder/server/processes/child.h"
+#include "tools/larder/service/conf_edit.h"
 #include "tools/larder/service/disk_rules.h"
 #include "tools/larder/terminal/arguments.h"
 #include "tools/larder/terminal/interrupt.h"
@@ -18,6 +20,10 @@
 #include "tools/larder/terminal/output.h"
 
 #define CLIENT_CONF "client.conf"
+#define OLD_DISK_ADVICE                                                                            \
+    "If the old disk still works, mount it again, start the service, and run 'larder repair "      \
+    "--wait'. 'larder disk remove' can then move its objects. If the disk can only be read, "      \
+    "accept the loss, and run 'larder recover' on it afterwards"
 
 enum { POLL_MS = 250, READY_MS = 15 * 1000, HINT_MS = 30 * 1000, WAIT_MS = 120 * 1000 };
 
@@ -63,14 +69,19 @@ static bool lacks_only_index(const struct job *job)
     return false;
 }
 
-bool job_store_start(struct job *job)
+static bool can_start(const struct job *job)
 {
     const struct membership *members = job->survey.members;
-    bool starts = !job->service.is_active && !job->options.dry_run && !lacks_only_index(job);
-    for (size_t i = 0; i < members->disk_count && starts; i++)
-        starts = disk_survey_condition(&job->survey, &members->disks[i]) != DISK_WIPED &&
-                 disk_survey_find_dir(&job->survey, members->disks[i].path);
-    if (!starts)
+    for (size_t i = 0; i < members->disk_count; i++)
+        if (disk_survey_condition(&job->survey, &members->disks[i]) == DISK_WIPED ||
+            !disk_survey_find_dir(&job->survey, members->disks[i].path))
+            return false;
+    return !lacks_only_index(job);
+}
+
+bool job_store_start(struct job *job)
+{
+    if (job->service.is_active || job->options.dry_run || !can_start(job))
         return true;
     (void)!service_start(&job->service);
     return job_reload(job) && job_require_store(job);
@@ -108,11 +119,10 @@ bool job_store_check_loss(struct job *job, const struct volume_choice *choice)
             "objects may be lost, because no master can tell whether the other disks have "
             "them all. Start the service on the store's machines, and see 'larder status'");
     else if (lost)
-        output_error("%" PRIu64 " object%s would be lost, because the disks that are up have no "
-                     "replica, or too few fragments. Start any machine that is down. If the old "
-                     "disk still works, mount it again, and run 'larder repair --wait'. 'larder "
-                     "disk remove' can then move its objects to other disks",
-                     lost, lost == 1 ? "" : "s");
+        output_error(
+            "%" PRIu64 " object%s would be lost, because the disks that are up have no "
+            "replica, or too few fragments. Start any machine that is down. " OLD_DISK_ADVICE,
+            lost, lost == 1 ? "" : "s");
     return (last.is_known && !lost) || job_accept_loss(job);
 }
 
@@ -121,7 +131,8 @@ bool job_store_check_lost_disks(struct job *job)
     const struct membership *members = job->survey.members;
     struct chosen_volume items[DISKS_MAX];
     struct volume_choice choice = {.items = items};
-    size_t lost = 0, unfilled = 0;
+    size_t lost = 0,
+           unfilled = conf_edit_count_comments(&job->conf.saved, JOB_UNFINISHED "remove ");
     for (size_t i = 0; i < members->disk_count; i++) {
         const struct disk *disk = &members->disks[i];
         if (!disk->name[0])
@@ -133,16 +144,16 @@ bool job_store_check_lost_disks(struct job *job)
             unfilled += job_is_unfinished(job, "replace", disk->path);
         }
     }
-    if (!lost || !lacks_only_index(job))
-        return !lost || job_store_check_loss(job, &choice);
+    if (!lost)
+        return true;
+    if (job->store.volumes.count || role_of(members) != ROLE_SOLE || can_start(job))
+        return job_store_check_loss(job, &choice);
+    say("The store cannot run without the old disk, so it cannot count the objects that depend on "
+        "it.\n");
     if (disk_rules_survives(members, lost + unfilled))
         return true;
-    output_error(
-        "objects may be lost, because the other disks have too few replicas or fragments, "
-        "or are still being filled. The old disk had the only index, so the objects cannot "
-        "be counted. If that disk still works, mount it again, start the service, and run "
-        "'larder repair --wait'. 'larder disk remove' can then move its objects to other "
-        "disks");
+    output_error("objects may be lost, because the other disks have too few replicas or fragments, "
+                 "or are still being filled. " OLD_DISK_ADVICE);
     return job_accept_loss(job);
 }
 
@@ -285,6 +296,7 @@ bool job_store_finish(struct job *job)
         job_set_unfinished(job, "replace", job->paths[i], false);
         job_set_unfinished(job, "remove", job->paths[i], false);
     }
+    conf_edit_set_comment(&job->conf.text, JOB_REPLACES, false);
     return job_save(job);
 }
 

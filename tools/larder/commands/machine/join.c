@@ -179,6 +179,10 @@ static void edit_conf(struct job *job, const struct contact *contact)
         conf_edit_set(text, "advertise", contact->advertise);
     for (size_t i = 0; i < job->count; i++)
         job_set_unfinished(job, "replace", job->paths[i], contact->old_host[0]);
+    SCOPED_BUF comment = BUF_INIT;
+    buf_addf(&comment, JOB_REPLACES "%s", contact->old_host);
+    conf_edit_set_comment(text, JOB_REPLACES, false);
+    conf_edit_set_comment(text, buf_text(&comment), network_is_valid_host(contact->old_host));
 }
 
 static bool run_setup(struct job *job, const struct buf *token)
@@ -216,7 +220,16 @@ static bool set_up(struct job *job, const struct contact *contact, const struct 
 
 /* --- Waiting --- */
 
-static bool give_up_old_volumes(const struct job *job, const char *old_host)
+static bool is_on_old_machine(const struct job *job, const struct listed_volume *volume)
+{
+    SCOPED_BUF comment = BUF_INIT;
+    char host[NETWORK_HOST_SIZE];
+    (void)addresses_split(volume->address, host);
+    buf_addf(&comment, JOB_REPLACES "%s", host);
+    return *host && conf_edit_count_comments(&job->conf.saved, buf_text(&comment));
+}
+
+static bool give_up_old_volumes(const struct job *job)
 {
     const struct membership *members = job->survey.members;
     bool ok = true;
@@ -226,18 +239,16 @@ static bool give_up_old_volumes(const struct job *job, const char *old_host)
         const char *words[] = {"remove-volume", "--lost", volume->name,
                                job->options.allow_loss ? "--yes" : NULL, NULL};
         if (known && !addresses_is_local(members, known) && volume_offline(volume->now.state) &&
-            address_has_host(volume->address, old_host))
+            is_on_old_machine(job, volume))
             ok = job_store_command(job, words, NULL);
     }
     return ok;
 }
 
-bool join_refill(struct job *job, const char *old_host)
+bool join_refill(struct job *job)
 {
-    bool ok = service_start(&job->service) && job_store_await_disks(job);
-    if (ok && job->count == job->survey.members->disk_count)
-        ok = give_up_old_volumes(job, old_host && *old_host ? old_host : job->survey.members->host);
-    ok = ok && job_store_await_repair(job) && job_store_finish(job);
+    bool ok = service_start(&job->service) && job_store_await_disks(job) &&
+              give_up_old_volumes(job) && job_store_await_repair(job) && job_store_finish(job);
     if (ok)
         job_store_say_state(job);
     job_store_say_keep();
@@ -259,7 +270,7 @@ static bool join_store(struct job *job, struct contact *contact, const struct bu
         !service_enable(&job->service))
         return false;
     if (job_is_unfinished(job, "replace", job->paths[0]))
-        return join_refill(job, contact->old_host);
+        return join_refill(job);
     if (!service_start(&job->service) || !job_store_await_disks(job) ||
         !job_store_await_failover(job))
         return false;

@@ -7,8 +7,8 @@
 /* Brings back a machine that has lost all its disks, with what remains in its configuration. */
 bool join_again(struct job *job) MUST_CHECK;
 /* Starts the service after disks were replaced, waits until they are filled, and prints the
- * verdict. It gives up the volumes that no disk has replaced, at this machine's host and at
- * `old_host`, which may be NULL. */
-bool join_refill(struct job *job, const char *old_host) MUST_CHECK;
+ * verdict. If this machine replaces another, it gives up the old volumes that no disk has replaced.
+ */
+bool join_refill(struct job *job) MUST_CHECK;
 
 #endif
