@@ -100,7 +100,7 @@ static bool in_limits(const struct option_spec *option, unsigned long long numbe
 /* A percentage may have its sign, as in "20%" or "20 %". */
 static bool parse_whole(const struct option_spec *option, const char *value, uint64_t *whole)
 {
-    if (decimal_parse(value, whole))
+    if (decimal_parse_bytes(value, strlen(value), whole))
         return true;
     return option->argument && !strcmp(option->argument, "PERCENT") &&
            decimal_next(&value, whole) && !strcmp(value + strspn(value, " "), "%");

@@ -297,7 +297,8 @@ static int run(const struct config_options *options, char **args, int count)
         output_error("there is no setting '%s'. 'larder config' lists them all",
                      options_redact(name));
     else
-        result = unsets ? unset(&report, name, options) : show(&report, name, options->json);
+        result =
+            name && unsets ? unset(&report, name, options) : show(&report, name, options->json);
     settings_report_close(&report);
     return result == EXIT_OK && !output_flush() ? EXIT_FAILED : result;
 }
