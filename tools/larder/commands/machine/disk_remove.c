@@ -191,11 +191,22 @@ static bool has_new_replicas(const struct job *job)
     return job->status.replicas == job->options.replicas;
 }
 
+static bool run_drains(const struct job *job, const struct removal *removal, const char *option)
+{
+    SCOPED_BUF advice = BUF_INIT; /* It is for those who remove a volume by hand. */
+    bool ok = true;
+    for (size_t i = 0; i < job->count && ok; i++)
+        if (removal->drained[i][0])
+            ok = job_store_command(
+                job, (const char *[]){"drain", option, removal->drained[i], NULL}, &advice);
+    return ok;
+}
+
 /* All drains begin first, so that no object moves to another of the disks. They may take days, so
  * the service's lock is released meanwhile, and the checks are repeated afterwards. */
 static bool drain(struct job *job, struct removal *removal)
 {
-    SCOPED_BUF advice = BUF_INIT, losses = BUF_INIT;
+    SCOPED_BUF losses = BUF_INIT;
     bool ok = true;
     if (job->options.replicas && job->options.replicas != job->status.replicas) {
         set_replicas(job);
@@ -205,11 +216,7 @@ static bool drain(struct job *job, struct removal *removal)
     service_unlock(&job->service);
     if (ok)
         output_note("Moving the objects. The store continues if you press Ctrl-C.");
-    for (size_t i = 0; i < 2 * job->count && ok; i++) {
-        const char *volume = removal->drained[i % job->count];
-        const char *words[] = {"drain", i < job->count ? "--no-wait" : "--wait", volume, NULL};
-        ok = !*volume || job_store_command(job, words, &advice);
-    }
+    ok = ok && run_drains(job, removal, "--no-wait") && run_drains(job, removal, "--wait");
     if (!ok)
         output_error("the disk was not removed, and must stay. Correct the cause above, and run "
                      "the same command again");
