@@ -29,7 +29,7 @@ aws() {{ PYTHONPATH=$(echo "$TOP"/venv/lib/python*/site-packages) python3 -m aws
 export -f aws
 export AWS_EC2_METADATA_DISABLED=true
 """
-# Lets programs call a function of machines.sh. If KILL_AT is "before stop", for example, the caller dies there.
+# Lets programs call a function of machines.sh. KILL_AT, such as "before stop", kills the caller there.
 PROGRAM = """#!/bin/bash
 [ "${KILL_AT:-}" != "before $1" ] || { kill -KILL $PPID; exit; }
 "${0##*/}" "$@" || exit

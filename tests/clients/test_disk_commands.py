@@ -1,4 +1,4 @@
-"""`larder disk` on the service of one machine: the usual cases, the usual mistakes, and kills at each step."""
+"""`larder disk` on the service of one machine: the usual cases and mistakes, and kills at each step."""
 from jobs import CONF, KEEP, VERIFY, JobsTest
 from machines import on
 

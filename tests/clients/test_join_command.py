@@ -9,7 +9,7 @@ class Grown(JobsTest):
     """The store begins on one machine, and keeps replicas."""
 
     def first(self, *lines):
-        return self.alone("store1", 1, *lines) + on("store1", "fill; larder token --listen 0.0.0.0 >/dev/null")
+        return self.alone("store1", 1, *lines) + on("store1", "fill; larder token --listen 0.0.0.0 >token")
 
     def joined(self, host):
         return self.installed(host, 1) + on(host, f"ssh store1 larder token | says Done larder join {ONE}")
@@ -55,7 +55,8 @@ class Grown(JobsTest):
             larder retire store3; systemctl stop larder-server; plug again /mnt/disk1
             ssh store1 larder token | says 'volume store3:3001' larder join --yes {ONE}
             systemctl stop larder-server; rm /etc/larder/*; apt install larder_.deb
-            ssh store1 larder token | says 'already belong.*volume store3:3001' larder join {ONE}; {VERIFY}"""))
+            ssh store1 larder token | says 'already belong.*volume store3:3001' larder join {ONE}
+            {VERIFY}"""))
 
     def test_the_machine_with_the_only_index_is_replaced(self):
         self.check(self.first(), self.joined("store2"), on("store1", f"""
