@@ -9,6 +9,8 @@ A procedure is the numbered list below a heading. Its commands are in fenced blo
        larder drain --wait VOLUME
        ```
 
+A step that links to "#move-the-index-away" begins with the commands of that section.
+
 The last step may show its output in a ```text block, in which `...` stands for omitted text.
 
 A test supplies only what the page leaves to the reader:
@@ -34,7 +36,12 @@ def _step_texts(page, heading):
     numbers = [int(number) for number, _ in items]
     assert items and numbers == list(range(1, len(items) + 1)), \
         "'%s' must have one numbered list, but its steps are %s" % (heading, numbers)
-    return [text for _, text in items]
+    return [_moving_the_index() + text if "#move-the-index-away)" in text else text for _, text in items]
+
+
+def _moving_the_index():
+    with open(os.path.join(ROOT, "tools/manual/larder-recovery.7.md")) as f:
+        return re.search(r"^### Move the index away\n(.*?)^#", f.read(), flags=re.M | re.S)[1]
 
 
 def steps(page, heading):

@@ -63,6 +63,7 @@ static const struct command commands[] = {
     {"backup", "save the index of a running master to a file", backup_run},
     {"restore", "restore the index from a backup", restore_run},
     {"rebuild", "create a new index from the files on the volumes", rebuild_run},
+    {"recover", "bring lost objects back from an old disk", recover_run},
     {"confirm-clock", "tell a master that its clock is right", confirm_clock_run},
     {"reload", "make a local server reload its credentials and certificates", reload_run},
     {"bench", "measure the performance of a store", bench_run},

@@ -8,6 +8,7 @@ import procedures
 from coded_recovery import CODED, Recovery, put_back, remove
 from coding import MANIFEST, files_of
 from corruption import flip_in_file
+from old_disks import RSYNC_STEPS
 
 
 class Verify(Recovery):
@@ -62,7 +63,7 @@ class Verify(Recovery):
         missing = self.check(1, "--missing-files").split()
         self.assertEqual(len(missing), 4 * 3 + 4)
         self.assertFalse(set(missing) & set(c.files(survivor)))
-        procedures.run(c, "tools/manual/larder-recovery.7.md", "Recover objects from an old disk",
+        procedures.run(c, *RSYNC_STEPS,
                        {"OLD": old, "DIR": survivor.dir, "ASIDE": c.path("aside")}, findings=True)
         self.assertEqual(files_of(c, "/deleted"), [])
         self.assertEqual(len(files_of(c, "/hopeless")), 1)

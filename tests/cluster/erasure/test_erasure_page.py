@@ -3,7 +3,6 @@ import os
 import pathlib
 import shutil
 import types
-from unittest import mock
 
 import procedures
 from coding import CodedTest, content, labels_of, wait_labels
@@ -69,10 +68,7 @@ class Takeover(SnapshotTest):
         third.larder("repair", "--wait", "--patience", "2s", status=1)
         third.larder("verify", "--settle", "1ms", status=1)
 
-        shell = types.SimpleNamespace(dir=third.top, url="")
-        with mock.patch.dict(os.environ, LARDER_STORE=str(third.home)):
-            procedures.run(shell, "tools/manual/larder-recovery.7.md", "Recover objects from an old disk",
-                           {"OLD": old[0], "DIR": "a/volume", "ASIDE": "aside"}, findings=True)
+        self.assertIn("Recovered", third.larder("recover", old[0], status=None))
         self.assert_readable(third, coded)
         third.until("the store is intact", lambda: "all is well" in third.larder(
             "verify", "--deep", status=None))

@@ -115,9 +115,10 @@ class GivenUpTest(HealingTest, BackupTest):
             self.run_tool(c, 0, "add-volume", "--replace", lost.address)
         # The page is for `larder server`, which clients/test_disks_page.py runs.
         page, heading = "tools/manual/larder-recovery.7.md", "A disk returns too late"
-        stop, _, replace, start = procedures.steps(page, heading)[2]
+        stop, _, replace, start = procedures.steps(page, heading)[1]
         procedures.run(c, page, heading, {"DIR": lost.dir},
-                       {1: lambda: None, stop: lost.stop, replace: lambda: None, start: start_empty})
+                       {stop: lost.stop, replace: lambda: None, start: start_empty}, findings=True)
+        self.run_tool(c, 0, "status")
         self.wait_healed(c, self.values, 3)
 
 

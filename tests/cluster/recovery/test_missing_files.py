@@ -5,8 +5,9 @@ import shutil
 import procedures
 from harness import SLOW, file_path, poll
 from healing import HealingTest
+from old_disks import RSYNC_STEPS
 
-PAGE, HEADING = "tools/manual/larder-recovery.7.md", "Recover objects from an old disk"
+PAGE, HEADING = RSYNC_STEPS
 
 
 class MissingFilesTest(HealingTest):

@@ -12,7 +12,9 @@ from timing import racing, real_timeouts
 PAGE = "tools/manual/larder-recovery.7.md"
 SERVICES = "tools/manual/larder-services.7.md"
 CHECK, SHARD = "Check that all is well", "A shard's index is lost"
-RESTORE, REBUILD = "Restore the index of a separate master", "Rebuild the index of a separate master"
+ONE_INDEX = "Restore or rebuild the index of a separate master"
+# The commands that a reader skips to take each way through that procedure.
+RESTORE, REBUILD = ["larder rebuild"], ["larder restore", "--repair"]
 # clients/test_production.py runs these two.
 SERVER_INDEX = ["Restore the index from a backup", "Rebuild the index from the objects"]
 # clients/test_disks_page.py runs these two.
@@ -20,7 +22,6 @@ FETCH, ERASE = "Fetch the index from another machine", "Before you erase an old 
 CLOCK = "The master does not trust its clock"  # test_wrong_clock.py runs this one.
 TOO_LATE = "A disk returns too late"  # test_given_up_disks.py runs this one.
 OLDER_COPY = "An older copy of a disk was put back"  # test_failover_snapshots.py takes these steps.
-OLD_DISK = "Recover objects from an old disk"  # test_missing_files.py runs this one.
 LOSS = "Acknowledge a loss"  # test_acknowledged_losses.py runs this one.
 ETCD = ["etcd has reached its quota", "etcd was lost or rolled back"]  # No test follows their text.
 
@@ -63,7 +64,7 @@ class RecoveryPageTest(ShardsTest):
         def start():  # systemctl returns when the master is ready, or after five seconds
             with racing():  # A restored shard leaves the status partial until a later step.
                 master.start()
-            if heading == REBUILD or "larder restore" in skip:
+            if "larder restore" in skip:
                 poll("the master is ready", 30, lambda: store.admin("/admin/status", master)["ready"])
                 store.wait_connected()
 
@@ -84,14 +85,14 @@ class RecoveryPageTest(ShardsTest):
 
     def test_every_procedure_is_tested(self):
         self.assertEqual(procedures.headings(PAGE),
-                         [CHECK, FETCH, *SERVER_INDEX, ERASE, OLD_DISK, TOO_LATE, OLDER_COPY, LOSS, CLOCK])
+                         [CHECK, FETCH, *SERVER_INDEX, ERASE, TOO_LATE, OLDER_COPY, LOSS, CLOCK])
         separate = procedures.headings(SERVICES)
-        self.assertEqual(separate[separate.index(RESTORE):], [RESTORE, REBUILD, SHARD, *ETCD])
+        self.assertEqual(separate[separate.index(ONE_INDEX):], [ONE_INDEX, SHARD, *ETCD])
 
     def test_one_index(self):
         store = self.used_store(1)
-        self.recover(store, RESTORE, store.master)
-        self.recover(store, REBUILD, store.master)
+        self.recover(store, ONE_INDEX, store.master, RESTORE)
+        self.recover(store, ONE_INDEX, store.master, REBUILD)
         os.remove(os.path.join(store.volumes[0].dir, store.files(store.volumes[0])[0]))
         output = procedures.run(store, PAGE, CHECK)
         procedures.assert_shown(PAGE, CHECK, output)
@@ -107,14 +108,14 @@ class RecoveryPageTest(ShardsTest):
             first.start()
             poll("it is the leader", 30, lambda: store.report(first)["writes"])
             second.start()
-            if heading == REBUILD:
+            if way == REBUILD:
                 poll("the master is ready", 30, lambda: store.admin("/admin/status", first)["ready"])
 
-        for heading in RESTORE, REBUILD:
+        for prefix, way in ("/restored", RESTORE), ("/rebuilt", REBUILD):
             for master in store.masters:
                 store.lose_index(master)
-                master.argv += ["--cluster-prefix", "/" + heading]
-            self.confirm(store, follow(store, heading, first, start))
+                master.argv += ["--cluster-prefix", prefix]
+            self.confirm(store, follow(store, ONE_INDEX, first, start, way))
 
     def test_shards(self):
         store = self.used_store(2)
@@ -135,7 +136,7 @@ class RecoveryPageTest(ShardsTest):
     def test_all_shards(self):
         store = self.used_store(2)
         store.lose_index(store.shards[1])
-        self.recover(store, REBUILD, store.master)
+        self.recover(store, ONE_INDEX, store.master, REBUILD)
 
 
 if __name__ == "__main__":

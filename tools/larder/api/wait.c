@@ -348,6 +348,20 @@ enum wait_result wait_until_repaired(struct client *client, uint64_t stall_limit
     return WAIT_STUCK;
 }
 
+static int64_t round_left(void *arg, const struct wait_state *state, struct progress *progress)
+{
+    return left_in_queue(arg, state, progress) == INT64_MAX;
+}
+
+enum wait_result wait_for_round(struct client *client)
+{
+    struct rounds rounds = {0};
+    struct wait_state state;
+    const struct wait_job job = {
+        .label = "repairing", .unit = "keys", .left = round_left, .arg = &rounds};
+    return wait_for_job(client, &job, &state);
+}
+
 static int64_t still_counting(void *arg, const struct wait_state *state,
                               struct progress *progress UNUSED)
 {

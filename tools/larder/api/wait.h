@@ -96,6 +96,9 @@ enum wait_result wait_for_job(struct client *client, const struct wait_job *job,
  * no intact replica. */
 enum wait_result wait_until_repaired(struct client *client, uint64_t stall_limit_ms) MUST_CHECK;
 
+/* Waits until the master has tried all the work that is due now. */
+enum wait_result wait_for_round(struct client *client) MUST_CHECK;
+
 /* Waits up to `timeout_ms` for the master to count the replicas of all keys. Returns false if it is
  * still counting, or if the wait failed. */
 bool wait_for_count(struct client *client, uint64_t timeout_ms) MUST_CHECK;

@@ -601,6 +601,11 @@ static enum status examine_once(struct examiner *examiner, const struct key *key
     return st;
 }
 
+struct client *examiner_client(struct examiner *examiner)
+{
+    return examiner->client;
+}
+
 enum status examiner_run(struct examiner *examiner, const struct key *key,
                          struct findings *findings)
 {

@@ -20,6 +20,7 @@
 #include "tools/larder/recovery/history.h"
 #include "tools/larder/recovery/label_set.h"
 
+struct client;
 struct examiner;
 struct inventory;
 struct key;
@@ -97,6 +98,9 @@ struct examine_options {
 struct examiner *examiner_new(const struct examine_options *options) MUST_CHECK;
 /* Frees an examiner, which may be NULL. Call this before scan_discard(). */
 void examiner_free(struct examiner *examiner);
+
+/* Returns the examiner's client, which its thread may use for other requests. */
+struct client *examiner_client(struct examiner *examiner);
 
 /* Examines the current state of a key and fills in `findings`. Blocks for several requests, or for
  * seconds if the key is being changed. Returns ST_BUSY if the key kept changing, and returns early

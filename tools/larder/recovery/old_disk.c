@@ -33,6 +33,7 @@ struct comparison {
     uint32_t location_count;
     size_t dir_len;   /* The length of the current argument, without trailing slashes. */
     bool has_objects; /* Whether that directory has any. */
+    bool has_volume;  /* Whether that directory has a volume that is not running. */
     bool is_incomplete;
 };
 
@@ -116,11 +117,11 @@ static enum status compare_file(struct comparison *comparison, const FTSENT *ent
 
 /* --- One directory --- */
 
-static bool is_locked(const FTSENT *dir, const char *name)
+bool old_disk_is_locked(const char *dir, const char *relative)
 {
     char path[PATH_MAX];
-    (void)snprintf(path, sizeof path, "%s/%s", dir->fts_path, name);
-    int fd = open(path, O_RDONLY | O_CLOEXEC);
+    (void)snprintf(path, sizeof path, "%s/%s/.larder/lock", dir, relative);
+    int fd = open(path, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
     if (fd < 0)
         return false;
     bool is_refused = flock(fd, LOCK_SH | LOCK_NB) && errno == EWOULDBLOCK;
@@ -132,8 +133,8 @@ static bool is_locked(const FTSENT *dir, const char *name)
  * path, and comparing it with itself would prove nothing. */
 static bool is_in_use(const FTSENT *dir)
 {
-    return is_locked(dir, ".larder/lock") ||
-           (dir->fts_level == FTS_ROOTLEVEL && is_locked(dir, "../.larder/lock"));
+    return old_disk_is_locked(dir->fts_path, ".") ||
+           (dir->fts_level == FTS_ROOTLEVEL && old_disk_is_locked(dir->fts_path, ".."));
 }
 
 static enum status visit(struct comparison *comparison, FTS *tree, FTSENT *entry)
@@ -142,6 +143,7 @@ static enum status visit(struct comparison *comparison, FTS *tree, FTSENT *entry
     case FTS_F:
         return compare_file(comparison, entry);
     case FTS_D:
+        comparison->has_volume |= !strcmp(entry->fts_name, ".larder");
         if (!strcmp(entry->fts_name, ".larder") || is_in_use(entry))
             (void)fts_set(tree, entry, FTS_SKIP);
         else if (inventory_is_disk_name(entry->fts_name) && !fts_children(tree, FTS_NAMEONLY) &&
@@ -159,12 +161,12 @@ static enum status visit(struct comparison *comparison, FTS *tree, FTSENT *entry
     }
 }
 
-static enum status walk(struct comparison *comparison, char *dir)
+static enum status walk(struct comparison *comparison, char *dir, bool accepts_empty)
 {
     FTS *tree = fts_open((char *[]){dir, NULL}, FTS_LOGICAL, NULL);
     if (!tree)
         return skip(comparison, dir, strerror(errno));
-    comparison->has_objects = false;
+    comparison->has_objects = comparison->has_volume = false;
     comparison->dir_len = strlen(dir);
     while (comparison->dir_len && dir[comparison->dir_len - 1] == '/')
         comparison->dir_len--;
@@ -177,6 +179,10 @@ static enum status walk(struct comparison *comparison, char *dir)
     (void)fts_close(tree);
     if (st || comparison->has_objects || comparison->is_incomplete)
         return st;
+    if (accepts_empty && comparison->has_volume) {
+        say("The volume in %s has no objects.\n", dir);
+        return ST_OK;
+    }
     output_error("cannot compare %s, because it has no volume with objects, or only one that is "
                  "running. Mount the old disk, and give its directory",
                  dir);
@@ -239,7 +245,7 @@ enum status old_disks_compare(const struct old_disks *disks, const struct scan *
         st = scan_open_temporary(&comparison->unknown, disks->scratch, comparison->locations,
                                  LOCATIONS_MAX);
     for (size_t i = 0; i < disks->count && !st; i++)
-        st = walk(comparison, disks->dirs[i]);
+        st = walk(comparison, disks->dirs[i], disks->accepts_empty);
     if (!st && !(st = scan_flush(comparison->unknown)))
         st = report(disks, comparison);
     scan_group_free(&comparison->group);

@@ -6,6 +6,7 @@
 #ifndef LARDER_TOOLS_OLD_DISK_H
 #define LARDER_TOOLS_OLD_DISK_H
 
+#include <stdbool.h>
 #include <stddef.h>
 
 #include "common/base/attr.h"
@@ -22,7 +23,12 @@ struct old_disks {
     /* `home` is the home key of the file's version (history.h). */
     void (*report)(void *arg, const struct key *home, struct finding *finding);
     void *arg;
+    bool
+        accepts_empty; /* A volume without objects is no error, because it may have been drained. */
 };
+
+/* Returns true if a running volume server has locked the directory `relative` in `dir`. */
+bool old_disk_is_locked(const char *dir, const char *relative);
 
 /* Reports one replica, and each different fragment, of every version that the store neither has nor
  * has overwritten. `store` has the files of the volumes, and each version's record under its home

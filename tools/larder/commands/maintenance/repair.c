@@ -14,6 +14,8 @@
  *    server's report failed.
  * 3. The master repairs everything that was found.
  */
+#include "tools/larder/commands/maintenance/repair.h"
+
 #include <inttypes.h>
 #include <stdlib.h>
 #include <unistd.h>
@@ -37,6 +39,7 @@
 #include "tools/larder/terminal/output.h"
 
 enum {
+    PATIENCE_MS = 60 * 1000,
     /* The pause before wait_for_all_keys() restarts a sweep or an audit. If keys were moving
      * between shards, the pause gives all shards time to learn that the move has ended. */
     RESTART_PAUSE_MS = 500,
@@ -227,6 +230,12 @@ static enum wait_result repair(struct repair_task *task)
     if (end == WAIT_INTERRUPTED)
         output_error("interrupted; the master continues the repair");
     return end;
+}
+
+enum wait_result repair_and_wait(struct client *client)
+{
+    return repair(
+        &(struct repair_task){.client = client, .waits = true, .patience_ms = PATIENCE_MS});
 }
 
 /* --- Scrub: reading the replicas on the volume servers --- */
@@ -562,7 +571,7 @@ static int run_work(void *arg, char *const *none UNUSED, int count UNUSED)
 static int run(bool scrubs, const char *summary, int argc, char **argv)
 {
     struct repair_task task = {
-        .scrubs = scrubs, .waits = output_is_terminal(), .patience_ms = 60 * 1000};
+        .scrubs = scrubs, .waits = output_is_terminal(), .patience_ms = PATIENCE_MS};
     const struct option_spec options[] = {
         MASTER_OPTION(task.master),
         {"wait", 'w', OPTION_FLAG, &task.waits, 0, 0, NULL, NULL,

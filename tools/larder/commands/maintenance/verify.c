@@ -18,6 +18,8 @@
  * If --repair is given and the index was restored from a backup, reconcile_run() replaces steps 3
  * to 5. With --missing-files, step 4 prints only the paths that unreadable objects need.
  */
+#include "tools/larder/commands/maintenance/verify.h"
+
 #include <inttypes.h>
 #include <limits.h>
 #include <pthread.h>
@@ -56,6 +58,8 @@ struct verify {
     char *master;
     char *scratch;
     struct option_list without; /* The volumes and disks to skip. */
+    verify_visit *visit;        /* If it is set, it replaces the output of --missing-files. */
+    void *visit_arg;
     bool has_old_disks;
     struct old_disks old_disks;
     unsigned long long rate;
@@ -84,7 +88,7 @@ struct verify {
     struct findings findings; /* The main thread's findings for the current key. */
 
     atomic_int failed; /* The first failure of any thread. */
-    _Atomic uint64_t suspects, unchecked, repaired, acknowledged;
+    _Atomic uint64_t suspects, unchecked, repaired, acknowledged, unreadable;
     _Atomic uint64_t reports_accepted, reports_failed;
 
     pthread_mutex_t lock; /* Protects the output and the members below. */
@@ -92,6 +96,8 @@ struct verify {
     uint64_t by_problem[PROBLEM_COUNT];
     uint64_t uncertain; /* How many of the unknown files are in a quarantine. */
 };
+
+#define VERIFY_DEFAULTS .threads = 16, .settle_ms = 2000, .lock = PTHREAD_MUTEX_INITIALIZER
 
 /* The state of one worker thread. */
 struct checker {
@@ -483,6 +489,7 @@ static void check_again(void *state, void *item)
     bool is_known = checked && is_known_loss(verify, &checker->findings);
     bool wrong = checked && checker->findings.count && !is_known;
     verify->acknowledged += is_known;
+    verify->unreadable += checked && checker->findings.unreadable;
     /* The tombstone may be the last trace of an acknowledged deletion. Only the operator can tell,
      * so it counts as a problem even if it is removed. */
     bool disputed = wrong && has_problem(&checker->findings, PROBLEM_TOMBSTONE);
@@ -509,7 +516,12 @@ static void check_readable(void *state, void *item)
 {
     struct checker *checker = state;
     struct verify *verify = checker->verify;
-    if (check_key(checker, item) && checker->findings.unreadable)
+    bool is_unreadable = check_key(checker, item) && checker->findings.unreadable;
+    verify->unreadable += is_unreadable;
+    if (is_unreadable && verify->visit)
+        verify->visit(verify->visit_arg, examiner_client(checker->examiner), item,
+                      &checker->findings);
+    else if (is_unreadable)
         (void)record_failure(verify, report_paths(verify, item, &checker->findings));
     progress_add(verify->progress, 1);
     free(item);
@@ -600,7 +612,7 @@ static enum status verify_keys(struct verify *verify)
     enum status st = verify_compare(verify);
     if (st)
         return st;
-    verify->has_results = true;
+    verify->has_results = !verify->visit;
     if (verify->json)
         say("{\"findings\":[");
     st = verify_suspects(verify);
@@ -697,27 +709,13 @@ static bool take_old_disks(struct verify *verify, char *const *dirs, int count)
     }
     verify->deep = true;
     verify->old_disks =
-        (struct old_disks){dirs, (size_t)count, verify->scratch, report_unknown, verify};
+        (struct old_disks){dirs, (size_t)count, verify->scratch, report_unknown, verify, false};
     return true;
 }
 
-/* Runs the command and returns the exit status. */
-static int verify_all(void *arg, char *const *dirs, int count)
+/* Compares the index with the volumes, and returns the exit status. */
+static int verify_store(struct verify *verify)
 {
-    struct verify *verify = arg;
-    if (verify->adopt && !verify->repair) {
-        output_error("verify: --adopt requires --repair");
-        return EXIT_TROUBLE;
-    }
-    if (verify->missing_files && (verify->repair || verify->json || verify->masters)) {
-        output_error("verify: --missing-files only prints paths, so it cannot be used with "
-                     "--repair, --json or --masters");
-        return EXIT_TROUBLE;
-    }
-    if (!take_old_disks(verify, dirs, count))
-        return EXIT_TROUBLE;
-    if (verify->masters)
-        return verify_masters(verify);
     bool healthy = true;
     interrupt_watch();
     verify->client = client_new(verify->master);
@@ -756,6 +754,57 @@ static int verify_all(void *arg, char *const *dirs, int count)
     return !output_flush() || !complete ? EXIT_TROUBLE : healthy ? EXIT_OK : EXIT_FAILED;
 }
 
+static struct verify_result run_plan(struct verify *verify, const struct verify_plan *plan)
+{
+    verify->master = plan->master;
+    verify->scratch = plan->scratch;
+    verify->without = plan->without;
+    bool is_complete = verify_store(verify) != EXIT_TROUBLE;
+    return (struct verify_result){
+        .is_complete = is_complete && (verify->missing_files || !verify->found.unreadable),
+        .unreadable = verify->unreadable,
+        .problems = verify->problems + verify->has_bare_fragments,
+        .unknown = verify->by_problem[PROBLEM_UNKNOWN] - verify->uncertain,
+        .extra = verify->by_problem[PROBLEM_EXTRA]};
+}
+
+struct verify_result verify_unreadable(const struct verify_plan *plan, verify_visit *visit,
+                                       void *arg)
+{
+    struct verify verify = {VERIFY_DEFAULTS, .missing_files = true, .visit = visit,
+                            .visit_arg = arg};
+    verify.settle_ms = 0; /* A write in progress never makes a version unreadable. */
+    return run_plan(&verify, plan);
+}
+
+struct verify_result verify_old_disks(const struct verify_plan *plan, char *const *dirs, int count)
+{
+    struct verify verify = {VERIFY_DEFAULTS, .deep = true, .has_old_disks = true};
+    verify.old_disks =
+        (struct old_disks){dirs, (size_t)count, plan->scratch, report_unknown, &verify, true};
+    return run_plan(&verify, plan);
+}
+
+/* Runs the command and returns the exit status. */
+static int verify_all(void *arg, char *const *dirs, int count)
+{
+    struct verify *verify = arg;
+    if (verify->adopt && !verify->repair) {
+        output_error("verify: --adopt requires --repair");
+        return EXIT_TROUBLE;
+    }
+    if (verify->missing_files && (verify->repair || verify->json || verify->masters)) {
+        output_error("verify: --missing-files only prints paths, so it cannot be used with "
+                     "--repair, --json or --masters");
+        return EXIT_TROUBLE;
+    }
+    if (!take_old_disks(verify, dirs, count))
+        return EXIT_TROUBLE;
+    if (verify->masters)
+        return verify_masters(verify);
+    return verify_store(verify);
+}
+
 static const char summary[] =
     "Compares a running master's index with the files on the volumes. Clients can keep using\n"
     "the store, because each problem is checked a second time before it is reported. Without\n"
@@ -775,7 +824,7 @@ static const char summary[] =
     "  tombstone  a volume records an existing object as deleted\n"
     "  unknown    only an --old-disk or a quarantine has the object, so it was deleted or lost\n\n"
     "With --missing-files, prints only the paths of the files that unreadable objects need,\n"
-    "for 'rsync --files-from'; see larder-recovery(7), 'Recover objects from an old disk'.\n\n"
+    "for 'rsync --files-from'. To bring those objects back, use 'larder recover'.\n\n"
     "With --json, prints one JSON document with the following members:\n"
     "  findings   a list with the key, problem, volume, generation and detail of each problem,\n"
     "             the version if the object has a version ID, and the label of a fragment\n"
@@ -796,7 +845,7 @@ static const char summary[] =
 
 int verify_run(int argc, char **argv)
 {
-    struct verify verify = {.threads = 16, .settle_ms = 2000, .lock = PTHREAD_MUTEX_INITIALIZER};
+    struct verify verify = {VERIFY_DEFAULTS};
     const struct option_spec options[] = {
         MASTER_OPTION(verify.master),
         {"deep", 0, OPTION_FLAG, &verify.deep, 0, 0, NULL, NULL,

@@ -1,0 +1,176 @@
+"""`larder recover` brings back what only an old disk has, and says whether that disk may be erased."""
+import os
+import pathlib
+import shutil
+import time
+
+from coding import files_of
+from corruption import flip_in_file
+from harness import build_release, fetch, file_path, from_release
+from healing import wait_state
+from locks import HOLD
+from old_disks import OldDiskTest, snapshot
+from shards import ShardsTest
+
+
+class Replicas(OldDiskTest):
+    def test_a_disk_that_was_given_up(self):
+        c = self.one_replica(subvolumes=4)
+        self.upload("/twice", "/twice", "/???", "/" + "long" * 100, "/deleted", "/reused", "/unlinked")
+        self.upload("/large", size=2 << 20)
+        held = self.put({HOLD: "ON"})
+        self.put()
+        self.expect(c.request("UNLINK", "/unlinked"), 204)
+        del self.values["/unlinked"]
+        old = self.give_up(c.volumes[0])
+        self.forget("/deleted")
+        self.forget("/reused")
+        self.upload("/reused")
+        self.run_tool(c, 0, "lost", "--acknowledge", "large")
+        before = snapshot(old)
+        self.assertRegex(self.recovers(0, "--dry-run", old + "/larder/"), r"(?s)found +/large\n.*would copy")
+        self.assertEqual(files_of(c, "/large"), [])
+        said = self.recovers(1, old)
+        self.assertRegex(said, r"(?s)Recovered \d+ objects.*unknown +/deleted .*Keep .* listed as 'unknown'")
+        self.assertEqual(snapshot(old), before)
+        self.survives_a_rebuild("/deleted", "/unlinked")
+        self.assertEqual(c.list(what="unlinked")["keys"], ["/unlinked"])
+        self.is_locked(held)
+
+    def test_a_volume_is_down(self):
+        c = self.one_replica()
+        self.upload("/key")
+        down = c.volumes[0]
+        self.run_tool(c, 0, "add-volume", c.new_volume().address)
+        down.stop()
+        wait_state(c, down, "down")
+        self.assertIn(down.address + " is unavailable", self.recovers(1, down.dir))
+        self.reads(c, "/key", self.values["/key"])
+
+    def test_corruption_that_the_store_has_not_noticed(self):
+        c = self.one_replica()
+        self.upload("/small")
+        self.upload("/large", size=2 << 20)
+        bad, good = (self.copy_of(c.volumes[0], name) for name in ("bad", "good"))
+        for key in self.values:
+            for directory in bad, c.volumes[0].dir:
+                flip_in_file(directory + file_path(key), 7)
+        self.assertRegex(self.recovers(0, bad, good), f"skipped +/small in {bad}/.* corrupt")
+        self.is_intact()
+
+    def check_predecessor(self, *master_options):
+        c = self.one_replica(*master_options)
+        self.upload("/reused", "/kept")
+        old = self.copy_of(c.volumes[0])
+        self.forget("/reused")
+        self.upload("/reused")
+        self.give_up(c.volumes[0])
+        self.assertRegex(self.recovers(1, old), r"(?s)skipped +/reused.*lost +/reused.*cannot read 1 object")
+        self.assertEqual(files_of(c, "/reused"), [])
+        self.forget("/reused")
+        self.survives_a_rebuild("/reused")
+
+    def test_a_deleted_predecessor_stays_out(self):
+        self.check_predecessor()
+
+    def test_a_deleted_predecessor_stays_out_without_md5s(self):
+        self.check_predecessor("--no-md5sum")
+
+
+class Fragments(OldDiskTest):
+    def test_two_disks_that_were_given_up(self):
+        c = self.begin()
+        self.write_coded("/coded")
+        self.assertIn("Recovered 1 object", self.recovers(0, self.give_up(*c.volumes[:2])))
+        self.survives_a_rebuild()
+
+    def test_one_disk_after_the_other(self):
+        c = self.begin()
+        self.write_coded("/coded", "/" + "long" * 100, "/deleted")
+        first, second, third = (self.copy_of(volume, "old-" + volume.name) for volume in c.volumes)
+        for path in pathlib.Path(second).glob(file_path("/coded")[1:] + "*"):
+            flip_in_file(str(path), 7)
+        c.client.close()
+        c.master.stop()
+        for volume in c.volumes:
+            self.wipe(volume)
+        c.start_master()
+        self.forget("/deleted")
+        self.assertRegex(self.recovers(1, first, second), "(?s)fragment is corrupt.*cannot read 1 object")
+        self.assertRegex(self.recovers(1, third), "(?s)Recovered 1 object.*listed as 'unknown'")
+        self.survives_a_rebuild("/deleted")
+
+
+class Mistakes(OldDiskTest):
+    def test_wrong_directories(self):
+        foreign = self.copy_of(self.one_replica().volumes[0])
+        c = self.one_replica()
+        self.upload("/key")
+        old = self.give_up(c.volumes[0])
+        os.mkdir(c.path("unmounted"))
+        for directory, why in ((c.path("typo"), "No such file"), (c.path("unmounted"), "disk is mounted"),
+                               (c.path("index"), "contains no volume"), (c.master.log, "contains no volume"),
+                               (c.volumes[0].dir, "a running store uses it"), (foreign, "another store")):
+            self.assertIn(why, self.recovers(2, old, directory))
+        self.assertEqual(files_of(c, "/key"), [])
+
+    def test_the_verdict_leaves_out_a_running_volume(self):
+        c = self.one_replica()
+        self.upload("/key")
+        old = self.copy_of(c.volumes[0], "volume.old-1")
+        self.assertRegex(self.recovers(0, c.dir), f"(?s)nothing to copy.*You may erase {old}\\. ")
+        for branch in pathlib.Path(old).glob("??"):
+            shutil.rmtree(branch)
+        self.assertIn("has no objects", self.recovers(0, old))
+
+    def test_links_and_other_files_in_the_volume_are_left_alone(self):
+        c = self.one_replica()
+        self.upload("/linked", "/occupied")
+        old = self.give_up(c.volumes[0])
+        os.mkdir(c.path("elsewhere"))
+        os.symlink(c.path("elsewhere"), c.volumes[0].dir + file_path("/linked")[:3])
+        other = pathlib.Path(c.volumes[0].dir + file_path("/occupied"))
+        other.parent.mkdir(parents=True)
+        other.write_text("other")
+        self.assertIn("cannot copy /linked", self.recovers(1, old))
+        self.assertEqual((os.listdir(c.path("elsewhere")), other.read_text()), ([], "other"))
+
+    def test_an_earlier_master_gets_no_files(self):
+        c = self.one_replica()
+        self.upload("/key")
+        old = self.give_up(c.volumes[0])
+        c.client.close()
+        c.master.stop()
+        c.master.argv = from_release(build_release("7081097b"), c.master.argv)
+        c.start_master()
+        self.assertIn("upgrade it", self.recovers(2, old))
+        self.assertEqual(files_of(c, "/key"), [])
+
+
+class Announcements(OldDiskTest):
+    def test_a_deletion_waits_for_the_announced_file(self):
+        c = self.one_replica()
+        self.upload("/key")
+
+        def announce(**changes):
+            query = {"arrival": c.volumes[0].address, "files": 1, "md5": c.record("/key")["md5"], **changes}
+            return fetch("POST", c.url + "/admin/findings?key=/key"
+                         + "".join(f"&{name}={value}" for name, value in query.items()), b"")
+        for bad in {"arrival": "nowhere"}, {"files": 2}, {"code": "9"}, {"md5": "x"}, {"size": "x"}:
+            self.expect(announce(**bad), 400)
+        self.expect(announce(generation=1), 412)
+        began = time.monotonic()
+        self.expect(announce(), 204)
+        self.expect(c.delete("/key"), 204)
+        self.assertGreater(time.monotonic() - began, 4.5)
+
+
+class Shards(OldDiskTest, ShardsTest):
+    def test_each_shard_takes_its_files(self):
+        c = self.c = self.new_store(shards=2, volumes=1)
+        self.values = {}
+        self.upload(*("/k%d" % i for i in range(12)))
+        old = self.copy_of(c.volumes[0])
+        self.wipe(c.volumes[0])
+        self.assertIn("Recovered 12 objects", self.recovers(0, old))
+        self.is_intact()

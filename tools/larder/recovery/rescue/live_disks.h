@@ -1,0 +1,35 @@
+/* Finds out which of the store's disks work, and which of those are on this machine. */
+#ifndef LARDER_TOOLS_LIVE_DISKS_H
+#define LARDER_TOOLS_LIVE_DISKS_H
+
+#include <sys/stat.h>
+
+#include "common/base/options.h"
+#include "tools/larder/recovery/inventory.h"
+
+struct live_disk {
+    char location[VOLUME_NAME_MAX + 16];
+    int fd; /* The directory that contains "aa/bb/NAME". */
+    struct stat stat;
+    bool accepts_files;
+    uint64_t reserve; /* The free bytes that objects must not use. */
+};
+
+struct live_disks {
+    char store[IDENTITY_SIZE + 1]; /* The store's ID, or "" if no volume reports it. */
+    struct live_disk *local;
+    size_t count, capacity;
+    struct option_list skipped; /* The volumes and disks that are unavailable or were given up. */
+    size_t skipped_capacity;
+    const char *unavailable; /* One of `skipped` that the store still counts on, or NULL. */
+};
+
+/* Fills in a zeroed struct, which must be freed even after a failure. Prints an error for any
+ * failure but ST_NO_MEMORY. */
+enum status live_disks_find(struct live_disks *disks, struct client *client) MUST_CHECK;
+void live_disks_free(struct live_disks *disks);
+
+/* Returns how many bytes of objects the disk can accept now. */
+uint64_t live_disk_space(const struct live_disk *disk);
+
+#endif

@@ -1,0 +1,113 @@
+/* Searches the top levels of a directory for volumes. See old_volumes.h. */
+#include "tools/larder/recovery/rescue/old_volumes.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <fts.h>
+#include <string.h>
+
+#include "common/format/owner.h"
+#include "tools/larder/recovery/old_disk.h"
+#include "tools/larder/recovery/rescue/live_disks.h"
+#include "tools/larder/terminal/output.h"
+
+enum { DEPTH_MAX = 8 }; /* This finds "var/lib/larder/volume/sv00/aa/bb" on an old system disk. */
+
+struct search {
+    struct old_volumes *old;
+    const struct live_disks *live;
+    struct buf names;
+    bool has_live, is_refused;
+    int error;
+};
+
+static bool is_branch(const FTSENT *dir)
+{
+    return dir->fts_level > 0 && dir->fts_namelen == 2 &&
+           strspn(dir->fts_name, "0123456789abcdef") == 2;
+}
+
+static bool is_live(const struct live_disks *live, const FTSENT *dir)
+{
+    for (size_t i = 0; i < live->count; i++)
+        if (live->local[i].stat.st_dev == dir->fts_statp->st_dev &&
+            live->local[i].stat.st_ino == dir->fts_statp->st_ino)
+            return true;
+    return old_disk_is_locked(dir->fts_path, ".") ||
+           (dir->fts_level == FTS_ROOTLEVEL && old_disk_is_locked(dir->fts_path, ".."));
+}
+
+/* Adds a directory once. It is an ancestor of the current entry, whose path is `path`. */
+static void add_volume(struct search *search, FTSENT *dir, const char *path)
+{
+    SCOPED_BUF file = BUF_INIT, text = BUF_INIT;
+    struct owner owner;
+    int len = (int)dir->fts_pathlen;
+    if (dir->fts_number++)
+        return;
+    buf_addf(&search->old->paths, "%.*s%c", len, path, 0);
+    buf_addf(&search->names, "%s%.*s", search->names.len ? ", " : "", len, path);
+    buf_addf(&file, "%.*s/.larder/" OWNER_FILE, len, path);
+    if (durable_read(AT_FDCWD, buf_text(&file), &text) || !owner_parse(&owner, buf_text(&text)) ||
+        !*search->live->store || !strcmp(owner.store, search->live->store))
+        return;
+    output_error("cannot recover from %.*s, because it belongs to another store, in which it was "
+                 "%s. Keep the disk, and run this command on a machine of that store",
+                 len, path, owner.location);
+    search->is_refused = true;
+}
+
+/* Returns true if the directory is worth entering. A copy of a volume may lack ".larder". */
+static bool visit(struct search *search, FTSENT *dir)
+{
+    if (is_branch(dir) && is_branch(dir->fts_parent)) {
+        add_volume(search, dir->fts_parent->fts_parent, dir->fts_path);
+    } else if (dir->fts_level > 0 && !strcmp(dir->fts_name, ".larder")) {
+        add_volume(search, dir->fts_parent, dir->fts_path);
+    } else if (is_live(search->live, dir)) {
+        search->has_live = true;
+    } else {
+        bool is_known = is_branch(dir) && dir->fts_parent->fts_number;
+        return dir->fts_level < DEPTH_MAX && !is_known;
+    }
+    return false;
+}
+
+static void explain_none(const struct search *search, const char *dir)
+{
+    if (search->has_live)
+        output_error("cannot recover from %s, because a running store uses it. Mount the old disk "
+                     "at another path, such as /mnt/old, and give that path",
+                     dir);
+    else if (search->error)
+        output_error("cannot search %s: %s. %s", dir, strerror(search->error),
+                     search->error == EACCES ? "Run this command as root"
+                                             : "Mount the old disk, and give its mount point");
+    else
+        output_error("cannot recover from %s, because it contains no volume. Check that the old "
+                     "disk is mounted, and give its mount point",
+                     dir);
+}
+
+bool old_volumes_add(struct old_volumes *old, char *dir, const struct live_disks *live)
+{
+    struct search search = {.old = old, .live = live};
+    FTS *tree = fts_open((char *[]){dir, NULL}, FTS_LOGICAL, NULL);
+    search.error = tree ? 0 : errno;
+    for (FTSENT *entry; tree && !search.is_refused && (entry = fts_read(tree));) {
+        if (entry->fts_info == FTS_D && !visit(&search, entry))
+            (void)fts_set(tree, entry, FTS_SKIP);
+        else if (entry->fts_info == FTS_DNR || entry->fts_info == FTS_NS)
+            search.error = entry->fts_errno;
+    }
+    if (tree)
+        (void)fts_close(tree);
+    bool is_found = search.names.len;
+    if (!is_found)
+        explain_none(&search, dir);
+    buf_addf(&old->names, "%s%s", old->names.len ? ", " : "",
+             search.has_live ? buf_text(&search.names) : dir);
+    old->names.failed |= !buf_ok(&search.names);
+    buf_free(&search.names);
+    return is_found && !search.is_refused;
+}

@@ -1,0 +1,267 @@
+/*
+ * Rescues one form of a version at a time, which is a replica or the fragments of one code:
+ *
+ * 1. find_file() reads a file on an old disk, and compares it with the record.
+ * 2. choose_disk() picks a disk of this machine, and deliver() makes copies without names there.
+ * 3. announce() has the master check the files again, record them and lock the key.
+ * 4. deliver() gives the copies their names while that lock lasts.
+ *
+ * The index therefore knows every file before it appears, and a DELETE removes it like any other.
+ */
+#include "tools/larder/recovery/rescue/rescue.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <string.h>
+#include <sys/xattr.h>
+#include <unistd.h>
+
+#include "common/base/loop.h"
+#include "common/format/network/url.h"
+#include "common/http/client/http_call.h"
+#include "common/protocol/arrival.h"
+#include "common/protocol/routes.h"
+#include "tools/larder/api/client.h"
+#include "tools/larder/api/info.h"
+#include "tools/larder/recovery/rescue/rescued_file.h"
+#include "tools/larder/terminal/interrupt.h"
+#include "tools/larder/terminal/output.h"
+
+enum { TRIES = 5, MARGIN_MS = 500, REQUEST_MS = 60000 };
+
+struct job {
+    struct rescue *rescue;
+    struct client *client;
+    struct info info;
+    struct buf name; /* The version's name for messages. */
+    /* The remaining members describe the files of the current form that have been found. */
+    struct arrival arrival;
+    struct rescued_file files[FRAGMENTS_MAX];
+    struct label labels[FRAGMENTS_MAX];
+    size_t count;
+    uint64_t bytes;
+};
+
+/* --- Step 1 --- */
+
+/* Describes the file's object in `seen`. Returns why the file is of no use, or NULL. */
+static const char *judge(const struct record *rec, const struct rescued_file *file,
+                         struct label label, struct arrival *seen)
+{
+    struct manifest manifest = {.size = (uint64_t)file->stat.st_size};
+    memcpy(manifest.md5, file->md5, sizeof manifest.md5);
+    if (label_is_fragment(label)) {
+        char text[MANIFEST_TEXT];
+        ssize_t len = fgetxattr(file->source, "user.larder.manifest", text, sizeof text);
+        if (len < 0 || !manifest_parse(text, (size_t)len, &manifest) ||
+            !code_equal(manifest.code, label.code))
+            return "the fragment has no manifest. If you have copied the disk, use 'rsync -aX'";
+        if (strcmp(manifest.fragments[label.number - 1], file->md5) != 0)
+            return "the fragment is corrupt";
+    }
+    const char *expected = rec->md5[0] ? rec->md5 : seen->md5;
+    if (*expected && strcmp(expected, manifest.md5) != 0)
+        return "the file is corrupt, or holds an earlier object with this key";
+    memcpy(seen->md5, manifest.md5, sizeof seen->md5);
+    seen->generation = rec->generation;
+    seen->code = label.code;
+    seen->files |= 1U << label.number;
+    seen->size = manifest.size;
+    seen->time_ms =
+        (uint64_t)file->stat.st_mtim.tv_sec * 1000 + (uint64_t)file->stat.st_mtim.tv_nsec / 1000000;
+    return NULL;
+}
+
+/* Adds the file with this label to the job, and returns true, if the old volume has it intact. */
+static bool find_file(struct job *job, const char *volume, struct label label)
+{
+    const struct record *rec = &job->info.record;
+    struct rescued_file file = RESCUED_FILE_INIT;
+    int dir = open(volume, O_RDONLY | O_DIRECTORY | O_CLOEXEC), error = errno;
+    if (dir >= 0) {
+        error = name_path(&file.path, &job->info.key, rec->generation, rec->naming, label)
+                    ? ENOMEM
+                    : rescued_file_read(&file, dir);
+        (void)close(dir);
+    }
+    const char *why = error ? strerror(error) : judge(rec, &file, label, &job->arrival);
+    if (why) {
+        if (error != ENOENT && error != EINTR)
+            say("skipped   %s in %s%s: %s\n", buf_text(&job->name), volume, buf_text(&file.path),
+                why);
+        rescued_file_close(&file);
+        return false;
+    }
+    job->bytes += (uint64_t)file.stat.st_size;
+    job->labels[job->count] = label;
+    job->files[job->count++] = file;
+    return true;
+}
+
+/* --- Step 2 --- */
+
+/* Returns false if the disk has another file at the path of file `i`, unless the record shows that
+ * file to be a corrupt one of this version. Any other file may be an object's only copy. */
+static bool may_use_path(struct job *job, const struct live_disk *disk, size_t i)
+{
+    const struct record *rec = &job->info.record;
+    struct rescued_file *file = &job->files[i], present = RESCUED_FILE_INIT;
+    buf_adds(&present.path, buf_text(&file->path));
+    int error = buf_ok(&present.path) ? rescued_file_read(&present, disk->fd) : ENOMEM;
+    bool is_same = !error && !strcmp(present.md5, file->md5);
+    rescued_file_close(&present);
+    file->replaces = error != ENOENT;
+    return !file->replaces || is_same ||
+           (rec->md5[0] &&
+            record_has_file(rec, (struct object_file){disk->location, job->labels[i]}));
+}
+
+/* Prefers a disk on which the object belongs, so that the repair need not move it. */
+static size_t preferred_disk(const struct job *job)
+{
+    const struct live_disks *live = &job->rescue->live;
+    for (size_t i = 0; i < job->info.wanted_count; i++)
+        for (size_t n = 0; n < live->count; n++)
+            if (!strcmp(job->info.wanted[i], live->local[n].location))
+                return n;
+    return job->rescue->files; /* This spreads the other objects. */
+}
+
+/* Returns a disk that can accept the files, or NULL. */
+static const struct live_disk *choose_disk(struct job *job)
+{
+    const struct live_disks *live = &job->rescue->live;
+    for (size_t start = preferred_disk(job), n = 0; n < live->count; n++) {
+        const struct live_disk *disk = &live->local[(start + n) % live->count];
+        bool fits = live_disk_space(disk) > job->bytes;
+        for (size_t i = 0; i < job->count && fits; i++)
+            fits = may_use_path(job, disk, i);
+        if (fits)
+            return disk;
+    }
+    return NULL;
+}
+
+/* --- Steps 3 and 4 --- */
+
+/* Returns the time until which the files may be added, or prints the reason and returns 0. */
+static uint64_t announce(struct job *job)
+{
+    const struct http_call_spec spec = {
+        .method = "POST", .repeatable = true, .timeout_ms = REQUEST_MS};
+    SCOPED_BUF path = BUF_INIT;
+    unsigned tries = 0;
+    enum status st;
+    int http;
+    buf_adds(&path, ROUTE_FINDINGS);
+    url_put_bytes(&path, "key", job->info.key.bytes, job->info.key.len);
+    arrival_write(&path, &job->arrival);
+    do {
+        uint64_t sent_ms = loop_now_ms();
+        st = buf_ok(&path) ? client_send(job->client, &spec, buf_text(&path)) : ST_NO_MEMORY;
+        http = st ? 0 : client_status(job->client);
+        if (http == 204)
+            return sent_ms + ARRIVAL_MS - MARGIN_MS;
+    } while (client_should_retry(job->client, st, &tries));
+    if (http == 412)
+        say("skipped   %s: the index does not confirm that %s holds the current object\n",
+            buf_text(&job->name), buf_text(&job->files[0].path) + 1);
+    else if (atomic_exchange(&job->rescue->is_refused, true))
+        return 0;
+    else if (http == 400)
+        output_error("the master does not accept recovered files. If it runs release 1.4.0 or "
+                     "earlier, upgrade it, and run this command again");
+    else
+        (void)client_explain(job->client, st, "announce the files of", &job->info.key);
+    return 0;
+}
+
+/* Returns 0 or an errno. ECANCELED means that the reason has been printed. */
+static int deliver(struct job *job, const struct live_disk *disk)
+{
+    int error = 0;
+    memcpy(job->arrival.location, disk->location, sizeof job->arrival.location);
+    for (size_t i = 0; i < job->count && !error; i++)
+        error = rescued_file_copy(&job->files[i], disk, job->info.record.state == KEY_UNLINKED);
+    if (error)
+        return error;
+    uint64_t deadline_ms = announce(job);
+    for (size_t i = 0; i < job->count && !error; i++)
+        error = deadline_ms ? rescued_file_link(&job->files[i], deadline_ms) : ECANCELED;
+    for (size_t i = 0; i < job->count && !error; i++)
+        error = fsync(job->files[i].copy) || fsync(job->files[i].parent) ? errno : 0;
+    return error;
+}
+
+/* Delivers the files, and tries again if the lock has run out, or if the volume server has removed
+ * their directory because it was empty. */
+static bool deliver_patiently(struct job *job)
+{
+    for (int tries = 1;; tries++) {
+        const struct live_disk *disk = choose_disk(job);
+        if (!disk) {
+            output_error(
+                "cannot copy %s, because no disk of this machine can accept it. Run this "
+                "command as root, on a machine with a volume that is up and has free space",
+                buf_text(&job->name));
+            return false;
+        }
+        int error = job->rescue->dry_run ? 0 : deliver(job, disk);
+        if ((error == ETIMEDOUT || error == ENOENT) && tries < TRIES) {
+            interrupt_sleep(ARRIVAL_MS); /* Waiting for the last lock would use up the next. */
+            continue;
+        }
+        if (error && error != ECANCELED && error != EINTR)
+            output_error(
+                "could not copy %s to %s: %s. Check both disks, and run this command again",
+                buf_text(&job->name), disk->location, strerror(error));
+        return !error;
+    }
+}
+
+/* Delivers any files that have been found, and empties the job for the next form. */
+static bool finish_form(struct job *job)
+{
+    bool is_delivered = job->count && deliver_patiently(job);
+    if (is_delivered) {
+        say("%-9s %s\n", job->rescue->dry_run ? "found" : "copied", buf_text(&job->name));
+        job->rescue->files += job->count;
+        job->rescue->bytes += job->bytes;
+    }
+    while (job->count)
+        rescued_file_close(&job->files[--job->count]);
+    job->arrival = (struct arrival){0};
+    job->bytes = 0;
+    return is_delivered;
+}
+
+/* Fragments are copied even if they are too few, because a later run may bring the others. */
+static void rescue_forms(struct job *job, struct label_set lacking)
+{
+    const char *first = buf_text(&job->rescue->old.paths), *volume;
+    const char *end = first + job->rescue->old.paths.len;
+    for (volume = first; volume < end; volume += strlen(volume) + 1)
+        if (find_file(job, volume, REPLICA_LABEL) && finish_form(job))
+            return;
+    for (struct label label; label_set_take(&lacking, &label);) {
+        if (!code_equal(label.code, job->arrival.code))
+            (void)finish_form(job);
+        for (volume = first; volume < end && !find_file(job, volume, label);)
+            volume += strlen(volume) + 1;
+    }
+    (void)finish_form(job);
+}
+
+void rescue_version(void *arg, struct client *client, const struct key *home,
+                    const struct findings *findings)
+{
+    struct job job = {.rescue = arg, .client = client};
+    struct key alternate;
+    bool is_moved = findings->at_alternate && history_alternate_key(&alternate, home);
+    history_full_name(&job.name, home);
+    if (!job.rescue->is_refused && !info_fetch(client, is_moved ? &alternate : home, &job.info) &&
+        info_is_visible(&job.info.record) && job.info.record.generation == findings->generation)
+        rescue_forms(&job, findings->lacking);
+    info_free(&job.info);
+    buf_free(&job.name);
+}

@@ -1,0 +1,24 @@
+/* Brings the files of one unreadable version from the old volumes back into the store. */
+#ifndef LARDER_TOOLS_RESCUE_H
+#define LARDER_TOOLS_RESCUE_H
+
+#include <stdatomic.h>
+
+#include "tools/larder/recovery/examine.h"
+#include "tools/larder/recovery/rescue/live_disks.h"
+#include "tools/larder/recovery/rescue/old_volumes.h"
+
+struct rescue {
+    struct live_disks live;
+    struct old_volumes old;
+    bool dry_run;
+    _Atomic uint64_t files, bytes; /* What was copied, or would be copied in a dry run. */
+    atomic_bool is_refused;        /* The master accepts no files, so nothing more is tried. */
+};
+
+/* Copies an intact replica, or else the lacking fragments, and prints the outcome. `arg` is the
+ * struct rescue. Several threads may call this at once, each with its own client. */
+void rescue_version(void *arg, struct client *client, const struct key *home,
+                    const struct findings *findings);
+
+#endif

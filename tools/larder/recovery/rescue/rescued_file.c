@@ -1,0 +1,158 @@
+/* The system calls that bring a file from an old disk into a volume. See rescued_file.h. */
+#include "tools/larder/recovery/rescue/rescued_file.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/fsuid.h>
+#include <sys/xattr.h>
+#include <unistd.h>
+
+#include "common/base/loop.h"
+#include "tools/larder/recovery/rescue/live_disks.h"
+#include "tools/larder/terminal/interrupt.h"
+
+#define ATTRIBUTE_PREFIX "user.larder."
+
+enum { CHUNK = 128 * 1024, ATTRIBUTES_MAX = 8192 };
+
+/* Closes *fd if it is open, and sets it to `next`. Keeps errno. */
+static void replace_fd(int *fd, int next)
+{
+    int error = errno;
+    if (*fd >= 0)
+        (void)close(*fd);
+    *fd = next;
+    errno = error;
+}
+
+static const char *name_of(const struct rescued_file *file)
+{
+    return strrchr(buf_text(&file->path), '/') + 1;
+}
+
+/* Opens the directory of the file's path below `dir`, or returns -1. */
+static int open_parent(const struct rescued_file *file, int dir, bool creates)
+{
+    const int flags = O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC;
+    int fd = openat(dir, ".", flags);
+    for (const char *at = buf_text(&file->path), *end; fd >= 0 && (end = strchr(at, '/'));
+         at = end + 1) {
+        char name[NAME_MAX + 1];
+        (void)snprintf(name, sizeof name, "%.*s", (int)(end - at), at);
+        if (*name)
+            replace_fd(&fd, creates && durable_mkdir(fd, name) ? -1 : openat(fd, name, flags));
+    }
+    return fd;
+}
+
+/* Computes the MD5 of `from`, and also writes its bytes to `to` unless that is -1. */
+static int transfer(int from, int to, char hex[MD5_HEX + 1])
+{
+    char chunk[CHUNK];
+    struct md5 *md5 = md5_new();
+    int error = md5 ? 0 : ENOMEM;
+    ssize_t len;
+    for (off_t at = 0; !error && (len = pread(from, chunk, sizeof chunk, at)); at += len) {
+        if (len < 0 || (to >= 0 && durable_write_all(to, chunk, (size_t)len)))
+            error = errno;
+        else if (interrupt_seen())
+            error = EINTR;
+        else
+            md5_update(md5, chunk, (size_t)len);
+    }
+    if (!error && md5_finish_hex(md5, hex))
+        error = ENOMEM;
+    md5_free(md5);
+    return error;
+}
+
+int rescued_file_read(struct rescued_file *file, int dir)
+{
+    const int flags = O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_NOCTTY | O_CLOEXEC;
+    replace_fd(&file->source, open_parent(file, dir, false));
+    if (file->source >= 0)
+        replace_fd(&file->source, openat(file->source, name_of(file), flags));
+    if (file->source < 0 || fstat(file->source, &file->stat))
+        return errno;
+    (void)fcntl(file->source, F_SETFL, O_NOATIME);
+    return S_ISREG(file->stat.st_mode) ? transfer(file->source, -1, file->md5) : EINVAL;
+}
+
+/* The object may have been unlinked since the old disk left, so the index decides that mark. */
+static int copy_attributes(int from, int to, bool is_unlinked)
+{
+    static const char unlinked[] = ATTRIBUTE_PREFIX "unlinked";
+    char names[ATTRIBUTES_MAX], value[ATTRIBUTES_MAX];
+    ssize_t total = flistxattr(from, names, sizeof names);
+    if (total < 0 && errno != EOPNOTSUPP)
+        return errno;
+    for (const char *name = names; name - names < total; name += strlen(name) + 1) {
+        if (strncmp(name, ATTRIBUTE_PREFIX, strlen(ATTRIBUTE_PREFIX)) != 0 ||
+            !strcmp(name, unlinked))
+            continue;
+        ssize_t len = fgetxattr(from, name, value, sizeof value);
+        if (len < 0 || fsetxattr(to, name, value, (size_t)len, 0))
+            return errno;
+    }
+    return is_unlinked && fsetxattr(to, unlinked, "1", 1, 0) && errno != EOPNOTSUPP ? errno : 0;
+}
+
+/* Creates the directories and the empty copy. setfsuid() affects only the calling thread. */
+static int create_copy(struct rescued_file *file, const struct live_disk *disk)
+{
+    gid_t gid = (gid_t)setfsgid(disk->stat.st_gid);
+    uid_t uid = (uid_t)setfsuid(disk->stat.st_uid);
+    replace_fd(&file->parent, open_parent(file, disk->fd, true));
+    if (file->parent >= 0)
+        replace_fd(&file->copy, openat(file->parent, ".", O_TMPFILE | O_WRONLY | O_CLOEXEC,
+                                       0600 | (file->stat.st_mode & 0044)));
+    int error = file->parent < 0 || file->copy < 0 ? errno : 0;
+    (void)setfsuid(uid);
+    (void)setfsgid(gid);
+    return error;
+}
+
+int rescued_file_copy(struct rescued_file *file, const struct live_disk *disk, bool is_unlinked)
+{
+    const struct timespec times[2] = {file->stat.st_mtim, file->stat.st_mtim};
+    char md5[MD5_HEX + 1] = "";
+    int error = create_copy(file, disk);
+    if (error || (error = transfer(file->source, file->copy, md5)) ||
+        (error = copy_attributes(file->source, file->copy, is_unlinked)))
+        return error;
+    if (strcmp(md5, file->md5) != 0) /* A failing disk can return other bytes on each read. */
+        return EIO;
+    return futimens(file->copy, times) || fsync(file->copy) ? errno : 0;
+}
+
+int rescued_file_link(struct rescued_file *file, uint64_t deadline_ms)
+{
+    const char *name = name_of(file);
+    char copy[32];
+    struct stat ours, named;
+    (void)snprintf(copy, sizeof copy, "/proc/self/fd/%d", file->copy);
+    if (loop_now_ms() >= deadline_ms)
+        return ETIMEDOUT;
+    if (file->replaces)
+        (void)unlinkat(file->parent, name, 0);
+    if (linkat(AT_FDCWD, copy, file->parent, name, AT_SYMLINK_FOLLOW))
+        return errno;
+    if (loop_now_ms() < deadline_ms)
+        return 0;
+    if (!fstat(file->copy, &ours) && !fstatat(file->parent, name, &named, AT_SYMLINK_NOFOLLOW) &&
+        ours.st_ino == named.st_ino && (unlinkat(file->parent, name, 0) || fsync(file->parent)))
+        return errno;
+    return ETIMEDOUT;
+}
+
+void rescued_file_close(struct rescued_file *file)
+{
+    replace_fd(&file->source, -1);
+    replace_fd(&file->copy, -1);
+    replace_fd(&file->parent, -1);
+    buf_free(&file->path);
+    *file = RESCUED_FILE_INIT;
+}

@@ -1,0 +1,39 @@
+/*
+ * Copies one file from an old disk into a volume's directory. The copy has no name until it is
+ * complete, so a kill leaves nothing behind. No link below a disk's directory is followed, and root
+ * writes with the permissions of that directory's owner.
+ *
+ * The functions that return an int return 0 or an errno.
+ */
+#ifndef LARDER_TOOLS_RESCUED_FILE_H
+#define LARDER_TOOLS_RESCUED_FILE_H
+
+#include <stdbool.h>
+#include <sys/stat.h>
+
+#include "common/base/buf.h"
+#include "common/base/hashes/md5.h"
+
+struct live_disk;
+
+struct rescued_file {
+    struct buf path;          /* The caller sets this to the result of name_path(). */
+    int source, copy, parent; /* `parent` is the directory that receives the copy. */
+    struct stat stat;         /* This and `md5` describe the source. */
+    char md5[MD5_HEX + 1];
+    bool replaces; /* The caller sets this if an existing file must give way to the copy. */
+};
+#define RESCUED_FILE_INIT ((struct rescued_file){.source = -1, .copy = -1, .parent = -1})
+
+/* Opens the source below `dir`, and reads all of it. */
+int rescued_file_read(struct rescued_file *file, int dir) MUST_CHECK;
+/* Makes a durable copy with the source's time and attributes, but without a name. */
+int rescued_file_copy(struct rescued_file *file, const struct live_disk *disk,
+                      bool is_unlinked) MUST_CHECK;
+/* Gives the copy its name, and does not sync. Returns ETIMEDOUT, and leaves no copy, if that is not
+ * done when loop_now_ms() reaches `deadline_ms`. */
+int rescued_file_link(struct rescued_file *file, uint64_t deadline_ms) MUST_CHECK;
+/* Frees everything, and resets the struct to RESCUED_FILE_INIT. */
+void rescued_file_close(struct rescued_file *file);
+
+#endif
