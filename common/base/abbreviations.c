@@ -24,7 +24,7 @@ static const struct {
     {"larder cp", "s/ecret"},
     {"larder drain", "c/onfig|p/atience|s/top"},
     {"larder du", "s/ecret"},
-    {"larder follow", "a/llow-empty"},
+    {"larder follow", "a/llow-empty|n/o-allow-empty"},
     {"larder get", "c/onfig|n/o-raw|r/aw|s/ecret"},
     {"larder import", "m/aster|t/ls-ca"},
     {"larder key", "s/tore"},

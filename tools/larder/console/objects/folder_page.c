@@ -57,7 +57,7 @@ static void add_actions(struct page *page, const struct folder *folder, const ch
         html(out,
              "<p id=upload data-folder='$u' data-token=$t$t><button class='primary busy'>Upload "
              "files</button> <button id=upload-folder>Upload a folder</button> "
-             "<small>or drop files and folders on this page</small></p>",
+             "<small>or drop them here</small></p>",
              parent, page->token, folder->versioning == BUCKET_VERSIONED ? " data-versioned" : "");
     html(out, "<p id=bucket-links>");
     if (folder->may.write && parent[1])
