@@ -3,6 +3,7 @@ import json
 import os
 import pathlib
 import re
+import shutil
 import signal
 import subprocess
 
@@ -176,6 +177,21 @@ class SafetyTest(ServerTest):
             self.assertEqual(access(), [401, 200, 403], name)
         self.assertEqual(set(store.record()["settings"]), {"listen"})
         self.assert_readable(store, stored)
+
+    def test_unset_does_not_bring_back_a_replaced_secret(self):
+        store = self.local_machine()
+        for name in "secret", "password":
+            (store / name).write_text(name * 8 + "\n")
+            (store / name).chmod(0o600)
+        start(store, "root-user = root\nroot-password-file = password\n", "a", "b")
+        shutil.copy(store / "a/security/secret", store / "leaked")
+        start(store, "secret = secret\n", "a", "b")
+        start(store, "", "a", "b")
+        present = (store / "secret").rename(store / "moved")
+        self.assertIn("Done", unset(store, "secret"))
+        self.assertIn("secret", store.larder("ls", "--secret", store / "leaked", status=1))
+        store.larder("ls", "--secret", present)
+        self.assertEqual((store / "b/security-copy/secret").read_text(), present.read_text())
 
     def test_root_follows_no_link_of_another_user(self):
         if os.geteuid():

@@ -122,8 +122,8 @@ static const struct effect {
     {"s3-domain", false, "S3 clients must then put the bucket into the path."},
     {"s3-url", true, "New shared links will have the machine's own address."},
     {"secret", false,
-     "The store will use the secret in security/secret, and create it if it is missing. Tokens "
-     "with the present secret will stop working."},
+     "The cluster secret stays the same. The store will keep it in security/secret, and will no "
+     "longer read this file."},
     {"tls", false,
      "The store will use TLS only if it listens beyond loopback or has a tls-cert. Clients may "
      "have to change between http:// and https://."},

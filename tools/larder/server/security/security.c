@@ -158,6 +158,23 @@ static bool prepare_secret(struct machine *machine)
            read_path(machine->paths.secret, secret);
 }
 
+/* The secret comes from the token, because the operator's file may have been deleted. */
+bool security_adopt_secret(const struct machine *machine)
+{
+    char path[FILE_PATH_SIZE];
+    struct token last = {0};
+    SCOPED_BUF text = BUF_INIT;
+    set_path(machine, path, "", TOKEN);
+    if (!read_path(path, &text))
+        return false;
+    bool is_valid = !token_parse(&last, buf_text(&text), text.len);
+    if (!is_valid)
+        output_file_error("cannot take the cluster secret from", path, "the file is corrupt");
+    bool ok = is_valid && store(machine, SECRET, &last.secret);
+    token_free(&last);
+    return ok;
+}
+
 /* `is_first` says that the store is only now being secured. Later, a missing file is a lost mirror,
  * which the store fills again. A root key takes the place of 'admin'. If a full disk keeps it out
  * of an existing mirror, the running store still gets it. */

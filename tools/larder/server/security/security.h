@@ -24,6 +24,9 @@ char *security_given_ca(struct membership *members) MUST_CHECK;
 /* Creates the files that are missing, sets `machine->paths` and `machine->token`, and writes
  * DIR/client.conf. */
 bool security_prepare(struct machine *machine) MUST_CHECK;
+/* Copies the cluster secret of the last start into the store's own file. That file may still have
+ * a secret that the operator has replaced, which must not become valid again. */
+bool security_adopt_secret(const struct machine *machine) MUST_CHECK;
 /* Brings the token and the copies up to date. Call it every second or so. */
 void security_refresh(struct machine *machine);
 /* Renews the certificates that larder has created, if they are not valid now or expire soon.

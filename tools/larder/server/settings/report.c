@@ -155,8 +155,8 @@ int settings_report_reload(struct settings_report *report)
     return json_is_list(report->rows) ? 0 : error;
 }
 
-/* Both reports must have the
- * same owner, so that a false report cannot lead root to another user's store. */
+/* Both reports must have the same owner, so that a false report cannot lead root to another user's
+ * store. */
 void settings_report_find_home(struct settings_report *report)
 {
     struct settings_report home = {.dir = -1};

@@ -11,6 +11,7 @@
 #include "tools/larder/server/network/addresses.h"
 #include "tools/larder/server/options/given.h"
 #include "tools/larder/server/options/shared_options.h"
+#include "tools/larder/server/security/security.h"
 #include "tools/larder/terminal/output.h"
 
 bool unset_read_request(int dir, char name[SETTING_NAME_SIZE])
@@ -56,6 +57,9 @@ void unset_begin(struct machine *machine)
     if (!home || machine->options->setup_only || !unset_read_request(home->fd, machine->unset) ||
         given_find(machine->options->given, name) || given_find(machine->part_lines, name) ||
         *unset_find_obstacle(machine, name))
+        return;
+    if (strcmp(name, "secret") == 0 && machine->members->settings[SETTING_SECRET][0] &&
+        !security_adopt_secret(machine))
         return;
     output_error(
         "this machine starts without the remembered '%s', as 'larder config unset' has asked",
