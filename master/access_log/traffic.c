@@ -156,7 +156,9 @@ static struct kept_refusal describe_refusal(const struct access_entry *entry, ui
     const char **texts = kept.refusal.texts;
     for (size_t i = 0; i < REFUSED_TEXTS; i++) {
         size_t len = texts[i] ? strnlen(texts[i], TEXT_MAX) : 0;
-        const char *port = len && i == REFUSED_CLIENT ? memrchr(texts[i], ':', len) : NULL;
+        /* An address from a proxy has no port. */
+        bool may_have_port = len && i == REFUSED_CLIENT && texts[i][len - 1] != ']';
+        const char *port = may_have_port ? memrchr(texts[i], ':', len) : NULL;
         texts[i] = copy_printable(&kept.memory, texts[i], port ? (size_t)(port - texts[i]) : len);
     }
     struct access_target target = access_log_target(entry);

@@ -146,6 +146,20 @@ START_TEST(a_persistent_client_hides_no_other_refusal)
 }
 END_TEST
 
+START_TEST(a_refusal_has_the_address_without_its_port)
+{
+    static const char *const cases[][2] = {{"192.0.2.1:80", "192.0.2.1"},
+                                           {"192.0.2.2", "192.0.2.2"},
+                                           {"[2001:db8::1]:80", "[2001:db8::1]"},
+                                           {"[2001:db8::2]", "[2001:db8::2]"}};
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        refuse("ann", cases[i][0], "/b/k");
+        read_report(5);
+        ck_assert_str_eq(report.refusals[0].texts[REFUSED_CLIENT], cases[i][1]);
+    }
+}
+END_TEST
+
 START_TEST(adding_and_ranking_lose_no_request)
 {
     struct traffic_report part;
@@ -169,9 +183,12 @@ END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {unused_names_give_up_their_rows, a_report_covers_its_minutes,
+    const TTest *const tests[] = {unused_names_give_up_their_rows,
+                                  a_report_covers_its_minutes,
                                   a_persistent_client_hides_no_other_refusal,
-                                  adding_and_ranking_lose_no_request, NULL};
+                                  a_refusal_has_the_address_without_its_port,
+                                  adding_and_ranking_lose_no_request,
+                                  NULL};
     Suite *suite = suite_create("master_traffic");
     traffic_start();
     tcase_add_loop_test(suite_case(suite, "traffic", tests),
