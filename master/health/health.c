@@ -364,8 +364,9 @@ static void check_index(struct master *master, struct health *health)
     if (statvfs(path, &disk))
         health_add_labeled(
             health, CODE(PROBLEM_CODE_INDEX_MISSING), unwritable,
-            "Mount its disk again, and restart the master. If the index is lost, restart "
-            "'larder server' with --replace DIR, or see larder-recovery(7)",
+            "Mount its disk again, and restart the master. If the index is lost, run "
+            "'larder disk replace DIR', or restart 'larder server' with --replace DIR; see "
+            "larder-recovery(7)",
             "the index directory (%s) %s", path,
             errno == ENOENT ? "is missing" : "cannot be accessed");
     else if ((uint64_t)disk.f_bavail * disk.f_frsize < reserve)
@@ -449,15 +450,16 @@ static const struct {
      "Start the volume server on each machine that is down. If its address has changed, see "
      "larder-server(8). If one is permanently lost, run "
      "'larder remove-volume --lost "
-     "HOST:PORT' to re-replicate its objects. With 'larder server', use its --replace or --forget "
-     "for a lost disk",
+     "HOST:PORT' to re-replicate its objects. For a lost disk of 'larder server', run "
+     "'larder disk replace DIR' or 'larder disk remove DIR' on its machine, or use the server's "
+     "--replace or --forget",
      "Mount the disk again, or follow 'Replace a disk' in larder-disks(7). To give up "
      "only that disk and copy its objects to other volumes, run 'larder remove-volume --lost "
      "HOST:PORT/svXX'"},
     {ROOT_DOWN, "down",
      "The volume server is running, but its directory is missing, emptied or unreadable. Mount the "
-     "disk again. If it is lost, restart 'larder server' with --replace DIR, or follow 'Replace a "
-     "disk' in larder-disks(7)",
+     "disk again. If it is lost, run 'larder disk replace DIR' or 'larder disk remove DIR' on its "
+     "machine, or restart 'larder server' with --replace DIR; see larder-disks(7)",
      NULL},
     {STALLED, "stalled because syncs do not complete",
      "Check the disk and the kernel log on that machine. The disk is used again automatically when "

@@ -92,7 +92,7 @@ class DisksTest(ServerTest):
         wipe(store / "b")
         store.until("the disk is down", lambda: "but 1 disk is down" in store.admin("status")["verdict"])
         self.assertRegex(store.larder("status", status=1),
-                         r"(?s)server is running.*--replace DIR.*"
+                         r"(?s)server is running.*larder disk replace DIR.*--replace DIR.*"
                          r":\d+ +disk-down +larder .*\n  \(its disk\) +down")
         wipe(store / "a")
         store.home = store / "c"
