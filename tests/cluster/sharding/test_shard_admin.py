@@ -248,7 +248,8 @@ class Removal(Operated):
             with racing():  # The test acts during the move.
                 third.start()
             self.status(store, first, lambda s: s.get("move", {}).get("moved") == own)
-            self.assertIn("shard 2 is leaving: %d of about" % own, self.tool(store, third, "status"))
+            self.assertRegex(self.tool(store, third, "status"),
+                             rf"shard 2 is leaving: {own} of about \d+ keys moved")
             self.assertEqual(store.admin("/admin/volume-keys?volume=" + store.names()[0]), {"keys": 30})
             self.assertIn("keys are moving",
                           self.tool(store, third, "remove-volume", store.names()[0], status=1))

@@ -369,13 +369,14 @@ void report_describe_count(struct buf *out, const struct store_status *status)
     }
 }
 
-void report_describe_shard_move(struct buf *out, const struct status_move *move)
+void report_describe_shard_move(struct buf *out, const struct status_move *move, const char *noun)
 {
-    progress_counts(
-        out,
-        move->joins ? "shard # is joining: # of about # objects checked, # moved"
-                    : "shard # is leaving: # of about # objects moved",
-        (uint64_t[]){move->joins + move->leaves, move->passed, move->total, move->moved});
+    progress_counts(out,
+                    move->joins ? "shard # is joining: # of about # "
+                                : "shard # is leaving: # of about # ",
+                    (uint64_t[]){move->joins + move->leaves, move->passed, move->total});
+    buf_adds(out, noun);
+    progress_counts(out, move->joins ? " checked, # moved" : " moved", &move->moved);
     if (move->awaited)
         progress_counts(out, "; waiting for shard #", &move->awaited);
 }

@@ -82,8 +82,9 @@ void report_describe_low_space(struct buf *out, const struct volume_list *volume
 void report_describe_encryption(struct buf *out, const struct volume_list *volumes);
 /* Says how to remove the volume, if it is foreign. */
 void report_describe_removal(struct buf *out, const struct listed_volume *volume);
-/* Says how far a move of keys between shards has come, as in "shard 2 is joining: …". */
-void report_describe_shard_move(struct buf *out, const struct status_move *move);
+/* Says how far a move of keys between shards has come, as in "shard 2 is joining: …". `noun` is
+ * "objects", or "keys" in output that scripts may read. */
+void report_describe_shard_move(struct buf *out, const struct status_move *move, const char *noun);
 /* Says how old the count of the objects is. */
 void report_describe_count(struct buf *out, const struct store_status *status);
 

@@ -444,7 +444,7 @@ static void add_shards(struct buf *out, const struct store_status *status)
     if (status->has_move) {
         const struct status_move *move = &status->move;
         SCOPED_BUF text = BUF_INIT;
-        report_describe_shard_move(&text, move);
+        report_describe_shard_move(&text, move, "objects");
         html(out, "<div id=move class=work><h3>Move</h3><p>$s.", buf_text(&text));
         add_progress(out, move->passed, move->total);
         html(out, "</p></div>\n");

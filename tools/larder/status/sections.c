@@ -153,7 +153,7 @@ static void print_shards(const struct store_status *status)
         buf_clear(&text);
     }
     if (status->has_move) {
-        report_describe_shard_move(&text, &status->move);
+        report_describe_shard_move(&text, &status->move, "keys");
         buf_addc(&text, '\n');
     }
     say("%s\n", buf_text(&text));
