@@ -38,7 +38,7 @@ class LossTest(BackupTest):
         run(self, c, 1, "verify", "--settle", "1ms")
 
     def recover(self, c, volume):
-        """The steps are those of larder-recovery(7), 'Recover objects from an old disk'."""
+        """The steps are those of larder-by-hand(7), 'Copy files from an old disk with rsync'."""
         missing = self.run_tool(c, 1, "verify", "--missing-files", "--settle", "1ms").stdout
         subprocess.run(["rsync", "-aXu", "--ignore-missing-args", "--files-from=-", self.old, volume.dir],
                        input=missing, check=True)

@@ -68,7 +68,7 @@ class GivingUp(ShardsTest):
         self.give_up_after_damage(2, lambda path: flip_in_file(path, 0), is_refused=True)
 
     def test_recovery_after_the_route_has_trusted_the_index(self):
-        """The steps are those of larder-recovery(7), 'Recover objects from an old disk'."""
+        """The steps are those of larder-by-hand(7), 'Copy files from an old disk with rsync'."""
         c = self.new_cluster(volumes=2, replicas=2, subvolumes=1)
         self.fill(c)
         old, other = c.volumes
