@@ -2,13 +2,15 @@
 import http.client
 import io
 import os
+import pathlib
+import tempfile
 import time
 import zipfile
 
 from access import Secret, basic, file_with
 from console import Console
 from console_user import User, text_of
-from harness import ClusterTest, fetch
+from harness import ClusterTest, fetch, file_path
 from http11 import quote
 from s3 import endpoint_of, with_endpoint
 from sessions import policy, statement
@@ -82,6 +84,25 @@ class ZipTest(ClusterTest):
         self.assertCountEqual(found.values(), objects.values())
         for name in [*found, *entries(self.begin("/team/odd/../").read())]:
             self.assertRegex(name, r"^\w[\w~.]*(/\w[\w~.]*)+$")
+
+    def test_an_object_beside_a_folder_of_the_same_name(self):
+        names = "a", "a.txt", "a/b", "a/b/c", "d", "d.txt"
+        self.store({"twins/" + name: name.encode() for name in names})
+        both = {"e8b7be43~a": "a", "a/71beeff9~b": "a/b", "a/b/c": "a/b/c"}
+        others = {name: name for name in ("a.txt", "d", "d.txt")}
+        for response, expected in (
+                (self.user.get("/zip?prefix=/team/twins/"), both | others),
+                (self.user.post("/zip", prefix="/team/twins/", object="a", folder="a/"), both),
+                (self.user.post("/zip", prefix="/team/twins/", object="a"), {"a": "a"})):
+            top = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()), "twins")
+            zipfile.ZipFile(io.BytesIO(response.body)).extractall(top.parent)
+            self.assertEqual({str(path.relative_to(top)): path.read_text()
+                              for path in top.rglob("*") if path.is_file()}, expected)
+
+    def test_a_lost_object_is_not_left_out(self):
+        self.store({"lossy/a": b"a", "lossy/b": b"b"})
+        os.unlink(self.cluster.volumes[0].dir + file_path("/team/lossy/b"))
+        self.assertIn("read /team/lossy/b", text_of(self.expect(self.user.get("/zip?prefix=/team/lossy/"), 502)))
 
     def test_the_visitors_permissions_apply_to_every_object(self):
         self.expect(self.cluster.put("/private/a", "secret", **ROOT), 201)

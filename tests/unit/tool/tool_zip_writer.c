@@ -23,7 +23,7 @@ static void start(struct zip_writer *zip)
 
 static bool add_own_name(struct zip_writer *zip, const char *name)
 {
-    return zip_writer_begin(zip, name, strlen(name), 0) &&
+    return zip_writer_begin(zip, name, false, strlen(name), 0) &&
            zip_writer_add(zip, name, strlen(name)) && zip_writer_end(zip);
 }
 
@@ -62,7 +62,7 @@ START_TEST(names_stay_in_their_folder)
     };
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
         SCOPED_BUF name = BUF_INIT;
-        zip_add_safe_name(&name, cases[i].path, cases[i].is_empty);
+        zip_add_safe_name(&name, cases[i].path, cases[i].is_empty, false);
         ck_assert_msg(!fnmatch(cases[i].pattern, name.data, FNM_PATHNAME), "%zu: %s", i, name.data);
     }
 }
@@ -94,7 +94,7 @@ START_TEST(sizes_and_offsets_exceed_32_bits)
         struct zip_writer zip;
         zip_stat_t large;
         start(&zip);
-        ck_assert(zip_writer_begin(&zip, "large", sizes[i], 0) &&
+        ck_assert(zip_writer_begin(&zip, "large", false, sizes[i], 0) &&
                   zip_writer_add(&zip, first, sizeof first));
         zip.sent += sizes[i] - sizeof first;
         zip.entry.written = sizes[i];
@@ -109,7 +109,7 @@ END_TEST
 START_TEST(a_short_entry_fails)
 {
     struct zip_writer zip = {0};
-    ck_assert(zip_writer_begin(&zip, "a", 2, 0) && zip_writer_add(&zip, "x", 1));
+    ck_assert(zip_writer_begin(&zip, "a", false, 2, 0) && zip_writer_add(&zip, "x", 1));
     ck_assert(!zip_writer_end(&zip) && zip.why.len);
     zip_writer_free(&zip);
 }

@@ -28,7 +28,7 @@ enum {
 
 /* Windows ignores final dots and spaces, separates folders with '\', and takes "C:" for a drive.
  * unzip drops control characters, which could leave "..". */
-static void add_safe_component(struct buf *out, const char *text, size_t len)
+static void add_safe_component(struct buf *out, const char *text, size_t len, bool is_taken)
 {
     SCOPED_BUF safe = BUF_INIT;
     bool has_only_dots = strspn(text, ". ") == len, is_changed = has_only_dots;
@@ -43,17 +43,17 @@ static void add_safe_component(struct buf *out, const char *text, size_t len)
             buf_add(&safe, text + at, step);
         }
     }
-    if (is_changed)
+    if (is_changed || is_taken)
         buf_addf(out, "%08" PRIx32 "~", zip_crc32_update(0, text, len));
     buf_adds(out, buf_text(&safe));
     out->failed |= !buf_ok(&safe);
 }
 
-void zip_add_safe_name(struct buf *out, const char *path, bool is_empty)
+void zip_add_safe_name(struct buf *out, const char *path, bool is_empty, bool is_taken)
 {
     do {
         size_t len = strcspn(path, "/");
-        add_safe_component(out, path, len);
+        add_safe_component(out, path, len, is_taken && !path[len]);
         if (!path[len])
             return;
         buf_addc(out, '/');
@@ -234,11 +234,12 @@ static bool send_spilled(struct zip_writer *zip)
 
 /* --- The archive --- */
 
-bool zip_writer_begin(struct zip_writer *zip, const char *path, uint64_t size, time_t modified)
+bool zip_writer_begin(struct zip_writer *zip, const char *path, bool is_taken, uint64_t size,
+                      time_t modified)
 {
     zip->entry = (struct zip_entry){.offset = position(zip), .size = size, .modified = modified};
     buf_clear(&zip->name);
-    zip_add_safe_name(&zip->name, path, !size);
+    zip_add_safe_name(&zip->name, path, !size, is_taken);
     if (!has_memory(zip))
         return false;
     put_header(&zip->unsent, zip, false);

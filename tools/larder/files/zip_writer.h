@@ -35,7 +35,7 @@ struct zip_writer {
 /* These functions return false on failure, after which the archive can only be abandoned. */
 
 /* Begins an entry of exactly `size` bytes. `path` is a part of a key; see zip_add_safe_name(). */
-bool zip_writer_begin(struct zip_writer *zip, const char *path, uint64_t size,
+bool zip_writer_begin(struct zip_writer *zip, const char *path, bool is_taken, uint64_t size,
                       time_t modified) MUST_CHECK;
 bool zip_writer_add(struct zip_writer *zip, const char *data, size_t len) MUST_CHECK;
 bool zip_writer_end(struct zip_writer *zip) MUST_CHECK;
@@ -48,7 +48,8 @@ void zip_writer_free(struct zip_writer *zip);
 
 /* Appends `path` as UTF-8 that cannot leave the folder into which it is extracted, on Unix or
  * Windows. In an unsafe component, '_' replaces each offending byte, and a checksum in front keeps
- * the component apart from its neighbours. A final slash makes a directory only if `is_empty`. */
-void zip_add_safe_name(struct buf *out, const char *path, bool is_empty);
+ * the component apart from its neighbours. A final slash makes a directory only if `is_empty`.
+ * If `is_taken`, a folder has the same path, so the last component gets the checksum too. */
+void zip_add_safe_name(struct buf *out, const char *path, bool is_empty, bool is_taken);
 
 #endif

@@ -22,6 +22,7 @@ struct archive {
     struct zip_writer zip;
     size_t above;          /* An entry's name is its key without this many bytes. */
     const struct key *key; /* The object that is being read. */
+    bool is_taken;         /* A folder has the same name as that object. */
     bool has_entry;        /* That object's entry has begun. */
     bool has_failed;       /* The writer has failed while that object was being read. */
     bool is_signed_out;
@@ -58,7 +59,8 @@ static bool begin_entry(struct archive *archive)
     if (!date || !date_parse(date, &modified))
         modified = time(NULL);
     archive->has_entry = true;
-    return zip_writer_begin(&archive->zip, archive->key->bytes + archive->above, size, modified);
+    return zip_writer_begin(&archive->zip, archive->key->bytes + archive->above, archive->is_taken,
+                            size, modified);
 }
 
 static bool add_chunk(void *arg, const char *data, size_t len)
@@ -70,6 +72,19 @@ static bool add_chunk(void *arg, const char *data, size_t len)
     archive->has_failed = archive->is_signed_out || !(archive->has_entry || begin_entry(archive)) ||
                           !zip_writer_add(&archive->zip, data, len);
     return !archive->has_failed;
+}
+
+static bool is_also_folder(struct archive *archive, const struct key *key)
+{
+    return object_list_find_folder(archive->visit->session.client, key->bytes, key->len) ==
+           OBJECT_FOUND;
+}
+
+/* Returns true if a folder with the name of `key` can follow it in a listing. */
+static bool may_precede_folder(const struct key *key, const struct key *next)
+{
+    return !strncmp(next->bytes, key->bytes, key->len) &&
+           (unsigned char)next->bytes[key->len] <= '/';
 }
 
 /* If `is_listed`, an object that has been deleted since the listing is left out. */
@@ -102,11 +117,17 @@ static bool add_folder(struct archive *archive, const char *folder)
     struct object_list list = {.client = client, .prefix = &prefix, .quiet = true, .retry = true};
     struct listed_object object;
     enum status st = buf_ok(&prefix) ? object_list_next(&list, &object) : ST_NO_MEMORY;
-    while (!st && add_object(archive, &object.key, true))
+    bool ok = true;
+    while (!st && ok) {
+        const struct key key = object.key;
         st = object_list_next(&list, &object);
+        archive->is_taken =
+            !st && may_precede_folder(&key, &object.key) && is_also_folder(archive, &key);
+        ok = (!st || st == ST_NOT_FOUND) && add_object(archive, &key, true);
+    }
     object_list_free(&list);
     if (!st || st == ST_NOT_FOUND)
-        return st == ST_NOT_FOUND;
+        return ok;
     bool is_refused = st == ST_PEER && client_status(client) >= 400;
     return fail_request(archive, is_refused ? ST_OK : st, "list", folder);
 }
@@ -114,10 +135,15 @@ static bool add_folder(struct archive *archive, const char *folder)
 static bool add_selection(struct archive *archive, struct selection *selection)
 {
     struct selected row;
-    while (selection_next(selection, &row))
+    bool has_folder = false;
+    for (struct selection rest = *selection; !has_folder && selection_next(&rest, &row);)
+        has_folder = row.folder;
+    while (selection_next(selection, &row)) {
+        archive->is_taken = has_folder && !row.folder && is_also_folder(archive, &row.key);
         if (!(row.folder ? add_folder(archive, row.key.bytes)
                          : add_object(archive, &row.key, false)))
             return false;
+    }
     return true;
 }
 
