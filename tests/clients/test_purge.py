@@ -11,7 +11,7 @@ sh $TOP/clone/tools/package/debian/postrm purge
 """
 INSTALL = "apt install larder_1.deb >/dev/null\n"
 SERVER = ('\ufeffdir = /mnt/a, /mnt/b c\r\n# dir = /mnt/unused\r\n DIR="/mnt/d" # new\r\n'
-          "other-dir = /mnt/unused\r\ndir = /mnt/missing,/mnt/e")
+          "other-dir = /mnt/unused\r\ndir = /mnt/missing,/mnt/minio,/mnt/e")
 KEPT = ["/mnt/a", "/mnt/b c", "/mnt/d", "/mnt/e", "/mnt/index", "/mnt/v,2", "/var/lib/larder"]
 
 
@@ -21,10 +21,11 @@ class PurgeTest(MachinesTest):
             {INSTALL} {PURGE}
             getent passwd larder || ls -A /var/lib
             {INSTALL}
-            mkdir /mnt/unused {shlex.join(KEPT)}
+            mkdir -p /mnt/unused /mnt/minio/.minio.sys {shlex.join(KEPT)} /mnt/{{e/volume,v\\,2}}/.larder
+            touch /mnt/{{a,'b c',d,unused}}/members.json /mnt/index/CURRENT
             printf %s {shlex.quote(SERVER)} >/etc/larder/server.conf
             echo 'db = /mnt/index' >/etc/larder/master.conf
             echo 'dir = /mnt/v,2' >/etc/larder/volume-2.conf
             {PURGE}
-            id larder >&2; rmdir {shlex.join(KEPT)}"""))
+            id larder >&2; ls {shlex.join(KEPT)} /mnt/a/members.json >&2"""))
         self.assertEqual([line.strip() for line in said.splitlines()[1:-1]], KEPT)
