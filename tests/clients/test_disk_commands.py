@@ -87,7 +87,9 @@ class Mistakes(JobsTest):
 
     def test_an_accepted_loss_is_reported_and_can_be_recovered(self):
         self.check(self.alone("store1", 2, "replicas=1"), on("store1", f"""
-            fill; plug new /mnt/disk2
+            fill; plug new /mnt/disk1
+            refuses 'objects would be lost' larder disk replace /mnt/disk1
+            plug boot1-1 /mnt/disk1; systemctl restart larder-server; plug new /mnt/disk2
             expect 1 'would be lost.*lack replicas.*{KEEP}' answers y 'larder disk replace /mnt/disk2'
             plug boot1-2 /mnt/old; larder recover /mnt/old
             says Done larder disk replace /mnt/disk2; {VERIFY}"""))

@@ -89,6 +89,7 @@ class AptUpgradeTest(ContainerTest):
                          r"(?s)would use port 3002.*was undone")
         self.assertRegex(self.inside("""
             systemctl is-active larder-server; sed -i /^console/d /etc/larder/server.conf
+            systemctl restart larder-server
             larder disk add --allow-shared /srv/a /srv/b; larder repair --wait
             mv /srv/a /srv/old; larder disk replace --allow-shared /srv/a; larder recover /srv/old
             larder disk remove --replicas 2 /var/lib/larder/store

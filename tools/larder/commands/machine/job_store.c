@@ -90,7 +90,8 @@ bool job_store_start(struct job *job)
 bool job_store_examine(struct job *job, const char *masters)
 {
     output_note("Checking the store.");
-    if (lacks_only_index(job) || !fetch_when_ready(job, masters))
+    /* A master whose disk was unmounted may still respond, but will not become ready. */
+    if (!(lacks_only_index(job) ? fetch(job, masters) : fetch_when_ready(job, masters)))
         return false;
     departure_await_checks(job->client);
     return fetch(job, masters);
@@ -108,11 +109,14 @@ void job_store_choose(const struct job *job, const char *name, struct volume_cho
 
 /* --- Checks --- */
 
-bool job_store_check_loss(struct job *job, const struct volume_choice *choice)
+static struct last_keys count_loss(const struct job *job, const struct volume_choice *choice)
 {
     struct last_keys last = {.is_known = job->store.volumes.count && !job->store.is_restored};
-    if (last.is_known && choice->count)
-        last = departure_count_last(choice, job->client);
+    return last.is_known && choice->count ? departure_count_last(choice, job->client) : last;
+}
+
+static bool check_count(struct job *job, struct last_keys last)
+{
     uint64_t lost = last.readable + last.unreadable;
     if (!last.is_known)
         output_error(
@@ -124,6 +128,11 @@ bool job_store_check_loss(struct job *job, const struct volume_choice *choice)
             "replica, or too few fragments. Start any machine that is down. " OLD_DISK_ADVICE,
             lost, lost == 1 ? "" : "s");
     return (last.is_known && !lost) || job_accept_loss(job);
+}
+
+bool job_store_check_loss(struct job *job, const struct volume_choice *choice)
+{
+    return check_count(job, count_loss(job, choice));
 }
 
 bool job_store_check_lost_disks(struct job *job)
@@ -146,8 +155,9 @@ bool job_store_check_lost_disks(struct job *job)
     }
     if (!lost)
         return true;
-    if (job->store.volumes.count || role_of(members) != ROLE_SOLE || can_start(job))
-        return job_store_check_loss(job, &choice);
+    struct last_keys last = count_loss(job, &choice);
+    if (last.is_known || role_of(members) != ROLE_SOLE || can_start(job))
+        return check_count(job, last);
     say("The store cannot run without the old disk, so it cannot count the objects that depend on "
         "it.\n");
     if (disk_rules_survives(members, lost + unfilled))
