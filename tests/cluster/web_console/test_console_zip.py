@@ -102,7 +102,8 @@ class ZipTest(ClusterTest):
     def test_a_lost_object_is_not_left_out(self):
         self.store({"lossy/a": b"a", "lossy/b": b"b"})
         os.unlink(self.cluster.volumes[0].dir + file_path("/team/lossy/b"))
-        self.assertIn("read /team/lossy/b", text_of(self.expect(self.user.get("/zip?prefix=/team/lossy/"), 502)))
+        response = self.expect(self.user.get("/zip?prefix=/team/lossy/"), 502)
+        self.assertIn("read /team/lossy/b", text_of(response))
 
     def test_the_visitors_permissions_apply_to_every_object(self):
         self.expect(self.cluster.put("/private/a", "secret", **ROOT), 201)
