@@ -97,7 +97,7 @@ enum ownership ownership_judge(const struct ownership_case *disk, char why[OWNER
     if (strcmp(owner->location, disk->location) != 0 && !disk->moved) {
         (void)snprintf(why, OWNERSHIP_WHY,
                        "the disk at %s is misplaced; its location is %s: mount it there, or empty "
-                       "it if 'larder verify --old-disk DIR' finds that no object needs it",
+                       "it if 'larder recover DIR' finds that no object needs it",
                        disk->location, owner->location);
         return OWNERSHIP_OTHER;
     }

@@ -257,7 +257,7 @@ START_TEST(coded_objects_may_need_the_old_disks)
           "read-only.|" SAFE
           ". No data is lost if a disk fails now.|Remount them and restart their servers, or see "
           "'Replace a disk' in larder-disks(7). Keep the old disks until you have run 'larder "
-          "verify --old-disk DIR', because coded objects may need them.");
+          "recover DIR', because coded objects may need them.");
 }
 END_TEST
 

@@ -182,7 +182,7 @@ static void tell_disks(struct story_item *item, const struct writer *writer, enu
      * call the data safe although it depends on them. */
     if (several && kind == CAUSE_DISK_READ_ONLY && report_is_coded(writer->outage.status))
         buf_adds(&item->advice,
-                 ". Keep the old disks until you have run 'larder verify --old-disk DIR', because "
+                 ". Keep the old disks until you have run 'larder recover DIR', because "
                  "coded objects may need them");
     if (writer->supervised && !*outage_get(&writer->outage, kind, 0)->volume->dir)
         buf_adds(&item->advice, ". The log of 'larder server' there names the directory");

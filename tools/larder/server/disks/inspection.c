@@ -203,7 +203,7 @@ static bool check_empty(const struct inspected *dir)
         output_error("%s holds a volume, but no " RECORD_FILE ". If the store was started with "
                      "larder-master and larder-volume, keep using those. Otherwise, restore the "
                      "file, or move the contents away, refill the directory with --replace, and "
-                     "check them with 'larder verify --old-disk DIR' before you erase them",
+                     "check them with 'larder recover DIR' before you erase them",
                      dir->path);
     else
         output_error("%s is not empty, and is not part of a store. Give an empty directory, such "

@@ -72,8 +72,7 @@ static void replace_volume(struct returning *returning, struct disk *disk, bool 
         output_error("%s/volume %s, so it was renamed to %s, and an empty volume is being filled "
                      "from the others. %s %s; see larder-recovery(7), 'A disk returns too late'. "
                      "That directory may also have an object's last replica, or fragments that it "
-                     "needs. Before you delete it, run 'larder repair --wait', and check it with "
-                     "'larder verify --old-disk DIR'",
+                     "needs. Before you delete it, check it with 'larder recover DIR'",
                      disk->path, cause, name,
                      is_superseded ? "Its outdated files take up space until you delete"
                                    : "Writes that were acknowledged apart from the store are not "
