@@ -109,7 +109,7 @@ class Mistakes(OldDiskTest):
         old = self.give_up(c.volumes[0])
         os.mkdir(c.path("unmounted"))
         for directory, why in ((c.path("typo"), "No such file"), (c.path("unmounted"), "disk is mounted"),
-                               (c.path("index"), "contains no volume"), (c.master.log, "contains no volume"),
+                               (c.path("index"), "a running store"), (c.master.log, "contains no volume"),
                                (c.volumes[0].dir, "a running store uses it"), (foreign, "another store")):
             self.assertIn(why, self.recovers(2, old, directory))
         self.assertEqual(files_of(c, "/key"), [])

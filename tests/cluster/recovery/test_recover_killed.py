@@ -83,3 +83,14 @@ class Killed(OldDiskTest):
         self.forget("/key")
         self.kill_after(process, "Waiting")
         self.assertEqual(files_of(c, "/key"), [])
+
+    def test_a_crash_of_the_master_ends_the_lock(self):
+        """The master's successor could have deleted the object, so the unconfirmed file must go."""
+        c = self.lose("/key")
+        process = self.start(self.only("/key"), "linkat", "signal=STOP")
+        trace = pathlib.Path(c.path("trace"))
+        poll("it has stopped", 60 * SLOW, lambda: trace.exists() and "stopped by" in trace.read_text())
+        c.master.kill()
+        self.addCleanup(c.start_master)
+        os.killpg(process.pid, signal.SIGCONT)
+        poll("the file is withdrawn", 60 * SLOW, lambda: not files_of(c, "/key"))

@@ -111,8 +111,9 @@ static struct verify_result run_steps(struct recover *recover, char *const *dirs
 
 /* Appends why the old disks must be kept, or nothing if they may be erased. */
 static void add_objection(struct buf *out, const struct verify_result *result,
-                          const char *unavailable)
+                          const struct rescue *rescue)
 {
+    const char *unavailable = rescue->live.unavailable;
     if (!result->is_complete)
         buf_adds(out, "the check is not complete.\nRemove the cause, and run this command again.");
     else if (unavailable)
@@ -129,6 +130,11 @@ static void add_objection(struct buf *out, const struct verify_result *result,
     else if (result->problems > result->unknown)
         buf_adds(out, "the store has the problems that are listed above.\nSee larder-recovery(7), "
                       "'Before you erase an old disk'.");
+    else if (result->unknown && rescue->old.doubt)
+        buf_adds(out, "the store lacks the objects that are listed as 'unknown',\nand may still be "
+                      "using that directory.");
+    else if (rescue->old.doubt)
+        buf_adds(out, rescue->old.doubt);
     else if (result->unknown)
         buf_adds(out, "the store lacks the objects that are listed as 'unknown'.\nIf clients have "
                       "deleted all of them, you may erase it. Otherwise, first\nupload those that "
@@ -144,7 +150,7 @@ static int give_verdict(const struct rescue *rescue, const struct verify_result 
             names);
         return EXIT_OK;
     }
-    add_objection(&why, result, rescue->live.unavailable);
+    add_objection(&why, result, rescue);
     if (why.len || !buf_ok(&why)) {
         say("Keep %s, because %s\n", names, buf_text(&why));
         return result->is_complete ? EXIT_FAILED : EXIT_TROUBLE;

@@ -8,7 +8,6 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 
-#include "common/base/buf.h"
 #include "common/base/table.h"
 #include "common/format/owner.h"
 #include "common/http/client/http_fetch.h"
@@ -62,7 +61,8 @@ static enum status add_volume(struct live_disks *disks, struct http_fetcher *fet
     enum status st = volume_readable(volume->now.state)
                          ? volume_get_health(fetcher, volume->address, 0, &health, why)
                          : ST_UNAVAILABLE;
-    if (st) /* A WebDAV volume has no health report. */
+    disks->has_webdav |= st == ST_NOT_FOUND; /* Such a volume has no health report. */
+    if (st)
         return st == ST_NOT_FOUND ? ST_OK : skip(disks, volume->name, false);
     for (size_t i = 0; i < health.disk_count && !st; i++) {
         const struct disk_health *reported = &health.disks[i];
@@ -80,10 +80,13 @@ static enum status add_volume(struct live_disks *disks, struct http_fetcher *fet
         }
         if (owner_parse(&owner, *reported->owner ? reported->owner : reported->other))
             memcpy(disks->store, owner.store, sizeof disks->store);
+        size_t before = disks->count;
         if (old_disk_is_locked(health.dir, "."))
             st = add_if_local(disks, &disk, health.dir, reported);
+        if (disks->count == before)
+            buf_addf(&disks->remote_ids, "%s ", reported->id);
     }
-    return st;
+    return buf_ok(&disks->remote_ids) ? st : ST_NO_MEMORY;
 }
 
 enum status live_disks_find(struct live_disks *disks, struct client *client)
@@ -105,6 +108,7 @@ void live_disks_free(struct live_disks *disks)
         free(disks->skipped.items[i]);
     free((void *)disks->skipped.items);
     free(disks->local);
+    buf_free(&disks->remote_ids);
 }
 
 uint64_t live_disk_space(const struct live_disk *disk)

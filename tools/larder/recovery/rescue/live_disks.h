@@ -4,6 +4,7 @@
 
 #include <sys/stat.h>
 
+#include "common/base/buf.h"
 #include "common/base/options.h"
 #include "tools/larder/recovery/inventory.h"
 
@@ -19,6 +20,9 @@ struct live_disks {
     char store[IDENTITY_SIZE + 1]; /* The store's ID, or "" if no volume reports it. */
     struct live_disk *local;
     size_t count, capacity;
+    struct buf
+        remote_ids; /* The identities of the other working disks, each followed by a space. */
+    bool has_webdav;
     struct option_list skipped; /* The volumes and disks that are unavailable or were given up. */
     size_t skipped_capacity;
     const char *unavailable; /* One of `skipped` that the store still counts on, or NULL. */

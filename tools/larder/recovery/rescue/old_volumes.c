@@ -4,15 +4,21 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <fts.h>
+#include <limits.h>
+#include <stdio.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "common/format/owner.h"
+#include "tools/larder/files/trusted_path.h"
 #include "tools/larder/recovery/old_disk.h"
 #include "tools/larder/recovery/rescue/live_disks.h"
 #include "tools/larder/terminal/output.h"
 
 enum { DEPTH_MAX = 8 }; /* This finds "var/lib/larder/volume/sv00/aa/bb" on an old system disk. */
 
+/* A directory has `fts_number` set if it is an old volume, and `fts_pointer` if a running server
+ * uses anything in it. */
 struct search {
     struct old_volumes *old;
     const struct live_disks *live;
@@ -37,19 +43,61 @@ static bool is_live(const struct live_disks *live, const FTSENT *dir)
            (dir->fts_level == FTS_ROOTLEVEL && old_disk_is_locked(dir->fts_path, ".."));
 }
 
+static bool is_open_index(const FTSENT *dir)
+{
+    char path[PATH_MAX];
+    struct flock lock = {.l_type = F_WRLCK, .l_whence = SEEK_SET};
+    (void)snprintf(path, sizeof path, "%s/LOCK", dir->fts_path);
+    int fd = open(path, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_NOCTTY | O_CLOEXEC);
+    if (fd < 0)
+        return false;
+    bool is_held = !fcntl(fd, F_GETLK, &lock) && lock.l_type != F_UNLCK;
+    (void)close(fd);
+    return is_held;
+}
+
+/* A disk that is in use shows no lock if a WebDAV server serves it, or if it is a subvolume of a
+ * server in a container. Comparing it with the store would compare it with itself. */
+static void check_identity(struct search *search, int volume)
+{
+    SCOPED_BUF id = BUF_INIT;
+    const struct buf *ids = &search->live->remote_ids;
+    if (search->live->has_webdav)
+        search->old->doubt =
+            "larder cannot tell whether one of the store's WebDAV servers uses it.\n"
+            "The store can read every object, so you may erase it if you are sure that none does.";
+    else if (!durable_read(volume, ".larder/id", &id) && id.len >= IDENTITY_SIZE &&
+             memmem(buf_text(ids), ids->len, id.data, IDENTITY_SIZE))
+        search->old->doubt =
+            "it has the identity of a disk that the store is using.\n"
+            "You need not keep it if you are sure that it is only a copy of that disk.";
+}
+
 /* Adds a directory once. It is an ancestor of the current entry, whose path is `path`. */
 static void add_volume(struct search *search, FTSENT *dir, const char *path)
 {
-    SCOPED_BUF file = BUF_INIT, text = BUF_INIT;
+    SCOPED_BUF name = BUF_INIT, text = BUF_INIT;
     struct owner owner;
     int len = (int)dir->fts_pathlen;
     if (dir->fts_number++)
         return;
     buf_addf(&search->old->paths, "%.*s%c", len, path, 0);
     buf_addf(&search->names, "%s%.*s", search->names.len ? ", " : "", len, path);
-    buf_addf(&file, "%.*s/.larder/" OWNER_FILE, len, path);
-    if (durable_read(AT_FDCWD, buf_text(&file), &text) || !owner_parse(&owner, buf_text(&text)) ||
-        !*search->live->store || !strcmp(owner.store, search->live->store))
+    buf_addf(&name, "%.*s", len, path);
+    int fd, error = trusted_path_open(buf_text(&name), &fd);
+    if (error) {
+        output_error("cannot open %.*s: %s", len, path,
+                     error == ELOOP ? "its path has a link that belongs to another user. If you "
+                                      "trust that link, make it yours with 'chown -h'"
+                                    : strerror(error));
+        search->is_refused = true;
+        return;
+    }
+    check_identity(search, fd);
+    enum status st = durable_read(fd, ".larder/" OWNER_FILE, &text);
+    (void)close(fd);
+    if (st || !owner_parse(&owner, buf_text(&text)) || !*search->live->store ||
+        !strcmp(owner.store, search->live->store))
         return;
     output_error("cannot recover from %.*s, because it belongs to another store, in which it was "
                  "%s. Keep the disk, and run this command on a machine of that store",
@@ -64,8 +112,10 @@ static bool visit(struct search *search, FTSENT *dir)
         add_volume(search, dir->fts_parent->fts_parent, dir->fts_path);
     } else if (dir->fts_level > 0 && !strcmp(dir->fts_name, ".larder")) {
         add_volume(search, dir->fts_parent, dir->fts_path);
-    } else if (is_live(search->live, dir)) {
+    } else if (is_live(search->live, dir) || is_open_index(dir)) {
         search->has_live = true;
+        for (FTSENT *above = dir; above->fts_level >= FTS_ROOTLEVEL; above = above->fts_parent)
+            above->fts_pointer = search;
     } else {
         bool is_known = is_branch(dir) && dir->fts_parent->fts_number;
         return dir->fts_level < DEPTH_MAX && !is_known;
@@ -99,6 +149,9 @@ bool old_volumes_add(struct old_volumes *old, char *dir, const struct live_disks
             (void)fts_set(tree, entry, FTS_SKIP);
         else if (entry->fts_info == FTS_DNR || entry->fts_info == FTS_NS)
             search.error = entry->fts_errno;
+        else if (entry->fts_info == FTS_DP && entry->fts_number && entry->fts_pointer)
+            old->doubt = "a running server uses a directory inside the old volume.\n"
+                         "The store needs none of the old volume's own objects.";
     }
     if (tree)
         (void)fts_close(tree);

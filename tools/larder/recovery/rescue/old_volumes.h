@@ -11,9 +11,10 @@ struct live_disks;
 struct old_volumes {
     /* The directories that contain "aa/bb/NAME", each followed by a NUL. */
     struct buf paths;
-    /* What the verdict is about, separated by commas. If a running volume shares a named directory,
+    /* What the verdict is about, separated by commas. If a running server shares a named directory,
      * this has only the old volumes in that directory. */
     struct buf names;
+    const char *doubt; /* Why the store may still be using one of those, or NULL. */
 };
 
 /* Adds the old volumes in or below `dir`. Prints an error and returns false if there is none, or if

@@ -4,14 +4,13 @@
  * 1. find_file() reads a file on an old disk, and compares it with the record.
  * 2. choose_disk() picks a disk of this machine, and deliver() makes copies without names there.
  * 3. announce() has the master check the files again, record them and lock the key.
- * 4. deliver() gives the copies their names while that lock lasts.
+ * 4. deliver() gives the copies their names while that lock lasts, and checks the record again.
  *
  * The index therefore knows every file before it appears, and a DELETE removes it like any other.
  */
 #include "tools/larder/recovery/rescue/rescue.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <string.h>
 #include <sys/xattr.h>
 #include <unistd.h>
@@ -23,6 +22,7 @@
 #include "common/protocol/routes.h"
 #include "tools/larder/api/client.h"
 #include "tools/larder/api/info.h"
+#include "tools/larder/files/trusted_path.h"
 #include "tools/larder/recovery/rescue/rescued_file.h"
 #include "tools/larder/terminal/interrupt.h"
 #include "tools/larder/terminal/output.h"
@@ -77,8 +77,8 @@ static bool find_file(struct job *job, const char *volume, struct label label)
 {
     const struct record *rec = &job->info.record;
     struct rescued_file file = RESCUED_FILE_INIT;
-    int dir = open(volume, O_RDONLY | O_DIRECTORY | O_CLOEXEC), error = errno;
-    if (dir >= 0) {
+    int dir, error = trusted_path_open(volume, &dir);
+    if (!error) {
         error = name_path(&file.path, &job->info.key, rec->generation, rec->naming, label)
                     ? ENOMEM
                     : rescued_file_read(&file, dir);
@@ -176,6 +176,18 @@ static uint64_t announce(struct job *job)
     return 0;
 }
 
+/* A master that crashes loses the lock, so a DELETE may have come before the files. */
+static bool is_still_wanted(const struct job *job)
+{
+    struct info now = {0};
+    bool is_wanted = !info_fetch(job->client, &job->info.key, &now) &&
+                     info_is_visible(&now.record) &&
+                     now.record.generation == job->arrival.generation &&
+                     (!now.record.md5[0] || !strcmp(now.record.md5, job->arrival.md5));
+    info_free(&now);
+    return is_wanted;
+}
+
 /* Returns 0 or an errno. ECANCELED means that the reason has been printed. */
 static int deliver(struct job *job, const struct live_disk *disk)
 {
@@ -186,8 +198,16 @@ static int deliver(struct job *job, const struct live_disk *disk)
     if (error)
         return error;
     uint64_t deadline_ms = announce(job);
+    if (!deadline_ms)
+        return ECANCELED;
     for (size_t i = 0; i < job->count && !error; i++)
-        error = deadline_ms ? rescued_file_link(&job->files[i], deadline_ms) : ECANCELED;
+        error = loop_now_ms() < deadline_ms ? rescued_file_link(&job->files[i]) : ETIMEDOUT;
+    if (!error && (loop_now_ms() >= deadline_ms || !is_still_wanted(job)))
+        error = ETIMEDOUT;
+    for (size_t i = 0; i < job->count && error; i++) {
+        int failure = rescued_file_withdraw(&job->files[i]);
+        error = failure ? failure : error;
+    }
     for (size_t i = 0; i < job->count && !error; i++)
         error = fsync(job->files[i].copy) || fsync(job->files[i].parent) ? errno : 0;
     return error;

@@ -10,7 +10,6 @@
 #include <sys/xattr.h>
 #include <unistd.h>
 
-#include "common/base/loop.h"
 #include "tools/larder/recovery/rescue/live_disks.h"
 #include "tools/larder/terminal/interrupt.h"
 
@@ -128,24 +127,24 @@ int rescued_file_copy(struct rescued_file *file, const struct live_disk *disk, b
     return futimens(file->copy, times) || fsync(file->copy) ? errno : 0;
 }
 
-int rescued_file_link(struct rescued_file *file, uint64_t deadline_ms)
+int rescued_file_link(struct rescued_file *file)
 {
     const char *name = name_of(file);
     char copy[32];
-    struct stat ours, named;
     (void)snprintf(copy, sizeof copy, "/proc/self/fd/%d", file->copy);
-    if (loop_now_ms() >= deadline_ms)
-        return ETIMEDOUT;
     if (file->replaces)
         (void)unlinkat(file->parent, name, 0);
-    if (linkat(AT_FDCWD, copy, file->parent, name, AT_SYMLINK_FOLLOW))
-        return errno;
-    if (loop_now_ms() < deadline_ms)
-        return 0;
+    return linkat(AT_FDCWD, copy, file->parent, name, AT_SYMLINK_FOLLOW) ? errno : 0;
+}
+
+int rescued_file_withdraw(struct rescued_file *file)
+{
+    const char *name = name_of(file);
+    struct stat ours, named;
     if (!fstat(file->copy, &ours) && !fstatat(file->parent, name, &named, AT_SYMLINK_NOFOLLOW) &&
         ours.st_ino == named.st_ino && (unlinkat(file->parent, name, 0) || fsync(file->parent)))
         return errno;
-    return ETIMEDOUT;
+    return 0;
 }
 
 void rescued_file_close(struct rescued_file *file)

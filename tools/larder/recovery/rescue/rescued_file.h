@@ -30,9 +30,10 @@ int rescued_file_read(struct rescued_file *file, int dir) MUST_CHECK;
 /* Makes a durable copy with the source's time and attributes, but without a name. */
 int rescued_file_copy(struct rescued_file *file, const struct live_disk *disk,
                       bool is_unlinked) MUST_CHECK;
-/* Gives the copy its name, and does not sync. Returns ETIMEDOUT, and leaves no copy, if that is not
- * done when loop_now_ms() reaches `deadline_ms`. */
-int rescued_file_link(struct rescued_file *file, uint64_t deadline_ms) MUST_CHECK;
+/* Gives the copy its name, and does not sync. */
+int rescued_file_link(struct rescued_file *file) MUST_CHECK;
+/* Removes that name durably, if it refers to the copy. */
+int rescued_file_withdraw(struct rescued_file *file) MUST_CHECK;
 /* Frees everything, and resets the struct to RESCUED_FILE_INIT. */
 void rescued_file_close(struct rescued_file *file);
 
