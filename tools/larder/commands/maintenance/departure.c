@@ -267,6 +267,19 @@ static bool keeps_volume(const struct departure *departure, const struct roster_
     return false;
 }
 
+/* Returns whether the machine has etcd, and waits only for its predecessor to release their
+ * address. */
+static bool is_successor(const struct departure *departure, const struct roster_machine *machine,
+                         const struct volume_choice *choice)
+{
+    const struct roster *roster = departure->roster;
+    for (size_t i = 0; i < roster->count; i++)
+        if (address_same(roster->machines[i].address, machine->address) &&
+            !keeps_volume(departure, &roster->machines[i], choice))
+            return machine->etcd[0] && !machine->no_etcd[0];
+    return false;
+}
+
 /* Counts the machines that could run etcd after `choice`, which may be NULL, has left. The planner
  * uses the same rule to decide whether to dissolve the cluster (server/failover/planner.c). */
 static size_t count_candidates(const struct departure *departure,
@@ -277,7 +290,8 @@ static size_t count_candidates(const struct departure *departure,
     for (size_t i = 0; i < roster->count; i++) {
         const struct roster_machine *machine = &roster->machines[i];
         count += keeps_volume(departure, machine, choice) &&
-                 (roster_has_seat(roster, machine->id) || roster_can_seat(machine));
+                 (roster_has_seat(roster, machine->id) || roster_can_seat(machine) ||
+                  is_successor(departure, machine, choice));
     }
     return count;
 }

@@ -46,6 +46,16 @@ static bool is_predecessor(const struct membership *members, const struct roster
     return false;
 }
 
+/* If no new disk has the port of an old disk, only the address shows the predecessor. Machines on
+ * one host may share that address, so it counts only after the old volumes have been given up. */
+static bool has_left_address(const struct membership *members, const struct roster *next,
+                             const struct roster_machine *other, const struct roster_machine *self)
+{
+    return next->mode == ROSTER_CLUSTER && address_same(other->address, self->address) &&
+           roster_can_seat(self) && !roster_has_seat(next, self->id) &&
+           planner_is_gone(members, other);
+}
+
 static void succeed(struct roster *next, struct roster_machine *predecessor, const char *id)
 {
     for (size_t i = 0; i < ROSTER_SEATS; i++)
@@ -65,7 +75,8 @@ static void check_others(const struct membership *members, struct roster *next,
         bool is_sole = next->mode != ROSTER_CLUSTER && strcmp(other->id, next->founder) == 0;
         if (strcmp(other->id, self->id) == 0)
             continue;
-        if (!roster_find(next, self->id) && !is_sole && is_predecessor(members, other))
+        if ((!roster_find(next, self->id) && !is_sole && is_predecessor(members, other)) ||
+            has_left_address(members, next, other, self))
             succeed(next, other, self->id);
         else if (address_same(other->address, self->address) && !other->no_master[0] &&
                  strcmp(self->id, next->founder) != 0)

@@ -75,6 +75,11 @@ static enum presence presence_of(const struct membership *members,
     return presence;
 }
 
+bool planner_is_gone(const struct membership *members, const struct roster_machine *machine)
+{
+    return presence_of(members, machine) == GONE;
+}
+
 static bool is_any(const struct membership *members, const struct roster *roster,
                    enum presence presence)
 {

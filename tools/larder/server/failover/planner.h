@@ -33,5 +33,8 @@ bool planner_may_go_alone(const struct machine *machine,
                           const struct store_status *status) MUST_CHECK;
 /* Returns true if a cluster is about to be formed, or is being formed. */
 bool planner_expects_cluster(const struct membership *members) MUST_CHECK;
+/* Returns whether the store has none of the machine's volumes any more. */
+bool planner_is_gone(const struct membership *members,
+                     const struct roster_machine *machine) MUST_CHECK;
 
 #endif
