@@ -46,6 +46,9 @@ class Mistakes(JobsTest):
             refuses 'same file system as /mnt/disk2/larder' larder disk add /mnt/disk2/more
             refuses 'inside the other' larder disk add --allow-shared /mnt/disk2/larder/more
             refuses 'ReadWritePaths=-/data' larder disk add /data/larder
+            refuses 'is a device' larder disk add /dev/null
+            refuses 'on /mnt/disk1/larder.*rebuilds' \\
+                answers n 'larder disk remove --replicas 1 127.0.0.1:3001'
             refuses 'with spaces' larder disk add /mnt/disk3/a,/mnt/disk3/b
             runuser -u larder -- ln -s /mnt/disk3/private /var/lib/larder/planted
             refuses 'follows no links' larder disk add /var/lib/larder/planted

@@ -58,6 +58,16 @@ class Grown(JobsTest):
             ssh store1 larder token | says 'already belong.*volume store3:3001' larder join {ONE}
             {VERIFY}"""))
 
+    def test_no_new_disk_has_the_port_of_an_old_disk(self):
+        self.check(self.alone("store1", 2), on("store1", """
+            fill; larder disk remove --replicas 1 /mnt/disk1
+            sed -i 's/^replicas.*/replicas = auto/' /etc/larder/server.conf
+            larder token --listen 0.0.0.0 >token
+            """), self.joined("store2"), self.joined("store3"), on("store3", "larder repair --wait"),
+                   self.unplug("store1"), self.installed("store1", 1), on("store1", f"""
+            ssh store2 larder token | says 'old volume.*'{FAILOVER} larder join --yes {ONE} | tee said
+            expect 1 '' grep -E '(ends|has no) failover' said $TOP/clone/*.log; {VERIFY}"""))
+
     def test_the_machine_with_the_only_index_is_replaced(self):
         self.check(self.first(), self.joined("store2"), on("store1", f"""
             larder repair --wait; systemctl stop larder-server; plug new /mnt/disk1

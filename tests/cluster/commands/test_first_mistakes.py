@@ -34,7 +34,7 @@ class UnknownCommands(unittest.TestCase):
     def test_the_help_has_groups(self):
         groups = {heading: re.findall(r"(?m)^  (\S+)", rows) for heading, rows
                   in re.findall(r"(?m)^(\S.*):\n((?:  [a-z].*\n)+)", larder("help")[0])}
-        self.assertEqual(groups["Run a store"], ["server", "status", "console"])
+        self.assertEqual(groups["Run a store"], ["server", "config", "status", "console", "top"])
         self.assertIn("put", groups["Store and fetch objects"])
         self.assertGreater(len(groups), 5)
         self.assertEqual(larder("help", "help"), larder("help"))

@@ -107,7 +107,11 @@ static bool check_path(const struct service *service, const char *path)
     const char *slash = strrchr(path, '/');
     if (!files_absolute(path, true, other))
         return false;
-    if (strcmp(path, other) != 0)
+    if (disk_rules_is_below(path, "/dev") && !disk_rules_is_below(path, "/dev/shm"))
+        output_error("%s is a device. Format and mount it, and give a directory on it; see "
+                     "larder-disks(7), 'Format and mount a disk'",
+                     path);
+    else if (strcmp(path, other) != 0)
         output_error("cannot use %s, because it leads to %s, and this command follows no links. If "
                      "you mean that directory, give its own path",
                      path, other);
@@ -145,8 +149,8 @@ static bool report_contents(const char *path, int error)
             "this machine, run 'chown -R larder: %s', and then this command again",
             path, path);
     else if (error == EEXIST)
-        output_error("cannot use %s, because it still has the files of a store. If that is an old "
-                     "disk of this store, check it with 'larder recover %s' before you empty it",
+        output_error("cannot use %s, because it still has the files of a store. To reuse an old "
+                     "disk of this store, empty it after 'larder recover %s' has said that you may",
                      path, path);
     else if (error == ENOTEMPTY)
         output_error("cannot use %s, because it is not empty. Give a directory that is empty, or "

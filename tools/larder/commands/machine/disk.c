@@ -27,6 +27,8 @@ static const char summary[] =
     "  replace  Refill the empty disk that you have mounted in place of the old disk.\n"
     "           Before the exchange, it says whether the store can do without the old disk.\n"
     "  remove   Move the objects off the disk if it still works, and give it up.\n\n"
+    "Without failover, the first disk has the only index. If you replace or remove that disk,\n"
+    "the store is unavailable while it rebuilds the index.\n"
     "If objects would be lost, the command asks on a terminal, and otherwise refuses.\n"
     "'larder status' lists the disks, and 'larder recover' checks an old disk.\n"
     "Exit status: 0 the job is done, 1 it was refused or is unfinished, 2 usage error.\n\n"

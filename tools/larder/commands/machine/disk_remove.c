@@ -15,6 +15,7 @@
 #include "tools/larder/server/files.h"
 #include "tools/larder/service/conf_edit.h"
 #include "tools/larder/terminal/output.h"
+#include "tools/larder/terminal/question.h"
 
 /* What the checks have found. The arrays have an entry for each of the job's directories. */
 struct removal {
@@ -173,7 +174,12 @@ static bool plan(struct job *job, struct removal *removal)
                 : "%s is not in use, so it will be given up without a drain.\n",
             job->paths[i]);
     job_say_restart(job, needs_rebuild(job));
-    return true;
+    /* A rebuild can take hours, which nobody expects while the store works. */
+    if (!removal->drains || !needs_rebuild(job) || job->options.dry_run || !question_can_ask() ||
+        question_ask("Continue?"))
+        return true;
+    output_error("nothing was changed");
+    return false;
 }
 
 /* --- Changes --- */

@@ -39,9 +39,23 @@ bool job_knows(const struct job *job, const char *path)
            job_is_unfinished(job, "remove", path);
 }
 
-/* Lets a known disk be named by its mount point, or by its volume, as `larder status` shows it. */
-static void normalize(const struct job *job, char path[DISK_PATH_SIZE])
+static bool is_in_conf(const struct job *job, const char *path)
 {
+    const struct surveyed *dir = disk_survey_find_dir(&job->survey, path);
+    return dir && strcmp(dir->listed, path) == 0;
+}
+
+/* Lets a known disk be named by its mount point, or by its volume's directory or name, as `larder
+ * status` shows them. */
+static void normalize(const struct job *job, const char *typed, char path[DISK_PATH_SIZE])
+{
+    const struct membership *members = job->survey.members;
+    for (size_t i = 0; members && i < members->disk_count; i++) {
+        const struct disk *disk = &members->disks[i];
+        /* The service's user can write the record, so server.conf must have the path too. */
+        if (strchr(typed, ':') && strcmp(disk->name, typed) == 0 && is_in_conf(job, disk->path))
+            memcpy(path, disk->path, DISK_PATH_SIZE);
+    }
     SCOPED_BUF other = BUF_INIT;
     buf_adds(&other, path);
     if (strcmp(tree_name(path), "volume") == 0)
@@ -87,7 +101,7 @@ static bool begin(struct job *job, char *const *dirs, size_t count)
          (!count || (service_lock(&job->service) && server_conf_check(&job->service))) &&
          job_reload(job) && check_environment(job, store);
     for (size_t i = 0; i < count && ok; i++) {
-        normalize(job, job->paths[i]);
+        normalize(job, dirs[i], job->paths[i]);
         if (!job_names(job, job->paths[i]))
             memmove(job->paths[job->count++], job->paths[i], DISK_PATH_SIZE);
     }
@@ -137,8 +151,9 @@ bool job_require_store(const struct job *job)
         output_error("all disks of this machine are missing. Mount them, or mount new disks in "
                      "their place and run 'larder disk replace DIR...'");
     else
-        output_error("the service has no store yet. To create a store, list its directories in the "
-                     "line 'dir' of %s, and run 'systemctl enable --now " SERVICE_UNIT
+        output_error("the service has no store yet. To create a store, make a directory on each "
+                     "disk with 'install -d -o larder -g larder DIR...', list them in the line "
+                     "'dir' of %s, and run 'systemctl enable --now " SERVICE_UNIT
                      "'. To add this machine to a store, use 'larder join'. %s",
                      buf_text(&job->service.conf_path), job->by_hand);
     return false;

@@ -254,14 +254,21 @@ bool job_store_await_disks(struct job *job)
            job_store_await(job, has_disks, "the store has accepted the change");
 }
 
+static bool has_offline_volume(const struct job *job)
+{
+    for (size_t i = 0; i < job->store.volumes.count; i++)
+        if (volume_offline(job->store.volumes.items[i].now.state))
+            return true;
+    return false;
+}
+
 /* Returns true if the store has failover, or could not have it with the machines that are up. */
 static bool has_failover(const struct job *job)
 {
     const struct roster *roster = job->store.roster;
     size_t candidates = 0;
-    for (size_t i = 0; i < job->store.volumes.count; i++)
-        if (volume_offline(job->store.volumes.items[i].now.state))
-            return true;
+    if (has_offline_volume(job))
+        return true;
     if (!roster)
         return !job->survey.members->joined || !job->survey.members->roster;
     for (size_t i = 0; i < roster->count; i++)
@@ -284,17 +291,31 @@ bool job_store_await_failover(struct job *job)
     return job_store_await(job, has_failover, "the machines have formed their cluster");
 }
 
+static bool run_repair(struct job *job)
+{
+    SCOPED_BUF summary = BUF_INIT; /* The verdict replaces it. */
+    output_note(
+        "Waiting until every object has its replicas. The store continues if you press Ctrl-C.");
+    (void)fetch_when_ready(job, NULL);
+    return job_store_command(job, (const char *[]){"repair", "--wait", NULL}, &summary);
+}
+
 bool job_store_await_repair(struct job *job)
 {
-    output_note("Waiting until every object has its replicas. The store continues if you press "
-                "Ctrl-C.");
-    (void)fetch_when_ready(job, NULL);
-    if (!job_store_command(job, (const char *[]){"repair", "--wait", NULL}, NULL)) {
-        output_error("the store has accepted the change, but some objects still lack replicas. "
-                     "Correct the cause above, and run the same command again");
-        return false;
+    if (run_repair(job))
+        return true;
+    output_error("the store has accepted the change, but some objects still lack replicas. Correct "
+                 "the cause above, and run the same command again");
+    return false;
+}
+
+void job_store_await_availability(struct job *job)
+{
+    const struct status_availability *availability = &job->status.availability;
+    if (availability->is_cluster && !availability->ready && !has_offline_volume(job)) {
+        (void)run_repair(job);
+        (void)fetch_when_ready(job, NULL);
     }
-    return true;
 }
 
 bool job_store_finish(struct job *job)

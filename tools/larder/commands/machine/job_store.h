@@ -42,6 +42,8 @@ bool job_store_await_disks(struct job *job) MUST_CHECK;
 bool job_store_await_failover(struct job *job) MUST_CHECK;
 /* Waits until every object has its replicas. */
 bool job_store_await_repair(struct job *job) MUST_CHECK;
+/* Does that if the store needs more replicas to stay available. The verdict shows any failure. */
+void job_store_await_availability(struct job *job);
 /* Waits for failover, and then removes the comments that mark the job as unfinished. */
 bool job_store_finish(struct job *job) MUST_CHECK;
 

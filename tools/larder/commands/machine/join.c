@@ -229,18 +229,33 @@ static bool is_on_old_machine(const struct job *job, const struct listed_volume 
     return *host && conf_edit_count_comments(&job->conf.saved, buf_text(&comment));
 }
 
-static bool give_up_old_volumes(const struct job *job)
+static bool is_in_roster(const struct job *job)
 {
     const struct membership *members = job->survey.members;
-    bool ok = true;
+    const struct roster_machine *self =
+        job->store.roster ? roster_find(job->store.roster, members->machine) : NULL;
+    return self ? roster_has_volume(self, members->disks[0].name)
+                : !roster_is_clustered(members->roster);
+}
+
+/* The roster must have this machine first, or the old machine's departure could end failover. */
+static bool give_up_old_volumes(struct job *job)
+{
+    SCOPED_BUF responses = BUF_INIT;
+    if (!conf_edit_count_comments(&job->conf.saved, JOB_REPLACES))
+        return true;
+    bool ok = job_store_await(job, is_in_roster, "the other machines know this machine");
+    const struct membership *members = job->survey.members;
     for (size_t i = 0; i < job->store.volumes.count && ok; i++) {
         const struct listed_volume *volume = &job->store.volumes.items[i];
         const struct member_volume *known = member_volumes_find(&members->volumes, volume->name);
         const char *words[] = {"remove-volume", "--lost", volume->name,
                                job->options.allow_loss ? "--yes" : NULL, NULL};
         if (known && !addresses_is_local(members, known) && volume_offline(volume->now.state) &&
-            is_on_old_machine(job, volume))
-            ok = job_store_command(job, words, NULL);
+            is_on_old_machine(job, volume)) {
+            say("Giving up the old volume %s.\n", volume->name);
+            ok = job_store_command(job, words, &responses);
+        }
     }
     return ok;
 }
@@ -274,6 +289,7 @@ static bool join_store(struct job *job, struct contact *contact, const struct bu
     if (!service_start(&job->service) || !job_store_await_disks(job) ||
         !job_store_await_failover(job))
         return false;
+    job_store_await_availability(job);
     job_store_say_state(job);
     return true;
 }
