@@ -150,7 +150,10 @@ static void note_machine(const struct machine_state *machine, struct store_statu
         return;
     }
     if (is_offline(machine)) {
-        note(status, "%s is down. Start it, or see larder-disks(7), 'Replace a machine'.", address);
+        note(status,
+             "%s is down. Start it, or replace it with 'larder join'; see "
+             "larder-disks(7), 'Replace a machine'.",
+             address);
         return;
     }
     if (machine->master == MASTER_SICK) /* The status names the cause among its problems. */

@@ -437,7 +437,9 @@ struct volume_summary {
     uint64_t quarantined;     /* The number of quarantined replicas. */
     phrase notes[NAMES_MAX];  /* The first few explanations of volume states. */
     size_t note_count;
-    phrase foreign; /* The first explanation of why a volume is foreign, or "". */
+    phrase foreign;           /* The first explanation of why a volume is foreign, or "". */
+    phrase places[NAMES_MAX]; /* Where the first few volumes that are down can be found. */
+    size_t place_count;
 };
 
 static const struct {
@@ -469,8 +471,7 @@ static const struct {
      "Check which server is running there; see 'A volume is foreign' in larder-recovery(7)", NULL},
     {VOLUME_READ_ONLY, "read-only",
      "Check the volume server's log. Remount or replace the disk, then restart the server. Replace "
-     "only one disk at a time, and check it with 'larder verify --old-disk DIR' before "
-     "you erase it",
+     "only one disk at a time, and run 'larder recover OLD_DIR' before you erase it",
      NULL},
     {VOLUME_FULL, "full",
      ADD_VOLUME_ADVICE ", or free up space. Uploads cannot use the reserve of a disk (--reserve)",
@@ -486,6 +487,22 @@ static void add_name(struct group *group, const char *volume, const char *disk)
                disk);
     else if (group->count == NAMES_MAX + 1)
         append(group->names, ", ...");
+}
+
+/* A volume's name is its first address, which need not lead to its machine any more. The directory
+ * is given as the operator of `larder server` types it. */
+static void add_place(struct volume_summary *summary, const struct volume *volume)
+{
+    const char *dir = volume->dir, *last = strrchr(dir, '/');
+    bool is_below = has_roster && last && last > dir && strcmp(last, "/volume") == 0;
+    if (summary->place_count == NAMES_MAX)
+        return;
+    if (*dir && *volume->host)
+        append(summary->places[summary->place_count++], ". %s is %.*s on %s", volume->name,
+               is_below ? (int)(last - dir) : (int)strlen(dir), dir, volume->host);
+    else if (strcmp(volume->name, volume->facts.address) != 0)
+        append(summary->places[summary->place_count++], ". %s is at %s", volume->name,
+               volume->facts.address);
 }
 
 static int group_of(const struct volume *volume, const struct subvolume_report *disk)
@@ -532,6 +549,7 @@ static void summarize_disks(struct volume_summary *summary, const struct volumes
     bool all_unwritable = unwritable >= volumes->subvolumes;
     if (!stalled && all_unwritable && root == VOLUME_DOWN) {
         add_name(&summary->disks[ROOT_DOWN], volume->name, "");
+        add_place(summary, volume);
         return;
     }
     if (stalled || (all_unwritable && worst != VOLUME_DOWN)) {
@@ -592,6 +610,8 @@ static void summarize_volumes(struct volume_summary *summary, struct volumes *vo
         summary->members++;
         summary->readable += volume_readable(state);
         summarize_warnings(summary, volume);
+        if (state == VOLUME_DOWN)
+            add_place(summary, volume);
         if (state == VOLUME_FOREIGN && *volume->why && !*summary->foreign)
             append_why(summary->foreign, volume);
         if (*volume->why && summary->note_count < NAMES_MAX)
@@ -622,7 +642,8 @@ static const char *specific_advice(const struct volume_summary *summary, int sta
 {
     if (state == VOLUME_DOWN && has_roster)
         return "Start 'larder server' on each machine that is down, and mount its disks. If its "
-               "address has changed, see larder-server(8). If one is permanently lost, see "
+               "address has changed, see larder-server(8). If one is permanently lost, use "
+               "'larder join' or 'larder disk replace DIR'; see "
                "'Replace a machine' or 'Replace a disk' in larder-disks(7)";
     return state == VOLUME_FOREIGN && *summary->foreign ? summary->foreign : NULL;
 }
@@ -659,7 +680,12 @@ static void report_availability(const struct volume_summary *summary, unsigned r
         ADD_VOLUME_ADVICE ", or lower --replicas (and --min-replicas, if you have set it)";
     phrase text = "";
     bool too_few = summary->writable < min_replicas;
-    const char *advice = append_reasons(summary, too_few, text);
+    const char *step = append_reasons(summary, too_few, text);
+    phrase advice = "";
+    append(advice, "%s", step ? step : ADD_VOLUME_ADVICE);
+    for (size_t i = 0; i < summary->place_count; i++)
+        if (strlen(advice) + strlen(summary->places[i]) < sizeof advice) /* Never cut a path. */
+            append(advice, "%s", summary->places[i]);
     if (summary->settling)
         health_add(health, HEALTH_WRITES, "Wait a moment",
                    "the master is still checking the volumes and claiming their disks");
@@ -673,13 +699,13 @@ static void report_availability(const struct volume_summary *summary, unsigned r
                            "a write needs %u volume%s, but the store has %zu", min_replicas,
                            min_replicas == 1 ? "" : "s", summary->members);
     else if (too_few)
-        health_add_labeled(
-            health, CODE(PROBLEM_CODE_VOLUMES_UNAVAILABLE),
-            !summary->readable                                            ? HEALTH_ALL
-            : summary->writable + summary->partly_writable < min_replicas ? HEALTH_WRITES
-                                                                          : HEALTH_SOME_WRITES,
-            advice ? advice : ADD_VOLUME_ADVICE, "%s, and a write needs %u available volume%s",
-            text, min_replicas, min_replicas == 1 ? "" : "s");
+        health_add_labeled(health, CODE(PROBLEM_CODE_VOLUMES_UNAVAILABLE),
+                           !summary->readable ? HEALTH_ALL
+                           : summary->writable + summary->partly_writable < min_replicas
+                               ? HEALTH_WRITES
+                               : HEALTH_SOME_WRITES,
+                           advice, "%s, and a write needs %u available volume%s", text,
+                           min_replicas, min_replicas == 1 ? "" : "s");
     else if (*text)
         health_add_labeled(health, CODE(PROBLEM_CODE_VOLUMES_UNAVAILABLE), HEALTH_WARNING, advice,
                            "%s", text);
@@ -825,7 +851,8 @@ static void report_fragments(const struct census_count *count, const char *what,
             down ? "Bring back the volumes or disks that are down. Until then, do "
                    "not erase, replace or give up any disk"
                  : "Run 'larder verify', then 'larder repair --wait'. If that does "
-                   "not help, keep these objects and every old disk, and see "
+                   "not help, keep these objects and every old disk, and run 'larder recover "
+                   "OLD_DIR'; see "
                    "larder-recovery(7), 'Recover objects from an old disk'" ACKNOWLEDGE_ADVICE,
             "%" PRIu64 " of %" PRIu64
             " %s have no available replica, and too few fragments to be read",
@@ -858,11 +885,11 @@ static void report_replicas(const struct census_count *count, const char *what, 
             : count->doubtful
                 ? "Their replicas are missing or corrupt. Run 'larder verify', then 'larder repair "
                   "--wait'. If that does not help, the objects were lost with a disk or corrupted: "
-                  "put the old disk back" ACKNOWLEDGE_ADVICE
+                  "mount the old disk, and run 'larder recover OLD_DIR'" ACKNOWLEDGE_ADVICE
             : down ? "Bring back the volumes or disks that are down: they hold the only replicas"
                    : "Bring back the volumes or disks that had them. If those were given up or "
-                     "replaced, see larder-recovery(7), 'Recover objects from an old "
-                     "disk'" ACKNOWLEDGE_ADVICE,
+                     "replaced, run 'larder recover OLD_DIR'; see "
+                     "larder-recovery(7), 'Recover objects from an old disk'" ACKNOWLEDGE_ADVICE,
             "%" PRIu64 " of %" PRIu64 " %s have no available replica", none, count->keys, what);
     if (below > none)
         health_add_labeled(

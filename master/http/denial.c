@@ -4,10 +4,11 @@
 #include "common/access/credentials.h"
 
 #define ADVICE(option) ". An admin can change that with 'larder key add NAME --update " option "'"
+#define PERMISSIONS_ADVICE                                                                         \
+    ADVICE("--permissions LIST") ", where LIST replaces the present permissions"
 
 #define NOWHERE(verb, name)                                                                        \
-    "this access key may not " verb ": it lacks the " name                                         \
-    " permission" ADVICE("--permissions LIST")
+    "this access key may not " verb ": it lacks the " name " permission" PERMISSIONS_ADVICE
 #define ELSEWHERE(verb, name)                                                                      \
     "this access key may not " verb " there: its " name                                            \
     " permission is limited to other buckets or prefixes" ADVICE("--bucket LIST")
@@ -32,7 +33,7 @@ const char *denial_text(const struct account *account, unsigned right, const cha
     if (right & RIGHT_LIST && !account_may(account, right, key, len) &&
         account_may(account, RIGHT_DOWNLOAD, key, len))
         return "this access key may only download objects there, and this request needs the read "
-               "permission" ADVICE("--permissions LIST");
+               "permission" PERMISSIONS_ADVICE;
     for (size_t i = 0; i < sizeof denials / sizeof denials[0]; i++)
         if (right & denials[i].right && !account_may(account, right, key, len))
             return account_permissions(account) & denials[i].right ? denials[i].elsewhere

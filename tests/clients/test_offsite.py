@@ -16,7 +16,7 @@ from supervised import ServerTest
 
 PAGE = "tools/manual/larder-offsite.7.md"
 SETUP, RESTORE, BRING_BACK = "Set up the copy", "Restore the objects", "Bring the objects back"
-NIGHTLY, FOLDER = "Copy once a night instead", "Restore one folder"
+NIGHTLY, SINGLE, FOLDER = "Copy once a night instead", "Make a single copy", "Restore one folder"
 ALLOW = "Let the second site write to the store"
 BACKUP = "Back up the index"  # test_services.py runs this one.
 ACCESS_KEYS = "Restore the access keys"  # test_restored_keys.py runs this one.
@@ -93,7 +93,7 @@ class OffsiteTest(ServerTest):
 
     def test_the_copy_survives_damage_to_the_store(self):
         self.assertEqual(procedures.headings(PAGE),
-                         [BACKUP, SETUP, NIGHTLY, ALLOW, FOLDER, RESTORE, ACCESS_KEYS, BRING_BACK])
+                         [BACKUP, SETUP, NIGHTLY, SINGLE, ALLOW, FOLDER, RESTORE, ACCESS_KEYS, BRING_BACK])
         source, offsite, new = self.store(), self.store(), self.store()
         self.home, self.values = offsite.root, {"PASSPHRASE": "for-this-test"}
         self.values["MASTER_URLS"] = source.settings["master"]
@@ -133,6 +133,7 @@ class OffsiteTest(ServerTest):
         self.assertEqual(self.start_service("larder-offsite-nightly").exit_status(), 1)  # It gets no lock.
         service.stop()
         self.copy_at_night(source, check)
+        procedures.assert_shown(PAGE, SINGLE, self.follow(procedures.steps(PAGE, SINGLE)[1]))
         self.allow_writing(new)
         procedures.assert_shown(PAGE, RESTORE, self.follow(choose_time + restore))
         self.assertEqual(self.contents(new), OBJECTS)

@@ -104,9 +104,11 @@ class OutageStories(FailoverTest):
         first, second, third = self.machines
         third.stop(signal.SIGKILL)
         story = (r" Your data is safe, and the store is serving, but it cannot lose another machine\. "
-                 r"Start store3, or see 'Replace a machine' in larder-disks\(7\)\.")
+                 r"Start store3, or run 'larder join' on a replacement; "
+                 r"see 'Replace a machine' in larder-disks\(7\)\.")
         self.tells(first, rf"store3 has been down {SINCE}\.{story}")
         self.assertIn("also: ", screen_of(first, "--verbose"))
+        self.assertRegex(first.larder("status", status=1), r"larder join.*:\d+ is /\S+/a on store3\.")
         first.restart("a")
         self.tells(first, rf"store3 has been down {SINCE} or earlier\.{story}")
 

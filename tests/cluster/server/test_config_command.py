@@ -75,8 +75,16 @@ class ConfigTest(ServerTest):
         self.assertIn("access-control-allow-origin", response.headers)
 
         self.assertNotIn("warning", store.larder("config"))
-        (store / "server.conf").write_text("dir = a,b\nscrub-days = often\n")
+        text = (store / "server.conf").read_text()
+        (store / "server.conf").write_text(text + "\n  # A comment\nForget=c\n")
+        self.assertNotIn("warning", store.larder("config"))
+        (store / "server.conf").write_text(text + "scrub-days = 7\n")
         self.assertIn("has changed since the start", store.larder("config"))
+        for line in "scrub-dyas = 7", "scrub-days = often":
+            (store / "server.conf").write_text(f"dir = a,b\n{line}\n")
+            said = store.larder("config")
+            self.assertRegex(said, f"server.conf:2: {line.split()[0]}: .*\n.*before you restart")
+            self.assertNotIn("Restart the server", said)
         store.stop()
         self.assertIn("settings of its last run", store.larder("config"))
         self.assertIn("is not running", store.larder("config", "unset", "zone", status=1))

@@ -93,6 +93,7 @@ class DisksTest(ServerTest):
         store.until("the disk is down", lambda: "but 1 disk is down" in store.admin("status")["verdict"])
         self.assertRegex(store.larder("status", status=1),
                          r"(?s)server is running.*larder disk replace DIR.*--replace DIR.*"
+                         r":\d+ is /\S+/b/volume on \S+.*"
                          r":\d+ +disk-down +larder .*\n  \(its disk\) +down")
         wipe(store / "a")
         store.home = store / "c"
@@ -149,7 +150,7 @@ class DisksTest(ServerTest):
         self.assert_refused(store, [*"abc", "--setup-only"], "but it does not exist")
         store.run(*"ac", "--replace", "b", "--setup-only")
         self.assert_refused(store, [*"abc", "copy"], "has been replaced or forgotten")
-        self.assertIn("only after a check with 'larder verify --old-disk DIR'",
+        self.assertIn("only after you have run 'larder recover DIR'",
                       " ".join(store.output().split()))
 
 

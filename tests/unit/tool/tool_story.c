@@ -17,8 +17,10 @@
 #define ETCD(n)  PROBLEM("etcd-down", "nothing", ",'subject':'https://10.0.0." #n ":2998'")
 #define SICK     PROBLEM("master-sick", "writes", ",'subject':'10.0.0.2:3000','cause':'it hangs'")
 #define SAFE     "Your data is safe, and the store is serving"
-#define START_2  "Start store2, or see 'Replace a machine' in larder-disks(7)"
-#define MOUNT    "Mount it, and larder uses it again, or see 'Replace a disk' in larder-disks(7)"
+#define START_2                                                                                    \
+    "Start store2, or run 'larder join' on a replacement; see 'Replace a machine' in "             \
+    "larder-disks(7)"
+#define MOUNT "Mount it, and larder uses it again, or see 'Replace a disk' in larder-disks(7)"
 
 enum { NOW = 11 * 3600 };
 
@@ -127,7 +129,8 @@ START_TEST(a_dead_machine)
     check(store, "store2 has been down since 10:41 UTC or earlier." DEAD_2);
     store.zone = "attic";
     check(store, "10.0.0.2 has been down since 10:41 UTC or earlier.|" SAFE
-                 ", but it cannot lose another machine.|Start 10.0.0.2, or see 'Replace a machine' "
+                 ", but it cannot lose another machine.|Start 10.0.0.2, or run 'larder join' on a "
+                 "replacement; see 'Replace a machine' "
                  "in larder-disks(7).");
     store.restored = true;
     check(store, "10.0.0.2 has been down since 10:41 UTC or earlier.|It is not known whether every "

@@ -697,6 +697,8 @@ bool client_reason(const struct client *client, struct buf *out)
 
 static const char *advice_for(enum http_fault fault)
 {
+    if (fault == HTTP_FAULT_PORT_CLOSED && local_config_is_service())
+        return ". Start it, or find out why it has stopped with 'systemctl status larder-server'";
     if (fault == HTTP_FAULT_PORT_CLOSED)
         return ". Start it, or specify its address with -m URL or LARDER_MASTER";
     if (fault == HTTP_FAULT_NAME)

@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "common/base/loop.h"
+#include "tools/larder/commands/server.h"
 #include "tools/larder/server/options/given.h"
 #include "tools/larder/server/settings/report.h"
 #include "tools/larder/server/settings/unset.h"
@@ -53,6 +54,20 @@ static void print_rows(const struct settings_report *report, const char *name, b
     }
 }
 
+/* The setting may be relative to the server's directory, so only the last names are compared. */
+static bool names_file(const struct settings_report *report, const char *setting, const char *file)
+{
+    return strcmp(basename(setting_row_read(find_row(report, setting)).value), basename(file)) == 0;
+}
+
+/* Only the master and the volume server can check the lines of their own files. */
+static bool is_usable(const struct settings_report *report, const char *file)
+{
+    return given_stamp(file) &&
+           (names_file(report, "master-config", file) ||
+            names_file(report, "volume-config", file) || server_check_config(file));
+}
+
 static void warn_if_outdated(const struct settings_report *report)
 {
     if (!settings_report_is_running(report)) {
@@ -60,14 +75,22 @@ static void warn_if_outdated(const struct settings_report *report)
                      "These are the settings of its last run");
         return;
     }
+    const char *changed = "";
     for (size_t i = 0; i < json_count(report->rows); i++) {
         struct setting_row row = setting_row_read(json_item(report->rows, i));
-        if (row.stamp && row.stamp != given_stamp(row.file)) {
-            output_error("warning: %s has changed since the start. Restart the server to apply it",
-                         row.file);
+        if (!row.stamp || strcmp(row.file, changed) == 0 || row.stamp == given_stamp(row.file))
+            continue;
+        changed = row.file;
+        if (!is_usable(report, changed)) {
+            output_error(
+                "warning: %s %s. Correct that before you restart the server, or it will not start",
+                changed, given_stamp(changed) ? "has the mistake above" : "cannot be read");
             return;
         }
     }
+    if (*changed)
+        output_error("warning: %s has changed since the start. Restart the server to apply it",
+                     changed);
 }
 
 static int show(const struct settings_report *report, const char *name, bool as_json)

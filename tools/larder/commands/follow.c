@@ -858,9 +858,11 @@ int follow_run(int argc, char **argv)
         "With --once, 0 means that the copy is complete, and withheld changes are a failure.\n\n"
         "Examples:\n"
         "  # Keep a copy of all buckets in the rclone remote 'vault:'.\n"
-        "  larder follow -m store1:3000 store: vault:\n"
+        "  export LARDER_TLS_CA=ca.pem LARDER_CREDENTIALS=/etc/larder/reader\n"
+        "  larder follow -m https://store1:3000 store: vault:\n"
         "  # Copy one bucket to a local directory, and exit.\n"
-        "  larder follow --once -m store1:3000 store:photos /mnt/backup/photos",
+        "  export LARDER_TLS_CA=ca.pem LARDER_CREDENTIALS=/etc/larder/reader\n"
+        "  larder follow --once -m https://store1:3000 store:photos photos-copy",
         options, sizeof options / sizeof options[0]};
     return arguments_run(&program, argc, argv, 2, 2, follow, &follower);
 }

@@ -2,6 +2,8 @@
  * Implements `larder server`. This file parses the options and takes a machine through the phases
  * of a start. server/machine.h gives an overview.
  */
+#include "tools/larder/commands/server.h"
+
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -360,7 +362,7 @@ static const char summary[] =
     "  # Create a store with failover. Run the same command on all three machines.\n"
     "  larder server --machines store1,store2,store3 --secret secret.txt data";
 
-int server_run(int argc, char **argv)
+static int parse_and_run(int argc, char **argv, bool only_parses)
 {
     static const char *const levels[] = {"debug", "info", "warn", "error"};
     static const char *const logged_requests[] = {"off", "changes", "all"};
@@ -494,10 +496,12 @@ int server_run(int argc, char **argv)
               parse_number("replicas", replicas, "auto", PLACEMENT_BEST_MAX, &o.replicas) &&
               network_check_names(&names) && join_list(&program, "name", &names, &o.name) &&
               join_list(&program, "trusted-proxy", &proxies, &o.trusted_proxies) &&
-              join_list(&program, "buckets", &buckets, &o.buckets) && variables_take(o.variables) &&
-              webhook_file_choose(&o) && minio_openid_take(&o.minio_openid) &&
-              variables_drop_unused() && peers_parse(&o.peers, &machines, o.port) &&
-              check_secret(&o) && (!o.sole_master || check_sole_master(argc, argv));
+              join_list(&program, "buckets", &buckets, &o.buckets);
+    bool is_done = parsed == OPTIONS_EXIT || (ok && only_parses);
+    ok = ok && !only_parses && variables_take(o.variables) && webhook_file_choose(&o) &&
+         minio_openid_take(&o.minio_openid) && variables_drop_unused() &&
+         peers_parse(&o.peers, &machines, o.port) && check_secret(&o) &&
+         (!o.sole_master || check_sole_master(argc, argv));
     if (ok && !o.dirs.count && !o.replace.count) {
         output_error("server: give at least one directory, as in 'larder server data'; see "
                      "'larder server --help'");
@@ -509,7 +513,7 @@ int server_run(int argc, char **argv)
     o.log_level = levels[level];
     o.access_log = logged_requests[logged];
     /* NOLINTBEGIN(clang-analyzer-unix.Malloc): options_free() frees the directories. */
-    int result = ok ? run(&o) : parsed == OPTIONS_EXIT ? EXIT_OK : EXIT_TROUBLE;
+    int result = ok ? run(&o) : is_done ? EXIT_OK : EXIT_TROUBLE;
     options_free(&program);
     given_free(o.given);
     variables_free(o.variables);
@@ -520,4 +524,18 @@ int server_run(int argc, char **argv)
     free(o.trusted_proxies);
     return result;
     /* NOLINTEND(clang-analyzer-unix.Malloc) */
+}
+
+int server_run(int argc, char **argv)
+{
+    return parse_and_run(argc, argv, false);
+}
+
+bool server_check_config(const char *file)
+{
+    SCOPED_BUF option = BUF_INIT;
+    char name[] = "server";
+    buf_addf(&option, "--config=%s", file);
+    return buf_ok(&option) &&
+           parse_and_run(2, (char *[]){name, option.data, NULL}, true) == EXIT_OK;
 }

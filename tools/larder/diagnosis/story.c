@@ -252,6 +252,9 @@ static void tell_machine_down(struct story_item *item, const struct writer *writ
     if (writer->outage.status->restored)
         buf_adds(&item->advice, ", or see step 2 of 'Continue after losing two machines' in "
                                 "larder-failover(7)");
+    else if (writer->supervised)
+        buf_adds(&item->advice, ", or run 'larder join' on a replacement; see "
+                                "'Replace a machine' in larder-disks(7)");
     else
         buf_adds(&item->advice, ", or see 'Replace a machine' in larder-disks(7)");
 }

@@ -96,14 +96,16 @@ void section_health(const struct store_status *status, unsigned columns, bool ve
     if (columns && status->survives.supervised) {
         section_line(columns, "  To keep more, give 'larder server' directories on further disks, "
                               "and '--replicas auto' if you have lowered that option.");
-        return;
+    } else {
+        section_line(columns,
+                     "  To keep more, give 'larder server' directories on further disks, and%s"
+                     "'--replicas auto' if you have lowered that option. With a separate%s"
+                     "master, add volumes, raise the master's --replicas (as a service: in%s"
+                     "/etc/larder/master.conf), and run 'larder repair'; see larder-services(7).",
+                     separator, separator, separator);
     }
     section_line(columns,
-                 "  To keep more, give 'larder server' directories on further disks, and%s"
-                 "'--replicas auto' if you have lowered that option. With a separate%s"
-                 "master, add volumes, raise the master's --replicas (as a service: in%s"
-                 "/etc/larder/master.conf), and run 'larder repair'; see larder-services(7).",
-                 separator, separator, separator);
+                 "  To add a disk to the service larder-server, run 'larder disk add DIR'.");
 }
 
 void section_story(const struct store_status *status, const struct story *story, unsigned columns)

@@ -51,6 +51,7 @@ static const struct option_program program = {
 /* The results. An empty buffer means that there is none. */
 static struct buf master, ca, secret, accounts, s3, disk, skipped;
 static bool from_server;  /* The results come from a client.conf. */
+static bool is_service;   /* local_config_discover() has found the store in server.conf. */
 static bool has_searched; /* local_config_discover() has run, so the user has named no store. */
 
 static bool is_set(const char *text)
@@ -329,10 +330,15 @@ void local_config_discover(void)
     SCOPED_BUF dir = BUF_INIT;
     has_searched = true;
     local_config_find_dir(&dir);
-    if (dir.len && !try_server(dir.data, "server.conf", NULL) && !try_master(dir.data) &&
-        !try_volume(dir.data))
+    is_service = dir.len && try_server(dir.data, "server.conf", NULL);
+    if (dir.len && !is_service && !try_master(dir.data) && !try_volume(dir.data))
         (void)try_server(dir.data, "image.conf", NULL);
     options_free(&program);
+}
+
+bool local_config_is_service(void)
+{
+    return is_service;
 }
 
 static const char *text_or_null(const struct buf *result)

@@ -27,6 +27,8 @@ void local_config_load_for(const char *masters);
 /* Loads the first of server.conf, master.conf and volume.conf that describes a store. It skips
  * files that are missing, unreadable or invalid. */
 void local_config_discover(void);
+/* Returns whether that search has found the store of the service larder-server. */
+bool local_config_is_service(void);
 
 /* Returns the masters, in the syntax of --master. */
 const char *local_config_master(void);

@@ -6,6 +6,7 @@
 #include <limits.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "common/base/buf.h"
 #include "common/format/network/url.h"
@@ -38,7 +39,7 @@ struct lost_task {
     struct client *client;
     struct named_key *named; /* The arguments. */
     size_t named_count;
-    bool has_failed;
+    bool has_failed, has_listed;
     struct buf uncertain; /* The lines about uncertain keys, each of which appears once. */
 };
 
@@ -99,6 +100,7 @@ static void handle_loss(struct lost_task *task, const struct info *info)
                   !naming_is_null(rec->naming) &&
                   !version_key(&home, &info->key, version_id_of(rec->generation, rec->naming));
     history_full_name(&name, has_id ? &home : &info->key);
+    task->has_listed = !task->acknowledges;
     if (rec->loss_acknowledged ||
         (task->acknowledges && acknowledge(task->client, &info->key, buf_text(&name))))
         say("acknowledged %s\n", buf_text(&name));
@@ -161,6 +163,8 @@ static int run_task(struct lost_task *task, char *const *args)
         return EXIT_FAILED;
     if (!task->acknowledges)
         list_uncertain(task);
+    if (task->has_listed && isatty(STDOUT_FILENO))
+        output_note("If you still have an old disk, mount it and run 'larder recover OLD_DIR'.");
     for (size_t i = 0; i < task->named_count; i++) {
         if (task->named[i].is_found)
             continue;
@@ -203,7 +207,8 @@ static const char summary[] =
     "Lists the objects and versions that cannot be read, each as 'unreadable' or 'acknowledged'.\n"
     "A key is 'uncertain' if the index was recovered, lacks a version that is in quarantine,\n"
     "and cannot tell whether that version was deleted.\n"
-    "A KEY limits the command to the versions of that object, or to a folder if it ends in '/'.\n\n"
+    "A KEY limits the command to the versions of that object, or to a folder if it ends in '/'.\n"
+    "To bring objects back from an old disk, run 'larder recover OLD_DIR'.\n\n"
     "With --acknowledge, declares them lost, so that 'larder status', repairs and drains no\n"
     "longer wait for them. Nothing is deleted: each keeps its record, its lock and any remaining\n"
     "files, and is a normal object again if its files return. The master first tries a repair,\n"

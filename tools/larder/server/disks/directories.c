@@ -69,6 +69,8 @@ static void give_up_index(struct membership *members, const struct disk *disk)
 
 /* --- Directories that have a record --- */
 
+#define REPLACE_IN_SERVICE "For the package's service, run 'larder disk replace %s' instead"
+
 /* Checks that the volume and the index are still in the directory. */
 static bool check_contents(struct membership *members, struct disk *disk, bool replace)
 {
@@ -77,10 +79,12 @@ static bool check_contents(struct membership *members, struct disk *disk, bool r
     bool lacks_index = was_used && disk->has_index && !members->needs_rebuild &&
                        !files_exist(disk, INDEX_EVIDENCE);
     if ((lacks_volume || (lacks_index && role_of(members) == ROLE_SOLE)) && !replace) {
-        output_error("%s/%s is missing or empty. Put it back, or add '--replace %s' to %s",
+        output_error("%s/%s is missing or empty. Put it back, or add '--replace %s' to "
+                     "%s. " REPLACE_IN_SERVICE,
                      disk->path, lacks_volume ? "volume" : "index", disk->path,
                      lacks_volume ? "refill it from the other disks"
-                                  : "rebuild the index from the objects");
+                                  : "rebuild the index from the objects",
+                     disk->path);
         return false;
     }
     if (lacks_volume) {
@@ -111,11 +115,10 @@ static bool match_known(struct matching *matching, struct inspected *dir)
         assign(matching, disk, dir);
         return check_contents(members, disk, dir->replace);
     }
-    output_error(
-        "%s is a disk that has been replaced or forgotten, and its objects are outdated. "
-        "Leave it out. Empty it for reuse only after a check with 'larder verify --old-disk DIR', "
-        "because it may have the last replica or a needed fragment of an object",
-        dir->path);
+    output_error("%s is a disk that has been replaced or forgotten, and its objects are outdated. "
+                 "Leave it out. Empty it for reuse only after you have run 'larder recover DIR', "
+                 "because it may have the last replica or a needed fragment of an object",
+                 dir->path);
     return false;
 }
 
@@ -206,9 +209,9 @@ static bool run_without(struct matching *matching, struct disk *disk, struct ins
     if (is_needed || options->setup_only || options->sole_master) {
         output_error("%s is a disk of this store%s, but it %s. If the disk is not mounted, mount "
                      "it. If you have put in a new disk, add '--replace %s' to refill it from the "
-                     "others.%s",
+                     "others. " REPLACE_IN_SERVICE ".%s",
                      dir->path, is_needed ? " and holds its only index" : "", dir->missing,
-                     dir->path, suggest_without(matching->members, disk));
+                     dir->path, dir->path, suggest_without(matching->members, disk));
         return false;
     }
     matching->found[disk - matching->members->disks] = dir->matched = true;
@@ -271,7 +274,8 @@ static bool check_none_missing(const struct matching *matching)
     if (disk)
         output_error("the store has the disk %s, but it is not among the directories. Add it. If "
                      "the disk is gone, add '--replace DIR' to refill an empty directory in its "
-                     "place, or '--forget %s' to give it up.%s",
+                     "place, or '--forget %s' to give it up. For the package's service, use "
+                     "'larder disk replace' or 'larder disk remove'.%s",
                      disk->path, disk->path, suggest_without(matching->members, disk));
     return !disk;
 }

@@ -1,19 +1,40 @@
 /* See given.h. */
 #include "tools/larder/server/options/given.h"
 
+#include <fcntl.h>
 #include <stdlib.h>
 #include <string.h>
+#include <strings.h>
 #include <sys/stat.h>
 
+#include "common/base/durable.h"
+#include "common/base/table.h"
+#include "common/base/text.h"
 #include "tools/larder/server/files.h"
 #include "tools/larder/terminal/output.h"
 
+static bool is_setting(const char *line)
+{
+    size_t len = strcspn(line, " \t=");
+    return *line && *line != '#' &&
+           (len != strlen("forget") || strncasecmp(line, "forget", len) != 0);
+}
+
 uint64_t given_stamp(const char *file)
 {
+    SCOPED_BUF bytes = BUF_INIT, text = BUF_INIT;
     struct stat info;
-    if (stat(file, &info) || !S_ISREG(info.st_mode) || info.st_mtime < 0)
+    uint64_t hash = 0;
+    if (stat(file, &info) || !S_ISREG(info.st_mode) ||
+        (info.st_size && durable_read(AT_FDCWD, file, &bytes)) ||
+        !text_decode(&text, buf_text(&bytes), bytes.len))
         return 0;
-    return 1 + (uint64_t)info.st_mtime * 1000 + (uint64_t)info.st_mtim.tv_nsec / 1000000;
+    for (char *rest = text.len ? text.data : NULL; rest;) {
+        const char *line = text_trim(strsep(&rest, "\r\n"));
+        if (is_setting(line))
+            hash = hash_bytes(hash, line, strlen(line));
+    }
+    return 1 + hash % UINT32_MAX;
 }
 
 /* A list grows, except that the command line replaces the items from files. */

@@ -24,7 +24,8 @@ bool given_add(struct given **list, const struct option_spec *option, const char
 const struct given *given_find(const struct given *list, const char *name);
 void given_free(struct given *list);
 
-/* Returns a number that changes when the file is edited, or 0 if it is not a regular file. */
+/* Returns a number that changes with the file's settings, or 0 if it is not a readable regular
+ * file. Comments, blank lines and `forget`, which acts only once, do not count. */
 uint64_t given_stamp(const char *file);
 
 #endif

@@ -3,16 +3,15 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <limits.h>
-#include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include "common/base/json_writer.h"
+#include "tools/larder/files/trusted_path.h"
 #include "tools/larder/terminal/output.h"
 
-enum { REPORT_MAX = 1 << 20, LINKS_MAX = 40 };
+enum { REPORT_MAX = 1 << 20 };
 
 /* --- Rows --- */
 
@@ -95,50 +94,6 @@ void setting_warn(const struct setting_row *row)
 
 /* --- Reading --- */
 
-/* Replaces `path` with the link's target, followed by `rest`. Returns 0 or an errno. */
-static int expand_link(int link, const char *rest, char path[PATH_MAX])
-{
-    char joined[PATH_MAX];
-    ssize_t len = readlinkat(link, "", joined, sizeof joined);
-    if (len < 0)
-        return errno;
-    if ((size_t)len + 1 + strlen(rest) >= sizeof joined)
-        return ENAMETOOLONG;
-    (void)snprintf(joined + len, sizeof joined - (size_t)len, "/%s", rest);
-    memcpy(path, joined, strlen(joined) + 1);
-    return 0;
-}
-
-/* Opens a directory, and follows only the links of root and of this user. Returns 0 or an errno. */
-static int open_directory(const char *typed, int *dir)
-{
-    char path[PATH_MAX], *rest = path;
-    (void)snprintf(path, sizeof path, "%s", typed);
-    int at = AT_FDCWD, error = *path ? 0 : ENOENT;
-    for (unsigned links = 0; !error && rest;) {
-        const char *empty = rest == path ? "/" : ".", *name = strsep(&rest, "/");
-        int next = openat(at, *name ? name : empty, O_PATH | O_NOFOLLOW | O_CLOEXEC), unused = next;
-        struct stat info;
-        if (next < 0 || fstat(next, &info)) {
-            error = errno;
-        } else if (S_ISLNK(info.st_mode)) {
-            bool may_follow = (!info.st_uid || info.st_uid == geteuid()) && ++links < LINKS_MAX;
-            error = may_follow ? expand_link(next, rest ? rest : "", path) : ELOOP;
-            rest = path;
-        } else {
-            unused = at;
-            at = next;
-        }
-        if (unused >= 0)
-            (void)close(unused);
-    }
-    if (!error && (*dir = openat(at, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC)) < 0)
-        error = errno;
-    if (at >= 0)
-        (void)close(at);
-    return error;
-}
-
 int settings_report_reload(struct settings_report *report)
 {
     SCOPED_BUF text = BUF_INIT;
@@ -161,7 +116,7 @@ void settings_report_find_home(struct settings_report *report)
 {
     struct settings_report home = {.dir = -1};
     struct stat first, second;
-    if (!open_directory(string_member(report->json, "home"), &home.dir) &&
+    if (!trusted_path_open(string_member(report->json, "home"), &home.dir) &&
         !fstatat(report->dir, REPORT_FILE, &first, AT_SYMLINK_NOFOLLOW) &&
         !fstatat(home.dir, REPORT_FILE, &second, AT_SYMLINK_NOFOLLOW) &&
         first.st_uid == second.st_uid && !settings_report_reload(&home)) {
@@ -175,7 +130,7 @@ void settings_report_find_home(struct settings_report *report)
 int settings_report_open(struct settings_report *report, const char *dir)
 {
     *report = (struct settings_report){.dir = -1};
-    int error = open_directory(dir, &report->dir);
+    int error = trusted_path_open(dir, &report->dir);
     return error ? error : settings_report_reload(report);
 }
 
