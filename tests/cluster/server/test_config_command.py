@@ -200,6 +200,10 @@ class SafetyTest(ServerTest):
         self.assertIn("secret", store.larder("ls", "--secret", store / "leaked", status=1))
         store.larder("ls", "--secret", present)
         self.assertEqual((store / "b/security-copy/secret").read_text(), present.read_text())
+        start(store, "secret = password\n", "a", "b")
+        start(store, "secret =\n", "a", "b")
+        self.assertIn("secret", store.larder("ls", "--secret", present, status=1))
+        store.larder("ls", "--secret", store / "password")
 
     def test_root_follows_no_link_of_another_user(self):
         if os.geteuid():

@@ -129,6 +129,8 @@ static int load_directories(struct machine *machine)
         return EXIT_FAILED;
     part_options_read_files(machine);
     unset_begin(machine);
+    if (!security_keep_dropped_secret(machine))
+        return EXIT_FAILED;
     if (!shared_options_read(machine) || !erasure_option_check(machine) || !parse_settings(machine))
         return EXIT_TROUBLE;
     return NEXT_PHASE;

@@ -175,6 +175,15 @@ bool security_adopt_secret(const struct machine *machine)
     return ok;
 }
 
+/* A machine that has joined takes its secret from a token instead. */
+bool security_keep_dropped_secret(const struct machine *machine)
+{
+    const char *typed = machine->options->settings[SETTING_SECRET];
+    bool drops = typed && !*typed && machine->members->settings[SETTING_SECRET][0];
+    return !drops || machine->members->joined || !directories_home(machine) ||
+           !exists(machine, TOKEN) || security_adopt_secret(machine);
+}
+
 /* `is_first` says that the store is only now being secured. Later, a missing file is a lost mirror,
  * which the store fills again. A root key takes the place of 'admin'. If a full disk keeps it out
  * of an existing mirror, the running store still gets it. */

@@ -27,6 +27,8 @@ bool security_prepare(struct machine *machine) MUST_CHECK;
 /* Copies the cluster secret of the last start into the store's own file. That file may still have
  * a secret that the operator has replaced, which must not become valid again. */
 bool security_adopt_secret(const struct machine *machine) MUST_CHECK;
+/* Does that if an empty --secret drops the operator's file. Call it before the settings change. */
+bool security_keep_dropped_secret(const struct machine *machine) MUST_CHECK;
 /* Brings the token and the copies up to date. Call it every second or so. */
 void security_refresh(struct machine *machine);
 /* Renews the certificates that larder has created, if they are not valid now or expire soon.
