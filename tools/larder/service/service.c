@@ -238,8 +238,8 @@ static bool control(struct service *service, const char *verb)
     SCOPED_BUF since = BUF_INIT, log = BUF_INIT;
     buf_addf(&since, "--since=@%lld", (long long)time(NULL));
     service_become_root();
-    /* systemd refuses to start a unit that has failed several times in a row. */
-    if (learn_state(service))
+    /* Reset systemd's limit of five starts in ten seconds. An inactive unit may not be loaded. */
+    if (learn_state(service) || !service->is_stopped)
         (void)run_for_unit("systemctl", (const char *[]){"reset-failed", NULL}, NULL);
     bool ok = run_for_unit("systemctl", (const char *[]){verb, "--quiet", NULL}, NULL);
     if (!ok)
