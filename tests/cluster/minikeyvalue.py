@@ -138,7 +138,7 @@ def goleveldb():
     if not shutil.which("go"):
         raise unittest.SkipTest("no go here to build minikeyvalue's database with")
     built = subprocess.run(["go", "build", "-o", program, "."], stdout=subprocess.PIPE,
-                           stderr=subprocess.STDOUT, timeout=300,
+                           stderr=subprocess.STDOUT, timeout=1500,
                            cwd=os.path.join(os.path.dirname(os.path.abspath(__file__)), "goleveldb"))
     if built.returncode:
         raise unittest.SkipTest("go cannot build goleveldb: " + built.stdout.decode()[-300:])
