@@ -1,0 +1,41 @@
+# The rules that build and run the fuzzers. The Makefile includes this file.
+
+.PHONY: fuzz fuzz-build
+
+FUZZERS := $(patsubst tests/fuzz/%.c,build/fuzz/%,$(wildcard tests/fuzz/*.c))
+FUZZ_SECONDS ?= 10
+FUZZ_CC ?= clang
+FUZZ_FLAGS := -std=c11 -g -O1 -fsanitize=fuzzer-no-link,address,undefined -fno-sanitize-recover=all -pthread
+build/fuzz/obj/%.o: %.c Makefile tests/fuzz/fuzz.mk
+	@mkdir -p $(@D)
+	$(if $(Q),@echo "  CC   $< (fuzz)")
+	$(Q)$(CCACHE) $(FUZZ_CC) $(ALL_CPPFLAGS) $(FUZZ_FLAGS) $(RELOCATABLE) -MMD -MP -c -o $@ $<
+build/fuzz/libcommon.a: $(patsubst %.c,build/fuzz/obj/%.o,$(call lib_sources,common))
+	@rm -f $@
+	$(Q)$(AR) rcs $@ $^
+build/fuzz/libbuckets.a: $(patsubst %.c,build/fuzz/obj/%.o,$(call lib_sources,master/buckets))
+	@rm -f $@
+	$(Q)$(AR) rcs $@ $^
+build/fuzz/settings build/fuzz/policy build/fuzz/acl: build/fuzz/libbuckets.a
+build/fuzz/receipt: build/fuzz/obj/master/s3/objects/receipt.o
+build/fuzz/oidc_token build/fuzz/oidc_keys build/fuzz/oidc_discovery: \
+	$(patsubst %,build/fuzz/obj/master/oidc/%.o,token jws discovery)
+build/fuzz/mc_admin: build/fuzz/obj/master/s3/mc_admin/mc_body.o
+build/fuzz/import_page: build/fuzz/obj/tools/larder/import/page.o
+build/fuzz/minio_policy: $(patsubst %,build/fuzz/obj/tools/larder/import/%.o,policy_translation minio_policy)
+build/fuzz/users_export: $(patsubst %,build/fuzz/obj/tools/larder/import/users_%.o,export canonical)
+build/fuzz/answer: build/fuzz/obj/tools/larder/bench/response_parser.o
+build/fuzz/compact_attribute: $(patsubst %,build/fuzz/obj/volume/%.o,disk/compact_attribute objects/attribute_fields)
+build/fuzz/bucket_values: build/fuzz/obj/tools/larder/api/buckets/bucket_values.o
+build/fuzz/control_filter: build/fuzz/obj/tools/larder/terminal/control_filter.o
+build/fuzz/membership: $(patsubst %,build/fuzz/obj/tools/larder/server/%.o,disks/membership failover/role)
+build/fuzz/selection: $(patsubst %,build/fuzz/obj/tools/larder/%.o,console/objects/selection console/objects/preview \
+	console/html files/media_type terminal/output terminal/control_filter)
+build/fuzz/token: $(patsubst %,build/fuzz/obj/tools/larder/%.o,server/joining/token server/disks/membership \
+	server/failover/role terminal/output terminal/control_filter)
+build/fuzz/%: build/fuzz/obj/tests/fuzz/%.o build/fuzz/libcommon.a
+	$(if $(Q),@echo "  LINK $@")
+	$(Q)$(FUZZ_CC) $(FUZZ_FLAGS) -fsanitize=fuzzer,address,undefined -o $@ $(filter %.o,$^) $(filter-out %/libcommon.a,$(filter %.a,$^)) build/fuzz/libcommon.a $(LDLIBS)
+fuzz-build: $(FUZZERS)
+fuzz: fuzz-build
+	@tools/internal/run-fuzz.sh $(FUZZ_SECONDS) $(FUZZERS)
