@@ -1,5 +1,5 @@
 """Requests and checks for buckets with object lock."""
-from s3 import S3Test, endpoint_of
+from s3 import S3Test, endpoint_of, texts
 
 BYPASS = {"x-amz-bypass-governance-retention": "true"}
 MODE, UNTIL, HOLD = ("x-amz-object-lock-" + name for name in ("mode", "retain-until-date", "legal-hold"))
@@ -38,6 +38,10 @@ class LockTest(S3Test):
     def lock_of(self, key, **query):
         headers = self.ok(self.s3.head(key, **query)).headers
         return tuple(headers.get(name) for name in (MODE, UNTIL, HOLD))
+
+    def batch_errors(self, version, fields=None):
+        batch = "<Delete><Object><Key>k</Key><VersionId>%s</VersionId></Object></Delete>" % version
+        return texts(self.ok(self.s3.post(self.b, batch.encode(), fields, delete="")), "Error/Code")
 
     def denied(self, answer):
         self.refused(answer, 403, "AccessDenied")

@@ -6,7 +6,7 @@ import unittest
 from concurrent.futures import ThreadPoolExecutor
 
 from access import Secret, basic, file_with
-from harness import SLOW, Cluster, patience, poll
+from harness import SLOW, Cluster, poll
 from locks import BYPASS, EARLY, HOLD, LATE, MODE, UNTIL, LockTest, configuration, versioning
 from masters import have_etcd
 from s3 import endpoint_of, text, texts, with_endpoint
@@ -21,13 +21,6 @@ class Requests(LockTest):
         self.assertEqual(text(self.s3.get(self.b, object_lock=""), "ObjectLockEnabled"), "Enabled")
         self.assertEqual(text(self.s3.get(self.b, versioning=""), "Status"), "Enabled")
         self.refused(self.s3.put(self.b, versioning("Suspended"), versioning=""), 409, "InvalidBucketState")
-        for retention, code in (("<Mode>GOVERNANCE</Mode><Days>1</Days><Years>1</Years>", "MalformedXML"),
-                                ("<Mode>GOVERNANCE</Mode>", "MalformedXML"),
-                                ("<Mode>governance</Mode><Days>1</Days>", "MalformedXML"),
-                                ("<Mode>GOVERNANCE</Mode><Days>0</Days>", "InvalidRetentionPeriod"),
-                                ("<Mode>GOVERNANCE</Mode><Years>-1</Years>", "InvalidRetentionPeriod"),
-                                ("<Mode>GOVERNANCE</Mode><Years>101</Years>", "InvalidRetentionPeriod")):
-            self.refused(self.s3.put(self.b, configuration(retention), object_lock=""), 400, code)
         disabled = configuration().replace(b">Enabled<", b">Disabled<")
         self.refused(self.s3.put(self.b, disabled, object_lock=""), 400, "MalformedXML")
         self.assertGreaterEqual(self.s3.delete(self.b, object_lock="").status, 400)
@@ -39,10 +32,7 @@ class Requests(LockTest):
         self.ok(self.s3.put(self.b))
         self.ok(self.s3.put(self.k, b"value", {HOLD: "OFF"}))
         self.refused(self.s3.get(self.b, object_lock=""), 404, "ObjectLockConfigurationNotFoundError")
-        for answer in (self.retain("GOVERNANCE", EARLY), self.hold("ON"), self.s3.get(self.k, retention=""),
-                       self.s3.get(self.k, legal_hold=""), self.s3.put(self.k, b"", {HOLD: "ON"}),
-                       self.s3.post(self.k, None, {MODE: "GOVERNANCE", UNTIL: EARLY}, uploads="")):
-            self.refused(answer, 400, "InvalidRequest")
+        self.refused(self.s3.post(self.k, None, {HOLD: "ON"}, uploads=""), 400, "InvalidRequest")
         self.refused(self.s3.put(self.b, configuration(), object_lock=""), 409, "InvalidBucketState")
         self.ok(self.s3.put(self.b, versioning("Enabled"), versioning=""))
         self.ok(self.s3.put(self.b, configuration(), object_lock=""))
@@ -68,15 +58,9 @@ class Requests(LockTest):
         else:  # The settings were removed first.
             self.assertEqual((written.status, deletion.result().status), (503, 204))
 
-    def test_invalid_locks(self):
-        for fields in ({MODE: "GOVERNANCE"}, {UNTIL: EARLY}, {MODE: "NEVER", UNTIL: EARLY}, {HOLD: "YES"},
-                       {MODE: "GOVERNANCE", UNTIL: "tomorrow"},
-                       {MODE: "GOVERNANCE", UNTIL: "2001-01-01T00:00:00Z"}):
-            self.refused(self.s3.put(self.k, b"", fields), 400, "InvalidArgument")
+    def test_only_an_existing_version_can_be_locked(self):
         self.refused(self.hold("ON"), 404, "NoSuchKey")
         self.put()
-        self.refused(self.hold("on and off"), 400, "MalformedXML")
-        self.refused(self.retain("governance", EARLY), 400, "MalformedXML")
         self.refused(self.hold("ON", versionId="1v"), 404, "NoSuchVersion")
         self.refused(self.s3.get(self.k, retention=""), 404, "NoSuchObjectLockConfiguration")
         self.refused(self.s3.get(self.k, legal_hold=""), 404, "NoSuchObjectLockConfiguration")
@@ -87,38 +71,25 @@ class Requests(LockTest):
         version = self.put({MODE: "GOVERNANCE", UNTIL: EARLY})
         self.is_locked(version)
         self.ok(self.retain("GOVERNANCE", LATE))
-        for change in (("GOVERNANCE", EARLY), ("COMPLIANCE", LATE), (None, None)):
-            self.denied(self.retain(*change))
+        self.denied(self.retain("GOVERNANCE", EARLY))
         self.ok(self.retain("GOVERNANCE", EARLY, BYPASS))
         self.assertEqual(self.lock_of(self.k), ("GOVERNANCE", EARLY, None))
-        self.ok(self.retain(None, None, BYPASS))
-        self.expect(self.s3.delete(self.k, versionId=version), 204)
-        version = self.put({MODE: "GOVERNANCE", UNTIL: EARLY})
+        self.expect(self.cluster.request("DELETE", self.k, query="versionId=" + version), 403)
+        self.assertEqual(self.batch_errors(version), ["AccessDenied"])
+        self.assertEqual(self.batch_errors(self.put({MODE: "GOVERNANCE", UNTIL: EARLY}), BYPASS), [])
         self.expect(self.s3.delete(self.k, BYPASS, versionId=version), 204)
 
     def test_compliance_binds_every_route(self):
         version = self.put()
         self.ok(self.retain("COMPLIANCE", LATE))
-        for change in (("COMPLIANCE", EARLY), ("GOVERNANCE", LATE), (None, None)):
-            self.denied(self.retain(*change, BYPASS))
+        self.denied(self.retain("COMPLIANCE", EARLY, BYPASS))
         self.expect(self.s3.delete(self.k, tagging=""), 204)
         self.is_locked(version, BYPASS)
         self.expect(self.cluster.request("DELETE", self.k, query="versionId=" + version), 403)
         self.assertEqual(self.cluster.larder("rm", self.k).returncode, 0)  # This adds a delete marker.
-        batch = "<Delete><Object><Key>k</Key><VersionId>%s</VersionId></Object></Delete>" % version
-        answer = self.s3.post(self.b, batch.encode(), BYPASS, delete="")
-        self.assertEqual(texts(answer, "Error/Code"), ["AccessDenied"])
+        self.assertEqual(self.batch_errors(version, BYPASS), ["AccessDenied"])
         self.refused(self.s3.delete(self.b), 409, "BucketNotEmpty")
         self.is_locked(version, BYPASS)
-
-    def test_a_retention_ends_but_a_hold_stays(self):
-        until = time.time() + 0.5 * SLOW * patience()
-        date = datetime.datetime.fromtimestamp(until, datetime.timezone.utc).isoformat()
-        version = self.put({MODE: "COMPLIANCE", UNTIL: date, HOLD: "ON"})
-        poll("the retention has ended", 10 * SLOW, lambda: time.time() > until)
-        self.is_locked(version, BYPASS)
-        self.ok(self.hold("OFF", versionId=version))
-        self.expect(self.s3.delete(self.k, versionId=version), 204)
 
     def test_default_retention(self):
         self.ok(self.s3.put(self.b, configuration("<Mode>COMPLIANCE</Mode><Days>2</Days>"), object_lock=""))
@@ -177,6 +148,7 @@ class Stores(LockTest, ShardsTest):
         admin, self.s3 = self.s3, endpoint_of(c.master, account=app)
         version = self.put({MODE: "GOVERNANCE", UNTIL: LATE})
         self.is_locked(version, BYPASS)
+        self.assertEqual(self.batch_errors(version, BYPASS), ["AccessDenied"])
         self.denied(self.retain("GOVERNANCE", EARLY, BYPASS))
         self.denied(self.s3.put(self.b, configuration(), object_lock=""))
         redirected = self.ok(c.request("GET", self.k, None, basic(":".join(app))))

@@ -65,7 +65,8 @@ START_TEST(locks)
 {
     static const char *const bad[] = {
         PROPERTY_RETENTION ": COMPLIANCE\n", PROPERTY_RETENTION ": FOREVER 5\n",
-        PROPERTY_RETENTION ": GOVERNANCE 5x\n", PROPERTY_LEGAL_HOLD ": MAYBE\n"};
+        PROPERTY_RETENTION ": GOVERNANCE 5x\n", PROPERTY_RETENTION ": GOVERN 5\n",
+        PROPERTY_LEGAL_HOLD ": MAYBE\n"};
     struct object_lock lock;
     for (size_t i = 0; i < sizeof bad / sizeof bad[0]; i++)
         ck_assert_msg(!object_lock_read(&lock, bad[i]), "%s", bad[i]);
@@ -98,6 +99,8 @@ START_TEST(times)
     for (size_t i = 0; i < sizeof bad / sizeof bad[0]; i++)
         ck_assert_msg(!iso_time_parse(bad[i], &ms), "%s", bad[i]);
     ck_assert(iso_time_parse("1970-01-01T01:30:01.2345+01:30", &ms) && ms == 1234);
+    ck_assert(iso_time_parse("1970-01-01T00:00:00.5-0130", &ms) && ms == 5400500);
+    ck_assert(iso_time_parse("9999-12-31T23:59:59.999Z", &ms) && ms == 253402300799999);
     ck_assert(iso_time_parse("1970-01-01T00:00:02", &ms) && ms == 2000);
     for (size_t round = 0; round < 1000; round++) {
         uint64_t when = (uint64_t)rand_r(&seed) * 100003;
