@@ -1,5 +1,8 @@
 /* Edits in a bucket with versioning: refusals, races, and failures at every step. */
 #include "common/http/http_source.h"
+#include "master/index/clock.h"
+#include "master/objects/delete_batch.h"
+#include "master/objects/versions/history.h"
 #include "tests/flow/versions_fixture.h"
 
 static const struct edit_operation plain;
@@ -167,8 +170,10 @@ END_TEST
 
 START_TEST(a_put_fails_if_the_settings_change)
 {
-    char lock[] = "on";
+    char lock[] = "3 days", earlier_lock[] = "2 days";
     struct version_id id = add(&put_flow, VERSIONING_ENABLED);
+    time_passes(CLOCK_UNSET_MS);
+    world.settings.text[SETTING_OBJECT_LOCK] = _i == 2 ? earlier_lock : NULL;
     start(&put_flow, plain);
     if (_i)
         world.settings.text[SETTING_OBJECT_LOCK] = lock;
@@ -176,6 +181,155 @@ START_TEST(a_put_fails_if_the_settings_change)
         world.settings.versioning = VERSIONING_SUSPENDED;
     ck_assert_int_eq(finish(), ST_BUSY);
     ck_assert(is_current(id));
+}
+END_TEST
+
+/* The clock shows 1970, so no default retention can be computed. */
+START_TEST(only_an_import_skips_the_default_retention)
+{
+    char lock[] = "on";
+    world.settings.versioning = VERSIONING_ENABLED;
+    world.settings.text[SETTING_OBJECT_LOCK] = lock;
+    ck_assert_int_eq(run(&put_flow, plain), ST_CLOCK_UNSET);
+    ck_assert_int_eq(run(&put_flow, (struct edit_operation){.is_import = true}), ST_OK);
+}
+END_TEST
+
+START_TEST(a_version_is_dated_by_the_later_clock)
+{
+    uint64_t time_ms = 0;
+    clock_start(&fake_master, (struct clock_reading){CLOCK_UNSET_MS, CLOCK_UNSET_MS});
+    ck_assert_int_eq(run(&put_flow, (struct edit_operation){.time_ms = &time_ms}), ST_OK);
+    ck_assert_uint_ge(time_ms, CLOCK_UNSET_MS);
+    memset(&fake_master.clock, 0, sizeof fake_master.clock);
+}
+END_TEST
+
+START_TEST(ids_rise_after_the_clock_is_set_back)
+{
+    fake_now += 600000;
+    struct version_id ahead = add(&put_flow, VERSIONING_ENABLED);
+    fake_now -= 600000;
+    struct version_id deleted = add(&put_flow, VERSIONING_ENABLED);
+    ck_assert_uint_gt(deleted.generation, ahead.generation);
+    ck_assert(history_could_repeat(deleted.generation, loop_wall_ms()));
+    ck_assert_int_eq(destroy(deleted, NULL), ST_OK);
+    ck_assert_uint_gt(add(&put_flow, VERSIONING_ENABLED).generation, deleted.generation);
+}
+END_TEST
+
+START_TEST(protect_allows_what_leaves_the_current_version)
+{
+    fake_config.protect = true;
+    struct version_id old = add(&put_flow, VERSIONING_ENABLED);
+    struct version_id current = add(&put_flow, VERSIONING_ENABLED);
+    ck_assert_int_eq(run(&unlink_flow, (struct edit_operation){.version = old}), ST_BAD_REQUEST);
+    ck_assert_int_eq(destroy(old, NULL), ST_OK);
+    ck_assert_int_eq(destroy(current, NULL), ST_PROTECTED);
+    (void)add(&delete_flow, VERSIONING_SUSPENDED);
+    ck_assert(in_history(current));
+}
+END_TEST
+
+static enum status destroy_sharing(struct version_id id)
+{
+    return run(&delete_flow, (struct edit_operation){.version = id, .shares_lock = true});
+}
+
+START_TEST(only_noncurrent_versions_share_the_lock)
+{
+    struct record rec;
+    (void)add(&put_flow, VERSIONING_SUSPENDED);
+    struct version_id old = add(&put_flow, VERSIONING_ENABLED);
+    struct version_id current = add(&put_flow, VERSIONING_ENABLED);
+    ck_assert_int_eq(destroy_sharing(old), ST_CONFLICT); /* The key has garbage. */
+    ck_assert_int_eq(index_get(NULL, &fake_key, &rec), ST_OK);
+    store_record(&fake_key, &rec);
+    ck_assert_int_eq(destroy_sharing(plain.version), ST_CONFLICT);
+    ck_assert_int_eq(destroy_sharing(null_id), ST_CONFLICT);
+    ck_assert_int_eq(destroy_sharing(current), ST_CONFLICT);
+    world.lock = ST_OBJECT_LOCKED;
+    ck_assert_int_eq(destroy_sharing(old), ST_OBJECT_LOCKED);
+    world.lock = ST_OK;
+    ck_assert_int_eq(destroy_sharing(old), ST_OK);
+    ck_assert(is_current(current) && !in_history(old));
+}
+END_TEST
+
+/* The version 9 is the newest, so it declines to share the lock. */
+static enum status submit_item(void *arg UNUSED, const struct edit_operation *op)
+{
+    if (op->shares_lock && op->version.generation == 9)
+        return ST_CONFLICT;
+    note(op->shares_lock ? "shared" : "alone");
+    return ST_OBJECT_LOCKED;
+}
+
+static void item_ended(void *arg UNUSED, const struct batch_item *item, enum status st,
+                       const char *why UNUSED)
+{
+    ck_assert_int_eq(st, ST_OBJECT_LOCKED);
+    note("%" PRIu64, item->op.version.generation);
+}
+
+static void batch_ended(void *arg UNUSED)
+{
+    world.ended = true;
+}
+
+START_TEST(deletes_that_depend_on_each_other_run_in_order)
+{
+    static const struct row {
+        const char *name;
+        struct version_id first, second;
+        bool protect;
+        const char *trace;
+    } rows[] = {
+        {"two versions", {VERSION_OBJECT, 2}, {VERSION_OBJECT, 1}, true, "shared 2 shared 1 "},
+        {"the same version", {VERSION_OBJECT, 2}, {VERSION_OBJECT, 2}, false, "alone 2 alone 2 "},
+        {"the key first", {VERSION_NONE, 0}, {VERSION_OBJECT, 1}, false, "alone 0 alone 1 "},
+        {"the key last", {VERSION_OBJECT, 1}, {VERSION_NONE, 0}, false, "alone 1 alone 0 "},
+        {"a marker", {VERSION_MARKER, 9}, {VERSION_OBJECT, 1}, false, "shared 1 alone 9 "},
+        {"a marker and --protect",
+         {VERSION_MARKER, 9},
+         {VERSION_OBJECT, 1},
+         true,
+         "alone 9 alone 1 "},
+    };
+    for (const struct row *row = rows; row < rows + sizeof rows / sizeof *rows; row++) {
+        struct batch_item items[] = {{.op = {"test", .version = row->first}},
+                                     {.op = {"test", .version = row->second}}};
+        struct delete_batch batch = {.worker = &fake_worker,
+                                     .key = &fake_key,
+                                     .items = items,
+                                     .count = 2,
+                                     .submit = submit_item,
+                                     .each = item_ended,
+                                     .done = batch_ended};
+        fake_config.protect = row->protect;
+        world.ended = false;
+        trace[0] = 0;
+        delete_batch_start_eager(&batch);
+        loop_turns();
+        ck_assert_msg(world.ended && !strcmp(trace, row->trace), "%s: %s", row->name, trace);
+    }
+}
+END_TEST
+
+START_TEST(a_moved_version_keeps_its_repair_state)
+{
+    struct record rec;
+    struct key key = key_for(add(&put_flow, VERSIONING_ENABLED));
+    ck_assert_int_eq(index_get(NULL, &fake_key, &rec), ST_OK);
+    rec.suspect = rec.under_replicated = true;
+    rec.bad.corrupt = 2;
+    rec.since = 5;
+    store_record(&fake_key, &rec);
+    (void)add(&put_flow, VERSIONING_ENABLED);
+    ck_assert_int_eq(index_get_all(NULL, &key, &rec), ST_OK);
+    ck_assert(rec.suspect && rec.under_replicated && rec.bad.corrupt == 2 && rec.since == 5);
+    ck_assert_str_eq(rec.md5, FAKE_MD5);
+    record_free(&rec);
 }
 END_TEST
 
@@ -290,7 +444,14 @@ int main(void)
                                    {a_hidden_object_does_not_become_a_version, 1},
                                    {a_job_acts_only_on_what_it_saw, 1},
                                    {conditions_apply_to_the_named_version, 1},
-                                   {a_put_fails_if_the_settings_change, 2},
+                                   {a_put_fails_if_the_settings_change, 3},
+                                   {only_an_import_skips_the_default_retention, 1},
+                                   {a_version_is_dated_by_the_later_clock, 1},
+                                   {ids_rise_after_the_clock_is_set_back, 1},
+                                   {protect_allows_what_leaves_the_current_version, 1},
+                                   {only_noncurrent_versions_share_the_lock, 1},
+                                   {deletes_that_depend_on_each_other_run_in_order, 1},
+                                   {a_moved_version_keeps_its_repair_state, 1},
                                    {an_edit_waits_for_a_locked_version, 1},
                                    {a_moved_version_is_flagged_if_it_lacks_replicas, 1},
                                    {a_stalled_put_notices_a_marker_that_overtook_it, 1},

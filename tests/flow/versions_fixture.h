@@ -247,9 +247,9 @@ const struct bucket_settings *bucket_settings_of(const struct master *master UNU
 }
 
 enum status object_lock_add_default(const struct bucket_settings *settings UNUSED,
-                                    struct buf *lines UNUSED, uint64_t now_ms UNUSED)
+                                    struct buf *lines UNUSED, uint64_t now_ms)
 {
-    return ST_OK;
+    return now_ms ? ST_OK : ST_CLOCK_UNSET;
 }
 
 bool sidecar_occupies_generation_0(const struct master *master UNUSED, const struct key *key UNUSED)

@@ -80,22 +80,6 @@ class OneMaster(LockTest, LifecycleTest):
         self.put()
         self.assertLess(seconds(self.listed("Version/LastModified")[0]), time.time() + 60)
 
-    def test_a_small_jump_does_not_end_a_lock(self):
-        self.start()
-        until = datetime.datetime.now(datetime.timezone.utc) + datetime.timedelta(minutes=40)
-        version = self.put({MODE: "COMPLIANCE", UNTIL: until.strftime("%Y-%m-%dT%H:%M:%SZ")})
-        self.clock.shift(50 * 60)
-        self.is_kept(version)
-
-    def test_a_restart_does_not_turn_a_jump_into_downtime(self):
-        self.start()
-        self.ok(self.s3.put(self.b, configuration("<Mode>COMPLIANCE</Mode><Days>1</Days>"), object_lock=""))
-        version = self.put()
-        self.clock.shift(10 * DAY)
-        poll("the jump is noticed", 20 * SLOW, lambda: "clock-distrusted" in self.c.master.log_text())
-        self.restart(10 * DAY)
-        self.is_kept(version)
-
     def test_ordinary_downtime_counts_and_a_long_one_needs_confirming(self):
         self.start()
         self.ok(self.s3.put(self.b, configuration("<Mode>COMPLIANCE</Mode><Days>1</Days>"), object_lock=""))
@@ -126,14 +110,6 @@ class OneMaster(LockTest, LifecycleTest):
         newer, older = self.listed("Version/LastModified")
         self.assertGreater(newer, older)
 
-    def test_a_jump_back_does_not_shorten_a_default_retention(self):
-        self.start()
-        self.put()
-        self.clock.shift(-400 * DAY)
-        version = self.locked_version()
-        self.clock.shift(0)
-        self.is_kept(version)
-
     def test_a_clock_that_was_never_set(self):
         self.start(DAY - time.time())
         self.wait_warning("1970")
@@ -146,18 +122,6 @@ class OneMaster(LockTest, LifecycleTest):
         self.apply_rules()
         self.has(self.k, b"value")
         self.is_locked(self.put())
-
-    def test_an_id_is_not_used_again(self):
-        self.start()
-        self.clock.shift(600)
-        ids = [self.put()]
-        self.clock.shift(0)
-        for _ in range(3):
-            ids.append(self.put())
-            self.assertEqual(self.listed("Version/VersionId"), [ids[-1], ids[0]])
-            self.expect(self.s3.delete(self.k, versionId=ids[-1]), 204)
-            self.c.wait_idle()
-        self.assertEqual(len(set(ids)), len(ids), ids)
 
     def test_an_open_upload_is_not_abandoned(self):
         self.start()
