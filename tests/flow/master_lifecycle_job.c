@@ -13,10 +13,11 @@ static struct buckets table;
 static struct lifecycle *rules;
 static struct lifecycle_job *job;
 static struct lifecycle_page *started;
+static bool is_follower;
 
 bool lifecycle_page_may_work(const struct lifecycle_page *page UNUSED)
 {
-    return true;
+    return !is_follower;
 }
 
 const struct lifecycle *lifecycle_page_rules(const struct lifecycle_page *page)
@@ -125,11 +126,25 @@ START_TEST(a_visit_ends_with_its_rules)
 }
 END_TEST
 
+START_TEST(a_new_term_starts_over)
+{
+    is_follower = true;
+    pages_pass(2);
+    ck_trace("");
+    is_follower = false;
+    pages_pass(20);
+    ck_trace("a0 a1 a2 a3 a4 ");
+    time_passes(HOUR_MS - 30 * TICK_MS);
+    ck_trace("");
+}
+END_TEST
+
 int main(void)
 {
     const struct played tests[] = {{buckets_take_turns, 1},
                                    {new_rules_apply_to_the_pages_that_are_done, 1},
                                    {a_visit_ends_with_its_rules, 1},
+                                   {a_new_term_starts_over, 1},
                                    {NULL, 0}};
     return play_all("master_lifecycle_job", tests, setup, teardown);
 }

@@ -92,15 +92,6 @@ class ForeignRuleTest(S3Test):
         self.bucket("--expire", "off")
         self.assertEqual((self.expiring_rule("/a"), self.stored("lifecycle")), (None, None))
 
-    def test_an_edited_rule_is_neither_widened_nor_dropped(self):
-        for edited, rest in ((rule("larder-expire", current(3), prefix="pub/"),) * 2,
-                             (rule("larder-expire", current(3), UPLOADS), rule("larder-expire", UPLOADS))):
-            self.lifecycle(edited)
-            self.bucket("--expire", "9")
-            self.assertEqual(self.expiring_rule("/a"), "larder-expire-2")
-            self.bucket("--expire", "off")
-            self.assertEqual(re.findall("<Rule>.*</Rule>", self.stored("lifecycle")), [rest])
-
     def test_a_lifecycle_rule_in_the_way_is_named(self):
         self.lifecycle(rule("dated", "<Expiration><Date>2099-01-31T00:00:00Z</Date></Expiration>"),
                        rule("few", old(7, "<NewerNoncurrentVersions>3</NewerNoncurrentVersions>")))

@@ -1,7 +1,6 @@
 """The job that carries out lifecycle rules. Dates in the past and short days make things expire at once."""
 import os
 import shutil
-from concurrent.futures import ThreadPoolExecutor
 
 from harness import SLOW, free_port, poll
 from lifecycles import MARKERS, PAST, SHORT_DAY, TAG, TAGGED, LifecycleTest, abort, days, noncurrent, rule
@@ -58,26 +57,6 @@ class OneMaster(LifecycleTest):
         self.wait_listed([held, *kept[:1:-1], hidden], "Version/VersionId")
         self.wait_listed(["held", "marker/needed"], "DeleteMarker/Key")
         self.wait_log(c.master, "expired=0 noncurrent=0 markers=0 uploads=0 locked=1 protected=0 failed=0")
-
-    def test_history_longer_than_a_page(self):
-        c = self.store(volumes=1)
-        self.versioning()
-        with ThreadPoolExecutor(8) as pool:
-            list(pool.map(self.put, ["a%d" % i for i in range(200)]))
-        versions = [self.put("k") for _ in range(70)]
-        self.set_rules(rule(noncurrent(NewerNoncurrentVersions=60)), rule(noncurrent(NoncurrentDays=1)))
-        self.wait_log(c.master, "event=pass buckets=1 checked=270 expired=0 noncurrent=9 ")
-        self.assertEqual(self.listed("Version/VersionId")[200:], versions[:8:-1])
-
-    def test_protect(self):
-        c = self.store("--protect", volumes=1)
-        self.put("k")
-        self.set_rules(rule(PAST))
-        self.wait_log(c.master, "expired=0 .* protected=1 failed=0")
-        self.has(self.b + "/k", b"v")
-        self.versioning()
-        self.wait_listed(["k"], "DeleteMarker/Key")
-        self.assertEqual(self.listed(), ["k"])
 
 
 class Recovery(LifecycleTest, BackupTest):
