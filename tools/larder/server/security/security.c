@@ -163,14 +163,8 @@ bool security_adopt_secret(const struct machine *machine)
 {
     char path[FILE_PATH_SIZE];
     struct token last = {0};
-    SCOPED_BUF text = BUF_INIT;
     set_path(machine, path, "", TOKEN);
-    if (!read_path(path, &text))
-        return false;
-    bool is_valid = !token_parse(&last, buf_text(&text), text.len);
-    if (!is_valid)
-        output_file_error("cannot take the cluster secret from", path, "the file is corrupt");
-    bool ok = is_valid && store(machine, SECRET, &last.secret);
+    bool ok = token_read(&last, path) && store(machine, SECRET, &last.secret);
     token_free(&last);
     return ok;
 }
