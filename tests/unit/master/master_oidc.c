@@ -1,7 +1,7 @@
 /* Tests the parsers for single sign-on with valid inputs, and with seeded changes to them. */
 #include "tests/fuzz/oidc_checks.h"
 #include "tests/fuzz/web_session_checks.h"
-#include "tests/unit/suite.h"
+#include "tests/unit/common/access/token_fixture.h"
 
 enum { ROUNDS = 2000 };
 
@@ -105,6 +105,138 @@ START_TEST(every_identity_can_be_described)
 }
 END_TEST
 
+START_TEST(malformed_tokens)
+{
+    static const struct {
+        const char *name, *text;
+    } rows[] = {
+        {"nothing", ""},
+        {"opaque", "opaque"},
+        {"empty parts", ".."},
+        {"two parts", "e30.e30"},
+        {"five parts", "e30.e30.a.b.c"},
+        {"a scheme", "Bearer e30.e30.a"},
+        {"a space", "e30.e30. a"},
+        {"a padded header", "e30=.e30.a"},
+        {"padded claims", "e30.e30=.a"},
+        {"a list as the header", "W10.e30.a"},
+        {"a list as the claims", "e30.W10.a"},
+        {"unfinished claims", "e30.ew.a"},
+        {"text after the claims", "e30.e314.a"},
+    };
+    FOR_EACH_ROW (rows) {
+        struct token token = {0};
+        SCOPED_BUF why = BUF_INIT;
+        ck_assert(!token_parse(&token, row->text, &why));
+        assert_cause(row->name, why.data, "not a signed JSON Web Token");
+        token_free(&token);
+    }
+}
+END_TEST
+
+START_TEST(which_keys_verify_a_token)
+{
+#define USE   "\"use\":\"sig\""
+#define WRONG "{'kty':'EC','crv':'P-256'},"
+    static const struct {
+        const char *name, *from, *to, *key_id;
+        enum jws_result result;
+    } rows[] = {
+        {"the same ID", USE, "'kid':'1'", "1", JWS_VALID},
+        {"another ID", USE, "'kid':'2'", "1", JWS_NO_KEY},
+        {"a token without an ID", USE, "'kid':'1'", NULL, JWS_VALID},
+        {"a key without an ID", USE, USE, "1", JWS_VALID},
+        {"a key for encryption", USE, "'use':'enc'", NULL, JWS_NO_KEY},
+        {"the same algorithm", USE, "'alg':'ES256'", NULL, JWS_VALID},
+        {"another algorithm", USE, "'alg':'ES384'", NULL, JWS_NO_KEY},
+        {"a key that may verify", USE, "'key_ops':['sign','verify']", NULL, JWS_VALID},
+        {"a key that may not", USE, "'key_ops':['encrypt']", NULL, JWS_NO_KEY},
+        {"another curve", "P-256", "P-384", NULL, JWS_NO_KEY},
+        {"a symmetric key", "EC", "oct", NULL, JWS_NO_KEY},
+        {"another key", "TCY4", "TCY5", NULL, JWS_INVALID},
+        {"the fourth key", "[", "['text',{}," WRONG WRONG WRONG, NULL, JWS_VALID},
+        {"the fifth key", "[", "[" WRONG WRONG WRONG WRONG, NULL, JWS_INVALID},
+    };
+    ck_assert(check_key_set(KEY_SET));
+    FOR_EACH_ROW (rows) {
+        SCOPED_BUF text = BUF_INIT;
+        buf_adds(&text, KEY_SET);
+        replace(&text, row->from, row->to);
+        SCOPED_JSON *keys = json_of(text.data);
+        struct jws jws = signed_token;
+        jws.key_id = row->key_id;
+        ck_assert_msg(jws_verify(&jws, keys) == row->result, "%s", row->name);
+    }
+    for (int digits = 341; digits <= 342; digits++) {
+        SCOPED_BUF text = BUF_INIT;
+        buf_addf(&text, "{'keys':[{},{'kty':'RSA','n':'%0*d'}]}", digits, 0);
+        SCOPED_JSON *keys = json_of(text.data);
+        ck_assert(jws_has_usable_key(keys) == (digits * 6 >= 2048));
+    }
+}
+END_TEST
+
+START_TEST(which_discovery_documents_are_accepted)
+{
+    static const struct {
+        const char *name, *issuer, *members;
+        bool is_accepted;
+    } rows[] = {
+        {"a final slash", ISSUER "/", "'jwks_uri':'https://a'", true},
+        {"a longer issuer", ISSUER ".org", "'jwks_uri':'https://a'", false},
+        {"a shorter issuer", "https://issuer", "'jwks_uri':'https://a'", false},
+        {"no keys", ISSUER, "'jwks_uri':''", false},
+        {"keys without TLS", ISSUER, "'jwks_uri':'http://keys'", false},
+        {"a user name", ISSUER, "'jwks_uri':'https://a@b'", false},
+        {"no host", ISSUER, "'jwks_uri':'https:///a'", false},
+        {"tokens without TLS", ISSUER, "'jwks_uri':'https://a','token_endpoint':'http://ab'",
+         false},
+    };
+    FOR_EACH_ROW (rows) {
+        SCOPED_BUF quoted = BUF_INIT, text = BUF_INIT;
+        buf_addf(&quoted, "{'issuer':'%s',%s}", row->issuer, row->members);
+        add_json(&text, quoted.data);
+        ck_assert_msg(check_discovery(text.data) == row->is_accepted, "%s", row->name);
+    }
+}
+END_TEST
+
+START_TEST(which_options_are_accepted)
+{
+    const struct {
+        const char *name, *issuer, *admin, *cause;
+        struct option_list policies, subjects;
+        bool has_no_audience;
+    } rows[] = {
+        {"the document's URL", " HTTPS://issuer.example" OIDC_DISCOVERY, .policies = LIST("*")},
+        {"only a subject", .subjects = LIST("cn%3Dann=a")},
+        {"no TLS", "http://issuer.example", .cause = "not an https"},
+        {"a query", ISSUER "?a", .cause = "not an https"},
+        {"no grant", .cause = "nobody could sign in"},
+        {"no audience", .has_no_audience = true, .cause = "--oidc-audience"},
+        {"an admin without a client", .admin = "operators", .cause = "need --oidc-client-id"},
+        {"a pattern of policies", .policies = LIST("a", "photo-*"), .cause = "works only alone"},
+        {"a pattern of subjects", .subjects = LIST("a=a", "repo:*=a"), .cause = "SUBJECT=POLICY"},
+        {"an unescaped subject", .subjects = LIST("OU=x=a"), .cause = "SUBJECT=POLICY"},
+        {"an empty subject", .subjects = LIST("=a"), .cause = "SUBJECT=POLICY"},
+        {"an empty policy", .subjects = LIST("a="), .cause = "SUBJECT=POLICY"},
+    };
+    FOR_EACH_ROW (rows) {
+        SCOPED_BUF why = BUF_INIT;
+        struct oidc_options options = {.issuer = strdup(or_else(row->issuer, ISSUER)),
+                                       .admin = strdup(or_else(row->admin, " ")),
+                                       .audiences = {oidc.audiences.items, !row->has_no_audience},
+                                       .policies = row->policies,
+                                       .subjects = row->subjects};
+        ck_assert_msg(oidc_options_check(&options, &why) == !row->cause, "%s", row->name);
+        assert_cause(row->name, why.data, row->cause);
+        ck_assert(row->cause || !strcmp(options.issuer, ISSUER));
+        free(options.issuer);
+        free(options.admin);
+    }
+}
+END_TEST
+
 int main(void)
 {
     const TTest *const tests[] = {changed_tokens,
@@ -114,6 +246,10 @@ int main(void)
                                   changed_subjects,
                                   changed_session_tokens,
                                   every_identity_can_be_described,
+                                  malformed_tokens,
+                                  which_keys_verify_a_token,
+                                  which_discovery_documents_are_accepted,
+                                  which_options_are_accepted,
                                   NULL};
     Suite *suite = suite_create("oidc");
     suite_case(suite, "oidc", tests);

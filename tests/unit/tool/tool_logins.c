@@ -54,10 +54,48 @@ START_TEST(a_full_table_drops_the_oldest_login)
 }
 END_TEST
 
+START_TEST(a_login_ends_with_its_access_key_or_after_12_hours)
+{
+    static const struct {
+        const char *name;
+        uint64_t expires_ms, ends_ms;
+    } rows[] = {{"a permanent access key", 0, 43205000},
+                {"a session of a minute", 65000, 65000},
+                {"a session of a day", 86405000, 43205000},
+                {"an expired session", 1000, 5000}};
+    struct logins *logins = logins_new();
+    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+        struct login login = {.key.expires_ms = rows[i].expires_ms};
+        ck_assert(logins_add(logins, &login, 5000));
+        ck_assert_msg(is_valid(logins, &login, rows[i].ends_ms - 1) &&
+                          !is_valid(logins, &login, rows[i].ends_ms),
+                      "%s", rows[i].name);
+    }
+    logins_free(logins);
+}
+END_TEST
+
+START_TEST(only_the_complete_id_finds_a_login)
+{
+    struct logins *logins = logins_new();
+    struct login login = add(logins, 0, 0), other = add(logins, 0, 0), guess = login;
+    guess.id[SHA256_HEX - 1] ^= 1;
+    ck_assert(!is_valid(logins, &guess, 0));
+    ck_assert(strcmp(login.token, login.id) != 0 && strcmp(login.token, other.token) != 0);
+    logins_remove(logins, login.id);
+    ck_assert(!is_valid(logins, &login, 0) && is_valid(logins, &other, 0));
+    logins_free(logins);
+}
+END_TEST
+
 int main(void)
 {
-    const TTest *const tests[] = {a_login_expires, one_key_displaces_only_its_own_logins,
-                                  a_full_table_drops_the_oldest_login, NULL};
+    const TTest *const tests[] = {a_login_expires,
+                                  one_key_displaces_only_its_own_logins,
+                                  a_full_table_drops_the_oldest_login,
+                                  a_login_ends_with_its_access_key_or_after_12_hours,
+                                  only_the_complete_id_finds_a_login,
+                                  NULL};
     Suite *suite = suite_create("tool/logins");
     (void)suite_case(suite, "logins", tests);
     return suite_run(suite);

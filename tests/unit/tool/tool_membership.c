@@ -3,7 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "tests/unit/suite.h"
+#include "tests/unit/common/access/token_fixture.h"
 #include "tools/larder/server/joining/token.h"
 
 enum { ROUNDS = 200 };
@@ -128,6 +128,9 @@ static void random_token(struct token *token)
     char text[64];
     *token = (struct token){.master = "store1:3000",
                             .tls = below(2),
+                            .minio_root = below(2),
+                            .minio_options = below(2),
+                            .minio_openid = below(2),
                             .replicas = 1 + below(PLACEMENT_BEST_MAX),
                             .fixed_replicas = below(2)};
     random_id(token->store);
@@ -151,6 +154,9 @@ START_TEST(tokens_survive_and_truncated_ones_are_refused)
         ck_assert(!strcmp(token.store, parsed.store) && !strcmp(token.master, parsed.master));
         ck_assert(token.tls == parsed.tls && token.replicas == parsed.replicas &&
                   token.fixed_replicas == parsed.fixed_replicas);
+        ck_assert(token.minio_root == parsed.minio_root &&
+                  token.minio_options == parsed.minio_options &&
+                  token.minio_openid == parsed.minio_openid);
         ck_assert(buf_equal(&token.secret, &parsed.secret) && buf_equal(&token.ca, &parsed.ca) &&
                   buf_equal(&token.ca_key, &parsed.ca_key));
         assert_same_volumes(&token.volumes, &parsed.volumes);
@@ -163,10 +169,39 @@ START_TEST(tokens_survive_and_truncated_ones_are_refused)
 }
 END_TEST
 
+START_TEST(incomplete_and_newer_tokens_are_refused)
+{
+    static const struct {
+        const char *name, *from, *to, *cause;
+    } rows[] = {
+        {"a byte order mark", "{", "\xef\xbb\xbf{", NULL},
+        {"a newer format", "\"larder_token\"", "\"larder_token\":2,\"x\"", "newer release"},
+        {"no format", "\"larder_token\"", "\"x\"", "not a complete"},
+        {"no store", "\"store\"", "\"x\"", "not a complete"},
+        {"no master", "\"master\"", "\"x\"", "not a complete"},
+        {"no secret", "\"secret\"", "\"x\"", "not a complete"},
+        {"no replicas", "\"replicas\"", "\"replicas\":0,\"x\"", "not a complete"},
+        {"too many replicas", "\"replicas\"", "\"replicas\":1000,\"x\"", "not a complete"},
+        {"an invalid roster", "{", "{\"roster\":1,", "not a complete"},
+    };
+    FOR_EACH_ROW (rows) {
+        struct token token;
+        SCOPED_BUF text = BUF_INIT;
+        random_token(&token);
+        token_format(&token, &text);
+        token_free(&token);
+        replace(&text, row->from, row->to);
+        assert_cause(row->name, token_parse(&token, text.data, text.len), row->cause);
+        token_free(&token);
+    }
+}
+END_TEST
+
 int main(void)
 {
     const TTest *const tests[] = {records_survive_and_truncated_ones_are_refused,
-                                  tokens_survive_and_truncated_ones_are_refused, NULL};
+                                  tokens_survive_and_truncated_ones_are_refused,
+                                  incomplete_and_newer_tokens_are_refused, NULL};
     Suite *suite = suite_create("membership");
     suite_case(suite, "membership", tests);
     return suite_run(suite);

@@ -391,6 +391,56 @@ START_TEST(signed_chunks_allow_no_change_and_no_cut)
 }
 END_TEST
 
+/* --- Times --- */
+
+START_TEST(when_a_signature_is_valid)
+{
+    static const struct {
+        const char *name;
+        int head, after_s;
+        enum status st;
+        unsigned age_s;
+        const char *from, *to;
+    } rows[] = {
+        {"15 minutes old", V4, 900, .st = ST_OK},
+        {"older", V4, 901, .st = ST_SKEWED},
+        {"15 minutes ahead", V4, -900, .st = ST_OK},
+        {"further ahead", V4, -901, .st = ST_SKEWED},
+        {"an unsigned Date renews nothing", V4, 3600, ST_SKEWED, .from = "Host",
+         "Date: Fri, 25 Dec 2026 01:31:48 GMT\r\nHost"},
+        {"a time zone is understood", V4, 0, ST_SIGNATURE, .from = "20261225T003148Z",
+         "Fri, 25 Dec 2026 02:31:48 +0200"},
+        {"yesterday's signing key", V4, 0, ST_AUTHORIZATION, .from = "K/20261225", "K/20261224"},
+        {"a longer day", V4, 0, ST_AUTHORIZATION, .from = "K/20261225", "K/202612250"},
+        {"another kind of scope", V4, 0, ST_AUTHORIZATION, .from = "aws4_request", "aws5_request"},
+        {"the signature's last digit", V4, 0, ST_SIGNATURE, .from = "81b6\r", "81b7\r"},
+        {"a URL's last second", V4_URL, 3600, .st = ST_OK},
+        {"an expired URL", V4_URL, 3601, .st = ST_EXPIRED},
+        {"a URL that arrived in time", V4_URL, 3610, ST_OK, .age_s = 10},
+        {"a URL that arrived too late", V4_URL, 3611, ST_EXPIRED, .age_s = 10},
+        {"a URL that is 15 minutes ahead", V4_URL, -900, .st = ST_OK},
+        {"a postdated URL", V4_URL, -901, .st = ST_SKEWED},
+        {"a week is not too long", V4_URL, 0, ST_SIGNATURE, .from = "=3600", "=604800"},
+        {"a second is not too short", V4_URL, 0, ST_SIGNATURE, .from = "=3600", "=1"},
+        {"no time at all", V4_URL, 0, ST_EXPIRED, .from = "=3600", "=0"},
+        {"a unit", V4_URL, 0, ST_AUTHORIZATION, .from = "=3600", "=1h"},
+        {"another algorithm", V4_URL, 0, ST_AUTHORIZATION, .from = "SHA256", "SHA512"},
+        {"the last second in version 2", V2_URL, 3600, .st = ST_OK},
+        {"expired in version 2", V2_URL, 3601, .st = ST_EXPIRED},
+        {"extended in version 2", V2_URL, 0, ST_SIGNATURE, .from = "Expires=17", "Expires=18"},
+        {"the last digits in version 2", V2_URL, 0, ST_SIGNATURE, .from = "X6g%3D", "X6A%3D"},
+    };
+    for (size_t i = 0; i < COUNT(rows); i++) {
+        const char *text = heads[rows[i].head];
+        context.now_ms = (uint64_t)(SIGNED_AT + rows[i].after_s) * 1000;
+        context.age_ms = rows[i].age_s * UINT64_C(1000);
+        enum status st = check(rows[i].from ? edit(text, rows[i].from, rows[i].to) : text);
+        ck_assert_msg(st == rows[i].st, "%s: %s", rows[i].name, status_text(st));
+        ck_assert_msg(st || signer.in_url == (rows[i].head != V4), "%s", rows[i].name);
+    }
+}
+END_TEST
+
 int main(void)
 {
     const TTest *const tests[] = {rights_and_prefixes_outlive_a_reload,
@@ -404,6 +454,7 @@ int main(void)
                                   hashes_and_checksums,
                                   unsigned_chunks,
                                   signed_chunks_allow_no_change_and_no_cut,
+                                  when_a_signature_is_valid,
                                   NULL};
     Suite *suite = suite_create("access");
     tcase_add_checked_fixture(suite_case(suite, "access", tests), setup, teardown);

@@ -1,9 +1,12 @@
 /* Mirrors that come from another time, or from another side of the store, undo nothing. */
+#include <inttypes.h>
 #include <string.h>
 
 #include "common/access/account_merge.h"
 #include "common/access/account_stamp.h"
-#include "tests/unit/suite.h"
+#include "common/access/oidc_options.h"
+#include "common/access/web_session.h"
+#include "tests/unit/common/access/token_fixture.h"
 
 #define START "admin 1 admin #+keys\napp 2 read\n"
 
@@ -199,6 +202,199 @@ START_TEST(a_full_table_still_shrinks)
 }
 END_TEST
 
+/* --- One merge for each rule --- */
+
+#define A               "a 1 read\n"
+#define B               "b 2 read\n"
+#define C               "c 3 read\n"
+#define ROOT(secret)    "root " secret " admin " ACCOUNT_ROOT_MARK "\n"
+#define GUARDED         " download,expires=1970-01-01T00:00:01Z /admin/policy #+iam "
+#define POLICY(name)    POLICY_ENTRY name " none" GUARDED "document={}\n"
+#define SIGN_IN(secret) WEB_SECRET_ENTRY " " secret GUARDED "document={}\n"
+#define CHILD           "child 4" GUARDED "parent=b\n"
+/* These macros write the stored form. The last imported file had the entries that are LISTED. */
+#define AT(revision) #revision " 0 0 "
+#define LISTED       "50 0 1 "
+#define TABLE        "100 0\n" AT(50) A
+#define USUAL        TABLE AT(100) B
+
+struct merge_row {
+    const char *name, *table, *file, *result, *refused;
+    uint64_t stamp;
+    const char *base;    /* The accounts from which the mirror was written. */
+    const char *revoked; /* The table has revoked this secret key in revision 100. */
+    const char *revokes; /* The merge must revoke this secret key. */
+    bool is_doubtful, is_full;
+};
+
+static void add_stamp(const struct merge_row *row)
+{
+    SCOPED_BUF base = BUF_INIT, why = BUF_INIT;
+    buf_adds(&base, or_else(row->base, ""));
+    ck_assert(!account_merge(&far, &base, SOURCE_SEPARATE, &why));
+    account_stamp_add(&mirror, row->stamp, &far);
+}
+
+static void check_merge(const struct merge_row *row, enum account_source source)
+{
+    static char *policies[] = {"readonly", "team"}, *subjects[] = {"job=writeonly"};
+    static const struct oidc_options options = {.policies = {policies, 2},
+                                                .subjects = {subjects, 1}};
+    web_session_setup(&options);
+    buf_adds(&text, row->table);
+    if (row->revoked)
+        buf_addf(&text, AT(100) "#%016" PRIx64 "\n",
+                 account_line_digest(row->revoked, ACCOUNT_SECRET));
+    ck_assert_msg(account_table_parse(&store, text.data), "%s", row->name);
+    store.is_doubtful = row->is_doubtful;
+    store.size_limit = row->is_full ? 1000 : 0;
+    buf_adds(&mirror, row->file);
+    if (row->stamp)
+        add_stamp(row);
+    assert_text(row->name, merge(source), row->result);
+    assert_text(row->name, buf_text(&refused), or_else(row->refused, ""));
+    ck_assert_msg(!row->revokes || account_table_revoked_at(&store, row->revokes) == store.revision,
+                  "%s", row->name);
+    clear();
+}
+
+START_TEST(edits_of_a_mirror)
+{
+    static const struct merge_row rows[] = {
+        {"an addition", USUAL, .stamp = 100, .base = A B, .file = A B C, .result = A B C},
+        {"a removal", USUAL, .stamp = 100, .base = A B, .file = A, .result = A, .revokes = B},
+        {"a rotation", USUAL, .stamp = 100, .base = A B, .file = A "b 7 write\n",
+         .result = A "b 7 write\n", .revokes = B},
+        {"an edit of a line that has changed since", USUAL, .stamp = 50, .base = A B,
+         .file = A "b 2 admin\n", .result = A B, .refused = "'b'"},
+        {"an edit of a line that the store never had", USUAL, .stamp = 200, .base = A "b 2 write\n",
+         .file = A "b 2 admin\n", .result = A B, .refused = "'b'"},
+        {"an edit of a name that the store never had", USUAL, .stamp = 200, .base = A B C,
+         .file = A B "c 3 write\n", .result = A B, .refused = "'c'"},
+        {"a late rotation", USUAL, .stamp = 50, .base = A B, .file = A "b 7 read\n",
+         .result = A "b 7 read\n", .revokes = B},
+        {"an account that the editor did not see", USUAL, .stamp = 50, .base = A, .file = A,
+         .result = A B},
+        {"a deliberate revival", TABLE AT(100) "b\n", .revoked = B, .stamp = 100, .base = A,
+         .file = A B, .result = A B},
+        {"a revival from an unknown history", TABLE AT(100) "b\n", .revoked = B, .stamp = 200,
+         .base = A, .file = A B, .result = A, .refused = "'b'"},
+        {"the removal of a revived account", USUAL, .revoked = B, .stamp = 100, .base = A B,
+         .file = A, .result = A},
+        {"an addition from before the horizon", "100 60\n" AT(50) A, .stamp = 50, .base = A,
+         .file = A C, .result = A, .refused = "'c'"},
+        {"a parent takes its service accounts along", USUAL AT(100) CHILD, .stamp = 100,
+         .base = A B CHILD, .file = A CHILD, .result = A, .revokes = CHILD},
+        {"a revoked root key", TABLE AT(100) ROOT("6"), .revoked = ROOT("5"), .stamp = 100,
+         .base = A ROOT("6"), .file = A ROOT("5"), .result = A ROOT("6")},
+        {"a revoked root key of another name", USUAL AT(100) ROOT("6"), .revoked = "old 5",
+         .stamp = 100, .base = A B ROOT("6"), .file = A "old 5 admin #root-user\n",
+         .result = A ROOT("6")},
+        {"a full table", USUAL, .is_full = true, .stamp = 100, .base = A B,
+         .file = "a 1 write\nb 7 read\n" C, .result = A "b 7 read\n"},
+        {"an old sign-in secret", TABLE AT(100) SIGN_IN("2"), .stamp = 100, .base = A,
+         .file = A SIGN_IN("1"), .result = A SIGN_IN("2")},
+        {"a policy that hides a built-in one", TABLE AT(50) POLICY("readonly"), .stamp = 100,
+         .base = A POLICY("readonly"), .file = A, .result = A POLICY("readonly"),
+         .refused = "'policy#readonly'"},
+    };
+    FOR_EACH_ROW (rows)
+        check_merge(row, SOURCE_MIRROR);
+}
+END_TEST
+
+START_TEST(mirrors_of_other_origins)
+{
+    static const struct merge_row rows[] = {
+        {"no base, but the current revision", TABLE, .stamp = 100, .file = C, .result = C},
+        {"no base, but an earlier revision", USUAL, .stamp = 50, .file = C, .result = B C},
+        {"no base, and a rotation", USUAL, .stamp = 100, .file = A "b 7 read\n",
+         .result = A "b 7 read\n", .revokes = B},
+        {"no base, and an unknown revision", USUAL, .stamp = 70, .file = C, .result = A B,
+         .refused = "'c', 'a'"},
+        {"the oldest stamp counts", USUAL, .stamp = 100, .file = A "#revision=50\n", .result = A B},
+        {"a stamp inside a comment", USUAL, .file = A "# #revision=100\n", .result = A B},
+        {"a lost table", USUAL, .stamp = 40, .base = "a 9 read\n" C, .file = "a 9 read\n" C,
+         .result = A B C},
+        {"a table with the stamp's revision was not lost", USUAL, .stamp = 50, .base = A C,
+         .file = A C, .result = A B, .refused = "'c'"},
+        {"a table with a horizon was not lost", "100 45\n" AT(50) A, .stamp = 40, .base = C,
+         .file = C, .result = A},
+        {"a doubtful table and a newer mirror", USUAL AT(100) SIGN_IN("1"), .is_doubtful = true,
+         .stamp = 101, .base = A C, .file = A C, .result = A C},
+        {"a doubtful table and a mirror of its age", USUAL AT(100) SIGN_IN("1"),
+         .is_doubtful = true, .stamp = 100, .base = A, .file = A, .result = A SIGN_IN("1")},
+        {"a doubtful table and an older mirror", TABLE AT(100) "b\n", .is_doubtful = true,
+         .stamp = 50, .base = A B, .file = A B, .result = A},
+        {"a provisional table", "100 99\n" AT(100) B, .stamp = 200, .base = A, .file = A,
+         .result = A},
+        {"a provisional table that is full", "100 99\n" AT(100) B, .is_full = true, .stamp = 200,
+         .base = A, .file = A, .result = B},
+        {"no stamp removes nothing", TABLE LISTED B, .file = A, .result = A B},
+        {"no stamp, and a new root key", TABLE AT(50) ROOT("5"), .file = ROOT("6"),
+         .result = A ROOT("6"), .revokes = ROOT("5")},
+        {"only 'admin' gains the keys permission", "0 0\n", .file = "boss 1 admin\n",
+         .result = "boss 1 admin\n"},
+        {"a limited 'admin' does not gain it", "0 0\n", .file = "admin 1 admin /a/\n",
+         .result = "admin 1 admin /a/\n"},
+        {"an 'admin' who only writes does not gain it", "0 0\n", .file = "admin 1 read,write\n",
+         .result = "admin 1 read,write\n"},
+        {"a later 'admin' does not gain it", TABLE, .file = "admin 1 admin\n",
+         .result = A "admin 1 admin\n"},
+    };
+    FOR_EACH_ROW (rows)
+        check_merge(row, SOURCE_MIRROR);
+}
+END_TEST
+
+START_TEST(imported_and_separate_files)
+{
+    static const struct merge_row imported[] =
+        {
+            {"'admin' gains nothing", "0 0\n", .file = "admin 1 admin\n",
+             .result = "admin 1 admin\n"},
+            {"a stamp means nothing", USUAL, .stamp = 100, .base = A B, .file = A, .result = A B},
+            {"an empty file", TABLE LISTED B, .file = "# nobody\n", .result = A B},
+            {"a removed parent", TABLE LISTED B AT(50) CHILD, .file = A, .result = A},
+            {"a revoked secret key", TABLE, .revoked = B, .file = A B, .result = A,
+             .refused = "'b'"},
+            {"a secret key that the store has revived", USUAL, .revoked = B, .file = "b 2 write\n",
+             .result = A "b 2 write\n"},
+            {"'anonymous' has no secret key to revoke", TABLE, .revoked = "anonymous -",
+             .file = "anonymous - read\n", .result = A "anonymous - read\n"},
+            {"policies that sessions rely on",
+             TABLE LISTED POLICY("readonly") LISTED POLICY("writeonly"), .file = A,
+             .result = A POLICY("readonly") POLICY("writeonly"),
+             .refused = "'policy#readonly', 'policy#writeonly'"},
+            {"other policies", TABLE LISTED POLICY("team") LISTED POLICY("readwrite"), .file = A,
+             .result = A},
+        },
+                                  separate[] = {
+                                      {"the file hides stored accounts", USUAL,
+                                       .file = "b 7 write\n" C, .result = A "b 7 write\n" C},
+                                      {"but not the sign-in secret", TABLE AT(50) SIGN_IN("2"),
+                                       .file = A SIGN_IN("1"), .result = A SIGN_IN("2")},
+                                  };
+    FOR_EACH_ROW (imported)
+        check_merge(row, SOURCE_IMPORT);
+    FOR_EACH_ROW (separate)
+        check_merge(row, SOURCE_SEPARATE);
+}
+END_TEST
+
+START_TEST(only_a_mirror_leaves_a_table_provisional)
+{
+    static const uint64_t clocks[] = {0, 100, 101, 102};
+    FOR_EACH_ROW (clocks) {
+        ck_assert(account_table_parse(&store, "100 100\n"));
+        change(&store, "a", "a 1 read", *row);
+        ck_assert(store.revision > 100 && !account_table_is_provisional(&store));
+        ck_assert_uint_eq(store.horizon, 100);
+        clear();
+    }
+}
+END_TEST
+
 int main(void)
 {
     const TTest *const tests[] = {the_far_side_changes_nothing_whatever_the_clocks_say,
@@ -207,6 +403,10 @@ int main(void)
                                   no_old_file_brings_back_a_rotated_secret_key,
                                   mirrors_stand_in_only_until_the_store_changes,
                                   a_full_table_still_shrinks,
+                                  edits_of_a_mirror,
+                                  mirrors_of_other_origins,
+                                  imported_and_separate_files,
+                                  only_a_mirror_leaves_a_table_provisional,
                                   NULL};
     Suite *suite = suite_create("account_merge");
     suite_case(suite, "account_merge", tests);

@@ -1,0 +1,126 @@
+/* Which upload forms a signed policy allows. */
+#include "common/access/post_policy.h"
+#include "common/base/text.h"
+#include "tests/unit/common/access/token_fixture.h"
+
+#define EXPIRATION "'expiration':'2027-01-01T00:00:00Z'"
+#define EXPIRES_MS UINT64_C(1798761600000)
+#define IMAGES     "['StArTs-WiTh','$CoNtEnT-tYpE','image/']"
+
+static struct post_verdict verdict;
+
+/* The form has the bucket "b", and `field` unless that is NULL. */
+static enum status submit(const char *policy, const char *field, const char *value, uint64_t now_ms)
+{
+    SCOPED_BUF json = BUF_INIT, encoded = BUF_INIT, fields = BUF_INIT;
+    add_json(&json, policy);
+    base64_add(&encoded, json.data, json.len);
+    buf_adds(&encoded, "\r\n");
+    buf_add(&fields, "bucket\0b", sizeof "bucket\0b");
+    if (field) {
+        buf_add(&fields, field, strlen(field) + 1);
+        buf_add(&fields, value, strlen(value) + 1);
+    }
+    return post_policy_check(encoded.data, &fields, now_ms, &verdict);
+}
+
+static enum status submit_with(const char *conditions, const char *field, const char *value)
+{
+    SCOPED_BUF policy = BUF_INIT;
+    buf_addf(&policy, "{" EXPIRATION ",'conditions':[{'bucket':'b'},%s]}", conditions);
+    return submit(policy.data, field, value, EXPIRES_MS - 1);
+}
+
+START_TEST(documents)
+{
+    static const struct {
+        const char *name, *policy;
+        unsigned late_ms;
+        enum status st;
+    } rows[] = {
+        {"the last moment", "{" EXPIRATION ",'conditions':[{'bucket':'b'}, ]}", 0, ST_OK},
+        {"expired", "{" EXPIRATION ",'conditions':[{'bucket':'b'}]}", 1, ST_DENIED},
+        {"expired and malformed", "{" EXPIRATION ",'conditions':[]}", 1, ST_BAD_REQUEST},
+        {"another bucket", "{" EXPIRATION ",'conditions':[{'bucket':'c'}]}", 0, ST_DENIED},
+        {"any bucket", "{" EXPIRATION ",'conditions':[{'key':''}]}", 0, ST_DENIED},
+        {"no JSON", "{", 0, ST_BAD_REQUEST},
+        {"no expiration", "{'conditions':[{'bucket':'b'}]}", 0, ST_BAD_REQUEST},
+        {"no conditions", "{" EXPIRATION "}", 0, ST_BAD_REQUEST},
+        {"a time with a space",
+         "{'expiration':'2099-01-01 00:00:00+00:00','conditions':[{'bucket':'b'}]}", 0,
+         ST_BAD_REQUEST},
+        {"another member", "{" EXPIRATION ",'conditions':[{'bucket':'b'}],'a':1}", 0,
+         ST_BAD_REQUEST},
+    };
+    FOR_EACH_ROW (rows)
+        ck_assert_msg(submit(row->policy, NULL, NULL, EXPIRES_MS + row->late_ms) == row->st,
+                      "%s: %s", row->name, verdict.why);
+}
+END_TEST
+
+START_TEST(conditions)
+{
+    static const struct {
+        const char *name, *conditions, *field, *value;
+        enum status st;
+    } rows[] = {
+        {"an equal member", "{'key':'a'}", "KEY", "a", ST_OK},
+        {"a member is no prefix", "{'key':'a'}", "key", "ab", ST_DENIED},
+        {"a missing field", "{'key':'a'}", .st = ST_DENIED},
+        {"eq", "['eq','$key','a']", "key", "a", ST_OK},
+        {"eq is no prefix", "['eq','$key','a']", "key", "ab", ST_DENIED},
+        {"eq minds the case", "['eq','$key','a']", "key", "A", ST_DENIED},
+        {"a prefix", "['starts-with','$key','up/']", "key", "up/a,b", ST_OK},
+        {"a part of the prefix", "['starts-with','$key','up/']", "key", "up", ST_DENIED},
+        {"a prefix minds the case", "['starts-with','$key','up/']", "key", "UP/a", ST_DENIED},
+        {"an empty prefix", "['starts-with','$key','']", .st = ST_OK},
+        {"all conditions count", "{'key':'b'},{'key':'a'}", "key", "a", ST_DENIED},
+        {"two good types", IMAGES, "content-type", "image/png, image/gif", ST_OK},
+        {"a bad second type", IMAGES, "content-type", "image/png, text/html", ST_DENIED},
+        {"S3's escapes", "{'key':'\\$\\v\\',]'}", "key", "$\v\",]", ST_OK},
+        {"an ACL without a condition", "", "acl", "public-read", ST_DENIED},
+        {"metadata without a condition", "", "x-amz-meta-a", "1", ST_DENIED},
+        {"a token without a condition", "", "x-amz-security-token", "1", ST_DENIED},
+        {"an ignored field", "", "x-ignore-a", "1", ST_OK},
+        {"a checksum", "", "x-amz-checksum-crc32", "1", ST_OK},
+        {"an empty condition", "{}", .st = ST_BAD_REQUEST},
+        {"a number", "{'key':1}", .st = ST_BAD_REQUEST},
+        {"an unknown operator", "['ends-with','$key','']", .st = ST_BAD_REQUEST},
+        {"no dollar sign", "['eq','key','']", .st = ST_BAD_REQUEST},
+        {"four items", "['eq','$key','','']", .st = ST_BAD_REQUEST},
+        {"half a range", "['content-length-range',0]", .st = ST_BAD_REQUEST},
+        {"a negative size", "['content-length-range',0,-1]", .st = ST_BAD_REQUEST},
+        {"a reversed range", "['content-length-range',2,1]", .st = ST_BAD_REQUEST},
+    };
+    FOR_EACH_ROW (rows)
+        ck_assert_msg(submit_with(row->conditions, row->field, row->value) == row->st, "%s: %s",
+                      row->name, verdict.why);
+}
+END_TEST
+
+START_TEST(sizes)
+{
+    static const struct {
+        const char *name, *conditions;
+        uint64_t min, max;
+    } rows[] = {
+        {"no range", "", 0, UINT64_MAX},
+        {"only an empty file", "['content-length-range',0,0]", 0, 0},
+        {"a string, and 5 GiB", "['content-length-range','3',5368709120]", 3, 5368709120},
+        {"a wider second range", "['content-length-range',3,5],['content-length-range',1,9]", 3, 5},
+        {"a wider first range", "['content-length-range',1,9],['content-length-range',3,5]", 3, 5},
+    };
+    FOR_EACH_ROW (rows)
+        ck_assert_msg(!submit_with(row->conditions, NULL, NULL) && verdict.min_size == row->min &&
+                          verdict.max_size == row->max,
+                      "%s", row->name);
+}
+END_TEST
+
+int main(void)
+{
+    const TTest *const tests[] = {documents, conditions, sizes, NULL};
+    Suite *suite = suite_create("post_policy");
+    suite_case(suite, "post_policy", tests);
+    return suite_run(suite);
+}

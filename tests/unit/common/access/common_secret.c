@@ -1,0 +1,238 @@
+/* What the cluster secret signs and encrypts, and for how long its signatures are valid. */
+#include "common/access/secret_cipher.h"
+#include "common/http/client/http_signing.h"
+#include "common/protocol/headers.h"
+#include "tests/unit/common/access/token_fixture.h"
+
+#define FORGED  "different cluster secret"
+#define MISUSED "not for this request"
+
+static int64_t elapsed_s;
+
+uint64_t __wrap_loop_wall_ms(void);
+uint64_t __wrap_loop_wall_ms(void)
+{
+    return (uint64_t)(1800000000 + elapsed_s) * 1000;
+}
+
+START_TEST(a_signature_is_for_one_request_and_15_minutes)
+{
+    static const struct {
+        const char *name, *from, *to, *cause;
+        int after_s;
+    } rows[] = {
+        {"the last second", .after_s = 900},
+        {"too late", .after_s = 901, .cause = "clocks"},
+        {"a clock that is behind", .after_s = -900},
+        {"a clock that is too far behind", .after_s = -901, .cause = "clocks"},
+        {"HEAD for GET", .from = "GET", "HEAD"},
+        {"another encoding of the path", .from = "/path", "/%70ath"},
+        {"a header from a proxy", .from = "Host", "Via: proxy\r\nHost"},
+        {"another method", .from = "GET", "DELETE", FORGED},
+        {"another path", .from = "/path", "/patch", FORGED},
+        {"another query", .from = "a=1", "a=2", FORGED},
+        {"another host", .from = "Host: h", "Host: i", FORGED},
+        {"a later expiry", .from = "1800000900", "1800000901", FORGED},
+        {"a longer proof", .from = "\r\n\r\n", "0\r\n\r\n", FORGED},
+        {"an internal header", .from = "Host", "larder-other: 1\r\nHost", FORGED},
+        {"an MD5", .from = "Host", "content-md5: 1\r\nHost", FORGED},
+        {"a type", .from = "Host", "content-type: a/b\r\nHost", FORGED},
+        {"metadata", .from = "Host", "x-amz-meta-a: 1\r\nHost", FORGED},
+        {"no signature", .from = HEADER_SIGNATURE, "Other", "only signed"},
+    };
+    use_secret(CLUSTER_SECRET);
+    FOR_EACH_ROW (rows) {
+        SCOPED_BUF text = BUF_INIT;
+        struct http_head head;
+        elapsed_s = 0;
+        buf_adds(&text, "GET /path?a=1 HTTP/1.1\r\nHost: h\r\n\r\n");
+        http_signing_apply(&text);
+        replace(&text, row->from, row->to);
+        elapsed_s = row->after_s;
+        ck_assert(!http_head_parse(&head, text.data, text.len));
+        assert_cause(row->name, secret_refusal(&head, TICKET_FOR_VOLUME), row->cause);
+        ck_assert_msg(secret_has_signed(&head) == !row->cause, "%s", row->name);
+    }
+}
+END_TEST
+
+/* Redirects a GET of `target` to the same target, and replaces that with the new one. */
+static void redirect(struct buf *target, enum ticket_for server, const char *holder)
+{
+    const struct http_head *request = head_of("GET", target->data, "");
+    replace(target, "/", "http://h/");
+    if (holder)
+        secret_add_holder(target, holder);
+    secret_add_ticket(target, server, request);
+    replace(target, "http://h", "");
+}
+
+START_TEST(a_ticket_is_for_one_request_and_15_minutes)
+{
+    static const struct {
+        const char *name, *method, *from, *to, *cause;
+        enum ticket_for server;
+        int after_s;
+    } rows[] = {
+        {"the last second", .after_s = 900},
+        {"too late", .after_s = 901, .cause = "expired"},
+        {"HEAD for GET", .method = "HEAD"},
+        {"another method", .method = "PUT", .cause = MISUSED},
+        {"another kind of server", .server = TICKET_FOR_MASTER, .cause = MISUSED},
+        {"another path", .from = "/path", "/patch", MISUSED},
+        {"another query", .from = "a=1", "a=2", MISUSED},
+        {"a later expiry", .from = "1800000900", "1800000901", MISUSED},
+    };
+    use_secret(CLUSTER_SECRET);
+    FOR_EACH_ROW (rows) {
+        SCOPED_BUF target = BUF_INIT;
+        elapsed_s = 0;
+        buf_adds(&target, "/path?a=1");
+        redirect(&target, TICKET_FOR_VOLUME, NULL);
+        /* This value follows from larder-protocol(7). */
+        ck_assert_str_eq(target.data,
+                         "/path?a=1&larder-ticket=1800000900."
+                         "b2501b978409d0a85322044715c0e692aa872e137c3a37816b2ab7a60d686c0e");
+        replace(&target, row->from, row->to);
+        elapsed_s = row->after_s;
+        const struct http_head *head = head_of(or_else(row->method, "GET"), target.data, "");
+        assert_cause(row->name, secret_refusal(head, row->server), row->cause);
+    }
+}
+END_TEST
+
+START_TEST(a_second_redirect_keeps_the_expiry_and_the_holder)
+{
+    static const struct {
+        const char *name, *target, *holder;
+    } rows[] = {{"no holder", "/path", NULL},
+                {"no holder, but a query", "/path?a-parameter-with-a-long-name=1", NULL},
+                {"an unsigned request", "/path", ""},
+                {"an access key", "/path?a=1", "ann&bob"}};
+    use_secret(CLUSTER_SECRET);
+    FOR_EACH_ROW (rows) {
+        SCOPED_BUF target = BUF_INIT;
+        char holder[32];
+        elapsed_s = 0;
+        buf_adds(&target, row->target);
+        ck_assert(!secret_is_claimed(head_of("GET", target.data, "")));
+        redirect(&target, TICKET_FOR_VOLUME, row->holder);
+        elapsed_s = 900;
+        redirect(&target, TICKET_FOR_MASTER, NULL);
+        const struct http_head *head = head_of("GET", target.data, "");
+        assert_cause(row->name, secret_refusal(head, TICKET_FOR_MASTER), NULL);
+        ck_assert(secret_is_claimed(head) && !secret_has_signed(head));
+        assert_text(row->name, secret_ticket_holder(head, holder, sizeof holder) ? holder : NULL,
+                    row->holder);
+        elapsed_s++;
+        assert_cause(row->name, secret_refusal(head, TICKET_FOR_MASTER), "expired");
+        /* If a request is signed, nobody has checked its ticket. */
+        head = head_of("GET", target.data, HEADER_SIGNATURE ": 1\r\n");
+        ck_assert(!secret_ticket_holder(head, holder, sizeof holder));
+    }
+}
+END_TEST
+
+START_TEST(a_ticket_from_the_future_extends_nothing)
+{
+    SCOPED_BUF target = BUF_INIT;
+    use_secret(CLUSTER_SECRET);
+    buf_adds(&target, "/path?larder-ticket=1900000000.0");
+    redirect(&target, TICKET_FOR_MASTER, NULL);
+    assert_cause("the new ticket", target.data, "/path?larder-ticket=1800000900.");
+}
+END_TEST
+
+START_TEST(the_proof_of_a_browsers_address)
+{
+    static const struct {
+        const char *name, *from, *to, *target, *proven;
+        int after_s;
+    } rows[] = {
+        {"the last second", .after_s = 900, .proven = "192.0.2.1"},
+        {"too late", .after_s = 901},
+        {"a clock that is behind", .after_s = -900, .proven = "192.0.2.1"},
+        {"a clock that is too far behind", .after_s = -901},
+        {"another address", .from = "192.0.2.1", "192.0.2.2"},
+        {"another request", .target = "/other"},
+        {"the proof as a signature", .from = HEADER_BROWSER_PROOF, HEADER_SIGNATURE},
+    };
+    use_secret(CLUSTER_SECRET);
+    FOR_EACH_ROW (rows) {
+        SCOPED_BUF lines = BUF_INIT;
+        elapsed_s = 0;
+        secret_add_browser(&lines, head_of("GET", "/path", ""), "192.0.2.1");
+        replace(&lines, row->from, row->to);
+        elapsed_s = row->after_s;
+        const struct http_head *head = head_of("GET", or_else(row->target, "/path"), lines.data);
+        assert_text(row->name, secret_proven_browser(head), row->proven);
+        ck_assert(!secret_has_signed(head));
+    }
+}
+END_TEST
+
+START_TEST(without_a_secret_nothing_is_signed)
+{
+    /* The proof was made with a key of zeros. */
+    ck_assert(!secret_has_signed(head_of(
+        "GET", "/",
+        HEADER_SIGNATURE ": 1800000900."
+                         "308121cc49370036e3270cf758d6a0cfc4192a194dbf5abaf71110c18b96a9b4\r\n")));
+    unsigned char key[SECRET_DERIVED_SIZE];
+    char why[SECRET_WHY];
+    ck_assert(!secret_setup(file_with("01234567 89abcde\n"), why) && strstr(why, "fewer than 16"));
+    ck_assert(!secret_is_set() && !secret_derive("a", key) && !secret_derive_previous("a", key));
+}
+END_TEST
+
+START_TEST(only_the_same_secret_and_purpose_decrypt)
+{
+    static const struct {
+        const char *name, *secret, *previous, *purpose;
+        bool is_changed;
+        enum decrypted result;
+    } rows[] = {
+        {"the same secret", .result = DECRYPTED},
+        {"a file from another editor", .secret = "\357\273\27701234567 89abcdef\r\n",
+         .result = DECRYPTED},
+        {"another secret", .secret = ANOTHER_SECRET},
+        {"the previous secret", .secret = ANOTHER_SECRET, .previous = CLUSTER_SECRET,
+         .result = DECRYPTED_PREVIOUS},
+        {"the new secret", .previous = ANOTHER_SECRET, .result = DECRYPTED},
+        {"another purpose", .purpose = "response"},
+        {"a changed text", .is_changed = true},
+    };
+    FOR_EACH_ROW (rows) {
+        SCOPED_BUF text = BUF_INIT, box = BUF_INIT, again = BUF_INIT;
+        char why[SECRET_WHY];
+        use_secret(CLUSTER_SECRET);
+        buf_adds(&text, "text");
+        ck_assert(secret_encrypt(&box, "request", &text) &&
+                  secret_encrypt(&again, "request", &text));
+        ck_assert(!buf_equal(&box, &again));
+        if (row->is_changed)
+            box.data[17] = box.data[17] == 'A' ? 'B' : 'A';
+        use_secret(or_else(row->secret, CLUSTER_SECRET));
+        ck_assert(secret_setup_previous(row->previous ? file_with(row->previous) : NULL, why));
+        ck_assert_msg(secret_decrypt(&text, or_else(row->purpose, "request"), box.data, box.len) ==
+                          row->result,
+                      "%s", row->name);
+        assert_text(row->name, buf_text(&text), row->result ? "text" : "");
+    }
+}
+END_TEST
+
+int main(void)
+{
+    const TTest *const tests[] = {a_signature_is_for_one_request_and_15_minutes,
+                                  a_ticket_is_for_one_request_and_15_minutes,
+                                  a_second_redirect_keeps_the_expiry_and_the_holder,
+                                  a_ticket_from_the_future_extends_nothing,
+                                  the_proof_of_a_browsers_address,
+                                  without_a_secret_nothing_is_signed,
+                                  only_the_same_secret_and_purpose_decrypt,
+                                  NULL};
+    Suite *suite = suite_create("secret");
+    suite_case(suite, "secret", tests);
+    return suite_run(suite);
+}
