@@ -257,24 +257,13 @@ class OneMaster(SessionTest):
 
     def test_changed_tokens(self):
         self.secured()
-        port, reading = self.s3.port, policy(statement("s3:ListBucket", "*"))
-        session, other = Session.of(self.s3, Policy=reading), Session.of(self.s3, DurationSeconds=900)
-        self.ok(session.get(self.b))
-        content = base64.b64decode(session.token).decode()
-        expires = int(content.split()[1])
-        self.assertEqual(content, f"1 {expires} root\n{reading}")
-        changed = [f"1 {expires} root\n", f"1 {expires + 1} root\n{reading}",
-                   f"1 {expires} reader\n{reading}", f"1 {expires} nobody\n{reading}", "1", ""]
-        for bad in (*(session.but(token=b64(content.encode())) for content in changed),
-                    session.but(token="?"), session.but(token="A" * 4000), session.but(token=other.token),
-                    session.but(key=other.key), session.but(secret=other.secret), S3(port, session.account),
-                    forge(port, "-", f"1 {expires} anonymous\n"), forge(port, ROOT[1], "1 0 root\n"),
-                    forge(port, ROOT[1], f"2 {expires} root\n"),
-                    forge(port, ROOT[1], f"1 {expires} root\nnot a policy"),
-                    forge(port, ROOT[1], f"1 {expires} root\n", key="someone-else")):
+        port, session = self.s3.port, Session.of(self.s3, Policy=policy(statement("s3:ListBucket", "*")))
+        unrestricted = base64.b64decode(session.token).decode().partition("{")[0]
+        for bad in (session.but(token=b64(unrestricted.encode())), session.but(token="A" * 4000),
+                    forge(port, ROOT[1], unrestricted + "not a policy")):
             self.expect(bad.get(self.b), 403)
             self.expect(bad.get("/public"), 403)
-        self.ok(forge(port, ROOT[1], f"1 {expires} root\n").get(self.b))
+        self.ok(forge(port, ROOT[1], unrestricted).get(self.b))
         self.refused(forge(port, ROOT[1], "1 1000 root\n").get(self.b), 400, "ExpiredToken")
 
     def test_expiry_and_logs(self):

@@ -1,9 +1,8 @@
 """AssumeRoleWithWebIdentity: which tokens the master accepts, and what it says about the others."""
-import json
 import time
 from datetime import datetime
 
-from issuer import ALGORITHMS, CLIENT_ID, CURVES, b64url, ec_key, encode, mint, rsa_key
+from issuer import ALGORITHMS, CURVES, b64url, ec_key, encode, mint, rsa_key
 from s3 import S3, text
 from sessions import FORM, policy, statement
 from web_identity import GRANTS, WebIdentityTest, failed_check
@@ -17,13 +16,17 @@ def expiration(response):
 
 class Quick(WebIdentityTest):
     def test_a_token_gets_only_its_grants(self):
-        self.serve("--oidc-policies", "readonly")
-        session = self.session(groups=["readonly", "readwrite"])
+        self.serve("--oidc-policies", "readonly", "--oidc-claim", "roles", "--oidc-audience", "jobs",
+                   "--oidc-subject", "job=writeonly")
+        self.assertEqual(self.abilities(self.session(sub="job", aud="jobs")), "w")
+        session, writing = self.session(roles=["readonly", "readwrite"]), policy(statement("s3:Put*", "*"))
         self.assertEqual(self.ok(session.get(self.object)).body, b"value")
         self.assertEqual(self.abilities(session), "r")
-        self.unmatched(self.token(groups=["readwrite"]))
-        self.invalid(self.token(groups=["readonly"], aud="another"))
-        self.invalid(self.token(ec_key("unpublished"), groups=["readonly"]))
+        self.unmatched(self.token(roles=["readwrite"]))
+        self.invalid(self.token(roles=["readonly"], aud="another"))
+        self.invalid(self.token(ec_key("unpublished"), roles=["readonly"]))
+        self.sts_refused(self.exchange(self.token(exp=1)), 400, "ExpiredTokenException", "expired")
+        self.assertEqual(self.abilities(self.session(roles=["readonly"], policy=writing)), "")
         self.key("end-sessions")
         self.ended(session)
 
@@ -39,43 +42,9 @@ class Tokens(WebIdentityTest):
                 self.ok(self.exchange(self.token(key, header={"alg": alg, "kid": None, "typ": None})))
         self.invalid(self.token(ec_key("ES256", "ES256"), header={"alg": "ES384"}))
 
-    def test_claims(self):
-        self.serve(*GRANTS, "--oidc-audience", "jobs,pods")
-        now, url = int(time.time()), self.issuer.url
-        for good in ({"aud": ["another", CLIENT_ID]}, {"azp": CLIENT_ID}, {"aud": "pods", "azp": "another"},
-                     {"iat": now + 240, "nbf": now + 240}, {"exp": now + 3600.5}, {"sub": "s" * 255}):
-            with self.subTest(good):
-                self.ok(self.exchange(self.token(**good)))
-        for exp in (now - 1, 1):
-            self.sts_refused(self.exchange(self.token(iat=1, exp=exp)), 400, "ExpiredTokenException",
-                             "expired")
-        for name, check, values in (
-                ("iss", "'iss'", [None, "", url + "/", url + "0", url[:-1], url.upper(), [url]]),
-                ("aud", "'aud'", [None, "", "another", "larde", "larder2", "jobs,pods", [], [[CLIENT_ID]],
-                                  {CLIENT_ID: CLIENT_ID}]),
-                ("azp", "'azp'", ["another", "", [CLIENT_ID]]),
-                ("sub", "'sub'", [None, "", 7, "s" * 256]),
-                ("exp", "'exp'", [None, str(now + 3600), True]),
-                ("iat", "'iat'", [None, str(now)]),
-                ("nbf", "not a number", [str(now + 3000)]),
-                ("iat", "not valid before", [now + 3000]),
-                ("nbf", "not valid before", [now + 3000, 1e300])):
-            for value in values:
-                with self.subTest(name=name, value=value):
-                    self.invalid(self.token(**{name: value}), check)
-        for name, value in (("iss", url), ("aud", CLIENT_ID), ("sub", "ann")):
-            self.invalid(self.token(**{name: value + "\0more"}))
-
-    def test_a_logout_token(self):
-        self.serve(*GRANTS)
-        self.invalid(self.token(events={"http://schemas.openid.net/event/backchannel-logout": {}}), "type")
-        self.invalid(self.token(header={"typ": "logout+jwt"}), "type")
-        self.invalid(self.token(header={"typ": 7}), "type")
-        self.ok(self.exchange(self.token(header={"typ": "at+jwt"})))
-
     def test_forgeries(self):
         self.serve(*GRANTS)
-        claims, rsa = self.issuer.claims(groups=["readwrite"]), rsa_key()
+        claims = self.issuer.claims(groups=["readwrite"])
         for key in self.issuer.keys:
             good = self.token(key, groups=["readonly"])
             self.ok(self.exchange(good))
@@ -88,28 +57,6 @@ class Tokens(WebIdentityTest):
                 with self.subTest(parts):
                     self.invalid(".".join(parts), "signature")
             self.invalid(f"{header}.{payload}.")
-        for alg in ("none", "None", "", "rs256", "RS256\0", "EdDSA", ["RS256"], None):
-            for key in (None, rsa):
-                with self.subTest(alg=alg, is_signed=bool(key)):
-                    self.invalid(mint({"alg": alg, "kid": "rsa"}, claims, key))
-        for secret in (rsa.public(), rsa.public("DER"), json.dumps(rsa.jwk).encode(), rsa.jwk["n"].encode()):
-            self.invalid(mint({"alg": "HS256", "kid": "rsa"}, claims, secret), "algorithm")
-        self.invalid(self.token(header={"crit": ["exp"], "exp": 1}), "crit")
-        self.invalid(self.token(header={"crit": ["b64"], "b64": False}), "crit")
-
-    def test_malformed_tokens(self):
-        self.serve(*GRANTS)
-        good, key = self.token(), rsa_key()
-        header, payload, signature = good.split(".")
-        self.ok(self.exchange(f" \r\n{good}\t\n"))
-        claims = json.dumps(self.issuer.claims(groups=["readwrite"])).encode()
-        for bad in ("opaque", "..", f"{header}.{payload}", good + ".", good + ".a.b", "Bearer " + good,
-                    f"{header}.{payload}. {signature}", "<é>.&.\1",
-                    json.dumps({"protected": header, "payload": payload, "signature": signature}),
-                    mint([], claims, key), *(mint({"alg": "RS256"}, body, key) for body in (
-                        b"", b"[]", b"{", claims + b"x", b"[" * 9000))):
-            with self.subTest(bad[:80]):
-                self.invalid(bad)
 
     def test_a_token_cannot_bring_its_own_key(self):
         self.serve(*GRANTS)

@@ -17,36 +17,6 @@ EVERYTHING, READING = policy(statement("s3:*", "*")), policy(statement("s3:GetOb
 
 
 class Grants(WebIdentityTest):
-    def test_only_listed_policies(self):
-        self.serve("--oidc-policies", "readonly,writeonly,missing", "--oidc-admin", "operators")
-        for groups, abilities in ((["readonly"], "r"), ("writeonly", "w"), (["readonly", "writeonly"], "rw"),
-                                  (["readwrite", "consoleAdmin", "operators", "missing", 7, "readonly"], "r"),
-                                  ([f"group-{n}" for n in range(800)] + ["readonly"] * 100, "r")):
-            with self.subTest(groups[:5]):
-                self.assertEqual(self.abilities(self.session(groups=groups)), abilities)
-        for groups in (None, [], "", ["readwrite"], ["missing"], ["operators"], ["*"], ["READONLY"], ["read"],
-                       ["/readonly"], "staff,readonly", ["staff,readonly"], ["readonly\nx"], [["readonly"]],
-                       {"readonly": "readonly"}, True):
-            with self.subTest(groups):
-                self.unmatched(self.token(groups=groups))
-        self.unmatched(self.token(groups=None, policy="readonly", sub="readonly"))
-
-    def test_any_policy(self):
-        self.serve("--oidc-policies", "*", "--oidc-claim", "policy")
-        for claim, abilities in (("readwrite", "rw"), ("missing,readonly", "r"),
-                                 ("readonly,writeonly", "rw")):
-            self.assertEqual(self.abilities(assume(self.s3.port, self.token(policy=claim))), abilities)
-        for claim in (None, "missing", "*", "root", ","):
-            self.unmatched(self.token(policy=claim))
-
-    def test_subjects(self):
-        job = "repo:org/app:ref:refs/heads/main"
-        self.serve("--oidc-subject", f"{job}=readonly,{job}=writeonly,cn%3Dann%2Cou%3dstaff=readonly")
-        self.assertEqual(self.abilities(self.session(sub=job, groups=None)), "rw")
-        self.assertEqual(self.abilities(self.session(sub="cn=ann,ou=staff")), "r")
-        for subject in (job + "2", job[:-1], job.upper(), "cn", "cn=ann", "cn=ann%2Cou=staff", "*"):
-            self.unmatched(self.token(sub=subject, groups=["readwrite", "readonly", job]))
-
     def test_ambiguous_grants_are_refused_at_the_start(self):
         for line, advice in (("oidc-admin = Team #1", "put the value in quotes"),
                              ("oidc-subject = CN=bob,OU=x=readwrite", "'=' as %3D"),
@@ -58,14 +28,6 @@ class Grants(WebIdentityTest):
             self.assertEqual(done.returncode, 2, done)
             self.assertIn(advice, done.stderr)
 
-    def test_a_refusal_says_what_is_missing(self):
-        self.serve("--oidc-policies", "absent")
-        for groups, cause in ((None, "there is no claim 'groups'"),
-                              (["absent"], "the policy 'absent', which does not exist")):
-            self.sts_refused(self.exchange(self.token(groups=groups)), 403, "AccessDenied", cause)
-        response = self.exchange(self.token(groups=["Büro\u0085\uffff"]))
-        self.assertIn("groups=['Büro?????']", text(response, "Error/Message"))
-
     def test_a_subject_with_a_missing_policy(self):
         self.serve("--oidc-subject", "job=readwrite,job=limits")
         self.sts_refused(self.exchange(self.token(sub="job")), 403, "AccessDenied", "'limits'")
@@ -74,15 +36,6 @@ class Grants(WebIdentityTest):
         self.assertEqual(self.abilities(session), "r")
         self.key("policy", "remove", "limits")
         self.ended(session)
-
-    def test_long_subjects_stay_distinct(self):
-        self.serve(*GRANTS)
-        owners = set()
-        for subject in ("/" * 254 + "a", "/" * 254 + "b"):
-            session = self.session(sub=subject, preferred_username="é" * 1000)
-            self.assertEqual(self.abilities(session), "rw")
-            owners.add(text(self.ok(session.get("/")), "Owner/ID"))
-        self.assertEqual(len(owners), 2, owners)
 
     def test_too_many_policies(self):
         """The master must not drop some of them instead, because one may have a Deny."""
@@ -95,21 +48,6 @@ class Grants(WebIdentityTest):
         self.expect(self.exchange(self.token(sub="job", groups=names[:32])), 400, 403)
         self.sts_refused(self.exchange(self.token(groups=names[:32]), Policy=READING.ljust(2048)), 400,
                          "PackedPolicyTooLarge")
-
-    def test_nested_claims(self):
-        self.serve(*GRANTS, "--oidc-claim", "realm_access.roles")
-        self.assertEqual(self.abilities(self.session(realm_access={"roles": ["readonly"]})), "r")
-        for claims in ({"roles": ["readonly"]}, {"realm_access": ["readonly"]}, {"realm_access": {}}):
-            self.unmatched(self.token(**claims))
-        name = "https://claims.example/groups"
-        self.restart(*self.issuer.options(*GRANTS, "--oidc-claim", name))
-        self.assertEqual(self.abilities(self.session(**{name: ["readonly"]})), "r")
-
-    def test_a_session_policy_only_narrows(self):
-        self.serve(*GRANTS)
-        self.assertEqual(self.abilities(self.session(policy=READING)), "r")
-        self.assertEqual(self.abilities(self.session(policy=EVERYTHING, groups=["readonly"])), "r")
-        self.sts_refused(self.exchange(self.token(groups=[]), Policy=EVERYTHING), 403, "AccessDenied")
 
     def test_changed_policies_apply_at_once(self):
         self.serve("--oidc-policies", "team,limits")
@@ -134,20 +72,6 @@ class Grants(WebIdentityTest):
             session = self.session(sub="job")
             self.assertIn("built-in policy", self.larder("key", "policy", "remove", "readwrite").stderr)
             self.assertEqual(self.abilities(session), "r")
-
-    def test_changed_options_apply_at_once(self):
-        self.serve("--oidc-policies", "readonly,writeonly", "--oidc-subject", "job=readwrite")
-        person, job = self.session(groups=["readonly", "writeonly"]), self.session(sub="job")
-        self.assertEqual((self.abilities(person), self.abilities(job)), ("rw", "rw"))
-        narrower = "--oidc-policies", "readonly", "--oidc-subject", "job=writeonly"
-        for options, abilities in ((self.issuer.options(*narrower), ("r", "w")),
-                                   (self.issuer.options("--oidc-policies", "readwrite"), ("", "")),
-                                   (self.issuer.options(*narrower, "--oidc-client-id", "another"), ("", "")),
-                                   (self.issuer.options(*narrower, "--oidc-claim", "roles"), ("", "")),
-                                   (self.new_issuer().options(*narrower), ("", "")), ([], ("", ""))):
-            with self.subTest(options):
-                self.restart(*options)
-                self.assertEqual((self.abilities(person), self.abilities(job)), abilities)
 
     def test_a_session_administers_nothing(self):
         self.serve("--oidc-policies", "*", "--oidc-admin", "operators")

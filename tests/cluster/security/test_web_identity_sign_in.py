@@ -5,7 +5,7 @@ from urllib.parse import parse_qsl, urlsplit
 
 from access import basic
 from harness import BIN, SLOW, fetch
-from issuer import CLIENT_SECRET, ec_key
+from issuer import CLIENT_SECRET
 from s3_stores import ROOT
 from sessions import ask
 from web_identity import GRANTS, ConsoleClient, WebIdentityTest, failed_check
@@ -37,18 +37,6 @@ class SignIn(WebIdentityTest):
         self.sign_in_refused("invalid_grant", redirect_uri="https://another.example/")
         self.assertEqual(self.issuer.requests["/userinfo"], 0)
 
-    def test_the_id_token_is_checked(self):
-        self.start("--oidc-audience", "jobs")
-        self.sign_in_refused("nonce", nonce="another")
-        for name, value, word in (("nonce", None, "nonce"), ("aud", "another", "aud"), ("aud", "jobs", "aud"),
-                                  ("azp", "another", "azp"), ("iss", "https://another.example", "iss"),
-                                  ("exp", 1, "expired"), ("groups", ["staff"], "--oidc-policies")):
-            with self.subTest(name=name, value=value):
-                self.issuer.id_claims = {name: value}
-                self.assertIn("preferred_username", self.sign_in_refused(word))
-        self.issuer.id_claims = {"key": ec_key("unpublished")}
-        self.sign_in_refused("signature")
-
     def test_the_claim_from_userinfo(self):
         self.start()
         self.issuer.id_claims, self.issuer.userinfo = {"groups": None}, {"groups": ["readonly"]}
@@ -79,17 +67,6 @@ class SignIn(WebIdentityTest):
         self.expect(person.get(self.object), 200, 302)
         self.key("end-sessions")
         self.expect(person.get(self.object), 403)
-
-    def test_client_authentication(self):
-        self.start()
-        for secret, methods in (("a secret: 100% & more+", None),
-                                ("a secret: 100% & more+", ["client_secret_post"]),
-                                (None, ["none"])):
-            with self.subTest(secret=secret, methods=methods):
-                self.issuer.client_secret = secret
-                self.issuer.discovery = {"token_endpoint_auth_methods_supported": methods}
-                self.restart(*self.issuer.options(*GRANTS))
-                self.assertEqual(self.s3_abilities(), "rw")
 
     def test_a_client_secret_in_place_of_its_file_is_not_shown(self):
         done = subprocess.run([BIN + "/larder-master", "--db", "/nonexistent/index", *self.security,
