@@ -7,6 +7,7 @@
 
 #include "common/base/buf.h"
 #include "common/base/table.h"
+#include "tools/larder/follow/follow_extras.h"
 #include "tools/larder/follow/rclone.h"
 #include "tools/larder/terminal/output.h"
 
@@ -24,11 +25,6 @@ struct ages {
     time_t
         began; /* The time of the source's oldest bucket or object, or 0 if it does not matter. */
 };
-
-static int hash_order(const void *a, const void *b)
-{
-    return memcmp(a, b, sizeof(uint64_t));
-}
 
 static struct difference *find(const struct ages *ages, const char *name)
 {

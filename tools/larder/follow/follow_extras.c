@@ -12,7 +12,7 @@
 
 enum { KEYS_LOGGED = 100 };
 
-static int hash_order(const void *a, const void *b)
+int hash_order(const void *a, const void *b)
 {
     return memcmp(a, b, sizeof(uint64_t));
 }

@@ -30,6 +30,9 @@ struct extras {
     struct buf extra_hashes; /* The hashes of all extras, unsorted. */
 };
 
+/* Orders items that begin with the hash of a name, for qsort() and bsearch(). */
+int hash_order(const void *a, const void *b);
+
 /* Call these in this order. They print an error and return false on failure. */
 bool extras_list_source(struct extras *extras, const char *source) MUST_CHECK;
 bool extras_list_target(struct extras *extras, const char *target) MUST_CHECK;

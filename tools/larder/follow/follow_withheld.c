@@ -9,11 +9,6 @@
 #include "tools/larder/follow/follow_extras.h"
 #include "tools/larder/follow/rclone.h"
 
-static int hash_order(const void *a, const void *b)
-{
-    return memcmp(a, b, sizeof(uint64_t));
-}
-
 /* Adds the key only if both sides have it. A key that the target lacks has no copy to protect, and
  * the extras are in the set already. */
 void withheld_add(struct withheld *withheld, const struct extras *extras, const char *name)
