@@ -12,6 +12,7 @@ static struct {
     unsigned count;   /* questions so far */
     bool pending;
     size_t items;
+    struct label label; /* That of the first item. */
     void (*answered)(void *arg, const struct fanout_response *answers, size_t count);
     void *arg;
 } questions;
@@ -41,13 +42,14 @@ enum status fanout_start(struct worker *worker UNUSED, const char *request UNUSE
     note("ask:%s(%s)", method, text);
     questions.pending = true;
     questions.items = count;
+    questions.label = count ? items->label : REPLICA_LABEL;
     questions.answered = done;
     questions.arg = arg;
     return ST_OK;
 }
 
 /* Answers all items: "204 404 - 200=MD5": a status each, with a digest or without, '-' for
- * silence. */
+ * silence. "200/5" has a length, and "404q" reports a file in quarantine. */
 static inline void volumes_answer(const char *said)
 {
     struct fanout_response answers[ASKED_MAX];
@@ -68,7 +70,12 @@ static inline void volumes_answer(const char *said)
             memcpy(answers[i].md5, said + 1, MD5_HEX);
             said += 1 + MD5_HEX;
         }
-        said += *said == ' ';
+        if (*said == '/') {
+            answers[i].length = strtol(said + 1, &end, 10);
+            said = end;
+        }
+        answers[i].is_quarantined = *said == 'q';
+        said += strspn(said, "q ");
     }
     ck_assert_msg(!*said, "answers are left over");
     questions.pending = false;

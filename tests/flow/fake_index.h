@@ -35,6 +35,8 @@ static struct {
     bool knows;    /* Reads count as cache hits, with `stamp`. */
     uint64_t stamp;
     const struct meta *meta;
+    /* If `version` is set, every version key has these two entries. Their lines end with '\n'. */
+    const char *version, *version_work;
 } fake_index;
 
 /* Resets the index to the given entries. The lines of `work` end with ';'. */
@@ -72,15 +74,24 @@ static inline enum status read_index(struct record *rec, bool with_work)
                          strlen(work));
 }
 
+static inline enum status read_key(const struct key *key, struct record *rec, bool with_work)
+{
+    const char *value = fake_index.version, *work = with_work ? fake_index.version_work : NULL;
+    if (!value || !key_is_internal(key->bytes, key->len))
+        return read_index(rec, with_work);
+    record_init(rec);
+    return record_decode(rec, *value ? value : NULL, strlen(value), work, work ? strlen(work) : 0);
+}
+
 /* The fake is a single master. */
 uint64_t index_reading_term(struct index *index UNUSED)
 {
     return 0;
 }
 
-enum status index_get(struct index *index UNUSED, const struct key *key UNUSED, struct record *rec)
+enum status index_get(struct index *index UNUSED, const struct key *key, struct record *rec)
 {
-    enum status st = read_index(rec, false);
+    enum status st = read_key(key, rec, false);
     return !st && rec->state == KEY_ABSENT ? ST_NOT_FOUND : st;
 }
 
@@ -108,7 +119,7 @@ void index_cache_view(struct index *index UNUSED, const struct key *key UNUSED,
 
 enum status index_get_all(struct index *index UNUSED, const struct key *key, struct record *rec)
 {
-    enum status st = read_index(rec, true);
+    enum status st = read_key(key, rec, true);
     rec->inherited = record_violations(rec, key);
     rec->term = fake_index.has_hidden_write ? INDEX_NO_TERM : 0;
     return st;

@@ -2,6 +2,7 @@
 #ifndef LARDER_TESTS_FLOW_FAKE_KEYLOCK_H
 #define LARDER_TESTS_FLOW_FAKE_KEYLOCK_H
 
+#include "common/format/objects/key.h"
 #include "master/index/keylock.h"
 #include "tests/flow/fake_base.h"
 
@@ -10,6 +11,8 @@ static struct {
     bool held;       /* by the flow */
     bool quiet;      /* by the janitor */
     bool is_deleted; /* by the last commit of a DELETE */
+    /* Background work may lock one version key in addition. */
+    bool version_taken, version_held;
 } fake_lock;
 
 bool keylock_try(struct keylock *locks UNUSED, const struct key *key UNUSED)
@@ -24,7 +27,11 @@ bool keylock_try(struct keylock *locks UNUSED, const struct key *key UNUSED)
 
 bool keylock_try_background(struct keylock *locks, const struct key *key)
 {
-    return keylock_try(locks, key);
+    if (!fake_lock.held || !key_is_internal(key->bytes, key->len))
+        return keylock_try(locks, key);
+    ck_assert(!fake_lock.version_held);
+    fake_lock.version_held = !fake_lock.version_taken;
+    return fake_lock.version_held;
 }
 
 bool keylock_held_by_client(struct keylock *locks UNUSED, const struct key *key UNUSED)
@@ -43,8 +50,12 @@ bool keylock_is_deleted(struct keylock *locks UNUSED, const struct key *key UNUS
     return fake_lock.is_deleted;
 }
 
-void keylock_release(struct keylock *locks UNUSED, const struct key *key UNUSED)
+void keylock_release(struct keylock *locks UNUSED, const struct key *key)
 {
+    if (fake_lock.version_held && key_is_internal(key->bytes, key->len)) {
+        fake_lock.version_held = false;
+        return;
+    }
     ck_assert_msg(fake_lock.held, "a lock is released that is not held");
     fake_lock.held = fake_lock.is_deleted = false;
     note("unlock");

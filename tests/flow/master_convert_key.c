@@ -78,12 +78,24 @@ bool fragment_headers_fit(const struct meta *meta UNUSED, struct code code UNUSE
     return true;
 }
 
+static const char *const tasks[] = {[FRAGMENT_CUT] = "cut",
+                                    [FRAGMENT_ENCODE] = "encode",
+                                    [FRAGMENT_PROVE] = "prove",
+                                    [FRAGMENT_SEAL] = "seal",
+                                    [FRAGMENT_DECODE] = "decode"};
+
+/* The trace gets the task, and the volumes of the sources and the target. */
 enum status fragment_call_start(const struct fragment_call_spec *spec, struct fragment_call **call)
 {
     if (memory_is_short())
         return ST_NO_MEMORY;
     ck_assert_uint_lt(world.started, CALLS);
     ck_assert(spec->task != FRAGMENT_SEAL || world.succeeded[FRAGMENT_PROVE]);
+    ck_assert(spec->unlinked == (strstr(fake_index.value, "unlinked") != NULL));
+    char sources[RECORD_REPLICAS_MAX + 1] = "";
+    for (size_t i = 0; i < spec->source_count; i++)
+        sources[i] = spec->sources[i].location[1];
+    note("%s:%s>%c", tasks[spec->task], sources, spec->location[1]);
     world.files += spec->task != FRAGMENT_PROVE && spec->task != FRAGMENT_SEAL;
     *call = &world.calls[world.started++];
     (*call)->spec = *spec;
@@ -245,14 +257,75 @@ START_TEST(unreadable_metadata_does_not_pass_for_a_small_object)
 }
 END_TEST
 
+/* The proof must need the parity, and no source may be corrupt. */
+START_TEST(replicas_become_garbage_only_after_the_proof_and_the_seals)
+{
+    const struct meta *meta = fake_index.meta;
+    index_holds("L1 live 7 larder " MD5 " v1:1,v2:1", "W1;corrupt 1;");
+    fake_index.meta = meta;
+    world.files = 2;
+    ck_assert(start());
+    finish_and_check();
+    ck_trace("lock commit cut:2>1 cut:2>2 cut:2>3 encode:123>4 prove:234>4 "
+             "seal:>1 seal:>2 seal:>3 seal:>4 commit unlock ");
+    ck_assert_str_eq(fake_index.work,
+                     "W1;due 1700003000;garbage 7 larder v1:1;garbage 7 larder v2:1;");
+}
+END_TEST
+
+START_TEST(nothing_is_converted_without_a_current_record_and_a_complete_form)
+{
+    static const struct {
+        const char *name;
+        struct fake_volume last;
+        bool is_outdated;
+        enum conversion_outcome outcome;
+    } rows[] = {{"an outdated record",
+                 {VOLUME_UP, .features = FEATURE_FRAGMENTS},
+                 true,
+                 CONVERSION_YIELDED},
+                {"an unclaimed disk",
+                 {VOLUME_READ_ONLY, .features = FEATURE_FRAGMENTS},
+                 false,
+                 CONVERSION_WAITS},
+                {"a disk that leaves",
+                 {VOLUME_UP, .features = FEATURE_FRAGMENTS, .discounted = true},
+                 false,
+                 CONVERSION_WAITS},
+                {"an old volume server", {VOLUME_UP, .features = 0}, false, CONVERSION_WAITS}};
+    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+        setup();
+        (void)snprintf(fake_index.value, sizeof fake_index.value, "L1 live 7 larder " MD5 " v1:1");
+        fake_index.has_hidden_write = rows[i].is_outdated;
+        fake_volumes[NEW_FILES - 1] = rows[i].last;
+        ck_assert(start());
+        ck_assert_msg(world.has_finished && world.outcome == rows[i].outcome, "%s: %s",
+                      rows[i].name, trace);
+    }
+}
+END_TEST
+
+START_TEST(an_unlinked_object_is_decoded_with_its_mark)
+{
+    (void)snprintf(fake_index.value, sizeof fake_index.value, "L2 unlinked %s",
+                   strchr(OLD_CODE, '7'));
+    start_and_advance(1 + REPLICAS + 1);
+    ck_trace("lock commit decode:123>1 decode:123>2 decode:123>3 commit unlock ");
+}
+END_TEST
+
 int main(void)
 {
-    const struct played tests[] = {{any_step_may_fail, EVENTS},
-                                   {an_edit_waits_only_for_a_commit_in_progress, EVENTS},
-                                   {after_the_loss_of_a_volume_new_files_are_suspect, EVENTS},
-                                   {a_replaced_disk_is_left_to_repairs, NEW_FILES},
-                                   {memory_may_run_out_anywhere, 1},
-                                   {unreadable_metadata_does_not_pass_for_a_small_object, 1},
-                                   {NULL, 0}};
+    const struct played tests[] = {
+        {any_step_may_fail, EVENTS},
+        {an_edit_waits_only_for_a_commit_in_progress, EVENTS},
+        {after_the_loss_of_a_volume_new_files_are_suspect, EVENTS},
+        {a_replaced_disk_is_left_to_repairs, NEW_FILES},
+        {memory_may_run_out_anywhere, 1},
+        {unreadable_metadata_does_not_pass_for_a_small_object, 1},
+        {replicas_become_garbage_only_after_the_proof_and_the_seals, 1},
+        {nothing_is_converted_without_a_current_record_and_a_complete_form, 1},
+        {an_unlinked_object_is_decoded_with_its_mark, 1},
+        {NULL, 0}};
     return play_all("master_convert_key", tests, setup, teardown);
 }

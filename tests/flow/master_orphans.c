@@ -27,10 +27,17 @@ uint64_t index_owning_ms(const struct index *index UNUSED)
     return BORN_MS;
 }
 
-/* tests/cluster/versions/test_version_jobs.py covers keys that have a history. */
 bool index_may_have_history(const struct index *index UNUSED, const struct key *key UNUSED)
 {
-    return false;
+    return fake_index.version != NULL;
+}
+
+static uint64_t clock_ahead_ms;
+
+uint64_t __wrap_clock_earliest_ms(const struct master *master);
+uint64_t __wrap_clock_earliest_ms(const struct master *master UNUSED)
+{
+    return loop_wall_ms() - clock_ahead_ms;
 }
 
 size_t volumes_count(struct volumes *volumes UNUSED)
@@ -73,7 +80,7 @@ static void teardown(void)
     ck_assert_ptr_null(fake_timers);
     ck_assert_ptr_null(calls.first);
     ck_assert(!questions.pending);
-    ck_assert(!fake_lock.held);
+    ck_assert(!fake_lock.held && !fake_lock.version_held);
 }
 
 static bool is_complete(void)
@@ -564,6 +571,105 @@ START_TEST(memory_may_run_out_anywhere)
 }
 END_TEST
 
+#define MD5 "00000000000000000000000000000001"
+/* A version that was written five seconds into 1970, long before this index was created. */
+#define LATER "L1 live 5000 larder " MD5 " v2:1"
+#define WRITTEN(created, second)                                                                   \
+    "\"created\":" #created ",\"mtime\":\"Thu, 01 Jan 1970 00:00:0" #second " GMT\""
+
+static const struct stray {
+    const char *name, *record, *work, *version, *version_work;
+    const char *file, *times; /* By default, the file has generation 7, and is an old orphan. */
+    const char *locked; /* The record by the time that its lock is free, if that takes a while. */
+    const char *responses[2];
+    uint64_t clock_ahead_ms;
+    bool is_webdav, is_version_locked, is_stopped, is_fragment;
+    bool removed, taken_back;
+} strays[] = {
+    {"on WebDAV", "", .is_webdav = true},
+    {"old only by a wrong clock", "", .clock_ahead_ms = 3600000},
+    {"a fragment", "", .file = NAME ".7.1of2+1", .is_fragment = true, .removed = true},
+    {"a noncurrent version has it", LATER, .version = "L1 live 7 larder - v1:1"},
+    {"a noncurrent version may need it", LATER, .version = VALUE, .responses = {"-", "-"}},
+    {"a noncurrent version is complete", LATER, .version = VALUE, .responses = {"200"},
+     .removed = true},
+    {"the null version is another one", "L1 live 7 larder - v1:1", .version = LATER},
+    {"the version key has an intent", "", .version = "",
+     .version_work = "W1\ngarbage 7 larder v1:1\n"},
+    {"the version key is locked", "", .version = "", .is_version_locked = true},
+    {"the version key is unreadable", "", .version = "L1 garbled"},
+    {"no version has it", "", .version = LATER, .removed = true},
+    {"a repair lists it meanwhile", VALUE, .locked = VALUE ",v1:1"},
+    {"a client overwrites it meanwhile", VALUE, .locked = LATER},
+    {"the scan is stopped meanwhile", VALUE, .responses = {"200"}, .is_stopped = true},
+    {"another replica is corrupt", VALUE ",v3:1", "W1;corrupt 2;", .responses = {"200 200"}},
+    {"another replica is missing", VALUE ",v3:1", .responses = {"200 404"}},
+    {"no MD5, but a unique name", "L1 live 7 larder - v2:1", .responses = {"404", "200"},
+     .taken_back = true},
+    {"a reused name that will be checked", "HASH" MD5 "v2:1", .file = NAME,
+     .responses = {"404", "200"}, .taken_back = true},
+    {"a reused name on WebDAV", "HASH" MD5 "v2:1", .file = NAME, .responses = {"404", "200"},
+     .is_webdav = true},
+    {"superseded", LATER, .times = WRITTEN(5000, 5), .responses = {"200"}, .removed = true},
+    {"created after the current version", LATER, .times = WRITTEN(5001, 4)},
+    {"modified after the current version", LATER, .times = WRITTEN(4000, 6)},
+    {"no creation time", LATER, .times = WRITTEN(0, 4)},
+    {"no modification time", LATER, .times = "\"created\":4000"},
+    {"an invalid modification time", LATER, .times = WRITTEN(4000, x)},
+    {"written without an epoch", LATER, .times = WRITTEN(4000, 4) ",\"loose\":true"},
+};
+
+static void find_stray(const struct stray *row)
+{
+    char text[256];
+    index_holds(row->record, row->work ? row->work : "");
+    fake_index.version = row->version;
+    fake_index.version_work = row->version_work;
+    fake_lock.taken = row->locked != NULL;
+    fake_lock.version_taken = row->is_version_locked;
+    fake_volumes[0].kind = row->is_webdav ? VOLUME_PLAIN : VOLUME_LARDER;
+    clock_ahead_ms = row->clock_ahead_ms;
+    (void)snprintf(text, sizeof text, "[{\"name\":\"%s\",\"type\":\"file\",%s}]",
+                   row->file ? row->file : NAME ".7",
+                   row->times ? row->times : "\"created\":1699950000");
+    walk_to_listing(text);
+    if (row->locked)
+        index_holds(row->locked, "");
+    fake_lock.taken = false;
+    time_passes(PAUSE_MS);
+    if (row->is_stopped)
+        orphans_stop(orphans);
+}
+
+START_TEST(a_stray_file_goes_only_if_no_version_can_need_it)
+{
+    for (const struct stray *row = strays; row < strays + sizeof strays / sizeof *strays; row++) {
+        setup();
+        find_stray(row);
+        for (size_t i = 0; i < 2 && row->responses[i]; i++) {
+            ck_assert_msg(questions.pending && !strstr(trace, "DELETE"), "%s: %s", row->name,
+                          trace);
+            volumes_answer(row->responses[i]);
+        }
+        ck_assert_msg(questions.pending == row->removed, "%s: %s", row->name, trace);
+        if (row->removed) {
+            ck_assert_msg(strstr(trace, "DELETE(v1:1@7)") && fake_lock.held &&
+                              label_is_fragment(questions.label) == row->is_fragment,
+                          "%s: %s", row->name, trace);
+            volumes_answer("204");
+        }
+        size_t before = strlen(fake_index.value);
+        if (fake_index.pending)
+            index_commits();
+        ck_assert_msg((strlen(fake_index.value) > before) == row->taken_back &&
+                          !strstr(trace, "lazy"),
+                      "%s: %s", row->name, fake_index.value);
+        walk_is_over(1, row->removed);
+        teardown();
+    }
+}
+END_TEST
+
 int main(void)
 {
     const struct played tests[] = {{a_file_in_no_record_is_removed, 6},
@@ -590,6 +696,7 @@ int main(void)
                                    {directories_without_end, 1},
                                    {stopped, 3},
                                    {memory_may_run_out_anywhere, 1},
+                                   {a_stray_file_goes_only_if_no_version_can_need_it, 1},
                                    {NULL, 0}};
     return play_all("master_orphans", tests, setup, teardown);
 }

@@ -52,7 +52,12 @@ enum status fragment_call_start(const struct fragment_call_spec *spec,
 }
 
 /* Responds with one character for each HEAD: the number of a sealed fragment, 'r' for a replica,
- * 'u' for fragment 3 without its seal, 'o' for another object's, 'x' for 404, or '-' for nothing.
+ * 'x' for 404, or '-' for nothing. The other letters are fragment 3 with a flaw:
+ *
+ *   u  It has no seal.                     o  It belongs to another object.
+ *   a  It has lost its attributes.         s  It is short.
+ *   m  Its manifest has another MD5 for fragment 1.
+ *   c  Its manifest has another code.      t  It was written a second later.
  */
 static void respond(const char *files)
 {
@@ -63,12 +68,20 @@ static void respond(const char *files)
         struct fanout_response *response = &responses[i];
         *response = (struct fanout_response){.st = files[i] == '-' ? ST_PEER_TIMEOUT : ST_OK,
                                              .http = files[i] == 'x' ? 404 : 200,
-                                             .length = 50,
+                                             .length = files[i] == 's' ? 49 : 50,
+                                             .time_ms = files[i] == 't' ? 6000 : 5000,
+                                             .is_unverified = files[i] == 'a',
                                              .md5 = MD5(3),
-                                             .is_sealed = strchr("123o", files[i])};
+                                             .is_sealed = strchr("123oasmct", files[i])};
         ck_assert(manifest_parse(MANIFEST, strlen(MANIFEST), &response->manifest));
         if (strchr("12r", files[i]))
             response->md5[MD5_HEX - 1] = (char)(files[i] == 'r' ? '0' : files[i]);
+        if (files[i] == 'r')
+            response->length = 100;
+        if (files[i] == 'm')
+            response->manifest.fragments[0][0] = 'f';
+        if (files[i] == 'c')
+            response->manifest.code.parity++;
         if (files[i] == 'o')
             response->md5[0] = response->manifest.fragments[2][0] = response->manifest.md5[0] = 'f';
     }
@@ -147,6 +160,13 @@ static const struct {
     {CODED(TWO "," F(3, 4)), "-23", "copy:" F(3, 3) " done ", CODED(TWO "," F(3, 4) "," F(3, 3)),
      VOLUME_UP, 0, true},
     {CODED(ALL "," F(3, 4)), "1233", "done ", CODED(ALL "," F(3, 4)), VOLUME_READ_ONLY, 0, true},
+    /* A file that is absent is dropped if it is a duplicate, or belongs to another form. */
+    {CODED(ALL "," F(3, 4)), "-23x", "done ", CODED(ALL), VOLUME_UP, 0, true},
+    {CODED(REPLICAS "," ALL), "xx12-", "done ", CODED(ALL), VOLUME_UP, 0, true},
+    /* Nothing is dropped while the object is unreadable. */
+    {CODED(REPLICAS "," ALL), "xx1xu",
+     "compute:" F(2, 2) " compute:" F(2, 2) " copy:" F(3, 3) " compute:" F(3, 3) " failed ",
+     CODED(REPLICAS "," ALL), VOLUME_UP, 9, true},
     /* A full disk that has only a duplicate does not hold up the repair. */
     {CODED(TWO "," F(2, 3)), "122", "compute:" F(3, 4) " done ", CODED(TWO "," F(3, 4)),
      VOLUME_FULL, 0, false},
@@ -194,6 +214,25 @@ START_TEST(a_missing_fragment_makes_the_repair_urgent)
 }
 END_TEST
 
+START_TEST(a_corrupt_fragment_does_not_replace_its_duplicate)
+{
+    load(CODED(F(3, 3) "," TWO "," F(3, 4)), "W1;suspect;corrupt 1;");
+    repair("3123", 9);
+    ck_assert(record_has_file(&rec, (struct object_file){"v4:1", {.code = {2, 1}, .number = 3}}));
+    ck_assert_uint_eq(rec.bad.corrupt, 1 << 2); /* The record is sorted by number now. */
+}
+END_TEST
+
+START_TEST(a_moved_fragment_stays_for_the_grace_period)
+{
+    load(CODED(TWO "," F(3, 4)), "");
+    repair("123", 0);
+    ck_assert_uint_eq(rec.garbage.count, 1);
+    ck_assert_str_eq(rec.garbage.list->location, "v4:1");
+    ck_assert_uint_eq(rec.garbage.list->due, WALL_MS + fake_config.grace_ms);
+}
+END_TEST
+
 static void play_without_memory(unsigned k)
 {
     setup();
@@ -219,44 +258,85 @@ END_TEST
 #define A_REPLICA  "W1;garbage 7 larder v4:1;"
 #define A_FRAGMENT "W2;garbage 7 larder " F(3, 4) ";"
 
-static const struct {
-    const char *record, *work;
+#define NO_MD5 "L1 live 7 larder - v1:1,v2:1"
+
+static const struct removal {
+    const char *name, *record, *work;
     const char *recorded, *surplus; /* The responses. */
     const char *after;              /* The record, if the file is taken back. */
+    uint64_t size;                  /* The object's size in the index, unless it is 100. */
+    bool is_unclaimed;              /* That applies to the first disk. */
     bool removed;
-} removals[] = {{CODED(ALL), A_REPLICA, "123", NULL, NULL, true},
-                {CODED(ALL), A_REPLICA, "12-", "r", CODED(ALL ",replica@v4:1"), false},
-                {CODED(ALL), A_REPLICA, "12u", "r", CODED(ALL ",replica@v4:1"), false},
-                {CODED(ALL), A_REPLICA, "12o", "-", NULL, false},
-                {CODED(ALL), A_REPLICA, "122", "-", NULL, false},
-                {CODED(ALL), A_REPLICA "corrupt 1;", "123", "-", NULL, false},
-                {CODED(TWO "," F(3, 2)), A_REPLICA, "123", "-", NULL, false},
-                {"L2 live 7 larder " MD5(0) " " ALL, A_REPLICA, "123", "-", NULL, false},
-                {REPLICATED, A_FRAGMENT, "rr", NULL, NULL, true},
-                {REPLICATED, A_FRAGMENT, "rx", "3", CODED(REPLICAS "," F(3, 4)), false},
-                {REPLICATED, A_FRAGMENT, "xx", "3", CODED(REPLICAS "," F(3, 4)), false},
-                {REPLICATED, A_FRAGMENT, "rx", "u", NULL, true},
-                {REPLICATED, A_FRAGMENT, "-x", "u", NULL, false},
-                {REPLICATED, A_FRAGMENT, "xx", "o", NULL, false}};
+} removals[] = {
+    {"all fragments", CODED(ALL), A_REPLICA, "123", .removed = true},
+    {"one times out", CODED(ALL), A_REPLICA, "12-", "r", .after = CODED(ALL ",replica@v4:1")},
+    {"one is unsealed", CODED(ALL), A_REPLICA, "12u", "r", .after = CODED(ALL ",replica@v4:1")},
+    {"one is another object's", CODED(ALL), A_REPLICA, "12o", .surplus = "-"},
+    {"one has another number", CODED(ALL), A_REPLICA, "122", .surplus = "-"},
+    {"one is short", CODED(ALL), A_REPLICA, "12s", .surplus = "-"},
+    {"one has another manifest", CODED(ALL), A_REPLICA, "12m", .surplus = "-"},
+    {"the last lacks attributes", CODED(ALL), A_REPLICA, "12a", .removed = false},
+    {"the first lacks attributes", CODED(F(3, 3) "," TWO), A_REPLICA, "a12", .removed = false},
+    {"one is corrupt", CODED(ALL), A_REPLICA "corrupt 1;", "123", .surplus = "-"},
+    {"two share a volume", CODED(TWO "," F(3, 2)), A_REPLICA, "123", .surplus = "-"},
+    {"the record has no manifest", "L2 live 7 larder " MD5(0) " " ALL, A_REPLICA, "123",
+     .surplus = "-"},
+    {"a wrong replica, and K fragments", CODED(ALL), A_REPLICA, "12x", "o", .removed = true},
+    {"a wrong replica, and fewer", CODED(ALL), A_REPLICA, "1xx", .surplus = "o"},
+    {"all replicas", REPLICATED, A_FRAGMENT, "rr", .removed = true},
+    {"one replica", REPLICATED, A_FRAGMENT, "rx", "3", .after = CODED(REPLICAS "," F(3, 4))},
+    {"no replica", REPLICATED, A_FRAGMENT, "xx", "3", .after = CODED(REPLICAS "," F(3, 4))},
+    {"unsealed, and readable", REPLICATED, A_FRAGMENT, "rx", "u", .removed = true},
+    {"unsealed, and unreadable", REPLICATED, A_FRAGMENT, "-x", .surplus = "u"},
+    {"unsealed, and unclaimed", REPLICATED, A_FRAGMENT, "rx", "u", .is_unclaimed = true},
+    {"another object's fragment", REPLICATED, A_FRAGMENT, "xx", .surplus = "o"},
+    {"another code's seal", REPLICATED, A_FRAGMENT, "rx", "c", .removed = true},
+    {"another number's content", REPLICATED, A_FRAGMENT, "xx", .surplus = "2"},
+    {"no MD5, but the size and time", NO_MD5, A_FRAGMENT, "--", "3",
+     .after = "L2 live 7 larder - " REPLICAS "," F(3, 4)},
+    {"no MD5, and another time", NO_MD5, A_FRAGMENT, "--", .surplus = "t"},
+    {"no MD5, another time, and readable", NO_MD5, A_FRAGMENT, "rx", .surplus = "t"},
+    {"no MD5, and another size", NO_MD5, A_FRAGMENT, "xx", "3", .size = 99}};
 
 static void purged(void *arg UNUSED)
 {
     ends++;
 }
 
-START_TEST(a_file_goes_only_if_a_form_can_do_without_it)
+static void play_removal(const struct removal *row)
 {
-    load(removals[_i].record, removals[_i].work);
+    static struct meta meta = {.time_ms = 5999};
+    meta.size = row->size ? row->size : 100;
+    load(row->record, row->work);
+    fake_index.meta = &meta;
+    fake_volumes[0].state = row->is_unclaimed ? VOLUME_READ_ONLY : VOLUME_UP;
+    struct label label = rec.garbage.list->label;
     ck_assert_int_eq(purge_start(&fake_worker, "test", &fake_key, &rec, true, purged, NULL), ST_OK);
-    respond(removals[_i].recorded);
-    if (removals[_i].surplus)
-        respond(removals[_i].surplus);
-    ck_assert_ptr_nonnull(strstr(trace, removals[_i].removed ? "DELETE(v4:1@7" : "DELETE()"));
+    ck_assert(label_equal(questions.label, rec.labels[0]));
+    respond(row->recorded);
+    if (row->surplus) {
+        ck_assert_msg(strstr(trace, "HEAD(v4:1@7)") && label_equal(questions.label, label),
+                      "%s: %s", row->name, trace);
+        respond(row->surplus);
+    }
+    ck_assert_msg(strstr(trace, row->removed ? "DELETE(v4:1@7" : "DELETE()"), "%s: %s", row->name,
+                  trace);
+    ck_assert(!row->removed || label_equal(questions.label, label));
     volumes_all_answer("204");
     ck_assert_uint_eq(ends, 1);
-    expect_record(removals[_i].after ? removals[_i].after : removals[_i].record);
-    ck_assert_uint_eq(rec.garbage.count, !removals[_i].removed && !removals[_i].after);
-    ck_assert(rec.suspect || !removals[_i].after);
+    ck_assert_msg(rec.garbage.count == (!row->removed && !row->after), "%s: the garbage is wrong",
+                  row->name);
+    expect_record(row->after ? row->after : row->record);
+    ck_assert(rec.suspect || !row->after);
+}
+
+START_TEST(a_file_goes_only_if_a_form_can_do_without_it)
+{
+    for (size_t i = 0; i < sizeof removals / sizeof *removals; i++) {
+        setup();
+        play_removal(&removals[i]);
+        teardown();
+    }
 }
 END_TEST
 
@@ -281,8 +361,10 @@ int main(void)
         {a_repair_completes_the_best_form, sizeof repairs / sizeof *repairs},
         {the_only_free_volume_gets_the_missing_fragment, 1},
         {a_missing_fragment_makes_the_repair_urgent, 1},
+        {a_corrupt_fragment_does_not_replace_its_duplicate, 1},
+        {a_moved_fragment_stays_for_the_grace_period, 1},
         {memory_may_run_out_anywhere, 1},
-        {a_file_goes_only_if_a_form_can_do_without_it, sizeof removals / sizeof *removals},
+        {a_file_goes_only_if_a_form_can_do_without_it, 1},
         {a_disk_counts_only_if_it_was_claimed_before_the_head, 1},
         {NULL, 0}};
     return play_all("master_place_fragments", tests, setup, teardown);

@@ -305,22 +305,70 @@ START_TEST(memory_may_run_out_anywhere)
 }
 END_TEST
 
+START_TEST(only_removed_volumes_are_forgotten)
+{
+    record_is("W1;tombstone 7;garbage 7 larder v1:1;garbage 7 larder v2:1;"
+              "holder v3:1;holder v4:1;maybe v5:1;maybe v6:1;");
+    for (size_t i = 0; i < FAKE_VOLUMES; i++)
+        fake_volumes[i] =
+            (struct fake_volume){.state = VOLUME_LOST, .discounted = true, .removed = i % 2 == 0};
+    bury(true);
+    volumes_answer("");
+    SCOPED_BUF work = BUF_INIT;
+    ck_assert(record_encode_work(&rec, &work));
+    ck_assert_str_eq(work.data,
+                     "W1\ntombstone 7\ngarbage 7 larder v2:1\nholder v4:1\nmaybe v6:1\n");
+}
+END_TEST
+
+START_TEST(a_tombstone_is_remembered_until_its_removal_is_confirmed)
+{
+    record_is("W1;tombstone 7;holder v1:1;holder v2:1;holder v3:1;maybe v4:1;maybe v5:1;");
+    fake_volumes[2].state = VOLUME_READ_ONLY;
+    fake_volumes[3].state = VOLUME_FULL;
+    bury(true);
+    volumes_answer("");
+    volumes_answer("- 409 204 500");
+    ck_assert(rec.has_tombstone && rec.holder_count == 3 && rec.maybe_count == 1);
+    ck_assert_str_eq(rec.maybes[0], "v5:1");
+}
+END_TEST
+
+START_TEST(a_full_disk_accepts_a_tombstone_but_an_unclaimed_disk_does_not)
+{
+    record_is("W1;tombstone 7;garbage 7 larder v1:1;");
+    fake_volumes[0].state = VOLUME_READ_ONLY;
+    fake_volumes[1].state = VOLUME_FULL;
+    bury(true);
+    volumes_answer("");
+    ck_assert(fake_index.pending->uses_reserve && !fake_index.pending->lazy);
+    index_commits();
+    ck_index("", "W1;tombstone 7;garbage 7 larder v1:1;maybe v2:1;maybe v3:1;maybe v4:1;");
+    volumes_answer("204 500 409");
+    ck_assert_uint_eq(rec.holder_count, 1);
+}
+END_TEST
+
 int main(void)
 {
-    const struct played tests[] = {{garbage_that_is_gone_leaves_the_list, 1},
-                                   {only_what_is_due, 2},
-                                   {a_few_dozen_at_a_time, 2},
-                                   {volumes_that_cannot_delete_are_not_asked, 1},
-                                   {what_was_not_there_may_come_yet, 1},
-                                   {a_tombstone_ends_with_the_last_copy, 1},
-                                   {a_tombstone_goes_to_volumes_while_copies_remain, 1},
-                                   {a_tombstone_is_taken_off_volumes_in_the_end, 1},
-                                   {a_tombstone_is_taken_off_volumes_that_may_have_it, 1},
-                                   {a_tombstone_that_has_grown_is_marked_again, 1},
-                                   {an_index_that_fails_marks_nothing, 1},
-                                   {without_a_tombstone_none_is_made, 1},
-                                   {questions_that_cannot_be_asked, 1},
-                                   {memory_may_run_out_anywhere, 2},
-                                   {NULL, 0}};
+    const struct played tests[] = {
+        {garbage_that_is_gone_leaves_the_list, 1},
+        {only_what_is_due, 2},
+        {a_few_dozen_at_a_time, 2},
+        {volumes_that_cannot_delete_are_not_asked, 1},
+        {what_was_not_there_may_come_yet, 1},
+        {a_tombstone_ends_with_the_last_copy, 1},
+        {a_tombstone_goes_to_volumes_while_copies_remain, 1},
+        {a_tombstone_is_taken_off_volumes_in_the_end, 1},
+        {a_tombstone_is_taken_off_volumes_that_may_have_it, 1},
+        {a_tombstone_that_has_grown_is_marked_again, 1},
+        {an_index_that_fails_marks_nothing, 1},
+        {without_a_tombstone_none_is_made, 1},
+        {questions_that_cannot_be_asked, 1},
+        {memory_may_run_out_anywhere, 2},
+        {only_removed_volumes_are_forgotten, 1},
+        {a_tombstone_is_remembered_until_its_removal_is_confirmed, 1},
+        {a_full_disk_accepts_a_tombstone_but_an_unclaimed_disk_does_not, 1},
+        {NULL, 0}};
     return play_all("master_purge", tests, setup, teardown);
 }

@@ -25,7 +25,7 @@
 #define MD5   "00000000000000000000000000000001"
 #define OTHER "00000000000000000000000000000002"
 
-/* --- This store has no code. The cluster tests cover conversion. --- */
+/* --- This store has no code, and the replicas are always the best form. --- */
 
 bool conversion_wants(const struct master *master UNUSED, const struct key *key UNUSED,
                       const struct record *rec UNUSED)
@@ -42,10 +42,11 @@ bool convert_key_start(struct worker *worker UNUSED, const char *request UNUSED,
 
 enum status place_fragments_start(struct worker *worker UNUSED, const char *request UNUSED,
                                   const struct key *key UNUSED, struct record *rec UNUSED,
-                                  place_copies_done *done UNUSED,
-                                  void (*use_replicas)(void *arg) UNUSED, void *arg UNUSED)
+                                  place_copies_done *done UNUSED, void (*use_replicas)(void *arg),
+                                  void *arg)
 {
-    ck_abort_msg("no record has fragments");
+    use_replicas(arg);
+    return ST_OK;
 }
 
 enum status fragment_call_start(const struct fragment_call_spec *spec UNUSED,
@@ -81,7 +82,7 @@ enum status copy_start(const struct copy_spec *spec)
     for (size_t i = 0; i < spec->target_count; i++)
         len += (size_t)snprintf(text + len, sizeof text - len, "%.2s", spec->targets[i]);
     note("copy:%s", text);
-    ck_assert_str_eq(spec->md5, MD5);
+    ck_assert_str_eq(spec->md5, strstr(fake_index.value, MD5) ? MD5 : "");
     copying.pending = true;
     copying.targets = spec->target_count;
     copying.done = spec->done;
@@ -509,6 +510,92 @@ START_TEST(a_failed_spread_leaves_a_good_record)
 }
 END_TEST
 
+#define LIVE(files) "L1 live 7 larder " MD5 " " files
+#define THREE       "v1:1,v2:1,v3:1"
+#define MIXED       "L2 live 7 larder " MD5 " replica@v1:1,replica@v2:1,replica@v3:1,1of2+1@v4:1"
+
+static const struct move {
+    const char *name, *before, *work;
+    const char *responses, *copy, *results; /* For the HEADs, and for the copy if there is one. */
+    const char *again;                      /* The responses to a second round of HEADs. */
+    const char *after;                      /* The record, unless it stays as it is. */
+    size_t volumes;                         /* The number of volumes, unless it is 6. */
+    uint64_t size;                          /* The size in the index, if it has one. */
+    enum volume_state first;                /* The state of the first volume, unless it is up. */
+    bool flagged;
+} moves[] = {
+    {"all are confirmed", LIVE(THREE ",v4:1"), "", "200 200 200 200", .after = LIVE(THREE)},
+    {"one times out", LIVE(THREE ",v4:1"), "", "200 - 200 200", .flagged = true},
+    {"one is down", LIVE(THREE ",v4:1"), "", "200 200 200", .first = VOLUME_DOWN, .flagged = true},
+    {"a corrupt one is not confirmed", LIVE(THREE ",v4:1"), "W1;suspect;corrupt 1;",
+     "200 404 200 200", "v3v4->v1v2", "FS", .flagged = true},
+    {"a corrupt one is replaced", LIVE(THREE ",v4:1"), "W1;suspect;corrupt 1;", "200 200 200 200",
+     "v2v3v4->v1", "S", .after = LIVE(THREE)},
+    {"it is not replaced without an MD5", "L1 live 7 larder - " THREE, "W1;suspect;corrupt 1;",
+     "200 200 200", .flagged = true},
+    {"the only source is not overwritten", LIVE("v1:1"), "W1;suspect;corrupt 1;", "200", "v1->v2v3",
+     "SS", .after = LIVE(THREE), .flagged = true},
+    {"a quarantined one stays listed", LIVE(THREE), "", "404q 404 200", "v3->v1v2", "FS",
+     .flagged = true},
+    {"a drain has too few volumes", LIVE("v2:1,v3:1,v1:1"), "", "200 200", .volumes = 3,
+     .first = VOLUME_DRAINING, .flagged = true},
+    {"a copy confirms its only source", LIVE(THREE), "", "200", "v2->v4", "S",
+     .after = LIVE("v2:1,v3:1,v4:1"), .size = 1, .first = VOLUME_DRAINING},
+    {"a failed copy confirms nothing", LIVE("v2:1,v3:1,v4:1,v1:1"), "", "200 404", "v2->v4", "F",
+     "- 200 200", .size = 1, .first = VOLUME_DRAINING, .flagged = true},
+    {"no copy confirms nothing", LIVE("v2:1,v3:1,v4:1,v1:1"), "", "200 200", .again = "- 200 200",
+     .size = 1, .first = VOLUME_DRAINING, .flagged = true},
+    {"a copy without an MD5 confirms nothing", "L1 live 7 larder - " THREE, "", "200 200",
+     "v2v3v1->v4", "S", .after = "L1 live 7 larder - v2:1,v3:1,v4:1", .size = 1,
+     .first = VOLUME_DRAINING},
+    {"a suspect's source is checked", LIVE(THREE), "W1;suspect;", "200 200 200", "v2v3v1->v4", "S",
+     .after = LIVE("v2:1,v3:1,v4:1"), .size = 1, .first = VOLUME_DRAINING},
+    {"replicas replace a fragment", MIXED, "", "200 200 200", .after = LIVE(THREE),
+     .first = VOLUME_FULL},
+    {"an unclaimed replica does not", MIXED, "", "200 200 200", .first = VOLUME_READ_ONLY,
+     .flagged = true},
+};
+
+static void play_move(const struct move *row)
+{
+    static struct meta meta = {.headers = ""};
+    SCOPED_RECORD rec = {0};
+    SCOPED_BUF text = BUF_INIT;
+    volumes_are(row->volumes ? row->volumes : FAKE_VOLUMES);
+    fake_volumes[0].state = row->first ? row->first : VOLUME_UP;
+    fake_volumes[0].discounted = row->first == VOLUME_DRAINING;
+    index_holds(row->before, row->work);
+    meta.size = row->size;
+    fake_index.meta = row->size ? &meta : NULL;
+    spreads = 0;
+    ck_assert(!read_index(&rec, true));
+    ck_assert(!place_copies_start(&fake_worker, "test", &fake_key, &rec, has_spread, NULL));
+    volumes_answer(row->responses);
+    if (fake_index.pending)
+        index_commits();
+    if (row->copy) {
+        ck_assert_msg(strstr(trace, row->copy), "%s: %s", row->name, trace);
+        copying_ends(strchr(row->results, 'S') ? ST_OK : ST_UNAVAILABLE, row->results);
+    }
+    if (row->again)
+        volumes_answer(row->again);
+    ck_assert_msg(spreads == 1 && !place_copies_status, "%s: %s", row->name, trace);
+    ck_assert(record_encode(&rec, &fake_key, &text));
+    ck_assert_msg(!strcmp(text.data, row->after ? row->after : row->before), "%s: %s", row->name,
+                  text.data);
+    ck_assert_msg((rec.suspect || rec.under_replicated) == row->flagged, "%s: the flags are wrong",
+                  row->name);
+}
+
+START_TEST(a_file_is_dropped_only_for_confirmed_replicas)
+{
+    for (size_t i = 0; i < sizeof moves / sizeof *moves; i++) {
+        setup();
+        play_move(&moves[i]);
+    }
+}
+END_TEST
+
 int main(void)
 {
     const struct played tests[] = {{copies_go_where_placement_wants_them, 1},
@@ -534,6 +621,7 @@ int main(void)
                                    {knows_when_it_would_help, 1},
                                    {memory_may_run_out_anywhere, 1},
                                    {a_failed_spread_leaves_a_good_record, 1},
+                                   {a_file_is_dropped_only_for_confirmed_replicas, 1},
                                    {NULL, 0}};
     return play_all("master_rebalance", tests, setup, teardown);
 }

@@ -1,8 +1,10 @@
 /* Volumes are drained and removed, over fakes; what is added goes on in join.c. */
+#include "common/base/json.h"
 #include "master/admin/admin.h"
 #include "master/index/index_cursor.h"
 #include "master/index/index_later.h"
 #include "master/shards/broadcast.h"
+#include "master/shards/map/state.h"
 #include "master/shards/route.h"
 #include "master/shards/shard_requests.h"
 #include "tests/flow/fake_health.h"
@@ -11,7 +13,10 @@
 #include "tests/flow/fake_members.h"
 #include "tests/flow/fake_pool.h"
 
-/* --- there are no other shards --- */
+/* --- the other shards --- */
+
+static const struct shard_responses *shard_counts;
+static unsigned unaware_shard;
 
 bool route_to_first(struct worker *worker UNUSED, struct http_request *req UNUSED)
 {
@@ -24,16 +29,16 @@ void shards_reply_when_known(struct worker *worker UNUSED, struct http_request *
     http_reply_status(req, ST_OK, text);
 }
 
-void shards_broadcast(struct worker *worker UNUSED, const char *method UNUSED,
-                      const char *path UNUSED, unsigned timeout_ms UNUSED,
-                      shards_broadcast_done *done, void *arg)
+void shards_broadcast(struct worker *worker UNUSED, const char *method UNUSED, const char *path,
+                      unsigned timeout_ms UNUSED, shards_broadcast_done *done, void *arg)
 {
-    done(arg, NULL);
+    note("%s", path);
+    done(arg, shard_counts);
 }
 
-unsigned shards_with_old_volumes(struct shards *shards UNUSED, bool all UNUSED)
+unsigned shards_with_old_volumes(struct shards *shards UNUSED, bool all)
 {
-    return 0;
+    return all ? unaware_shard : 0;
 }
 
 /* --- the keys that the index has --- */
@@ -376,6 +381,67 @@ START_TEST(memory_may_run_out_anywhere)
 }
 END_TEST
 
+#define COUNT(keys, work, draining) "{\"keys\":" #keys ",\"work\":" #work ",\"draining\":" #draining
+#define LAST(readable, unreadable)                                                                 \
+    ",\"last_readable\":" #readable ",\"last_unreadable\":" #unreadable
+#define UNUSED_VOLUME COUNT(0, 0, true) LAST(0, 0) "}"
+
+static const struct sharded_removal {
+    const char *name, *query;
+    const char *count; /* The first shard's response. The second does not need the volume. */
+    bool disagrees, is_moving, is_unaware;
+    enum status result;
+} sharded_removals[] = {
+    {"no shard needs it", "", UNUSED_VOLUME, .result = ST_OK},
+    {"a key", "", COUNT(1, 0, true) "}", .result = ST_CONFLICT},
+    {"an upload", "", COUNT(0, 1, true) "}", .result = ST_CONFLICT},
+    {"no drain", "", COUNT(0, 0, false) "}", .result = ST_CONFLICT},
+    {"no count", "", "{}", .result = ST_PEER},
+    {"different lists of shards", "", UNUSED_VOLUME, .disagrees = true,
+     .result = ST_SHARD_UNAVAILABLE},
+    {"keys move", "", UNUSED_VOLUME, .is_moving = true, .result = ST_SHARD_UNAVAILABLE},
+    {"an old list of volumes", "", UNUSED_VOLUME, .is_unaware = true,
+     .result = ST_SHARD_UNAVAILABLE},
+    {"a last replica", "lost", COUNT(1, 0, false) LAST(1, 0) "}", .result = ST_CONFLICT},
+    {"an unreadable last replica", "lost", COUNT(1, 1, false) LAST(0, 1) "}", .result = ST_OK},
+    {"no count of last replicas", "lost", COUNT(1, 0, false) "}", .result = ST_PEER}};
+
+static void play_sharded_removal(const struct sharded_removal *row)
+{
+    static struct shards shards = {
+        .master = &fake_master, .active = true, .lock = PTHREAD_RWLOCK_INITIALIZER};
+    SCOPED_JSON *first = json_parse(row->count, strlen(row->count), NULL);
+    SCOPED_JSON *second = json_parse(UNUSED_VOLUME, strlen(UNUSED_VOLUME), NULL);
+    struct shard_response list[] = {{.json = first}, {.json = second}};
+    shards.map = shard_map_new(2);
+    *shards.map = (struct shard_map){.count = 2, .joins = row->is_moving ? 2 : 0};
+    shard_counts = &(struct shard_responses){shards.map, list, .agree = !row->disagrees};
+    unaware_shard = row->is_unaware;
+    fake_master.shards = &shards;
+    member_answers(0, ID_A);
+    drained("v1:1", true);
+    operator_asks(volume_changes_remove, row->query, "v1:1");
+    fake_master.shards = NULL;
+    shard_counts = NULL;
+    free(shards.map);
+    if (fake_index.pending)
+        index_commits();
+    ck_assert_msg(client.status == status_http(row->result) &&
+                      facts_of("v1:1").removed == !row->result &&
+                      (row->is_unaware || strstr(trace, *row->query ? "&leaving=v1" : "&work")),
+                  "%s: %s", row->name, trace);
+}
+
+START_TEST(a_volume_is_removed_only_if_every_shard_can_spare_it)
+{
+    for (size_t i = 0; i < sizeof sharded_removals / sizeof *sharded_removals; i++) {
+        play_sharded_removal(&sharded_removals[i]);
+        teardown();
+        setup();
+    }
+}
+END_TEST
+
 int main(void)
 {
     const struct played tests[] = {{the_index_has_it_before_the_table, CHANGES},
@@ -391,6 +457,7 @@ int main(void)
                                    {keys_of_a_volume_are_counted, 5},
                                    {of_no_volume, 5},
                                    {memory_may_run_out_anywhere, CHANGES},
+                                   {a_volume_is_removed_only_if_every_shard_can_spare_it, 1},
                                    {NULL, 0}};
     return play_all("master_volume_changes", tests, setup, teardown);
 }

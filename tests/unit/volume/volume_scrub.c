@@ -259,6 +259,48 @@ START_TEST(test_quarantine_of_a_long_name)
 }
 END_TEST
 
+static void describe_size(struct store_object *object, struct buf *out)
+{
+    buf_addf(out, ",\"size\":%" PRIu64, object->size);
+}
+
+static void expect_in_quarantine(const char *members)
+{
+    struct store_op where = at("");
+    struct quarantine_walk *walk = NULL;
+    SCOPED_BUF text = BUF_INIT;
+    bool more;
+    ck_assert_int_eq(quarantine_walk_begin(&walk, &where, describe_size), ST_OK);
+    ck_assert_int_eq(quarantine_walk_next(walk, &text, &more), ST_OK);
+    quarantine_walk_free(walk);
+    ck_assert_msg(strstr(buf_text(&text), members), "%s lacks %s", buf_text(&text), members);
+}
+
+static void quarantine_new(const struct store_op *where, const char *content)
+{
+    char id[QUARANTINE_ID];
+    ck_assert_int_eq(put(where->file, content), ST_OK);
+    ck_assert_int_eq(quarantine_add(where, &(struct examine){.reason = "test"}, id), ST_OK);
+}
+
+/* A recovery ignores obsolete files. The sizes tell the files apart. */
+START_TEST(test_a_quarantined_file_is_needed_until_it_is_deleted_or_replaced)
+{
+    struct store_op where = at("aa/bb/name"), other = at("aa/bb/other");
+    quarantine_new(&where, "1");
+    ck_assert_int_eq(quarantine_note_delete(&other), ST_OK);
+    expect_in_quarantine("\"needed\":true,\"size\":1");
+    quarantine_new(&where, "22");
+    expect_in_quarantine("\"obsolete\":true,\"size\":1");
+    expect_in_quarantine("\"needed\":true,\"size\":2");
+    ck_assert_int_eq(quarantine_note_delete(&where), ST_OK);
+    expect_in_quarantine("\"obsolete\":true,\"size\":1");
+    expect_in_quarantine("\"obsolete\":true,\"size\":2");
+    quarantine_new(&where, "333");
+    expect_in_quarantine("\"needed\":true,\"size\":3");
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("volume scrub");
@@ -275,6 +317,7 @@ int main(void)
                               test_quarantine_leaves_a_new_value_alone,
                               test_quarantine_after_a_crash,
                               test_quarantine_of_a_long_name,
+                              test_a_quarantined_file_is_needed_until_it_is_deleted_or_replaced,
                               NULL};
     (void)suite_case(suite, "pure", pure);
     (void)dir_case(suite, "disk", on_disk);
