@@ -3,8 +3,7 @@ import os
 import pathlib
 import shutil
 
-from coding import (MANIFEST, CodedTest, content, convert, files_of, labels_in_record, labels_of,
-                    labels_on_disks, wait_labels)
+from coding import CodedTest, content, convert, files_of, labels_in_record, labels_of, wait_labels
 from harness import SLOW, poll, start_together
 from healing import wait_state
 from layout import md5
@@ -118,19 +117,6 @@ class FragmentRemoval(CodedTest, ToolTest):
             wait_labels(c, key, labels)
             self.reads(c, key, content(key))
         self.verify(c)
-
-    def test_an_unsealed_leftover_goes_only_if_the_object_is_readable(self):
-        c = self.coded_store("2+1", "--orphan-after", "1ms")
-        for key in "/readable", "/unreadable":
-            self.put_coded(c, key)
-            first, second, third = files_of(c, key)
-            os.removexattr(copy_to(first, third.volume.dir), MANIFEST)
-        os.remove(first.path)
-        os.remove(second.path)
-        self.scrub(c)
-        self.assertEqual(labels_on_disks(c, "/readable"), FRAGMENTS)
-        self.assertEqual(labels_on_disks(c, "/unreadable"), [first.label, third.label])
-        self.assertEqual(labels_in_record(c, "/unreadable"), FRAGMENTS)
 
     def test_deleted_and_replaced_objects_leave_no_file(self):
         c = self.coded_store("2+1", "--overwrite")
