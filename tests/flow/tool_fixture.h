@@ -30,7 +30,7 @@ struct fake_entry {
     unsigned size;         /* of a file */
     unsigned requests;     /* that it has answered */
     bool gone;
-    char meta[163]; /* of a file: its members in a listing with ?meta: ",\"md5\":…" */
+    char meta[403]; /* of a file: its members in a listing with ?meta: ",\"md5\":…" */
 };
 
 static pthread_mutex_t fake_lock = PTHREAD_MUTEX_INITIALIZER;
@@ -40,6 +40,7 @@ static const char *fake_servers[8]; /* "host:port" */
 static size_t fake_server_count;
 /* Runs before every request, under the lock. */
 static void (*fake_before)(const char *method, const char *url);
+static const char *fake_request_body; /* For fake_before(). It may be NULL. */
 
 struct http_fetcher {
     int status;
@@ -249,6 +250,7 @@ enum status http_fetch(struct http_fetcher *fetcher, const struct http_call_spec
     fetcher->fields = NULL;
     fetcher->length[0] = fetcher->md5[0] = 0;
     (void)pthread_mutex_lock(&fake_lock);
+    fake_request_body = spec->body;
     if (fake_before)
         fake_before(spec->method, spec->url);
     bool up = fake_is_up(spec->url);

@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "common/base/options.h"
-#include "tests/unit/suite.h"
+#include "tests/unit/tool/recovery_notation.h"
 #include "tools/larder/api/info.h"
 #include "tools/larder/recovery/inventory.h"
 #include "tools/larder/recovery/scan.h"
@@ -233,6 +233,72 @@ START_TEST(nothing_is_said_of_what_was_not_looked_at)
 }
 END_TEST
 
+/* The texts are in the notation of recovery_notation.h. */
+static const struct row {
+    const char *name, *record, *files, *findings;
+} rows[] = {
+    {"a complete form", .record = "live 5 A a1 b2 c3", .files = "5 A a1 b2 c3"},
+    {"fragments have one name in both schemes", .record = "live 0 A mkv a1 b2",
+     .files = "0 A a1 b2"},
+    {"an unsealed fragment", .record = "live 5 A a1 b2 c3", .files = "5 A a1 b2, 5 A c3 unsealed",
+     .findings = "missing c:1; report, missing c3"},
+    {"a fragment of another object", .record = "live 5 A a1 b2 c3", .files = "5 A a1 b2, 5 B c3",
+     .findings = "md5 c:1; report, corrupt c3"},
+    {"a truncated bare fragment", .record = "live 5 A a1 b2", .files = "5 A a1, 5 b2 size=4",
+     .findings = "size b:1; unreadable; lacks 2; lacks 3; report, corrupt b2"},
+    {"another fragment at the location", .record = "live 5 A a1 b2", .files = "5 A a1 b3",
+     .findings = "missing b:1; extra b:1; unreadable; lacks 2; report, missing b2"},
+    {"useless extra fragments", .record = "live 5 A a1", .files = "5 A a1, 5 B b2, 4 A c3",
+     .findings = "few ; extra b:1; extra c:1; unreadable; lacks 2; lacks 3;"},
+    {"an index without a manifest", .record = "live 5 a1 b2, missing a1 b2", .files = "5 a1 b2",
+     .findings = "missing a:1; missing b:1; unreadable; lacks 3;"},
+    {"a replica has returned", .record = "live 5 A a, missing a", .files = "5 A a",
+     .findings = "report"},
+    {"a skipped replica stays missing", .record = "live 5 A a d, missing d", .files = "5 A a"},
+    {"an empty object without attributes", .record = "live 5 E a", .files = "5 a size=0"},
+    {"a marker without an MD5", .record = "live 5 null-marker a", .files = "5 null-marker a"},
+    {"an empty file without proof", .record = "live 5 a", .files = "5 a size=0",
+     .findings = "size a:1; unreadable; report, corrupt a"},
+    {"the odd replica is named but not marked", .record = "live 5 a b c",
+     .files = "5 a size=9, 5 b c", .findings = "size a:1;"},
+    {"garbage explains only its own file", .record = "live 5 A a, garbage 3 b",
+     .files = "5 A a, 4 B b, 3 B c", .findings = "extra b:1; extra c:1;"},
+};
+
+static void describe_findings(struct buf *out, const struct record *record)
+{
+    for (size_t i = 0; i < findings.count; i++)
+        buf_addf(out, " %s %s;", problem_name(findings.list[i].problem), findings.list[i].location);
+    buf_adds(out, findings.unreadable ? " unreadable;" : "");
+    for (struct label label; label_set_take(&findings.lacking, &label);)
+        buf_addf(out, " lacks %d;", label.number);
+    if (!findings.differs_from_record)
+        return;
+    buf_adds(out, " report");
+    describe_files(out, ", missing", record, findings.bad.missing);
+    describe_files(out, ", corrupt", record, findings.bad.corrupt);
+}
+
+START_TEST(files_give_their_findings)
+{
+    const struct option_list all = {(char **)(void *)volume_names, 4}, last = {all.items + 3, 1};
+    struct inventory *inventory;
+    OK(inventory_new(&inventory, &all, &last));
+    for (const struct row *row = rows; row < rows + COUNT(rows); row++) {
+        SCOPED_BUF text = BUF_INIT;
+        SCOPED_RECORD record = record_from(row->record);
+        struct scan_group found = {.key = key_of("/k?k?k?")};
+        add_files(&found, row->files);
+        OK(examine_compare(inventory, (struct version_records){&record, NULL}, &found, &findings));
+        describe_findings(&text, &record);
+        compare_row(row->name, buf_text(&text) + (text.len > 0), row->findings);
+        scan_group_free(&found);
+    }
+    inventory_free(inventory);
+    ck_assert_uint_eq(wrong_rows, 0);
+}
+END_TEST
+
 int main(void)
 {
     const TTest *const tests[] = {all_is_well,
@@ -250,6 +316,7 @@ int main(void)
                                   a_tombstone_of_a_deleted_key_is_as_it_should_be,
                                   namings_that_agree_are_one,
                                   nothing_is_said_of_what_was_not_looked_at,
+                                  files_give_their_findings,
                                   NULL};
     Suite *suite = suite_create("tool/examine");
     tcase_add_checked_fixture(suite_case(suite, "examine", tests), setup, teardown);

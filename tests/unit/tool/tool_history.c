@@ -1,5 +1,6 @@
 /* Tests under which keys a rebuild or a reconciliation stores the versions of an object. */
 #include "common/base/buf.h"
+#include "tests/unit/tool/recovery_notation.h"
 #include "tests/unit/tool/resolve_fixture.h"
 #include "tools/larder/recovery/history.h"
 
@@ -28,7 +29,7 @@ static void begin(const char *excluded)
     const struct option_list all = {(char **)(void *)volumes, 2};
     const struct option_list without = {(char **)(void *)&excluded, excluded != NULL};
     ck_assert_int_eq(inventory_new(&inventory, &all, &without), ST_OK);
-    const struct resolve_options options = {inventory, 1, 1, 0, false};
+    const struct resolve_options options = {inventory, 1, 1, BACKUP_MS, false};
     history = (struct history){.resolver = resolver_new(&options), .store = store};
     ck_assert_ptr_nonnull(history.resolver);
     begin_key("/bucket/k");
@@ -56,14 +57,19 @@ static void add(const char *name, const struct version_records *earlier)
     scan_group_clear(&group);
 }
 
-static void expect(const char *entries)
+static void end(void)
 {
-    ck_assert_int_eq(history_finish(&history, ST_OK), ST_OK);
-    ck_assert_str_eq(buf_text(&stored), entries);
     buf_free(&stored);
     resolver_free(history.resolver);
     inventory_free(inventory);
     end_key();
+}
+
+static void expect(const char *entries)
+{
+    ck_assert_int_eq(history_finish(&history, ST_OK), ST_OK);
+    ck_assert_str_eq(buf_text(&stored), entries);
+    end();
 }
 
 static struct record record_of(const char *text)
@@ -169,6 +175,205 @@ START_TEST(versions_on_an_excluded_volume_are_kept_when_they_move)
 }
 END_TEST
 
+/* The texts are in the notation of recovery_notation.h, for a store with one replica. */
+static const struct row {
+    const char *name;
+    struct {
+        const char *key, *files;
+        const char *home, *alternate; /* The records in the earlier index. */
+    } scan[4];
+    const char *entries; /* See describe_entry(). */
+    unsigned lost;
+    bool has_index, has_exclusions;
+} rows[] = {
+    {"a later null version stays current",
+     .scan = {{"/b/k", .files = "7 A a"}, {"6v", .files = "6 B version a"}},
+     .entries = "6v: live 6 B version a; /b/k: live 7 A a;"},
+    {"a delete marker hides all versions",
+     .scan = {{"/b/k", .files = "0 A a"},
+              {"7d", .files = "7 marker a"},
+              {"6v", .files = "6 B version a"}},
+     .entries = "7d: live 7 E marker a; 6v: live 6 B version a; null reread linked: live 0 A a; "
+                "/b/k: absent;"},
+    {"a sidecar never becomes current",
+     .scan = {{"6s", .files = "9 A a"}, {"6v", .files = "6 B version a"}},
+     .entries = "6s: live 9 A a; /b/k reread: live 6 B version a;"},
+    {"a lost version stays current",
+     .scan = {{"6v", .files = "needed 6 A version a"}, {"5v", .files = "5 B version a"}},
+     .entries = "5v: live 5 B version a; /b/k reread: live 6 A version a, missing a, suspect;"},
+    {"fragments move with their manifest", .scan = {{"6v", .files = "6 A version a1 b2"}},
+     .entries = "/b/k reread: live 6 A version a1 b2, few;"},
+    {"a version takes only its own garbage along",
+     .scan = {{"/b/k", .files = "3 a expected=8388608, 3 b size=0, 2 b, tombstone 2 a"},
+              {"7d", .files = "7 marker a"}},
+     .entries = "7d: live 7 E marker a; null reread linked: live 3 a, md5-pending=1000, garbage 3 "
+                "b; /b/k: deleted, tombstone 2, garbage 2 b, holder a;"},
+    {"a version leaves no repair behind",
+     .scan = {{"/b/k", .files = "needed 3 A a1"}, {"7d", .files = "7 marker a"}},
+     .entries = "7d: live 7 E marker a; null reread linked: live 3 A a1, missing a1, few, suspect; "
+                "/b/k: absent;"},
+    {"each object has its own newest version",
+     .scan = {{"/admin/s3/h/b/a\1fffffffffffffff8v", .files = "7 A version a"},
+              {"6v", .files = "6 B version a"}},
+     .entries = "/b/a reread: live 7 A version a; /b/k reread: live 6 B version a;"},
+
+    {"a version's lost sidecar counts",
+     .scan = {{"6s", .files = "quarantined 9 a"}, {"6v", .files = "6 A version a"}}, .lost = 1,
+     .entries = "6s: live 9 a, missing a, suspect; /b/k reread: live 6 A version a;"},
+    {"a deleted version's lost sidecar is deleted",
+     .scan = {{"6s", .files = "quarantined 9 a"}, {"5v", .files = "5 A version a"}},
+     .entries = "6s: deleted, tombstone 9, garbage 9 a; /b/k reread: live 5 A version a;"},
+    {"a sidecar is not taken for a version",
+     .scan = {{"6s", .files = "quarantined 9 a"}, {"5s", .files = "6 A a"}},
+     .entries = "6s: deleted, tombstone 9, garbage 9 a; 5s: live 6 A a;"},
+    {"a noncurrent null version's lost sidecar counts",
+     .scan = {{"/b/k", .files = "3 A a"},
+              {"6v", .files = "6 B version a"},
+              {"3s", .files = "quarantined 9 a"}},
+     .lost = 1,
+     .entries = "3s: live 9 a, missing a, suspect; null reread linked: live 3 A a; /b/k reread: "
+                "live 6 B version a;"},
+    {"a sidecar was quarantined before the object existed",
+     .scan = {{"/b/k", .files = "0 A a"}, {"0s", .files = "quarantined 9 a modified=999"}},
+     .entries = "0s: absent; /b/k: live 0 A a;"},
+    {"a sidecar was quarantined at the object's earliest time",
+     .scan = {{"/b/k", .files = "0 A a new created=1000, 0 A b new"},
+              {"0s", .files = "quarantined 9 a"}},
+     .lost = 1, .entries = "0s: live 9 a, missing a, suspect; /b/k: live 0 A a b;"},
+    {"a sidecar was quarantined before the object was moved",
+     .scan = {{"/b/k", .files = "0 A a created=2000"}, {"0s", .files = "quarantined 9 a"}},
+     .lost = 1, .entries = "0s: live 9 a, missing a, suspect; /b/k: live 0 A a;"},
+    {"a sidecar was quarantined at an unknown time",
+     .scan = {{"/b/k", .files = "0 A a"}, {"0s", .files = "quarantined 9 a modified=0"}}, .lost = 1,
+     .entries = "0s: live 9 a, missing a, suspect; /b/k: live 0 A a;"},
+    {"only generation 0 has earlier sidecars",
+     .scan = {{"/b/k", .files = "3 A a, 0 B b"}, {"3s", .files = "quarantined 9 a modified=999"}},
+     .lost = 1, .entries = "3s: live 9 a, missing a, suspect; /b/k: live 3 A a, garbage 0 b;"},
+    {"lost settings count", .scan = {{B_SETTINGS, .files = "quarantined 9 a"}}, .lost = 1,
+     .entries = "/admin/s3/c/b: live 9 a, missing a, suspect;"},
+
+    {"a moved object keeps its metadata",
+     .scan = {{"/b/k", .files = "5 A b", .home = "live 5 A a"}}, .has_index = true,
+     .entries = "/b/k known: live 5 A b;"},
+    {"another generation has other metadata",
+     .scan = {{"/b/k", .files = "6 A a", .home = "live 5 A a"}}, .has_index = true,
+     .entries = "/b/k: live 6 A a;"},
+    {"other content has other metadata", .scan = {{"/b/k", .files = "0 B a", .home = "live 0 A a"}},
+     .has_index = true, .entries = "/b/k: live 0 B a;"},
+    {"the same content may have new headers",
+     .scan = {{"/b/k", .files = "0 A a new", .home = "live 0 A a"}}, .has_index = true,
+     .entries = "/b/k reread: live 0 A a;"},
+    {"a displaced null version keeps its metadata",
+     .scan = {{"/b/k", .files = "3 A a", .home = "live 3 A a"},
+              {"7d", .files = "7 marker a", .alternate = "live 3 A a"}},
+     .has_index = true,
+     .entries = "7d: live 7 E marker a; null reread known linked: live 3 A a; /b/k known: absent;"},
+    {"a marker deletes an unlinked object",
+     .scan = {{"/b/k", .files = "3 A a", .home = "unlinked 3 A a"},
+              {"7d", .files = "7 marker a", .alternate = "unlinked 3 A a"}},
+     .has_index = true,
+     .entries = "7d: live 7 E marker a; /b/k reread known: deleted, tombstone 3, garbage 3 a;"},
+    {"a marker displaces the current version",
+     .scan = {{"7d", .files = "7 marker a", .alternate = "live 6 A version a"},
+              {"6v", .files = "6 A version a", .alternate = "live 6 A version a"}},
+     .has_index = true,
+     .entries = "7d: live 7 E marker a; 6v known: live 6 A version a; /b/k: absent;"},
+    {"the null version becomes current again",
+     .scan = {{"/b/k", .files = "3 A a", .alternate = "live 3 A a"},
+              {"7d", .home = "live 7 E marker a"}},
+     .has_index = true,
+     .entries = "7d: absent; null linked: absent; /b/k reread known: live 3 A a;"},
+    {"a noncurrent null version has moved",
+     .scan = {{"/b/k", .files = "3 A b", .alternate = "live 3 A a"},
+              {"7d", .files = "7 marker a", .home = "live 7 E marker a"}},
+     .has_index = true, .entries = "null known linked: live 3 A b; /b/k known: absent;"},
+    {"the current version has moved",
+     .scan = {{"6v", .files = "6 A version b", .alternate = "live 6 A version a"}},
+     .has_index = true, .entries = "/b/k known: live 6 A version b;"},
+    {"an interruption has left a version under two keys",
+     .scan = {{"6v", .files = "6 A version a", .home = "live 6 A version a",
+               .alternate = "live 6 A version a"}},
+     .has_index = true, .entries = "6v linked: absent; /b/k known: live 6 A version a;"},
+    {"an acknowledged loss moves with its version",
+     .scan = {{"6v", .home = "live 6 A version a, missing a, suspect, acknowledged"}},
+     .has_index = true,
+     .entries = "6v linked: absent; /b/k reread known: live 6 A version a, missing a, suspect, "
+                "acknowledged;"},
+    {"the index remembers a deleted null version",
+     .scan = {{"/b/k", .files = "3 B a", .home = "live 6 A version a, tombstone 3, garbage 3 a"},
+              {"6v", .files = "6 A version a", .alternate = "live 6 A version a"}},
+     .has_index = true, .entries = "/b/k known: live 6 A version a, tombstone 3, garbage 3 a;"},
+    {"a skipped volume may still have a tombstone",
+     .scan = {{"/b/k", .home = "deleted, tombstone 3, holder b"},
+              {"/b/l", .home = "deleted, tombstone 3, maybe b"}},
+     .has_index = true, .has_exclusions = true,
+     .entries = "/b/k: deleted, tombstone 3, garbage 3 b, maybe b; /b/l: deleted, tombstone 3, "
+                "garbage 3 b, maybe b;"},
+    {"a key in doubt is stored if a file was spared",
+     .scan = {{"/b/k", .home = "live 5 A b, garbage 7 b"}, {"/b/l", .home = "live 5 A b"}},
+     .has_index = true, .has_exclusions = true, .entries = "/b/k known: live 5 A b;"},
+    {"an object that may be old is reported",
+     .scan = {{"/b/k", .files = "3 B a", .home = "live 5 A a"}}, .has_index = true,
+     .entries = "uncertain; /b/k: live 3 B a;"},
+    {"a leftover sidecar is deleted",
+     .scan = {{"6s", .files = "0 A a", .home = "deleted, tombstone 0"}}, .has_index = true,
+     .entries = "6s: deleted, tombstone 0, garbage 0 a;"},
+    {"a doubtful sidecar stays with its object",
+     .scan = {{"/b/k", .files = "6 A a", .home = "live 6 A a"},
+              {"6s", .files = "0 A a", .home = "deleted, tombstone 0"}},
+     .has_index = true, .entries = "uncertain; 6s: live 0 A a;"},
+    {"a doubtful sidecar's version may be on a skipped volume",
+     .scan = {{"6s", .files = "0 A a created=99000", .home = "deleted, tombstone 0"}},
+     .has_index = true, .has_exclusions = true, .entries = "uncertain; 6s: live 0 A a;"},
+};
+
+static enum status describe_entry(void *arg UNUSED, const struct history_entry *entry)
+{
+    struct key key;
+    char text[VERSION_ID_TEXT];
+    const struct version_id id = version_key_object(&key, entry->key);
+    if (id.kind == VERSION_SIDECAR)
+        buf_addf(&stored, " %" PRIu64 "s", id.generation);
+    else
+        buf_addf(&stored, " %s", id.kind ? version_id_text(id, text) : key.bytes);
+    buf_addf(&stored, "%s%s%s: ", entry->reread ? " reread" : "", entry->is_known ? " known" : "",
+             entry->more ? " linked" : "");
+    describe_record(&stored, entry->record);
+    buf_addc(&stored, ';');
+    return ST_OK;
+}
+
+static void describe_uncertain(void *arg UNUSED, const struct key *key UNUSED)
+{
+    buf_adds(&stored, " uncertain;");
+}
+
+START_TEST(scans_give_their_entries)
+{
+    for (const struct row *row = rows; row < rows + COUNT(rows); row++) {
+        begin(row->has_exclusions ? "b:1" : NULL);
+        history.store = describe_entry;
+        history.report_uncertain = describe_uncertain;
+        history.has_exclusions = row->has_exclusions;
+        for (size_t i = 0; row->scan[i].key; i++) {
+            SCOPED_RECORD home = record_from(row->scan[i].home);
+            SCOPED_RECORD alternate = record_from(row->scan[i].alternate);
+            const struct version_records earlier = {home.state ? &home : NULL,
+                                                    alternate.state ? &alternate : NULL};
+            scan_group_clear(&group);
+            group.key = key_of(row->scan[i].key);
+            add_files(&group, row->scan[i].files);
+            OK(history_add(&history, &group, row->has_index ? &earlier : NULL, &got));
+        }
+        OK(history_finish(&history, ST_OK));
+        compare_row(row->name, buf_text(&stored) + (stored.len > 0), row->entries);
+        ck_assert_msg(history.lost_count == row->lost, "%s: wrong number of losses", row->name);
+        end();
+    }
+    ck_assert_uint_eq(wrong_rows, 0);
+}
+END_TEST
+
 int main(void)
 {
     const TTest *const tests[] = {the_newest_surviving_version_becomes_current,
@@ -178,6 +383,7 @@ int main(void)
                                   an_unchanged_history_is_not_stored_again,
                                   an_older_version_replaces_a_deleted_one_in_one_commit,
                                   versions_on_an_excluded_volume_are_kept_when_they_move,
+                                  scans_give_their_entries,
                                   NULL};
     Suite *suite = suite_create("tool/history");
     (void)suite_case(suite, "history", tests);
