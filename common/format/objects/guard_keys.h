@@ -23,4 +23,12 @@ static inline bool key_is_sidecar(const struct key *key)
     return version_key_split(key->bytes, key->len, &parts) && parts.id.kind == VERSION_SIDECAR;
 }
 
+/* Returns whether the key is a client's object, or one of its versions. */
+static inline bool key_is_client_object(const struct key *key)
+{
+    struct version_parts parts;
+    (void)version_key_split(key->bytes, key->len, &parts);
+    return parts.id.kind != VERSION_SIDECAR && !key_is_internal(parts.key, parts.len);
+}
+
 #endif

@@ -6,6 +6,7 @@
 
 #include "common/base/buf.h"
 #include "common/base/json_writer.h"
+#include "common/format/objects/guard_keys.h"
 #include "common/format/objects/meta_vote.h"
 #include "common/format/objects/version.h"
 #include "tools/larder/api/info.h"
@@ -174,8 +175,8 @@ static enum status handle_doubt(struct metadata *metadata, const struct key *key
                                 const struct record *record, enum meta_verdict verdict)
 {
     struct key object;
-    if (version_key_object(&object, key).kind == VERSION_SIDECAR ||
-        key_is_internal(object.bytes, object.len) || naming_is_marker(record->naming) ||
+    (void)version_key_object(&object, key);
+    if (!key_is_client_object(key) || naming_is_marker(record->naming) ||
         !metadata->evidence.on_larder)
         return ST_OK;
     if (verdict == META_NO_ATTRIBUTES && !record->generation && !metadata->evidence.bad_headers) {

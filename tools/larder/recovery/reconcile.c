@@ -38,6 +38,7 @@
 #include "tools/larder/recovery/metadata.h"
 #include "tools/larder/recovery/missing_volumes.h"
 #include "tools/larder/recovery/resolve.h"
+#include "tools/larder/recovery/response.h"
 #include "tools/larder/recovery/scan.h"
 #include "tools/larder/recovery/topology.h"
 #include "tools/larder/terminal/interrupt.h"
@@ -126,12 +127,8 @@ static enum status post(struct client *client, const char *path, const char *tex
         if (in_progress && interrupt_seen())
             st = ST_CLOSED;
     } while (in_progress && !st);
-    if (!st && client_status(client) == 204)
-        return ST_OK;
-    client_explain(client, st, doing, NULL);
-    if (st)
-        return st;
-    return client_status(client) == 409 ? ST_CONFLICT : ST_PEER;
+    enum status result = response_expect(client, st, 204, doing);
+    return !st && client_status(client) == 409 ? ST_CONFLICT : result;
 }
 
 /* Renews or releases the lease on all targets. Errors are ignored. If the lease has expired and
@@ -472,9 +469,7 @@ static void name_in_doubt(struct reconciler *reconciler, const struct key *home,
 static void name_dropped(struct reconciler *reconciler, const struct key *home)
 {
     SCOPED_BUF name = BUF_INIT;
-    struct key object;
-    if (version_key_object(&object, home).kind == VERSION_SIDECAR ||
-        key_is_internal(object.bytes, object.len))
+    if (!key_is_client_object(home))
         return;
     reconciler->has_dropped = true;
     history_full_name(&name, home);

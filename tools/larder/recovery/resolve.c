@@ -138,7 +138,6 @@ static bool is_empty_object(const struct resolver *resolver, const struct scan_f
 {
     const struct scan_group *group = resolver->group;
     const struct record *known = resolver->known;
-    struct key object;
     if (is_marker_key(&group->key))
         return true;
     for (size_t i = 0; i < group->files.count; i++) {
@@ -148,8 +147,7 @@ static bool is_empty_object(const struct resolver *resolver, const struct scan_f
     }
     if (info_is_visible(known) && known->generation == file->generation && known->md5[0])
         return strcmp(known->md5, MD5_OF_EMPTY) == 0;
-    bool is_sidecar = version_key_object(&object, &group->key).kind == VERSION_SIDECAR;
-    return (is_sidecar || key_is_internal(object.bytes, object.len)) &&
+    return !key_is_client_object(&group->key) &&
            inventory_volume(resolver->options.inventory, file->volume)->is_larder;
 }
 

@@ -287,10 +287,7 @@ static void count_problems(struct rebuild *rebuild, const struct key *key,
     rebuild->fell_back += resolution->fell_back;
     rebuild->lost += resolution->none_intact;
     rebuild->quarantined += resolution->quarantined;
-    struct key object;
-    rebuild->lacks_objects |= resolution->quarantined &&
-                              version_key_object(&object, key).kind != VERSION_SIDECAR &&
-                              !key_is_internal(object.bytes, object.len);
+    rebuild->lacks_objects |= resolution->quarantined && key_is_client_object(key);
     rebuild->lacks_objects |= resolution->may_hide_newer;
     const char *note =
         resolution->is_remembered ? "all its files are corrupt and in quarantine; see 'larder lost'"
