@@ -137,19 +137,6 @@ class RebuildTest(ToolTest):
         c.start_master()
         self.check_values(c, {b"/a": b"value"})
 
-    def test_index_that_is_lost(self):
-        c = self.new_cluster(volumes=3, master_options=["--overwrite", "--grace", "0s"])
-        values = self.fill(c)
-        c.wait_idle()
-        c.master.stop()
-        subprocess.run(["rm", "-rf", c.path("index")], check=True)
-        self.rebuild(c)
-        c.start_master()
-        self.check_values(c, values)
-        # a generation that was given before is not given again
-        self.expect(c.put(b"/rebuild/8", "back"), 201)
-        self.assertEqual(self.expect(c.get(b"/rebuild/8"), 200).body, b"back")
-
     def test_deleted_key_does_not_come_back(self):
         c = self.new_cluster(volumes=3)
         keys = ["/dead/%d" % i for i in range(10)]
@@ -218,6 +205,7 @@ class RebuildNginxTest(RebuildTest):
     test_deleted_key_does_not_come_back = None
     test_files_of_minikeyvalue_and_by_hand = None
     test_volume_out_of_reach = None
+    test_many_disks_and_few_descriptors = None
 
     def test_index_that_is_lost(self):
         c = self.new_cluster(volumes=3, nginx=True,

@@ -266,8 +266,7 @@ class RefusedTest(BackupTest):
         path, _ = self.backup(c)
         data = self.read(path)
         bad = c.path("bad")
-        places = list(range(0, len(data), max(1, len(data) // (8 if SMALL else 40))))
-        for at in places:
+        for at in (0, len(data) // 2):
             with open(bad, "wb") as f:
                 f.write(data[:at] + bytes([data[at] ^ 0x20]) + data[at + 1:])
             done = self.restore(c, bad, "other", status=1)

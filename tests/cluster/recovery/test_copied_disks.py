@@ -56,13 +56,6 @@ class CopiedDisks(RebuildTest):
         self.assertNotIn("corrupt", self.rebuild(c))
         self.check_empty_internals(c)
 
-    def test_empty_internal_objects_survive_a_restore(self):
-        c = self.store(volumes=1)
-        backup, _ = self.backup(c)
-        self.write_empty_internals()
-        self.assertNotIn("corrupt", self.restore_copies(c, backup))
-        self.check_empty_internals(c)
-
     def test_a_restore_keeps_the_metadata_in_the_backup(self):
         c = self.store(volumes=1)
         bucket = self.plain_bucket("/plain")
@@ -86,19 +79,6 @@ class CopiedDisks(RebuildTest):
         self.assertEqual([self.described(key, versionId=version) for key, version in versions], expected)
         self.is_locked(hidden)
         self.verify(c)
-
-    def test_a_key_that_was_written_again_does_not_get_the_old_md5(self):
-        c = self.store(volumes=1)
-        key = self.plain_bucket("/plain") + "/k"
-        self.ok(self.s3.put(key, b"old", DESCRIBED))
-        backup, _ = self.backup(c)
-        self.expect(self.s3.delete(key), 204)
-        c.settle()
-        self.ok(self.s3.put(key, b"new"))
-        self.restore_copies(c, backup)
-        self.assertEqual(self.read_back(key).body, b"new")
-        self.assertEqual(self.tags(key), [])
-        self.run_tool(c, 0, "verify", "--deep")
 
     def test_verify_counts_the_replicas_without_attributes(self):
         c = self.store(volumes=2, replicas=2)

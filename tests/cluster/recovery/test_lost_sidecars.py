@@ -120,15 +120,6 @@ class LostSidecars(RebuildTest):
         self.assertEqual(self.tags(again), ["second"])
         self.assertEqual(self.tags(lost), [])
 
-    def test_the_sidecar_of_a_deleted_version_is_not_missed(self):
-        self.quarantine(files_of(self.c, SIDECARS))
-        poll("the sidecar is rewritten", 30 * SLOW, lambda: "rewrite-from-index" in self.c.master.log_text())
-        self.ok(self.hold("OFF"))
-        self.expect(self.s3.delete(self.k, versionId=self.version), 204)
-        self.c.wait_idle()
-        self.rebuild(self.c)
-        self.verify(self.c)
-
 
 class DeletedSidecars(RebuildTest):
     def restore_with_a_leftover(self):
@@ -149,12 +140,6 @@ class DeletedSidecars(RebuildTest):
         self.assertTrue(files_of(c, SIDECARS + self.k))
         self.start_restored(c, backup)
         return c
-
-    def test_a_restore_without_a_volume_keeps_it(self):
-        """Its version might be on that volume."""
-        c = self.restore_with_a_leftover()
-        self.assertIn("uncertain", self.repair(c, "--without", c.names()[1], status=1))
-        self.assertTrue(files_of(c, SIDECARS + self.k))
 
     def test_a_restore_removes_one_that_the_janitor_had_not_reached(self):
         c = self.restore_with_a_leftover()

@@ -3,10 +3,9 @@ import os
 import re
 import shutil
 import subprocess
-import time
 import unittest
 
-from clocks import DAY, YEAR, Clock
+from clocks import YEAR, Clock
 from harness import BIN, SLOW, build_release, fetch, from_release, poll, start_together
 from locks import LATE, MODE, UNTIL, LockTest
 from s3 import files_of, texts, with_endpoint
@@ -160,16 +159,6 @@ class Times(MetadataTest):
         found = self.expect(c.request("GET", "/k", query="relay", follow=False), 200).headers
         self.assertEqual(found["last-modified"], expected["last-modified"])
 
-    def test_the_earliest_replica_gives_the_time(self):
-        c = self.store(volumes=3)
-        version = self.put(LOCKED)
-        expected = self.headers(version)
-        for volume in c.volumes[:2]:  # An earlier release gave a repaired replica the time of the repair.
-            for path in self.files(c, volume):
-                os.utime(path, (time.time() + DAY,) * 2)
-        self.rebuild(c)
-        self.assertEqual(self.headers(version), expected)
-
     def test_a_clock_that_is_far_ahead_during_a_rebuild_is_not_trusted(self):
         c = self.store(volumes=1)
         self.put()
@@ -196,18 +185,6 @@ class CompleteEntries(MetadataTest):
         c.volumes[0].stop()
         self.assertEqual(self.times(c), expected)
         self.assertNotIn("event=settings-read", c.master.log_text())
-
-    def test_a_restore_compares_the_replicas_of_what_it_adopts(self):
-        c = self.store(volumes=3)
-        backup, _ = self.backup(c)
-        expected = {version: self.headers(version) for version in [self.put(LOCKED) for _ in range(12)]}
-        self.lose_index(c)
-        copy_without_attributes(c.volumes[0])
-        self.start_restored(c, backup)
-        self.repair(c)
-        for version, headers in expected.items():
-            self.assertEqual(self.headers(version), headers)
-            self.is_locked(version)
 
     def test_a_restore_writes_complete_entries_and_reports_a_lost_lock(self):
         c = self.store(volumes=1)

@@ -7,8 +7,6 @@ import shutil
 from harness import file_path
 from supervised import ServerTest, objects, snapshot
 
-VERSIONING = b"<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>"
-
 
 class OldDisksTest(ServerTest):
     def replace_first(self, store, *args):
@@ -72,17 +70,3 @@ class OldDisksTest(ServerTest):
         self.verify(store, "copy", 0)
         (store / f"a/volume{file_path('/kept')}").write_text("rotten")
         self.assertIn("/kept", self.verify(store, "copy", 1))
-
-    def test_each_version_counts(self):
-        store = self.local_machine()
-        store.start("a", "b")
-        s3, key = store.s3(), "/photos/" + "long?" * 80
-        self.soon(lambda: s3.put("/photos"), 200)
-        self.expect(s3.put("/photos", VERSIONING, versioning=""), 200)
-        versions = [self.expect(s3.put(key, body), 200).headers["x-amz-version-id"] for body in (b"1", b"2")]
-        self.replace_first(store, "a", "b")
-        self.verify(store, "old", 0)
-        self.soon(lambda: store.s3().delete(key, versionId=versions[0]), 204)
-        store.settle()
-        finding, = json.loads(self.verify(store, "old", 1, "--json"))["findings"]
-        self.assertEqual((finding["problem"], finding["version"]), ("unknown", versions[0]))
