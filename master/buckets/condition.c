@@ -72,7 +72,6 @@ enum source {
     SECURE_TRANSPORT,
     REQUEST_TAG,
     EXISTING_TAG,
-    /* POLICY_LEVEL_1_4 adds these sources. */
     PRINCIPAL_TYPE,
     USERNAME,
     NOW,
@@ -81,7 +80,6 @@ enum source {
     AUTH_TYPE,
     VERSION_ID,
     S3_HEADER,
-    /* POLICY_LEVEL_1_5 adds these sources. */
     IF_MATCH,
     IF_NONE_MATCH,
     CREATES_OBJECT
@@ -94,39 +92,40 @@ static const struct condition_key {
     enum type type;
     enum source source;
     const char *field;
+    enum policy_level level; /* The release that introduced the key. */
 } keys[] = {
-    {"aws:SourceIp", ADDRESS, SOURCE_IP, NULL},
-    {"aws:SecureTransport", BOOLEAN, SECURE_TRANSPORT, NULL},
-    {"aws:Referer", TEXT, HEADER, NULL},
-    {"aws:UserAgent", TEXT, HEADER, "User-Agent"},
-    {"s3:prefix", TEXT, PREFIX, NULL},
-    {"s3:delimiter", TEXT, LIST_PARAMETER, NULL},
-    {"s3:max-keys", NUMBER, LIST_PARAMETER, NULL},
-    {"s3:x-amz-acl", TEXT, CANNED_ACL, NULL},
-    {"s3:x-amz-grant-read", TEXT, GRANT, NULL},
-    {"s3:x-amz-grant-write", TEXT, GRANT, NULL},
-    {"s3:x-amz-grant-read-acp", TEXT, GRANT, NULL},
-    {"s3:x-amz-grant-write-acp", TEXT, GRANT, NULL},
-    {"s3:x-amz-grant-full-control", TEXT, GRANT, NULL},
-    {"s3:x-amz-server-side-encryption", TEXT, ENCRYPTION, NULL},
-    {"s3:x-amz-copy-source", TEXT, COPY_SOURCE, NULL},
-    {"s3:x-amz-metadata-directive", TEXT, DIRECTIVE, NULL},
-    {"s3:RequestObjectTag/", TEXT, REQUEST_TAG, NULL},
-    {"s3:ExistingObjectTag/", TEXT, EXISTING_TAG, NULL},
-    {"aws:PrincipalType", TEXT, PRINCIPAL_TYPE, NULL},
-    {"aws:username", TEXT, USERNAME, NULL},
-    {"aws:userid", TEXT, USERNAME, NULL},
-    {"aws:CurrentTime", DATE, NOW, NULL},
-    {"aws:EpochTime", NUMBER, NOW, NULL},
-    {"s3:signatureAge", NUMBER, SIGNATURE_AGE, NULL},
-    {"s3:signatureversion", TEXT, SIGNATURE_VERSION, NULL},
-    {"s3:authType", TEXT, AUTH_TYPE, NULL},
-    {"s3:versionid", TEXT, VERSION_ID, NULL},
-    {"s3:x-amz-storage-class", TEXT, S3_HEADER, NULL},
-    {"s3:x-amz-content-sha256", TEXT, S3_HEADER, NULL},
-    {"s3:if-match", TEXT, IF_MATCH, NULL},
-    {"s3:if-none-match", TEXT, IF_NONE_MATCH, NULL},
-    {"s3:ObjectCreationOperation", BOOLEAN, CREATES_OBJECT, NULL},
+    {"aws:SourceIp", ADDRESS, SOURCE_IP, NULL, POLICY_LEVEL_1_3},
+    {"aws:SecureTransport", BOOLEAN, SECURE_TRANSPORT, NULL, POLICY_LEVEL_1_3},
+    {"aws:Referer", TEXT, HEADER, NULL, POLICY_LEVEL_1_3},
+    {"aws:UserAgent", TEXT, HEADER, "User-Agent", POLICY_LEVEL_1_3},
+    {"s3:prefix", TEXT, PREFIX, NULL, POLICY_LEVEL_1_3},
+    {"s3:delimiter", TEXT, LIST_PARAMETER, NULL, POLICY_LEVEL_1_3},
+    {"s3:max-keys", NUMBER, LIST_PARAMETER, NULL, POLICY_LEVEL_1_3},
+    {"s3:x-amz-acl", TEXT, CANNED_ACL, NULL, POLICY_LEVEL_1_3},
+    {"s3:x-amz-grant-read", TEXT, GRANT, NULL, POLICY_LEVEL_1_3},
+    {"s3:x-amz-grant-write", TEXT, GRANT, NULL, POLICY_LEVEL_1_3},
+    {"s3:x-amz-grant-read-acp", TEXT, GRANT, NULL, POLICY_LEVEL_1_3},
+    {"s3:x-amz-grant-write-acp", TEXT, GRANT, NULL, POLICY_LEVEL_1_3},
+    {"s3:x-amz-grant-full-control", TEXT, GRANT, NULL, POLICY_LEVEL_1_3},
+    {"s3:x-amz-server-side-encryption", TEXT, ENCRYPTION, NULL, POLICY_LEVEL_1_3},
+    {"s3:x-amz-copy-source", TEXT, COPY_SOURCE, NULL, POLICY_LEVEL_1_3},
+    {"s3:x-amz-metadata-directive", TEXT, DIRECTIVE, NULL, POLICY_LEVEL_1_3},
+    {"s3:RequestObjectTag/", TEXT, REQUEST_TAG, NULL, POLICY_LEVEL_1_3},
+    {"s3:ExistingObjectTag/", TEXT, EXISTING_TAG, NULL, POLICY_LEVEL_1_3},
+    {"aws:PrincipalType", TEXT, PRINCIPAL_TYPE, NULL, POLICY_LEVEL_1_4},
+    {"aws:username", TEXT, USERNAME, NULL, POLICY_LEVEL_1_4},
+    {"aws:userid", TEXT, USERNAME, NULL, POLICY_LEVEL_1_4},
+    {"aws:CurrentTime", DATE, NOW, NULL, POLICY_LEVEL_1_4},
+    {"aws:EpochTime", NUMBER, NOW, NULL, POLICY_LEVEL_1_4},
+    {"s3:signatureAge", NUMBER, SIGNATURE_AGE, NULL, POLICY_LEVEL_1_4},
+    {"s3:signatureversion", TEXT, SIGNATURE_VERSION, NULL, POLICY_LEVEL_1_4},
+    {"s3:authType", TEXT, AUTH_TYPE, NULL, POLICY_LEVEL_1_4},
+    {"s3:versionid", TEXT, VERSION_ID, NULL, POLICY_LEVEL_1_4},
+    {"s3:x-amz-storage-class", TEXT, S3_HEADER, NULL, POLICY_LEVEL_1_4},
+    {"s3:x-amz-content-sha256", TEXT, S3_HEADER, NULL, POLICY_LEVEL_1_4},
+    {"s3:if-match", TEXT, IF_MATCH, NULL, POLICY_LEVEL_1_5},
+    {"s3:if-none-match", TEXT, IF_NONE_MATCH, NULL, POLICY_LEVEL_1_5},
+    {"s3:ObjectCreationOperation", BOOLEAN, CREATES_OBJECT, NULL, POLICY_LEVEL_1_5},
 };
 
 const char *strings_next(const struct buf *list, const char *previous)
@@ -233,12 +232,6 @@ bool wildcard_matches(const char *pattern, const char *text, size_t len, bool ig
 
 /* --- Networks --- */
 
-/* An IPv4 network is represented by its IPv4-mapped IPv6 form. */
-static bool is_number(const char *text)
-{
-    return *text && !text[strspn(text, DIGITS)];
-}
-
 static bool is_in_network(const char *address, const char *range)
 {
     struct network client, network;
@@ -260,6 +253,11 @@ bool condition_limits_network(const struct condition *condition)
 }
 
 /* --- Parsing --- */
+
+static bool is_number(const char *text)
+{
+    return *text && !text[strspn(text, DIGITS)];
+}
 
 static bool refuse(char why[POLICY_WHY], const char *what, const char *name, const char *problem)
 {
@@ -359,8 +357,8 @@ bool condition_parse(struct condition *condition, const char *comparison, const 
     if (type != ANY_TYPE && type != condition->key->type &&
         (type != TEXT || condition->key->type == ADDRESS || condition->key->type == DATE))
         return refuse(why, "key", key, "cannot be compared with that operator");
-    if (condition->key->source >= PRINCIPAL_TYPE)
-        condition->level = condition->key->source >= IF_MATCH ? POLICY_LEVEL_1_5 : POLICY_LEVEL_1_4;
+    if (condition->key->level > condition->level)
+        condition->level = condition->key->level;
     bool valid = json_count(values) || add_value(condition, values);
     for (size_t i = 0; valid && i < json_count(values); i++)
         valid = add_value(condition, json_item(values, i));
