@@ -21,11 +21,6 @@ const struct minio_action minio_actions[] = {
     {"s3:DeleteObjectVersion", "s3:DeleteObject"},
     {"s3:ListBucket", NULL},
     {"s3:ListBucketVersions", "s3:ListBucket"},
-#define BOTH(name)                                                                                 \
-    {"s3:Get" name, NULL},                                                                         \
-    {                                                                                              \
-        "s3:Put" name, NULL                                                                        \
-    }
     {"s3:PutObject", NULL},
     {"s3:GetObjectRetention", NULL},
     {"s3:BypassGovernanceRetention", NULL},
@@ -37,21 +32,30 @@ const struct minio_action minio_actions[] = {
     {"s3:GetBucketLocation", NULL},
     {"s3:GetBucketPolicyStatus", NULL},
     {"s3:DeleteBucketPolicy", NULL},
-    BOTH("ObjectLegalHold"),
-    BOTH("BucketPolicy"),
-    BOTH("BucketCors"),
-    BOTH("BucketTagging"),
-    BOTH("BucketVersioning"),
-    BOTH("BucketNotification"),
-    BOTH("BucketObjectLockConfiguration"),
-    BOTH("LifecycleConfiguration"),
-    BOTH("EncryptionConfiguration"),
-    BOTH("ReplicationConfiguration"),
-#undef BOTH
+    {"s3:GetObjectLegalHold", NULL},
+    {"s3:PutObjectLegalHold", NULL},
+    {"s3:GetBucketPolicy", NULL},
+    {"s3:PutBucketPolicy", NULL},
+    {"s3:GetBucketCors", NULL},
+    {"s3:PutBucketCors", NULL},
+    {"s3:GetBucketTagging", NULL},
+    {"s3:PutBucketTagging", NULL},
+    {"s3:GetBucketVersioning", NULL},
+    {"s3:PutBucketVersioning", NULL},
+    {"s3:GetBucketNotification", NULL},
+    {"s3:PutBucketNotification", NULL},
+    {"s3:GetBucketObjectLockConfiguration", NULL},
+    {"s3:PutBucketObjectLockConfiguration", NULL},
+    {"s3:GetLifecycleConfiguration", NULL},
+    {"s3:PutLifecycleConfiguration", NULL},
+    {"s3:GetEncryptionConfiguration", NULL},
+    {"s3:PutEncryptionConfiguration", NULL},
+    {"s3:GetReplicationConfiguration", NULL},
+    {"s3:PutReplicationConfiguration", NULL},
 };
 
-_Static_assert(sizeof minio_actions / sizeof *minio_actions == MINIO_ACTIONS,
-               "MINIO_ACTIONS must be the length of the table");
+const size_t minio_action_count = sizeof minio_actions / sizeof *minio_actions;
+_Static_assert(sizeof minio_actions <= 64 * sizeof *minio_actions, "a set of actions has 64 bits");
 
 const struct json *policy_item(const struct json *items, size_t i)
 {
@@ -70,17 +74,9 @@ bool matches_one_of(const char *const *patterns, const char *text)
     return *patterns != NULL;
 }
 
-static bool has_text(const struct json *items, const char *wanted)
-{
-    for (size_t i = 0; json_text(policy_item(items, i)); i++)
-        if (!strcmp(json_text(policy_item(items, i)), wanted))
-            return true;
-    return false;
-}
-
 bool policy_is_true(const struct json *values)
 {
-    return has_text(values, "true") || json_bool(policy_item(values, 0), false);
+    return json_has_text(values, "true") || json_bool(policy_item(values, 0), false);
 }
 
 bool policy_matches(const struct json *patterns, const char *text)
@@ -107,7 +103,7 @@ bool minio_is_for_everyone(const struct json *statement)
 static bool lists_action(const struct json *patterns, const char *name)
 {
     return policy_matches(patterns, name) ||
-           (!strcmp(name, "s3:GetObject") && has_text(patterns, "s3:GetObjectVersion"));
+           (!strcmp(name, "s3:GetObject") && json_has_text(patterns, "s3:GetObjectVersion"));
 }
 
 bool minio_covers(const struct json *statement, const char *name)
@@ -131,7 +127,7 @@ bool minio_holds_without_key(const char *comparison, const char *key, const stru
     if (!strstr(comparison, "String"))
         return strstr(comparison, "IfExists") || !strcmp(comparison, "NotIpAddress");
     if (minio_has_default(key))
-        return (strstr(comparison, "Like") ? policy_matches(values, "") : has_text(values, "")) !=
-               negated;
+        return (strstr(comparison, "Like") ? policy_matches(values, "")
+                                           : json_has_text(values, "")) != negated;
     return (strstr(comparison, "ForAllValues:") != NULL) != negated;
 }

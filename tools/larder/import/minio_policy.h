@@ -15,8 +15,8 @@ struct minio_action {
 };
 
 /* The actions that an unsigned request can use on both stores. */
-enum { MINIO_ACTIONS = 45 };
 extern const struct minio_action minio_actions[];
+extern const size_t minio_action_count;
 
 /* Returns item `i`, or NULL after the last one. In a policy, a single item need not be in a list.
  */

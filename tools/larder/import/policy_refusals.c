@@ -179,7 +179,8 @@ static bool drops(const struct review *review, const struct minio_action *action
  * ignores most of those that name only one action of a pair. */
 static bool may_lack_versions(const struct review *review)
 {
-    for (const struct minio_action *at = minio_actions; at < minio_actions + MINIO_ACTIONS; at++) {
+    for (const struct minio_action *at = minio_actions; at < minio_actions + minio_action_count;
+         at++) {
         enum scope scope = strstr(at->name, "Bucket") ? BUCKET : OBJECTS;
         if (at->also && !review->is_of_user && scope == OBJECTS && drops(review, at))
             return true;

@@ -23,8 +23,6 @@
 #define COPY_SOURCE "s3:x-amz-copy-source"
 
 enum { CONDITIONS_MAX = 33 };
-enum { DOWNLOADS = 3 }; /* The set of the first two of minio_actions. */
-_Static_assert(MINIO_ACTIONS <= 64, "a set of actions must fit in 64 bits");
 
 /* The following lists of patterns end with NULL. `other_keys` has the condition keys for which
  * MinIO has no default value. */
@@ -45,6 +43,7 @@ static const char *const other_keys[] = {"aws:SourceIp",
                                          "s3:RequestObjectTag/?*",
                                          "s3:ExistingObjectTag/?*",
                                          NULL};
+static const char *const downloads[] = {"s3:GetObject", "s3:GetObjectVersion", NULL};
 /* For these actions, MinIO tests the stored tags. For the others, it tests the request's tags. */
 static const char *const actions_with_stored_tags[] = {
     "s3:GetObject", "s3:GetObjectVersion", "s3:GetObject*Tagging", "s3:DeleteObject*Tagging", NULL};
@@ -78,6 +77,15 @@ struct statement {
 
 /* --- Reading --- */
 
+/* Returns a bit for each of minio_actions that matches one of the patterns. */
+static uint64_t set_of(const char *const *patterns)
+{
+    uint64_t set = 0;
+    for (size_t i = 0; i < minio_action_count; i++)
+        set |= (uint64_t)matches_one_of(patterns, minio_actions[i].name) << i;
+    return set;
+}
+
 static bool is_tag(const char *key)
 {
     return !strncmp(key, TAG_KEY, strlen(TAG_KEY));
@@ -96,7 +104,7 @@ static bool has_odd_variable(const struct json *items)
  * not name, because `mc anonymous set none` would leave that action behind. */
 static void read_actions(struct statement *statement)
 {
-    for (size_t i = 0; i < MINIO_ACTIONS; i++) {
+    for (size_t i = 0; i < minio_action_count; i++) {
         bool own = minio_covers(statement->json, minio_actions[i].name);
         bool also =
             minio_actions[i].also ? minio_covers(statement->json, minio_actions[i].also) : own;
@@ -185,7 +193,7 @@ static void read_statement(struct statement *statement, size_t index,
     if (statement->has_odd_resource)
         statement->unknown = "resources";
     else if (statement->tests_copy_source && statement->tests_tags && !statement->deny &&
-             statement->actions & DOWNLOADS)
+             statement->actions & set_of(downloads))
         statement->unknown = COPY_SOURCE; /* put_split_statement() needs this key. */
     if (statement->unknown && !statement->is_void)
         note(out, index,
@@ -261,7 +269,7 @@ static void put_statement(struct buf *out, struct statement *statement, const ch
 {
     const struct json *json = statement->json;
     const char *resource = policy_text(json, "Resource", 0) ? "Resource" : "NotResource";
-    bool denies_all = statement->deny && statement->actions == UINT64_MAX >> (64 - MINIO_ACTIONS);
+    bool denies_all = statement->deny && statement->actions == set_of((const char *[]){"*", NULL});
     if (!statement->actions)
         return;
     json_open_object(out, NULL);
@@ -272,7 +280,7 @@ static void put_statement(struct buf *out, struct statement *statement, const ch
     json_open_array(out, "Action");
     if (denies_all)
         json_put_text(out, NULL, "s3:*");
-    for (size_t i = 0; !denies_all && i < MINIO_ACTIONS; i++)
+    for (size_t i = 0; !denies_all && i < minio_action_count; i++)
         if (statement->actions >> i & 1)
             json_put_text(out, NULL, minio_actions[i].name);
     json_close_array(out);
@@ -294,7 +302,7 @@ static void put_denial_of_copies(struct buf *out, struct statement deny)
             deny.conditions[kept++] = *at;
     deny.conditions[kept] = (struct condition){"Null", COPY_SOURCE, NULL, "false"};
     deny.count = kept + 1;
-    deny.actions &= DOWNLOADS;
+    deny.actions &= set_of(downloads);
     put_statement(out, &deny, "");
 }
 
@@ -302,13 +310,11 @@ static void put_denial_of_copies(struct buf *out, struct statement deny)
  * MinIO does not see the stored tags of a copy's source, so those tags never allow a copy. */
 static void put_split_statement(struct buf *out, struct statement statement)
 {
-    uint64_t all = statement.actions, stored = 0;
-    for (size_t i = 0; statement.tests_tags && i < MINIO_ACTIONS; i++)
-        if (matches_one_of(actions_with_stored_tags, minio_actions[i].name))
-            stored |= (uint64_t)1 << i;
+    uint64_t all = statement.actions;
+    uint64_t stored = statement.tests_tags ? set_of(actions_with_stored_tags) : 0;
     struct statement reading = statement;
     reading.actions = all & stored;
-    if (reading.actions & DOWNLOADS && !reading.deny)
+    if (reading.actions & set_of(downloads) && !reading.deny)
         reading.conditions[reading.count++] = (struct condition){"Null", COPY_SOURCE, NULL, "true"};
     put_statement(out, &reading, "s3:Existing");
     if (reading.deny && reading.actions)
