@@ -46,11 +46,11 @@ static bool is_star(const char *text)
     return !strcmp(text, "*");
 }
 
-static size_t count_principals(const struct json *statement, bool (*matches)(const char *text))
+static size_t count_principals(const struct json *statement, const char *name,
+                               bool (*matches)(const char *text))
 {
-    const struct json *principal = json_member(statement, "Principal");
-    return count_matches(statement, "Principal", matches) +
-           count_matches(principal, "AWS", matches) +
+    const struct json *principal = json_member(statement, name);
+    return count_matches(statement, name, matches) + count_matches(principal, "AWS", matches) +
            count_matches(principal, "CanonicalUser", matches);
 }
 
@@ -61,7 +61,7 @@ static bool has_effect(const struct json *statement, const char *effect)
 
 static bool allows_everyone(const struct json *statement)
 {
-    return has_effect(statement, "Allow") && count_principals(statement, is_star);
+    return has_effect(statement, "Allow") && count_principals(statement, "Principal", is_star);
 }
 
 struct conditions {
@@ -127,9 +127,9 @@ static bool opens(const struct json *statement)
  * access keys that a Deny spares, so such a statement applies to unsigned requests too. */
 static bool shuts(const struct json *statement)
 {
-    const struct json *spared = json_member(statement, "NotPrincipal");
-    bool hits_everyone = spared ? json_is_map(spared) && !count_matches(spared, "AWS", is_star)
-                                : count_principals(statement, is_star) > 0;
+    bool hits_everyone = json_member(statement, "NotPrincipal")
+                             ? !count_principals(statement, "NotPrincipal", is_star)
+                             : count_principals(statement, "Principal", is_star) > 0;
     return has_effect(statement, "Deny") && hits_everyone && covers_all_downloads(statement);
 }
 
@@ -178,7 +178,8 @@ static bool is_editable(const struct json *statement)
 {
     struct conditions conditions = conditions_of(statement);
     return allows_everyone(statement) && conditions.count == conditions.on_prefix &&
-           count_principals(statement, is_star) == count_principals(statement, is_any);
+           count_principals(statement, "Principal", is_star) ==
+               count_principals(statement, "Principal", is_any);
 }
 
 static bool stays_public(const struct json *statement)
