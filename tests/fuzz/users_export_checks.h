@@ -12,7 +12,7 @@
 #include "tools/larder/import/users_export.h"
 
 /* Builds an archive that has one line of the text in each file. */
-static void pack_lines(struct buf *out, const char *text)
+static inline void pack_lines(struct buf *out, const char *text)
 {
     static const char *const names[EXPORT_PARTS] = {
         "policies",      "users",          "groups",          "svcaccts",
@@ -36,7 +36,7 @@ static void pack_lines(struct buf *out, const char *text)
     zip_source_free(source);
 }
 
-static void interpret_entry(void *file, const char *name, const struct json *entry)
+static inline void interpret_entry(void *file, const char *name, const struct json *entry)
 {
     struct exported_service_account account;
     struct buf names = BUF_INIT;
@@ -49,7 +49,7 @@ static void interpret_entry(void *file, const char *name, const struct json *ent
 }
 
 /* Returns whether the archive is valid, and if so appends its content in canonical form. */
-static bool check_archive(const struct buf *archive, struct buf *content)
+static inline bool check_archive(const struct buf *archive, struct buf *content)
 {
     struct users_export file = {0};
     struct buf why = BUF_INIT;

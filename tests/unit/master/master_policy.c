@@ -1,33 +1,40 @@
-/* Bucket policies and ACLs: what the parsers refuse, and what the accepted forms decide. */
+/* Policies and ACLs: what the parsers refuse, and what the accepted forms decide. */
 #include <fnmatch.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/format/xml.h"
 #include "common/http/http_head.h"
 #include "master/buckets/acl_input.h"
 #include "master/buckets/policy.h"
-#include "tests/unit/suite.h"
+#include "tests/unit/policy_fixture.h"
 
 #define ALLOW_ALL "'Effect':'Allow','Principal':'*','Action':'s3:*','Resource':'arn:aws:s3:::b*'"
 
 static struct http_head head;
 
-/* Parses statements for the bucket "b". They are written with single quotes. */
-static struct policy *parse(const char *statements)
+enum kind { OF_BUCKET, OF_SESSION, OF_KEY, OF_MINIO };
+
+static struct policy *parse_document(enum kind kind, const char *text)
 {
-    char text[2048], why[POLICY_WHY];
-    int len = snprintf(text, sizeof text, "{'Statement':[%s]}", statements);
-    for (char *quote = text; (quote = strchr(quote, '\''));)
-        *quote = '"';
-    return policy_parse("b", text, (size_t)len, why);
+    char why[POLICY_WHY];
+    if (kind == OF_KEY || kind == OF_MINIO)
+        return policy_parse_stored(text, kind == OF_MINIO ? DIALECT_MINIO : NULL, NULL, why);
+    return policy_parse(kind == OF_BUCKET ? "b" : NULL, text, strlen(text), why);
+}
+
+static struct policy *parse_as(enum kind kind, const char *statements)
+{
+    SCOPED_BUF text = BUF_INIT;
+    return parse_document(kind, add_policy(&text, statements));
 }
 
 static struct policy *with_condition(const char *condition)
 {
     char text[512];
     (void)snprintf(text, sizeof text, "{" ALLOW_ALL ",'Condition':{%s}}", condition);
-    return parse(text);
+    return parse_as(OF_BUCKET, text);
 }
 
 static struct policy_request request_for(enum action action, const char *key, const char *query)
@@ -107,7 +114,7 @@ START_TEST(a_deny_wins_and_every_element_must_match)
             if (all && expected != POLICY_DENIES)
                 expected = deny ? POLICY_DENIES : POLICY_ALLOWS;
         }
-        struct policy *policy = parse(text.data);
+        struct policy *policy = parse_as(OF_BUCKET, text.data);
         ck_assert_msg(policy && policy_evaluate(policy, &request) == expected, "%s", text.data);
         policy_free(policy);
         buf_free(&text);
@@ -294,7 +301,7 @@ START_TEST(a_signature_does_not_get_around_a_deny_for_anonymous_clients)
          "/b/private", POLICY_ALLOWS},
     };
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
-        struct policy *policy = parse(cases[i].statements);
+        struct policy *policy = parse_as(OF_BUCKET, cases[i].statements);
         struct policy_request request = request_for(ACTION_GetObject, cases[i].key, "");
         request.account = request.own_name = "ann";
         ck_assert_msg(policy && policy_evaluate(policy, &request) == cases[i].effect, "case %zu",
@@ -308,8 +315,9 @@ START_TEST(an_unknown_address_denies_and_never_allows)
 {
     struct policy_request request = request_for(ACTION_GetObject, "/b/k", "");
     struct policy *allow = with_condition("'NotIpAddress':{'aws:SourceIp':'192.0.2.1'}");
-    struct policy *deny = parse("{'Effect':'Deny','Principal':'*','Action':'*','Resource':'*',"
-                                "'Condition':{'IpAddress':{'aws:SourceIp':'192.0.2.1'}}}");
+    struct policy *deny =
+        parse_as(OF_BUCKET, "{'Effect':'Deny','Principal':'*','Action':'*','Resource':'*',"
+                            "'Condition':{'IpAddress':{'aws:SourceIp':'192.0.2.1'}}}");
     request.peer = NULL;
     ck_assert(allow && policy_evaluate(allow, &request) == POLICY_SILENT);
     ck_assert(policy_evaluate(deny, &request) == POLICY_DENIES);
@@ -352,9 +360,220 @@ START_TEST(what_would_be_ignored_is_refused)
                                           "'IpAddress':{'aws:SourceIp':'10.0.0.0/33'}",
                                           "'IpAddress':{'aws:SourceIp':'10'}"};
     for (size_t i = 0; i < sizeof statements / sizeof statements[0]; i++)
-        ck_assert_msg(!parse(statements[i]), "%s", statements[i]);
+        ck_assert_msg(!parse_as(OF_BUCKET, statements[i]), "%s", statements[i]);
     for (size_t i = 0; i < sizeof refused / sizeof refused[0]; i++)
         ck_assert_msg(!with_condition(refused[i]), "%s", refused[i]);
+}
+END_TEST
+
+/* --- The kinds of policy --- */
+
+/* `levels` has a character for each kind: '-' if it refuses the text, or N for the level 1.N. */
+static void expect_levels(const char *text, const char *levels)
+{
+    for (enum kind kind = OF_BUCKET; kind <= OF_MINIO; kind++) {
+        struct policy *policy = parse_document(kind, text);
+        ck_assert_msg((policy ? "345"[policy_level(policy)] : '-') == levels[kind],
+                      "kind %d: %.300s", kind, text);
+        policy_free(policy);
+    }
+}
+
+#define EVERYTHING TO("*") ON("*")
+
+START_TEST(each_kind_of_policy_accepts_only_what_it_enforces)
+{
+    static const struct {
+        const char *levels, *text;
+    } statements[] =
+        {
+            {"-333", ALLOW(EVERYTHING)},
+            {"3--3", ALLOW(ANYONE EVERYTHING)},
+            {"3--3", DENY(",'NotPrincipal':{'CanonicalUser':'ann'}" EVERYTHING)},
+            {"---3", DENY(",'Principal':'ann'" EVERYTHING)},
+            {"---3", DENY(USER("") EVERYTHING)},
+            {"---3", DENY(USER("anonymous") EVERYTHING)},
+            {"3--3", DENY(USER("anonymous2") EVERYTHING)},
+            {"---3", DENY(USER("${aws:username}") EVERYTHING)},
+            {"---3", DENY(USER("arn:aws:iam::*:root") EVERYTHING)},
+            {"---3", DENY(ANYONE TO("*") ON("bb/*"))},
+            {"---3", DENY(ANYONE TO("*") ON("B/*"))},
+            {"---3", ALLOW(ANYONE TO("ListBucket") ON("b/*"))},
+            {"---3", DENY(TO("ListBucket") ON("b/*"))},
+            {"-333", ALLOW(TO("ListBucket") ON("b/*"))},
+            {"-333", DENY(TO("GetObject") NOT_ON("b"))},
+            {"---3", DENY(TO("GetObject") ON("*") PROVIDED("StringLike", "s3:prefix", "a"))},
+            {"--33",
+             DENY(TO("ListAllMyBuckets") ON("*") PROVIDED("StringLike", "aws:Referer", "a"))},
+            {"-3--", ALLOW(TO("GetObjekt") ON("*"))},
+            {"----", DENY(TO("GetObject" AND "PutObjekt") ON("*"))},
+            {"----", ALLOW(NOT_TO("GetObjekt") ON("*"))},
+            {"----", ALLOW(ANYONE TO("GetObject" AND "PutObjekt") ON("*"))},
+            {"-3--", ALLOW(",'Action':'GetObject'" ON("*"))},
+            {"-333", ALLOW(TO("DeleteBucketCors") ON("*"))},
+            {"-333", ALLOW(",'Action':'sqs:*'" ON("*") PROVIDED("Bool", "sqs:x", "true"))},
+            {"----", DENY(",'Action':'sqs:*'" ON("*"))},
+            {"--33", DENY(",'Action':['admin:Heal','KMS:*','s3:ListenNotification']")},
+            {"-333", ALLOW(TO("*") ",'Resource':'arn:aws:sqs:::q'")},
+            {"----", ALLOW(TO("*") ",'NotResource':'arn:aws:sqs:::q'")},
+            {"-3--", ALLOW(TO("*") ",'Resource':'b/*'")},
+            {"--33", DENY(TO("*") ON("b/${aws:username}"))},
+            {"--33", DENY(EVERYTHING PROVIDED("StringLike", "s3:prefix", "${aws:username}"))},
+            {"----", DENY(TO("*") ON("b/${jwt:sub}"))},
+            {"----", DENY(TO("*"))},
+            {"----", DENY(EVERYTHING NOT_ON("b"))},
+            {"----", DENY(EVERYTHING ",'Sid':1")},
+            {"----", DENY(EVERYTHING ",'Sid Effect':''")},
+            {"---4", DENY(EVERYTHING NOT_TO("GetObject"))},
+            {"---4", DENY(",'Action':[]" NOT_TO("GetObject") ON("*"))},
+            {"---4", DENY(EVERYTHING PROVIDED("ForAnyValue:StringLike", "s3:prefix", "a"))},
+            {"---5", DENY(EVERYTHING NOT_TO("GetObject") WHEN(CREATES))},
+            {"---4", ""},
+        },
+      documents[] = {
+          {"-333", "{'Version':'2008-10-17','Id':'a','ID':'b','Statement':" DENY(EVERYTHING) "}"},
+          {"---3", "{'Version':'','Statement':" DENY(EVERYTHING) "}"},
+          {"----", "{'Version':'2020-10-17','Statement':" DENY(EVERYTHING) "}"},
+          {"----", "{'Id':1,'Statement':" DENY(EVERYTHING) "}"},
+          {"----", "{'Statements':[],'Statement':" DENY(EVERYTHING) "}"},
+          {"----", "{'Version':'2012-10-17'}"},
+          {"----", "{"},
+      };
+    for (EACH(row, statements)) {
+        SCOPED_BUF text = BUF_INIT;
+        expect_levels(add_policy(&text, row->text), row->levels);
+    }
+    for (EACH(row, documents)) {
+        SCOPED_BUF text = BUF_INIT;
+        expect_levels(add_json(&text, row->text), row->levels);
+    }
+    SCOPED_BUF longest = BUF_INIT;
+    add_policy(&longest, DENY(EVERYTHING));
+    buf_addf(&longest, "%*s", 20 * 1024 - (int)longest.len, "");
+    expect_levels(longest.data, "-333");
+    expect_levels(add_json(&longest, " "), "----");
+}
+END_TEST
+
+START_TEST(a_policy_is_summarized_from_all_statements)
+{
+#define LOCAL PROVIDED("IpAddress", "aws:SourceIp", "10.0.0.0/8")
+    static const struct {
+        const char *statements;
+        bool is_public, lets_write, denies, reads_tags, reads_encryption;
+    } rows[] = {
+        {ALLOW(ANYONE TO("Get*" AND "List*") ON("*")) ALLOW(USER("ann") EVERYTHING),
+         .is_public = true},
+        {ALLOW(ANYONE TO("Delete*") ON("*")) ALLOW(ANYONE TO("Get*") ON("*")), .is_public = true,
+         .lets_write = true},
+        {DENY(ANYONE EVERYTHING) ALLOW(ANYONE EVERYTHING LOCAL), .denies = true},
+        {ALLOW(ANYONE EVERYTHING WHEN("'IpAddress':{'aws:SourceIp':'10.0.0.1'}," CREATES)),
+         .is_public = false},
+        {ALLOW(USER("ann") EVERYTHING WHEN("'Null':{'s3:ExistingObjectTag/a':true}," CREATES)),
+         .reads_tags = true},
+        {ALLOW(USER("ann") TO("GetObjectAcl") ON("*")
+                   PROVIDED("Null", "s3:ExistingObjectTag/a", "true")),
+         .reads_tags = false},
+        {ALLOW(USER("ann") EVERYTHING PROVIDED("Null", "s3:RequestObjectTag/a", "true")),
+         .reads_tags = false},
+        {ALLOW(USER("ann")
+                   EVERYTHING WHEN("'Null':{'s3:x-amz-server-side-encryption':true}," CREATES)),
+         .reads_encryption = true},
+    };
+    for (EACH(row, rows)) {
+        struct policy *policy = parse_as(OF_BUCKET, row->statements);
+        ck_assert_msg(policy && policy_is_public(policy) == row->is_public &&
+                          policy_lets_everyone_write(policy) == row->lets_write &&
+                          policy_has_deny(policy) == row->denies &&
+                          policy_reads_object(policy, ACTION_GetObject) == row->reads_tags &&
+                          !policy_reads_object(policy, ACTION_PutObject) &&
+                          policy_reads_encryption(policy) == row->reads_encryption,
+                      "%s", row->statements);
+        policy_free(policy);
+    }
+}
+END_TEST
+
+START_TEST(the_allowed_folders_are_listed)
+{
+    static const char expected[] = "/a/\0/b/ann/\0/c/d/";
+    SCOPED_BUF folders = BUF_INIT;
+    struct policy *policy = parse_as(
+        OF_KEY, ALLOW(TO("*") ON("a")) ALLOW(TO("*") ON("a/*"))
+                    ALLOW(TO("*") ON("b/${aws:username}/*")) ALLOW(TO("*") ON("c/d/e?/f"))
+                        ALLOW(TO("*") ON("x*/")) DENY(TO("*") ON("y")) ALLOW(TO("*") NOT_ON("z")));
+    policy_add_folders(policy, "ann", &folders);
+    ck_assert_uint_eq(folders.len, sizeof expected);
+    ck_assert_mem_eq(folders.data, expected, sizeof expected);
+    policy_free(policy);
+}
+END_TEST
+
+START_TEST(a_resource_with_an_unknown_name_denies_and_never_allows)
+{
+    const struct policy_request request = request_for(ACTION_GetObject, "/b/k", "");
+    struct policy *allow = parse_as(OF_KEY, ALLOW(TO("*") NOT_ON("b/${aws:username}") LOCAL));
+    struct policy *deny = parse_as(OF_KEY, DENY(TO("*") ON("b/${aws:username}") LOCAL));
+    ck_assert(allow && policy_evaluate(allow, &request) == POLICY_SILENT);
+    ck_assert(policy_evaluate(deny, &request) == POLICY_DENIES);
+    policy_free(allow);
+    policy_free(deny);
+}
+END_TEST
+
+/* --- ACLs --- */
+
+START_TEST(an_acl_document_grants_what_it_says)
+{
+#define GRANT(grantee, permission)                                                                 \
+    "<AccessControlList><Grant><Grantee>" grantee "</Grantee><Permission>" permission              \
+    "</Permission></Grant></AccessControlList>"
+    static const struct {
+        const char *content, *result;
+    } rows[] = {
+        {"<Owner><ID>ann</ID></Owner>" GRANT("<ID>bob</ID>", "READ_ACP"), "ann READ_ACP:bob"},
+        {"<Owner><ID/></Owner>", "ann"},
+        {"<Owner><ID>bob</ID></Owner>", "AccessDenied"},
+        {GRANT("<ID/><URI>" ACL_URI_EVERYONE "</URI>", "WRITE"), "ann WRITE:*all"},
+        {GRANT("<URI>everyone</URI>", "READ"), "InvalidArgument"},
+        {GRANT("<EmailAddress>" ACL_URI_EVERYONE "</EmailAddress>", "READ"),
+         "UnresolvableGrantByEmailAddress"},
+        {GRANT("<ID>bob</ID>", "READ_"), "MalformedACLError"},
+        {GRANT("<ID>bob</ID><ID>eve</ID>", "READ"), "MalformedACLError"},
+        {"<Grant/>", "MalformedACLError"},
+    };
+    for (EACH(row, rows)) {
+        SCOPED_BUF text = BUF_INIT, acl = BUF_INIT;
+        SCOPED_XML *root = NULL;
+        struct setting_error error;
+        buf_addf(&text, "<AccessControlPolicy>%s</AccessControlPolicy>", row->content);
+        ck_assert(!xml_parse(&root, text.data, text.len));
+        acl_begin(&acl, "ann");
+        const char *result = acl_add_document(&acl, root, "ann", &error) ? acl.data : error.code;
+        ck_assert_msg(!strcmp(result, row->result), "%s: %s", row->content, result);
+    }
+}
+END_TEST
+
+START_TEST(a_malformed_acl_is_invalid_and_grants_nothing)
+{
+    static const char *const texts[] = {"",
+                                        "*all READ:bob",
+                                        "ann READ",
+                                        "ann READ:",
+                                        "ann REA:bob",
+                                        "ann READ:*any",
+                                        "ann READ:bob%00"};
+    for (EACH(text, texts)) {
+        const struct acl acl = {*text, strlen(*text)};
+        ck_assert_msg(!acl_is_valid(acl) && !acl_granted(acl, "bob", true), "%s", *text);
+    }
+    SCOPED_BUF many = BUF_INIT;
+    acl_begin(&many, "ann");
+    for (int count = 1; count <= 101; count++) {
+        acl_add(&many, ACL_READ, ACL_ACCOUNT, "bob");
+        ck_assert(acl_is_valid((struct acl){many.data, many.len}) == (count <= 100));
+    }
 }
 END_TEST
 
@@ -402,6 +621,12 @@ int main(void)
                                   a_signature_does_not_get_around_a_deny_for_anonymous_clients,
                                   an_unknown_address_denies_and_never_allows,
                                   what_would_be_ignored_is_refused,
+                                  each_kind_of_policy_accepts_only_what_it_enforces,
+                                  a_policy_is_summarized_from_all_statements,
+                                  the_allowed_folders_are_listed,
+                                  a_resource_with_an_unknown_name_denies_and_never_allows,
+                                  an_acl_document_grants_what_it_says,
+                                  a_malformed_acl_is_invalid_and_grants_nothing,
                                   grants_in_headers_reach_their_grantees,
                                   NULL};
     Suite *suite = suite_create("policy");
