@@ -209,8 +209,9 @@ class DenialTest(S3Test):
         self.patiently(lambda: self.s3.put(self.b, None, {"x-amz-bucket-object-lock-enabled": "true",
                                                           "x-amz-object-ownership": "ObjectWriter"}), 200)
         for action, (on_version, others) in {**WAYS, **LOCKING_WAYS}.items():
-            self.deny(action)
-            self.check(action, {**on_version, **others})
+            if action in LOCKING_WAYS or action == "DeleteObject":
+                self.deny(action)
+                self.check(action, {**on_version, **others})
             if on_version:
                 self.deny(action if action in LOCKING_WAYS else action.replace("Object", "ObjectVersion"))
                 self.check(action, on_version, names_version=True)

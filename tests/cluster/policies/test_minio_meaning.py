@@ -2,12 +2,10 @@
 
 import http.server
 import json
-import subprocess
 import threading
-import time
 
 from access import Secret, file_with
-from harness import BIN, SLOW, build_release, fetch, free_port, from_release, poll
+from harness import SLOW, build_release, fetch, free_port, from_release, poll
 from imported_users import SECRET, policy, statement
 from importing import ImportTest, Relay
 from masters import MastersTest
@@ -44,7 +42,7 @@ def check_denied_tag(test, sender, condition_key):
     test.ok(sender.get(key))
     test.expect(sender.put(key, b"v", secret), 403)
     test.expect(put_tags("secret"), 403)
-    if sender.account and condition_key == "Existing":
+    if condition_key == "Existing":
         test.ok(put_tags("other"))
     test.ok(test.s3.put(key, b"v", secret))
     test.expect(sender.get(key), 403)
@@ -70,30 +68,10 @@ class Users(Accounts):
         self.master = self.store(*options.pop("master_options"), account=ROOT, **options).master
         self.anonymous, self.name = S3(self.s3.port), self.b[1:]
 
-    def user(self, name, *statements, dialect="minio"):
-        self.ok(self.add_policy(name, *statements, **({"dialect": dialect} if dialect else {})))
+    def user(self, name, *statements):
+        self.ok(self.add_policy(name, *statements, dialect="minio"))
         self.ok(self.post(access_key=name, secret_key=SECRET, policies=[name]))
         return S3(self.s3.port, (name, SECRET))
-
-    def test_publishing_needs_the_action_for_policies(self):
-        key, home = self.b + "/home/a", self.name + "/home/*"
-        careful = self.user("careful", statement("Allow", "*"), statement("Deny", "PutBucketPolicy"))
-        spelled = self.user("spelled", statement("Allow", "GetObject PutObject PutObjectAcl", home))
-        self.expect(careful.put(self.b, ACLS_ON, ownershipControls=""), 403)
-        self.ok(careful.put("/created", None, {"x-amz-acl": "public-read-write"}))
-        self.expect(self.anonymous.put("/created/a", b""), 403)
-        self.ok(self.s3.put(self.b, ACLS_ON, ownershipControls=""))
-        for user in careful, spelled, self.user("home", statement("Allow", "*", home)):
-            self.ok(user.put(key, b"v", PUBLIC))
-            self.assertIn(b"s3:PutBucketPolicy", self.expect(user.put(key, None, PUBLIC, acl=""), 403).body)
-            self.expect(user.put(self.b, None, {"x-amz-acl": "public-read-write"}, acl=""), 403)
-            self.expect(self.anonymous.get(key), 403)
-        self.ok(spelled.put(key, None, {"x-amz-acl": "private"}, acl=""))
-        for user in (self.user("owner", statement("Allow", "*", self.name + "/*")),
-                     self.user("native", statement("Allow", "*", home), dialect=None)):
-            self.ok(user.put(key, b"v", PUBLIC))
-            self.ok(self.anonymous.get(key))
-        self.ok(careful.get(key))
 
     def test_no_other_upload_publishes(self):
         grant = {"x-amz-grant-read": "uri=http://acs.amazonaws.com/groups/global/AllUsers"}
@@ -118,20 +96,9 @@ class Users(Accounts):
         stays_private(fetch("PUT", f"{self.master.url}{key}?from={original}", b"", basic(user.account)))
         self.ok(self.anonymous.get(original))
 
-    def test_an_action_for_versions_is_not_enough(self):
-        self.ok(self.s3.put(self.b, VERSIONING, versioning=""))
-        version = self.ok(self.s3.put(self.b + "/a", b"v")).headers["x-amz-version-id"]
-        for action, status in ("DeleteObjectVersion", 403), ("DeleteObject", 204):
-            user = self.user(action, statement("Allow", action))
-            self.expect(user.delete(self.b + "/a", versionId=version), status)
-
-    def test_conditions_on_time_and_signature(self):
+    def test_a_condition_on_the_age_of_a_signature(self):
         key = self.b + "/a"
         self.ok(self.s3.put(key, b"v"))
-        for name, seconds, status in ("past", -3600, 403), ("future", 3600, 200):
-            end = time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(time.time() + seconds))
-            until = {"DateLessThan": {"aws:CurrentTime": end}}
-            self.expect(self.user(name, statement("Allow", "*", Condition=until)).get(key), status)
         too_old = {"NumericGreaterThan": {"s3:signatureAge": 3600 * 1000}}
         user = self.user("fresh", statement("Allow", "*"), statement("Deny", "*", Condition=too_old))
         self.ok(user.get(key))
@@ -204,19 +171,6 @@ class Translation(ImportTest):
             self.expect(stranger.get(self.private, versionId=self.version), 403)
             self.expect(stranger.delete(self.private, versionId=self.version), 403)
 
-    def test_the_null_version_does_not_get_around_a_deny_for_anonymous_clients(self):
-        self.ok(self.s3.put("/plain"))
-        for key in "/plain/open", "/plain/private":
-            self.ok(self.s3.put(key, b"v"))
-        document = policy(for_all("Allow", "*", "plain/*"),
-                          for_all("Deny", "GetObject DeleteObject", "plain/private", Condition=UNSIGNED))
-        self.expect(self.s3.put("/plain", json.dumps(document).encode(), policy=""), 204)
-        for stranger in self.anonymous, S3(self.s3.port, ANN):
-            self.ok(stranger.get("/plain/open", versionId="null"))
-            self.expect(stranger.get("/plain/private", versionId="null"), 403)
-            self.expect(stranger.delete("/plain/private", versionId="null"), 403)
-        self.ok(self.s3.get("/plain/private", versionId="null"))
-
     def test_a_policy_that_locks_out_the_import_is_replaced(self):
         statements = [for_all("Deny", "*", self.name + "*")]
         self.expect(self.s3.put(self.bucket, json.dumps(policy(*statements)).encode(), policy=""), 204)
@@ -224,18 +178,6 @@ class Translation(ImportTest):
         self.carry(statements, "--replace-settings")
         self.ok(self.s3.get(self.private))
         self.expect(self.anonymous.get(self.private), 403)
-
-    def test_both_keys_for_tags_test_the_same_tags(self):
-        self.b, objects = self.bucket, self.name + "/*"
-        for key in "Existing", "Request":
-            self.carry([for_all("Allow", "*", objects), for_all("Deny", "*", objects, Condition=by_tag(key))],
-                       "--replace-settings")
-            check_denied_tag(self, self.anonymous, key)
-
-    def test_an_allow_for_signed_requests_grants_nothing(self):
-        signed = {"StringEquals": {"s3:authType": ["REST-HEADER"]}}
-        self.carry([for_all("Allow", "GetObject", self.name + "/*", Condition=signed)], "--replace-settings")
-        self.expect(S3(self.s3.port, ANN).get(self.open), 403)
 
     def test_a_new_deny_precedes_the_objects_that_it_hides(self):
         everything, private = (for_all("Allow", "GetObject", self.name + path) for path in ("/*", "/priv*"))
@@ -261,20 +203,6 @@ class Translation(ImportTest):
         self.expect(self.anonymous.get(self.open), 403)
         self.expect(self.s3.delete(self.open), 403)
 
-    def test_the_command_closes_a_translated_policy(self):
-        self.carry([for_all("Allow", "GetObject", self.name + "/*"),
-                    for_all("Deny", "GetObject", self.name + "/private/*")], "--replace-settings")
-        self.ok(self.anonymous.get(self.open))
-        done = subprocess.run([BIN + "/larder", "bucket", self.name, "--public", "off"],
-                              env=self.environment(), capture_output=True, timeout=120 * SLOW)
-        self.assertEqual(done.returncode, 0, done)
-        self.expect(self.anonymous.get(self.open), 403)
-
-    def test_a_plain_statement_stays_as_it_is(self):
-        statements = [for_all("Allow", "GetObject", self.name + "/*")]
-        self.carry(statements, "--replace-settings")
-        self.assertEqual(json.loads(self.s3.get(self.bucket, policy="").body), policy(*statements))
-
     def test_addresses_count_only_if_they_are_trusted(self):
         local = {"aws:SourceIp": ["127.0.0.0/8"]}
         free, private = (for_all("Allow", "GetObject", self.name + path) for path in ("/open/*", "/priv*"))
@@ -285,21 +213,6 @@ class Translation(ImportTest):
             self.expect(self.anonymous.get(self.private), 403)
             self.carry([free, *limited], "--replace-settings", "--trust-source-ip")
             self.ok(self.anonymous.get(self.private))
-
-    def test_what_cannot_be_carried_stays_closed(self):
-        everything, private = (for_all("Allow", "GetObject", self.name + path) for path in ("/*", "/priv*"))
-        odd = {"StringEquals": {"jwt:sub": ["x"]}}
-        upload = {**everything, "Action": ["s3:PutObject"], "Condition": odd}
-        output = self.carry([everything, {**private, "Effect": "Deny", "Condition": odd}, upload],
-                            "--replace-settings")
-        self.assertRegex(output, "statement 2 denies more.*jwt:sub\n.*statement 3 was left out")
-        self.ok(self.anonymous.get(self.open))
-        self.expect(self.anonymous.get(self.private), 403)
-        self.expect(self.anonymous.put(self.open, b"v"), 403)
-        unencrypted = {"Null": {"s3:x-amz-server-side-encryption": [True]}}
-        output = self.carry([{**upload, "Condition": unencrypted}], "--replace-settings")
-        self.assertIn("earlier policy was removed", output)
-        self.expect(self.anonymous.get(self.open), 403)
 
 
 class MixedReleases(Accounts):

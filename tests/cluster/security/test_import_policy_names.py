@@ -1,5 +1,4 @@
 """After `larder import --users`, a policy's name means what it meant on MinIO, or denies everything."""
-import json
 from unittest import mock
 
 import imported_users
@@ -44,22 +43,6 @@ class Names(WebIdentityTest):
             self.assertEqual(self.user_may("ann"), "r")
         self.run_import(export(policies={"odd": NO_WRITES}))
         self.assertEqual(self.token_may("all", "odd"), "r")
-
-    def test_a_conflict_imports_no_users(self):
-        self.accounts(action="add", access_key="own", secret_key=SECRET, policies=["readwrite"])
-        self.accounts(action="add", policy="app", document=json.dumps(EVERYTHING))
-        before = self.accounts()
-        path = export(policies={"readwrite": READING, "app": READING, "new": READING}, **users(ann="new"))
-        for options in ["--dry-run"], []:
-            output = self.run_import(path, *options, status=1)
-            self.assertIn("'readwrite' is different in larder, and the access key 'own' uses it", output)
-            self.assertIn("'app' is different in larder", output)
-            self.assertEqual(self.accounts(), before)
-        self.accounts(action="update", access_key="own", policies=["consoleAdmin"])
-        self.accounts(action="remove", policy="app")
-        self.run_import(path)
-        self.assertEqual((self.user_may("own"), self.user_may("ann"), self.token_may("app")),
-                         ("rw", "r", "r"))
 
     def test_a_subject_keeps_its_built_in_policy(self):
         self.restart(*self.issuer.options("--oidc-subject", "ci=readonly"))

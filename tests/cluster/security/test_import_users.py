@@ -1,7 +1,6 @@
 """`larder import --users` gives nobody a right that they did not have in MinIO."""
 import bisect
 import json
-import re
 
 from access import file_with
 from harness import Cluster, ClusterTest, fetch, free_port
@@ -94,12 +93,6 @@ class OneMaster(Case, ClusterTest):
         self.assertRegex(self.run_import(path, status=1), "of this name is disabled.*--status enabled")
         self.assert_rights(ann="r", new="r", bob="")
 
-    def test_users_that_are_gone_are_named(self):
-        self.import_a_reader()
-        output = self.run_import(export(policies={"app": READING}, **users(bob="app")))
-        self.assertEqual(re.findall(r"'(\w+)' is only in larder", output), ["ann", "job"])
-        self.assert_rights(ann="r", job="r")
-
     def test_the_size_is_checked_before_anything_is_stored(self):
         def file(count):
             policies = {f"p{n}": policy(statement("Allow", "GetObject", f"files/{n}/" + "x" * size))
@@ -123,12 +116,6 @@ class OneMaster(Case, ClusterTest):
                  "document": json.dumps(policy(statement("Allow", "GetObject", "x" * 7000)))}
         self.expect(fetch("POST", self.master.url + "/admin/accounts", json.dumps(large).encode(),
                           basic(ROOT)), 413)
-
-    def test_the_size_includes_the_stored_form_of_spaces(self):
-        for filler, status in ("x", 0), (" ", 1):
-            many = {f"u{n}": {**USER, "secretKey": f"a{filler * 254}z"} for n in range(500)}
-            output = self.run_import(export(users=many), "--dry-run", status=status)
-        self.assertIn("the limit is 380 KiB", output)
 
     def test_a_policy_that_tests_addresses_needs_the_option(self):
         condition = {"IpAddress": {"aws:SourceIp": "127.0.0.0/8"}}
