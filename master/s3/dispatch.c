@@ -148,8 +148,9 @@ static const struct s3_operation operations[] = {
      "prefix continuation-token max-buckets bucket-region ", ""},
 };
 
-/* These three operations are selected by the name of any bucket setting, and settings.c has their
- * actions. mc sends withUpdatedAt to ask for a header that only MinIO has, and works without it. */
+/* These three operations are selected by the name of any bucket setting, and setting_operations.c
+ * has their actions. mc sends withUpdatedAt to ask for a header that only MinIO has, and works
+ * without it. */
 static const struct s3_operation get_setting = {.target = ON_BUCKET,
                                                 .method = HTTP_GET,
                                                 .start = s3_get_setting,
