@@ -16,24 +16,11 @@ enum {
     RESPONDS = 1 << 9,
 };
 
-/* The rows are in the order of the enum. They have no designators, because those would hide a
- * missing row from the assertion below. */
+#define ROW(state, text, traits) {text, traits},
 static const struct {
     const char *text;
     unsigned traits;
-} states[] = {
-    {"unknown", READABLE | WRITABLE | ERASABLE | REPAIRABLE | PENDING | STAYING},
-    {"up", RESPONDS | READABLE | WRITABLE | ERASABLE | REPAIRABLE | ACCEPTED | STAYING},
-    {"slow", RESPONDS | READABLE | WRITABLE | ERASABLE | REPAIRABLE | STAYING},
-    {"draining", RESPONDS | READABLE | ERASABLE | ACCEPTED},
-    {"full", RESPONDS | READABLE | ERASABLE | REPAIRABLE | ACCEPTED | STAYING},
-    {"read-only", RESPONDS | READABLE | PENDING | STAYING},
-    {"down", OFFLINE},
-    {"foreign", RESPONDS | GONE},
-    {"lost", OFFLINE | GONE},
-    {"", RESPONDS | READABLE | STAYING},
-};
-_Static_assert(sizeof states / sizeof *states == VOLUME_STATE_COUNT, "each state needs a row");
+} states[] = {VOLUME_STATE_LIST(ROW)};
 
 const char *volume_state_text(enum volume_state state)
 {

@@ -1,28 +1,32 @@
-/*
- * The states of a volume and of its disks, and what each state allows. One table in volume_state.c
- * holds all of that, and the build fails if a state has no row there.
- */
+/* The states of a volume and of its disks, and what each state allows. */
 #ifndef LARDER_COMMON_VOLUME_STATE_H
 #define LARDER_COMMON_VOLUME_STATE_H
 
 #include <stdbool.h>
 
-/* The states up to VOLUME_FOREIGN are ordered from best to worst. */
-enum volume_state {
-    VOLUME_UNKNOWN, /* Not checked yet, and used as if it were up. */
-    VOLUME_UP,
-    VOLUME_SLOW,      /* Missed its last health check, or is stalled. Used as a last resort. */
-    VOLUME_DRAINING,  /* Accepts reads and deletes, while its replicas are moved elsewhere. */
-    VOLUME_FULL,      /* Accepts reads and deletes, but no new objects. */
-    VOLUME_READ_ONLY, /* Accepts only reads. */
-    VOLUME_DOWN,
-    /* Responds, but has the wrong identity or owner, or is another volume under a second name. */
-    VOLUME_FOREIGN,
-    /* The rest occur only in messages, and never in the master's volume table. */
-    VOLUME_LOST,         /* Has been out of use for longer than --down-after. */
-    VOLUME_UNRECOGNIZED, /* The message has no state, or one that only a newer release knows. */
-    VOLUME_STATE_COUNT
-};
+/* Each entry has the form X(state, name in messages, traits). Each trait has a function below. The
+ * states up to VOLUME_FOREIGN are ordered from best to worst. */
+#define VOLUME_STATE_LIST(X)                                                                       \
+    /* Not checked yet, and used as if it were up. */                                              \
+    X(VOLUME_UNKNOWN, "unknown", READABLE | WRITABLE | ERASABLE | REPAIRABLE | PENDING | STAYING)  \
+    X(VOLUME_UP, "up",                                                                             \
+      RESPONDS | READABLE | WRITABLE | ERASABLE | REPAIRABLE | ACCEPTED | STAYING)                 \
+    /* Missed its last health check, or is stalled. Used as a last resort. */                      \
+    X(VOLUME_SLOW, "slow", RESPONDS | READABLE | WRITABLE | ERASABLE | REPAIRABLE | STAYING)       \
+    /* Its replicas are being moved elsewhere. */                                                  \
+    X(VOLUME_DRAINING, "draining", RESPONDS | READABLE | ERASABLE | ACCEPTED)                      \
+    X(VOLUME_FULL, "full", RESPONDS | READABLE | ERASABLE | REPAIRABLE | ACCEPTED | STAYING)       \
+    X(VOLUME_READ_ONLY, "read-only", RESPONDS | READABLE | PENDING | STAYING)                      \
+    X(VOLUME_DOWN, "down", OFFLINE)                                                                \
+    /* Has the wrong identity or owner, or is another volume under a second name. */               \
+    X(VOLUME_FOREIGN, "foreign", RESPONDS | GONE)                                                  \
+    /* Only in messages: has been out of use for longer than --down-after. */                      \
+    X(VOLUME_LOST, "lost", OFFLINE | GONE)                                                         \
+    /* Only in messages: there is no state, or one that only a newer release knows. */             \
+    X(VOLUME_UNRECOGNIZED, "", RESPONDS | READABLE | STAYING)
+
+#define VOLUME_STATE_NAME(state, text, traits) state,
+enum volume_state { VOLUME_STATE_LIST(VOLUME_STATE_NAME) VOLUME_STATE_COUNT };
 
 enum volume_kind {
     VOLUME_PLAIN, /* Any WebDAV server, such as minikeyvalue's nginx. */

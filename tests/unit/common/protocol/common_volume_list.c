@@ -115,6 +115,36 @@ START_TEST(only_a_readable_larder_volume_can_scrub)
 }
 END_TEST
 
+START_TEST(each_state_has_its_traits)
+{
+    static const struct {
+        const char *name;
+        bool (*has)(enum volume_state state);
+        const char *states; /* From best to worst. "?" is a state of a newer release. */
+    } rows[] = {
+        {"readable", volume_readable, "unknown up slow draining full read-only ?"},
+        {"writable", volume_writable, "unknown up slow"},
+        {"erasable", volume_erasable, "unknown up slow draining full"},
+        {"repairable", volume_repairable, "unknown up slow full"},
+        {"offline", volume_offline, "down lost"},
+        {"responds", volume_responds, "up slow draining full read-only foreign ?"},
+        {"accepted", volume_accepted, "up draining full"},
+        {"pending", volume_pending, "unknown read-only"},
+        {"staying", volume_staying, "unknown up slow full read-only ?"},
+        {"gone", volume_gone, "foreign lost"},
+    };
+    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+        SCOPED_BUF states = BUF_INIT;
+        for (enum volume_state state = 0; state < VOLUME_STATE_COUNT; state++)
+            if (rows[i].has(state))
+                buf_addf(&states, "%s%s", states.len ? " " : "",
+                         state == VOLUME_UNRECOGNIZED ? "?" : volume_state_text(state));
+        ck_assert_msg(!strcmp(buf_text(&states), rows[i].states), "%s: %s", rows[i].name,
+                      buf_text(&states));
+    }
+}
+END_TEST
+
 int main(void)
 {
     const TTest *const tests[] = {a_list_survives_a_round_trip,
@@ -123,6 +153,7 @@ int main(void)
                                   an_old_list_gets_the_fallbacks,
                                   another_response_is_not_a_list,
                                   each_state_has_its_own_text,
+                                  each_state_has_its_traits,
                                   only_a_readable_larder_volume_can_scrub,
                                   NULL};
     Suite *suite = suite_create("common_volume_list");
