@@ -74,6 +74,13 @@ bool roster_can_seat(const struct roster_machine *machine)
     return !machine->no_master[0] && !machine->no_etcd[0];
 }
 
+bool roster_can_succeed(const struct roster *roster, const struct roster_machine *machine,
+                        const struct roster_machine *predecessor)
+{
+    return roster->mode == ROSTER_CLUSTER && address_same(predecessor->address, machine->address) &&
+           machine->etcd[0] && !machine->no_etcd[0] && !roster_has_seat(roster, machine->id);
+}
+
 bool roster_runs_master(const struct roster *roster, const struct roster_machine *machine)
 {
     return roster->mode == ROSTER_CLUSTER ? !machine->no_master[0]

@@ -267,16 +267,15 @@ static bool keeps_volume(const struct departure *departure, const struct roster_
     return false;
 }
 
-/* Returns whether the machine has etcd, and waits only for its predecessor to release their
- * address. */
+/* Returns whether the machine waits only for its predecessor to release their address. */
 static bool is_successor(const struct departure *departure, const struct roster_machine *machine,
                          const struct volume_choice *choice)
 {
     const struct roster *roster = departure->roster;
     for (size_t i = 0; i < roster->count; i++)
-        if (address_same(roster->machines[i].address, machine->address) &&
+        if (roster_can_succeed(roster, machine, &roster->machines[i]) &&
             !keeps_volume(departure, &roster->machines[i], choice))
-            return machine->etcd[0] && !machine->no_etcd[0];
+            return true;
     return false;
 }
 

@@ -46,16 +46,6 @@ static bool is_predecessor(const struct membership *members, const struct roster
     return false;
 }
 
-/* If no new disk has the port of an old disk, only the address shows the predecessor. Machines on
- * one host may share that address, so it counts only after the old volumes have been given up. */
-static bool has_left_address(const struct membership *members, const struct roster *next,
-                             const struct roster_machine *other, const struct roster_machine *self)
-{
-    return next->mode == ROSTER_CLUSTER && address_same(other->address, self->address) &&
-           roster_can_seat(self) && !roster_has_seat(next, self->id) &&
-           planner_is_gone(members, other);
-}
-
 static void succeed(struct roster *next, struct roster_machine *predecessor, const char *id)
 {
     for (size_t i = 0; i < ROSTER_SEATS; i++)
@@ -66,7 +56,8 @@ static void succeed(struct roster *next, struct roster_machine *predecessor, con
     roster_remove(next, predecessor);
 }
 
-/* Several machines may share a host, and then have the same address unless --port differs. */
+/* Several machines may share a host, and then have the same address unless --port differs. The
+ * address therefore shows a predecessor only after its volumes have been given up. */
 static void check_others(const struct membership *members, struct roster *next,
                          struct roster_machine *self)
 {
@@ -76,7 +67,8 @@ static void check_others(const struct membership *members, struct roster *next,
         if (strcmp(other->id, self->id) == 0)
             continue;
         if ((!roster_find(next, self->id) && !is_sole && is_predecessor(members, other)) ||
-            has_left_address(members, next, other, self))
+            (!self->no_master[0] && roster_can_succeed(next, self, other) &&
+             planner_is_gone(members, other)))
             succeed(next, other, self->id);
         else if (address_same(other->address, self->address) && !other->no_master[0] &&
                  strcmp(self->id, next->founder) != 0)
