@@ -45,14 +45,15 @@ enum status departure_fetch_volumes(struct departure *departure, struct client *
 
 bool departure_fetch_rest(struct departure *departure, struct client *client, enum status *st)
 {
-    SCOPED_STATUS status = {0};
-    bool ok = store_status_take(&status, client_get_json(client, ROUTE_STATUS, st));
-    departure->replicas = status.replicas;
-    departure->codes = status_code_set(&status.erasure.lasting_codes);
-    departure->is_coded = report_is_coded(&status);
-    departure->has_shards = status.has_shards;
-    departure->is_restored = status.restored;
-    if (!status.availability.machine_count)
+    struct store_status *status = &departure->status;
+    store_status_free(status);
+    bool ok = store_status_take(status, client_get_json(client, ROUTE_STATUS, st));
+    departure->replicas = status->replicas;
+    departure->codes = status_code_set(&status->erasure.lasting_codes);
+    departure->is_coded = report_is_coded(status);
+    departure->has_shards = status->has_shards;
+    departure->is_restored = status->restored;
+    if (!status->availability.machine_count)
         return ok;
     departure->roster = fetch_roster(client, st);
     return departure->roster != NULL;
@@ -61,6 +62,7 @@ bool departure_fetch_rest(struct departure *departure, struct client *client, en
 void departure_free(struct departure *departure)
 {
     volume_list_free(&departure->volumes);
+    store_status_free(&departure->status);
     roster_free(departure->roster);
 }
 

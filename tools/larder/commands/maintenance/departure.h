@@ -8,6 +8,7 @@
 #include "common/base/attr.h"
 #include "common/base/status.h"
 #include "common/format/erasure/code_set.h"
+#include "common/protocol/store_status.h"
 #include "common/protocol/volume_list.h"
 
 struct chosen_volume;
@@ -20,6 +21,7 @@ struct volume_choice;
 struct departure {
     bool has_volumes;
     struct volume_list volumes;
+    struct store_status status;
     struct roster *roster; /* Only `larder server` keeps one. */
     uint64_t replicas;
     code_set codes; /* The erasure codes that the volumes must hold. */
