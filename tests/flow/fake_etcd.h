@@ -24,6 +24,7 @@ enum fake_fault {
 
 struct etcd {
     struct etcd_response answer;
+    size_t selected;
 };
 
 enum { FAKE_KEYS = 16, FAKE_STEPS = 8 };
@@ -50,6 +51,8 @@ static struct {
     size_t count;
     int64_t revision;
     enum fake_fault script[FAKE_STEPS]; /* of the requests in turn; then none */
+    enum fake_fault reads, writes;      /* the faults of all such requests, instead of the script */
+    void (*responding)(const struct etcd *etcd); /* runs after each successful request */
     unsigned requests;
     struct fake_late late;
     void (*usurp)(void);
@@ -183,8 +186,10 @@ static inline void fake_arrive(void)
     etcd_response_free(&answer);
 }
 
-static inline enum fake_fault fake_next_fault(void)
+static inline enum fake_fault fake_next_fault(enum fake_fault lasting)
 {
+    if (lasting)
+        return lasting;
     unsigned step = fake_etcd.requests++;
     return step < FAKE_STEPS ? fake_etcd.script[step] : FAULT_NONE;
 }
@@ -204,7 +209,7 @@ enum status etcd_txn(struct etcd *etcd, const struct etcd_txn *txn, unsigned ms 
     struct etcd_response lost = {0};
     etcd_response_free(&etcd->answer);
     fake_arrive();
-    switch (fake_next_fault()) {
+    switch (fake_next_fault(fake_etcd.writes)) {
     case FAULT_AWAY:
         return ST_UNAVAILABLE;
     case FAULT_FULL:
@@ -229,6 +234,8 @@ enum status etcd_txn(struct etcd *etcd, const struct etcd_txn *txn, unsigned ms 
         break;
     }
     fake_do(txn, &etcd->answer);
+    if (fake_etcd.responding)
+        fake_etcd.responding(etcd);
     return ST_OK;
 }
 
@@ -237,7 +244,8 @@ enum status etcd_range(struct etcd *etcd, const struct etcd_range *range, unsign
     struct etcd_response *answer = &etcd->answer;
     etcd_response_free(answer);
     fake_arrive();
-    enum fake_fault fault = fake_next_fault();
+    enum fake_fault fault = fake_next_fault(fake_etcd.reads);
+    ck_assert_msg(range->end || !range->local, "the read of %s may be stale", range->key);
     if (fault == FAULT_USURPED)
         fake_etcd.usurp();
     else if (fault != FAULT_NONE)
@@ -249,6 +257,8 @@ enum status etcd_range(struct etcd *etcd, const struct etcd_range *range, unsign
             fake_answer_key(answer, key, range->revision);
     }
     answer->revision = fake_etcd.revision;
+    if (fake_etcd.responding)
+        fake_etcd.responding(etcd);
     return ST_OK;
 }
 

@@ -97,11 +97,40 @@ START_TEST(an_upload_fails_if_its_machine_was_wiped_meanwhile)
 }
 END_TEST
 
+START_TEST(a_warning_without_a_reply_counts_after_38_seconds)
+{
+    struct crowded_upload upload = {0};
+    ck_assert_int_eq(judge(&upload, on_a), CROWDING_WAIT);
+    fake_now += 37999;
+    ck_assert_int_eq(judge(&upload, on_a), CROWDING_WAIT);
+    fake_now++;
+    ck_assert_int_eq(judge(&upload, on_a), CROWDING_PUBLISH);
+    crowding_release();
+    fake_now += 9999;
+    ck_assert(crowding_warns(&master, "b:3000") && !crowding_warns(&master, "d:3000"));
+}
+END_TEST
+
+START_TEST(a_warned_master_reports_only_an_unbroken_failure)
+{
+    crowding_note_warning();
+    crowding_note_probe(false);
+    fake_now += 5999;
+    crowding_note_probe(false);
+    ck_assert(crowding_is_warned() && crowding_failing_ms() == 5999);
+    crowding_note_probe(true);
+    fake_now++;
+    ck_assert(!crowding_is_warned() && !crowding_failing_ms());
+}
+END_TEST
+
 int main(void)
 {
     const struct played tests[] = {{an_upload_waits_until_a_probe_has_failed_long_enough, 1},
                                    {a_reply_counts_only_for_the_machine_of_its_warning, 1},
                                    {an_upload_fails_if_its_machine_was_wiped_meanwhile, 1},
+                                   {a_warning_without_a_reply_counts_after_38_seconds, 1},
+                                   {a_warned_master_reports_only_an_unbroken_failure, 1},
                                    {NULL, 0}};
     return play_all("master_crowding", tests, setup, no_volumes);
 }

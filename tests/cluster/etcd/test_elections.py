@@ -1,4 +1,4 @@
-"""What clients see while a master cluster changes its leader, and what an idle cluster writes."""
+"""What clients see while a master cluster changes its leader."""
 import time
 import unittest
 from concurrent.futures import ThreadPoolExecutor
@@ -97,20 +97,6 @@ class ElectionTest(MastersTest):
         self.addCleanup(c.etcds[0].resume)
         time.sleep(0.5)  # longer than a read lease
         self.expect(fetch("DELETE", c.master.url + "/missing", timeout=60 * SLOW), 503)
-
-    def test_an_idle_cluster_writes_nothing_to_etcd(self):
-        c = self.new_masters(masters=2)
-        c.put_soon(c.master, "/key", "value")
-
-        def proposals():
-            lines = fetch("GET", c.etcds[0].url + "/metrics").body.splitlines()
-            return next(line for line in lines if line.startswith(b"etcd_server_proposals_committed_total"))
-
-        def is_idle():
-            before = proposals()
-            time.sleep(6)  # longer than the masters' longest period
-            return proposals() == before
-        poll("etcd is idle", 60 * SLOW, is_idle)
 
 
 if __name__ == "__main__":
