@@ -46,7 +46,7 @@ extern const struct s3_operation s3_bucket_summary;
  * calls it, after the path is parsed and before the request is authenticated. */
 bool s3_cors_respond(struct s3 *s3) MUST_CHECK;
 
-/* --- settings.c --- */
+/* --- setting_operations.c --- */
 void s3_get_setting(struct s3 *s3);
 /* Accepts the document that turns off a feature that larder does not have. */
 void s3_put_empty_setting(struct s3 *s3);
@@ -58,7 +58,7 @@ const char *s3_named_setting(const struct s3 *s3);
 /* Returns the action for reading or deleting that setting, or S3_NO_ACTION if S3 has none. */
 enum action s3_setting_action(const struct s3 *s3);
 
-/* --- lists.c --- */
+/* --- list_objects.c --- */
 void s3_list_objects(struct s3 *s3);
 void s3_list_versions(struct s3 *s3);
 void s3_list_uploads(struct s3 *s3);

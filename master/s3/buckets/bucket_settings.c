@@ -261,6 +261,16 @@ void s3_put_setting(struct s3 *s3)
         s3_read_setting(s3, setting, put_read);
 }
 
+enum status policy_etag(const char *text, char etag[POLICY_ETAG_SIZE])
+{
+    unsigned char digest[MD5_SIZE] = {0};
+    char hex[MD5_HEX + 1];
+    enum status st = md5_pair(text, strlen(text), NULL, 0, digest);
+    md5_hex(digest, hex);
+    (void)snprintf(etag, POLICY_ETAG_SIZE, "\"%s\"", hex);
+    return st;
+}
+
 void s3_send_setting(struct s3 *s3, enum setting setting)
 {
     const char *text = s3_settings(s3)->text[setting];

@@ -2,6 +2,7 @@
 #ifndef LARDER_MASTER_S3_BUCKET_SETTINGS_H
 #define LARDER_MASTER_S3_BUCKET_SETTINGS_H
 
+#include "common/base/hashes/md5.h"
 #include "master/objects/settings_change.h"
 
 struct s3;
@@ -11,6 +12,11 @@ const struct bucket_settings *s3_settings(const struct s3 *s3);
 /* Returns the setting that the query names, or SETTING_COUNT if it names none that is implemented
  * or the request is for an object. */
 enum setting s3_setting_of(const struct s3 *s3);
+
+enum { POLICY_ETAG_SIZE = MD5_HEX + 3 };
+
+/* Writes the ETag of a policy, which is its MD5 in quotes. */
+enum status policy_etag(const char *text, char etag[POLICY_ETAG_SIZE]) MUST_CHECK;
 
 /* The operation that stores the request's body as the setting that the query names. */
 void s3_put_setting(struct s3 *s3);

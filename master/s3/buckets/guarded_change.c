@@ -1,6 +1,5 @@
 #include "master/s3/buckets/guarded_change.h"
 
-#include <stdio.h>
 #include <string.h>
 
 #include "common/http/conditions.h"
@@ -21,16 +20,6 @@ struct guarded {
 static void guarded_clear(void *state)
 {
     settings_change_free(&((struct guarded *)state)->change);
-}
-
-enum status policy_etag(const char *text, char etag[POLICY_ETAG_SIZE])
-{
-    unsigned char digest[MD5_SIZE] = {0};
-    char hex[MD5_HEX + 1];
-    enum status st = md5_pair(text, strlen(text), NULL, 0, digest);
-    md5_hex(digest, hex);
-    (void)snprintf(etag, POLICY_ETAG_SIZE, "\"%s\"", hex);
-    return st;
 }
 
 /* Returns false if it has refused the request. */

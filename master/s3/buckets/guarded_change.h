@@ -17,15 +17,9 @@
 
 #include <stdbool.h>
 
-#include "common/base/hashes/md5.h"
 #include "master/objects/settings_change.h"
 
 struct s3;
-
-enum { POLICY_ETAG_SIZE = MD5_HEX + 3 };
-
-/* Writes the ETag of a policy, which is its MD5 in quotes. */
-enum status policy_etag(const char *text, char etag[POLICY_ETAG_SIZE]) MUST_CHECK;
 
 /* Works like s3_change_settings_then(), and replaces the request's state. The request's If-Match
  * and If-None-Match apply to the policy. A change that is conditional already is tried only once,
