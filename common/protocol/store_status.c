@@ -19,25 +19,6 @@ static void wire_status_texts(struct wire *wire, const char *name, struct status
     wire_close(wire);
 }
 
-/* Works like wire_choice(), but keeps the text, and reads an unknown one as `other`. */
-static unsigned wire_status_state(struct wire *wire, const char *name, unsigned value,
-                                  const char *const *names, const char **text, unsigned other)
-{
-    if (wire->out && value != other)
-        *text = names[value];
-    wire_text(wire, name, text);
-    for (unsigned i = 0; names[i]; i++)
-        if (!strcmp(names[i], *text))
-            return i;
-    return other;
-}
-
-/* Tells the reader whether a member was sent. */
-static void note_presence(struct wire *wire, const char *name, bool *is_present)
-{
-    *is_present = wire_optional(wire, name, is_present);
-}
-
 /* Works like wire_optional(), but the reader also reads a missing member, so that its texts are "".
  */
 static bool should_visit(struct wire *wire, const char *name, bool *is_present)
@@ -97,10 +78,10 @@ static void wire_machine(struct wire *wire, struct status_machine *machine)
     wire_break(wire);
     wire_open(wire, NULL);
     wire_text(wire, "address", &machine->address);
-    machine->master = wire_status_state(wire, "master", machine->master, masters,
-                                        &machine->master_text, MASTER_OTHER);
+    machine->master = wire_choice_or_text(wire, "master", machine->master, masters,
+                                          &machine->master_text, MASTER_OTHER);
     machine->etcd =
-        wire_status_state(wire, "etcd", machine->etcd, seats, &machine->etcd_text, SEAT_OTHER);
+        wire_choice_or_text(wire, "etcd", machine->etcd, seats, &machine->etcd_text, SEAT_OTHER);
     wire_bool(wire, "serves", &machine->serves);
     wire_bool(wire, "critical", &machine->critical);
     wire_text(wire, "release", &machine->release);
@@ -268,8 +249,8 @@ static void wire_shard(struct wire *wire, struct status_shard *shard)
     wire_break(wire);
     wire_open(wire, NULL);
     wire_uint(wire, "name", &shard->name);
-    shard->state =
-        wire_status_state(wire, "state", shard->state, states, &shard->state_text, SHARD_IS_OTHER);
+    shard->state = wire_choice_or_text(wire, "state", shard->state, states, &shard->state_text,
+                                       SHARD_IS_OTHER);
     wire_status_texts(wire, "masters", &shard->masters, false);
     if (wire_optional(wire, "keys", &shard->has_keys)) {
         wire_uint(wire, "keys", &shard->keys);
@@ -404,7 +385,7 @@ static void wire_store_status(struct wire *wire, struct store_status *status)
     wire_bool(wire, "ready", &status->ready);
     wire_text(wire, "verdict", &status->verdict);
     wire_problems(wire, &status->problems);
-    note_presence(wire, "survives", &status->has_survives);
+    wire_note_presence(wire, "survives", &status->has_survives);
     wire_survives(wire, &status->survives);
     if (should_visit(wire, "availability", &status->has_availability))
         wire_availability(wire, &status->availability);
@@ -427,11 +408,11 @@ static void wire_store_status(struct wire *wire, struct store_status *status)
     wire_uint(wire, "work", &status->work);
     wire_uint(wire, "settled", &status->settled);
     wire_break(wire);
-    note_presence(wire, "census", &status->has_census);
+    wire_note_presence(wire, "census", &status->has_census);
     wire_census(wire, &status->census);
     if (should_visit(wire, "erasure", &status->has_erasure))
         wire_erasure(wire, &status->erasure);
-    note_presence(wire, "room", &status->has_room);
+    wire_note_presence(wire, "room", &status->has_room);
     wire_room(wire, &status->room);
     wire_open(wire, "buckets");
     wire_totals_report(wire, &status->buckets);
@@ -443,11 +424,11 @@ static void wire_store_status(struct wire *wire, struct store_status *status)
             wire_webhook(wire, &status->webhooks[i]);
         wire_end_line(wire);
     }
-    note_presence(wire, "repair", &status->has_repair);
+    wire_note_presence(wire, "repair", &status->has_repair);
     wire_repair(wire, &status->repair, status->has_shards);
-    note_presence(wire, "sweep", &status->has_sweep);
+    wire_note_presence(wire, "sweep", &status->has_sweep);
     wire_sweep(wire, &status->sweep);
-    note_presence(wire, "audit", &status->has_audit);
+    wire_note_presence(wire, "audit", &status->has_audit);
     wire_audit(wire, &status->audit);
     if (should_visit(wire, "shards", &status->has_shards)) {
         wire_bool(wire, "partial", &status->partial);

@@ -66,7 +66,7 @@ static void wire_disk_owner(struct wire *wire, struct disk_health *disk)
                  disk->total > disk->free ? disk->total - disk->free : 0);
     wire_uint_or(wire, "usable", &disk->usable, disk->state == SUBVOLUME_FULL ? 0 : disk->free);
     wire_uint_if_any(wire, "inodes_percent", &disk->inodes_percent);
-    (void)!wire_optional(wire, "owner", &disk->has_owners);
+    wire_note_presence(wire, "owner", &disk->has_owners);
     wire_text(wire, "owner", &disk->owner);
     wire_text_if_any(wire, "other", &disk->other);
     wire_bool(wire, "heard", &disk->heard);
@@ -94,7 +94,7 @@ static void wire_disk(struct wire *wire, struct disk_health *disk)
 
 static void wire_shards(struct wire *wire, struct volume_health *health)
 {
-    (void)!wire_optional(wire, "shard", &health->has_shards);
+    wire_note_presence(wire, "shard", &health->has_shards);
     wire_uint(wire, "shard", &health->shard);
     health->shards = wire_open_list(wire, "shards", health->shards, &health->shard_count,
                                     sizeof *health->shards);

@@ -121,20 +121,33 @@ void wire_text_if_any(struct wire *wire, const char *name, const char **value)
         wire_text(wire, name, value);
 }
 
+unsigned wire_choice_or_text(struct wire *wire, const char *name, unsigned value,
+                             const char *const *names, const char **text, unsigned other)
+{
+    if (wire->out && value != other)
+        *text = names[value];
+    wire_text(wire, name, text);
+    for (unsigned i = 0; names[i]; i++)
+        if (!strcmp(names[i], *text))
+            return i;
+    return other;
+}
+
 unsigned wire_choice(struct wire *wire, const char *name, unsigned value, const char *const *names)
 {
-    const char *text = wire->out ? names[value] : NULL;
-    wire_text(wire, name, &text);
-    for (unsigned i = 0; !wire->out && names[i]; i++)
-        if (!strcmp(names[i], text))
-            return i;
-    return wire->out ? value : 0;
+    const char *text = names[0];
+    return wire_choice_or_text(wire, name, value, names, &text, 0);
+}
+
+void wire_note_presence(struct wire *wire, const char *name, bool *is_present)
+{
+    if (!wire->out)
+        *is_present = !json_is_absent(json_member(current(wire)->json, name));
 }
 
 bool wire_optional(struct wire *wire, const char *name, bool *is_present)
 {
-    if (!wire->out)
-        *is_present = !json_is_absent(json_member(current(wire)->json, name));
+    wire_note_presence(wire, name, is_present);
     return *is_present;
 }
 

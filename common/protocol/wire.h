@@ -80,11 +80,17 @@ void wire_text_if_any(struct wire *wire, const char *name, const char **value);
  * that only a newer release knows is read as 0. */
 unsigned wire_choice(struct wire *wire, const char *name, unsigned value,
                      const char *const *names) MUST_CHECK;
+/* Works like wire_choice(), but keeps the text, and reads an unknown one as `other`. */
+unsigned wire_choice_or_text(struct wire *wire, const char *name, unsigned value,
+                             const char *const *names, const char **text,
+                             unsigned other) MUST_CHECK;
 
 /* Both return `*is_present`, which the reader sets if the member exists and is not null. If it is
  * false, the caller skips the member, and wire_nullable() writes null in its place. */
 bool wire_optional(struct wire *wire, const char *name, bool *is_present) MUST_CHECK;
 bool wire_nullable(struct wire *wire, const char *name, bool *is_present) MUST_CHECK;
+/* Tells the reader whether a member was sent. */
+void wire_note_presence(struct wire *wire, const char *name, bool *is_present);
 
 /* Opens an object with fixed members. */
 void wire_open(struct wire *wire, const char *name);
