@@ -367,19 +367,9 @@ static bool read_s3_domain(char *text)
     return true;
 }
 
-/* Treats an empty text option as not given. Returns the option, which may now be NULL. */
-static char *drop_if_empty(char **option)
-{
-    if (*option && !**option) {
-        free(*option);
-        *option = NULL;
-    }
-    return *option;
-}
-
 static bool read_erasure(struct config *config)
 {
-    const char *text = drop_if_empty(&config->erasure_text);
+    const char *text = options_drop_if_empty(&config->erasure_text);
     const char *why = text ? code_option_parse(text, &config->erasure) : NULL;
     if (why)
         (void)fprintf(stderr, "larder-master: --erasure: '%s' is not a valid code: %s. %s.\n", text,
@@ -392,8 +382,8 @@ static bool read_wake_hours(struct config *config)
 {
     const char *why = wake_hours_parse(config->wake_hours_text, &config->wake_hours);
     if (why)
-        (void)fprintf(stderr, "larder-master: --wake-hours: '%s' is not valid: %s. %s.\n",
-                      options_redact(config->wake_hours_text), why, WAKE_HOURS_ADVICE);
+        (void)fprintf(stderr, "larder-master: " WAKE_HOURS_ERROR ".\n",
+                      options_redact(config->wake_hours_text), why);
     return !why;
 }
 
@@ -410,7 +400,7 @@ static bool finish_settings(struct config *config)
 
 static bool check_access_log(struct config *config)
 {
-    if (config->access_log && !drop_if_empty(&config->access_log_dir))
+    if (config->access_log && !options_drop_if_empty(&config->access_log_dir))
         return usage_error("--access-log needs --access-log-dir DIR, the directory for its files");
     return config->access_log_bytes >= 128 << 10 ||
            usage_error(
@@ -452,26 +442,26 @@ static bool finish_config(struct config *config)
                            "ADDRESS or ADDRESS/BITS, such as 10.0.0.5 or fd00::/64"))
             return false;
     }
-    (void)drop_if_empty(&config->webhooks);
-    if (drop_if_empty(&config->s3_domain) && !read_s3_domain(config->s3_domain))
+    (void)options_drop_if_empty(&config->webhooks);
+    if (options_drop_if_empty(&config->s3_domain) && !read_s3_domain(config->s3_domain))
         return false;
-    if (drop_if_empty(&config->s3_url) && !read_s3_url(config->s3_url))
+    if (options_drop_if_empty(&config->s3_url) && !read_s3_url(config->s3_url))
         return false;
     char secret_error[SECRET_WHY];
-    if (drop_if_empty(&config->previous_secret) && !config->secret)
+    if (options_drop_if_empty(&config->previous_secret) && !config->secret)
         return usage_error("--previous-secret needs the new secret in --secret FILE");
     if (config->credentials_role != SOURCE_SEPARATE && (!config->credentials || !config->secret))
         return usage_error("--credentials-role needs --credentials FILE and --secret FILE");
     if (!secret_setup(config->secret, secret_error) ||
         !secret_setup_previous(config->previous_secret, secret_error))
         return usage_error(secret_error);
-    if (drop_if_empty(&config->socket_dir) && !secret_is_set())
+    if (options_drop_if_empty(&config->socket_dir) && !secret_is_set())
         return usage_error("--socket-dir requires --secret");
     char why[HTTP_TLS_WHY_SIZE];
     if (!http_tls_setup(&config->tls, why))
         return usage_error(why);
     return check_oidc(config) &&
-           (!drop_if_empty(&config->advertise) || read_advertise(config->advertise)) &&
+           (!options_drop_if_empty(&config->advertise) || read_advertise(config->advertise)) &&
            (!config->join || read_join(config));
 }
 

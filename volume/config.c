@@ -182,8 +182,8 @@ static bool validate(struct config *c)
         return false;
     const char *problem = wake_hours_parse(c->wake_hours_text, &c->wake_hours);
     if (problem) {
-        (void)fprintf(stderr, "%s: --wake-hours: '%s' is not valid: %s. " WAKE_HOURS_ADVICE ".\n",
-                      name, options_redact(c->wake_hours_text), problem);
+        (void)fprintf(stderr, "%s: " WAKE_HOURS_ERROR ".\n", name,
+                      options_redact(c->wake_hours_text), problem);
         return false;
     }
     char why[SECRET_WHY + HTTP_TLS_WHY_SIZE];
@@ -191,11 +191,7 @@ static bool validate(struct config *c)
         (void)fprintf(stderr, "%s: %s\n", name, why);
         return false;
     }
-    if (c->socket_dir && !*c->socket_dir) {
-        free(c->socket_dir);
-        c->socket_dir = NULL;
-    }
-    if (c->socket_dir && !secret_is_set()) {
+    if (options_drop_if_empty(&c->socket_dir) && !secret_is_set()) {
         (void)fprintf(stderr, "%s: --socket-dir requires --secret\n", name);
         return false;
     }

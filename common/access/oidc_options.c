@@ -21,14 +21,6 @@ const char *oidc_options_claim(const struct oidc_options *options)
     return options->claim ? options->claim : "groups";
 }
 
-bool oidc_options_list_has(const struct option_list *list, const char *item)
-{
-    for (size_t i = 0; i < list->count; i++)
-        if (!strcmp(list->items[i], item))
-            return true;
-    return false;
-}
-
 /* Returns the next character of a subject in an item, and advances `*at`. Only the characters of
  * OIDC_ESCAPED are decoded, because subjects contain other percent signs. */
 static char next_character(const char **at)

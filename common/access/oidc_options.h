@@ -64,7 +64,6 @@ bool oidc_is_https_url(const char *text) MUST_CHECK;
 size_t oidc_issuer_length(const char *url);
 
 const char *oidc_options_claim(const struct oidc_options *options);
-bool oidc_options_list_has(const struct option_list *list, const char *item) MUST_CHECK;
 /* Returns the policy in an item of `subjects` if the item is for `subject`, and otherwise NULL. */
 const char *oidc_options_policy_for(const char *item, const char *subject);
 

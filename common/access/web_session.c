@@ -42,8 +42,8 @@ const char *web_session_policy_name(const char *name, char alias[POLICY_ALIAS_SI
 bool web_session_may_claim(const char *policy)
 {
     return !account_text_check_name(policy) &&
-           (oidc_options_list_has(&options->policies, policy) ||
-            oidc_options_list_has(&options->policies, OIDC_ANY_POLICY));
+           (options_list_has(&options->policies, policy) ||
+            options_list_has(&options->policies, OIDC_ANY_POLICY));
 }
 
 bool web_session_grants_to_subject(const char *policy)
@@ -154,7 +154,7 @@ static bool decode(char *word)
 static bool is_accepted(const char *audience)
 {
     return (options->client_id && !strcmp(audience, options->client_id)) ||
-           oidc_options_list_has(&options->audiences, audience);
+           options_list_has(&options->audiences, audience);
 }
 
 struct account *web_session_open(struct credentials *credentials, const char *description)

@@ -714,3 +714,20 @@ void options_free(const struct option_program *program)
         }
     }
 }
+
+char *options_drop_if_empty(char **option)
+{
+    if (*option && !**option) {
+        free(*option);
+        *option = NULL;
+    }
+    return *option;
+}
+
+bool options_list_has(const struct option_list *list, const char *item)
+{
+    for (size_t i = 0; i < list->count; i++)
+        if (!strcmp(list->items[i], item))
+            return true;
+    return false;
+}

@@ -107,6 +107,10 @@ bool options_config_subset(const struct option_program *program, const char *tex
  * then. */
 bool options_was_set(const struct option_program *program, const char *name) MUST_CHECK;
 
+/* Treats an empty text option as not given. Returns the option, which may now be NULL. */
+char *options_drop_if_empty(char **option);
+bool options_list_has(const struct option_list *list, const char *item) MUST_CHECK;
+
 /* Returns a form of an argument that is safe to quote in a message. The user name and password of a
  * URL are replaced with "***", and so is the value in "-NAME=VALUE". The result remains valid until
  * this thread calls the function again. */

@@ -11,7 +11,10 @@
 
 #include "common/base/attr.h"
 
-#define WAKE_HOURS_ADVICE "Give one range in local time, such as 2-6 or 22:30-04:00, or 'off'"
+/* The arguments of this format are the text, and the reason from wake_hours_parse(). */
+#define WAKE_HOURS_ERROR                                                                           \
+    "--wake-hours: '%s' is not valid: %s. Give one range in local time, such as 2-6 or "           \
+    "22:30-04:00, or 'off'"
 
 enum {
     SPIN_UP_MS = 20000, /* A hard disk needs up to 15 seconds, and then has to do the work. */

@@ -1,8 +1,6 @@
 /* Implements --cors: adds the CORS headers to responses, and responds to preflight requests. */
 #include "master/http/cors.h"
 
-#include <string.h>
-
 #include "common/format/network/origin.h"
 #include "common/http/server/http_request.h"
 #include "common/protocol/headers.h"
@@ -18,25 +16,18 @@
     "x-amz-mp-parts-count, x-amz-checksum-type, x-amz-checksum-crc32, x-amz-checksum-crc32c, "     \
     "x-amz-checksum-crc64nvme, x-amz-checksum-sha1, x-amz-checksum-sha256"
 
-/* Returns whether --cors lists `origin`. The configured origins are already normalized. */
-static bool is_listed(const struct config *config, const char *origin)
-{
-    for (size_t i = 0; i < config->cors.count; i++)
-        if (!strcmp(config->cors.items[i], origin))
-            return true;
-    return false;
-}
-
 bool cors_is_named(const struct config *config, const char *origin)
 {
     char normal[ORIGIN_SIZE];
-    return !origin_normalize(origin, normal) && is_listed(config, normal);
+    return !origin_normalize(origin, normal) && options_list_has(&config->cors, normal);
 }
 
 const char *cors_origin(const struct config *config, const struct http_request *req)
 {
     const char *origin = config->cors.count ? http_request_header(req, "Origin") : NULL;
-    return origin && (is_listed(config, "*") || cors_is_named(config, origin)) ? origin : NULL;
+    return origin && (options_list_has(&config->cors, "*") || cors_is_named(config, origin))
+               ? origin
+               : NULL;
 }
 
 void cors_expose(const struct config *config, struct http_request *req, const char *name)

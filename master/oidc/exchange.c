@@ -68,7 +68,7 @@ static void claim_policy(struct claimed *claimed, const struct exchange *exchang
         return;
     if (credentials_have_policy(exchange->worker->master->credentials, name))
         buf_addf(&claimed->policies, "%s%s", claimed->count++ ? "," : "", name);
-    else if (oidc_options_list_has(&options_of(exchange)->policies, name))
+    else if (options_list_has(&options_of(exchange)->policies, name))
         (void)snprintf(claimed->missing, sizeof claimed->missing, "%s", name);
 }
 
@@ -78,7 +78,7 @@ static void claim_policies(struct claimed *claimed, const struct exchange *excha
                            const struct json *claim)
 {
     SCOPED_BUF names = BUF_INIT;
-    bool splits = oidc_options_list_has(&options_of(exchange)->policies, OIDC_ANY_POLICY);
+    bool splits = options_list_has(&options_of(exchange)->policies, OIDC_ANY_POLICY);
     for (size_t i = 0; i < (json_is_list(claim) ? json_count(claim) : 1); i++) {
         const char *value = json_text(json_is_list(claim) ? json_item(claim, i) : claim);
         buf_clear(&names);

@@ -337,8 +337,7 @@ static bool check_wake_hours(const char *text)
     struct wake_hours hours;
     const char *why = wake_hours_parse(text, &hours);
     if (why)
-        output_error("--wake-hours: '%s' is not valid: %s. " WAKE_HOURS_ADVICE,
-                     options_redact(text), why);
+        output_error(WAKE_HOURS_ERROR, options_redact(text), why);
     return !why;
 }
 

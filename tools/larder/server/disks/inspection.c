@@ -93,14 +93,6 @@ static bool add_path(struct inspection *inspection, const struct server_options 
     return true;
 }
 
-static bool is_left_out(const struct server_options *options, const char *typed)
-{
-    for (size_t i = 0; i < options->without.count; i++)
-        if (strcmp(options->without.items[i], typed) == 0)
-            return true;
-    return false;
-}
-
 /* The probes run at the same time, so that several disks that hang cost one timeout. */
 static bool add_paths(struct inspection *inspection, const struct server_options *options,
                       const struct option_list *list, bool replace)
@@ -111,7 +103,7 @@ static bool add_paths(struct inspection *inspection, const struct server_options
         return false;
     }
     for (size_t i = 0; i < list->count && i < DISKS_MAX; i++)
-        if (!is_left_out(options, list->items[i]))
+        if (!options_list_has(&options->without, list->items[i]))
             probe_start(&probes[i], list->items[i]);
     bool ok = true;
     for (size_t i = 0; i < list->count; i++) {
