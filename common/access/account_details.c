@@ -17,15 +17,13 @@ const char *const account_detail_names[DETAIL_COUNT] = {"policies",    "parent",
 bool account_details_parse_word(char *details[DETAIL_COUNT], char *word)
 {
     const char *name = strsep(&word, "=");
-    long len = word ? key_decode(word, strlen(word), word, strlen(word)) : -1;
-    if (len < 0 || memchr(word, 0, (size_t)len))
+    if (!word || !key_decode_in_place(word))
         return false;
-    word[len] = 0;
     for (enum account_detail i = 0; i < DETAIL_COUNT; i++) {
         if (strcmp(name, account_detail_names[i]) != 0 || details[i])
             continue;
         details[i] = word;
-        return len || i == DETAIL_POLICIES;
+        return *word || i == DETAIL_POLICIES;
     }
     return false;
 }
@@ -101,8 +99,7 @@ const char *account_details_check(const char *name, char *const details[DETAIL_C
 
 const char *policy_entry_name(const char *entry_name)
 {
-    size_t len = strlen(POLICY_ENTRY);
-    return strncmp(entry_name, POLICY_ENTRY, len) == 0 ? entry_name + len : NULL;
+    return text_after_prefix(entry_name, POLICY_ENTRY);
 }
 
 /* `entry` has one spare byte, so a name that is too long is still too long after truncation. */

@@ -143,14 +143,6 @@ static bool make_salt(char salt[SHA256_HEX + 1], bool is_admin)
     return ok;
 }
 
-static bool decode(char *word)
-{
-    long len = key_decode(word, strlen(word), word, strlen(word));
-    if (len >= 0)
-        word[len] = 0;
-    return len >= 0 && strlen(word) == (size_t)len;
-}
-
 static bool is_accepted(const char *audience)
 {
     return (options->client_id && !strcmp(audience, options->client_id)) ||
@@ -166,8 +158,9 @@ struct account *web_session_open(struct credentials *credentials, const char *de
     const char *kind = strsep(&audience, " ");
     char *subject = strsep(&audience, " "), *name = strsep(&audience, " "),
          *claimed = strsep(&audience, " ");
-    if (!options || !kind || !audience || !subject || !name || !*subject || !decode(subject) ||
-        !decode(name) || !decode(audience) || !is_accepted(audience))
+    if (!options || !kind || !audience || !subject || !name || !*subject ||
+        !key_decode_in_place(subject) || !key_decode_in_place(name) ||
+        !key_decode_in_place(audience) || !is_accepted(audience))
         return NULL;
     bool is_admin = options->admin && !strcmp(kind, kinds[WEB_ADMIN]);
     bool is_console = is_admin || !strcmp(kind, kinds[WEB_CONSOLE]);

@@ -124,6 +124,13 @@ size_t text_characters(const char *text)
     return count;
 }
 
+bool text_is_printable_ascii(const char *text)
+{
+    while (*text >= ' ' && *text <= '~')
+        text++;
+    return !*text;
+}
+
 static void add_character(struct buf *out, uint32_t c)
 {
     if (c < 0x80) {

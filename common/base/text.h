@@ -1,6 +1,6 @@
 /*
- * These functions convert between text and bytes or numbers (decimal, hex and base64). They also
- * deal with the encodings and white space that occur in files written by hand.
+ * These functions compare text, and convert it to and from bytes or numbers (decimal, hex and
+ * base64). They also deal with the encodings and white space that occur in files written by hand.
  */
 #ifndef LARDER_COMMON_TEXT_H
 #define LARDER_COMMON_TEXT_H
@@ -13,6 +13,23 @@
 #include "common/base/attr.h"
 
 struct buf;
+
+/* These compare `len` bytes, which need not end with a NUL, with a string. */
+static inline bool text_equals(const char *bytes, size_t len, const char *text)
+{
+    return len == strlen(text) && memcmp(bytes, text, len) == 0;
+}
+
+static inline bool text_begins_with(const char *bytes, size_t len, const char *prefix)
+{
+    return len >= strlen(prefix) && memcmp(bytes, prefix, strlen(prefix)) == 0;
+}
+
+/* Returns what follows the prefix, or NULL if `text` is NULL or does not begin with the prefix. */
+static inline const char *text_after_prefix(const char *text, const char *prefix)
+{
+    return text && !strncmp(text, prefix, strlen(prefix)) ? text + strlen(prefix) : NULL;
+}
 
 /* Returns the value of a hex digit, or -1 if `c` is not one. It does not depend on the locale. */
 static inline int hex_value(char c)
@@ -92,6 +109,14 @@ static inline MUST_CHECK bool hex_decode(unsigned char *to, const char *text, si
     return true;
 }
 
+/* Copies `len` characters, and adds a NUL. Returns whether all are lower-case hex digits. */
+static inline MUST_CHECK bool hex_copy(char *to, const char *from, size_t len)
+{
+    memcpy(to, from, len);
+    to[len] = '\0';
+    return strspn(to, "0123456789abcdef") == len;
+}
+
 /* The length of `len` bytes in padded base64 (RFC 4648, section 4), not counting a NUL. */
 #define BASE64_LENGTH(len) (((len) + 2) / 3 * 4)
 /* Writes BASE64_LENGTH(len) characters of base64, without a NUL, and returns that length. */
@@ -115,6 +140,7 @@ enum text_encoding text_encoding_of(const char *text, size_t len, size_t *mark_l
 /* Returns the length of the UTF-8 character at `bytes`, or 0 if it is invalid. `len` must not be
  * 0. */
 size_t text_utf8(const void *bytes, size_t len) MUST_CHECK;
+bool text_is_printable_ascii(const char *text) MUST_CHECK;
 size_t text_characters(const char *text) MUST_CHECK; /* Counts the characters in UTF-8. */
 /* Returns the length in bytes of the white space character at `at`, or 0 if there is none. No-break
  * spaces and other typographic spaces in UTF-8 count as white space. */

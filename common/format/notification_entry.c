@@ -44,14 +44,6 @@ void notification_entry_encode(struct buf *out, const struct notification_entry 
             buf_add(out, line, (size_t)(end + 1 - line));
 }
 
-static bool decode_in_place(char *text)
-{
-    long len = key_decode(text, strlen(text), text, strlen(text));
-    if (len >= 0)
-        text[len] = '\0';
-    return len >= 0 && strlen(text) == (size_t)len;
-}
-
 bool notification_entry_decode(struct notification_entry *entry, char *text)
 {
     enum { FORMAT, EVENT, TIME, SIZE, ETAG, VERSION, RULE, KEY, FIELDS };
@@ -72,8 +64,8 @@ bool notification_entry_decode(struct notification_entry *entry, char *text)
                                          .least_sequencer = least_sequencer};
     return text && !line && !strcmp(fields[FORMAT], "N1") &&
            decimal_parse(fields[TIME], &entry->time_ms) &&
-           decimal_parse(fields[SIZE], &entry->size) && decode_in_place(fields[RULE]) &&
-           decode_in_place(fields[KEY]) && entry->key[0] == '/' && strchr(entry->key + 1, '/');
+           decimal_parse(fields[SIZE], &entry->size) && key_decode_in_place(fields[RULE]) &&
+           key_decode_in_place(fields[KEY]) && entry->key[0] == '/' && strchr(entry->key + 1, '/');
 }
 
 /* --- JSON --- */

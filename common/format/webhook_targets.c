@@ -37,13 +37,6 @@ const struct webhook_target *webhook_targets_find(const struct webhook_targets *
     return NULL;
 }
 
-static bool is_printable_ascii(const char *text)
-{
-    while (*text >= ' ' && *text <= '~')
-        text++;
-    return !*text;
-}
-
 static const char *read_url(char to[WEBHOOK_URL_MAX + 1], const char *url)
 {
     struct address address;
@@ -52,7 +45,7 @@ static const char *read_url(char to[WEBHOOK_URL_MAX + 1], const char *url)
         return "the URL is missing; " LINE_FORM;
     if (len > WEBHOOK_URL_MAX)
         return "the URL is longer than 2,047 bytes";
-    if (!is_printable_ascii(url) || strchr(url, ' '))
+    if (!text_is_printable_ascii(url) || strchr(url, ' '))
         return "the URL has a space or a character that is not ASCII; percent-encode it";
     if (strncasecmp(url, "http://", 7) != 0 && strncasecmp(url, "https://", 8) != 0)
         return "the URL must begin with http:// or https://";
@@ -82,7 +75,7 @@ const char *webhook_targets_add(struct webhook_targets *targets, const char *nam
     const char *why = read_url(target.url, url);
     if (why)
         return why;
-    if (strlen(token) > WEBHOOK_TOKEN_MAX || !is_printable_ascii(token))
+    if (strlen(token) > WEBHOOK_TOKEN_MAX || !text_is_printable_ascii(token))
         return "a token must have at most 4,095 printable ASCII characters";
     memcpy(target.token, token, strlen(token) + 1);
     size_t at = targets->count++;

@@ -242,6 +242,12 @@ const char *xml_text(const struct xml *parent, const char *name)
     return child ? child->text : NULL;
 }
 
+uint64_t xml_number(const struct xml *parent, const char *name)
+{
+    uint64_t number;
+    return decimal_parse(xml_text(parent, name), &number) ? number : 0;
+}
+
 bool xml_has_text(const struct xml *parent, const char *name, const char *text)
 {
     const char *found = xml_text(parent, name);

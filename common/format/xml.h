@@ -10,6 +10,7 @@
 
 #include <stdbool.h>
 #include <stddef.h>
+#include <stdint.h>
 
 #include "common/base/attr.h"
 #include "common/base/status.h"
@@ -46,6 +47,8 @@ static inline void xml_free_at(struct xml **root)
 const struct xml *xml_child(const struct xml *parent, const char *name);
 /* Returns the text of the first child with this name, or NULL if there is no such child. */
 const char *xml_text(const struct xml *parent, const char *name);
+/* Returns the decimal number in that child, or 0 if there is none. */
+uint64_t xml_number(const struct xml *parent, const char *name);
 /* Returns whether the first child with this name exists, and has this text. */
 bool xml_has_text(const struct xml *parent, const char *name, const char *text) MUST_CHECK;
 /* Returns the number of children with this name. */

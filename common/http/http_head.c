@@ -469,6 +469,11 @@ const char *http_head_header(const struct http_head *head, const char *name)
     return NULL;
 }
 
+bool http_head_has_path(const struct http_head *head, const char *path)
+{
+    return text_equals(head->path, head->path_len, path);
+}
+
 bool http_head_has_body(const struct http_head *head)
 {
     return head->chunked || head->length > 0;

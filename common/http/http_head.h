@@ -78,6 +78,8 @@ enum status http_head_parse(struct http_head *head, char *bytes, size_t len) MUS
 /* Returns the value of the first header with that name in any letter case, or NULL. A valid head
  * has at most one Host, one Content-Length and one Transfer-Encoding. */
 const char *http_head_header(const struct http_head *head, const char *name);
+/* Compares the path as it was sent, without decoding it. */
+bool http_head_has_path(const struct http_head *head, const char *path);
 
 /* Returns whether the body is chunked or has a length above 0. */
 bool http_head_has_body(const struct http_head *head);

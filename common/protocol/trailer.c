@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "common/base/hashes/crc.h"
+#include "common/base/text.h"
 
 enum { CRC_OFFSET = MD5_HEX + BLOCK_DIGEST_HEX };
 
@@ -24,18 +25,10 @@ void trailer_format(const struct trailer *trailer, char bytes[TRAILER_SIZE])
     add_crc(bytes, CRC_OFFSET);
 }
 
-/* Copies `len` characters and adds a NUL. Returns false unless all are lower-case hex digits. */
-static bool read_hex(char *to, const char *from, size_t len)
-{
-    memcpy(to, from, len);
-    to[len] = '\0';
-    return strspn(to, "0123456789abcdef") == len;
-}
-
 bool trailer_parse(struct trailer *trailer, const char bytes[TRAILER_SIZE])
 {
-    if (!read_hex(trailer->md5, bytes, MD5_HEX) ||
-        !read_hex(trailer->digest, bytes + MD5_HEX, BLOCK_DIGEST_HEX))
+    if (!hex_copy(trailer->md5, bytes, MD5_HEX) ||
+        !hex_copy(trailer->digest, bytes + MD5_HEX, BLOCK_DIGEST_HEX))
         return false;
     char intact[TRAILER_SIZE];
     trailer_format(trailer, intact);

@@ -1,8 +1,6 @@
 /* See activity.h. */
 #include "master/admin/activity.h"
 
-#include <string.h>
-
 #include "common/base/beat.h"
 #include "common/base/idle.h"
 #include "common/format/network/address.h"
@@ -27,22 +25,18 @@ struct activity {
     bool was_idle;
 };
 
-static bool has_path(const struct http_head *head, const char *path)
-{
-    return head->path_len == strlen(path) && memcmp(head->path, path, head->path_len) == 0;
-}
-
 /* A volume server renews its registration once a minute. If that changes anything, the index
  * changes too. The probe ?serving is work, because it decides whether a machine may be stopped, and
  * therefore needs recent checks. */
 static bool is_routine(const struct http_head *head)
 {
     return key_is_admin(head->path, head->path_len) &&
-           (has_path(head, ROUTE_HEALTH) ||
-            (has_path(head, ROUTE_READY) &&
+           (http_head_has_path(head, ROUTE_HEALTH) ||
+            (http_head_has_path(head, ROUTE_READY) &&
              !key_query_has(head->query, head->query_len, "serving")) ||
-            has_path(head, ROUTE_METRICS) || http_head_header(head, HEADER_ROUTINE) ||
-            (has_path(head, ROUTE_ADD_VOLUME) && http_head_header(head, HEADER_IDENTITY)));
+            http_head_has_path(head, ROUTE_METRICS) || http_head_header(head, HEADER_ROUTINE) ||
+            (http_head_has_path(head, ROUTE_ADD_VOLUME) &&
+             http_head_header(head, HEADER_IDENTITY)));
 }
 
 void activity_note_request(const struct http_head *head)

@@ -27,7 +27,6 @@
  */
 #include <inttypes.h>
 #include <stdlib.h>
-#include <string.h>
 
 #include "common/base/buf.h"
 #include "common/base/log.h"
@@ -146,21 +145,17 @@ static enum status open_snapshot(struct checkpoint *checkpoint)
     return st;
 }
 
-static bool has_prefix(const char *key, size_t len, const char *prefix)
-{
-    return len >= strlen(prefix) && memcmp(key, prefix, strlen(prefix)) == 0;
-}
-
 static bool add_entry(void *arg, const char *key, size_t key_len, const char *value,
                       size_t value_len)
 {
     struct checkpoint *checkpoint = arg;
     /* Skip INDEX_DISKS and INDEX_CLOCK unless the request has ?disks. They change without a commit,
      * so they could make two checkpoints with the same sequence number differ. */
-    if (!checkpoint->with_disks &&
-        (has_prefix(key, key_len, INDEX_DISKS) || has_prefix(key, key_len, INDEX_CLOCK)))
+    if (!checkpoint->with_disks && (text_begins_with(key, key_len, INDEX_DISKS) ||
+                                    text_begins_with(key, key_len, INDEX_CLOCK)))
         return true;
-    if (has_prefix(key, key_len, INDEX_AUDIT)) /* No copy of the index continues this audit. */
+    /* No copy of the index continues this audit. */
+    if (text_begins_with(key, key_len, INDEX_AUDIT))
         return true;
     if (checkpoint->entries.len >= CHECKPOINT_BLOCK) {
         checkpoint->last = false;

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "common/base/text.h"
 #include "common/http/server/http_request.h"
 #include "common/http/server/http_trace.h"
 #include "common/protocol/headers.h"
@@ -14,11 +15,6 @@
 #include "master/http/client_address.h"
 #include "master/http/request_log.h"
 
-static bool has_prefix(const struct http_head *head, const char *prefix)
-{
-    return head->path_len >= strlen(prefix) && !memcmp(head->path, prefix, strlen(prefix));
-}
-
 /* Returns whether servers send the request routinely. If they send it for a client, the master
  * that the client has contacted logs the client's request. */
 static bool is_between_servers(const struct http_request *req)
@@ -27,11 +23,11 @@ static bool is_between_servers(const struct http_request *req)
                                         ROUTE_STORED,  ROUTE_SETTINGS_COPIES, ROUTE_SETTINGS};
     const struct http_head *head = http_request_head(req);
     for (size_t i = 0; i < sizeof paths / sizeof *paths; i++)
-        if (has_prefix(head, paths[i]))
+        if (text_begins_with(head->path, head->path_len, paths[i]))
             return true;
-    if (has_prefix(head, ROUTE_SHARDS))
+    if (text_begins_with(head->path, head->path_len, ROUTE_SHARDS))
         return !head->query_len;
-    if (has_prefix(head, ROUTE_ADD_VOLUME))
+    if (text_begins_with(head->path, head->path_len, ROUTE_ADD_VOLUME))
         return http_head_header(head, HEADER_IDENTITY) != NULL;
     return request_log_is_read(head);
 }
@@ -39,7 +35,8 @@ static bool is_between_servers(const struct http_request *req)
 /* Maintenance may take one request for every key, which would displace the clients' changes. */
 static bool is_maintenance(const struct http_head *head)
 {
-    return head->method == HTTP_REBALANCE || has_prefix(head, ROUTE_FINDINGS);
+    return head->method == HTTP_REBALANCE ||
+           text_begins_with(head->path, head->path_len, ROUTE_FINDINGS);
 }
 
 static const char *name_key_operation(const struct http_request *req)

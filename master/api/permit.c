@@ -51,19 +51,14 @@ struct permit {
     char path[KEY_CAPACITY]; /* The decoded key, or the prefix of a listing. */
 };
 
-static bool is_path(const struct http_head *head, const char *path)
-{
-    return head->path_len == strlen(path) && memcmp(head->path, path, head->path_len) == 0;
-}
-
 /* Returns advice for an unsigned request that probably comes from another server, which has no
  * access key. Returns NULL for other requests. */
 static const char *advice_to_unsigned(const struct http_head *head)
 {
-    if (is_path(head, ROUTE_ADD_VOLUME) && http_head_header(head, HEADER_IDENTITY))
+    if (http_head_has_path(head, ROUTE_ADD_VOLUME) && http_head_header(head, HEADER_IDENTITY))
         return "the master has --credentials: start the master and the volume with the same "
                "--secret FILE, or use 'larder add-volume'";
-    if (is_path(head, ROUTE_CHECKPOINT))
+    if (http_head_has_path(head, ROUTE_CHECKPOINT))
         return "this store requires credentials. Start all masters with the same --secret FILE. "
                "For the larder command, set LARDER_ACCESS_KEY and LARDER_SECRET_KEY";
     return NULL;

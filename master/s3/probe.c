@@ -6,8 +6,6 @@
  */
 #include "master/s3/probe.h"
 
-#include <string.h>
-
 #include "common/http/server/http_server.h"
 #include "common/protocol/headers.h"
 #include "common/protocol/routes.h"
@@ -40,7 +38,7 @@ const struct s3_probe *s3_probe_of(const struct s3 *s3)
     if (!s3_reads(s3) || s3->host_bucket[0])
         return NULL;
     for (const struct s3_probe *at = probes; at < probes + sizeof probes / sizeof *probes; at++)
-        if (strlen(at->path) == head->path_len && !memcmp(at->path, head->path, head->path_len))
+        if (http_head_has_path(head, at->path))
             return at->may_be_object && asks_for_more(s3) ? NULL : at;
     return NULL;
 }

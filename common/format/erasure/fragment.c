@@ -87,9 +87,7 @@ uint64_t label_file_size(struct label label, uint64_t object_size)
 /* Parses a colon and an MD5 in lower case. */
 static bool parse_md5(const char *text, char md5[MD5_HEX + 1])
 {
-    memcpy(md5, text + 1, MD5_HEX);
-    md5[MD5_HEX] = 0;
-    return text[0] == ':' && strspn(md5, "0123456789abcdef") == MD5_HEX;
+    return text[0] == ':' && hex_copy(md5, text + 1, MD5_HEX);
 }
 
 bool manifest_parse(const char *text, size_t len, struct manifest *manifest)

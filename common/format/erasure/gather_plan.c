@@ -60,13 +60,6 @@ void gather_plan_put(struct buf *url, const struct gather_plan *plan)
 
 /* --- Parsing --- */
 
-static bool copy_md5(const char *text, char md5[MD5_HEX + 1])
-{
-    memcpy(md5, text, MD5_HEX);
-    md5[MD5_HEX] = '\0';
-    return strspn(md5, "0123456789abcdef") == MD5_HEX;
-}
-
 static bool parse_object(const char *query, size_t len, struct manifest *manifest)
 {
     char text[MD5_HEX + 1];
@@ -79,7 +72,7 @@ static bool parse_object(const char *query, size_t len, struct manifest *manifes
            decimal_parse(text + 4, &manifest->size) && manifest->size > 0 &&
            manifest->size <= INT64_MAX &&
            key_query(query, len, "md5", text, sizeof text) == MD5_HEX &&
-           copy_md5(text, manifest->md5);
+           hex_copy(manifest->md5, text, MD5_HEX);
 }
 
 /* Checks a source's address. It becomes part of a URL, so this rejects the characters with which it
@@ -100,7 +93,7 @@ static bool parse_source(const struct parameter *from, struct gather_plan *plan)
     uint64_t number;
     if (len < 0 || !decimal_next(&at, &number) || number < 1 ||
         number > code_fragments(plan->manifest.code) || text + len - at < MD5_HEX + 2 ||
-        at[0] != '-' || !copy_md5(at + 1, md5) || at[MD5_HEX + 1] != '-')
+        at[0] != '-' || !hex_copy(md5, at + 1, MD5_HEX) || at[MD5_HEX + 1] != '-')
         return false;
     at += MD5_HEX + 2;
     char *known = plan->manifest.fragments[number - 1];
@@ -112,17 +105,12 @@ static bool parse_source(const struct parameter *from, struct gather_plan *plan)
     return plan->count > count;
 }
 
-static bool is_named(const struct parameter *parameter, const char *name)
-{
-    return parameter->name_len == strlen(name) && !memcmp(parameter->name, name, strlen(name));
-}
-
 static bool parse_goal(const struct parameter *goal, struct gather_plan *plan)
 {
     uint64_t number;
     if (plan->goal != GATHER_OBJECT || code_equal(plan->manifest.code, REPLICAS_AS_CODE))
         return false;
-    if (is_named(goal, "proof")) {
+    if (text_equals(goal->name, goal->name_len, "proof")) {
         plan->goal = GATHER_PROOF;
         return true;
     }
@@ -147,11 +135,12 @@ bool gather_plan_parse(const char *query, size_t len, struct gather_plan *plan)
     memset(plan, 0, sizeof *plan);
     bool ok = parse_object(query, len, &plan->manifest);
     for (size_t at = 0; ok && query_next(query, len, &at, &parameter);) {
-        if (is_named(&parameter, "from"))
+        if (text_equals(parameter.name, parameter.name_len, "from"))
             ok = parse_source(&parameter, plan);
-        else if (is_named(&parameter, "fragment") || is_named(&parameter, "proof"))
+        else if (text_equals(parameter.name, parameter.name_len, "fragment") ||
+                 text_equals(parameter.name, parameter.name_len, "proof"))
             ok = parse_goal(&parameter, plan);
-        else if (is_named(&parameter, "vote"))
+        else if (text_equals(parameter.name, parameter.name_len, "vote"))
             ok = parse_vote(&parameter, plan);
     }
     bool has_one_piece =
@@ -164,5 +153,5 @@ bool gather_proof_parse(const char *body, size_t len, char md5[MD5_HEX + 1])
     size_t at = 0;
     while (at < len && body[at] == '\n')
         at++;
-    return len - at == MD5_HEX + 1 && body[len - 1] == '\n' && copy_md5(body + at, md5);
+    return len - at == MD5_HEX + 1 && body[len - 1] == '\n' && hex_copy(md5, body + at, MD5_HEX);
 }

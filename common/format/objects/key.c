@@ -66,6 +66,14 @@ long key_decode(char *to, size_t max, const char *from, size_t len)
     return n > (long)max ? -1 : n;
 }
 
+bool key_decode_in_place(char *text)
+{
+    long len = key_decode(text, strlen(text), text, strlen(text));
+    if (len >= 0)
+        text[len] = '\0';
+    return len >= 0 && strlen(text) == (size_t)len;
+}
+
 enum status key_from_path(struct key *key, const char *path, size_t len)
 {
     char bytes[KEY_CAPACITY];

@@ -69,6 +69,8 @@ void key_encode(struct buf *out, const void *bytes, size_t len);
  * NUL-terminated and may contain NULs. Returns -1 if an escape is malformed or the result is longer
  * than `max`. */
 long key_decode(char *to, size_t max, const char *from, size_t len) MUST_CHECK;
+/* Decodes a string. Returns false if an escape is malformed or stands for a NUL. */
+bool key_decode_in_place(char *text) MUST_CHECK;
 
 /*
  * Decodes the value of the first query parameter called `name` into `to`, adds a NUL, and returns

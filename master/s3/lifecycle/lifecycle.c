@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "common/base/durable.h"
+#include "common/base/text.h"
 #include "common/format/xml.h"
 #include "common/http/conditions.h"
 #include "master/buckets/lifecycle.h"
@@ -78,14 +79,6 @@ static const struct lifecycle *rules_of(const struct s3 *s3)
     return s3_settings(s3)->parsed[SETTING_LIFECYCLE];
 }
 
-/* Returns whether a header can carry the text as it is. */
-static bool is_printable(const char *text)
-{
-    while (*text >= ' ' && *text <= '~')
-        text++;
-    return !*text;
-}
-
 /* Adds the headers that say when the request's key expires in the subject's role. */
 static void add_headers(const struct s3 *s3, const struct lifecycle *rules,
                         struct lifecycle_subject subject)
@@ -107,7 +100,7 @@ static void add_headers(const struct s3 *s3, const struct lifecycle *rules,
     if (subject.role == LIFECYCLE_UPLOAD) {
         http_reply_header(s3->req, "x-amz-abort-date", date);
         http_reply_header(s3->req, "x-amz-abort-rule-id",
-                          is_printable(rule->id) ? rule->id : buf_text(&id));
+                          text_is_printable_ascii(rule->id) ? rule->id : buf_text(&id));
     } else {
         http_reply_headerf(s3->req, "x-amz-expiration", "expiry-date=\"%s\", rule-id=\"%s\"", date,
                            buf_text(&id));

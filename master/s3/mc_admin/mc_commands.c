@@ -3,6 +3,7 @@
 
 #include <string.h>
 
+#include "common/base/text.h"
 #include "common/http/server/allow_list.h"
 #include "master/s3/mc_admin/mc_call.h"
 #include "master/s3/minio.h"
@@ -89,11 +90,6 @@ static enum s3_error read_bucket(struct s3 *s3)
     return s3_read_path(&s3->key, &s3->bucket_len, path, (size_t)len + 1);
 }
 
-static bool has_prefix(const struct http_head *head)
-{
-    return head->path_len >= strlen(PREFIX) && !memcmp(head->path, PREFIX, strlen(PREFIX));
-}
-
 static const struct s3_operation *find_operation(const struct http_head *head)
 {
     for (size_t i = 0; i < sizeof commands / sizeof *commands; i++)
@@ -104,12 +100,12 @@ static const struct s3_operation *find_operation(const struct http_head *head)
 
 bool mc_is_command(const struct http_head *head)
 {
-    return has_prefix(head) && find_operation(head);
+    return text_begins_with(head->path, head->path_len, PREFIX) && find_operation(head);
 }
 
 static enum s3_error choose(struct s3 *s3)
 {
-    if (!has_prefix(s3->head))
+    if (!text_begins_with(s3->head->path, s3->head->path_len, PREFIX))
         return S3_XMinioAdminVersionMismatch;
     if (!(s3->operation = find_operation(s3->head)))
         return S3_NotImplemented;

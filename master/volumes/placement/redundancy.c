@@ -4,6 +4,7 @@
 #include <assert.h>
 #include <string.h>
 #include <strings.h>
+#include <sys/param.h>
 
 #include "common/base/table.h"
 #include "common/format/objects/record.h"
@@ -14,15 +15,10 @@
 
 /* The static functions of this file require the table's lock. */
 
-static unsigned lower(unsigned a, unsigned b)
-{
-    return a < b ? a : b;
-}
-
 struct redundancy redundancy_min(struct redundancy a, struct redundancy b)
 {
-    return (struct redundancy){lower(a.volumes, b.volumes), lower(a.disks, b.disks),
-                               lower(a.zones, b.zones)};
+    return (struct redundancy){MIN(a.volumes, b.volumes), MIN(a.disks, b.disks),
+                               MIN(a.zones, b.zones)};
 }
 
 static bool all_have_zones(const struct volumes *volumes)
@@ -203,8 +199,8 @@ static struct redundancy redundancy_of_new_objects(const struct volumes *volumes
         zones += zone_accepts(volumes, i, some > replicas ? ACCEPTS_ALL : ACCEPTS_SLOWLY);
     if (some < min_replicas)
         return (struct redundancy){0};
-    struct redundancy found = {.volumes = all < min_replicas ? min_replicas : lower(all, replicas)};
-    found.zones = zones ? lower(zones, found.volumes) : 1;
+    struct redundancy found = {.volumes = all < min_replicas ? min_replicas : MIN(all, replicas)};
+    found.zones = zones ? MIN(zones, found.volumes) : 1;
     found.disks = fewest_disks(volumes, zoned, found);
     return found;
 }

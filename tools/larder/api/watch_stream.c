@@ -7,6 +7,7 @@
 
 #include "common/base/json.h"
 #include "common/base/loop.h"
+#include "common/base/text.h"
 #include "common/format/network/url.h"
 #include "common/http/client/http_client.h"
 #include "tools/larder/api/client.h"
@@ -54,14 +55,6 @@ static void end_event(struct watch_stream *stream)
     buf_clear(&stream->data);
 }
 
-/* Returns the text that follows `name` on the line, or NULL if the line does not start with
- * `name`. */
-static const char *field_value(const char *line, const char *name)
-{
-    size_t len = strlen(name);
-    return strncmp(line, name, len) == 0 ? line + len : NULL;
-}
-
 /* Parses one line of the stream. Fields are recognized only as the master writes them, with one
  * space after the colon. Other lines are ignored, as the specification of event streams requires
  * for unknown fields (WHATWG HTML, section 9.2). */
@@ -70,13 +63,13 @@ static void parse_line(struct watch_stream *stream, const char *line)
     const char *value;
     if (!*line) {
         end_event(stream);
-    } else if ((value = field_value(line, "id: "))) {
+    } else if ((value = text_after_prefix(line, "id: "))) {
         (void)snprintf(stream->id, sizeof stream->id, "%s", value);
         stream->has_id = true;
-    } else if ((value = field_value(line, "event: "))) {
+    } else if ((value = text_after_prefix(line, "event: "))) {
         buf_clear(&stream->event);
         buf_adds(&stream->event, value);
-    } else if ((value = field_value(line, "data: "))) {
+    } else if ((value = text_after_prefix(line, "data: "))) {
         buf_adds(&stream->data, value);
     }
 }

@@ -67,8 +67,7 @@ static unsigned days_in(const struct bucket_values *values, enum bucket_field fi
 
 static bool is_own_notification(const struct xml *rule)
 {
-    const char *id = xml_text(rule, "Id");
-    return id && !strncmp(id, NOTIFY_ID, strlen(NOTIFY_ID));
+    return text_after_prefix(xml_text(rule, "Id"), NOTIFY_ID) != NULL;
 }
 
 static const struct xml *first_rule(const struct bucket_document *document)
@@ -215,19 +214,13 @@ static void origin_rules_describe(struct buf *out, const struct xml *cors,
 
 /* --- Reading --- */
 
-static uint64_t number_in(const struct xml *parent, const char *name)
-{
-    uint64_t number;
-    return decimal_parse(xml_text(parent, name), &number) ? number : 0;
-}
-
 static void read_retention(const struct xml *root, struct bucket_values *values)
 {
     const struct xml *retention = xml_child(xml_child(root, "Rule"), "DefaultRetention");
     if (xml_text(retention, "Mode"))
         values->retention = retention_mode_of(xml_text(retention, "Mode"));
-    values->retention_days = (unsigned)number_in(retention, "Days");
-    values->retention_years = (unsigned)number_in(retention, "Years");
+    values->retention_days = (unsigned)xml_number(retention, "Days");
+    values->retention_years = (unsigned)xml_number(retention, "Years");
 }
 
 static void read_targets(const struct bucket_document *document, char targets[BUCKET_TARGETS_SIZE])
@@ -244,7 +237,7 @@ void bucket_document_read(const struct bucket_document *document, enum bucket_fi
                           struct bucket_values *values)
 {
     if (field == BUCKET_QUOTA)
-        values->quota = number_in(document->xml, "Bytes");
+        values->quota = xml_number(document->xml, "Bytes");
     else if (field == BUCKET_NOTIFY)
         read_targets(document, values->targets);
     else if (field == BUCKET_VERSIONING)

@@ -13,20 +13,14 @@
 
 /* --- Reading --- */
 
-static uint64_t number_in(const struct xml *parent, const char *name)
-{
-    uint64_t number;
-    return decimal_parse(xml_text(parent, name), &number) ? number : 0;
-}
-
 /* Returns the days after which a lifecycle rule removes what the field is about, or 0. */
 static unsigned days_of(const struct xml *rule, enum bucket_field field)
 {
     if (!xml_has_text(rule, "Status", "Enabled"))
         return 0;
     if (field == BUCKET_EXPIRE)
-        return (unsigned)number_in(xml_child(rule, "Expiration"), "Days");
-    return (unsigned)number_in(xml_child(rule, "NoncurrentVersionExpiration"), "NoncurrentDays");
+        return (unsigned)xml_number(xml_child(rule, "Expiration"), "Days");
+    return (unsigned)xml_number(xml_child(rule, "NoncurrentVersionExpiration"), "NoncurrentDays");
 }
 
 /* Returns the element that holds a rule's prefix, tags and size limits. */
@@ -54,18 +48,12 @@ static bool selects_all(const struct xml *rule)
 static uint64_t versions_kept(const struct xml *rule, enum bucket_field field)
 {
     const struct xml *action = xml_child(rule, "NoncurrentVersionExpiration");
-    return field == BUCKET_EXPIRE_OLD ? number_in(action, "NewerNoncurrentVersions") : 0;
+    return field == BUCKET_EXPIRE_OLD ? xml_number(action, "NewerNoncurrentVersions") : 0;
 }
 
 static bool is_plain(const struct xml *rule, enum bucket_field field)
 {
     return selects_all(rule) && days_of(rule, field) && !versions_kept(rule, field);
-}
-
-static bool id_begins_with(const struct xml *rule, const char *start)
-{
-    const char *id = xml_text(rule, "ID");
-    return id && !strncmp(id, start, strlen(start));
 }
 
 unsigned expiry_rules_read(const struct xml *lifecycle, enum bucket_field field)
@@ -86,7 +74,8 @@ static bool is_replaced(const struct xml *rule, const struct xml *element, enum 
     if (field == BUCKET_EXPIRE)
         return !strcmp(element->name, "Expiration");
     return !strcmp(element->name, "NoncurrentVersionExpiration") ||
-           (xml_child(element, "ExpiredObjectDeleteMarker") && id_begins_with(rule, OWN_OLD_ID));
+           (xml_child(element, "ExpiredObjectDeleteMarker") &&
+            text_after_prefix(xml_text(rule, "ID"), OWN_OLD_ID));
 }
 
 static bool stays(const struct xml *rule, enum bucket_field field)
@@ -160,9 +149,9 @@ static void add_terms(struct buf *out, const struct xml *terms)
         rule_text_quote(out, "=", xml_text(tag, "Value"));
     }
     if (xml_child(terms, "ObjectSizeGreaterThan"))
-        buf_addf(out, " above %" PRIu64 " bytes", number_in(terms, "ObjectSizeGreaterThan"));
+        buf_addf(out, " above %" PRIu64 " bytes", xml_number(terms, "ObjectSizeGreaterThan"));
     if (xml_child(terms, "ObjectSizeLessThan"))
-        buf_addf(out, " below %" PRIu64 " bytes", number_in(terms, "ObjectSizeLessThan"));
+        buf_addf(out, " below %" PRIu64 " bytes", xml_number(terms, "ObjectSizeLessThan"));
 }
 
 static void describe_rule(struct buf *out, const struct xml *rule, enum bucket_field field,
@@ -213,7 +202,7 @@ void expiry_rules_describe(struct buf *out, const struct xml *lifecycle, enum bu
                 (selection == RULES_IN_THE_WAY && is_in_the_way(rule, field, days)))
                 describe_rule(out, rule, field, position);
             if (selection == RULES_REPLACED && is_plain(rule, field) &&
-                !id_begins_with(rule, OWN_ID)) {
+                !text_after_prefix(xml_text(rule, "ID"), OWN_ID)) {
                 rule_text_name(out, "This replaces the period of the rule ", xml_text(rule, "ID"),
                                position);
                 buf_adds(out, ".\n");

@@ -4,13 +4,9 @@
 #include <string.h>
 
 #include "common/base/buf.h"
+#include "common/base/text.h"
 #include "common/format/network/query.h"
 #include "tools/larder/console/html.h"
-
-static bool is_named(const struct parameter *field, const char *name)
-{
-    return field->name_len == strlen(name) && memcmp(field->name, name, field->name_len) == 0;
-}
 
 static bool read_row(const char *folder, const struct parameter *field, struct selected *row)
 {
@@ -23,7 +19,7 @@ static bool read_row(const char *folder, const struct parameter *field, struct s
     const char *marker = strchr(value, '?');
     len = key_decode(mempcpy(bytes, folder, above), sizeof bytes - above, value,
                      marker ? (size_t)(marker - value) : (size_t)len);
-    row->folder = is_named(field, "folder");
+    row->folder = text_equals(field->name, field->name_len, "folder");
     row->marker = (struct version_id){VERSION_NONE, 0};
     if (len < 0 || key_from_bytes(&row->key, bytes, above + (size_t)len) ||
         key_is_admin(row->key.bytes, row->key.len))
@@ -37,7 +33,8 @@ bool selection_next(struct selection *selection, struct selected *row)
 {
     struct parameter field;
     while (query_next(buf_text(selection->form), selection->form->len, &selection->at, &field))
-        if (is_named(&field, "object") || is_named(&field, "folder")) {
+        if (text_equals(field.name, field.name_len, "object") ||
+            text_equals(field.name, field.name_len, "folder")) {
             selection->invalid = !read_row(selection->folder, &field, row);
             return !selection->invalid;
         }

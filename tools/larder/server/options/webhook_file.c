@@ -22,16 +22,11 @@
 
 /* --- MinIO's variables --- */
 
-static bool begins_with(const char *text, const char *prefix)
-{
-    return strncmp(text, prefix, strlen(prefix)) == 0;
-}
-
 /* Returns the "_TARGET" that follows `base` in a variable's name, "" for MinIO's default target, or
  * NULL if this is another variable. */
 static const char *suffix_of(const char *name, const char *base)
 {
-    const char *suffix = begins_with(name, base) ? name + strlen(base) : NULL;
+    const char *suffix = text_after_prefix(name, base);
     return suffix && (!*suffix || *suffix == '_') ? suffix : NULL;
 }
 
@@ -82,15 +77,15 @@ static const char *why_ignored(const char *name, bool has_file)
     const char *suffix = suffix_of(name, WEBHOOK "ENDPOINT");
     suffix = suffix ? suffix : suffix_of(name, WEBHOOK "AUTH_TOKEN");
     suffix = suffix ? suffix : suffix_of(name, WEBHOOK "ENABLE");
-    if (!begins_with(name, WEBHOOK))
+    if (!text_after_prefix(name, WEBHOOK))
         return "larder sends events only to webhooks";
     if (has_file)
         return "--webhooks names the targets";
     if (suffix)
         return is_set(WEBHOOK "ENDPOINT", suffix) ? NULL : "its target has no _ENDPOINT variable";
-    if (begins_with(name, WEBHOOK "QUEUE_"))
+    if (text_after_prefix(name, WEBHOOK "QUEUE_"))
         return "larder keeps undelivered events in its index";
-    if (begins_with(name, WEBHOOK "CLIENT_"))
+    if (text_after_prefix(name, WEBHOOK "CLIENT_"))
         return "larder sends no client certificate to a webhook";
     return "larder reads only a webhook's _ENDPOINT, _AUTH_TOKEN and _ENABLE";
 }
@@ -110,7 +105,7 @@ static bool take_variables(struct webhook_targets *targets, bool has_file)
 {
     SCOPED_BUF names = BUF_INIT; /* Each is followed by a NUL. */
     for (char **entry = environ; *entry; entry++) {
-        if (begins_with(*entry, NOTIFY)) {
+        if (text_after_prefix(*entry, NOTIFY)) {
             buf_add(&names, *entry, strcspn(*entry, "="));
             buf_addc(&names, '\0');
         }
