@@ -10,16 +10,12 @@
 #include "common/base/idle.h"
 #include "common/base/log.h"
 #include "common/base/loop.h"
+#include "common/base/nanoseconds.h"
 
 /* inotify reports a truncate() like a write, but no close follows. */
 #define POSTPONED_ADVICE                                                                           \
     "is reloaded when that process closes it; if there is no such process, run 'touch' on the "    \
     "file"
-
-static uint64_t nanoseconds(struct timespec time)
-{
-    return (uint64_t)time.tv_sec * 1000000000 + (uint64_t)time.tv_nsec;
-}
 
 static struct file_version version_of(const char *path)
 {

@@ -20,6 +20,7 @@
 #include <unistd.h>
 
 #include "common/base/log.h"
+#include "common/base/nanoseconds.h"
 
 struct loop {
     struct event_base *base;
@@ -414,25 +415,17 @@ void loop_watch_free(struct loop_watch *watch)
     free(watch);
 }
 
-/* clock_gettime() cannot fail for the clocks that are used here. */
-static uint64_t clock_ms(clockid_t clock)
-{
-    struct timespec now;
-    (void)clock_gettime(clock, &now);
-    return (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
-}
-
 uint64_t loop_now_ms(void)
 {
-    return clock_ms(CLOCK_MONOTONIC);
+    return nanoseconds_now(CLOCK_MONOTONIC) / 1000000;
 }
 
 uint64_t loop_coarse_ms(void)
 {
-    return clock_ms(CLOCK_MONOTONIC_COARSE);
+    return nanoseconds_now(CLOCK_MONOTONIC_COARSE) / 1000000;
 }
 
 uint64_t loop_wall_ms(void)
 {
-    return clock_ms(CLOCK_REALTIME);
+    return nanoseconds_now(CLOCK_REALTIME) / 1000000;
 }

@@ -3,6 +3,7 @@
 
 #include <time.h>
 
+#include "common/base/nanoseconds.h"
 #include "common/base/planted.h"
 #include "master/context.h"
 
@@ -16,9 +17,7 @@ static const uint64_t DOWNTIME_MAX_MS = UINT64_C(31) * 24 * 3600 * 1000;
 
 uint64_t clock_boot_ms(void)
 {
-    struct timespec now;
-    (void)clock_gettime(CLOCK_BOOTTIME, &now);
-    return (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
+    return nanoseconds_now(CLOCK_BOOTTIME) / 1000000;
 }
 
 /* Returns 0 for the offset 0, which stands for an unknown time. */

@@ -39,6 +39,7 @@
 #include "common/base/buf.h"
 #include "common/base/log.h"
 #include "common/base/loop.h"
+#include "common/base/nanoseconds.h"
 #include "volume/disk/disk.h"
 #include "volume/disk/disk_queue.h"
 #include "volume/disk/identity.h"
@@ -620,8 +621,7 @@ static uint64_t read_id_version(int root)
     struct stat info;
     if (fstatat(root, ".larder/id", &info, 0))
         return 0;
-    return info.st_ino + (uint64_t)info.st_ctim.tv_sec * 1000000000 +
-           (uint64_t)info.st_ctim.tv_nsec;
+    return info.st_ino + nanoseconds(info.st_ctim);
 }
 
 /* Reads the file system's statistics, and then checks the disk's identity. */

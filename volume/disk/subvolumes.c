@@ -26,6 +26,7 @@
 #include "common/base/durable.h"
 #include "common/base/file_advice.h"
 #include "common/base/log.h"
+#include "common/base/nanoseconds.h"
 #include "volume/disk/disk.h"
 #include "volume/disk/identity.h"
 #include "volume/disk/letter_case.h"
@@ -339,8 +340,7 @@ static bool may_have_changed(struct subvolumes *disks)
     struct stat info;
     if (!disks->home.spin_up_ms || fstat(disks->home.dir_fd, &info))
         return true;
-    uint64_t changed_ns =
-        (uint64_t)info.st_ctim.tv_sec * 1000000000 + (uint64_t)info.st_ctim.tv_nsec;
+    uint64_t changed_ns = nanoseconds(info.st_ctim);
     if (atomic_exchange(&disks->changed_ns, changed_ns) != changed_ns)
         subvolume_note_use(top);
     return !subvolume_is_resting(top);

@@ -9,6 +9,7 @@
 #include "common/base/buf.h"
 #include "common/base/loop.h"
 #include "common/base/text.h"
+#include "common/base/thread.h"
 #include "common/format/objects/key.h"
 #include "volume/disk/path.h"
 #include "volume/disk/subvolume.h"
@@ -25,8 +26,7 @@ enum {
     FIRST = 32,     /* Only a part up to this number starts an early join, which needs part 1. */
     WINDOW = 256,   /* The limit on parts that wait to be appended. */
     IDLE_MS = 3000, /* A slower upload would gain little, compared with its whole duration. */
-    CHECK_NS = 100 * 1000 * 1000, /* The interval between checks of an idle early join. */
-    SECOND_NS = 1000 * 1000 * 1000,
+    CHECK_MS = 100, /* The interval between checks of an idle early join. */
     SPARE_BYTES = 1024 * 1024 * 1024 /* The free space that must remain above the reserve. */
 };
 
@@ -153,10 +153,7 @@ static bool append(struct early_join *join, const char *file)
 
 static void wait_briefly(struct early_joins *joins)
 {
-    struct timespec until;
-    (void)clock_gettime(CLOCK_MONOTONIC, &until);
-    until.tv_sec += (until.tv_nsec + CHECK_NS) / SECOND_NS;
-    until.tv_nsec = (until.tv_nsec + CHECK_NS) % SECOND_NS;
+    const struct timespec until = thread_deadline(CHECK_MS);
     (void)pthread_cond_timedwait(&joins->changed, &joins->lock, &until);
 }
 

@@ -22,6 +22,7 @@
 
 #include "common/base/log.h"
 #include "common/base/loop.h"
+#include "common/base/nanoseconds.h"
 #include "common/format/reserve.h"
 #include "volume/disk/compact_attribute.h"
 #include "volume/disk/disk.h"
@@ -288,8 +289,7 @@ struct verified_file store_identify_file(const struct stat *file)
     return (struct verified_file){
         .device = file->st_dev,
         .inode = file->st_ino,
-        .changed_ns =
-            (uint64_t)file->st_ctim.tv_sec * 1000000000U + (uint64_t)file->st_ctim.tv_nsec,
+        .changed_ns = nanoseconds(file->st_ctim),
         .size = (uint64_t)file->st_size,
     };
 }

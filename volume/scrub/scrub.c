@@ -44,6 +44,7 @@
 #include "common/base/buf.h"
 #include "common/base/log.h"
 #include "common/base/loop.h"
+#include "common/base/nanoseconds.h"
 #include "common/base/thread.h"
 #include "common/http/client/http_fetch.h"
 #include "volume/disk/disk.h"
@@ -153,9 +154,7 @@ static void start_waiting_round(struct scrub *scrub, struct scrub_disk *disk);
 
 static uint64_t now_us(void)
 {
-    struct timespec now;
-    (void)clock_gettime(CLOCK_MONOTONIC, &now);
-    return (uint64_t)now.tv_sec * 1000000 + (uint64_t)now.tv_nsec / 1000;
+    return nanoseconds_now(CLOCK_MONOTONIC) / 1000;
 }
 
 static struct store_op op_for(const struct scrub *scrub, const struct scrub_disk *disk,

@@ -25,6 +25,7 @@
 #include <unistd.h>
 
 #include "common/base/buf.h"
+#include "common/base/nanoseconds.h"
 #include "common/base/planted.h"
 #include "common/format/leveldb/ldb_gaps.h"
 #include "common/format/objects/key.h"
@@ -509,9 +510,7 @@ void ldb_iter_free(struct ldb_iter *iter)
 
 static uint64_t now_us(void)
 {
-    struct timespec now = {0};
-    (void)clock_gettime(CLOCK_MONOTONIC, &now);
-    return (uint64_t)now.tv_sec * 1000000 + (uint64_t)now.tv_nsec / 1000;
+    return nanoseconds_now(CLOCK_MONOTONIC) / 1000;
 }
 
 /* Seeks to the end of the gap that contains iter->from. Returns false if there is no such gap. */

@@ -35,6 +35,7 @@
 
 #include "common/base/buf.h"
 #include "common/base/json.h"
+#include "common/base/nanoseconds.h"
 #include "common/format/network/address.h"
 #include "common/format/network/scheme.h"
 #include "common/format/objects/key.h"
@@ -111,9 +112,7 @@ static void connection_lost(struct benchclient *client);
 
 uint64_t bench_now(void)
 {
-    struct timespec now;
-    (void)clock_gettime(CLOCK_MONOTONIC, &now);
-    return (uint64_t)now.tv_sec * 1000000000ULL + (uint64_t)now.tv_nsec;
+    return nanoseconds_now(CLOCK_MONOTONIC);
 }
 
 /* --- Ending an operation --- */
