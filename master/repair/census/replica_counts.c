@@ -38,8 +38,11 @@ static struct redundancy without_hidden_loss(struct redundancy found,
     return found;
 }
 
-struct redundancy redundancy_of_replicas(struct volumes *volumes, const char *const *locations,
-                                         size_t count, const struct replica_counts *counts)
+/* Returns the redundancy of the intact replicas among `locations`, for which `counts` was computed.
+ */
+static struct redundancy redundancy_of_replicas(struct volumes *volumes,
+                                                const char *const *locations, size_t count,
+                                                const struct replica_counts *counts)
 {
     return without_hidden_loss(
         redundancy_of_locations(volumes, locations, count, counts->candidates), counts);

@@ -33,11 +33,6 @@ static inline bool replica_counts_hide_loss(const struct replica_counts *counts)
     return (size_t)__builtin_popcountll(counts->candidates) > counts->intact;
 }
 
-/* Returns the redundancy of the intact replicas among `locations`, for which `counts` was computed.
- */
-struct redundancy redundancy_of_replicas(struct volumes *volumes, const char *const *locations,
-                                         size_t count, const struct replica_counts *counts);
-
 /* What the intact files of a key amount to. */
 struct object_count {
     struct code code;   /* The best form's. */

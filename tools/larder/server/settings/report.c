@@ -59,7 +59,8 @@ struct setting_row setting_row_read(const struct json *json)
     return row;
 }
 
-bool setting_is_remembered(const struct setting_row *row)
+/* Returns whether only the disks or the store keep the value in force. */
+static bool setting_is_remembered(const struct setting_row *row)
 {
     return (row->origin == FROM_DISK || row->origin == FROM_STORE) && !*row->place;
 }

@@ -39,8 +39,6 @@ void setting_row_write(const struct setting_row *row, struct buf *out);
 struct setting_row setting_row_read(const struct json *json);
 const char *setting_origin_name(enum setting_origin origin);
 
-/* Returns whether only the disks or the store keep the value in force. */
-bool setting_is_remembered(const struct setting_row *row) MUST_CHECK;
 /* Returns whether a remembered value is that of a deleted line. */
 bool setting_is_left_over(const struct setting_row *row) MUST_CHECK;
 /* Marks the setting as left over if `before`, its row in the previous report, shows that. */
