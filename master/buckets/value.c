@@ -45,13 +45,18 @@ void bucket_settings_release(const struct bucket_settings *settings)
     free(owned);
 }
 
-void settings_encode(struct buf *out, uint64_t number, const char *const text[SETTING_COUNT])
+void settings_put_members(struct buf *out, uint64_t number, const char *const text[SETTING_COUNT])
 {
-    json_begin(out);
     json_put_uint(out, "number", number);
     for (enum setting i = 0; i < SETTING_COUNT; i++)
         if (text[i])
             json_put_text(out, setting_name(i), text[i]);
+}
+
+void settings_encode(struct buf *out, uint64_t number, const char *const text[SETTING_COUNT])
+{
+    json_begin(out);
+    settings_put_members(out, number, text);
     json_close_object(out);
 }
 

@@ -16,6 +16,7 @@
 #include <string.h>
 
 #include "common/base/json.h"
+#include "common/base/json_writer.h"
 #include "common/format/index_keys.h"
 #include "common/format/network/url.h"
 #include "common/http/client/http_client.h"
@@ -321,12 +322,11 @@ static enum status pass_on(struct changing *changing, unsigned shard)
     url_put_uint(&url, "hops", changing->change.hops + 1);
     if (changing->change.clear)
         url_put_flag(&url, "clear");
-    settings_encode(&changing->value, changing->change.if_number, changing->change.text);
-    const char *end = strrchr(buf_text(&changing->value), '}');
-    if (changing->change.is_conditional && end) {
-        buf_truncate(&changing->value, (size_t)(end - changing->value.data));
-        buf_adds(&changing->value, ",\"" SETTINGS_CONDITIONAL "\":true}");
-    }
+    json_begin(&changing->value);
+    settings_put_members(&changing->value, changing->change.if_number, changing->change.text);
+    if (changing->change.is_conditional)
+        json_put_bool(&changing->value, SETTINGS_CONDITIONAL, true);
+    json_close_object(&changing->value);
     const struct http_call_spec spec = {.method = "PUT",
                                         .url = buf_text(&url),
                                         .has_body = true,

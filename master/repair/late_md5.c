@@ -17,6 +17,7 @@
 #include <string.h>
 #include <sys/param.h>
 
+#include "common/base/json.h"
 #include "common/base/log.h"
 #include "common/base/table.h"
 #include "common/http/client/http_client.h"
@@ -282,9 +283,10 @@ static void ask_next(struct job *job)
 
 static void leader_responded(void *arg, struct http_call *call, enum status st)
 {
-    size_t len;
-    job_end(arg, st || http_call_status(call) != 200 ||
-                     strstr(http_call_body(call, &len), "\"md5\":\"\""));
+    size_t len = 0;
+    const char *body = st || http_call_status(call) != 200 ? "" : http_call_body(call, &len);
+    SCOPED_JSON *record = json_parse(body, len, NULL);
+    job_end(arg, !*string_member(record, "md5"));
 }
 
 /* A request for the record makes the leader compute the MD5, which then arrives through the log. */

@@ -198,7 +198,8 @@ static void on_probe(void *arg, struct http_call *call, enum status st)
     const struct shard_report *report = &request->incoming.report;
     size_t len;
     const char *body = st ? http_call_why(call) : http_call_body(call, &len);
-    if (!st && http_call_status(call) == 200 && strstr(body, report->id)) {
+    SCOPED_JSON *json = st ? NULL : json_parse(body, len, NULL);
+    if (!st && http_call_status(call) == 200 && !strcmp(string_member(json, "id"), report->id)) {
         request->change.decide = decide_join;
         map_change(request->shards, &request->change);
         return;
