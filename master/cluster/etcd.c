@@ -324,7 +324,7 @@ static enum status try_endpoint(struct etcd *etcd, const char *path, uint64_t ti
      * unknown, because a connection that broke may have delivered the whole request. */
     if (st) {
         const char *why = http_fetch_why(etcd->fetcher);
-        if (strstr(why, HTTP_TLS_FAULT))
+        if (http_fault_is_tls(http_fetch_fault(etcd->fetcher)))
             (void)snprintf(response->message, sizeof response->message, "etcd at %.100s: %s",
                            endpoint, why);
         else

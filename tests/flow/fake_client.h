@@ -87,6 +87,11 @@ const char *http_call_why(const struct http_call *call UNUSED)
     return "";
 }
 
+enum http_fault http_call_fault(const struct http_call *call UNUSED)
+{
+    return HTTP_FAULT_UNREACHABLE;
+}
+
 int http_call_status(const struct http_call *call)
 {
     return call->status;

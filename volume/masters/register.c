@@ -145,7 +145,7 @@ static void registration_due(void *arg)
  * it is worded for clients. */
 static void explain(char *text, size_t size, struct http_call *call, enum status st)
 {
-    if (st == ST_UNAVAILABLE && strstr(http_call_why(call), HTTP_TLS_FAULT)) {
+    if (st == ST_UNAVAILABLE && http_fault_is_tls(http_call_fault(call))) {
         (void)snprintf(text, size, "%s", http_call_why(call));
         return;
     }

@@ -51,6 +51,11 @@ static inline bool http_fault_is_rejection(enum http_fault fault)
     return fault >= HTTP_FAULT_HANDSHAKE;
 }
 
+static inline bool http_fault_is_tls(enum http_fault fault)
+{
+    return http_fault_is_rejection(fault) && fault != HTTP_FAULT_SIGNATURE;
+}
+
 static inline bool http_fault_is_misconfiguration(enum http_fault fault)
 {
     return fault >= HTTP_FAULT_CERTIFICATE;

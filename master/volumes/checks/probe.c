@@ -16,8 +16,6 @@
 #include "common/base/buf.h"
 #include "common/base/json.h"
 #include "common/http/client/http_client.h"
-#include "common/http/client/http_signing.h"
-#include "common/http/http_tls.h"
 #include "common/http/server/http_server.h"
 #include "common/protocol/headers.h"
 #include "common/protocol/routes.h"
@@ -172,8 +170,7 @@ void probe_read(struct volume_report *report, struct http_call *call, enum statu
                        "the server is a master, not a volume: is the port right?");
         return;
     }
-    if (st == ST_UNAVAILABLE && (strstr(http_call_why(call), HTTP_TLS_FAULT) ||
-                                 strstr(http_call_why(call), HTTP_REFUSED_FAULT)))
+    if (st == ST_UNAVAILABLE && http_fault_is_rejection(http_call_fault(call)))
         (void)snprintf(report->why, sizeof report->why, "%s", http_call_why(call));
     /* A 5xx response reveals neither the server's kind nor its identity. */
     if (st || http_call_status(call) >= 500)
