@@ -24,7 +24,6 @@
 
 #include "common/access/secret.h"
 #include "common/format/objects/key.h"
-#include "common/format/roster.h"
 #include "common/http/server/http_latency.h"
 #include "common/http/server/http_server.h"
 #include "common/protocol/routes.h"

@@ -17,7 +17,6 @@
 #include "common/base/loop.h"
 #include "common/base/text.h"
 #include "common/http/client/http_fetch.h"
-#include "common/http/http_tls.h"
 #include "master/cluster/etcd_return.h"
 
 enum {

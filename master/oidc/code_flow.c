@@ -3,7 +3,6 @@
 
 #include "common/base/json.h"
 #include "common/base/text.h"
-#include "common/format/network/url.h"
 #include "common/format/objects/key.h"
 #include "common/protocol/sign_on.h"
 #include "master/config.h"

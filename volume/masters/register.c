@@ -21,7 +21,6 @@
 #include "common/base/loop.h"
 #include "common/format/network/url.h"
 #include "common/http/client/http_client.h"
-#include "common/http/http_tls.h"
 #include "common/protocol/headers.h"
 #include "common/protocol/routes.h"
 #include "volume/config.h"

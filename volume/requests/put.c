@@ -50,7 +50,6 @@
 #include "volume/disk/buffer_pool.h"
 #include "volume/disk/disk_queue.h"
 #include "volume/disk/huge_pages.h"
-#include "volume/objects/checksums.h"
 #include "volume/objects/deposits.h"
 #include "volume/objects/early_join.h"
 #include "volume/objects/verified_cache.h"

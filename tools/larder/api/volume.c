@@ -26,7 +26,6 @@
 #include "common/protocol/headers.h"
 #include "common/protocol/routes.h"
 #include "common/protocol/volume_health.h"
-#include "tools/larder/api/client.h"
 #include "tools/larder/terminal/interrupt.h"
 #include "tools/larder/terminal/proxy.h"
 

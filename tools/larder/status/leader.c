@@ -6,7 +6,6 @@
 #include "common/format/network/url.h"
 #include "common/http/client/http_fetch.h"
 #include "common/protocol/routes.h"
-#include "tools/larder/api/client.h"
 #include "tools/larder/api/report.h"
 
 enum { LEADER_MS = 1000 };

@@ -13,7 +13,6 @@
 #include "common/base/loop.h"
 #include "common/base/text.h"
 #include "common/format/network/url.h"
-#include "tools/larder/api/client.h"
 #include "tools/larder/console/pages.h"
 
 enum { PAGE_ROWS = 200, BATCH_ENTRIES = 1000, SCAN_ENTRIES = 10000, SCAN_MS = 5000 };
