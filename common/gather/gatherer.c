@@ -578,15 +578,19 @@ void gatherer_explain(const struct gatherer *gatherer, enum status st, struct bu
         buf_adds(out, status_text(st));
         return;
     }
-    if (code_equal(context->plan.manifest.code, REPLICAS_AS_CODE))
+    bool has_replicas = code_equal(context->plan.manifest.code, REPLICAS_AS_CODE);
+    if (has_replicas)
         buf_adds(out, "a part of the object is intact in no replica");
     else
         buf_addf(out, "fewer than %u fragments of the object can be read",
                  context->plan.manifest.code.data);
-    for (size_t i = 0; i < context->plan.count; i++)
-        if (context->failures[i][0])
-            buf_addf(out, "; fragment %u at %s: %s", number_of(gatherer, i),
-                     context->plan.sources[i].address, context->failures[i]);
+    for (size_t i = 0; i < context->plan.count; i++) {
+        const char *address = context->plan.sources[i].address, *failure = context->failures[i];
+        if (*failure && has_replicas)
+            buf_addf(out, "; replica at %s: %s", address, failure);
+        else if (*failure)
+            buf_addf(out, "; fragment %u at %s: %s", number_of(gatherer, i), address, failure);
+    }
     buf_adds(out, context->unreachable ? ". Check that the volume servers can reach each other"
                                        : ". See 'larder status'");
 }

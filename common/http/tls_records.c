@@ -46,8 +46,9 @@ static int collector_write(BIO *bio, const char *record, int length)
         return pass_on(bio, record, len);
     }
     if (!batch->is_complete) {
+        /* A write that does not fit fails the connection. OpenSSL writes one record at a time. */
         if (len > BATCH_SIZE - batch->len)
-            return -1; /* OpenSSL writes one record at a time. */
+            return -1;
         memcpy(batch->records + batch->len, record, len);
         batch->len += len;
         batch->expected -= len < batch->expected ? len : batch->expected;

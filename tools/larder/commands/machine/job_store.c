@@ -3,7 +3,6 @@
 
 #include <inttypes.h>
 #include <stdio.h>
-#include <string.h>
 
 #include "common/base/loop.h"
 #include "common/format/network/address.h"
@@ -360,6 +359,6 @@ void job_store_say_state(const struct job *job)
 void job_store_say_keep(void)
 {
     say("Do not erase an old disk yet. If it can still be read, mount it elsewhere, and run\n"
-        "'larder recover MOUNT', which brings back any lost object, and says whether you may "
+        "'larder recover MOUNT', which copies or lists lost objects, and says whether you may "
         "erase it.\n");
 }
