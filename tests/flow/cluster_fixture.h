@@ -312,8 +312,8 @@ uint64_t crowding_failing_ms(void)
 }
 
 /* Only checks with TLS watch a socket. */
-struct loop_watch *loop_watch_new(struct loop *loop UNUSED, int fd UNUSED, bool reads UNUSED,
-                                  bool writes UNUSED,
+struct loop_watch *loop_watch_new(struct loop *loop UNUSED, int fd UNUSED, bool readable UNUSED,
+                                  bool writable UNUSED,
                                   void (*fn)(void *arg, bool readable, bool writable) UNUSED,
                                   void *arg UNUSED)
 {
