@@ -137,7 +137,7 @@ static bool check_space(const struct job *job, const struct removal *removal)
     for (size_t i = 0; i < job->store.volumes.count; i++) {
         const struct listed_volume *volume = &job->store.volumes.items[i];
         /* The disk may hold other files too, but has at most one replica of each object. */
-        uint64_t most = job->status.room.values_estimate;
+        uint64_t most = job->store.status.room.values_estimate;
         bool leaves = false;
         for (size_t n = 0; n < job->count; n++)
             leaves |= strcmp(removal->drained[n], volume->name) == 0;
@@ -147,7 +147,7 @@ static bool check_space(const struct job *job, const struct removal *removal)
             available += volume->now.usable;
     }
     if (needed <= available ||
-        (job->options.replicas && job->options.replicas < job->status.replicas))
+        (job->options.replicas && job->options.replicas < job->store.status.replicas))
         return true;
     SCOPED_BUF sizes = BUF_INIT;
     progress_bytes(&sizes, needed);
@@ -194,7 +194,7 @@ static void set_replicas(struct job *job)
 
 static bool has_new_replicas(const struct job *job)
 {
-    return job->status.replicas == job->options.replicas;
+    return job->store.status.replicas == job->options.replicas;
 }
 
 static bool run_drains(const struct job *job, const struct removal *removal, const char *option)
@@ -214,7 +214,7 @@ static bool drain(struct job *job, struct removal *removal)
 {
     SCOPED_BUF losses = BUF_INIT;
     bool ok = true;
-    if (job->options.replicas && job->options.replicas != job->status.replicas) {
+    if (job->options.replicas && job->options.replicas != job->store.status.replicas) {
         set_replicas(job);
         ok = job_restart_or_undo(job) &&
              job_store_await(job, has_new_replicas, "the store keeps the new number of replicas");

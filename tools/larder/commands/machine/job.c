@@ -133,7 +133,6 @@ int job_run(bool (*work)(struct job *job), const struct job_options *options, co
     bool ok = begin(job, dirs, count) && work(job);
     client_free(job->client);
     departure_free(&job->store);
-    store_status_free(&job->status);
     disk_survey_free(&job->survey);
     server_conf_free(&job->conf);
     service_close(&job->service);

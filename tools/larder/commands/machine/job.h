@@ -18,7 +18,6 @@
 
 #include <stdbool.h>
 
-#include "common/protocol/store_status.h"
 #include "tools/larder/commands/maintenance/departure.h"
 #include "tools/larder/service/disk_survey.h"
 #include "tools/larder/service/server_conf.h"
@@ -48,7 +47,6 @@ struct job {
     /* What the store's leader has last reported. */
     struct client *client;
     struct departure store;
-    struct store_status status;
 };
 
 /* Builds the text for `by_hand`. */

@@ -6,7 +6,6 @@
 
 #include "common/base/loop.h"
 #include "common/format/network/address.h"
-#include "common/protocol/routes.h"
 #include "tools/larder/api/client.h"
 #include "tools/larder/server/disks/inspection.h"
 #include "tools/larder/server/failover/role.h"
@@ -35,7 +34,6 @@ static bool fetch(struct job *job, const char *masters)
     enum status st;
     client_free(job->client);
     departure_free(&job->store);
-    store_status_free(&job->status);
     job->store = (struct departure){0};
     if (dir && local_config_load_store(dir) && arguments_connect(local_config_master(), NULL, NULL))
         masters = local_config_master();
@@ -44,7 +42,6 @@ static bool fetch(struct job *job, const char *masters)
         return false;
     client_find_leader(job->client);
     return departure_fetch_rest(&job->store, job->client, &st) &&
-           store_status_take(&job->status, client_get_json(job->client, ROUTE_STATUS, NULL)) &&
            !departure_fetch_volumes(&job->store, job->client) && job->store.volumes.count;
 }
 
@@ -53,8 +50,8 @@ static bool fetch_when_ready(struct job *job, const char *masters)
 {
     for (uint64_t until_ms = loop_now_ms() + READY_MS;; interrupt_sleep(POLL_MS)) {
         bool responded = fetch(job, masters);
-        if ((responded && job->status.ready && job->status.census.whole) || !job->client ||
-            loop_now_ms() >= until_ms)
+        if ((responded && job->store.status.ready && job->store.status.census.whole) ||
+            !job->client || loop_now_ms() >= until_ms)
             return responded;
     }
 }
@@ -172,7 +169,7 @@ bool job_store_check_complete(const struct job *job, const char *path)
         output_error("%s must stay for now, because the store cannot tell which objects depend on "
                      "it. See 'larder status'",
                      path);
-    else if (disk_rules_is_refilling(&job->status, &job->store.volumes))
+    else if (disk_rules_is_refilling(&job->store.status, &job->store.volumes))
         output_error("%s must stay for now, because another disk is down or is being refilled. "
                      "Wait until 'larder repair --wait' succeeds",
                      path);
@@ -243,7 +240,7 @@ static bool has_disks(const struct job *job)
                             !address_has_host(entry->address, members->host)))
             return false;
     }
-    return job->status.replicas == members->replicas;
+    return job->store.status.replicas == members->replicas;
 }
 
 bool job_store_await_disks(struct job *job)
@@ -276,13 +273,13 @@ static bool has_failover(const struct job *job)
         return false;
     if (roster->failover != FAILOVER_ON || candidates < ROSTER_SEATS)
         return true;
-    for (size_t i = 0; i < job->status.availability.machine_count; i++) {
-        const struct status_machine *machine = &job->status.availability.machines[i];
+    for (size_t i = 0; i < job->store.status.availability.machine_count; i++) {
+        const struct status_machine *machine = &job->store.status.availability.machines[i];
         if ((machine->etcd != SEAT_NONE && machine->etcd != SEAT_UP) ||
             (machine->master != MASTER_NONE && machine->master < MASTER_SINGLE))
             return false;
     }
-    return job->status.availability.is_cluster;
+    return job->store.status.availability.is_cluster;
 }
 
 bool job_store_await_failover(struct job *job)
@@ -310,7 +307,7 @@ bool job_store_await_repair(struct job *job)
 
 void job_store_await_availability(struct job *job)
 {
-    const struct status_availability *availability = &job->status.availability;
+    const struct status_availability *availability = &job->store.status.availability;
     if (availability->is_cluster && !availability->ready && !has_offline_volume(job)) {
         (void)run_repair(job);
         (void)fetch_when_ready(job, NULL);
@@ -335,7 +332,7 @@ bool job_store_finish(struct job *job)
 void job_store_say_state(const struct job *job)
 {
     const struct membership *members = job->survey.members;
-    const struct status_statement *availability = &job->status.availability.statement;
+    const struct status_statement *availability = &job->store.status.availability.statement;
     for (size_t i = 0; i < job->count; i++) {
         const struct disk *disk = disk_survey_find_disk(&job->survey, job->paths[i]);
         const struct listed_volume *entry =
@@ -349,7 +346,7 @@ void job_store_say_state(const struct job *job)
         say("The number of replicas is fixed at %u. For more replicas, write 'replicas = "
             "auto' in the server.conf that has set that number, and restart that service.\n",
             members->replicas);
-    if (!job->status.has_availability)
+    if (!job->store.status.has_availability)
         return;
     say("Availability: %s.\n", availability->text);
     for (size_t i = 0; i < status_count_notes(availability); i++)
