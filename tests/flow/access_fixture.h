@@ -9,6 +9,7 @@
 #include "common/access/secret.h"
 #include "common/format/network/scheme.h"
 #include "common/http/server/http_conn.h"
+#include "master/accounts/accounts.h"
 #include "master/api/permit.h"
 #include "master/buckets/access_settings.h"
 #include "master/buckets/policy.h"
@@ -21,6 +22,7 @@
 #include "master/s3/allows.h"
 #include "master/s3/buckets/bucket_settings.h"
 #include "master/s3/dispatch.h"
+#include "master/s3/operations.h"
 #include "master/s3/s3.h"
 #include "tests/unit/policy_fixture.h"
 
@@ -360,7 +362,7 @@ static void send_s3(struct worker *worker, struct http_request *req)
                     .sent = &req->head,
                     .peer = req->conn->peer};
     s3.post = current->is_form ? (void *)req : NULL;
-    (void)__wrap_signature_check(worker->master->credentials, s3.head, NULL, &s3.signer);
+    (void)!__wrap_signature_check(worker->master->credentials, s3.head, NULL, &s3.signer);
     if (s3.head->path_len > 1) {
         ck_assert(!key_from_bytes(&s3.key, s3.head->path, s3.head->path_len));
         s3.bucket_len = strcspn(s3.key.bytes + 1, "/") + 2;

@@ -15,7 +15,8 @@
 
 #include "common/base/loop.h"
 #include "common/http/client/http_fetch.h"
-#include "tests/unit/each_row.h"
+#include "tests/unit/fake.h"
+#include "tests/unit/rows.h"
 #include "tools/larder/server/disks/directories.h"
 #include "tools/larder/server/failover/etcd_program.h"
 #include "tools/larder/server/failover/failover.h"
@@ -68,10 +69,6 @@ static inline bool has_sent(const char *text)
 {
     return strstr(buf_text(&done.requests), text);
 }
-
-#define FAKE(type, name, ...)                                                                      \
-    __typeof__(name) __wrap_##name;                                                                \
-    type __wrap_##name(__VA_ARGS__)
 
 FAKE(enum status, http_fetch, struct http_fetcher *fetcher UNUSED,
      const struct http_call_spec *spec)

@@ -2,6 +2,7 @@
 #include "common/protocol/routes.h"
 #include "master/s3/acls.h"
 #include "master/s3/importing.h"
+#include "master/s3/objects/properties.h"
 #include "master/s3/objects/versions.h"
 #include "tests/flow/access_fixture.h"
 
@@ -256,7 +257,7 @@ static void expect_need(const struct need *need, bool is_allowed, struct row row
 
 START_TEST(each_request_needs_its_action)
 {
-    for (EACH(need, needs)) {
+    FOR_EACH (need, needs) {
         SCOPED_BUF only = BUF_INIT, others = BUF_INIT, minio = BUF_INIT;
         bool on_object = strstr(need->request, "/b/k") && !strstr(need->request, "record");
         buf_addf(&only, ALLOW(TO("%s") ON("%s")), need->action, on_object ? "b/k" : "b");
@@ -276,10 +277,10 @@ START_TEST(each_request_needs_its_permission_or_grant)
     static const char *const senders[] = {"owner", "writer", "uploader", "reader",
                                           "cdn",   "home",   "stranger"};
     static const char *const grants[] = {"READ", "WRITE", "READ_ACP", "WRITE_ACP"};
-    for (EACH(need, needs)) {
-        for (EACH(by, senders))
+    FOR_EACH (need, needs) {
+        FOR_EACH (by, senders)
             expect_need(need, strstr(need->senders, *by), (struct row){*by, .by = *by});
-        for (EACH(grant, grants)) {
+        FOR_EACH (grant, grants) {
             SCOPED_BUF acl = BUF_INIT, object = BUF_INIT;
             buf_addf(&acl, "owner %s:stranger", *grant);
             buf_addf(&object, "Larder-Acl: %s\n", acl.data);
@@ -354,7 +355,7 @@ START_TEST(some_requests_need_more_or_less_than_their_action)
         {"an unsigned selector", REFUSED,
          "DELETE /b/?publicAccessBlock&AWSAccessKeyId=a&Signature=1", .by = "owner"},
     };
-    for (EACH(row, rows))
+    FOR_EACH (row, rows)
         expect(row);
 }
 END_TEST
@@ -387,8 +388,8 @@ START_TEST(the_native_port_guards_the_store)
         {GET "\nAuthorization: AWS a:b", ""},
     };
     static const char *const senders[] = {"root", "admin", "monitor", "owner"};
-    for (EACH(row, rows)) {
-        for (EACH(by, senders))
+    FOR_EACH (row, rows) {
+        FOR_EACH (by, senders)
             expect(&(struct row){*by, strstr(row->senders, *by) ? ALLOWED : REFUSED, row->request,
                                  *by, .api = NATIVE});
         expect(&(struct row){"policies", REFUSED, row->request, .aws = ALLOW(ALL), .api = NATIVE});
@@ -483,7 +484,7 @@ START_TEST(a_buckets_policy_allows_and_denies)
          .acl = "owner READ:*all", .block = BLOCK("IgnorePublicAcls") RESTRICT, .then = handle,
          .why = "false"},
     };
-    for (EACH(row, rows))
+    FOR_EACH (row, rows)
         expect(row);
 }
 END_TEST
@@ -506,7 +507,7 @@ START_TEST(a_master_grants_nothing_on_doubtful_settings)
         {"a follower's own status", ALLOWED, "GET /admin/status", "root", .is_clustered = true,
          .is_revoked = true, .api = NATIVE},
     };
-    for (EACH(row, rows))
+    FOR_EACH (row, rows)
         expect(row);
 }
 END_TEST
@@ -524,7 +525,7 @@ START_TEST(each_bucket_can_forbid_a_listing_across_buckets)
         {"unknown settings", LATER, "GET /?list", "root", .is_unknown = true, .api = NATIVE},
         {"unknown buckets", LATER, "GET /?list", "root", .is_incomplete = true, .api = NATIVE},
     };
-    for (EACH(row, rows))
+    FOR_EACH (row, rows)
         expect(row);
 }
 END_TEST
@@ -584,7 +585,7 @@ START_TEST(conditions_see_the_request_and_the_object)
         {"a part where encryption is denied", ALLOWED, PUT "?uploadId=1", "root",
          .policy = DENY(ANYONE ALL PROVIDED("Null", "s3:x-amz-server-side-encryption", "false"))},
     };
-    for (EACH(row, rows))
+    FOR_EACH (row, rows)
         expect(row);
 }
 END_TEST
@@ -613,7 +614,7 @@ START_TEST(a_missing_object_is_hidden_from_those_who_may_not_list)
         {"a forbidden source", REFUSED, PUT, .aws = ONLY("PutObject"), .lookup = ST_UNAVAILABLE,
          .then = copy},
     };
-    for (EACH(row, rows))
+    FOR_EACH (row, rows)
         expect(row);
 }
 END_TEST
@@ -664,7 +665,7 @@ START_TEST(the_policies_of_a_key_and_of_its_parents_must_all_allow)
         {"a parent's other bucket", "hidden", "GET /", .aws = ALLOW(TO("*") ON("c")),
          .job = ALLOW(ALL), .then = show, .logged = ""},
     };
-    for (EACH(row, rows))
+    FOR_EACH (row, rows)
         expect(row);
 }
 END_TEST
@@ -697,7 +698,7 @@ START_TEST(a_copy_reads_its_source_and_moves_its_tags)
          .minio = ALLOW(TO("GetObject") ON("b/source")) ALLOW(TO("PutObject") ON("b/k")),
          .object = TAGGED},
     };
-    for (EACH(at, rows)) {
+    FOR_EACH (at, rows) {
         SCOPED_BUF request = BUF_INIT;
         struct row row = *at;
         buf_addf(&request, PUT "?%s", at->request);
@@ -733,7 +734,7 @@ START_TEST(a_ticket_does_not_cover_tags_that_its_holder_may_not_copy)
          "POST /admin/repair\nOrigin: null\nAuthorization: Basic eDp5", "root",
          .why = "another origin", .api = NATIVE},
     };
-    for (EACH(row, rows))
+    FOR_EACH (row, rows)
         expect(row);
 }
 END_TEST
@@ -797,7 +798,7 @@ START_TEST(a_policy_from_minio_keeps_its_meaning)
         {"a new tag on AWS", ALLOWED, PUT "?tagging", .aws = ALLOW(ALL) DENY(ALL IF_RED),
          .minio = ALLOW(ALL), .then = tag_red},
     };
-    for (EACH(row, rows))
+    FOR_EACH (row, rows)
         expect(row);
 }
 END_TEST
@@ -827,7 +828,7 @@ START_TEST(an_acl_grants_unless_it_is_turned_off)
         {"a disabled ACL", ALLOWED, GET "?acl", "cdn", .object = SHARED, .ownership = ENFORCED,
          .then = handle, .why = "FULL_CONTROL"},
     };
-    for (EACH(row, rows))
+    FOR_EACH (row, rows)
         expect(row);
 }
 END_TEST
@@ -868,7 +869,7 @@ START_TEST(an_upload_gets_its_acl_only_where_acls_are_on)
          .session = ""},
         {"MinIO's owner", STORED("ann READ:cdn"), PUT GRANT, .minio = ALLOW(TO("*") ON("b/*"))},
     };
-    for (EACH(row, rows))
+    FOR_EACH (row, rows)
         expect_with(upload, *row);
 }
 END_TEST
@@ -924,7 +925,7 @@ START_TEST(an_acl_is_changed_only_by_those_who_may_share)
          .why = "s3:PutBucketPolicy"},
         {"MinIO's private object", "", PUT "?acl" PRIVATE, .minio = ONLY("PutObjectAcl")},
     };
-    for (EACH(row, rows))
+    FOR_EACH (row, rows)
         expect_with(handle, *row);
 }
 END_TEST
@@ -951,7 +952,7 @@ START_TEST(only_an_admin_creates_a_shared_bucket)
         {"MinIO", "", "PUT /b/" PUBLIC,
          .minio = ONLY("CreateBucket" AND "PutBucketAcl" AND "PutBucketOwnershipControls")},
     };
-    for (EACH(row, rows))
+    FOR_EACH (row, rows)
         expect_with(create, *row);
 }
 END_TEST
@@ -987,7 +988,7 @@ START_TEST(a_block_refuses_only_new_public_settings)
          {0}},
     };
     struct setting_error error;
-    for (EACH(row, rows)) {
+    FOR_EACH (row, rows) {
         struct bucket_settings before, after;
         make_settings(&before, &row->before);
         make_settings(&after, &row->after);

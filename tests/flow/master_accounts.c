@@ -177,7 +177,7 @@ static void assert_in_force(const char *name, const char *expected)
     static const char *const access_keys[] = {"a", "b", "gone", "own"};
     SCOPED_BUF found = BUF_INIT;
     accounts_refresh(&fake_master);
-    FOR_EACH_ROW (access_keys) {
+    FOR_EACH (row, access_keys) {
         struct account *account;
         if (credentials_find(fake_master.credentials, *row, &account) &&
             !credentials_have_expired(fake_master.credentials, account, 0))
@@ -213,7 +213,7 @@ START_TEST(accounts_that_may_be_outdated_grant_nothing)
         {"a newer mirror stands in", TABLE, OWN_FILE "#revision=200\n", "own", "restored", RESTORED,
          SOURCE_MIRROR},
     };
-    FOR_EACH_ROW (rows) {
+    FOR_EACH (row, rows) {
         start(row->table, row->flaw, row->file, row->role);
         assert_in_force(row->name, row->in_force);
         assert_cause(row->name, credentials_why_incomplete(fake_master.credentials), row->cause);
@@ -238,7 +238,7 @@ START_TEST(a_built_in_policy_is_suspended_while_a_stricter_one_may_exist)
         {"a mirror would have it", TABLE, USER, builtin_policy("readwrite"), RESTORED,
          SOURCE_MIRROR},
     };
-    FOR_EACH_ROW (rows) {
+    FOR_EACH (row, rows) {
         struct account *user;
         start(row->table, row->flaw, row->file, row->role);
         accounts_refresh(&fake_master);
@@ -314,7 +314,7 @@ START_TEST(a_revocation_succeeds_only_if_it_is_stored)
         {"discarding a readable table", TABLE, "a b own", .discards = true, .st = ST_CONDITION},
         {"only encrypting again", "100 0\n50 0 0 b 2 read\n", "b own", .flaw = PREVIOUS_SECRET},
     };
-    FOR_EACH_ROW (rows) {
+    FOR_EACH (row, rows) {
         enum status st = ST_OK;
         struct accounts_change change = {.worker = &fake_worker,
                                          .edit = remove_a,
@@ -355,7 +355,7 @@ START_TEST(when_the_sign_in_secret_is_replaced)
         {"no issuer", TABLE, .has_no_issuer = true, .st = ST_CONDITION},
         {"no issuer any more", TABLE "50 0 0 " OLD_SECRET "\n", .has_no_issuer = true},
     };
-    FOR_EACH_ROW (rows) {
+    FOR_EACH (row, rows) {
         SCOPED_BUF text = BUF_INIT;
         struct account_table table = {0};
         start(NULL, INTACT, NULL, row->role);

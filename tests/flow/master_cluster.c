@@ -3,7 +3,7 @@
 #include "common/format/index_keys.h"
 #include "master/cluster/peer_check.h"
 #include "tests/flow/cluster_fixture.h"
-#include "tests/unit/each_row.h"
+#include "tests/unit/rows.h"
 
 /* --- Elections and leases --- */
 
@@ -62,7 +62,7 @@ START_TEST(only_a_master_with_the_complete_log_leads)
         {"key of its last run", .state = FOLLOWER_ACTIVE, .before = "a:1", .after = "a:1"},
         {"another is faster", .state = FOLLOWER_ACTIVE, .races = true, .after = "b:1"},
     };
-    for (EACH_ROW) {
+    FOR_EACH (row, rows) {
         prepare();
         start();
         hold(FOLLOWER, true);
@@ -167,7 +167,7 @@ START_TEST(a_term_ends_unless_a_full_etcd_could_elect_nobody)
         {"append in doubt while etcd is full", INDEX_ENDS_TERM, .is_full = true, .parks = true},
         {"rolled back", .event = ROLLED_BACK},
     };
-    for (EACH_ROW) {
+    FOR_EACH (row, rows) {
         prepare();
         start_as_leader();
         fake_etcd.writes = row->is_full ? FAULT_FULL : FAULT_NONE;
@@ -229,7 +229,7 @@ START_TEST(an_append_is_fenced)
         {"a key of another lease", ST_NOT_LEADER, HEAD + 2, .has_new_lease = true},
         {"a long skip with an old master", ST_TOO_LARGE, HEAD, .skips = true},
     };
-    for (EACH_ROW) {
+    FOR_EACH (row, rows) {
         prepare();
         put("/positions/b:1", "100", 0);
         start_as_leader();
@@ -278,7 +278,7 @@ START_TEST(a_symptom_that_lasts_makes_a_master_sick)
         {"a long --session-ttl", SICK_NOT, .db.queued = 1, .ttl_ms = 10000},
         {"a blocked loop", SICK_LOOP_STUCK, .blocks_loop = true},
     };
-    for (EACH_ROW) {
+    FOR_EACH (row, rows) {
         prepare();
         start_as_follower();
         hold(FOLLOWER, true);
@@ -321,7 +321,7 @@ START_TEST(each_sickness_has_its_severity)
         {"cut-off", SEVERITY_NO_WRITES},
         {"of-a-later-release", SEVERITY_NO_WRITES},
     };
-    for (EACH_ROW) {
+    FOR_EACH (row, rows) {
         ck_row(sickness_severity(sickness_from(row->name, "").kind) == row->severity);
     }
 }
@@ -355,7 +355,7 @@ START_TEST(a_leader_gives_way_only_to_a_better_master)
         {"the witness is cut off", FOLLOWS(MISSES_A SICK("cut-off")), FOLLOWS(""),
          .steps_down = true},
     };
-    for (EACH_ROW) {
+    FOR_EACH (row, rows) {
         prepare();
         start_as_leader();
         db.is_full = row->is_full;
@@ -413,7 +413,7 @@ START_TEST(a_sickness_that_load_can_cause_doubles_the_wait)
     ck_assert_uint_eq(seconds_until(true), 3); /* A sick leader is better than none. */
     elapse(2000);
     list_as(FOLLOWS("")); /* A recovery restarts the wait. */
-    for (EACH_ROW) {
+    FOR_EACH (row, rows) {
         fake_now += row->minutes_later * UINT64_C(60000);
         (void)seconds_until(true);
         list_as(row->name);
@@ -510,7 +510,7 @@ START_TEST(a_write_waits_for_a_leader_that_is_confirmed)
         {"the write has waited before", .waited_ms = 9000, .ms = 1000},
         {"a long outage", .lacks_etcd = true, .earlier_ms = 9000, .ms = 700},
     };
-    for (EACH_ROW) {
+    FOR_EACH (row, rows) {
         prepare();
         (row->leads ? start_as_leader : start_as_follower)();
         poll_now();
@@ -547,7 +547,7 @@ START_TEST(a_read_on_a_follower_waits_for_what_it_must_see)
         {"a busy slot", "7 -", .slot = 5, .needed = 103},
         {"a slot, and a frozen leader", .slot = 5, .needed = 103},
     };
-    for (EACH_ROW) {
+    FOR_EACH (row, rows) {
         prepare();
         start_as_follower();
         hold(FOLLOWER, true);
@@ -643,7 +643,7 @@ START_TEST(an_index_must_belong_to_the_log)
          .member = 1},
         {"the operator's etcd", FOLLOWER_REFUSED, .db.id = "other", .member = 1},
     };
-    for (EACH_ROW) {
+    FOR_EACH (row, rows) {
         enum follower_state state = FOLLOWER_ATTACHING;
         prepare();
         put_entry(91, HEAD);
@@ -683,7 +683,7 @@ START_TEST(only_the_first_master_creates_the_log)
         {"second", "other", "7", FAULT_USURPED, .state = FOLLOWER_REFUSED},
         {"--cluster-join", "", "", .joins = true},
     };
-    for (EACH_ROW) {
+    FOR_EACH (row, rows) {
         enum follower_state state = FOLLOWER_ATTACHING;
         prepare();
         fake_etcd_clear();
@@ -714,7 +714,7 @@ START_TEST(a_follower_that_misses_entries_loads_a_checkpoint)
         {"an older checkpoint", FOLLOWER_JOINING, HEAD, .checkpoint = 99},
         {"no checkpoint", FOLLOWER_EMPTY, HEAD, .is_blank = true},
     };
-    for (EACH_ROW) {
+    FOR_EACH (row, rows) {
         prepare();
         put("/members/b:1", "{\"role\":\"writer\"}", OTHER_LEASE);
         put("/members/c:1", FOLLOWS(""), OTHER_LEASE);
@@ -759,7 +759,7 @@ START_TEST(an_ability_needs_every_master)
     prepare();
     ck_assert(!cluster_old_master(node, old));
     start_as_follower();
-    for (EACH_ROW) {
+    FOR_EACH (row, rows) {
         put("/positions/b:1", row->name, 0);
         put("/positions/c:1", rows[6].name, 0);
         put("/positions/d:1", value_of("/positions/a:1"), 0);
@@ -822,7 +822,7 @@ START_TEST(the_log_keeps_what_a_master_needs)
         {"a full etcd without a leader", "80", 80, .is_full = true},
         {"the same, on a refused index", "80", .is_full = true, .is_refused = true},
     };
-    for (EACH_ROW) {
+    FOR_EACH (row, rows) {
         prepare();
         if (row->position)
             put("/positions/b:1", row->position, 0);

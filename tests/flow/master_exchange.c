@@ -296,7 +296,7 @@ START_TEST(which_tokens_are_valid)
         {"starting later", "'nbf':1301", INVALID("not valid before")},
         {"never starting", "'nbf':1e300", INVALID("not valid before")},
     };
-    FOR_EACH_ROW (rows)
+    FOR_EACH (row, rows)
         play(row);
 }
 END_TEST
@@ -341,7 +341,7 @@ START_TEST(what_a_token_is_granted)
         {"a name", "'preferred_username':'a b','email':'c@d'", .label = "oidc:ann/a%20b"},
         {"an address", "'sub':'a/b','email':'c@d'", .label = "oidc:a%2Fb/c@d"},
     };
-    FOR_EACH_ROW (rows)
+    FOR_EACH (row, rows)
         play(row);
     load_policies(true, "policies may be missing");
     play(&(struct row){"incomplete", .result = EXCHANGE_NOT_READY, .cause = "may be missing"});
@@ -408,7 +408,7 @@ START_TEST(who_signs_in_to_the_console)
     };
     play(&(struct row){"before the first fetch", .is_console = true, NO_ISSUER("is not known")});
     wait_for(0);
-    FOR_EACH_ROW (rows) {
+    FOR_EACH (row, rows) {
         struct row sign_in = *row;
         sign_in.is_console = true;
         play(&sign_in);
@@ -432,7 +432,7 @@ START_TEST(how_the_client_authenticates)
          FORM "&client_id=larder&client_secret=a%26b\n"},
         {"a public client", NULL, "'none'", FORM "&client_id=larder\n"},
     };
-    FOR_EACH_ROW (rows) {
+    FOR_EACH (row, rows) {
         config.oidc.client_secret_file = row->secret ? file_with(row->secret) : NULL;
         remote.auth_methods = row->methods;
         wait_for(DAY_MS);
@@ -464,7 +464,7 @@ START_TEST(how_long_keys_are_cached)
         {{"the end of the outage", .signature = "last"}, "last", 5000, 1},
         {{"all keys withdrawn", .signature = "last", NO_ISSUER("no key")}, "", 5 * MINUTE_MS, 1},
     };
-    FOR_EACH_ROW (steps) {
+    FOR_EACH (row, steps) {
         remote.key = row->key;
         remote.is_down = !row->key;
         remote.fetches = 0;

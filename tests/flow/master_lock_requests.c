@@ -19,6 +19,7 @@
 #include "master/s3/objects/versions.h"
 #include "master/shards/old_servers.h"
 #include "tests/flow/fake_base.h"
+#include "tests/unit/fake.h"
 
 /* The trusted time is NOW, and the system clock is far ahead of it. */
 #define NOW  "1970-01-01T00:00:05.000Z"
@@ -63,10 +64,6 @@ static struct bucket_settings settings;
 static enum s3_error refusal;
 
 /* --- Other modules --- */
-
-#define FAKE(type, name, ...)                                                                      \
-    __typeof__(name) __wrap_##name;                                                                \
-    type __wrap_##name(__VA_ARGS__)
 
 FAKE(uint64_t, clock_earliest_ms, const struct master *master UNUSED)
 {

@@ -130,7 +130,7 @@ START_TEST(the_planner_forms_keeps_and_dissolves_a_cluster)
         {"turned off while one is down", THREE, .is_off = true, .down = "c"},
         {"turned off while one is lost", FOUR, .is_off = true, .lost = "d"},
     };
-    for (EACH_ROW) {
+    FOR_EACH (row, rows) {
         const struct buf *status = arrange(row);
         bool was_single = record.roster->mode == ROSTER_SINGLE;
         decide_after(0, status);
@@ -204,7 +204,7 @@ START_TEST(the_founder_goes_alone_when_no_other_master_runs)
         {"the last machine", "dissolving a abc a", .goes = true},
         {"no dissolution", THREE, .stopped = "bc"},
     };
-    for (EACH_ROW) {
+    FOR_EACH (row, rows) {
         arrange(&(struct plan){.before = row->roster});
         for (size_t i = 0; i < record.roster->count; i++)
             record.roster->machines[i].stopped = has(row->stopped, (char)('a' + i));
@@ -256,7 +256,7 @@ START_TEST(a_new_machine_succeeds_only_its_predecessor)
         {"the same, without a cluster", "single d - da", .has_its_address = true, .is_gone = true,
          .clashes = true},
     };
-    for (EACH_ROW) {
+    FOR_EACH (row, rows) {
         arrange(&(struct plan){
             .before = row->before, .gone = row->is_gone ? "d" : "", .follows = true});
         memcpy(home->name, "a:3001", sizeof "a:3001");
@@ -287,7 +287,7 @@ START_TEST(removing_a_machine_warns_if_failover_ends)
         {"a successor", FOUR, "d", .has_its_address = true},
         {"a successor without etcd", FOUR, "d", "d", .has_its_address = true, .ends = true},
     };
-    for (EACH_ROW) {
+    FOR_EACH (row, rows) {
         arrange(&(struct plan){
             .before = row->roster, .no_master = row->no_master, .no_etcd = row->no_etcd});
         struct listed_volume volumes[] = {
@@ -325,7 +325,7 @@ START_TEST(the_roster_gives_the_role)
         {"its port is in use", THREE, ROLE_VOLUMES, "b:3000,c:3000", .no_master = true},
         {"its index disk is missing", THREE, ROLE_VOLUMES, "b:3000,c:3000", .lacks_home = true},
     };
-    for (EACH_ROW) {
+    FOR_EACH (row, rows) {
         SCOPED_BUF masters = BUF_INIT;
         prepare(row->roster);
         memcpy(self.token.master, "t:3000", sizeof "t:3000");
@@ -373,7 +373,7 @@ START_TEST(only_a_newer_roster_of_this_store_is_followed)
         {"its seat has moved", FOUR, "cluster a dbc abcd", LOG, 9, .absence = ABSENCE_LEFT_OUT},
         {"it never had a seat", "cluster a dbc abcd", "cluster a dbc abcde", LOG, .revision = 9},
     };
-    for (EACH_ROW) {
+    FOR_EACH (row, rows) {
         prepare(row->before);
         struct roster *stored = new_roster(row->stored);
         stored->log = row->log;
@@ -449,7 +449,7 @@ START_TEST(a_member_of_etcd_never_starts_without_its_data)
         {"another address", THREE, {LOG, .address = "z:3000"}, .has_data = true},
         {"the seat has moved", "cluster a dbc abcd", {LOG, .address = "a:3000"}, .has_data = true},
     };
-    for (EACH_ROW) {
+    FOR_EACH (row, rows) {
         prepare(row->roster);
         record.seat = row->seat;
         if (row->has_data)
@@ -479,7 +479,7 @@ START_TEST(a_seat_is_replaced_only_beside_two_healthy_members)
         {"the removal fails", THREE, "bdc", "member/remove", .removes = true},
         {"the addition fails", THREE, "bc", "member/add", .adds = true},
     };
-    for (EACH_ROW) {
+    FOR_EACH (row, rows) {
         prepare(row->roster);
         for (int is_foreign = 0; is_foreign <= !!row->foreign; is_foreign++) {
             struct buf *list = respond(is_foreign ? row->foreign : "/v3/", 200, "{\"members\":[");

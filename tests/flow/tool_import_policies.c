@@ -1,6 +1,7 @@
 /* When `larder import` sets, keeps or removes the policy of a bucket. */
 #include "common/format/xml.h"
 #include "tests/unit/policy_fixture.h"
+#include "tools/larder/import/history.h"
 #include "tools/larder/import/job.h"
 #include "tools/larder/import/policies_only.h"
 #include "tools/larder/import/settings.h"
@@ -136,7 +137,7 @@ START_TEST(an_import_opens_no_bucket_unasked)
          .errors = 1},
         {"no JSON", "{", OPEN, OPEN, .replaces = true, .errors = 1},
     };
-    for (EACH(row, rows))
+    FOR_EACH (row, rows)
         expect_with(import_everything, *row);
 }
 END_TEST
@@ -164,7 +165,7 @@ START_TEST(only_an_untranslated_copy_is_corrected)
          .errors = 1},
         {"a refused policy", SHUT, SHUT, SHUT, .put_status = 400, .errors = 1},
     };
-    for (EACH(row, rows))
+    FOR_EACH (row, rows)
         expect_with(import_only_policy, *row);
 }
 END_TEST

@@ -4,7 +4,10 @@
 #include "tests/fuzz/users_export_checks.h"
 #include "tests/unit/policy_fixture.h"
 #include "tools/larder/api/accounts.h"
+#include "tools/larder/api/client.h"
 #include "tools/larder/import/users.h"
+#include "tools/larder/terminal/access_key.h"
+#include "tools/larder/terminal/output.h"
 
 /* The fake master refuses a request that contains "odd" or "taken", and fails one with "down". */
 #define READING             "{'Sid':'read'}"
@@ -83,7 +86,7 @@ FAKE(bool, users_export_read, struct users_export *file, const char *path UNUSED
                                  current->jobs,     current->attached, current->of_groups,
                                  current->external};
     SCOPED_BUF text = BUF_INIT, archive = BUF_INIT;
-    for (EACH(part, parts)) {
+    FOR_EACH (part, parts) {
         add_json(&text, "{");
         add_json(&text, or_else(*part, ""));
         add_json(&text, "}\n");
@@ -213,7 +216,7 @@ START_TEST(a_policys_name_keeps_its_meaning_or_denies_everything)
         {"a service account's addresses", "", .users = ANN,
          .jobs = JOB("ann", "{'aws:SourceIp':1}"), .error = "--trust-source-ip"},
     };
-    for (EACH(row, rows))
+    FOR_EACH (row, rows)
         expect(row);
 }
 END_TEST
@@ -271,7 +274,7 @@ START_TEST(a_user_gets_all_of_its_policies_or_none)
          .error = "MinIO's format"},
         {"a list of policies", "", .of_groups = "'g':{'policy':['p']}", .error = "MinIO's format"},
     };
-    for (EACH(row, rows))
+    FOR_EACH (row, rows)
         expect(row);
 }
 END_TEST
@@ -329,7 +332,7 @@ START_TEST(a_service_account_keeps_its_parent_policy_and_expiry)
         {"a renamed parent", "add job of a (nothing)", .jobs = JOB("minio", "{'Sid':'aws:userid'}"),
          .old_keys = MANAGER("a"), .error = "parent's name"},
     };
-    for (EACH(row, rows))
+    FOR_EACH (row, rows)
         expect(row);
 }
 END_TEST
@@ -362,7 +365,7 @@ START_TEST(the_size_counts_new_and_stored_entries)
     SCOPED_BUF stored = BUF_INIT;
     for (int i = 0; i < 20; i++)
         buf_addf(&stored, POLICY("p%d", "'document':'%018820d'"), i, 0);
-    for (EACH(row, rows)) {
+    FOR_EACH (row, rows) {
         SCOPED_BUF users = BUF_INIT, policy = BUF_INIT;
         char secret[255] = "";
         memset(secret, row->filler, sizeof secret - 1);

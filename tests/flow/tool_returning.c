@@ -60,7 +60,7 @@ START_TEST(a_takeover_trusts_no_index_of_a_cluster)
         {"another master responds", "!va !mcluster", .has_rival = true, .is_refused = true},
         {"its port is in use", .no_master = true, .is_refused = true},
     };
-    for (EACH_ROW) {
+    FOR_EACH (row, rows) {
         prepare(CLUSTER);
         if (row->keys)
             put_in_index(row->keys, "1");
@@ -109,7 +109,7 @@ START_TEST(an_announced_roster_stops_an_outdated_master)
         {"a restored backup", "single a - abc", "1", "1", .log = LOG, .is_stopped = true},
         {"no response yet", "single a - abc", .log = LOG, .is_silent = true, .is_ignored = true},
     };
-    for (EACH_ROW) {
+    FOR_EACH (row, rows) {
         SCOPED_BUF text = BUF_INIT;
         prepare("single a - ab");
         struct roster *announced = new_roster(row->announced);
@@ -181,7 +181,7 @@ START_TEST(only_a_volume_that_the_leader_keeps_refusing_is_set_aside)
         {"no list", .volumes = ""},
         {"it was never absent", OWN("foreign", STALE), .has_kept_up = true, .is_accepted = true},
     };
-    for (EACH_ROW) {
+    FOR_EACH (row, rows) {
         prepare_leader(row->volumes, row->is_restored);
         home->replaces = row->replaces;
         if (!row->has_kept_up)
@@ -229,7 +229,7 @@ START_TEST(a_superseded_volume_stays_while_an_object_may_need_it)
         {"an unreadable version", .keys = ",\"last_readable\":0,\"last_unreadable\":1"},
         {"an old master", .keys = ""},
     };
-    for (EACH_ROW) {
+    FOR_EACH (row, rows) {
         prepare_leader(row->volumes ? row->volumes : OWN("foreign", ID("new")), false);
         buf_addf(respond("b:3000" ROUTE_STATUS, 200, ""), "{\"census\":{%s}}",
                  row->census ? row->census : "\"whole\":true,\"copies\":[0,5]");
@@ -266,7 +266,7 @@ START_TEST(an_index_is_given_up_only_if_this_store_lacks_its_changes)
         {"no cluster", 409, 409, .is_single = true},
         {"an index of an earlier log", 409, 409, .is_detached = true},
     };
-    for (EACH_ROW) {
+    FOR_EACH (row, rows) {
         prepare(row->is_single ? "single b - abc" : CLUSTER);
         put_in_index(INDEX_EPOCH, "e");
         put_in_index(INDEX_SEQUENCE, "7");

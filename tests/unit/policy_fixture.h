@@ -6,18 +6,9 @@
 
 #include "common/base/buf.h"
 #include "common/http/http_head.h"
+#include "tests/unit/fake.h"
+#include "tests/unit/rows.h"
 #include "tests/unit/suite.h"
-
-/* In `for (EACH(row, rows))`, `row` points to each element of the array in turn. */
-#define EACH(row, rows)                                                                            \
-    __typeof__ (&(rows)[0])(row) = (rows);                                                         \
-    (row) < (rows) + sizeof(rows) / sizeof *(rows);                                                \
-    (row)++
-
-/* Begins the definition of a function that the linker puts in the place of `name`. */
-#define FAKE(type, name, ...)                                                                      \
-    type __wrap_##name(__VA_ARGS__);                                                               \
-    type __wrap_##name(__VA_ARGS__)
 
 /* These macros make a statement from the members below. Statements need no comma between them. */
 #define ALLOW(members) "{'Effect':'Allow'" members "}"

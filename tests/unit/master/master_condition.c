@@ -72,16 +72,16 @@ START_TEST(numbers_and_dates_are_compared_exactly)
                 {"LessThan", "ynnn?"},        {"LessThanEquals", "yynn?"},
                 {"GreaterThan", "nnyn?"},     {"GreaterThanEquals", "nyyn?"},
                 {"LessThanIfExists", "ynny?"}};
-    for (EACH(row, rows)) {
+    FOR_EACH (row, rows) {
         char name[40];
         (void)snprintf(name, sizeof name, "Numeric%s", row->name);
-        for (EACH(sent, requests)) {
+        FOR_EACH (sent, requests) {
             ck_assert_msg(test(AWS, name, "s3:max-keys", "10", *sent, listing) ==
                               row->results[sent - requests],
                           "%s: %s", name, *sent);
         }
         (void)snprintf(name, sizeof name, "Date%s", row->name);
-        for (EACH(date, dates)) {
+        FOR_EACH (date, dates) {
             ck_assert_msg(test(AWS, name, "aws:CurrentTime", *date, GET, listing) ==
                               row->results[date - dates],
                           "%s: %s", name, *date);
@@ -116,8 +116,8 @@ START_TEST(texts_are_compared_completely)
     };
     const struct policy_request request = {
         .action = ACTION_ListBucket, .account = "a*", .own_name = "ab"};
-    for (EACH(row, rows)) {
-        for (EACH(sent, requests)) {
+    FOR_EACH (row, rows) {
+        FOR_EACH (sent, requests) {
             ck_assert_msg(test(AWS, row->name, "s3:delimiter", row->value, *sent, request) ==
                               row->results[sent - requests],
                           "%s %s: %s", row->name, row->value, *sent);
@@ -157,14 +157,14 @@ START_TEST(only_a_small_network_is_not_public)
                 {"'2001:db8::/31'", false},
                 {"'10.0.0.1','0.0.0.0/0'", false}};
     static const char *const peers[] = {"[fe80::1]:80", "[fe80::1%eth0]:80"};
-    for (EACH(row, rows)) {
+    FOR_EACH (row, rows) {
         struct condition condition = {0};
         ck_assert_msg(parse(&condition, "IpAddress", "aws:SourceIp", row->networks) &&
                           condition_limits_network(&condition) == row->is_small,
                       "%s", row->networks);
         condition_free(&condition);
     }
-    for (EACH(peer, peers)) {
+    FOR_EACH (peer, peers) {
         const struct policy_request request = {.peer = *peer};
         ck_assert(test(AWS, "IpAddress", "aws:SourceIp", "fe80::1", GET, request) == 'y');
         ck_assert(test(AWS, "NotIpAddress", "aws:SourceIp", "fe80::2", GET, request) == 'y');
@@ -277,7 +277,7 @@ START_TEST(each_key_has_the_value_that_the_manual_gives)
          "POST /b/k",
          {.action = ACTION_PutObject, .native = true}},
     };
-    for (EACH(row, rows)) {
+    FOR_EACH (row, rows) {
         char result = strcmp(row->value, ABSENT)
                           ? test(AWS, "StringEquals", row->key, row->value, row->sent, row->request)
                           : test(AWS, "Null", row->key, "true", row->sent, row->request);
@@ -311,7 +311,7 @@ START_TEST(an_absent_key_grants_no_more_than_on_minio)
         {"ForAllValues:StringEquals", SENT_TAG, "a", 'y'},
         {"ForAnyValue:StringEquals", "s3:prefix", "a", 'n'},
     };
-    for (EACH(row, rows)) {
+    FOR_EACH (row, rows) {
         ck_assert_msg(test(MINIO, row->comparison, row->key, row->value, "GET /b/?delimiter=/",
                            listing) == row->result,
                       "%s %s %s", row->comparison, row->key, row->value);
@@ -357,7 +357,7 @@ START_TEST(minio_has_one_set_of_tags_for_both_keys)
         {"a copy that claims the tag", "??", COPY RED, {.tags = ""}},
         {"a native copy", "??", PUT "?from=/b/old" RED, {.native = true, .tags = "team=red"}},
     };
-    for (EACH(row, rows)) {
+    FOR_EACH (row, rows) {
         char results[] = {test(MINIO, "StringEquals", STORED_TAG, "red", row->sent, row->request),
                           test(MINIO, "StringEquals", SENT_TAG, "red", row->sent, row->request), 0};
         ck_assert_msg(!strcmp(results, row->results), "%s: %s", row->name, results);
@@ -405,7 +405,7 @@ START_TEST(an_unsuitable_value_is_refused)
         {"StringEqualsAlways", "s3:prefix", "'a'", false},
         {"ForAllValues:StringEquals", "s3:prefix", "'a'", false},
     };
-    for (EACH(row, rows)) {
+    FOR_EACH (row, rows) {
         struct condition condition = {0};
         ck_assert_msg(parse(&condition, row->comparison, row->key, row->values) == row->is_valid,
                       "%s %s", row->comparison, row->values);

@@ -6,7 +6,7 @@
 #include "common/base/loop.h"
 #include "common/http/client/http_fetch.h"
 #include "master/cluster/etcd.h"
-#include "tests/unit/each_row.h"
+#include "tests/unit/rows.h"
 
 #define SUCCESS(cluster)    "{\"header\":{\"cluster_id\":\"" cluster "\",\"revision\":\"1\"}}"
 #define FAILURE(code, text) "{\"error\":\"" text "\",\"message\":\"" text "\",\"code\":" #code "}"
@@ -89,7 +89,7 @@ START_TEST(a_change_is_repeated_only_if_it_had_no_effect)
         {"compacted", "a", ST_PEER, ST_PEER, .reply.body = FAILURE(11, "compacted")},
         {"another cluster", "ab", .reply.body = SUCCESS("2")},
     };
-    for (EACH_ROW) {
+    FOR_EACH (row, rows) {
         first = row->reply;
         waiting_ms[0] = row->waiting_ms[0];
         waiting_ms[1] = row->waiting_ms[1];

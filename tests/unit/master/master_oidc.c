@@ -124,7 +124,7 @@ START_TEST(malformed_tokens)
         {"unfinished claims", "e30.ew.a"},
         {"text after the claims", "e30.e314.a"},
     };
-    FOR_EACH_ROW (rows) {
+    FOR_EACH (row, rows) {
         struct token token = {0};
         SCOPED_BUF why = BUF_INIT;
         ck_assert(!token_parse(&token, row->text, &why));
@@ -158,7 +158,7 @@ START_TEST(which_keys_verify_a_token)
         {"the fifth key", "[", "[" WRONG WRONG WRONG WRONG, NULL, JWS_INVALID},
     };
     ck_assert(check_key_set(KEY_SET));
-    FOR_EACH_ROW (rows) {
+    FOR_EACH (row, rows) {
         SCOPED_BUF text = BUF_INIT;
         buf_adds(&text, KEY_SET);
         replace(&text, row->from, row->to);
@@ -192,7 +192,7 @@ START_TEST(which_discovery_documents_are_accepted)
         {"tokens without TLS", ISSUER, "'jwks_uri':'https://a','token_endpoint':'http://ab'",
          false},
     };
-    FOR_EACH_ROW (rows) {
+    FOR_EACH (row, rows) {
         SCOPED_BUF quoted = BUF_INIT, text = BUF_INIT;
         buf_addf(&quoted, "{'issuer':'%s',%s}", row->issuer, row->members);
         add_json(&text, quoted.data);
@@ -221,7 +221,7 @@ START_TEST(which_options_are_accepted)
         {"an empty subject", .subjects = LIST("=a"), .cause = "SUBJECT=POLICY"},
         {"an empty policy", .subjects = LIST("a="), .cause = "SUBJECT=POLICY"},
     };
-    FOR_EACH_ROW (rows) {
+    FOR_EACH (row, rows) {
         SCOPED_BUF why = BUF_INIT;
         struct oidc_options options = {.issuer = strdup(or_else(row->issuer, ISSUER)),
                                        .admin = strdup(or_else(row->admin, " ")),

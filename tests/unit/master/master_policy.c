@@ -439,11 +439,11 @@ START_TEST(each_kind_of_policy_accepts_only_what_it_enforces)
           {"----", "{'Version':'2012-10-17'}"},
           {"----", "{"},
       };
-    for (EACH(row, statements)) {
+    FOR_EACH (row, statements) {
         SCOPED_BUF text = BUF_INIT;
         expect_levels(add_policy(&text, row->text), row->levels);
     }
-    for (EACH(row, documents)) {
+    FOR_EACH (row, documents) {
         SCOPED_BUF text = BUF_INIT;
         expect_levels(add_json(&text, row->text), row->levels);
     }
@@ -480,7 +480,7 @@ START_TEST(a_policy_is_summarized_from_all_statements)
                    EVERYTHING WHEN("'Null':{'s3:x-amz-server-side-encryption':true}," CREATES)),
          .reads_encryption = true},
     };
-    for (EACH(row, rows)) {
+    FOR_EACH (row, rows) {
         struct policy *policy = parse_as(OF_BUCKET, row->statements);
         ck_assert_msg(policy && policy_is_public(policy) == row->is_public &&
                           policy_lets_everyone_write(policy) == row->lets_write &&
@@ -542,7 +542,7 @@ START_TEST(an_acl_document_grants_what_it_says)
         {GRANT("<ID>bob</ID><ID>eve</ID>", "READ"), "MalformedACLError"},
         {"<Grant/>", "MalformedACLError"},
     };
-    for (EACH(row, rows)) {
+    FOR_EACH (row, rows) {
         SCOPED_BUF text = BUF_INIT, acl = BUF_INIT;
         SCOPED_XML *root = NULL;
         struct setting_error error;
@@ -564,7 +564,7 @@ START_TEST(a_malformed_acl_is_invalid_and_grants_nothing)
                                         "ann REA:bob",
                                         "ann READ:*any",
                                         "ann READ:bob%00"};
-    for (EACH(text, texts)) {
+    FOR_EACH (text, texts) {
         const struct acl acl = {*text, strlen(*text)};
         ck_assert_msg(!acl_is_valid(acl) && !acl_granted(acl, "bob", true), "%s", *text);
     }

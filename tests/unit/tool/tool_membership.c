@@ -184,7 +184,7 @@ START_TEST(incomplete_and_newer_tokens_are_refused)
         {"too many replicas", "\"replicas\"", "\"replicas\":1000,\"x\"", "not a complete"},
         {"an invalid roster", "{", "{\"roster\":1,", "not a complete"},
     };
-    FOR_EACH_ROW (rows) {
+    FOR_EACH (row, rows) {
         struct token token;
         SCOPED_BUF text = BUF_INIT;
         random_token(&token);

@@ -69,7 +69,7 @@ START_TEST(a_deny_gains_actions_and_an_allow_loses_them)
         {NOT_TO("*Object*" AND "*Bucket*" AND "*Part*" AND "*tion"), "AbortMultipartUpload",
          "AbortMultipartUpload"},
     };
-    for (EACH(row, rows)) {
+    FOR_EACH (row, rows) {
         SCOPED_BUF from = BUF_INIT, to = BUF_INIT;
         buf_addf(&from, ALLOW(ANYONE "%s" OBJECTS) DENY(ANYONE "%s" OBJECTS), row->actions,
                  row->actions);
@@ -118,9 +118,9 @@ START_TEST(a_wildcard_allows_only_what_minio_has)
                                            "ReplicationConfiguration"};
     SCOPED_BUF list = BUF_INIT, to = BUF_INIT;
     buf_adds(&list, "DeleteBucketPolicy");
-    for (EACH(name, names))
+    FOR_EACH (name, names)
         buf_addf(&list, AND "%s", *name);
-    for (EACH(name, settings))
+    FOR_EACH (name, settings)
         buf_addf(&list, AND "Get%s" AND "Put%s", *name, *name);
     buf_addf(&to, ALLOW(ANYONE TO("%s") OBJECTS), list.data);
     expect(&(struct row){"s3:*", ALLOW(ANYONE TO("*") OBJECTS), .to = to.data});
@@ -162,13 +162,13 @@ START_TEST(a_condition_keeps_minios_result_for_an_absent_key)
     static const char *const about_sender[] = {"aws:username",      "aws:userid",
                                                "aws:principaltype", "s3:signatureversion",
                                                "s3:signatureAge",   "s3:authType"};
-    for (EACH(row, rows)) {
+    FOR_EACH (row, rows) {
         SCOPED_BUF from = BUF_INIT, to = BUF_INIT;
         buf_addf(&from, ALLOW(READ OBJECTS WHEN("%s")), row->from);
         buf_addf(&to, ALLOW(READ OBJECTS WHEN("%s")), or_else(row->to, row->from));
         expect(&(struct row){row->from, from.data, to.data, .trusts_source_ip = true});
     }
-    for (EACH(key, about_sender)) {
+    FOR_EACH (key, about_sender) {
         SCOPED_BUF from = BUF_INIT, to = BUF_INIT;
         buf_addf(&from, ALLOW(READ OBJECTS WHEN("'StringEquals':{'%s':'a'}," SOURCE)), *key);
         buf_addf(&to,
@@ -230,7 +230,7 @@ START_TEST(a_statement_never_allows_more_than_on_minio)
         {"a variable in a Deny", DENY(WRITE ON("b/${aws:Referer}")),
          DENY(WRITE ",'Resource':'*'" IF_UNSIGNED), .note = "denies more"},
     };
-    for (EACH(row, rows))
+    FOR_EACH (row, rows)
         expect(row);
 }
 END_TEST
@@ -259,7 +259,7 @@ START_TEST(both_keys_for_tags_test_the_tags_that_minio_tests)
          .note = "copy-source"},
         {"an upload that tests the source", .from = ALLOW(WRITE OBJECTS WHEN(SOURCE "," SENT))},
     };
-    for (EACH(row, rows))
+    FOR_EACH (row, rows)
         expect(row);
 }
 END_TEST
@@ -293,7 +293,7 @@ START_TEST(an_allow_that_depends_on_addresses_is_withheld)
          ALLOW(WRITE OBJECTS) DENY(WRITE OBJECTS WHEN(LOCAL ",'Null':{'aws:Referer':true}")),
          .to = ALLOW(WRITE OBJECTS)},
     };
-    for (EACH(row, rows))
+    FOR_EACH (row, rows)
         expect(row);
 }
 END_TEST
@@ -305,7 +305,7 @@ START_TEST(patterns_overlap_unless_their_starts_differ)
         bool overlap;
     } rows[] = {{"a", "a", true},   {"a*", "a", true},   {"a*", "abc*", true},
                 {"a?", "ab", true}, {"a", "ab*", false}, {"ab*", "ac*", false}};
-    for (EACH(row, rows))
+    FOR_EACH (row, rows)
         ck_assert_msg(patterns_may_overlap(row->first, row->second) == row->overlap &&
                           patterns_may_overlap(row->second, row->first) == row->overlap,
                       "%s %s", row->first, row->second);
@@ -341,7 +341,7 @@ static void expect_warnings(const struct warnings *row, bool is_of_user)
     add_policy(&text, row->statements);
     add_json(&text, is_of_user ? "]" : "");
     ck_assert(policy_name_refusals(&text, is_of_user, "safe,vault,", &lines));
-    for (EACH(topic, topics))
+    FOR_EACH (topic, topics)
         if (strstr(buf_text(&lines), *topic))
             buf_addf(&found, "%s%s", found.len ? ", " : "", *topic);
     ck_assert_msg(!strcmp(buf_text(&found), row->topics), "%s: %s", row->statements,
@@ -376,7 +376,7 @@ START_TEST(the_refusals_of_anonymous_requests_are_named)
         {ALLOW(ANYONE TO("GetBucket*") ON("b")), "ACLs"},
         {ALLOW(LIST ON("b") PROVIDED("Null", "s3:versionid", "false")), "versions"},
     };
-    for (EACH(row, rows))
+    FOR_EACH (row, rows)
         expect_warnings(row, false);
 }
 END_TEST
@@ -421,7 +421,7 @@ START_TEST(the_refusals_of_a_users_requests_are_named)
         {DENY(READ OBJECTS PROVIDED("Null", "s3:max-keys", "true")), ""},
         {DENY(READ OBJECTS PROVIDED("NumericNotEquals", "s3:max-keys", "1")), "lack"},
     };
-    for (EACH(row, rows))
+    FOR_EACH (row, rows)
         expect_warnings(row, true);
 }
 END_TEST

@@ -71,7 +71,7 @@ START_TEST(public_downloads_are_recognized_and_closed)
          ALLOW(ANYONE DOWNLOADS PROVIDED("StringEquals", "aws:username", "Anonymous")), false,
          NULL},
     };
-    for (EACH(row, rows)) {
+    FOR_EACH (row, rows) {
         SCOPED_JSON *policy = parse(row->statements);
         SCOPED_BUF opened = BUF_INIT;
         ck_assert_msg(public_policy_read(policy) == row->is_public &&
@@ -106,7 +106,7 @@ START_TEST(a_deny_stays_and_may_shut_the_bucket)
         {DENY(ANYONE DOWNLOADS IF_LOCAL), false},
         {DENY(ANYONE TO("GetObject") ON("b/private/*")), false},
     };
-    for (EACH(row, rows)) {
+    FOR_EACH (row, rows) {
         SCOPED_BUF statements = BUF_INIT;
         buf_addf(&statements, OPEN "%s", row->deny);
         SCOPED_JSON *policy = parse(statements.data);
@@ -141,7 +141,7 @@ START_TEST(the_statements_that_matter_are_described)
          "This removes public reads from the policy statement at position 2.\n"},
         {RULES_REPLACED, true, OPEN, ""},
     };
-    for (EACH(row, rows)) {
+    FOR_EACH (row, rows) {
         SCOPED_JSON *policy = parse(row->statements);
         SCOPED_BUF text = BUF_INIT;
         public_policy_describe(&text, policy, row->selection, row->on);

@@ -298,7 +298,7 @@ START_TEST(edits_of_a_mirror)
          .base = A POLICY("readonly"), .file = A, .result = A POLICY("readonly"),
          .refused = "'policy#readonly'"},
     };
-    FOR_EACH_ROW (rows)
+    FOR_EACH (row, rows)
         check_merge(row, SOURCE_MIRROR);
 }
 END_TEST
@@ -342,7 +342,7 @@ START_TEST(mirrors_of_other_origins)
         {"a later 'admin' does not gain it", TABLE, .file = "admin 1 admin\n",
          .result = A "admin 1 admin\n"},
     };
-    FOR_EACH_ROW (rows)
+    FOR_EACH (row, rows)
         check_merge(row, SOURCE_MIRROR);
 }
 END_TEST
@@ -375,9 +375,9 @@ START_TEST(imported_and_separate_files)
                                       {"but not the sign-in secret", TABLE AT(50) SIGN_IN("2"),
                                        .file = A SIGN_IN("1"), .result = A SIGN_IN("2")},
                                   };
-    FOR_EACH_ROW (imported)
+    FOR_EACH (row, imported)
         check_merge(row, SOURCE_IMPORT);
-    FOR_EACH_ROW (separate)
+    FOR_EACH (row, separate)
         check_merge(row, SOURCE_SEPARATE);
 }
 END_TEST
@@ -385,7 +385,7 @@ END_TEST
 START_TEST(only_a_mirror_leaves_a_table_provisional)
 {
     static const uint64_t clocks[] = {0, 100, 101, 102};
-    FOR_EACH_ROW (clocks) {
+    FOR_EACH (row, clocks) {
         ck_assert(account_table_parse(&store, "100 100\n"));
         change(&store, "a", "a 1 read", *row);
         ck_assert(store.revision > 100 && !account_table_is_provisional(&store));

@@ -41,7 +41,7 @@ START_TEST(a_signature_is_for_one_request_and_15_minutes)
         {"no signature", .from = HEADER_SIGNATURE, "Other", "only signed"},
     };
     use_secret(CLUSTER_SECRET);
-    FOR_EACH_ROW (rows) {
+    FOR_EACH (row, rows) {
         SCOPED_BUF text = BUF_INIT;
         struct http_head head;
         elapsed_s = 0;
@@ -84,7 +84,7 @@ START_TEST(a_ticket_is_for_one_request_and_15_minutes)
         {"a later expiry", .from = "1800000900", "1800000901", MISUSED},
     };
     use_secret(CLUSTER_SECRET);
-    FOR_EACH_ROW (rows) {
+    FOR_EACH (row, rows) {
         SCOPED_BUF target = BUF_INIT;
         elapsed_s = 0;
         buf_adds(&target, "/path?a=1");
@@ -110,7 +110,7 @@ START_TEST(a_second_redirect_keeps_the_expiry_and_the_holder)
                 {"an unsigned request", "/path", ""},
                 {"an access key", "/path?a=1", "ann&bob"}};
     use_secret(CLUSTER_SECRET);
-    FOR_EACH_ROW (rows) {
+    FOR_EACH (row, rows) {
         SCOPED_BUF target = BUF_INIT;
         char holder[32];
         elapsed_s = 0;
@@ -158,7 +158,7 @@ START_TEST(the_proof_of_a_browsers_address)
         {"the proof as a signature", .from = HEADER_BROWSER_PROOF, HEADER_SIGNATURE},
     };
     use_secret(CLUSTER_SECRET);
-    FOR_EACH_ROW (rows) {
+    FOR_EACH (row, rows) {
         SCOPED_BUF lines = BUF_INIT;
         elapsed_s = 0;
         secret_add_browser(&lines, head_of("GET", "/path", ""), "192.0.2.1");
@@ -202,7 +202,7 @@ START_TEST(only_the_same_secret_and_purpose_decrypt)
         {"another purpose", .purpose = "response"},
         {"a changed text", .is_changed = true},
     };
-    FOR_EACH_ROW (rows) {
+    FOR_EACH (row, rows) {
         SCOPED_BUF text = BUF_INIT, box = BUF_INIT, again = BUF_INIT;
         char why[SECRET_WHY];
         use_secret(CLUSTER_SECRET);

@@ -12,13 +12,12 @@
 #include "common/base/buf.h"
 #include "common/base/json.h"
 #include "common/http/http_head.h"
+#include "tests/unit/rows.h"
 #include "tests/unit/suite.h"
 
 #define CLUSTER_SECRET "0123456789abcdef"
 #define ANOTHER_SECRET "fedcba9876543210"
 
-#define FOR_EACH_ROW(rows)                                                                         \
-    for (__typeof__(&(rows)[0]) row = (rows); row < (rows) + sizeof(rows) / sizeof *(rows); row++)
 /* Initializes a struct option_list. */
 #define LIST(...)                                                                                  \
     {                                                                                              \

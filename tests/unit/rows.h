@@ -1,0 +1,15 @@
+/* Helps a test to go through its table of cases. */
+#ifndef LARDER_TESTS_UNIT_ROWS_H
+#define LARDER_TESTS_UNIT_ROWS_H
+
+#include "tests/unit/suite.h"
+
+/* Points `row` at each element of an array in turn. */
+#define FOR_EACH(row, rows)                                                                        \
+    for (__typeof__ (&(rows)[0])(row) = (rows); (row) < (rows) + sizeof(rows) / sizeof *(rows);    \
+         (row)++)
+
+/* Asserts a condition, and reports `row->name` if it is false. */
+#define ck_row(condition) ck_assert_msg(condition, "row '%s' fails: %s", row->name, #condition)
+
+#endif
