@@ -107,8 +107,16 @@ static inline void volume_stop(void)
 __attribute__((no_sanitize("address", "thread", "undefined"))) static inline void
 fill_pattern(char *data, size_t len, size_t step)
 {
-    for (size_t i = 0; i < len; i++)
-        data[i] = (char)(i * 7 + i / step);
+    enum { PERIOD = 256 }; /* Within a step, the pattern repeats, and copying it is faster. */
+    for (size_t i = 0; i < len;) {
+        if (i % step >= PERIOD && i % step + PERIOD <= step && i + PERIOD <= len) {
+            memcpy(data + i, data + i - PERIOD, PERIOD);
+            i += PERIOD;
+        } else {
+            data[i] = (char)(i * 7 + i / step);
+            i++;
+        }
+    }
 }
 
 static bool in_chunks; /* bodies are sent without saying how long they are */
