@@ -1,7 +1,7 @@
 # The rules that build and run the tests. The Makefile includes this file.
 
 .PHONY: check soak unit unit-build unit-threads unit-threads-build model programs cluster earlier-releases \
-	faults lists first-tier asan ubsan tsan bench
+	faults lists first-tier asan ubsan tsan coverage bench
 
 # A test's name begins with the part that it tests: common_key.c, master_put.c, volume_store.c, tool_….c
 # The slowest ones come first, so that none of them runs alone at the end.
@@ -13,11 +13,13 @@ part_lib = $(foreach p,$(1),$(if $(filter common_%,$(p)),,$(OUT)/lib$(firstword 
 CHECK_LIBS := $(shell pkg-config --libs check 2>/dev/null)
 # A test replaces the function NAME by defining __wrap_NAME, and can call the original as __real_NAME.
 WRAPPED = $$(nm $< | sed -n 's/.* T __wrap_/-Wl,--wrap=/p')
+# mold links these hundreds of programs in about half the time. See LINK_MODE for the sanitizers.
+TEST_LINKER := $(if $(SAN),,$(if $(shell $(CC) -fuse-ld=mold -Wl,--version 2>/dev/null),-fuse-ld=mold))
 .SECONDEXPANSION:
 $(OUT)/tests/%: $(OUT)/tests/%.o $$(call part_lib,$$(notdir $$*)) $(COMMON_LIB)
 	@mkdir -p $(@D)
 	$(if $(Q),@echo "  LINK $@")
-	$(Q)$(CC) $(ALL_LDFLAGS) $(WRAPPED) -o $@ $^ $(CHECK_LIBS) $(LDLIBS)
+	$(Q)$(CC) $(TEST_LINKER) $(ALL_LDFLAGS) $(WRAPPED) -o $@ $^ $(CHECK_LIBS) $(LDLIBS)
 
 # Optimizing the tests' own code would take longer than it saves. _FORTIFY_SOURCE needs optimization.
 $(OUT)/tests/unit/%.o $(OUT)/tests/flow/%.o: ALL_CFLAGS += -O0 -U_FORTIFY_SOURCE
@@ -92,6 +94,9 @@ $(addprefix $(OUT)/,common/%.o master/%.o volume/%.o tools/%.o): \
 	ALL_CFLAGS += -O0 -g0 -U_FORTIFY_SOURCE --coverage -fprofile-update=atomic
 ALL_LDFLAGS += --coverage
 endif
+coverage:
+	@tools/deps.sh coverage
+	@python3 -B tests/coverage/report.py $(TESTS)
 
 MINUTES ?= $(shell awk 'BEGIN { printf "%.0f", 60 * $(or $(HOURS),2) }')
 soak:

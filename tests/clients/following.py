@@ -3,6 +3,7 @@ import contextlib
 import ctypes
 import os
 import pathlib
+import re
 import signal
 import subprocess
 import time
@@ -82,7 +83,7 @@ class FollowCase(S3Test, ShardsTest):
     def follow(self, *args, masters=None, programs=BIN, **variables):
         env = {"HOME": str(self.home), "PATH": os.environ["PATH"], "LARDER_CONFIG_DIR": "",
                "LARDER_MASTER": masters or self.source.url, **variables,
-               **{name: value for name, value in os.environ.items() if name.endswith("SAN_OPTIONS")}}
+               **{name: os.environ[name] for name in os.environ if re.search("SAN_OPTIONS$|^GCOV_", name)}}
         for name, store in ("STORE", self.source), ("COPY", self.target):
             url = "http://" + endpoint_of(store.master).host
             remote = {"TYPE": "s3", "PROVIDER": "Other", "ENDPOINT": url}

@@ -12,6 +12,7 @@ masters) programs="$programs etcd" ;;
 site) exit 0 ;; # The script that builds the site looks for MkDocs itself.
 *) programs="$programs python3 curl openssl rclone ip" libraries=check ;;
 esac
+[ "$1" != coverage ] || programs="$programs gcov gcov-tool gcovr"
 
 missing=$(for name in $programs; do PATH=$PATH:/usr/sbin:/sbin command -v "$name" >/dev/null || echo "$name"; done)
 kind=programs
