@@ -121,6 +121,14 @@ class RebuildTest(ToolTest):
         self.assertEqual(self.records(c), before)
         self.assertEqual(len(c.list("/", "unlinked")["keys"]), 3)
         self.assertTrue(self.verify(c)["ok"])
+        # A key that was deleted can be stored again, even if the rebuild had no old index.
+        c.master.stop()
+        subprocess.run(["rm", "-rf", c.path("index")], check=True)
+        self.rebuild(c)
+        c.start_master()
+        self.check_values(c, values)
+        self.expect(c.put(b"/rebuild/8", "back"), 201)
+        self.assertEqual(self.expect(c.get(b"/rebuild/8"), 200).body, b"back")
 
     def test_many_disks_and_few_descriptors(self):
         """The default number of threads grows with the number of disks, but only within the limit on open files."""

@@ -250,9 +250,19 @@ static void expect_need(const struct need *need, bool is_allowed, struct row row
     row.outcome = is_allowed ? ALLOWED : REFUSED;
     row.request = need->request;
     row.api = need->api;
-    row.versioning = VERSIONING_SUSPENDED;
+    row.versioning = row.has_lock ? VERSIONING_ENABLED : VERSIONING_SUSPENDED;
     row.then = check_fully;
     expect(&row);
+}
+
+static void expect_in_both_buckets(const struct need *need, bool is_allowed, struct row row)
+{
+    SCOPED_BUF name = BUF_INIT;
+    expect_need(need, is_allowed, row);
+    buf_addf(&name, "%s, with versioning and object lock", row.name);
+    row.name = buf_text(&name);
+    row.has_lock = true;
+    expect_need(need, is_allowed, row);
 }
 
 START_TEST(each_request_needs_its_action)
@@ -263,11 +273,12 @@ START_TEST(each_request_needs_its_action)
         buf_addf(&only, ALLOW(TO("%s") ON("%s")), need->action, on_object ? "b/k" : "b");
         buf_addf(&others, ALLOW(NOT_TO("%s") ON("*")), need->action);
         buf_addf(&minio, EXCEPT("%s"), or_else(need->on_minio, need->action));
-        expect_need(need, true, (struct row){"only the action", .aws = only.data});
-        expect_need(need, false, (struct row){"all other actions", .aws = others.data});
-        expect_need(need, true,
-                    (struct row){"all of MinIO's actions", .minio = ALLOW(TO("*") ON("b/*"))});
-        expect_need(need, false, (struct row){"a Deny of MinIO's action", .minio = minio.data});
+        expect_in_both_buckets(need, true, (struct row){"only the action", .aws = only.data});
+        expect_in_both_buckets(need, false, (struct row){"all other actions", .aws = others.data});
+        expect_in_both_buckets(
+            need, true, (struct row){"all of MinIO's actions", .minio = ALLOW(TO("*") ON("b/*"))});
+        expect_in_both_buckets(need, false,
+                               (struct row){"a Deny of MinIO's action", .minio = minio.data});
     }
 }
 END_TEST

@@ -13,7 +13,9 @@
 
 #include "common/base/json.h"
 #include "tests/flow/tool_fixture.h"
+#include "tests/unit/fake.h"
 #include "tests/unit/tool/recovery_notation.h"
+#include "tools/larder/terminal/interrupt.h"
 
 #define STORE        "11111111111111111111111111111111"
 #define OTHER_STORE  "22222222222222222222222222222222"
@@ -41,10 +43,10 @@ struct response {
     int status; /* The default is 200. */
 };
 
-static struct buf changes; /* The requests other than GET and HEAD, as "PATH BODY;". */
+static struct buf changes;   /* The requests other than GET and HEAD, as "PATH BODY;". */
+static struct buf sent_meta; /* The metadata of the records in those requests. */
 
-void __wrap_interrupt_sleep(unsigned long long ms);
-void __wrap_interrupt_sleep(unsigned long long ms UNUSED)
+FAKE(void, interrupt_sleep, unsigned long long ms UNUSED)
 {
 }
 
@@ -229,6 +231,8 @@ static inline void describe_sent_record(const struct json *json)
     for (size_t i = 0; i < COUNT(members); i++)
         if (json_member(json, members[i]))
             buf_addf(&changes, " %s", members[i]);
+    const char *meta = json_text(json_member(json, "meta"));
+    buf_adds(&sent_meta, meta ? meta : "");
     buf_adds(&changes, ": ");
     describe_record(&changes, &record);
     buf_addc(&changes, ';');
@@ -258,6 +262,7 @@ static inline void end_store(void)
 {
     fake_clear();
     buf_free(&changes);
+    buf_free(&sent_meta);
 }
 
 static inline void begin_store(const struct stored_key keys[KEYS_MAX],

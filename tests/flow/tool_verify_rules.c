@@ -1,6 +1,9 @@
 /* What `larder verify` reports, and which changes it asks of the master, also after a restore. */
 #include "tests/flow/rebuild_fixture.h"
 #include "tests/flow/recovery_fixture.h"
+#include "tests/unit/fake.h"
+#include "tests/unit/rows.h"
+#include "tools/larder/api/wait.h"
 
 #define ADOPT "--repair --adopt"
 #define STATUS(json)                                                                               \
@@ -19,7 +22,7 @@ static const struct row {
     struct response responses[RESPONSES_MAX];
     const char *old_disk; /* The files of "/b/k" for --old-disk. */
     /* The result. The texts are patterns for match_row(). */
-    const char *changes, *says;
+    const char *changes, *meta, *says;
     int status;
 } rows[] = {
     /* Reconciliations */
@@ -80,6 +83,14 @@ static const struct row {
      .changes = RECONCILED("/b/k known: live 5 A a b;"), .status = 1, .says = "may be newer"},
     {"too few fragments are left", .options = ADOPT, .keys = {{.files = "5 A a1"}},
      .changes = RECONCILED("/b/k meta: live 5 A a1, few;"), .status = 1},
+    {"only the first replica has the lock", .options = ADOPT,
+     .keys = {{"5v", .files = "5 version b, 5 A version a compliance"}},
+     .changes = RECONCILED("/b/k reread meta: live 5 A version a b;"),
+     .meta = "*COMPLIANCE*99999999999999*"},
+    {"only the second replica has the lock", .options = ADOPT,
+     .keys = {{"5v", .files = "5 version a, 5 A version b compliance"}},
+     .changes = RECONCILED("/b/k reread meta: live 5 A version a b;"),
+     .meta = "*COMPLIANCE*99999999999999*"},
     {"a lock is lost", .options = ADOPT, .keys = {{"5v", .files = "5 version a b"}},
      .changes = RECONCILED("/b/k reread meta: live 5 version a b;"), .status = 1,
      .says = "legal hold"},
@@ -273,16 +284,14 @@ static const struct row {
      .status = 1, .says = "1 missing"},
 };
 
-struct client;
-bool __wrap_wait_for_count(struct client *client, uint64_t timeout_ms);
-bool __wrap_wait_for_count(struct client *client UNUSED, uint64_t timeout_ms UNUSED)
+FAKE(bool, wait_for_count, struct client *client UNUSED, uint64_t timeout_ms UNUSED)
 {
     return true;
 }
 
 START_TEST(stores_give_their_changes_and_verdicts)
 {
-    for (const struct row *row = rows; row < rows + COUNT(rows); row++) {
+    FOR_EACH (row, rows) {
         SCOPED_BUF arguments = BUF_INIT, disks = BUF_INIT;
         begin_store(row->keys, row->responses);
         buf_addf(&arguments, "-m m:1 --threads 1 --scratch %s %s", dir,
@@ -294,6 +303,8 @@ START_TEST(stores_give_their_changes_and_verdicts)
         }
         run_row(row->name, verify_run, buf_text(&arguments), row->status, row->says);
         match_changes(row->name, row->changes);
+        if (row->meta)
+            match_row(row->name, buf_text(&sent_meta), row->meta);
     }
     end_store();
     ck_assert_uint_eq(wrong_rows, 0);

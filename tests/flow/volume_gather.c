@@ -3,6 +3,7 @@
 
 #include "common/base/hashes/md5.h"
 #include "common/http/server/http_request.h"
+#include "tests/unit/rows.h"
 
 #define PATH "/sv00/54/a9/L2s=" /* of the key /k */
 
@@ -191,6 +192,32 @@ START_TEST(test_a_slow_disk_is_avoided_for_a_while)
 }
 END_TEST
 
+START_TEST(test_a_failure_names_replicas_or_fragments)
+{
+    static const struct {
+        const char *name, *code, *summary, *detail, *wrong_word;
+        bool has_second_source;
+    } rows[] = {
+        {"replicas", "1-0", "intact in no replica", "; replica at 127.0.0.1:", "fragment", false},
+        {"fragments", "2-1", "fewer than 2 fragments", "; fragment 1 at 127.0.0.1:", "replica",
+         true},
+    };
+    volume_make_dir();
+    volume_start_with(&disk_unsynced, NULL);
+    FOR_EACH (row, rows) {
+        SCOPED_BUF path = BUF_INIT;
+        buf_addf(&path, PATH "?gather=%s-%d&md5=%s", row->code, SIZE, md5_of(object, SIZE, proof));
+        add_source(&path, 1, object, SIZE);
+        if (row->has_second_source)
+            add_source(&path, 2, object + WIDTH, SIZE - WIDTH);
+        ck_row(ask_plain("GET", buf_text(&path)) == 503);
+        ck_row(body_has(row->summary) && body_has(row->detail) && !body_has(row->wrong_word));
+    }
+    volume_stop();
+    volume_remove_dir();
+}
+END_TEST
+
 int main(void)
 {
     static const TTest *none[1];
@@ -199,5 +226,7 @@ int main(void)
                         sizeof goals / sizeof *goals);
     (void)suite_case(suite, "slow",
                      (const TTest *const[]){test_a_slow_disk_is_avoided_for_a_while, NULL});
+    (void)suite_case(suite, "messages",
+                     (const TTest *const[]){test_a_failure_names_replicas_or_fragments, NULL});
     return suite_run(suite);
 }

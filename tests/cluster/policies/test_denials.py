@@ -209,7 +209,7 @@ class DenialTest(S3Test):
         self.patiently(lambda: self.s3.put(self.b, None, {"x-amz-bucket-object-lock-enabled": "true",
                                                           "x-amz-object-ownership": "ObjectWriter"}), 200)
         for action, (on_version, others) in {**WAYS, **LOCKING_WAYS}.items():
-            if action in LOCKING_WAYS or action == "DeleteObject":
+            if action in LOCKING_WAYS or action in ("PutObject", "DeleteObject"):
                 self.deny(action)
                 self.check(action, {**on_version, **others})
             if on_version:
