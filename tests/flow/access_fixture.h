@@ -362,7 +362,8 @@ static void send_s3(struct worker *worker, struct http_request *req)
                     .sent = &req->head,
                     .peer = req->conn->peer};
     s3.post = current->is_form ? (void *)req : NULL;
-    (void)!__wrap_signature_check(worker->master->credentials, s3.head, NULL, &s3.signer);
+    enum status st = __wrap_signature_check(worker->master->credentials, s3.head, NULL, &s3.signer);
+    ck_assert(st == ST_OK || st == ST_UNSIGNED);
     if (s3.head->path_len > 1) {
         ck_assert(!key_from_bytes(&s3.key, s3.head->path, s3.head->path_len));
         s3.bucket_len = strcspn(s3.key.bytes + 1, "/") + 2;

@@ -24,6 +24,7 @@
 #include "tests/flow/fake_client.h"
 #include "tests/flow/fake_etcd.h"
 #include "tests/flow/fake_thread.h"
+#include "tests/unit/fake.h"
 
 enum { HEAD = 100, OTHER_LEASE = 7, MEMBERS = 3 };
 
@@ -218,17 +219,14 @@ uint64_t clock_boot_ms(void)
     return fake_now + 50000;
 }
 
-__typeof__(fdatasync) __wrap_fdatasync;
-__typeof__(nanosleep) __wrap_nanosleep;
-
-int __wrap_fdatasync(int fd UNUSED)
+FAKE(int, fdatasync, int fd UNUSED)
 {
     elapse(db.sync_ms);
     errno = db.sync_error;
     return db.sync_error ? -1 : 0;
 }
 
-int __wrap_nanosleep(const struct timespec *time, struct timespec *left UNUSED)
+FAKE(int, nanosleep, const struct timespec *time, struct timespec *left UNUSED)
 {
     elapse((uint64_t)time->tv_nsec / 1000000);
     return 0;

@@ -7,6 +7,7 @@
 
 #include "common/base/thread.h"
 #include "tests/flow/fake_loop.h"
+#include "tests/unit/fake.h"
 
 enum { FAKE_THREADS = 16 };
 
@@ -86,11 +87,10 @@ static inline void *fake_thread_main(void *arg)
     return NULL;
 }
 
-__typeof__(thread_spawn) __wrap_thread_spawn, __real_thread_spawn;
-__typeof__(thread_pause) __wrap_thread_pause;
-__typeof__(thread_stop) __wrap_thread_stop, __real_thread_stop;
+__typeof__(thread_spawn) __real_thread_spawn;
+__typeof__(thread_stop) __real_thread_stop;
 
-bool __wrap_thread_spawn(struct thread *thread, void *(*run)(void *arg), void *arg)
+FAKE(bool, thread_spawn, struct thread *thread, void *(*run)(void *arg), void *arg)
 {
     static bool has_begun;
     struct fake_thread *fake = fake_thread_of(NULL);
@@ -100,7 +100,7 @@ bool __wrap_thread_spawn(struct thread *thread, void *(*run)(void *arg), void *a
     return !sem_init(&fake->turn, 0, 0) && __real_thread_spawn(thread, fake_thread_main, fake);
 }
 
-bool __wrap_thread_pause(struct thread *thread, unsigned ms)
+FAKE(bool, thread_pause, struct thread *thread, unsigned ms)
 {
     fake_running->is_pausing = true;
     if (!thread->stopping)
@@ -109,7 +109,7 @@ bool __wrap_thread_pause(struct thread *thread, unsigned ms)
     return thread->stopping;
 }
 
-void __wrap_thread_stop(struct thread *thread)
+FAKE(void, thread_stop, struct thread *thread)
 {
     thread->stopping = true;
     for (struct fake_thread *fake; (fake = fake_thread_of(thread));)

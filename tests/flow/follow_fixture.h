@@ -16,16 +16,12 @@
 #include "common/base/json.h"
 #include "common/base/loop.h"
 #include "common/base/thread.h"
+#include "tests/unit/fake.h"
 #include "tests/unit/suite.h"
 #include "tools/larder/api/client.h"
 #include "tools/larder/api/object_list.h"
 #include "tools/larder/api/watch_stream.h"
 #include "tools/larder/follow/rclone_run.h"
-
-/* Declares and begins the replacement of a function. */
-#define REPLACE(type, name, ...)                                                                   \
-    type __wrap_##name(__VA_ARGS__);                                                               \
-    type __wrap_##name(__VA_ARGS__)
 
 enum { KEYS = 8, SHARDS = 3, EPOCHS = 16, HOUR_S = 3600 };
 
@@ -70,7 +66,7 @@ static inline time_t now_s(void)
     return (time_t)(world.now_ms / 1000);
 }
 
-REPLACE(uint64_t, loop_now_ms, void)
+FAKE(uint64_t, loop_now_ms, void)
 {
     return world.now_ms;
 }
@@ -79,7 +75,7 @@ REPLACE(uint64_t, loop_now_ms, void)
 
 enum status __real_durable_read(int dir_fd, const char *name, struct buf *out);
 
-REPLACE(enum status, durable_read, int dir_fd, const char *name, struct buf *out)
+FAKE(enum status, durable_read, int dir_fd, const char *name, struct buf *out)
 {
     if (!strcmp(name, "/proc/sys/kernel/random/boot_id")) {
         buf_addf(out, "boot-%u\n", world.boots);
@@ -89,7 +85,7 @@ REPLACE(enum status, durable_read, int dir_fd, const char *name, struct buf *out
     return __real_durable_read(dir_fd, name, out);
 }
 
-REPLACE(int, fsync, int fd UNUSED)
+FAKE(int, fsync, int fd UNUSED)
 {
     errno = ENOSPC;
     return has("disk-full") ? -1 : 0;
@@ -97,40 +93,40 @@ REPLACE(int, fsync, int fd UNUSED)
 
 /* --- The master --- */
 
-REPLACE(struct client *, client_new, const char *masters UNUSED)
+FAKE(struct client *, client_new, const char *masters UNUSED)
 {
     return malloc(1);
 }
 
-REPLACE(void, client_free, struct client *client)
+FAKE(void, client_free, struct client *client)
 {
     free(client);
 }
 
-REPLACE(void, client_skip_master, struct client *client UNUSED)
+FAKE(void, client_skip_master, struct client *client UNUSED)
 {
 }
 
-REPLACE(enum status, client_explain, const struct client *client UNUSED, enum status st,
-        const char *action UNUSED, const struct key *key UNUSED)
+FAKE(enum status, client_explain, const struct client *client UNUSED, enum status st,
+     const char *action UNUSED, const struct key *key UNUSED)
 {
     return st;
 }
 
-REPLACE(int, client_status, const struct client *client UNUSED)
+FAKE(int, client_status, const struct client *client UNUSED)
 {
     return world.status;
 }
 
-REPLACE(enum status, client_request, struct client *client UNUSED, const char *method UNUSED,
-        const char *path UNUSED)
+FAKE(enum status, client_request, struct client *client UNUSED, const char *method UNUSED,
+     const char *path UNUSED)
 {
     world.status = has("index-incomplete") ? 503 : has("get-fails") ? 500 : 404;
     return has("get-times-out") ? ST_PEER_TIMEOUT : ST_OK;
 }
 
-REPLACE(enum status, client_send, struct client *client UNUSED,
-        const struct http_call_spec *spec UNUSED, const char *path)
+FAKE(enum status, client_send, struct client *client UNUSED,
+     const struct http_call_spec *spec UNUSED, const char *path)
 {
     const char *epoch = strstr(path, "&epoch=");
     world.asked_epoch = epoch ? strtoul(epoch + strlen("&epoch="), NULL, 16) : 0;
@@ -138,7 +134,7 @@ REPLACE(enum status, client_send, struct client *client UNUSED,
     return ST_OK;
 }
 
-REPLACE(struct json *, client_json, const struct client *client UNUSED)
+FAKE(struct json *, client_json, const struct client *client UNUSED)
 {
     SCOPED_BUF text = BUF_INIT;
     buf_adds(&text, "{\"lineage\":[");
@@ -157,7 +153,7 @@ REPLACE(struct json *, client_json, const struct client *client UNUSED)
     return json_parse(text.data, text.len, NULL);
 }
 
-REPLACE(enum status, object_list_next, struct object_list *list, struct listed_object *object)
+FAKE(enum status, object_list_next, struct object_list *list, struct listed_object *object)
 {
     *object = (struct listed_object){.size = 1};
     while (list->index < KEYS) {
@@ -180,7 +176,7 @@ static struct {
     jmp_buf opened;
 } watcher;
 
-REPLACE(enum watch_end, watch_stream_run, struct watch_stream *stream)
+FAKE(enum watch_end, watch_stream_run, struct watch_stream *stream)
 {
     if (watcher.has_missed) {
         watcher.has_missed = false;
@@ -199,7 +195,7 @@ static inline void open_watch(bool has_missed)
         (void)watcher.run(watcher.arg);
 }
 
-REPLACE(bool, thread_start, pthread_t *thread, void *(*run)(void *arg), void *arg)
+FAKE(bool, thread_start, pthread_t *thread, void *(*run)(void *arg), void *arg)
 {
     *thread = pthread_self();
     watcher.run = run;
@@ -208,7 +204,7 @@ REPLACE(bool, thread_start, pthread_t *thread, void *(*run)(void *arg), void *ar
     return true;
 }
 
-REPLACE(int, pthread_join, pthread_t thread UNUSED, void **result UNUSED)
+FAKE(int, pthread_join, pthread_t thread UNUSED, void **result UNUSED)
 {
     world.stream = NULL;
     return 0;

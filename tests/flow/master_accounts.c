@@ -14,6 +14,7 @@
 #include "master/objects/sign_in_secret.h"
 #include "tests/flow/fake_loop.h"
 #include "tests/unit/common/access/token_fixture.h"
+#include "tests/unit/fake.h"
 
 #define TABLE    "100 0\n50 0 0 a 1 read\n50 0 0 b 2 read\n100 0 0 gone\n"
 #define OWN_FILE "own 3 read\n"
@@ -99,15 +100,13 @@ enum status settings_change(struct worker *worker UNUSED, const char *request_id
 }
 
 /* A parsed policy is only its text. */
-__typeof__(policy_parse_stored) __wrap_policy_parse_stored;
-struct policy *__wrap_policy_parse_stored(const char *text, const char *dialect UNUSED,
-                                          struct buf *ignored UNUSED, char why[POLICY_WHY] UNUSED)
+FAKE(struct policy *, policy_parse_stored, const char *text, const char *dialect UNUSED,
+     struct buf *ignored UNUSED, char why[POLICY_WHY] UNUSED)
 {
     return (struct policy *)strdup(text);
 }
 
-__typeof__(policy_free) __wrap_policy_free;
-void __wrap_policy_free(struct policy *policy)
+FAKE(void, policy_free, struct policy *policy)
 {
     free(policy);
 }

@@ -17,6 +17,8 @@ static uint64_t wall_ms;
 #include "tests/flow/fake_loop.h"
 #include "tests/flow/fake_master.h"
 #include "tests/flow/fake_pool.h"
+#include "tests/unit/fake.h"
+#include "tests/unit/rows.h"
 
 #define ORIGIN                                                                                     \
     INT64_C(1798761600000) /* 2027-01-01. The times in the tables are relative to it.              \
@@ -35,9 +37,8 @@ static struct store {
 /* --- Other modules --- */
 
 int __real_clock_gettime(clockid_t id, struct timespec *now);
-int __wrap_clock_gettime(clockid_t id, struct timespec *now);
 
-int __wrap_clock_gettime(clockid_t id, struct timespec *now)
+FAKE(int, clock_gettime, clockid_t id, struct timespec *now)
 {
     if (id != CLOCK_BOOTTIME)
         return __real_clock_gettime(id, now);
@@ -188,7 +189,7 @@ START_TEST(a_wrong_clock_never_hastens_expiry)
         {"the volumes limit the trusted time", .jump = DAY, .volumes = -DAY, .earliest = -DAY,
          .latest = DAY, .state = CLOCK_AHEAD},
     };
-    for (const struct row *row = rows; row < rows + sizeof rows / sizeof *rows; row++) {
+    FOR_EACH (row, rows) {
         setup();
         set_system_clock(row->stop);
         ck_assert_int_eq(clock_save(&fake_master, true), ST_OK);
@@ -241,7 +242,7 @@ START_TEST(the_median_of_the_volumes_counts)
     struct check checks[5] = {0}, *list[5];
     struct health_check health = {.worker = &fake_worker, .checks = list, .count = 5};
     start_master(DAY);
-    for (const struct row *row = rows; row < rows + sizeof rows / sizeof *rows; row++) {
+    FOR_EACH (row, rows) {
         for (size_t i = 0; i < health.count; i++) {
             struct http_call call;
             (void)snprintf(call.date, sizeof call.date, "Fri, 01 Jan 2027 %02d:00:00 GMT",
@@ -279,7 +280,7 @@ START_TEST(only_an_empty_store_follows_a_jump)
         {"a shard", .store.has_shards = true},
         {"a member of a cluster", .has_cluster = true},
     };
-    for (const struct row *row = rows; row < rows + sizeof rows / sizeof *rows; row++)
+    FOR_EACH (row, rows)
         for (int64_t jump = -DAY; jump <= DAY; jump += 2 * DAY) {
             setup();
             store = row->store;

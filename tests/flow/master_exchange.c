@@ -9,11 +9,13 @@
 #include "master/index/clock.h"
 #include "master/oidc/exchange.h"
 #include "master/oidc/issuer_client.h"
+#include "master/oidc/jws.h"
 #include "tests/flow/fake_loop.h"
 #include "tests/flow/fake_pool.h"
 #include "tests/fuzz/oidc_checks.h"
 #include "tests/fuzz/web_session_checks.h"
 #include "tests/unit/common/access/token_fixture.h"
+#include "tests/unit/fake.h"
 
 #define INVALID(text)   .result = EXCHANGE_INVALID, .cause = (text)
 #define REFUSED(text)   .result = EXCHANGE_REFUSED, .cause = (text)
@@ -82,8 +84,7 @@ bool accounts_catch_up(struct worker *worker UNUSED, enum status st, void (*retr
 }
 
 /* A valid signature is the name of the key. master_oidc.c tests the real function. */
-enum jws_result __wrap_jws_verify(const struct jws *jws, const struct json *key_set);
-enum jws_result __wrap_jws_verify(const struct jws *jws, const struct json *key_set)
+FAKE(enum jws_result, jws_verify, const struct jws *jws, const struct json *key_set)
 {
     if (!strcmp(jws->signature, "forged"))
         return JWS_INVALID;

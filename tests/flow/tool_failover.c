@@ -180,13 +180,14 @@ START_TEST(the_planner_restarts_its_waits)
 }
 END_TEST
 
-/* Runs one round, with a master that has the record's roster and responds so to a change. */
-static void run_round(int status, bool has_volumes)
+/* Runs one round, with a master that has the record's roster and responds so to a change. Returns
+ * whether the master is starting. */
+static bool run_round(int status, bool has_volumes)
 {
     roster_format(record.roster, NULL, respond("/admin/machines", 200, ""));
     respond("PUT", 409, "");
     respond("/admin/machines?log=5&revision=3", status, "");
-    (void)!failover_check(&state, &(struct observation){.has_volumes = has_volumes});
+    return failover_check(&state, &(struct observation){.has_volumes = has_volumes});
 }
 
 START_TEST(the_founder_goes_alone_when_no_other_master_runs)

@@ -21,9 +21,11 @@
 
 #include "common/base/log.h"
 #include "tests/flow/follow_fixture.h"
+#include "tests/unit/fake.h"
 #include "tools/larder/follow/follow_source.h"
 #include "tools/larder/terminal/commands.h"
 #include "tools/larder/terminal/interrupt.h"
+#include "tools/larder/terminal/output.h"
 
 #define COPIED  "put:a1b1c1 synced:a1b1c1 "
 #define RUNNING "put:a1b1c1 start synced:a1b1c1 "
@@ -433,7 +435,7 @@ static void check_outcome(const char *outcome)
 }
 
 /* The story continues whenever the service is idle, which is its only pause below a second. */
-REPLACE(void, interrupt_sleep, unsigned long long ms)
+FAKE(void, interrupt_sleep, unsigned long long ms)
 {
     world.now_ms += ms;
     if (!play.is_service || !world.stream || !ms || ms >= 1000)
@@ -451,12 +453,12 @@ REPLACE(void, interrupt_sleep, unsigned long long ms)
     world.stream->on_heartbeat(world.stream->arg);
 }
 
-REPLACE(bool, interrupt_seen, void)
+FAKE(bool, interrupt_seen, void)
 {
     return play.is_stopped;
 }
 
-REPLACE(void, interrupt_watch, void)
+FAKE(void, interrupt_watch, void)
 {
     (void)signal(SIGTERM, SIG_IGN);
 }
@@ -472,8 +474,8 @@ static void PRINTF_LIKE(1, 0) note_advice(const char *format, va_list values)
 }
 
 PRINTF_LIKE(3, 4)
-REPLACE(void, log_event, enum log_level level UNUSED, const char *component UNUSED,
-        const char *format, ...)
+FAKE(void, log_event, enum log_level level UNUSED, const char *component UNUSED, const char *format,
+     ...)
 {
     va_list values;
     va_start(values, format);
@@ -482,7 +484,7 @@ REPLACE(void, log_event, enum log_level level UNUSED, const char *component UNUS
 }
 
 PRINTF_LIKE(1, 2)
-REPLACE(void, output_error, const char *format, ...)
+FAKE(void, output_error, const char *format, ...)
 {
     va_list values;
     va_start(values, format);

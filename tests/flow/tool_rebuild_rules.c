@@ -5,6 +5,8 @@
 #include "common/format/owner.h"
 #include "tests/flow/rebuild_fixture.h"
 #include "tests/flow/recovery_fixture.h"
+#include "tests/unit/fake.h"
+#include "tests/unit/rows.h"
 #include "tools/larder/recovery/topology.h"
 #include "tools/larder/server/disks/giving_up.h"
 #include "tools/larder/server/machine.h"
@@ -345,7 +347,7 @@ static bool has_index(const char *name, bool is_refused)
 
 START_TEST(volumes_give_their_index)
 {
-    for (const struct row *row = rows; row < rows + COUNT(rows); row++) {
+    FOR_EACH (row, rows) {
         SCOPED_BUF arguments = BUF_INIT;
         begin_store(row->keys, row->responses);
         if (row->old.key)
@@ -498,7 +500,7 @@ static void check_shard_index(const struct shard_row *row)
 
 START_TEST(a_shard_gets_its_keys_if_all_others_are_current)
 {
-    for (const struct shard_row *row = shard_rows; row < shard_rows + COUNT(shard_rows); row++) {
+    FOR_EACH (row, shard_rows) {
         SCOPED_BUF arguments = BUF_INIT;
         begin_store(empty.keys, row->responses);
         respond("m:1", "/admin/health", "ok\n")->fields[0] = "Larder-Shard: 1 5";
@@ -552,8 +554,7 @@ END_TEST
 
 /* --- The rebuild that `larder server` starts --- */
 
-__typeof__(network_accepts) __wrap_network_accepts;
-bool __wrap_network_accepts(const char *host, unsigned port UNUSED)
+FAKE(bool, network_accepts, const char *host, unsigned port UNUSED)
 {
     return strcmp(host, "up") == 0;
 }

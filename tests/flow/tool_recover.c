@@ -5,6 +5,7 @@
 
 #include "tests/flow/rebuild_fixture.h"
 #include "tests/flow/recovery_fixture.h"
+#include "tests/unit/fake.h"
 #include "tools/larder/api/client.h"
 #include "tools/larder/commands/maintenance/repair.h"
 #include "tools/larder/commands/maintenance/verify.h"
@@ -110,12 +111,8 @@ static const struct row {
 static const struct row *row;
 static char base[100];
 
-__typeof__(verify_unreadable) __wrap_verify_unreadable;
-__typeof__(verify_old_disks) __wrap_verify_old_disks;
-__typeof__(repair_and_wait) __wrap_repair_and_wait, __wrap_wait_for_round;
-
-struct verify_result __wrap_verify_unreadable(const struct verify_plan *plan, verify_visit *visit,
-                                              void *arg)
+FAKE(struct verify_result, verify_unreadable, const struct verify_plan *plan, verify_visit *visit,
+     void *arg)
 {
     const struct key key = key_of(NULL);
     struct findings findings = {.generation = 5};
@@ -127,20 +124,20 @@ struct verify_result __wrap_verify_unreadable(const struct verify_plan *plan, ve
                                   .unreadable = row->record != NULL};
 }
 
-struct verify_result __wrap_verify_old_disks(const struct verify_plan *plan UNUSED,
-                                             char *const *dirs UNUSED, int count UNUSED)
+FAKE(struct verify_result, verify_old_disks, const struct verify_plan *plan UNUSED,
+     char *const *dirs UNUSED, int count UNUSED)
 {
     struct verify_result result = row->last_check;
     result.is_complete = !row->last_check_fails;
     return result;
 }
 
-enum wait_result __wrap_repair_and_wait(struct client *client UNUSED)
+FAKE(enum wait_result, repair_and_wait, struct client *client UNUSED)
 {
     return WAIT_DONE;
 }
 
-enum wait_result __wrap_wait_for_round(struct client *client UNUSED)
+FAKE(enum wait_result, wait_for_round, struct client *client UNUSED)
 {
     return WAIT_DONE;
 }

@@ -3,7 +3,9 @@
 
 #include "common/access/signature.h"
 #include "common/base/json.h"
+#include "common/base/loop.h"
 #include "master/buckets/condition.h"
+#include "tests/unit/fake.h"
 #include "tests/unit/policy_fixture.h"
 
 #define GET        "GET /b/k"
@@ -16,8 +18,7 @@
 #define ABSENT     "(absent)"
 #define UNKNOWN    "(unknown)"
 
-uint64_t __wrap_loop_wall_ms(void);
-uint64_t __wrap_loop_wall_ms(void)
+FAKE(uint64_t, loop_wall_ms, void)
 {
     return 1798761600500; /* Half a second after the start of 2027. */
 }

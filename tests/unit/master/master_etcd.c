@@ -6,6 +6,7 @@
 #include "common/base/loop.h"
 #include "common/http/client/http_fetch.h"
 #include "master/cluster/etcd.h"
+#include "tests/unit/fake.h"
 #include "tests/unit/rows.h"
 
 #define SUCCESS(cluster)    "{\"header\":{\"cluster_id\":\"" cluster "\",\"revision\":\"1\"}}"
@@ -21,12 +22,8 @@ static struct buf asked, sent;
 static _Atomic uint64_t waiting_ms[2];
 static struct etcd *client;
 
-__typeof__(http_fetch) __wrap_http_fetch;
-__typeof__(http_fetch_status) __wrap_http_fetch_status;
-__typeof__(loop_now_ms) __wrap_loop_now_ms;
-
-enum status __wrap_http_fetch(struct http_fetcher *fetcher UNUSED,
-                              const struct http_call_spec *spec)
+FAKE(enum status, http_fetch, struct http_fetcher *fetcher UNUSED,
+     const struct http_call_spec *spec)
 {
     const char *body = *spec->url == 'a' && first.body ? first.body : SUCCESS("1");
     buf_addc(&asked, *spec->url);
@@ -36,12 +33,12 @@ enum status __wrap_http_fetch(struct http_fetcher *fetcher UNUSED,
     return *spec->url == 'a' ? first.st : ST_OK;
 }
 
-int __wrap_http_fetch_status(const struct http_fetcher *fetcher UNUSED)
+FAKE(int, http_fetch_status, const struct http_fetcher *fetcher UNUSED)
 {
     return first.status;
 }
 
-uint64_t __wrap_loop_now_ms(void)
+FAKE(uint64_t, loop_now_ms, void)
 {
     return 1000;
 }

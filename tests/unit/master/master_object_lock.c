@@ -7,6 +7,7 @@
 #include "common/format/objects/properties.h"
 #include "common/format/objects/stored_headers.h"
 #include "master/buckets/object_lock.h"
+#include "tests/unit/rows.h"
 #include "tests/unit/suite.h"
 
 #define ENABLED "<ObjectLockEnabled>Enabled</ObjectLockEnabled>"
@@ -46,7 +47,7 @@ START_TEST(invalid_documents_are_refused)
         {RULE("GOVERNANCE", "<Years>-1</Years>"), "InvalidRetentionPeriod"},
         {RULE("GOVERNANCE", "<Years>101</Years>"), "InvalidRetentionPeriod"},
     };
-    for (const struct row *row = rows; row < rows + sizeof rows / sizeof *rows; row++) {
+    FOR_EACH (row, rows) {
         struct bucket_settings settings = {0};
         const char *code = configure(&settings, row->content);
         ck_assert_msg(!strcmp(code, row->code), "%s: '%s'", row->content, code);
@@ -70,7 +71,7 @@ START_TEST(a_default_retention_lasts_its_period)
         {RULE("GOVERNANCE", "<Years>100</Years>"), RETENTION_GOVERNANCE,
          "2127-01-01T01:02:03.456Z"},
     };
-    for (const struct row *row = rows; row < rows + sizeof rows / sizeof *rows; row++) {
+    FOR_EACH (row, rows) {
         struct bucket_settings settings = {0};
         struct object_lock lock;
         char until[ISO_TIME_TEXT];
@@ -105,7 +106,7 @@ START_TEST(some_versions_get_no_default_retention)
         {"no clock", day, "", 0, ST_CLOCK_UNSET},
         {"no space", day, full.data, NOW_MS, ST_METADATA_TOO_LARGE},
     };
-    for (const struct row *row = rows; row < rows + sizeof rows / sizeof *rows; row++) {
+    FOR_EACH (row, rows) {
         struct bucket_settings settings = {0};
         SCOPED_BUF lines = BUF_INIT;
         buf_adds(&lines, row->lines);
@@ -146,7 +147,7 @@ START_TEST(object_lock_and_versioning_are_permanent)
         {"suspend with a lock", &locked, &locked_suspended, false},
         {"remove the lock", &locked, &enabled, false},
     };
-    for (const struct row *row = rows; row < rows + sizeof rows / sizeof *rows; row++) {
+    FOR_EACH (row, rows) {
         struct setting_error error;
         bool allowed = setting_kind(SETTING_VERSIONING)->check(row->before, row->after, &error) &&
                        setting_kind(SETTING_OBJECT_LOCK)->check(row->before, row->after, &error);

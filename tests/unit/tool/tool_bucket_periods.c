@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "common/format/xml.h"
+#include "tests/unit/rows.h"
 #include "tests/unit/suite.h"
 #include "tools/larder/api/buckets/bucket_documents.h"
 #include "tools/larder/api/buckets/expiry_rules.h"
@@ -45,7 +46,7 @@ START_TEST(a_period_reaches_the_document_and_comes_back)
         {BUCKET_EXPIRE, "36501", NULL},
         {BUCKET_EXPIRE, "5215w", NULL},
     };
-    for (const struct row *row = rows; row < rows + sizeof rows / sizeof *rows; row++) {
+    FOR_EACH (row, rows) {
         struct bucket_values typed = {.retention = RETENTION_COMPLIANCE,
                                       .retention_days = 5,
                                       .retention_years = 5,
@@ -116,7 +117,7 @@ START_TEST(an_expiry_replaces_only_the_plain_rules)
          .is_in_the_way = true},
         {"kept versions, and as soon", FEW, FEW OWN_OLD(7), .wanted = 7, .old = true},
     };
-    for (const struct row *row = rows; row < rows + sizeof rows / sizeof *rows; row++) {
+    FOR_EACH (row, rows) {
         enum bucket_field field = row->old ? BUCKET_EXPIRE_OLD : BUCKET_EXPIRE;
         SCOPED_BUF text = BUF_INIT;
         SCOPED_BUF after = BUF_INIT;

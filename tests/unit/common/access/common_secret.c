@@ -1,16 +1,17 @@
 /* What the cluster secret signs and encrypts, and for how long its signatures are valid. */
 #include "common/access/secret_cipher.h"
+#include "common/base/loop.h"
 #include "common/http/client/http_signing.h"
 #include "common/protocol/headers.h"
 #include "tests/unit/common/access/token_fixture.h"
+#include "tests/unit/fake.h"
 
 #define FORGED  "different cluster secret"
 #define MISUSED "not for this request"
 
 static int64_t elapsed_s;
 
-uint64_t __wrap_loop_wall_ms(void);
-uint64_t __wrap_loop_wall_ms(void)
+FAKE(uint64_t, loop_wall_ms, void)
 {
     return (uint64_t)(1800000000 + elapsed_s) * 1000;
 }
