@@ -101,9 +101,14 @@ FAKE(void, s3_read_document, struct s3 *s3, const struct s3_document *kind)
     kind->done(s3->state);
 }
 
-FAKE(bool, s3_allows, const struct s3 *s3 UNUSED, enum action action, const char *key, size_t len)
+FAKE(bool, s3_allows, const struct s3 *s3, enum action action, const char *key, size_t len)
 {
-    ck_assert(action != ACTION_BypassGovernanceRetention || len == strlen(key));
+    /* An import needs permissions for the bucket. Any other request needs them for its own path. */
+    bool is_for_bucket =
+        s3_header(s3, IMPORT_HEADER) && (action == ACTION_PutBucketNotification ||
+                                         action == ACTION_PutBucketObjectLockConfiguration);
+    ck_assert(key == s3->key.bytes);
+    ck_assert_uint_eq(len, is_for_bucket ? s3->bucket_len : s3->key.len);
     return action != row->denied;
 }
 

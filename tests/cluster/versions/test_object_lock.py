@@ -1,5 +1,6 @@
 """Object lock: retention, legal hold and the default retention, through S3 and the native API."""
 import datetime
+import json
 import shutil
 import time
 import unittest
@@ -154,6 +155,15 @@ class Stores(LockTest, ShardsTest):
         redirected = self.ok(c.request("GET", self.k, None, basic(":".join(app))))
         self.assertNotIn("larder-retention", redirected.headers)
         self.expect(admin.delete(self.k, BYPASS, versionId=version), 204)
+
+        # DeleteObjects is sent to the bucket, but needs each permission for each of its keys.
+        self.s3, version = admin, self.put({MODE: "GOVERNANCE", UNTIL: LATE})
+        for action in "s3:BypassGovernanceRetention", "s3:DeleteObjectVersion":
+            deny = dict(Effect="Deny", Principal="*", Action=action, Resource="arn:aws:s3:::" + self.k[1:])
+            self.expect(admin.put(self.b, json.dumps({"Statement": [deny]}).encode(), policy=""), 204)
+            self.assertEqual(self.batch_errors(version, BYPASS), ["AccessDenied"], action)
+        self.expect(admin.delete(self.b, policy=""), 204)
+        self.assertEqual(self.batch_errors(version, BYPASS), [])
 
     @unittest.skipUnless(have_etcd(), "etcd is not installed")
     def test_masters_and_shards(self):
