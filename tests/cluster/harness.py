@@ -110,6 +110,9 @@ def server_command(program, *options):
 
 def build_release(commit):
     """Builds a commit and returns the directory of its programs. Skips the test in a shallow clone."""
+    assert not os.environ.get("TEST_STEP", "").startswith("steps/quick-"), (
+        "The first tier cannot build an earlier release, because that needs git and takes a minute. "
+        "List only the other tests of this file in quick.txt.")
     built = subprocess.run([ROOT + "/tools/internal/build-commit.sh", commit, "quick"],
                            stdout=subprocess.PIPE, text=True)
     if built.returncode == 2:
