@@ -258,6 +258,27 @@ START_TEST(a_follower_does_not_vouch_for_a_count_from_before_a_repair)
 }
 END_TEST
 
+/* `larder repair --wait` must not succeed just before `larder status` begins to fail. */
+START_TEST(a_repair_waits_for_a_count_that_has_found_a_shortage)
+{
+    bool is_short = _i;
+    fake_config.replicas = 3;
+    job_ms = 100;
+    lives_for(3000);
+    changes_made++;
+    if (is_short)
+        fake_cursor.other = "v2:1,v3:1";
+    while (fake_cursor.read == KEYS)
+        lives_for(10);
+    assert_all_have(3);
+    census_hurry(census);
+    ck_assert_int_eq(report().complete, !is_short);
+    lives_for(20000);
+    ck_assert(report().complete);
+    ck_assert_uint_eq(report().count.replicas[2], is_short ? KEYS / 1000 : 0);
+}
+END_TEST
+
 START_TEST(only_the_first_count_runs_at_full_speed)
 {
     fake_cursor.count = MANY_KEYS;
@@ -412,6 +433,7 @@ int main(void)
                                    {the_first_count_continues_after_a_failure, 1},
                                    {a_small_index_that_has_changed_is_counted_again, 1},
                                    {a_follower_does_not_vouch_for_a_count_from_before_a_repair, 1},
+                                   {a_repair_waits_for_a_count_that_has_found_a_shortage, 2},
                                    {only_the_first_count_runs_at_full_speed, 1},
                                    {keys_written_during_an_outage_are_not_overlooked, 3},
                                    {counted_again_if_the_counts_cannot_be_updated, 1},

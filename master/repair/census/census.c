@@ -562,6 +562,15 @@ void census_hurry(struct census *census)
     atomic_store(&census->hurried, true);
 }
 
+/* Returns true if the last count found no under-replicated key, but the count in progress has. */
+static bool finds_new_shortage(const struct census *census)
+{
+    unsigned wanted = census->timed.worker->master->config->replicas;
+    return census->latest.state != census->reported.state &&
+           !census_below(&census->report.count, wanted) &&
+           census_below(&census->progress[KEYS_OF_CLIENTS], wanted);
+}
+
 /* If there is no complete count, reports the keys that have been counted so far. */
 void census_get_report(struct census *census, struct census_report *report)
 {
@@ -580,7 +589,8 @@ void census_get_report(struct census *census, struct census_report *report)
         copy_totals(report);
     report->complete &= reach == census->report_reach &&
                         census->reported.findings == atomic_load(&census->findings) &&
-                        !may_miss_repairs(census, state);
+                        !may_miss_repairs(census, state) &&
+                        !(atomic_load(&census->hurried) && finds_new_shortage(census));
     bool same = report->complete && state == census->reported.state;
     report->age_ms = same || !began_ms ? 0 : loop_now_ms() - began_ms;
     (void)pthread_mutex_unlock(&census->lock);

@@ -52,7 +52,7 @@ struct census_report {
     struct census_count count;    /* The counts for clients' keys. */
     struct census_count internal; /* Those for key_is_internal(), and unlinked coded keys. */
     /*
-     * True if the counts cover all keys and are current. It is false in three cases:
+     * True if the counts cover all keys and are current. It is false in these cases:
      *
      * - The master has started or the shards have changed, and no count has finished since. The
      *   counts then cover only the keys counted so far.
@@ -60,6 +60,7 @@ struct census_report {
      *   (see census.c), the first case applies.
      * - census_invalidate() was called, and the keys have not been counted again yet.
      * - This master is a follower, some replicas await repair, and the index has changed.
+     * - census_hurry() was called, and only the count in progress has found under-replicated keys.
      */
     bool complete;
     /* Totals from the last complete count, or from the count in progress if that has seen more
