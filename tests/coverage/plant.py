@@ -33,15 +33,24 @@ def changed_lines(old, new):
 
 class Bug:
     def __init__(self, patch, tree):
+        if not patch.is_file():
+            raise BadPatch("it is not a file. Name the patches, as in DIR/*.patch")
         sources = re.findall(r"(?m)^\+\+\+ (?:\w/)?(\S+)", patch.read_text(errors="replace"))
+        if not sources:
+            raise BadPatch("it contains no change. Create it with 'git diff' before you undo the change")
         if len(sources) != 1 or not re.fullmatch(r"(common|master|volume|tools)(/\w+)+\.[ch]", sources[0]):
             raise BadPatch("it must change exactly one C file of the product")
         self.name, self.source = patch.name, sources[0]
         self.old = (tree / self.source).read_text()
         with tempfile.TemporaryDirectory() as folder:
-            command = "patch", "--force", "--fuzz=0", "--output", f"{folder}/new", tree / self.source, patch
-            if subprocess.run(command, capture_output=True).returncode:
-                raise BadPatch(f"it does not apply to {self.source}")
+            def applies(*options):
+                return not subprocess.run(["patch", "--force", "--fuzz=0", *options, "--output", "new",
+                                           tree / self.source, patch.resolve()],
+                                          cwd=folder, capture_output=True).returncode
+            if not applies():
+                if applies("--reverse"):
+                    raise BadPatch(f"{self.source} has that change already. Undo it there")
+                raise BadPatch(f"it does not apply to {self.source}. Create it again with 'git diff'")
             self.new = pathlib.Path(folder, "new").read_text()
         self.lines = changed_lines(self.old, self.new)
 
@@ -81,6 +90,7 @@ def batches(bug):
         yield c_tests[:size]
         c_tests, size = c_tests[size:], 2 * size
     if process_tests := counts.covering(tier.process_tests(), bug.source, bug.lines):
+        print(f"{bug.name}: trying {len(process_tests)} of the tests with real processes", flush=True)
         yield process_tests
 
 
@@ -111,8 +121,7 @@ def read_bugs(patches):
         try:
             bugs.append(Bug(patch, tier.ROOT))
         except (BadPatch, OSError) as error:
-            sys.exit(f"{patch} cannot be planted: {error}. Create it again with 'git diff', "
-                     "and then undo the change.")
+            sys.exit(f"{patch} cannot be planted: {error}.")
     return bugs
 
 
@@ -122,6 +131,7 @@ def main(arguments):
     bugs = read_bugs(parser.parse_args(arguments).patches)
     if not counts.FOLDER.exists():
         sys.exit("No bug was planted, because the tests' coverage is unknown. Run 'make coverage' first.")
+    print("Building the programs and the tests.", flush=True)
     counts.BUILD.make(tier.process_tests())  # gcov then rejects the counters of the files that have changed.
     copy_tree()
     caught = 0

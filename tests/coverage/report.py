@@ -46,14 +46,14 @@ def record(tests):
     return failed
 
 
-def write_report():
+def write_report(title):
     """Writes the HTML pages, and returns gcovr's summary of each file."""
     shutil.rmtree(REPORT, ignore_errors=True)
     REPORT.mkdir()
     for notes in list(counts.BUILD.out.rglob("*.gcno")):
         if not (tier.ROOT / notes.relative_to(counts.BUILD.out)).with_suffix(".c").exists():
             notes.unlink()  # Its source file has been renamed or removed.
-    subprocess.run(["gcovr", "--root", ".", "--object-directory", ".", "--html-title", "larder",
+    subprocess.run(["gcovr", "--root", ".", "--object-directory", ".", "--html-title", title,
                     "--no-html-details-syntax-highlighting", "--html-details", REPORT / "index.html",
                     "--json-summary", REPORT / "summary.json", counts.BUILD.out], cwd=tier.ROOT, check=True)
     return json.loads((REPORT / "summary.json").read_text())["files"]
@@ -75,11 +75,11 @@ def table(files):
 
 def main(names):
     tests = choose(names, tier.process_tests() + tier.c_tests())
-    print(f"Building for gcov, and running {len(tests)} of the first tier's files of tests.", flush=True)
+    print(f"Building for gcov, and running {len(tests)} of the first tier's tests.", flush=True)
     counts.BUILD.make(tests + tier.process_tests())  # The lines of a program that does not run count too.
     failed = record(tests)
     counts.add_up(tests)
-    print(*table(write_report()), sep="\n")
+    print(*table(write_report("larder: " + (" ".join(names) or "the first tier"))), sep="\n")
     print(f"The report is {REPORT.relative_to(tier.ROOT)}/index.html.")
     if failed:
         sys.exit(f"These figures may be too low, because tests failed: {', '.join(failed)}")

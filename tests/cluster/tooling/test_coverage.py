@@ -61,12 +61,21 @@ class Coverage(unittest.TestCase):
         self.assertIn("rules.c", (self.tree / "build/coverage-report/index.html").read_text())
         said = self.plant(limit=("3", "4"), wiring=("* 2", "* 3"), weak=("* 2", "+ 2"), unrun=("+ 1", "- 1"))
         self.assertEqual(said.splitlines(), [
+            "Building the programs and the tests.",
             "limit: common/rules.c:1 is caught by unit/common_rules",
+            "wiring: trying 1 of the tests with real processes",
             "wiring: common/rules.c:3 is caught by cluster/test_master",
+            "weak: trying 1 of the tests with real processes",
             "weak: common/rules.c:3 is MISSED (tests that may cover it: 1)",
             "unrun: common/rules.c:4 is MISSED (tests that may cover it: 0)",
             "The first tier caught 2 of 4 bugs."])
         self.assertEqual((self.tree / "common/rules.c").read_text(), RULES)
+
+    def test_an_unusable_patch_is_explained(self):
+        self.assertIn("contains no change", self.plant(fails=True, empty=("3", "3")))
+        (self.tree / "common/rules.c").write_text(RULES.replace("3", "4"))
+        self.assertIn("has that change already", self.plant(fails=True, not_undone=("3", "4")))
+        self.assertIn("does not apply", self.plant(fails=True, outdated=("3", "5")))
 
     def test_a_broken_test_or_build_catches_nothing(self):
         (self.tree / "tests/unit/common_rules.c").write_text("int fits(int);\nint main() { return fits(1); }")
