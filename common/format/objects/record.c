@@ -96,16 +96,18 @@ static bool has_string(char *const *list, size_t count, const char *text)
     return false;
 }
 
-/* Removes `text` if it is present, and preserves the order of the other items. */
-static void drop_string(char **list, size_t *count, const char *text)
+/* Removes `text` if it is present, and preserves the order of the other items. Returns the
+ * removed item for the caller to free, or NULL. */
+static char *take_string(char **list, size_t *count, const char *text)
 {
     for (size_t i = 0; i < *count; i++)
         if (strcmp(list[i], text) == 0) {
-            free(list[i]);
+            char *item = list[i];
             memmove(list + i, list + i + 1, (*count - i - 1) * sizeof *list);
             (*count)--;
-            return;
+            return item;
         }
+    return NULL;
 }
 
 bool object_file_equal(struct object_file a, struct object_file b)
@@ -276,7 +278,7 @@ enum status record_add_holder(struct record *rec, const char *location)
 {
     enum status st = add_once(&rec->holders, &rec->holder_count, location);
     if (!st)
-        drop_string(rec->maybes, &rec->maybe_count, location);
+        free(take_string(rec->maybes, &rec->maybe_count, location));
     return st;
 }
 
@@ -329,10 +331,12 @@ void record_drop_garbage(struct record *rec, uint64_t generation, struct object_
         free(list[--rec->garbage.count].location);
 }
 
+/* The holder is freed last, because `location` may point to it. */
 void record_drop_holder(struct record *rec, const char *location)
 {
-    drop_string(rec->holders, &rec->holder_count, location);
-    drop_string(rec->maybes, &rec->maybe_count, location);
+    char *holder = take_string(rec->holders, &rec->holder_count, location);
+    free(take_string(rec->maybes, &rec->maybe_count, location));
+    free(holder);
 }
 
 enum status record_fingerprint(const struct record *rec, char hex[MD5_HEX + 1])
