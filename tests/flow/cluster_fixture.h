@@ -502,9 +502,9 @@ static void put_entry(uint64_t first, uint64_t last)
 
 static void stop(void)
 {
+    self_check_stop(self.self_check);
     cluster_free(node);
     node = NULL;
-    self_check_stop(self.self_check);
     fake_posts.wait = false;
     deliver_posts();
     self_check_free(self.self_check);
