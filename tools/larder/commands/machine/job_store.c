@@ -107,7 +107,7 @@ void job_store_choose(const struct job *job, const char *name, struct volume_cho
 
 static struct last_keys count_loss(const struct job *job, const struct volume_choice *choice)
 {
-    struct last_keys last = {.is_known = job->store.volumes.count && !job->store.is_restored};
+    struct last_keys last = {.is_known = job->store.volumes.count && !job->store.status.restored};
     return last.is_known && choice->count ? departure_count_last(choice, job->client) : last;
 }
 
@@ -165,7 +165,7 @@ bool job_store_check_lost_disks(struct job *job)
 
 bool job_store_check_complete(const struct job *job, const char *path)
 {
-    if (!job->store.volumes.count || job->store.is_restored)
+    if (!job->store.volumes.count || job->store.status.restored)
         output_error("%s must stay for now, because the store cannot tell which objects depend on "
                      "it. See 'larder status'",
                      path);

@@ -50,9 +50,6 @@ bool departure_fetch_rest(struct departure *departure, struct client *client, en
     bool ok = store_status_take(status, client_get_json(client, ROUTE_STATUS, st));
     departure->replicas = status->replicas;
     departure->codes = status_code_set(&status->erasure.lasting_codes);
-    departure->is_coded = report_is_coded(status);
-    departure->has_shards = status->has_shards;
-    departure->is_restored = status->restored;
     if (!status->availability.machine_count)
         return ok;
     departure->roster = fetch_roster(client, st);
@@ -231,7 +228,7 @@ bool departure_loses_objects(const struct departure *departure, const struct las
                      "a replica%s. Keep the disks, and start any other volumes that are down; see "
                      "larder-recovery(7), 'Recover objects from an old disk'",
                      last->unreadable, last->unreadable == 1 ? "" : "s",
-                     departure->is_coded ? ", and too few fragments remain" : "");
+                     report_is_coded(&departure->status) ? ", and too few fragments remain" : "");
     return !last->is_known || last->unreadable;
 }
 

@@ -25,7 +25,6 @@ struct departure {
     struct roster *roster; /* Only `larder server` keeps one. */
     uint64_t replicas;
     code_set codes; /* The erasure codes that the volumes must hold. */
-    bool has_shards, is_restored, is_coded;
 };
 
 /* The keys that have no available replica apart from those on the chosen volumes. */

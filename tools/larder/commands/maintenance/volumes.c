@@ -26,6 +26,7 @@
 #include "common/protocol/routes.h"
 #include "common/protocol/volume_keys.h"
 #include "tools/larder/api/client.h"
+#include "tools/larder/api/report.h"
 #include "tools/larder/api/volume_choice.h"
 #include "tools/larder/api/wait.h"
 #include "tools/larder/commands/maintenance/departure.h"
@@ -456,8 +457,8 @@ static bool save_last_replicas(struct change *change)
 {
     if (change->last.readable)
         output_error("saving the last replica%s of %" PRIu64 " object%s first",
-                     change->store.is_coded ? " or a needed fragment" : "", change->last.readable,
-                     change->last.readable == 1 ? "" : "s");
+                     report_is_coded(&change->store.status) ? " or a needed fragment" : "",
+                     change->last.readable, change->last.readable == 1 ? "" : "s");
     interrupt_watch();
     if (post_to_running(change, ROUTE_DRAIN) &&
         evacuation_run(&change->store, &change->choice, change->client, change->master) &&
@@ -491,7 +492,7 @@ static int give_up(struct change *change)
     bool lacks_volumes = departure_lacks_volumes(store, &change->choice);
     bool ends_failover = departure_ends_failover(store, &change->choice);
     bool is_running = departure_gives_up_running(&change->choice);
-    if (is_running && store->is_restored) {
+    if (is_running && store->status.restored) {
         output_error("nothing was changed, because a restored index does not know which replicas "
                      "are the last ones. Run 'larder verify --repair' first");
         return EXIT_FAILED;
@@ -606,7 +607,7 @@ static int retire(struct change *change)
     if (machine && !departure_wait(&change->store, machine, change->client, change->patience_ms))
         return EXIT_FAILED;
     /* Only the roster says where masters run, and it does not cover other shards. */
-    bool may_run_master = !machine || change->store.has_shards;
+    bool may_run_master = !machine || change->store.status.has_shards;
     say("%s is retired, and may be switched off%s\n", change->argument,
         may_run_master ? " unless it also runs a master or etcd" : "");
     return EXIT_OK;
