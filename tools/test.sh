@@ -272,9 +272,8 @@ compute()
 first_tier()
 {
     wanted quick-unit && step needed quick-unit-build make "$jobs" unit-build
-    CLUSTER_JOBS=${CLUSTER_JOBS:-$((8 * $(nproc)))} start suite counted quick-cluster release cluster quick
     start unit counted quick-unit nice -n 5 make unit
-    wait
+    CLUSTER_JOBS=${CLUSTER_JOBS:-$((8 * $(nproc)))} suite counted quick-cluster release cluster quick
     start suite counted quick-faults release faults quick
     start suite counted quick-clients release clients quick
     start step counted model nice -n 5 make model
