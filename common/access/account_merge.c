@@ -39,7 +39,7 @@ struct merge {
     size_t accounts;
 };
 
-static bool is_root_key(const char *line)
+bool account_line_is_root(const char *line)
 {
     const char *last_word = line ? strrchr(line, ' ') : NULL;
     return last_word && strcmp(last_word + 1, ACCOUNT_ROOT_MARK) == 0;
@@ -185,7 +185,7 @@ static void mirror_line(const struct merge *merge, const char *name, const char 
 /* A removal applies to the secret key that the editor saw, whatever else has changed since. */
 static void mirror_absence(const struct merge *merge, const struct account_entry *entry)
 {
-    if (merge->has_revoked_root && is_root_key(entry->line))
+    if (merge->has_revoked_root && account_line_is_root(entry->line))
         return;
     bool is_edit =
         merge->rules == RULES_EDITS && account_stamp_has(&merge->stamp, entry->line, ACCOUNT_NAME);
@@ -247,7 +247,7 @@ static void merge_line(struct merge *merge, const struct account *given,
                        struct account_text *account, const char *line)
 {
     const char *name = account_name(given);
-    bool is_root = merge->source == SOURCE_MIRROR && is_root_key(line);
+    bool is_root = merge->source == SOURCE_MIRROR && account_line_is_root(line);
     if (is_root && revives_secret(merge, name, line)) {
         merge->has_revoked_root = true;
     } else if (merge->rules == RULES_SEPARATE) {
@@ -287,7 +287,7 @@ static void merge_account(void *arg, const struct account_line *given)
     const char *name = account_name(given->account);
     SCOPED_ACCOUNT_TEXT account = {0};
     SCOPED_BUF line = BUF_INIT;
-    bool was_root_key = is_root_key(account_table_line(table, name));
+    bool was_root_key = account_line_is_root(account_table_line(table, name));
     if (!strcmp(name, WEB_SECRET_ENTRY))
         return;
     merge->accounts++;
@@ -299,7 +299,7 @@ static void merge_account(void *arg, const struct account_line *given)
     struct account_entry *entry = account_table_find(table, name);
     if (entry) {
         /* The root key comes from options, so it outlasts the mirror that brought it. */
-        if (merge->source == SOURCE_MIRROR && !was_root_key && is_root_key(entry->line))
+        if (merge->source == SOURCE_MIRROR && !was_root_key && account_line_is_root(entry->line))
             entry->was_listed = false;
         entry->in_file = true;
         entry->has_file_secret =

@@ -23,6 +23,7 @@
 
 /* This comment marks the line of the root access key of `larder server`. */
 #define ACCOUNT_ROOT_MARK "#root-user"
+bool account_line_is_root(const char *line) MUST_CHECK; /* Accepts NULL. */
 
 /* How a credentials file relates to the stored accounts. */
 enum account_source {

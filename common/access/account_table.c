@@ -2,7 +2,7 @@
  * The stored form is text. Its first line is "REVISION HORIZON". Each further line is "REVISION
  * IMPORTED LISTED ACCOUNT", where ACCOUNT is a line of a credentials file, or only the name of a
  * removed account. A revoked secret key is stored as the removed account "#DIGEST", which earlier
- * releases preserve too.
+ * releases preserve too. Its IMPORTED is 1 if the revocation is lasting.
  */
 #include "common/access/account_table.h"
 
@@ -115,16 +115,21 @@ static const char *name_revocation(const char *line, char name[REVOCATION_SIZE])
     return name;
 }
 
-void account_table_set(struct account_table *table, const char *name, const char *line)
+void account_table_revoke(struct account_table *table, const char *line, bool is_lasting)
 {
     char text[REVOCATION_SIZE];
+    struct account_entry *entry = account_table_find_or_add(table, name_revocation(line, text));
+    if (!entry)
+        return;
+    entry->revision = UNCOMMITTED;
+    entry->imported |= is_lasting;
+}
+
+void account_table_set(struct account_table *table, const char *name, const char *line)
+{
     const char *old = account_table_line(table, name);
-    if (old && !(line && account_lines_match(old, line, ACCOUNT_SECRET))) {
-        struct account_entry *revocation =
-            account_table_find_or_add(table, name_revocation(old, text));
-        if (revocation)
-            revocation->revision = UNCOMMITTED;
-    }
+    if (old && !(line && account_lines_match(old, line, ACCOUNT_SECRET)))
+        account_table_revoke(table, old, false);
     account_table_import(table, name, line);
 }
 
@@ -182,7 +187,20 @@ bool account_table_parse(struct account_table *table, const char *text)
 
 static bool is_forgettable(const struct account_entry *entry)
 {
-    return !entry->line && !entry->was_listed;
+    return !entry->line && !entry->was_listed && !(*entry->name == '#' && entry->imported);
+}
+
+size_t account_table_spare_revocations(const struct account_table *table, size_t limit)
+{
+    const size_t numbers = sizeof "1234567890123 0 0 ", digest = sizeof "234567890123456789";
+    size_t size = 2 * numbers, spare = REMOVALS_MAX;
+    for (const struct account_entry *entry = table->first; entry; entry = entry->next) {
+        size += numbers + (entry->imported ? digest : 0) +
+                strlen(entry->line ? entry->line : entry->name);
+        spare -= spare && is_forgettable(entry);
+    }
+    size_t fitting = size < limit ? (limit - size) / (numbers + REVOCATION_SIZE) : 0;
+    return fitting < spare ? fitting : spare;
 }
 
 /* Returns the revision up to which removals must be forgotten so that at most `kept` remain. */

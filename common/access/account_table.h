@@ -77,6 +77,11 @@ const char *account_table_line(const struct account_table *table, const char *na
 void account_table_set(struct account_table *table, const char *name, const char *line);
 /* Works like that, but revokes nothing, because a file may put back what it has replaced itself. */
 void account_table_import(struct account_table *table, const char *name, const char *line);
+/* Revokes the secret key of this line. The table never forgets a lasting revocation. */
+void account_table_revoke(struct account_table *table, const char *line, bool is_lasting);
+/* Returns how many more revocations fit, in a stored form of at most `limit` bytes, before the
+ * table must forget any. */
+size_t account_table_spare_revocations(const struct account_table *table, size_t limit);
 /* Returns the revision at which the secret key of this line was last revoked, or 0. */
 uint64_t account_table_revoked_at(const struct account_table *table, const char *line);
 

@@ -37,9 +37,20 @@
 #define RESTORED                                                                                   \
     "the index was restored or is outdated, so the access keys in it are not used; run 'larder "   \
     "verify --repair' with the cluster secret"
+#define NOT_CAUGHT_UP                                                                              \
+    "the cluster secret has changed, so this master accepts no access key until it has caught up " \
+    "with the other masters; start them, and try again"
 
 /* The bits of the inputs. The digest of the stored accounts follows them. */
-enum { VALID = 1, EXISTS = 2, UNKNOWN = 4, TRUSTED = 8, AWAITED = 16, DIGEST_SHIFT = 8 };
+enum {
+    VALID = 1,
+    EXISTS = 2,
+    UNKNOWN = 4,
+    TRUSTED = 8,
+    AWAITED = 16,
+    BEHIND = 32,
+    DIGEST_SHIFT = 8
+};
 
 enum { UNSTORED_MS = 10000, OVERSIZED_MS = 30000 };
 
@@ -52,6 +63,7 @@ struct accounts {
     pthread_mutex_t lock;
     struct buf file; /* The last content of the file that was valid and had accounts. */
     const char *logged;
+    bool may_have_missed_rotation; /* The index had the previous secret, and is still behind. */
 };
 
 /* Only a file, or a later release, can have supplied a policy that this release refuses. */
@@ -196,10 +208,16 @@ const char *accounts_read_stored(const struct master *master, struct stored_acco
 
 /* --- The accounts in force --- */
 
+static bool is_behind_with_new_secret(const struct master *master)
+{
+    return master->config->previous_secret && cluster_ready(master->cluster) == ST_LAGGING;
+}
+
 static uint64_t current_inputs(const struct master *master)
 {
     const struct bucket_settings *settings = find_settings(master);
-    uint64_t inputs = VALID | (is_awaited(master) ? AWAITED : 0);
+    uint64_t inputs = VALID | (is_awaited(master) ? AWAITED : 0) |
+                      (is_behind_with_new_secret(master) ? BEHIND : 0);
     if (settings)
         inputs |= settings->digest << DIGEST_SHIFT | EXISTS | (settings->unknown ? UNKNOWN : 0) |
                   (bucket_settings_trusted(master) ? TRUSTED : 0);
@@ -240,6 +258,14 @@ static bool compute(struct master *master)
     if (why && why != accounts->logged && find_settings(master))
         log_event(LOG_ERROR, "master", "event=accounts-unavailable error=\"%s\"", why);
     accounts->logged = why;
+    /* After a leak, this index and this file may both have the secret keys that were stolen. */
+    accounts->may_have_missed_rotation =
+        is_behind_with_new_secret(master) &&
+        (stored.needs_reencryption || accounts->may_have_missed_rotation);
+    if (accounts->may_have_missed_rotation) {
+        buf_clear(&lines);
+        why = NOT_CAUGHT_UP;
+    }
     if (!why && !lines.len && !stored.number)
         why = NOT_RECEIVED;
     bool ok = credentials_replace(accounts->in_force, &lines, why);

@@ -1,7 +1,7 @@
 /*
  * Handles ROUTE_ACCOUNTS; see larder-api(7) and larder-protocol(7), 'Master requests'. A GET lists
  * the accounts or, with ?revision, describes the stored ones. A POST changes one account, merges a
- * file (?merge) or discards all (?discard).
+ * file (?merge), rotates all (?rotate) or discards all (?discard).
  *
  * Secret keys cross the network in these requests. They therefore need TLS or loopback, unless the
  * client has the cluster secret and encrypts the bodies with it (?sealed).
@@ -22,6 +22,7 @@
 #include "common/http/server/http_text.h"
 #include "master/accounts/accounts.h"
 #include "master/accounts/edits.h"
+#include "master/accounts/rotation.h"
 #include "master/admin/admin.h"
 #include "master/config.h"
 #include "master/context.h"
@@ -195,6 +196,12 @@ static enum status apply_request(void *arg, struct account_table *table, struct 
     return accounts_apply_request(editing->change.worker->master, table, &editing->request, why);
 }
 
+static enum status rotate_all(void *arg, struct account_table *table, struct buf *why)
+{
+    const struct editing *editing = arg;
+    return accounts_rotate(editing->change.worker->master, table, &editing->body, why);
+}
+
 static void describe_result(const struct editing *editing, const struct account_table *table,
                             struct buf *out)
 {
@@ -215,12 +222,16 @@ static void describe_result(const struct editing *editing, const struct account_
     const char *event = line ? "account-stored" : "account-removed";
     if (editing->change.discards)
         event = "accounts-discarded";
+    else if (editing->change.edit == rotate_all)
+        event = "accounts-rotated";
     log_event(LOG_INFO, "master", "request=%s peer=%s event=%s account=%s",
               http_request_id(editing->req), http_request_peer(editing->req), event,
               *name ? name : "-");
     request_log_note_change(editing->req, event, name);
     json_begin(out);
-    if (line && policy_entry_name(name))
+    if (editing->change.edit == rotate_all)
+        accounts_add_unchanged(editing->change.worker->master, table, out);
+    else if (line && policy_entry_name(name))
         add_policy(out, table, name);
     else if (line)
         add_account(out, name, line);
@@ -260,6 +271,10 @@ static const char *parse(struct editing *editing, const struct buf *text)
     else if (secret_decrypt(&editing->body, ACCOUNTS_REQUEST, buf_text(text), text->len) !=
              DECRYPTED)
         return "the body is not encrypted with this master's cluster secret";
+    if (http_request_has(req, "rotate")) {
+        editing->change.edit = rotate_all;
+        return NULL;
+    }
     if (!http_request_has(req, "merge")) {
         editing->change.edit = apply_request;
         return account_request_parse(&editing->request, &editing->body);

@@ -83,6 +83,13 @@ const char *cluster_why_no_index(struct cluster *cluster UNUSED)
     return NULL;
 }
 
+static enum status readiness;
+
+enum status cluster_ready(struct cluster *cluster)
+{
+    return cluster ? readiness : ST_OK;
+}
+
 void read_index_pass(struct cluster *cluster UNUSED, struct read_index_wait *wait,
                      uint64_t sequence UNUSED)
 {
@@ -280,6 +287,32 @@ START_TEST(a_follower_notices_new_and_revoked_accounts)
 }
 END_TEST
 
+START_TEST(after_a_new_cluster_secret_a_master_catches_up_first)
+{
+    static const struct {
+        const char *name, *in_force;
+        enum flaw flaw;
+        enum status readiness;
+    } rows[] = {
+        {"it was down throughout", "", PREVIOUS_SECRET, ST_LAGGING},
+        {"it has caught up", "a b own", PREVIOUS_SECRET, ST_OK},
+        {"only the leader is missing", "a b own", PREVIOUS_SECRET, ST_NOT_LEADER},
+        {"a later outage", "a b own", INTACT, ST_LAGGING},
+    };
+    FOR_EACH (row, rows) {
+        start(TABLE, row->flaw, OWN_FILE, SOURCE_SEPARATE);
+        fake_master.cluster = (struct cluster *)&config;
+        config.previous_secret = config.credentials; /* It is not read. */
+        readiness = row->readiness;
+        assert_in_force(row->name, row->in_force);
+        set_table(TABLE); /* The log encrypts the old secret keys again before it replaces them. */
+        assert_in_force(row->name, row->in_force);
+        readiness = ST_OK;
+        assert_in_force(row->name, "a b own");
+    }
+}
+END_TEST
+
 static enum status remove_a(void *arg UNUSED, struct account_table *table, struct buf *why UNUSED)
 {
     account_table_set(table, "a", NULL);
@@ -380,6 +413,7 @@ int main(void)
         {a_built_in_policy_is_suspended_while_a_stricter_one_may_exist, 1},
         {a_reload_revokes_at_once, 1},
         {a_follower_notices_new_and_revoked_accounts, 1},
+        {after_a_new_cluster_secret_a_master_catches_up_first, 1},
         {a_revocation_succeeds_only_if_it_is_stored, 1},
         {when_the_sign_in_secret_is_replaced, 1},
         {NULL, 0}};

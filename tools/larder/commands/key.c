@@ -31,6 +31,7 @@
 #include "tools/larder/api/accounts.h"
 #include "tools/larder/api/client.h"
 #include "tools/larder/commands/key_policy.h"
+#include "tools/larder/commands/key_rotation.h"
 #include "tools/larder/files/edited_file.h"
 #include "tools/larder/server/disks/inspection.h"
 #include "tools/larder/server/security/mirror.h"
@@ -62,11 +63,13 @@ struct key_command {
 
     const char *verb;
     char *const *policy_args; /* The words after "policy". */
+    const char *output;       /* The FILE of "rotate-all". */
     const char *name;
     const char *path;           /* The credentials file, or NULL if there is none. */
     const char *used_store;     /* The directory in --store or LARDER_STORE, if it is used. */
     struct buf found_store;     /* The directory of the running store, if none was named. */
     struct client *client;      /* NULL if the command works on the file. */
+    bool is_local;              /* connect_to() was given the store on this machine. */
     bool is_partial;            /* The file stands in for a store that has other machines. */
     struct account_text wanted; /* The parts that the options give. The others are empty. */
     struct edited_file edited;
@@ -329,9 +332,8 @@ static bool change_store(struct key_command *key, enum account_action action)
 }
 
 /* Makes the store's accounts the content of key->edited, with a dummy for each secret key. */
-static bool load_store(struct key_command *key)
+static bool load_list(struct key_command *key, const struct json *json)
 {
-    SCOPED_JSON *json = call_store(key, (struct accounts_call){0});
     const struct json *list = json_member(json, "accounts");
     struct buf *lines = &key->edited.content;
     for (size_t i = 0; i < json_count(list); i++) {
@@ -414,12 +416,11 @@ static void list_account(void *arg, const struct account_line *line)
         (void)out_of_memory(key);
 }
 
-static bool list_accounts(struct key_command *key)
+static bool print_accounts(struct key_command *key)
 {
     static const char heading[] = "ACCESS KEY";
-    key->before.name_width = strlen(heading);
-    if (!(key->client && load_store(key)) && (key->client || !load(key, true)))
-        return false;
+    if (key->before.name_width < strlen(heading))
+        key->before.name_width = strlen(heading);
     if (key->json)
         say("[");
     else
@@ -427,8 +428,35 @@ static bool list_accounts(struct key_command *key)
     if (credentials_scan_eager(&key->edited.content, place(key), list_account, key, &key->why))
         return false;
     if (key->json)
-        say("]\n");
+        say("]");
     return !key->why.len;
+}
+
+static bool list_accounts(struct key_command *key)
+{
+    SCOPED_JSON *list = key->client ? call_store(key, (struct accounts_call){0}) : NULL;
+    bool ok = (key->client ? load_list(key, list) : load(key, true)) && print_accounts(key);
+    if (ok && key->json)
+        say("\n");
+    return ok;
+}
+
+/* --- larder key rotate-all --- */
+
+static bool print_list(void *key, const struct json *list)
+{
+    return load_list(key, list) && print_accounts(key);
+}
+
+static bool rotate_all(struct key_command *key)
+{
+    if (key->is_local && local_config_accounts() && is_mirror(local_config_accounts()))
+        key->path = local_config_accounts();
+    exchange_file(key);
+    bool ok = key_rotation_run(key->client, key->output, key->json, print_list, key, &key->why);
+    if (ok)
+        exchange_file(key);
+    return ok;
 }
 
 /* --- larder key remove --- */
@@ -754,6 +782,8 @@ static bool check_options(struct key_command *key, key_action *action)
         return refuse("the options that describe an access key apply only to 'add'");
     if (action == manage_policies)
         return !key->force || refuse("'policy' has no --force");
+    if (action == rotate_all)
+        return !key->force || refuse("'rotate-all' has no --force");
     if (action == end_sessions)
         return !(key->force || key->json) || refuse("'end-sessions' has no --force and no --json");
     if (action == discard_accounts)
@@ -777,7 +807,8 @@ static int connect_to(struct key_command *key, const char *master)
     if (!arguments_connect(master, key->ca, key->secret))
         return EXIT_TROUBLE;
     bool can_sign = secret_is_set() || access_key_is_set();
-    if (!can_sign && local_config_lists(master) && local_config_disk() && !local_config_secret())
+    key->is_local = local_config_lists(master);
+    if (!can_sign && key->is_local && local_config_disk() && !local_config_secret())
         return usage("the store is open to everyone, and so has no access keys or policies yet. "
                      "First run 'larder key add admin --permissions keys'");
     if (!can_sign && strcmp(key->verb, "end-sessions") == 0)
@@ -868,8 +899,8 @@ static int refuse_verb(const char *word)
         if (text_is_one_of(synonyms[i][0], word))
             buf_addf(&hint, ". Did you mean 'larder key %s'?", synonyms[i][1]);
     output_error(
-        "key: the first argument must be add, list, remove, policy, end-sessions or discard; "
-        "see 'larder key --help'%s",
+        "key: the first argument must be add, list, remove, policy, rotate-all, end-sessions or "
+        "discard; see 'larder key --help'%s",
         buf_text(&hint));
     return EXIT_TROUBLE;
 }
@@ -883,8 +914,10 @@ static int run(struct key_command *key, char *const *args, int count)
                          : strcmp(word, "discard") == 0      ? discard_accounts
                          : strcmp(word, "policy") == 0       ? manage_policies
                          : strcmp(word, "end-sessions") == 0 ? end_sessions
+                         : strcmp(word, "rotate-all") == 0   ? rotate_all
                                                              : NULL;
-    int expected = action == add_account || action == remove_account ? 2 : 1;
+    int expected =
+        action == add_account || action == remove_account || action == rotate_all ? 2 : 1;
     if (!action)
         return refuse_verb(word);
     if (action == add_account && count == 3) {
@@ -900,12 +933,14 @@ static int run(struct key_command *key, char *const *args, int count)
             return usage(fault);
     } else if (!arguments_check_count("larder key", count, expected, expected)) {
         return EXIT_TROUBLE;
+    } else if (action == rotate_all) {
+        key->output = args[1];
     } else if (count == 2) {
         key->name = is_anonymous(args[1]) ? ANONYMOUS : args[1];
     }
     if (!check_options(key, action) ||
         choose_location(key, action == discard_accounts || action == manage_policies ||
-                                 action == end_sessions))
+                                 action == end_sessions || action == rotate_all))
         return EXIT_TROUBLE;
     bool ok = action(key);
     edited_file_close(&key->edited);
@@ -954,17 +989,21 @@ int key_run(int argc, char **argv)
          "give an existing access key a new secret key"},
         {"force", 0, OPTION_FLAG, &key.force, 0, 0, NULL, NULL,
          "allow removing or restricting the last access key with admin or keys"},
-        {"json", 0, OPTION_FLAG, &key.json, 0, 0, NULL, NULL, "print JSON (add and list)"},
+        {"json", 0, OPTION_FLAG, &key.json, 0, 0, NULL, NULL,
+         "print JSON (add, list and rotate-all)"},
     };
     const struct option_program program = {
         "larder key",
         "add NAME [OPTION]...\n   or: larder key list [--json]\n   or: larder key remove NAME\n"
         "   or: larder key policy set NAME FILE | show NAME | list | remove NAME\n"
+        "   or: larder key rotate-all FILE [--json]\n"
         "   or: larder key end-sessions\n   or: larder key discard --force",
         "Manages the store's access keys. 'add' creates the access key NAME and prints its secret\n"
         "key once. To let anyone download from a bucket, run 'larder key add anonymous --bucket\n"
         "BUCKET'. 'discard' gives up stored access keys that can no longer be read.\n"
         "'end-sessions' signs out everyone who has used single sign-on, and needs only admin.\n"
+        "'rotate-all' gives all access keys new secret keys, saves them in FILE, and ends all\n"
+        "sessions. If it is interrupted, run it again; it keeps an earlier FILE as FILE.old-N.\n"
         "Away from the store's machines, give --master, and set LARDER_ACCESS_KEY and\n"
         "LARDER_SECRET_KEY to an access key with the keys permission.\n"
         "For permissions, policies, limits and the credentials file, see larder-security(7).\n"

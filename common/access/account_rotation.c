@@ -1,0 +1,105 @@
+/* Implements account_rotation.h. */
+#include "common/access/account_rotation.h"
+
+#include <string.h>
+
+#include "common/access/account_merge.h"
+#include "common/access/account_text.h"
+#include "common/access/credentials.h"
+#include "common/access/web_session.h"
+#include "common/base/durable.h"
+#include "common/base/json.h"
+
+static bool has_secret_key(const struct account_entry *entry)
+{
+    return entry->line && !policy_entry_name(entry->name) && strcmp(entry->name, ANONYMOUS) != 0;
+}
+
+static void count_member(void *count, const char *name UNUSED, const struct json *value UNUSED)
+{
+    ++*(size_t *)count;
+}
+
+static bool is_current(const struct json *request, const struct account_table *table,
+                       const struct account_table *others)
+{
+    const struct json *secrets = json_member(request, ROTATION_SECRET_KEYS);
+    size_t given = 0, needed = 0;
+    json_each(secrets, count_member, &given);
+    for (const struct account_entry *entry = table->first; entry; entry = entry->next) {
+        if (!has_secret_key(entry) || account_table_line(others, entry->name))
+            continue;
+        if (!json_member(secrets, entry->name))
+            return false;
+        needed++;
+    }
+    return given == needed && json_unsigned(request, ROTATION_REVISION) == table->revision;
+}
+
+/* Copies the former line to `old`. Returns ST_BAD_REQUEST if the secret key is invalid or old. */
+static enum status replace_secret(struct account_table *table, const struct account_entry *entry,
+                                  const char *secret, struct account_table *old)
+{
+    SCOPED_BUF line = BUF_INIT;
+    buf_addf(&line, "%s ", entry->name);
+    credentials_add_secret(&line, secret);
+    buf_adds(&line, entry->line + account_line_length(entry->line, ACCOUNT_SECRET));
+    if (!buf_ok(&line))
+        return ST_NO_MEMORY;
+    if (account_text_check_secret(secret) || account_table_revoked_at(table, line.data) ||
+        account_lines_match(line.data, entry->line, ACCOUNT_SECRET))
+        return ST_BAD_REQUEST;
+    /* Every start offers the root password again, so its revocation must last. */
+    if (account_line_is_root(entry->line))
+        account_table_revoke(table, entry->line, true);
+    else
+        account_table_import(old, entry->name, entry->line);
+    account_table_import(table, entry->name, line.data);
+    return old->failed ? ST_NO_MEMORY : ST_OK;
+}
+
+/* Revokes as many secret keys as fit, because a table with too many would forget them all. Those of
+ * an imported file come first. A mirror needs no revocations, because its stamp shows its age. */
+static void revoke_old(struct account_table *table, const struct account_table *old, size_t limit)
+{
+    size_t spare = account_table_spare_revocations(table, limit);
+    for (int listed = 1; listed >= 0; listed--) {
+        for (const struct account_entry *entry = old->first; entry && spare; entry = entry->next) {
+            if (account_table_find(table, entry->name)->was_listed != listed)
+                continue;
+            account_table_revoke(table, entry->line, false);
+            spare--;
+        }
+    }
+}
+
+enum status account_rotation_apply(const struct json *request, struct account_table *table,
+                                   const struct account_table *others, size_t limit,
+                                   struct buf *why)
+{
+    if (!is_current(request, table, others)) {
+        buf_adds(why, "the access keys have changed since they were listed");
+        return ST_CONDITION;
+    }
+    const struct json *secrets = json_member(request, ROTATION_SECRET_KEYS);
+    struct account_table old = {0};
+    enum status st = ST_OK;
+    for (const struct account_entry *entry = table->first; entry && !st; entry = entry->next) {
+        char untold[IDENTITY_SIZE + 1];
+        if (!has_secret_key(entry))
+            continue;
+        if (json_member(secrets, entry->name))
+            st = replace_secret(table, entry, string_member(secrets, entry->name), &old);
+        else if (!(st = durable_new_identity(untold)))
+            st = replace_secret(table, entry, untold, &old);
+    }
+    if (st == ST_BAD_REQUEST)
+        buf_adds(why, "each secret key must be new, and " SECRET_KEY_RULE);
+    if (!st && account_table_line(table, WEB_SECRET_ENTRY) && !web_session_replace_secret(table))
+        st = ST_NO_MEMORY;
+    if (!st)
+        revoke_old(table, &old, limit);
+    table->follows_mirror = false;
+    account_table_free(&old);
+    return st;
+}

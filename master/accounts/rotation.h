@@ -1,0 +1,16 @@
+/* The master's part of `larder key rotate-all` (common/access/account_rotation.h). */
+#ifndef LARDER_MASTER_ACCOUNTS_ROTATION_H
+#define LARDER_MASTER_ACCOUNTS_ROTATION_H
+
+#include "common/access/account_rotation.h"
+
+struct master;
+
+/* Applies the request in `body`. Call it in the `edit` of accounts_change(). */
+enum status accounts_rotate(const struct master *master, struct account_table *table,
+                            const struct buf *body, struct buf *why) MUST_CHECK;
+/* Adds the members of the response to an open JSON object. */
+void accounts_add_unchanged(const struct master *master, const struct account_table *table,
+                            struct buf *out);
+
+#endif

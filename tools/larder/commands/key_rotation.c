@@ -1,0 +1,341 @@
+/*
+ * Each attempt lists the access keys, saves new secret keys, and then sends them. It never reuses
+ * the secret keys of an earlier file, which may be those that have leaked. They may also be in
+ * force, so that file is renamed to FILE.old-N, and is never deleted.
+ */
+#include "tools/larder/commands/key_rotation.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <fnmatch.h>
+#include <libgen.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "common/access/account_rotation.h"
+#include "common/access/credentials.h"
+#include "common/access/secret.h"
+#include "common/base/json.h"
+#include "common/base/json_writer.h"
+#include "common/http/client/http_signing.h"
+#include "tools/larder/api/accounts.h"
+#include "tools/larder/api/client.h"
+#include "tools/larder/files/edited_file.h"
+#include "tools/larder/server/disks/inspection.h"
+#include "tools/larder/terminal/access_key.h"
+#include "tools/larder/terminal/output.h"
+
+#define HEADING "# ACCESS-KEY SECRET-KEY, from 'larder key rotate-all'\n"
+
+enum { ATTEMPTS = 3, OLD_FILES_MAX = 1000, OLD_PATH_SIZE = PATH_MAX + 16 };
+
+struct rotation {
+    struct client *client;
+    struct edited_file file;
+    struct json *list, *response;
+    struct buf own_secret; /* The caller's secret key, if an earlier attempt has changed it. */
+    size_t count;          /* The number of secret keys in the file. */
+    bool has_sent, has_renamed;
+    struct buf *why;
+};
+
+/* --- The file --- */
+
+static bool has_entry(const char *dir, const char *name)
+{
+    char path[2 * PATH_MAX];
+    (void)snprintf(path, sizeof path, "%s/%s", dir, name);
+    return access(path, F_OK) == 0;
+}
+
+/* Recognizes a disk of `larder server`, and the directories of a volume and of an index. */
+static bool is_data_directory(const char *dir)
+{
+    return (has_entry(dir, RECORD_FILE) && has_entry(dir, "volume")) ||
+           has_entry(dir, ".larder/id") || (has_entry(dir, "CURRENT") && has_entry(dir, "LOCK"));
+}
+
+static bool check_path(const char *path, struct buf *why)
+{
+    char copy[PATH_MAX], dir[PATH_MAX];
+    struct stat info;
+    if (!*path || !strcmp(path, "-") || path[strlen(path) - 1] == '/' ||
+        (!lstat(path, &info) && !S_ISREG(info.st_mode))) {
+        buf_addf(why, "'%s' is not a regular file; name a new file for the secret keys", path);
+        return false;
+    }
+    (void)snprintf(copy, sizeof copy, "%s", path);
+    if (!realpath(dirname(copy), dir)) {
+        buf_addf(why, "cannot write %s: %s", path, strerror(errno));
+        return false;
+    }
+    while (*dir && !is_data_directory(dir))
+        *strrchr(dir, '/') = 0;
+    if (*dir)
+        buf_addf(why,
+                 "%s is in the data directory %s, so a lost disk would give away the new secret "
+                 "keys. Name a file on another disk",
+                 path, dir);
+    return !*dir;
+}
+
+static bool open_file(struct edited_file *file, const char *path, struct buf *why)
+{
+    if (!check_path(path, why) || !edited_file_open(file, path, true, why))
+        return false;
+    if (file->content.len && strncmp(file->content.data, HEADING, strlen(HEADING)) != 0) {
+        buf_addf(why, "%s exists, and this command has not written it; name a new file", path);
+        return false;
+    }
+    /* Give the file to the caller alone, and never to the service. */
+    file->exists = true;
+    file->stat = (struct stat){.st_uid = geteuid(), .st_gid = getegid(), .st_mode = 0600};
+    return true;
+}
+
+static const char *old_path(const struct rotation *rotation, unsigned n, char path[OLD_PATH_SIZE])
+{
+    (void)snprintf(path, OLD_PATH_SIZE, "%s.old-%u", rotation->file.path, n);
+    return path;
+}
+
+static bool keep_old_file(struct rotation *rotation)
+{
+    const struct edited_file *file = &rotation->file;
+    char old[OLD_PATH_SIZE];
+    struct stat info;
+    if (!file->content.len && !rotation->has_sent)
+        return true;
+    for (unsigned n = 1; !lstat(old_path(rotation, n, old), &info);)
+        n++;
+    rotation->has_renamed = errno == ENOENT && !rename(file->path, old) && !fsync(file->dir_fd);
+    if (!rotation->has_renamed)
+        buf_addf(rotation->why, "cannot rename %s to %s: %s", file->path, old, strerror(errno));
+    return rotation->has_renamed;
+}
+
+static bool save(struct rotation *rotation, const struct buf *content)
+{
+    struct stat info;
+    if (!keep_old_file(rotation) || !edited_file_replace(&rotation->file, content, rotation->why))
+        return false;
+    if (!stat(rotation->file.path, &info) && !(info.st_mode & (S_IRWXG | S_IRWXO)))
+        return true;
+    buf_addf(rotation->why, "the file system cannot keep %s private; name a file on another one",
+             rotation->file.path);
+    return false;
+}
+
+/* --- The store --- */
+
+static void sign(void *secret, struct buf *lines, const struct http_head *head)
+{
+    access_key_sign(access_key_name(), buf_text(secret), NULL, lines, head);
+}
+
+/* Signs further requests with the caller's secret key in this file, if it has one. */
+static bool adopt_secret(struct rotation *rotation, const char *path)
+{
+    SCOPED_BUF text = BUF_INIT, start = BUF_INIT;
+    buf_addf(&start, "\n%s ", access_key_name());
+    const char *line =
+        durable_read(AT_FDCWD, path, &text) ? NULL : strstr(buf_text(&text), buf_text(&start));
+    if (!line)
+        return false;
+    buf_clear(&rotation->own_secret);
+    buf_add(&rotation->own_secret, line + start.len, strcspn(line + start.len, "\n"));
+    http_signing_override(sign, &rotation->own_secret);
+    return true;
+}
+
+static bool is_signed_out(const struct rotation *rotation)
+{
+    return !secret_is_set() && client_status(rotation->client) == 403;
+}
+
+static bool request_list(struct rotation *rotation)
+{
+    struct accounts_call call = {.retries = true};
+    buf_clear(rotation->why);
+    json_free(rotation->list);
+    rotation->list = accounts_call(rotation->client, &call, rotation->why);
+    return rotation->list != NULL;
+}
+
+/* Tries the caller's saved secret keys too, because an attempt may have succeeded unnoticed. */
+static bool fetch_list(struct rotation *rotation)
+{
+    char old[OLD_PATH_SIZE];
+    bool ok = request_list(rotation);
+    for (unsigned n = 0; !ok && n <= OLD_FILES_MAX && is_signed_out(rotation); n++)
+        ok = adopt_secret(rotation, n ? old_path(rotation, n, old) : rotation->file.path) &&
+             request_list(rotation);
+    return ok;
+}
+
+/* Returns the name of a listed access key if it has a secret key, and otherwise NULL. `stored`
+ * selects those of the store, or those that only a separate master's file defines. */
+static const char *name_if(const struct json *account, bool stored)
+{
+    const char *name = string_member(account, "access_key");
+    bool is_stored = json_bool(json_member(account, "stored"), true);
+    return is_stored == stored && strcmp(name, ANONYMOUS) != 0 ? name : NULL;
+}
+
+static bool generate(struct rotation *rotation, struct buf *content, struct buf *body)
+{
+    const struct json *accounts = json_member(rotation->list, "accounts");
+    rotation->count = 0;
+    buf_adds(content, HEADING);
+    json_begin(body);
+    json_put_uint(body, ROTATION_REVISION, json_unsigned(rotation->list, "revision"));
+    json_open_object(body, ROTATION_SECRET_KEYS);
+    for (size_t i = 0; i < json_count(accounts); i++) {
+        SCOPED_ACCOUNT_TEXT account = {0};
+        const char *name = name_if(json_item(accounts, i), true);
+        if (!name)
+            continue;
+        if (!accounts_generate_secret(&account, rotation->why))
+            return false;
+        buf_addf(content, "%s %s\n", name, buf_text(&account.secret));
+        json_put_text(body, name, buf_text(&account.secret));
+        rotation->count++;
+    }
+    json_close_object(body);
+    json_close_object(body);
+    if (!buf_ok(content))
+        buf_adds(rotation->why, "out of memory");
+    else if (!rotation->count)
+        buf_adds(rotation->why, "all access keys come from the master's credentials file. Rotate "
+                                "each with 'larder key add NAME --rotate --file FILE'");
+    return buf_ok(content) && rotation->count;
+}
+
+static bool rotate(struct rotation *rotation)
+{
+    for (int attempt = 0; attempt < ATTEMPTS; attempt++) {
+        SCOPED_BUF content = BUF_INIT, body = BUF_INIT;
+        struct accounts_call call = {
+            .query = "rotate", .body = &body, .is_repeatable = true, .retries = true};
+        if (!fetch_list(rotation) || !generate(rotation, &content, &body) ||
+            !save(rotation, &content))
+            break;
+        rotation->has_sent = true;
+        if ((rotation->response = accounts_call(rotation->client, &call, rotation->why)))
+            return true;
+        if (client_status(rotation->client) == 400)
+            buf_adds(rotation->why, ". An earlier release has no rotate-all; upgrade all masters");
+        if (client_status(rotation->client) != 412 && !is_signed_out(rotation))
+            break;
+    }
+    if (rotation->has_sent)
+        buf_addf(rotation->why,
+                 ". The store has not confirmed the new secret keys. Keep %s%s, and run the same "
+                 "command again",
+                 rotation->file.path, rotation->has_renamed ? " and its .old-N files" : "");
+    return false;
+}
+
+/* --- The report --- */
+
+static const struct unchanged {
+    const char *kind, *before, *after; /* The master's detail goes between the two texts. */
+    bool is_always_named;
+} unchanged[] = {
+    {UNCHANGED_ROOT_PASSWORD,
+     "The root password in --root-password-file, LARDER_ROOT_PASSWORD or MINIO_ROOT_PASSWORD",
+     " is revoked. Put the root access key's new secret key there, on every machine.", false},
+    {UNCHANGED_CREDENTIALS, "Your credentials file ",
+     " has old secret keys, which work whenever the stored access keys cannot be read. Put the new "
+     "ones there, on every machine.",
+     false},
+    {UNCHANGED_WEBHOOKS, "The tokens of these webhook targets: ", ".", false},
+    {UNCHANGED_CLIENT_SECRET, "The OIDC client secret in ", ". Get a new one from the issuer.",
+     false},
+    {UNCHANGED_TLS_KEY, "Your TLS key in ", ". Have its certificate revoked too.", false},
+    {"offsite_credentials", "The credentials of an off-site copy, if 'larder follow' keeps one.",
+     "", true},
+};
+
+static void add_advice(struct buf *out, bool json, const struct unchanged *secret,
+                       const char *detail)
+{
+    if (!json) {
+        buf_addf(out, "  - %s%s%s\n", secret->before, detail, secret->after);
+        return;
+    }
+    json_open_object(out, NULL);
+    json_put_text(out, "secret", secret->kind);
+    if (*detail)
+        json_put_text(out, "name", detail);
+    json_close_object(out);
+}
+
+static void add_unchanged(const struct rotation *rotation, bool json, struct buf *out)
+{
+    static const struct unchanged of_file = {
+        "secret_key", "The old secret key of '",
+        "' and its sessions still work, because the master's credentials file defines it.", false};
+    const struct json *accounts = json_member(rotation->list, "accounts");
+    for (size_t i = 0; i < json_count(accounts); i++) {
+        const char *name = name_if(json_item(accounts, i), false);
+        if (name)
+            add_advice(out, json, &of_file, name);
+    }
+    for (size_t i = 0; i < sizeof unchanged / sizeof *unchanged; i++) {
+        const char *detail = json_text(json_member(rotation->response, unchanged[i].kind));
+        /* Skip the TLS key that `larder server` has generated, and replaces along with its CA. */
+        if (detail ? fnmatch("*/security/server.pem", detail, 0) : unchanged[i].is_always_named)
+            add_advice(out, json, &unchanged[i], detail ? detail : "");
+    }
+}
+
+/* Appends all that precedes the list of access keys. */
+static void describe(const struct rotation *rotation, bool json, struct buf *out)
+{
+    const char *path = rotation->file.path;
+    if (json) {
+        json_begin(out);
+        json_put_text(out, "file", path);
+        json_put_uint(out, "rotated", rotation->count);
+        json_open_array(out, "unchanged");
+        add_unchanged(rotation, json, out);
+        json_close_array(out);
+        json_put_raw(out, "access_keys", "");
+        return;
+    }
+    progress_counts(out, "Rotated # access key~, and ended all sessions.",
+                    &(uint64_t){rotation->count});
+    buf_addf(out, " The new secret keys are in %s.\n", path);
+    if (rotation->has_renamed)
+        buf_addf(out, "This store does not accept the earlier ones in %s.old-*.\n", path);
+    buf_adds(out, "\nlarder cannot change these secrets, so replace them yourself:\n");
+    add_unchanged(rotation, json, out);
+    buf_adds(out, "\nRemove any access key that you do not know with 'larder key remove NAME'.\n"
+                  "Check 'anonymous' and the bucket policies too, which need no secret key.\n\n");
+}
+
+bool key_rotation_run(struct client *client, const char *path, bool json,
+                      key_list_printer *print_list, void *arg, struct buf *why)
+{
+    struct rotation rotation = {.client = client, .file.dir_fd = -1, .why = why};
+    SCOPED_BUF out = BUF_INIT;
+    bool ok = open_file(&rotation.file, path, why) && rotate(&rotation);
+    if (ok) {
+        describe(&rotation, json, &out);
+        say("%s", buf_text(&out));
+        ok = buf_ok(&out) && print_list(arg, rotation.list);
+        say("%s", json ? "}\n" : "");
+        if (!(ok = ok && output_flush()))
+            buf_addf(why, "%sthe secret keys in %s are in force, but the report is incomplete",
+                     why->len ? "; " : "", path);
+    }
+    http_signing_override(NULL, NULL);
+    edited_file_close(&rotation.file);
+    json_free(rotation.list);
+    json_free(rotation.response);
+    buf_free(&rotation.own_secret);
+    return ok;
+}

@@ -1,0 +1,21 @@
+/* Implements `larder key rotate-all`; see common/access/account_rotation.h. */
+#ifndef LARDER_TOOLS_KEY_ROTATION_H
+#define LARDER_TOOLS_KEY_ROTATION_H
+
+#include <stdbool.h>
+
+#include "common/base/attr.h"
+
+struct buf;
+struct client;
+struct json;
+
+/* Prints the access keys in a master's list, like `larder key list`. */
+typedef bool key_list_printer(void *arg, const struct json *list);
+
+/* Saves new secret keys in the file `path`, puts them in force, and prints a report. On failure, it
+ * appends the reason to `why`. */
+bool key_rotation_run(struct client *client, const char *path, bool json,
+                      key_list_printer *print_list, void *arg, struct buf *why) MUST_CHECK;
+
+#endif
