@@ -292,23 +292,26 @@ static size_t drop_white_space(char *text)
     return len;
 }
 
-/* Derives the HMAC key from the contents of the file. Returns an error message, or NULL. For a text
- * file, the encoding and white space are ignored, so it does not matter how an editor saved it. A
- * binary file is used unchanged. */
+bool secret_normalize(struct buf *out, const struct buf *raw)
+{
+    if (!text_decode(out, buf_text(raw), raw->len))
+        return false;
+    bool is_text = out->len && strlen(out->data) == out->len;
+    buf_truncate(out, is_text ? drop_white_space(out->data) : 0);
+    if (!is_text)
+        buf_add(out, buf_text(raw), raw->len);
+    return buf_ok(out);
+}
+
+/* Derives the HMAC key from the contents of the file. Returns an error message, or NULL. */
 static const char *derive_key(const struct buf *raw, unsigned char derived[SHA256_SIZE])
 {
     SCOPED_BUF text = BUF_INIT;
-    const char *bytes = buf_text(raw);
-    size_t len = raw->len;
-    bool decoded = text_decode(&text, bytes, len);
-    if (decoded && text.len && strlen(text.data) == text.len) {
-        bytes = text.data;
-        len = drop_white_space(text.data);
-    }
-    bool good = decoded && len >= SECRET_MIN && crypto_digest(CRYPTO_SHA256, bytes, len, derived);
-    if (len < SECRET_MIN)
+    bool ok = secret_normalize(&text, raw);
+    if (ok && text.len < SECRET_MIN)
         return "it has fewer than 16 characters";
-    return good ? NULL : status_text(ST_NO_MEMORY);
+    ok = ok && crypto_digest(CRYPTO_SHA256, text.data, text.len, derived);
+    return ok ? NULL : status_text(ST_NO_MEMORY);
 }
 
 /* Reads the file and derives the key. On failure, fills `why` and returns false. The message

@@ -32,6 +32,10 @@ enum ticket_for { TICKET_FOR_VOLUME, TICKET_FOR_MASTER };
  * `why`. */
 bool secret_setup(const char *path, char why[SECRET_WHY]) MUST_CHECK;
 bool secret_is_set(void) MUST_CHECK;
+/* Fills an empty buffer with the secret in a file's content. For a text file, the encoding and
+ * white space are ignored, so it does not matter how an editor saved it. A binary file is used
+ * unchanged. Returns false if memory runs out. */
+bool secret_normalize(struct buf *out, const struct buf *raw) MUST_CHECK;
 /* Checks that the file at `path` still holds the secret in use. Call it during a reload, because a
  * reload cannot change the secret. If the file differs or cannot be read, logs the reason and
  * appends it to `failures` as an indented line. `path` may be NULL. This function blocks. */

@@ -40,7 +40,8 @@ static const struct {
     {"larder rm", "c/onfig|no/-raw|r/aw|s/ecret"},
     {"larder scrub", "c/onfig|p/atience|s/ecret"},
     {"larder server",
-     "a/dvertise|e/ncrypted-disks|m/aster-config|no-s/etup-only|o/verwrite|p/ort|w/ithout"},
+     "a/dvertise|e/ncrypted-disks|m/aster-config|no-s/etup-only|o/verwrite|p/ort|sec/ret|"
+     "w/ithout"},
     {"larder stat", "c/onfig|n/o-raw|s/ecret"},
     {"larder status", "c/onfig|n/o-json|s/ecret"},
     {"larder sync", "s/ecret"},

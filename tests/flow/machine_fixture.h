@@ -88,6 +88,11 @@ FAKE(int, http_fetch_status, const struct http_fetcher *fetcher UNUSED)
     return last_reply ? last_reply->status : 0;
 }
 
+FAKE(enum http_fault, http_fetch_fault, const struct http_fetcher *fetcher UNUSED)
+{
+    return HTTP_FAULT_NONE;
+}
+
 FAKE(const char *, http_fetch_body, const struct http_fetcher *fetcher UNUSED, size_t *len)
 {
     *len = last_reply ? last_reply->body.len : 0;

@@ -141,7 +141,7 @@ class DisksTest(ServerTest):
         (store / "index").rename(store / "a/index")
         record = (store / "b/members.json").read_text()
         for text, message in ((record[:50], "corrupt"),
-                              (record.replace('"format":1', '"format":3'), "newer")):
+                              (record.replace('"format":1', '"format":4'), "newer")):
             (store / "b/members.json").write_text(text)
             self.assert_refused(store, "abc", message)
         wipe(store / "b")

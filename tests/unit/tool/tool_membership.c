@@ -57,13 +57,16 @@ static struct membership *random_record(void)
 {
     struct membership *m = calloc(1, sizeof *m);
     ck_assert_ptr_nonnull(m);
-    bool *flags[] = {&m->joined,       &m->fixed_replicas, &m->secured,        &m->tls,
-                     &m->tls_declined, &m->needs_rebuild,  &m->needs_rebalance};
+    bool *flags[] = {
+        &m->joined,       &m->fixed_replicas, &m->secured,         &m->tls,
+        &m->tls_declined, &m->needs_rebuild,  &m->needs_rebalance, &m->secrets_have_token};
     for (size_t i = 0; i < sizeof flags / sizeof *flags; i++)
         *flags[i] = below(2);
     random_id(m->store);
     random_id(m->machine);
     random_text(m->host);
+    random_text(m->secrets_at);
+    random_id(m->revoked.hex);
     random_volumes(&m->volumes);
     m->revision = (uint64_t)below(1000000) << 24;
     m->replicas = 1 + below(PLACEMENT_BEST_MAX);
@@ -91,6 +94,8 @@ static void assert_same_record(const struct membership *a, const struct membersh
     ck_assert(a->joined == b->joined && a->fixed_replicas == b->fixed_replicas &&
               a->secured == b->secured && a->tls == b->tls && a->tls_declined == b->tls_declined &&
               a->needs_rebuild == b->needs_rebuild && a->needs_rebalance == b->needs_rebalance);
+    ck_assert(!strcmp(a->secrets_at, b->secrets_at) && !strcmp(a->revoked.hex, b->revoked.hex) &&
+              a->secrets_have_token == b->secrets_have_token);
     for (size_t i = 0; i < SETTINGS; i++)
         ck_assert_str_eq(a->settings[i], b->settings[i]);
     for (size_t i = 0; i < a->disk_count; i++) {

@@ -147,6 +147,8 @@ static const struct effect {
     {"secret", false,
      "The cluster secret stays the same. The store will keep it in security/secret, and will no "
      "longer read this file."},
+    {"secrets-dir", false,
+     "The secrets will move back to the data disks, so that any lost disk opens the store."},
     {"tls", false,
      "The store will use TLS only if it listens beyond loopback or has a tls-cert. Clients may "
      "have to change between http:// and https://."},

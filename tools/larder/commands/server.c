@@ -32,6 +32,7 @@
 #include "tools/larder/server/options/shared_options.h"
 #include "tools/larder/server/options/stray_words.h"
 #include "tools/larder/server/options/webhook_file.h"
+#include "tools/larder/server/security/secrets_dir.h"
 #include "tools/larder/server/security/security.h"
 #include "tools/larder/server/settings/unset.h"
 #include "tools/larder/server/supervisor.h"
@@ -74,7 +75,7 @@ static bool parse_setting(enum setting setting, const char *typed, char value[DI
     if (setting == SETTING_LISTEN || setting == SETTING_ADVERTISE)
         return parse_host(setting_names[setting], typed, value);
     if (setting != SETTING_ZONE)
-        return files_absolute(typed, false, value);
+        return files_absolute(typed, setting == SETTING_SECRETS_DIR, value);
     const char *why = zoning_parse_zone(&zoning, typed);
     if (why)
         output_error("--zone: '%s' %s", options_redact(typed), why);
@@ -99,7 +100,8 @@ static bool apply_store_options(struct machine *machine)
     if (members->joined && !options->sole_master && !options->peers.count &&
         !(members->roster && members->roster->remembers_options) &&
         (options->replicas || options->automatic_replicas ||
-         options->settings[SETTING_CREDENTIALS] || options->settings[SETTING_SECRET])) {
+         options->settings[SETTING_CREDENTIALS] ||
+         (options->settings[SETTING_SECRET] && machine->is_new))) {
         output_error("--replicas, --credentials and --secret apply to the whole store, so give "
                      "them only on the first machine");
         return false;
@@ -125,7 +127,8 @@ static bool check_rebuild(const struct machine *machine)
 /* Loads the record or makes a new one, and applies the options for disks and the settings to it. */
 static int load_directories(struct machine *machine)
 {
-    if (!directories_load(machine) || !state_file_check(machine) || !check_rebuild(machine))
+    if (!directories_load(machine) || !state_file_check(machine) || !check_rebuild(machine) ||
+        !secrets_dir_load(machine))
         return EXIT_FAILED;
     part_options_read_files(machine);
     unset_begin(machine);
@@ -161,7 +164,8 @@ static int configure(struct machine *machine)
     listed_name_follow(machine);
     if (!addresses_choose(machine))
         return EXIT_FAILED;
-    return security_decide(machine) && sso_options_choose(machine) ? NEXT_PHASE : EXIT_TROUBLE;
+    bool ok = security_decide(machine) && sso_options_choose(machine) && secrets_dir_check(machine);
+    return ok ? NEXT_PHASE : EXIT_TROUBLE;
 }
 
 /* Checks the ports, the disks that are given up, and the store that a new machine joins. It needs
@@ -441,6 +445,9 @@ static int parse_and_run(int argc, char **argv, bool only_parses)
         {"secret", 0, OPTION_TEXT, &settings[SETTING_SECRET], 0, 0, NULL, "FILE",
          "your own file with the cluster secret (default: generated when the store first listens "
          "beyond loopback)"},
+        {"secrets-dir", 0, OPTION_TEXT, &settings[SETTING_SECRETS_DIR], 0, 0, NULL, "DIR",
+         "keep this machine's secrets in this directory on the system disk; see larder-secrets(7) "
+         "(default: on the data disks)"},
         {"previous-secret", 0, OPTION_TEXT, &o.previous_secret, 0, 0, NULL, "FILE",
          "file with the former cluster secret, if the access keys are still encrypted with it"},
         OIDC_OPTION_SPECS(sso.oidc),

@@ -18,6 +18,7 @@
 #include "tools/larder/server/network/own_address.h"
 #include "tools/larder/server/options/erasure_option.h"
 #include "tools/larder/server/processes/programs.h"
+#include "tools/larder/server/security/secrets_dir.h"
 #include "tools/larder/terminal/output.h"
 
 static const char *plural(size_t count)
@@ -161,7 +162,7 @@ static void say_sign_in(const struct machine *machine)
 static void say_security(const struct machine *machine)
 {
     const struct security_paths *paths = &machine->paths;
-    const char *home = directories_home(machine)->path;
+    const char *home = secrets_home(machine)->path;
     if (!machine->members->secured) {
         say("\nThe store is open to every user of this machine%s.\n",
             machine->options->s3_port ? ", and S3 clients can use any access key" : "");

@@ -137,6 +137,27 @@ bool files_set_aside(const struct disk *disk, const char *name)
 
 /* --- Paths --- */
 
+bool files_create_directory(const char *path)
+{
+    char part[DISK_PATH_SIZE];
+    for (size_t len = 0; path[len];) {
+        len += 1 + strcspn(path + len + 1, "/");
+        (void)snprintf(part, sizeof part, "%.*s", (int)len, path);
+        if (access(part, F_OK) && (mkdir(part, 0755) || swap_sync_parent(part))) {
+            files_report_directory("cannot create the directory", part, errno);
+            return false;
+        }
+    }
+    return true;
+}
+
+bool files_is_newer(const char *path, const char *other)
+{
+    struct stat a, b;
+    return !stat(path, &a) && (stat(other, &b) || a.st_mtime > b.st_mtime ||
+                               (a.st_mtime == b.st_mtime && a.st_mtim.tv_nsec > b.st_mtim.tv_nsec));
+}
+
 /* Appends one component to an absolute path, in which the root is "". */
 static void add_component(struct buf *path, const char *name, size_t len, bool resolve)
 {

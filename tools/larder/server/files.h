@@ -35,6 +35,11 @@ bool files_remove_directory(const struct disk *disk, const char *name) MUST_CHEC
 /* Works like that, but keeps the directory as NAME.old. An earlier one becomes NAME.old-TIME. */
 bool files_set_aside(const struct disk *disk, const char *name) MUST_CHECK;
 
+/* Creates a directory and its missing parents. On failure, it prints an error and returns false. */
+bool files_create_directory(const char *path) MUST_CHECK;
+/* Returns whether the file exists, and the other file is older or missing. */
+bool files_is_newer(const char *path, const char *other) MUST_CHECK;
+
 /* Converts a path that the user typed to an absolute one. If `resolve` is set, symbolic links are
  * resolved as far as the path exists. On failure, it prints an error and returns false. */
 bool files_absolute(const char *typed, bool resolve, char path[DISK_PATH_SIZE]) MUST_CHECK;

@@ -136,15 +136,19 @@ struct machine {
     char unset[SETTING_NAME_SIZE]; /* The setting that this start is dropping (unset.h), or "". */
     struct server_options changed_options; /* In such a start, `options` points here. */
 
-    enum absence absence;     /* returning.c resets it when it has acted on it. */
-    bool has_met_other_store; /* A master has sent the roster of another store (rival.h). */
-    bool has_met_older_log;   /* A master that was asked for its roster is outranked. */
-    size_t asked;             /* How often another machine was asked for its roster. */
-    uint64_t asked_ms;        /* When that last happened, from loop_now_ms(). */
+    enum absence absence;      /* returning.c resets it when it has acted on it. */
+    bool has_met_other_store;  /* A master has sent the roster of another store (rival.h). */
+    bool has_met_older_log;    /* A master that was asked for its roster is outranked. */
+    bool has_met_other_secret; /* A master has rejected this machine, which has been reported. */
+    size_t asked;              /* How often another machine was asked for its roster. */
+    uint64_t asked_ms;         /* When that last happened, from loop_now_ms(). */
 
+    /* The --secrets-dir in use, and the one that this start leaves. Their paths may be "". */
+    struct disk secrets, former_secrets;
     struct security_paths paths;
     struct buf copied[SECURITY_FILES]; /* What was last copied to the other directories. */
     bool created_credentials;
+    bool drops_secret; /* An empty --secret drops the operator's file in this start. */
     struct access_keys access_keys;
     struct root_key root_key;
     struct provisions provisions;

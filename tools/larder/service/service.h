@@ -16,9 +16,10 @@
 #include "common/base/attr.h"
 #include "common/base/buf.h"
 
-#define SERVICE_UNIT       "larder-server"
-#define SERVICE_STATE_DIR  "/var/lib/larder"
-#define SERVICE_STATE_FILE SERVICE_STATE_DIR "/has-store"
+#define SERVICE_UNIT        "larder-server"
+#define SERVICE_STATE_DIR   "/var/lib/larder"
+#define SERVICE_SECRETS_DIR SERVICE_STATE_DIR "/secrets"
+#define SERVICE_STATE_FILE  SERVICE_STATE_DIR "/has-store"
 
 struct child;
 

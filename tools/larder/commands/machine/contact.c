@@ -104,12 +104,25 @@ static bool derive_token(const struct job *job, struct buf *token)
     return ok;
 }
 
+/* The token in the secrets directory is kept up to date, unlike that in /etc/larder. */
+static bool read_token(const struct job *job, struct buf *text)
+{
+    const char *dir = job->conf.options.settings[SETTING_SECRETS_DIR];
+    char path[FILE_PATH_SIZE];
+    struct token token = {0};
+    (void)snprintf(path, sizeof path, "%s/security/token", dir ? dir : SERVICE_SECRETS_DIR);
+    if (token_try_read(&token, path))
+        token_format(&token, text);
+    token_free(&token);
+    return text->len || (server_conf_read_token(&job->service, text) && text->len);
+}
+
 bool contact_recall_token(const struct job *job, struct buf *token)
 {
     struct contact contact;
     if (derive_token(job, token))
         return true;
-    if (!server_conf_read_token(&job->service, token) || !token->len)
+    if (!read_token(job, token))
         return false;
     bool ok = contact_open(&contact, job, token) && await_masters(&contact);
     contact_close(&contact);

@@ -15,6 +15,7 @@
 #include "tools/larder/commands/machine/contact.h"
 #include "tools/larder/commands/machine/job_store.h"
 #include "tools/larder/server/disks/inspection.h"
+#include "tools/larder/server/joining/stored_token.h"
 #include "tools/larder/server/network/addresses.h"
 #include "tools/larder/server/processes/child.h"
 #include "tools/larder/service/conf_edit.h"
@@ -167,6 +168,8 @@ static void edit_conf(struct job *job, const struct contact *contact)
         (i ? conf_edit_add : conf_edit_set)(text, "dir", job->paths[i]);
     if (job->survey.members)
         return;
+    if (token->has_secrets_dir && !job->conf.options.settings[SETTING_SECRETS_DIR])
+        conf_edit_set(text, "secrets-dir", SERVICE_SECRETS_DIR);
     conf_edit_remove(text, "without", NULL);
     conf_edit_remove(text, "forget", NULL);
     if (!has_same_secret(job, token)) {
@@ -272,6 +275,16 @@ bool join_refill(struct job *job)
 
 /* --- The job --- */
 
+/* Returns whether a member has lost its secrets directory, or has missed a change of the CA. */
+static bool needs_token(const struct membership *members, const struct token *token)
+{
+    char path[FILE_PATH_SIZE];
+    struct revocations merged = members->revoked;
+    revocations_merge(&merged, &token->revoked);
+    return strcmp(merged.hex, members->revoked.hex) != 0 ||
+           (members->secrets_at[0] && !stored_token_find(members, path));
+}
+
 static bool join_store(struct job *job, struct contact *contact, const struct buf *token)
 {
     bool is_member = job->survey.members != NULL;
@@ -281,8 +294,9 @@ static bool join_store(struct job *job, struct contact *contact, const struct bu
         say("These directories already belong to the store, so the service will run with them.\n");
     if (job_is_dry(job))
         return true;
-    if ((!(is_member && is_configured(job)) && !set_up(job, contact, token)) ||
-        !service_enable(&job->service))
+    bool is_set_up = is_member && is_configured(job) &&
+                     !needs_token(job->survey.members, &contact->machine.token);
+    if ((!is_set_up && !set_up(job, contact, token)) || !service_enable(&job->service))
         return false;
     if (job_is_unfinished(job, "replace", job->paths[0]))
         return join_refill(job);

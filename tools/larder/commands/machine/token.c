@@ -59,13 +59,17 @@ static bool expose(struct job *job)
 static bool print_token(const struct job *job)
 {
     static const char *const names[] = {"security/token", "security-copy/token"};
+    const struct membership *members = job->survey.members;
     for (size_t i = 0; i < sizeof names / sizeof *names; i++) {
-        const char *dir = disk_survey_find_file(&job->survey, names[i]);
+        const char *dir = members->secrets_at[0] ? members->secrets_at
+                                                 : disk_survey_find_file(&job->survey, names[i]);
         SCOPED_BUF path = BUF_INIT, text = BUF_INIT;
         struct token token = {0};
         if (!dir)
             continue;
         buf_addf(&path, "%s/%s", dir, names[i]);
+        if (token_file_is_revoked(buf_text(&path), &members->revoked))
+            continue;
         bool ok = token_read(&token, buf_text(&path));
         if (ok)
             token_format(&token, &text);

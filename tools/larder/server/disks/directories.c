@@ -3,10 +3,8 @@
 
 #include <assert.h>
 #include <errno.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/stat.h>
 #include <unistd.h>
 
 #include "common/base/loop.h"
@@ -359,25 +357,10 @@ bool directories_have_changed(const struct machine *machine)
 
 /* --- Saving --- */
 
-/* Creates a directory and its missing parents. */
-static bool create_directory(const char *path)
-{
-    char part[DISK_PATH_SIZE];
-    for (size_t len = 0; path[len];) {
-        len += 1 + strcspn(path + len + 1, "/");
-        (void)snprintf(part, sizeof part, "%.*s", (int)len, path);
-        if (access(part, F_OK) && (mkdir(part, 0755) || swap_sync_parent(part))) {
-            files_report_directory("cannot create the directory", part, errno);
-            return false;
-        }
-    }
-    return true;
-}
-
 /* The directory did not exist when it was inspected, but a disk may have been mounted since. */
 static bool open_new_directory(struct disk *disk)
 {
-    if (!create_directory(disk->path) || (disk->fd = inspection_open(disk->path)) < 0)
+    if (!files_create_directory(disk->path) || (disk->fd = inspection_open(disk->path)) < 0)
         return false;
     if (faccessat(disk->fd, RECORD_FILE, F_OK, 0))
         return true;

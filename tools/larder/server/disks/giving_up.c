@@ -21,7 +21,7 @@
 #include "tools/larder/server/disks/probe.h"
 #include "tools/larder/server/failover/role.h"
 #include "tools/larder/server/files.h"
-#include "tools/larder/server/joining/join.h"
+#include "tools/larder/server/joining/stored_token.h"
 #include "tools/larder/server/network/addresses.h"
 #include "tools/larder/server/network/master_client.h"
 #include "tools/larder/terminal/output.h"
@@ -178,7 +178,7 @@ static bool open_client(struct machine *machine)
 {
     char path[FILE_PATH_SIZE];
     if (machine->token.store[0] || !addresses_has_other_volumes(machine->members) ||
-        !join_find_token(machine->members, path))
+        !stored_token_find(machine->members, path))
         return master_client_open(machine);
     bool ok = token_read(&machine->token, path) && master_client_open(machine);
     token_free(&machine->token);

@@ -11,13 +11,18 @@
 #include "common/format/network/address.h"
 #include "tools/larder/server/failover/role.h"
 
-enum { FIRST_FORMAT = 1, FORMAT = 2, SLOT_MAX = 65535 };
+enum { FIRST_FORMAT = 1, CLUSTER_FORMAT = 2, FORMAT = 3, SLOT_MAX = 65535 };
 
 const char *const setting_names[SETTINGS] = {
-    [SETTING_LISTEN] = "listen",   [SETTING_ADVERTISE] = "advertise",
-    [SETTING_ZONE] = "zone",       [SETTING_CREDENTIALS] = "credentials",
-    [SETTING_SECRET] = "secret",   [SETTING_TLS_CERT] = "tls-cert",
-    [SETTING_TLS_KEY] = "tls-key", [SETTING_TLS_CA] = "tls-ca",
+    [SETTING_LISTEN] = "listen",
+    [SETTING_ADVERTISE] = "advertise",
+    [SETTING_ZONE] = "zone",
+    [SETTING_CREDENTIALS] = "credentials",
+    [SETTING_SECRET] = "secret",
+    [SETTING_TLS_CERT] = "tls-cert",
+    [SETTING_TLS_KEY] = "tls-key",
+    [SETTING_TLS_CA] = "tls-ca",
+    [SETTING_SECRETS_DIR] = "secrets-dir",
 };
 
 /* --- The volumes of the store --- */
@@ -171,9 +176,13 @@ static bool read_record(const struct json *json, struct membership *m)
     m->minio_openid = read_flag(json, "minio_openid");
     m->needs_rebuild = read_flag(json, "needs_rebuild");
     m->needs_rebalance = read_flag(json, "needs_rebalance");
+    m->needs_encryption = read_flag(json, "needs_encryption");
     m->takes_over = read_flag(json, "takes_over");
     m->awaits_cluster = read_flag(json, "awaits_cluster");
-    bool ok = revision >= 0 && read_failover(json, m) && read_erasure(json, m) &&
+    m->secrets_have_token = read_flag(json, "secrets_have_token");
+    bool ok = revision >= 0 && revocations_read(&m->revoked, json) &&
+              json_copy_text(json, "secrets_at", m->secrets_at, sizeof m->secrets_at) &&
+              read_failover(json, m) && read_erasure(json, m) &&
               roster_read_id(json_member(json, "store"), m->store) &&
               roster_read_id(json_member(json, "machine"), m->machine) &&
               read_number(json, "replicas", 1, PLACEMENT_BEST_MAX, &m->replicas) &&
@@ -216,14 +225,18 @@ struct membership *membership_parse(const char *text, size_t len, char self[IDEN
 /* --- Writing a record --- */
 
 /* A release that knows only the first format runs the only master unless the machine has joined,
- * and expects an index just there. It must refuse any record for which that is wrong. */
+ * and expects an index just there. It must refuse any record for which that is wrong. A release
+ * without the third format would create secrets in place of those that have moved, or use revoked
+ * secrets. */
 static int format_of(const struct membership *m)
 {
+    if (m->secrets_at[0] || m->settings[SETTING_SECRETS_DIR][0] || m->revoked.hex[0])
+        return FORMAT;
     bool has_index = false;
     for (size_t i = 0; i < m->disk_count; i++)
         has_index = has_index || m->disks[i].has_index;
     bool is_plain = m->joined ? role_of(m) == ROLE_VOLUMES && !has_index : role_of(m) == ROLE_SOLE;
-    return is_plain ? FIRST_FORMAT : FORMAT;
+    return is_plain ? FIRST_FORMAT : CLUSTER_FORMAT;
 }
 
 static void add_failover(const struct membership *m, struct buf *out)
@@ -284,9 +297,14 @@ void membership_format(const struct membership *membership, const char *self, st
     add_flag(out, "minio_openid", m->minio_openid);
     add_flag(out, "needs_rebuild", m->needs_rebuild);
     add_flag(out, "needs_rebalance", m->needs_rebalance);
+    add_flag(out, "needs_encryption", m->needs_encryption);
     add_flag(out, "takes_over", m->takes_over);
     add_flag(out, "awaits_cluster", m->awaits_cluster);
     add_erasure(m, out);
+    if (m->secrets_at[0])
+        json_put_text(out, "secrets_at", m->secrets_at);
+    add_flag(out, "secrets_have_token", m->secrets_have_token);
+    revocations_format(&m->revoked, out);
     json_break(out);
     json_open_object(out, "settings");
     for (size_t i = 0; i < SETTINGS; i++)

@@ -16,6 +16,7 @@
 #include "common/format/erasure/fragment.h"
 #include "common/format/placement/placement.h"
 #include "common/format/roster.h"
+#include "tools/larder/server/security/revocations.h"
 
 struct buf;
 struct json;
@@ -65,6 +66,7 @@ enum setting {
     SETTING_ZONE,
     SETTING_CREDENTIALS,
     SETTING_SECRET,
+    SETTING_SECRETS_DIR,
     SETTING_TLS_CERT,
     SETTING_TLS_KEY,
     SETTING_TLS_CA,
@@ -90,18 +92,23 @@ struct membership {
     bool fixed_replicas; /* The operator chose the number, so it does not rise with the disks. */
     bool secured;        /* The store has credentials and a cluster secret. */
     bool tls;
-    bool tls_declined;    /* The operator gave --no-tls. */
-    bool minio_root;      /* The store was created with MinIO's variables for the root key. */
-    bool minio_options;   /* MinIO's variables for options apply (minio_options.h). */
-    bool minio_openid;    /* MinIO's variables for OpenID apply (minio_openid.h). */
-    bool needs_rebuild;   /* The index was lost, and has not been rebuilt yet. */
-    bool needs_rebalance; /* Disks or replicas were added, and the objects have yet to follow. */
+    bool tls_declined;     /* The operator gave --no-tls. */
+    bool minio_root;       /* The store was created with MinIO's variables for the root key. */
+    bool minio_options;    /* MinIO's variables for options apply (minio_options.h). */
+    bool minio_openid;     /* MinIO's variables for OpenID apply (minio_openid.h). */
+    bool needs_rebuild;    /* The index was lost, and has not been rebuilt yet. */
+    bool needs_rebalance;  /* Disks or replicas were added, and the objects have yet to follow. */
+    bool needs_encryption; /* See struct volume_list. */
     char host[VOLUME_NAME_MAX + 1];          /* The address that this machine last advertised. */
     char settings[SETTINGS][DISK_PATH_SIZE]; /* A setting that was never given is "". */
     unsigned next_slot; /* Slots are not reused, because a volume's address becomes its name. */
     struct disk disks[DISKS_MAX];
     size_t disk_count;
     struct member_volumes volumes;
+
+    char secrets_at[DISK_PATH_SIZE]; /* Where the secrets are, or "" for the data disks. */
+    bool secrets_have_token;         /* That directory has had a token, so its loss shows. */
+    struct revocations revoked;
 
     struct roster *roster; /* The newest roster that the machine has seen, or NULL. */
     struct seat seat;

@@ -16,6 +16,7 @@
 #include "tools/larder/server/disks/inspection.h"
 #include "tools/larder/server/files.h"
 #include "tools/larder/server/security/certificates.h"
+#include "tools/larder/server/security/secrets_dir.h"
 #include "tools/larder/terminal/output.h"
 
 #define CERT_FILE "security/etcd.pem"
@@ -107,7 +108,7 @@ bool etcd_program_lacks_space(const struct machine *machine)
 /* Files that are still good are kept, so that a machine with a full disk can start. */
 static bool are_certificates_good(const struct machine *machine, const struct buf *ca)
 {
-    const struct disk *home = directories_home(machine);
+    const struct disk *home = secrets_home(machine);
     SCOPED_BUF pem = BUF_INIT;
     return files_read(home, CA_FILE, &pem) && certificates_signed_by(&pem, ca) &&
            files_read(home, CERT_FILE, &pem) && certificates_signed_by(&pem, ca) &&
@@ -120,14 +121,14 @@ static bool are_certificates_good(const struct machine *machine, const struct bu
 bool etcd_program_certify(struct machine *machine)
 {
     struct security_paths *paths = &machine->paths;
-    const struct disk *home = directories_home(machine);
+    const struct disk *home = secrets_home(machine);
     unsigned char seed[SECRET_DERIVED_SIZE];
     char hosts[sizeof machine->members->host + 32];
     SCOPED_BUF ca = BUF_INIT, own = BUF_INIT;
     if (paths->etcd_cert[0] && files_exist(home, CERT_FILE) && files_exist(home, CA_FILE))
         return true;
-    if (!files_exist(home, RECORD_FILE)) /* The disk is gone, which is reported elsewhere. */
-        return false;
+    if (!files_exist(directories_home(machine), RECORD_FILE))
+        return false; /* The disk is gone, which is reported elsewhere. */
     (void)snprintf(hosts, sizeof hosts, "%s,127.0.0.1,::1", machine->members->host);
     bool ok = secret_derive("etcd CA", seed) && certificates_for_etcd(seed, hosts, &ca, &own);
     if (!ok)

@@ -8,6 +8,7 @@
 
 #include "common/base/loop.h"
 #include "common/format/network/address.h"
+#include "common/http/client/http_fetch.h"
 #include "common/protocol/routes.h"
 #include "tools/larder/server/failover/role.h"
 #include "tools/larder/server/failover/standing.h"
@@ -56,6 +57,23 @@ enum peer_store roster_client_identify(struct machine *machine, const char *addr
     return is_same ? PEER_STORE_SAME : PEER_STORE_OTHER;
 }
 
+/* Neither machine can prove to the other that its secret is the newer one. */
+static void report_other_secret(struct machine *machine, const char *address)
+{
+    int status = http_fetch_status(machine->fetcher);
+    enum http_fault fault = http_fetch_fault(machine->fetcher);
+    if (machine->is_new || machine->has_met_other_secret ||
+        (status != 401 && status != 403 && fault != HTTP_FAULT_SIGNATURE &&
+         fault != HTTP_FAULT_OTHER_STORE))
+        return;
+    machine->has_met_other_secret = true;
+    output_error(
+        "%s and this machine have different %s. If the store's secrets were replaced "
+        "while one of the two was down, stop that machine, give it the new cluster secret, "
+        "and start it again. Do not empty its disks; " SEE_LEAK,
+        address, fault == HTTP_FAULT_OTHER_STORE ? "CAs" : "cluster secrets or clocks");
+}
+
 /* Returns whether the machine has a roster of this store. */
 static bool ask(struct machine *machine, const char *address)
 {
@@ -63,6 +81,7 @@ static bool ask(struct machine *machine, const char *address)
     struct roster *roster = roster_client_fetch(machine, address, &responded);
     bool found = roster && strcmp(roster->store, machine->members->store) == 0;
     const struct roster *own = machine->members->roster;
+    report_other_secret(machine, address);
     machine->has_met_older_log |= found && own && roster->log < own->log;
     roster_client_adopt(machine, roster);
     return found;

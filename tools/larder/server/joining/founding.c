@@ -30,8 +30,6 @@
 #include "tools/larder/terminal/output.h"
 
 enum {
-    /* Any client could test guesses of the secret against the CA's certificate. */
-    SECRET_MIN = 32,
     ASK_EVERY_MS = 250,
     QUIET_MS = 3000, /* A peer that is starting passes through shorter obstacles. */
     PROOF_SIZE = SHA256_HEX + 1
@@ -63,7 +61,7 @@ struct search {
 
 static bool uses_tls(const struct machine *machine)
 {
-    return machine->options->tls != OPTION_OFF;
+    return machine->is_new ? machine->options->tls != OPTION_OFF : machine->members->tls;
 }
 
 static bool derives_ca(const struct machine *machine)
@@ -73,8 +71,7 @@ static bool derives_ca(const struct machine *machine)
 
 /* --- The token --- */
 
-/* Fills in the members of the token that follow from the options. */
-static bool begin_token(struct machine *machine)
+bool founding_derive_secrets(struct machine *machine)
 {
     struct token *token = &machine->token;
     const char *path = machine->members->settings[SETTING_SECRET];
@@ -97,7 +94,7 @@ bool founding_make_token(struct machine *machine, struct roster *roster)
     struct token *token = &machine->token;
     if (!roster)
         output_error("out of memory");
-    if (!roster || !begin_token(machine)) {
+    if (!roster || !founding_derive_secrets(machine)) {
         roster_free(roster);
         return false;
     }
@@ -159,10 +156,10 @@ static bool check_options(struct machine *machine)
         output_error("--machines needs failover, so leave out --no-failover");
     else if (needs_etcd && machine->etcd.problem[0])
         output_error("--machines needs failover, but %s", machine->etcd.problem);
-    else if (count_characters(&machine->token.secret) < SECRET_MIN)
+    else if (count_characters(&machine->token.secret) < CA_SECRET_MIN)
         output_error("--machines needs a --secret of at least %d random characters. For a new "
                      "store, create one with 'openssl rand -hex 32'",
-                     SECRET_MIN);
+                     CA_SECRET_MIN);
     else
         return true;
     return false;
@@ -286,7 +283,7 @@ bool founding_fetch_token(struct machine *machine)
         peers_find_self(peers, machine->options->port, members->settings[SETTING_ADVERTISE],
                         members->settings[SETTING_LISTEN]);
     members->tls = uses_tls(machine);
-    if (!self || !begin_token(machine) || !master_client_open(machine) ||
+    if (!self || !founding_derive_secrets(machine) || !master_client_open(machine) ||
         (members->tls && !derives_ca(machine) && !load_given_certificate(members)))
         return false;
     for (size_t i = 0; i < peers->count; i++) {
@@ -450,7 +447,7 @@ static enum founding_end search_store(struct search *search)
 {
     struct machine *machine = search->machine;
     struct membership *members = machine->members;
-    if (!begin_token(machine) || !check_options(machine))
+    if (!founding_derive_secrets(machine) || !check_options(machine))
         return FOUNDING_REFUSED;
     search->self = listed_name_require(machine);
     if (!search->self)

@@ -37,5 +37,7 @@ bool founding_make_token(struct machine *machine, struct roster *roster) MUST_CH
 bool founding_fetch_token(struct machine *machine) MUST_CHECK;
 /* Warns if --machines is too short for the store, or the store's CA was not derived. */
 void founding_warn(const struct machine *machine);
+/* Replaces `machine->token` with just the cluster secret in --secret, and its derived CA. */
+bool founding_derive_secrets(struct machine *machine) MUST_CHECK;
 
 #endif

@@ -14,8 +14,8 @@
 #include "tools/larder/server/failover/role.h"
 #include "tools/larder/server/failover/roster_client.h"
 #include "tools/larder/server/failover/standing.h"
-#include "tools/larder/server/files.h"
 #include "tools/larder/server/joining/founding.h"
+#include "tools/larder/server/joining/stored_token.h"
 #include "tools/larder/server/network/addresses.h"
 #include "tools/larder/server/network/master_client.h"
 #include "tools/larder/server/security/certificates.h"
@@ -25,26 +25,12 @@ enum { WAIT_S = 30, LOOPBACK_WAIT_S = 2, RETRY_NS = 250 * 1000 * 1000, REJECTION
 
 /* --- Loading the token --- */
 
-bool join_find_token(const struct membership *members, char path[FILE_PATH_SIZE])
-{
-    static const char *const names[] = {"security/token", "security-copy/token"};
-    for (size_t n = 0; n < sizeof names / sizeof *names; n++)
-        for (size_t i = 0; i < members->disk_count; i++) {
-            const struct disk *disk = &members->disks[i];
-            if (!directories_uses(disk) || !files_exist(disk, names[n]))
-                continue;
-            (void)snprintf(path, FILE_PATH_SIZE, "%s/%s", disk->path, names[n]);
-            return true;
-        }
-    return false;
-}
-
 /* Every directory of a machine that has joined has the token, or a copy of it. */
 static bool read_stored_token(struct machine *machine)
 {
     const struct membership *members = machine->members;
     char path[FILE_PATH_SIZE];
-    if (join_find_token(members, path))
+    if (stored_token_find(members, path))
         return token_read(&machine->token, path);
     bool was_interrupted = members->roster && !members->disks[0].name[0];
     if (machine->options->peers.count && was_interrupted)
@@ -142,15 +128,50 @@ static bool start_record(struct machine *machine)
     return network_check_port(host, port) != 0 || take_over(machine, host, port);
 }
 
+/* The service gives its token at every start, so a revoked token must not stop the machine. */
+static bool read_given_token(struct machine *machine)
+{
+    struct membership *members = machine->members;
+    struct token *token = &machine->token, stored = {0};
+    if (machine->options->token && !token_read(token, machine->options->token))
+        return false;
+    const char *store = machine->is_new ? token->store : members->store;
+    stored_token_read(members, &stored);
+    if (strcmp(stored.store, store) == 0)
+        revocations_merge(&members->revoked, &stored.revoked);
+    if (strcmp(token->store, store) == 0)
+        revocations_merge(&members->revoked, &token->revoked);
+    bool changes_secret = machine->drops_secret && members->joined && machine->options->token &&
+                          stored.secret.len &&
+                          !revocations_are_same(&stored.secret, &token->secret);
+    token_free(&stored);
+    if (changes_secret) {
+        output_error("cannot drop --secret, because the token may then make a former secret valid "
+                     "again. First delete /etc/larder/token, or leave out --token");
+        return false;
+    }
+    if (!machine->options->token || !token_is_revoked(token, &members->revoked))
+        return true;
+    output_error("the token in --token or /etc/larder/token is not used, because the store has "
+                 "revoked its secrets. %s",
+                 machine->is_new ? "Get the current token from another machine"
+                                 : "Delete that file");
+    token_free(token);
+    return !machine->is_new;
+}
+
 bool join_load_token(struct machine *machine)
 {
     struct membership *members = machine->members;
     struct token *token = &machine->token;
-    const char *path = machine->options->token;
-    bool is_made = token->store[0];
-    if (!is_made && !path && !members->joined)
+    if (!read_given_token(machine))
+        return false;
+    bool is_lost = stored_token_is_lost(machine);
+    if (!token->store[0] && is_lost && !stored_token_derive(machine))
+        return false;
+    if (!token->store[0] && !members->joined)
         return true;
-    if (!is_made && !(path ? token_read(token, path) : read_stored_token(machine)))
+    if (!token->store[0] && !read_stored_token(machine))
         return false;
     (void)!certificates_renew_ca(&token->ca, &token->ca_key);
     if (machine->is_new && !start_record(machine))
@@ -161,7 +182,7 @@ bool join_load_token(struct machine *machine)
         return false;
     }
     adopt_roster(machine);
-    if (!members->joined && !members->needs_rebuild) {
+    if (!members->joined && !members->needs_rebuild && !is_lost) {
         token_free(token); /* The first machine makes its own token. */
         return true;
     }

@@ -14,8 +14,6 @@
 /* Loads the token that --token names or that an earlier run stored, unless founding.c has made one.
  * If there is a token, applies it to the membership record. It writes nothing. */
 bool join_load_token(struct machine *machine) MUST_CHECK;
-/* Finds the token that an earlier run stored, or a copy of it. Prints nothing. */
-bool join_find_token(const struct membership *members, char path[FILE_PATH_SIZE]) MUST_CHECK;
 /* Checks with the master that this machine can join with its addresses, and chooses its zone. Call
  * it only for a machine that is joining for the first time. It waits up to 30 seconds for
  * the master. */

@@ -40,11 +40,13 @@ static bool read_members(struct token *token, const struct json *json)
     token->minio_root = json_bool(json_member(json, "minio_root"), false);
     token->minio_options = json_bool(json_member(json, "minio_options"), false);
     token->minio_openid = json_bool(json_member(json, "minio_openid"), false);
+    token->has_secrets_dir = json_bool(json_member(json, "has_secrets_dir"), false);
     buf_adds(&token->ca, string_member(json, "ca"));
     buf_adds(&token->ca_key, string_member(json, "ca_key"));
     token->roster = roster_read(json_member(json, "roster"));
     return (token->roster || !json_member(json, "roster")) &&
            !address_volume_name(master, strlen(master), token->master) &&
+           revocations_read(&token->revoked, json) &&
            read_secret(&token->secret, string_member(json, "secret")) &&
            member_volumes_parse(&token->volumes, json_member(json, "volumes")) &&
            buf_ok(&token->ca) && buf_ok(&token->ca_key);
@@ -75,6 +77,26 @@ bool token_read(struct token *token, const char *path)
     return !why;
 }
 
+bool token_try_read(struct token *token, const char *path)
+{
+    SCOPED_BUF text = BUF_INIT;
+    return !durable_read(AT_FDCWD, path, &text) && !token_parse(token, buf_text(&text), text.len);
+}
+
+bool token_is_revoked(const struct token *token, const struct revocations *list)
+{
+    return revocations_have(list, &token->secret) || revocations_have(list, &token->ca_key);
+}
+
+bool token_file_is_revoked(const char *path, const struct revocations *list)
+{
+    struct token token = {0};
+    bool is_revoked =
+        list->hex[0] && token_try_read(&token, path) && token_is_revoked(&token, list);
+    token_free(&token);
+    return is_revoked;
+}
+
 void token_format(const struct token *token, struct buf *out)
 {
     SCOPED_BUF secret = BUF_INIT;
@@ -90,6 +112,9 @@ void token_format(const struct token *token, struct buf *out)
         json_put_bool(out, "minio_options", true);
     if (token->minio_openid)
         json_put_bool(out, "minio_openid", true);
+    if (token->has_secrets_dir)
+        json_put_bool(out, "has_secrets_dir", true);
+    revocations_format(&token->revoked, out);
     json_break(out);
     json_put_uint(out, "replicas", token->replicas);
     json_put_bool(out, "fixed_replicas", token->fixed_replicas);

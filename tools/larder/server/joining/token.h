@@ -15,6 +15,8 @@ struct token {
     char store[IDENTITY_SIZE + 1];    /* The ID in the membership records, or "" without a token. */
     char master[VOLUME_NAME_MAX + 1]; /* A master's address, as HOST:PORT. */
     bool tls, minio_root, minio_options, minio_openid;
+    bool has_secrets_dir; /* The machine that wrote the token has --secrets-dir. */
+    struct revocations revoked;
     struct buf secret; /* The content of the cluster secret's file. */
     struct buf ca;     /* The CA certificates to trust, or empty for the system's. */
     struct buf ca_key; /* The CA's private key, or empty if larder does not issue certificates. */
@@ -31,6 +33,11 @@ struct token {
 const char *token_parse(struct token *token, const char *text, size_t len) MUST_CHECK;
 /* Reads and parses the file. On failure, it prints an error and returns false. */
 bool token_read(struct token *token, const char *path) MUST_CHECK;
+/* Works like token_read(), but prints nothing. */
+bool token_try_read(struct token *token, const char *path) MUST_CHECK;
+/* Returns whether the list has the token's cluster secret or CA. */
+bool token_is_revoked(const struct token *token, const struct revocations *list) MUST_CHECK;
+bool token_file_is_revoked(const char *path, const struct revocations *list) MUST_CHECK;
 void token_format(const struct token *token, struct buf *out);
 void token_free(struct token *token); /* Leaves a zeroed struct. */
 

@@ -6,14 +6,12 @@
 #include <sys/stat.h>
 
 #include "common/base/text.h"
-#include "tools/larder/server/disks/directories.h"
 #include "tools/larder/server/files.h"
 #include "tools/larder/server/machine.h"
 #include "tools/larder/server/processes/child.h"
+#include "tools/larder/server/security/secrets_dir.h"
 #include "tools/larder/server/security/security.h"
 #include "tools/larder/terminal/output.h"
-
-#define SECRET_FILE "minio-client-secret"
 
 void sso_options_note_given(struct sso_options *sso, const struct option_program *program)
 {
@@ -55,7 +53,7 @@ static bool check(const struct machine *machine, struct oidc_options *oidc, cons
     SCOPED_BUF why = BUF_INIT;
     if (oidc_options_check(oidc, &why) && oidc_options_check_files(oidc, &why)) {
         if (!oidc->issuer || machine->members->secured || machine->token.store[0] ||
-            (directories_home(machine) && security_is_requested(machine)))
+            (secrets_home(machine) && security_is_requested(machine)))
             return true;
         buf_adds(&why, "--oidc-issuer needs a store with access keys, but this store is open to "
                        "everyone. Set LARDER_ROOT_USER and LARDER_ROOT_PASSWORD, or give --listen "
@@ -94,17 +92,17 @@ bool sso_options_choose(struct machine *machine)
 
 bool sso_options_prepare(const struct machine *machine)
 {
-    const struct disk *home = directories_home(machine);
+    const struct disk *home = secrets_home(machine);
     const char *own = machine->sso.oidc.client_secret_file;
     if (!machine->sso.client_secret) {
         /* Keep the file if --master-config may name it. */
         if (!machine->sso.in_config)
-            files_remove_generated(home, SECRET_FILE, own ? own : "");
+            files_remove_generated(home, MINIO_CLIENT_SECRET_FILE, own ? own : "");
         return true;
     }
     SCOPED_BUF content = BUF_INIT;
     buf_addf(&content, "%s\n", machine->sso.client_secret);
-    return files_write(home, SECRET_FILE, &content, FILE_PRIVATE);
+    return files_write(home, MINIO_CLIENT_SECRET_FILE, &content, FILE_PRIVATE);
 }
 
 void sso_options_format(const struct option_spec *option, struct buf *value)
@@ -129,6 +127,6 @@ void sso_options_add(const struct machine *machine, struct child *master)
         master->arguments.failed |= !buf_ok(&value);
     }
     if (sso.client_secret)
-        child_add(master, "--oidc-client-secret-file=%s/" SECRET_FILE,
-                  directories_home(machine)->path);
+        child_add(master, "--oidc-client-secret-file=%s/" MINIO_CLIENT_SECRET_FILE,
+                  secrets_home(machine)->path);
 }

@@ -9,16 +9,15 @@
 
 #include "common/base/text.h"
 #include "common/format/webhook_targets.h"
-#include "tools/larder/server/disks/directories.h"
 #include "tools/larder/server/files.h"
 #include "tools/larder/server/machine.h"
+#include "tools/larder/server/security/secrets_dir.h"
 #include "tools/larder/terminal/output.h"
 
-#define GENERATED_FILE "minio-webhooks"
-#define NOTIFY         "MINIO_NOTIFY_"
-#define WEBHOOK        NOTIFY "WEBHOOK_"
-#define ON             "on|true|yes|1|enable|enabled"
-#define OFF            "off|false|no|0|disable|disabled"
+#define NOTIFY  "MINIO_NOTIFY_"
+#define WEBHOOK NOTIFY "WEBHOOK_"
+#define ON      "on|true|yes|1|enable|enabled"
+#define OFF     "off|false|no|0|disable|disabled"
 
 /* --- MinIO's variables --- */
 
@@ -163,13 +162,14 @@ bool webhook_file_choose(struct server_options *options)
 bool webhook_file_prepare(struct machine *machine)
 {
     const struct server_options *options = machine->options;
-    const struct disk *home = directories_home(machine);
+    const struct disk *home = secrets_home(machine);
     if (has_own_file(options) && !files_absolute(options->webhooks, false, machine->webhooks))
         return false;
     if (!options->minio_webhooks.len && buf_ok(&options->minio_webhooks)) {
-        files_remove_generated(home, GENERATED_FILE, machine->webhooks);
+        files_remove_generated(home, MINIO_WEBHOOKS_FILE, machine->webhooks);
         return true;
     }
-    (void)snprintf(machine->webhooks, sizeof machine->webhooks, "%s/" GENERATED_FILE, home->path);
-    return files_write(home, GENERATED_FILE, &options->minio_webhooks, FILE_PRIVATE);
+    (void)snprintf(machine->webhooks, sizeof machine->webhooks, "%s/" MINIO_WEBHOOKS_FILE,
+                   home->path);
+    return files_write(home, MINIO_WEBHOOKS_FILE, &options->minio_webhooks, FILE_PRIVATE);
 }

@@ -7,11 +7,11 @@
 #include "common/base/loop.h"
 #include "common/http/client/http_fetch.h"
 #include "common/protocol/routes.h"
-#include "tools/larder/server/disks/directories.h"
 #include "tools/larder/server/files.h"
 #include "tools/larder/server/network/master_client.h"
 #include "tools/larder/server/processes/child.h"
 #include "tools/larder/server/security/mirror.h"
+#include "tools/larder/server/security/secrets_dir.h"
 #include "tools/larder/terminal/output.h"
 
 #define PREVIOUS_SECRET "security/previous-secret"
@@ -28,36 +28,31 @@ static bool is_imported(const struct machine *machine)
 
 /* --- The previous secret --- */
 
-bool access_keys_keep_secret(const struct machine *machine)
+bool access_keys_keep_secret(const struct machine *machine, const struct buf *last)
 {
-    const struct disk *home = directories_home(machine);
-    struct token last = {0};
-    SCOPED_BUF text = BUF_INIT, kept = BUF_INIT;
-    bool has_changed = files_read(home, "security/token", &text) &&
-                       !token_parse(&last, buf_text(&text), text.len) &&
-                       !buf_equal(&last.secret, &machine->token.secret);
+    const struct disk *home = secrets_home(machine);
+    SCOPED_BUF kept = BUF_INIT;
+    bool has_changed = last->len && !buf_equal(last, &machine->token.secret);
     /* The access keys may still be encrypted with an even earlier secret. */
-    bool is_needed = files_read(home, PREVIOUS_SECRET, &kept) && !buf_equal(&kept, &last.secret) &&
+    bool is_needed = files_read(home, PREVIOUS_SECRET, &kept) && !buf_equal(&kept, last) &&
                      !buf_equal(&kept, &machine->token.secret);
-    bool ok =
-        is_needed || !has_changed || files_write(home, PREVIOUS_SECRET, &last.secret, FILE_PRIVATE);
+    bool ok = is_needed || !has_changed || files_write(home, PREVIOUS_SECRET, last, FILE_PRIVATE);
     if (!is_needed && !has_changed)
         (void)unlinkat(home->fd, PREVIOUS_SECRET, 0);
-    token_free(&last);
     return ok;
 }
 
 /* The file gets the current secret, because a master that restarts still names it. */
 static void forget_secret(const struct machine *machine)
 {
-    const struct disk *home = directories_home(machine);
+    const struct disk *home = secrets_home(machine);
     if (files_exist(home, PREVIOUS_SECRET))
         (void)!files_write(home, PREVIOUS_SECRET, &machine->token.secret, FILE_PRIVATE);
 }
 
 void access_keys_add_options(const struct machine *machine, struct child *child)
 {
-    const struct disk *home = directories_home(machine);
+    const struct disk *home = secrets_home(machine);
     if (!machine->members->secured)
         return;
     child_add(child, "--credentials=%s", machine->paths.credentials);

@@ -26,9 +26,9 @@ struct access_keys {
     bool has_reported; /* The present failure has been printed. */
 };
 
-/* If the cluster secret differs from that of the last start, this keeps the old one until the
- * access keys have been encrypted again. Call it before the token is written. */
-bool access_keys_keep_secret(const struct machine *machine) MUST_CHECK;
+/* If the cluster secret differs from `last`, that of the last start, this keeps the old one until
+ * the access keys have been encrypted again. Call it before the token is written. */
+bool access_keys_keep_secret(const struct machine *machine, const struct buf *last) MUST_CHECK;
 /* Adds the master's options for access keys. */
 void access_keys_add_options(const struct machine *machine, struct child *child);
 /* Sends the file's changes to the store, and the store's to the mirror. Call it every second or so.

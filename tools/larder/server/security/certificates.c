@@ -285,6 +285,14 @@ bool certificates_signed_by(const struct buf *pem, const struct buf *ca)
     return is_signed;
 }
 
+bool certificates_is_store_ca(const struct buf *pem)
+{
+    X509 *certificate = read_certificate(pem);
+    bool is_own = certificate && has_own_name(certificate);
+    X509_free(certificate);
+    return is_own;
+}
+
 bool certificates_are_fresh(const struct buf *pem)
 {
     time_t renewal = time(NULL) + (time_t)RENEW_DAYS * DAY_S;

@@ -12,17 +12,17 @@
 #include "tools/larder/server/files.h"
 #include "tools/larder/server/network/addresses.h"
 #include "tools/larder/server/options/shared_options.h"
-#include "tools/larder/server/security/security.h"
+#include "tools/larder/server/security/secrets_dir.h"
 
 /* A file in DIR/security is replaced by the copy on `disk`, so that the command works as long as
  * that disk does. */
 static void add_file(const struct machine *machine, const struct disk *disk, const char *name,
                      const char *path, struct buf *text)
 {
-    const struct disk *home = directories_home(machine);
+    const struct disk *home = secrets_home(machine);
     char prefix[FILE_PATH_SIZE];
-    int len = snprintf(prefix, sizeof prefix, "%s/%s/", home->path, security_directory(machine));
-    if (disk != home && strncmp(path, prefix, (size_t)len) == 0)
+    int len = snprintf(prefix, sizeof prefix, "%s/%s/", home->path, secrets_folder(machine));
+    if (disk != home && home != &machine->secrets && strncmp(path, prefix, (size_t)len) == 0)
         buf_addf(text, "%s = \"%s/security-copy/%s\"\n", name, disk->path, path + len);
     else if (*path)
         buf_addf(text, "%s = \"%s\"\n", name, path);
@@ -56,8 +56,8 @@ static void add_accounts(const struct machine *machine, struct buf *text)
     if (*given)
         buf_addf(text, "accounts = \"%s\"\n", given);
     else
-        buf_addf(text, "accounts = \"%s/%s/credentials\"\n", directories_home(machine)->path,
-                 security_directory(machine));
+        buf_addf(text, "accounts = \"%s/%s/credentials\"\n", secrets_home(machine)->path,
+                 secrets_folder(machine));
 }
 
 void client_conf_write(const struct machine *machine)

@@ -17,10 +17,10 @@
 #include "common/base/file_advice.h"
 #include "common/base/text.h"
 #include "tools/larder/files/edited_file.h"
-#include "tools/larder/server/disks/directories.h"
 #include "tools/larder/server/files.h"
 #include "tools/larder/server/machine.h"
 #include "tools/larder/server/security/mirror.h"
+#include "tools/larder/server/security/secrets_dir.h"
 #include "tools/larder/terminal/output.h"
 
 #define PASSWORD_FILE "--root-password-file"
@@ -352,14 +352,14 @@ static bool has_operator_changed_key(const struct machine *machine)
 {
     SCOPED_BUF last = BUF_INIT, now = BUF_INIT;
     add_digest(&now, &machine->root_key);
-    return files_read(directories_home(machine), LAST_KEY_FILE, &last) && buf_ok(&now) &&
+    return files_read(secrets_home(machine), LAST_KEY_FILE, &last) && buf_ok(&now) &&
            !buf_equal(&last, &now);
 }
 
 /* A missing file revives nothing, but an outdated one could. */
 static void remember_key(const struct machine *machine)
 {
-    const struct disk *home = directories_home(machine);
+    const struct disk *home = secrets_home(machine);
     SCOPED_BUF digest = BUF_INIT;
     add_digest(&digest, &machine->root_key);
     if (!buf_ok(&digest) || !files_write(home, LAST_KEY_FILE, &digest, FILE_PRIVATE))

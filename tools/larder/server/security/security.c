@@ -18,10 +18,13 @@
 #include "tools/larder/server/disks/directories.h"
 #include "tools/larder/server/failover/role.h"
 #include "tools/larder/server/files.h"
+#include "tools/larder/server/joining/stored_token.h"
 #include "tools/larder/server/network/master_client.h"
 #include "tools/larder/server/options/shared_options.h"
 #include "tools/larder/server/security/certificates.h"
 #include "tools/larder/server/security/client_conf.h"
+#include "tools/larder/server/security/replacement.h"
+#include "tools/larder/server/security/secrets_dir.h"
 #include "tools/larder/terminal/output.h"
 
 enum file { CREDENTIALS, SECRET, CA, CA_KEY, SERVER_CERT, TOKEN };
@@ -42,19 +45,25 @@ static const struct {
 
 enum { SECRET_BYTES = 32, SECRET_KEY_BYTES = 20 };
 
+static const char *name_on(const struct machine *machine, const struct disk *disk, enum file file)
+{
+    return strcmp(secrets_folder_of(machine, disk), "security") == 0 ? files[file].name
+                                                                     : files[file].copy;
+}
+
 static const char *name_of(const struct machine *machine, enum file file)
 {
-    return role_missing_home(machine->members) ? files[file].copy : files[file].name;
+    return name_on(machine, secrets_home(machine), file);
 }
 
 static bool exists(const struct machine *machine, enum file file)
 {
-    return files_exist(directories_home(machine), name_of(machine, file));
+    return files_exist(secrets_home(machine), name_of(machine, file));
 }
 
 static bool store(const struct machine *machine, enum file file, const struct buf *content)
 {
-    return files_write(directories_home(machine), name_of(machine, file), content,
+    return files_write(secrets_home(machine), name_of(machine, file), content,
                        file == CA ? FILE_PUBLIC : FILE_PRIVATE);
 }
 
@@ -65,7 +74,7 @@ static void set_path(const struct machine *machine, char path[FILE_PATH_SIZE], c
     if (*given)
         (void)snprintf(path, FILE_PATH_SIZE, "%s", given);
     else
-        (void)snprintf(path, FILE_PATH_SIZE, "%s/%s", directories_home(machine)->path,
+        (void)snprintf(path, FILE_PATH_SIZE, "%s/%s", secrets_home(machine)->path,
                        name_of(machine, file));
 }
 
@@ -109,7 +118,7 @@ static bool restore(const struct machine *machine, enum file file)
 /* A failed write is reported once, and repeated only after the next change or start. */
 static void copy_if_changed(struct machine *machine, enum file file)
 {
-    const struct disk *home = directories_home(machine);
+    const struct disk *home = secrets_home(machine);
     char path[FILE_PATH_SIZE];
     struct buf content = BUF_INIT;
     set_path(machine, path, "", file);
@@ -121,7 +130,7 @@ static void copy_if_changed(struct machine *machine, enum file file)
     for (size_t i = 0; i < machine->members->disk_count; i++) {
         const struct disk *disk = &machine->members->disks[i];
         if (directories_uses(disk) && disk != home)
-            (void)!files_write(disk, files[file].copy, &content,
+            (void)!files_write(disk, name_on(machine, disk, file), &content,
                                file == CA ? FILE_PUBLIC : FILE_PRIVATE);
     }
     buf_free(&machine->copied[file]);
@@ -153,9 +162,18 @@ static bool prepare_secret(struct machine *machine)
     set_path(machine, machine->paths.secret, given, SECRET);
     if (!*given && secret->len)
         return store(machine, SECRET, secret);
-    return (*given || exists(machine, SECRET) ||
-            create_random(machine, SECRET, "", SECRET_BYTES, "")) &&
-           read_path(machine->paths.secret, secret);
+    SCOPED_BUF in_token = *secret;
+    *secret = (struct buf)BUF_INIT;
+    bool ok = (*given || exists(machine, SECRET) ||
+               create_random(machine, SECRET, "", SECRET_BYTES, "")) &&
+              read_path(machine->paths.secret, secret) &&
+              replacement_check_secret(machine->members, machine->paths.secret, secret);
+    /* A token with a former secret may have a former CA too, so the machine keeps its own CA. */
+    if (!revocations_are_same(&in_token, secret) &&
+        security_issues_certificates(machine->members) && exists(machine, CA) &&
+        exists(machine, CA_KEY))
+        buf_clear(&machine->token.ca_key);
+    return ok;
 }
 
 /* The secret comes from the token, because the operator's file may have been deleted. */
@@ -169,12 +187,13 @@ bool security_adopt_secret(const struct machine *machine)
     return ok;
 }
 
-/* A machine that has joined takes its secret from a token instead. */
-bool security_keep_dropped_secret(const struct machine *machine)
+/* A machine that has joined takes its secret from a token instead (join.c). */
+bool security_keep_dropped_secret(struct machine *machine)
 {
     const char *typed = machine->options->settings[SETTING_SECRET];
-    bool drops = typed && !*typed && machine->members->settings[SETTING_SECRET][0];
-    return !drops || machine->members->joined || !directories_home(machine) ||
+    const struct disk *home = secrets_home(machine);
+    machine->drops_secret = typed && !*typed && machine->members->settings[SETTING_SECRET][0];
+    return !machine->drops_secret || machine->members->joined || !home || home->fd < 0 ||
            !exists(machine, TOKEN) || security_adopt_secret(machine);
 }
 
@@ -233,7 +252,7 @@ static bool issue_certificate(const struct machine *machine)
     SCOPED_BUF pem = BUF_INIT, hosts = BUF_INIT;
     buf_adds(&hosts, machine->members->host);
     add_shared_hosts(machine, &hosts);
-    if (files_read(directories_home(machine), name_of(machine, SERVER_CERT), &pem) &&
+    if (files_read(secrets_home(machine), name_of(machine, SERVER_CERT), &pem) &&
         certificates_are_fresh(&pem) && covers_all(&pem, buf_text(&hosts)) &&
         certificates_signed_by(&pem, &token->ca))
         return true;
@@ -330,20 +349,20 @@ static bool prepare_tls(struct machine *machine)
     return issue_certificate(machine);
 }
 
-static bool issues_certificates(const struct membership *members)
+bool security_issues_certificates(const struct membership *members)
 {
     return members->tls && !members->settings[SETTING_TLS_CERT][0];
 }
 
 void security_follow_names(struct machine *machine)
 {
-    if (issues_certificates(machine->members))
+    if (security_issues_certificates(machine->members))
         (void)issue_certificate(machine);
 }
 
 bool security_renew(struct machine *machine)
 {
-    if (!issues_certificates(machine->members))
+    if (!security_issues_certificates(machine->members))
         return false;
     bool has_new_ca = renew_ca(machine);
     if (has_new_ca)
@@ -355,7 +374,7 @@ bool security_renew(struct machine *machine)
 /* --- The token --- */
 
 /* The token is written only if its text has changed since the last attempt. */
-static void write_token(struct machine *machine)
+static bool write_token(struct machine *machine)
 {
     const struct membership *members = machine->members;
     struct token token = machine->token;
@@ -367,14 +386,16 @@ static void write_token(struct machine *machine)
     token.minio_root = members->minio_root;
     token.minio_options = members->minio_options;
     token.minio_openid = members->minio_openid;
+    token.has_secrets_dir = machine->secrets.path[0];
+    token.revoked = members->revoked;
     token.replicas = members->replicas;
     token.fixed_replicas = members->fixed_replicas;
     token.volumes = members->volumes;
     token_format(&token, &text);
-    if (!buf_equal(&text, &machine->token_text))
-        (void)store(machine, TOKEN, &text);
+    bool ok = buf_equal(&text, &machine->token_text) || store(machine, TOKEN, &text);
     buf_free(&machine->token_text);
     machine->token_text = text;
+    return ok;
 }
 
 /* --- The interface --- */
@@ -391,6 +412,8 @@ bool security_check_files(const struct membership *members)
         output_error("--credentials: %s", buf_text(&text));
     else if (!(ok = secret_setup(*secret ? secret : NULL, why)))
         output_error("%s", why);
+    else if (*secret)
+        ok = read_path(secret, &text) && replacement_check_secret(members, secret, &text);
     for (enum setting setting = SETTING_TLS_CERT; setting <= SETTING_TLS_CA && ok; setting++) {
         const char *path = members->settings[setting];
         ok = !*path || read_path(path, &text);
@@ -435,46 +458,63 @@ bool security_decide(struct machine *machine)
 bool security_is_requested(const struct machine *machine)
 {
     return !machine->members->secured &&
-           faccessat(directories_home(machine)->fd, files[CREDENTIALS].name, F_OK, 0) == 0;
+           faccessat(secrets_home(machine)->fd, files[CREDENTIALS].name, F_OK, 0) == 0;
 }
 
 /* The token is the last file that securing a store creates. */
 static bool has_had_token(const struct machine *machine)
 {
-    for (size_t i = 0; i < machine->members->disk_count; i++) {
-        const struct disk *disk = &machine->members->disks[i];
-        if (directories_uses(disk) && files_exist(disk, files[TOKEN].copy))
-            return true;
-    }
-    return exists(machine, TOKEN);
+    char path[FILE_PATH_SIZE];
+    return stored_token_find(machine->members, path) || stored_token_is_lost(machine);
 }
 
-bool security_prepare(struct machine *machine)
+/* Brings the files that exist into the folder that this start will use. */
+static bool gather_files(struct machine *machine)
 {
-    struct membership *members = machine->members;
-    const struct disk *missing = role_missing_home(members);
+    bool is_on_disks = !machine->secrets.path[0];
+    const struct disk *missing = is_on_disks ? role_missing_home(machine->members) : NULL;
     /* Without the copies, a new secret and a new CA would be created. */
     if (missing && !has_had_token(machine)) {
         output_error("%s %s, and no other disk has a copy of its security/. Mount that disk",
                      missing->path, missing->missing);
         return false;
     }
-    /* `larder key add` needs the directory. If it cannot be created, later writes report that. */
-    if (!missing)
-        (void)!durable_mkdir(directories_home(machine)->fd, "security");
-    bool ok = true;
-    for (enum file file = CREDENTIALS; file <= CA_KEY && ok; file++)
+    bool ok = replacement_delete_revoked(machine);
+    for (enum file file = CREDENTIALS; file <= CA_KEY && ok && is_on_disks; file++)
         ok = restore(machine, file);
+    if (!ok || !secrets_dir_move(machine))
+        return false;
+    /* `larder key add` needs the directory. If it cannot be created, later writes report that. */
+    (void)!durable_mkdir(secrets_home(machine)->fd, secrets_folder(machine));
+    return true;
+}
+
+/* New revocations make the stored token useless, so it is replaced before the record gets them. */
+static bool prepare_files(struct machine *machine, const struct token *last, bool is_first)
+{
+    struct membership *members = machine->members;
+    const struct revocations before = members->revoked;
     members->secured = members->secured || security_is_requested(machine);
-    bool is_first = !members->joined && !machine->token.store[0] && !has_had_token(machine);
-    ok = ok &&
-         (!members->secured || (prepare_secret(machine) && access_keys_keep_secret(machine) &&
-                                prepare_credentials(machine, is_first))) &&
-         (!members->tls || prepare_tls(machine));
+    return (!members->secured ||
+            (prepare_secret(machine) && access_keys_keep_secret(machine, &last->secret) &&
+             replacement_apply(machine, last) && prepare_credentials(machine, is_first))) &&
+           (!members->tls || prepare_tls(machine)) &&
+           (strcmp(before.hex, members->revoked.hex) == 0 || write_token(machine));
+}
+
+bool security_prepare(struct machine *machine)
+{
+    struct token last = {0};
+    bool is_first =
+        !machine->members->joined && !machine->token.store[0] && !has_had_token(machine);
+    stored_token_read(machine->members, &last);
+    bool ok = gather_files(machine) && prepare_files(machine, &last, is_first);
+    token_free(&last);
     if (ok) {
         directories_save(machine);
         security_refresh(machine);
         client_conf_write(machine);
+        secrets_dir_finish(machine);
     }
     return ok;
 }
@@ -498,19 +538,15 @@ void security_refresh(struct machine *machine)
 {
     follow_given_ca(machine);
     if (machine->members->secured)
-        write_token(machine);
+        (void)write_token(machine);
     for (enum file file = CREDENTIALS; file <= TOKEN; file++)
-        if (file != SERVER_CERT)
+        if (machine->secrets.path[0] ? file == CA : file != SERVER_CERT)
             copy_if_changed(machine, file);
-}
-
-const char *security_directory(const struct machine *machine)
-{
-    return role_missing_home(machine->members) ? "security-copy" : "security";
 }
 
 void security_free(struct machine *machine)
 {
+    secrets_dir_close(machine);
     token_free(&machine->token);
     buf_free(&machine->token_text);
     access_keys_free(&machine->access_keys);

@@ -3,6 +3,7 @@
  * join token. They are in one directory of each machine, and its other directories keep copies in
  * DIR/security-copy, so that losing a disk does not lock anyone out. While that directory
  * is missing, the machine uses the copies where they are, and issues its certificate next to them.
+ * With --secrets-dir, the files are in that directory instead (secrets_dir.h).
  */
 #ifndef LARDER_TOOLS_SECURITY_H
 #define LARDER_TOOLS_SECURITY_H
@@ -28,7 +29,7 @@ bool security_prepare(struct machine *machine) MUST_CHECK;
  * a secret that the operator has replaced, which must not become valid again. */
 bool security_adopt_secret(const struct machine *machine) MUST_CHECK;
 /* Does that if an empty --secret drops the operator's file. Call it before the settings change. */
-bool security_keep_dropped_secret(const struct machine *machine) MUST_CHECK;
+bool security_keep_dropped_secret(struct machine *machine) MUST_CHECK;
 /* Brings the token and the copies up to date. Call it every second or so. */
 void security_refresh(struct machine *machine);
 /* Renews the certificates that larder has created, if they are not valid now or expire soon.
@@ -38,8 +39,8 @@ bool security_renew(struct machine *machine) MUST_CHECK;
 void security_follow_names(struct machine *machine);
 /* Returns whether a credentials file has appeared in a store that is running without one. */
 bool security_is_requested(const struct machine *machine) MUST_CHECK;
-/* Returns the name of the directory whose files are in use, in directories_home(). */
-const char *security_directory(const struct machine *machine);
+/* Returns whether larder issues the machine's certificate. */
+bool security_issues_certificates(const struct membership *members) MUST_CHECK;
 void security_free(struct machine *machine);
 
 #endif

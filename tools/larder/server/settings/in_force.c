@@ -63,6 +63,8 @@ static void find_recorded(const struct machine *machine, enum setting setting, s
                                           [SETTING_ZONE] = *stored ? stored : host_name,
                                           [SETTING_CREDENTIALS] = paths->credentials,
                                           [SETTING_SECRET] = paths->secret,
+                                          [SETTING_SECRETS_DIR] =
+                                              *stored ? stored : "on the data disks",
                                           [SETTING_TLS_CERT] = paths->cert,
                                           [SETTING_TLS_KEY] = paths->key,
                                           [SETTING_TLS_CA] = paths->ca};

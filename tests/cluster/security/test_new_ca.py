@@ -1,0 +1,123 @@
+"""A cluster secret can replace the CA, and no old token, machine or disk brings the old CA back."""
+import shutil
+import signal
+
+from failover import FailoverTest
+from store_secrets import VARIABLES, in_force, private_files, write_secret
+from supervised import ServerTest, objects, wipe
+from timing import racing, real_timeouts
+
+SECRET = ["--secret", "secret"]
+
+
+def ca_key(machine):
+    return in_force(machine.home)["ca_key"]
+
+
+class OneMachine(ServerTest):
+    def test_only_a_request_replaces_the_ca(self):
+        store = self.local_machine()
+        store.start("a", "b", "--tls", env=VARIABLES)
+        stored, old = self.fill(store, objects(2)), ca_key(store)
+        leaked = write_secret(store, prefix="")
+        store.restart("a", "b", *SECRET)
+        self.assertEqual(ca_key(store), old)
+
+        # The disk that had the secrets is the one that is lost.
+        store.stop()
+        wipe(store / "a")
+        write_secret(store)
+        self.assertIn("has replaced the store's CA", store.start("--replace", "a", "b"))
+        new = in_force(store.home)
+        self.assertNotEqual(new["ca_key"], old)
+        self.assertIn("Added 'app' to the store", store.larder("key", "add", "app"))
+        self.assertNotIn("has replaced", store.restart("a", "b"))
+        store.stop()
+
+        for text, message in (leaked, "was revoked"), ("larder-new-ca:short", "32 random characters"):
+            (store / "secret").write_text(text)
+            self.assert_refused(store, ["a", "b"], message, 2)
+        write_secret(store, prefix="")
+        store.start("a", "b")
+        self.assertEqual(in_force(store.home)["ca"], new["ca"])
+        self.assert_readable(store, stored)
+
+
+class SeveralMachines(FailoverTest):
+    def restart_all(self, machines, *options):
+        for machine in machines:
+            if machine.running():
+                machine.stop()
+        for machine in machines:
+            machine.launch("a", *options)
+        for machine in machines:
+            machine.await_banner()
+
+    def test_old_tokens_and_disks(self):
+        first, second, late = self.new_hosts(3)
+        self.found(first, "--no-failover")
+        self.join(second, first, "b")
+        self.stored, old = self.fill(first, objects(2)), ca_key(first)
+        second.stop()
+        (second / "a").rename(second / "away")
+        for prefix in "larder-new-ca:", "":
+            write_secret(first, second, prefix=prefix)
+            first.restart("a", *SECRET)
+            second.start("a", "b", "--token", "token", *SECRET)
+            second.stop()
+        (second / "away").rename(second / "a")
+        self.assertIn("has revoked its secrets", second.start("a", "b", "--token", "token"))
+        self.assertFalse([path for path in private_files(second / "a", second / "b")
+                          if old.splitlines()[1] in path.read_text()])
+
+        # A machine that joins later has never had the old secrets, and refuses them too.
+        self.join(late, first)
+        self.assertIn("has revoked its secrets", late.restart("a", "--token", second / "token"))
+        self.assertEqual({ca_key(second), ca_key(late)}, {ca_key(first)} - {old})
+        self.assert_serves(first)
+
+    def test_a_returning_machine_without_tls(self):
+        first, second = self.new_hosts(2)
+        self.found(first, "--no-tls")
+        self.join(second, first)
+        second.stop()
+        write_secret(first, second)
+        first.stop()
+        first.launch("a", *SECRET)
+        second.launch("a")
+        second.await_output("have different cluster secrets")
+        second.restart("a", *SECRET)
+        first.await_banner()
+        first.settle()
+        first.larder("put", "greeting", data=b"hello")
+        self.assertEqual(second.larder("get", "greeting"), "hello")
+        second.stop()
+        self.assert_refused(second, ["a", "--token", "token", "--secret", ""], "a former secret", 2)
+
+    @real_timeouts
+    def test_a_machine_was_down_throughout(self):
+        first, *others = machines = self.start_cluster()
+        old, account = ca_key(first), first.account()
+        first.stop(signal.SIGKILL)
+        write_secret(*machines)
+        self.restart_all(others, *SECRET, "--secrets-dir", "keys")
+        self.assert_serves(others[0])
+        with racing():
+            first.launch("a")
+            first.await_output("give it the new cluster secret")
+            first.restart("a", *SECRET, "--secrets-dir", "keys")
+        self.await_cluster(*machines)
+        self.assertEqual(set(map(ca_key, others)), {ca_key(first)} - {old})
+        self.assertEqual(first.account(), account)
+        self.assert_serves(first)
+
+        # All system disks are lost, but the operator has the cluster secret.
+        for machine in machines:
+            machine.stop()
+            shutil.rmtree(machine / "keys")
+        self.restart_all(machines)
+        for machine in machines:
+            machine.until("the mirror is back", lambda machine=machine: machine.account() == account)
+            self.assertEqual(private_files(machine / "a"), [])
+        self.await_cluster(*machines)
+        self.assert_serves(first)

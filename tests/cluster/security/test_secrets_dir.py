@@ -1,0 +1,135 @@
+"""--secrets-dir keeps a machine's secrets off its data disks, and notices when they are lost."""
+import shutil
+
+from harness import build_release
+from store_secrets import ROOT, VARIABLES, in_force, private_files, write_secret
+from supervised import LARDER, ServerTest, objects, snapshot, wipe
+
+WEBHOOK = ["MINIO_NOTIFY_WEBHOOK_ENDPOINT=http://127.0.0.1:1/", "MINIO_NOTIFY_WEBHOOK_AUTH_TOKEN=hush"]
+
+
+class SecretsDir(ServerTest):
+    def new_store(self, *options, program=LARDER):
+        store = self.local_machine()
+        store.program = program
+        store.start("a", "b", "--tls", *options, env=VARIABLES + WEBHOOK)
+        self.stored = self.fill(store, objects(2))
+        store.stop()
+        self.before = in_force(store / "a")
+        return store
+
+    def assert_unchanged(self, store):
+        self.assertEqual(in_force(store / "a"), self.before)
+        self.assertEqual((store / "a/security/ca.pem").read_text(), self.before["ca"])
+        self.assert_readable(store, self.stored)
+
+    def test_the_secrets_move_and_return(self):
+        store = self.new_store()
+        (store / "b/security-copy/credentials.refused-1").write_text("unique")
+        said = store.start("a", "b", "--without", "b", "--secrets-dir", "system/keys/", env=WEBHOOK)
+        for text in "free space still has", "keeps its secrets until it returns", "on the same disk":
+            self.assertIn(text, said)
+        self.assertEqual(private_files(store / "a"), [])
+        self.assertIn("hush", (store / "system/keys/minio-webhooks").read_text())
+        self.assert_unchanged(store)
+
+        store.restart("a", "b", "--secrets-dir", "other")
+        self.assertEqual(private_files(store / "a", store / "b", store / "system/keys"), [])
+        self.assertEqual((store / "other/security/credentials.refused-1").read_text(), "unique")
+        self.assertFalse(any(path.stat().st_mode & 0o077 for path in private_files(store / "other")))
+        self.assertNotIn("have moved", store.restart("a", "b"))
+        self.assertRegex(store.larder("config"), r"secrets-dir +\S+/other")
+        self.assert_unchanged(store)
+
+        self.assertIn("move back", store.larder("config", "unset", "secrets-dir", "--yes"))
+        store.await_banner(2)
+        self.assertEqual(private_files(store / "other"), [])
+        self.assertTrue((store / "b/security-copy/secret").exists())
+        self.assert_unchanged(store)
+
+    def test_an_open_store_gets_its_first_access_key(self):
+        store = self.local_machine()
+        store.start("a", "--secrets-dir", "keys")
+        store.larder("key", "add", "owner", "--permissions", "keys")
+        store.await_banner(2)
+        self.assertTrue((store / "keys/security/secret").exists())
+        self.assertEqual(private_files(store / "a"), [])
+
+    def test_refusals(self):
+        store = self.new_store()
+        (store / "link").symlink_to("b")
+        (store / "file").touch()
+        for options, message in ((["a/keys"], "is in the data directory"),
+                                 (["link"], "is in the data directory"),
+                                 (["file/keys"], "not a directory"),
+                                 (["keys", "--secret", "a/security/secret"], "Put it on the system disk")):
+            self.assert_refused(store, ["a", "b", "--secrets-dir", *options], message, 2)
+        store.run("a", "b", "--secrets-dir", "keys", "--setup-only")
+        self.assert_refused(store, ["c", "--secrets-dir", "keys"], "secrets of another store", 2)
+        self.assert_refused(store, ["c", "--secrets-dir", "b"], "a data directory of a store", 2)
+        self.assert_refused(store, ["a", "b", "--secrets-dir", "", "--secret", "keys/security/secret"],
+                            "would delete", 2)
+
+    def test_links_and_moves_by_hand(self):
+        store = self.new_store()
+        (store / "keys").mkdir()
+        (store / "a/security").rename(store / "keys/security")
+        (store / "a/security").symlink_to("../keys/security")
+        store.start("a", "b", "--secrets-dir", "keys")
+        self.assert_unchanged(store)
+        store.stop()
+        (store / "a/security").unlink()
+        (store / "keys").rename(store / "moved")
+        store.start("a", "b", "--secrets-dir", "moved")
+        self.assert_unchanged(store)
+
+    def test_the_directory_is_lost(self):
+        store = self.new_store("--secrets-dir", "keys")
+        (store / "keys").rename(store / "backup")
+        write_secret(store, prefix="")
+        for options in [], ["--secrets-dir", ""], ["--secret", "secret"]:
+            self.assert_refused(store, ["a", "b", *options], "missing or outdated", 2)
+        store.start("a", "b", "--token", "backup/security/token")
+        store.until("the mirror is back", lambda: store.account() == ROOT)
+        self.assert_unchanged(store)
+
+        # A backup from before a leak does not bring the old secrets back.
+        write_secret(store)
+        store.restart("a", "b", "--secret", "secret")
+        replaced = in_force(store / "a")
+        store.stop()
+        shutil.rmtree(store / "keys")
+        shutil.copytree(store / "backup", store / "keys")
+        self.assert_refused(store, ["a", "b", "--secret", ""], "missing or outdated", 2)
+        store.start("a", "b")
+        self.assertEqual(in_force(store / "a")["ca_key"], replaced["ca_key"])
+        self.assert_readable(store, self.stored)
+
+    def test_the_first_disk_is_replaced(self):
+        store = self.new_store("--secrets-dir", "keys")
+        wipe(store / "a")
+        store.start("--replace", "a", "b")
+        self.assert_unchanged(store)
+        self.assertEqual(private_files(store / "a", store / "b"), [])
+
+    def test_an_upgrade_changes_nothing(self):
+        earlier = build_release("7081097b") + "/larder"
+        store = self.new_store(program=earlier)
+        files, contents = private_files(store / "a", store / "b"), snapshot(store / "a/security")
+        store.program = LARDER
+        store.start("a", "b", env=VARIABLES + WEBHOOK)
+        self.assertEqual(private_files(store / "a", store / "b"), files)
+        for name in "secret", "ca-key.pem", "server.pem":
+            self.assertEqual((store / "a/security" / name).read_bytes(), contents[store / "a/security" / name])
+        self.assert_unchanged(store)
+        store.stop()
+
+        # The earlier release would create other secrets, so it runs only after they have moved back.
+        store.run("a", "b", "--secrets-dir", "keys", "--setup-only")
+        store.program = earlier
+        self.assert_refused(store, ["a", "b"], "newer release")
+        store.program = LARDER
+        store.run("a", "b", "--secrets-dir", "", "--setup-only")
+        store.program = earlier
+        store.start("a", "b")
+        self.assert_unchanged(store)

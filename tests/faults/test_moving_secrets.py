@@ -1,0 +1,90 @@
+"""A kill or a power cut before each sync, while a start moves or replaces the secrets."""
+import base64
+import itertools
+import os
+import pathlib
+import shutil
+import signal
+
+import means  # first: it says where the harness is
+from harness import SLOW
+from power import disks_for
+from store_secrets import VARIABLES, in_force, private_files, write_secret
+from supervised import ServerTest, objects
+
+
+class MovingSecrets(ServerTest):
+    def setUp(self):
+        means.need_strace()
+        self.disks = disks_for(self, "ext4")
+        self.dirs = self.a, self.b, self.keys = [pathlib.Path(self.disks.place(name)) for name in "abk"]
+        self.store = self.local_machine()
+        self.store.options += [self.a, self.b, "--tls"]
+        self.keys.mkdir()
+
+    def create(self, *options):
+        self.store.start(*options, env=VARIABLES)
+        self.stored = self.fill(self.store, objects(2))
+        self.store.stop()
+        return in_force(self.a)
+
+    def is_killed(self, options, sync):
+        self.store.prefix = ["strace", "-o", os.devnull, "-e", "trace=fsync",
+                             "-e", f"inject=fsync:signal=KILL:when={sync}"]
+        self.store.launch(*options, "--setup-only")
+        self.store.prefix = []
+        status = self.store.server.process.wait(60 * SLOW)
+        self.assertIn(status, (0, -signal.SIGKILL), self.store.output())
+        return status != 0
+
+    def interruptions(self, *options):
+        """Yields the secrets after each interrupted start and its repetition, and then runs the store."""
+        copies = {directory: self.store / directory.parent.name for directory in self.dirs}
+        for directory, copy in copies.items():
+            means.run("cp", "-a", directory, copy)
+        for cuts_power in False, True:
+            for sync in itertools.count(1):
+                for directory, copy in copies.items():
+                    shutil.rmtree(directory)
+                    means.run("cp", "-a", copy, directory)
+                means.run("sync", "-f", *self.dirs)
+                is_killed = self.is_killed(options, sync)
+                for disk in self.disks.disks.values() if cuts_power else ():
+                    disk.cut()
+                    disk.mount_again()
+                self.store.run(*options, "--setup-only")
+                yield in_force(self.a)
+                if not is_killed:
+                    break
+            self.assertGreater(sync, 10)
+        self.store.start()
+        self.assertIn("Added 'app' to the store", self.store.larder("key", "add", "app"))
+        self.assert_readable(self.store, self.stored)
+
+    def test_off_the_disks(self):
+        before = self.create()
+        for now in self.interruptions("--secrets-dir", self.keys):
+            self.assertEqual((now, private_files(self.a, self.b)), (before, []))
+
+    def test_back_to_the_disks(self):
+        before = self.create("--secrets-dir", self.keys)
+        for now in self.interruptions("--secrets-dir", ""):
+            self.assertEqual(now, before)
+            self.assertTrue((self.b / "security-copy/secret").exists())
+
+    def replace(self, home, *options):
+        before = self.create()
+        write_secret(self.store)
+        for now in self.interruptions("--secret", "secret", *options):
+            self.assertEqual([name for name in now if now[name] == before[name]], ["accounts"])
+            self.assertEqual(len(self.store.record()["revoked"]), 2 * 16)
+            previous = (home / "security/previous-secret").read_bytes()
+            self.assertEqual(previous, base64.b64decode(before["secret"]))
+            for path in self.a / "security/ca.pem", self.b / "security-copy/ca.pem":
+                self.assertEqual(path.read_text(), now["ca"])
+
+    def test_a_new_ca(self):
+        self.replace(self.a)
+
+    def test_both_at_once(self):
+        self.replace(self.keys, "--secrets-dir", self.keys)

@@ -1,0 +1,101 @@
+/* Which cluster secrets ask for a new CA, and which secrets and tokens count as revoked. */
+#include <string.h>
+
+#include "common/base/json.h"
+#include "tests/unit/rows.h"
+#include "tools/larder/server/joining/token.h"
+
+#define HALF       "0123456789abcdef"
+#define TEXT(text) ((struct buf){.data = (char *)(text), .len = strlen(text)})
+
+START_TEST(a_secret_asks_for_a_new_ca)
+{
+    static const struct {
+        const char *name, *secret;
+        enum ca_request request;
+    } rows[] = {
+        {"an ordinary secret", HALF HALF "\n", CA_KEPT},
+        {"an empty file", "", CA_KEPT},
+        {"the prefix in the middle", "x" NEW_CA_PREFIX HALF HALF, CA_KEPT},
+        {"the shortest request", NEW_CA_PREFIX HALF HALF, CA_REPLACED},
+        {"an editor's marks", "\xef\xbb\xbf Larder-New-CA: " HALF HALF "\r\n", CA_REPLACED},
+        {"openssl was missing", NEW_CA_PREFIX "\n", CA_SECRET_TOO_SHORT},
+        {"white space does not count", NEW_CA_PREFIX HALF "0123456789abcde\n", CA_SECRET_TOO_SHORT},
+    };
+    FOR_EACH (row, rows)
+        ck_row(revocations_find_request(&TEXT(row->secret)) == row->request);
+}
+END_TEST
+
+START_TEST(a_token_is_revoked_with_its_secret_or_its_ca)
+{
+    static const struct {
+        const char *name, *secret, *ca_key;
+        bool is_revoked;
+    } rows[] = {
+        {"the current token", "new", "new key", false},
+        {"a current token without a CA", "new", "", false},
+        {"the former secret", "old", "", true},
+        {"the former secret, saved again", " old\r\n", "new key", true},
+        {"an even older secret with the former CA", "older", "old key", true},
+    };
+    struct revocations list = {0};
+    revocations_add(&list, &TEXT("old\n"), &TEXT("new"));
+    revocations_add(&list, &TEXT("new\r\n"), &TEXT("new"));
+    revocations_add(&list, &TEXT("old key"), &TEXT("new key"));
+    revocations_add(&list, &TEXT(""), &TEXT("new key"));
+    FOR_EACH (row, rows) {
+        const struct token token = {.secret = TEXT(row->secret), .ca_key = TEXT(row->ca_key)};
+        ck_row(token_is_revoked(&token, &list) == row->is_revoked);
+    }
+}
+END_TEST
+
+START_TEST(a_full_list_forgets_the_oldest)
+{
+    struct revocations list = {0};
+    for (int i = 0; i <= REVOCATIONS_MAX; i++) {
+        struct revocations other = {0};
+        SCOPED_BUF secret = BUF_INIT;
+        buf_addf(&secret, "%d", i);
+        revocations_add(&other, &secret, &TEXT("new"));
+        revocations_merge(&list, &other);
+        revocations_merge(&list, &other);
+        ck_assert(revocations_have(&list, &secret));
+        ck_assert(revocations_have(&list, &TEXT("0")) == (i < REVOCATIONS_MAX));
+    }
+    ck_assert(revocations_have(&list, &TEXT("1")));
+}
+END_TEST
+
+START_TEST(the_stored_list_is_checked)
+{
+    static const struct {
+        const char *name, *json;
+        bool is_valid, has_old;
+    } rows[] = {
+        {"an earlier release", "{}", true, false},
+        {"a known fingerprint", "{\"revoked\":\"" HALF "b076fe048aa220c9\"}", true, true},
+        {"a fingerprint across two", "{\"revoked\":\"00000000b076fe048aa220c900000000\"}", true,
+         false},
+        {"half a fingerprint", "{\"revoked\":\"01234567\"}", false, false},
+        {"no hex digits", "{\"revoked\":\"0123456789abcdeg\"}", false, false},
+    };
+    FOR_EACH (row, rows) {
+        struct revocations list = {0};
+        SCOPED_JSON *json = json_parse(row->json, strlen(row->json), NULL);
+        ck_row(revocations_read(&list, json) == row->is_valid);
+        ck_row(!row->is_valid || revocations_have(&list, &TEXT("old")) == row->has_old);
+    }
+}
+END_TEST
+
+int main(void)
+{
+    const TTest *const tests[] = {a_secret_asks_for_a_new_ca,
+                                  a_token_is_revoked_with_its_secret_or_its_ca,
+                                  a_full_list_forgets_the_oldest, the_stored_list_is_checked, NULL};
+    Suite *suite = suite_create("revocations");
+    suite_case(suite, "revocations", tests);
+    return suite_run(suite);
+}

@@ -1,0 +1,103 @@
+/* See stored_token.h. */
+#include "tools/larder/server/joining/stored_token.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "tools/larder/server/disks/directories.h"
+#include "tools/larder/server/files.h"
+#include "tools/larder/server/joining/founding.h"
+#include "tools/larder/server/security/certificates.h"
+#include "tools/larder/server/security/secrets_dir.h"
+#include "tools/larder/terminal/output.h"
+
+/* A token that cannot be read counts, so that its reader reports the cause. */
+static bool find_in(const struct membership *members, const char *dir, const char *folder,
+                    char path[FILE_PATH_SIZE])
+{
+    (void)snprintf(path, FILE_PATH_SIZE, "%s/%s/token", dir, folder);
+    return *dir && (!access(path, F_OK) || errno != ENOENT) &&
+           !token_file_is_revoked(path, &members->revoked);
+}
+
+/* The disk with the index comes first, because a former home disk may have an older token. */
+static bool find_on_disks(const struct membership *members, const char *folder,
+                          char path[FILE_PATH_SIZE])
+{
+    for (int has_index = 1; has_index >= 0; has_index--)
+        for (size_t i = 0; i < members->disk_count; i++) {
+            const struct disk *disk = &members->disks[i];
+            if (directories_uses(disk) && disk->has_index == has_index &&
+                find_in(members, disk->path, folder, path))
+                return true;
+        }
+    return false;
+}
+
+/* The setting's directory has a token too if a move was interrupted, or was made by hand. */
+bool stored_token_find(const struct membership *members, char path[FILE_PATH_SIZE])
+{
+    char moved[FILE_PATH_SIZE];
+    bool found = members->secrets_at[0] ? find_in(members, members->secrets_at, "security", path)
+                                        : find_on_disks(members, "security", path) ||
+                                              find_on_disks(members, "security-copy", path);
+    if (!find_in(members, members->settings[SETTING_SECRETS_DIR], "security", moved) ||
+        !files_is_newer(moved, found ? path : ""))
+        return found;
+    memcpy(path, moved, sizeof moved);
+    return true;
+}
+
+void stored_token_read(const struct membership *members, struct token *token)
+{
+    char path[FILE_PATH_SIZE];
+    if (stored_token_find(members, path) && !token_try_read(token, path))
+        token_free(token);
+}
+
+bool stored_token_is_lost(const struct machine *machine)
+{
+    const struct membership *members = machine->members;
+    char path[FILE_PATH_SIZE];
+    return !machine->is_new && (members->secrets_have_token || members->revoked.hex[0]) &&
+           !stored_token_find(members, path);
+}
+
+/* Returns whether the machine would trust the same CA as before, which the disks still have. */
+static bool keeps_ca(const struct machine *machine)
+{
+    const struct membership *members = machine->members;
+    const struct disk *home = directories_home(machine);
+    SCOPED_BUF name = BUF_INIT, ca = BUF_INIT;
+    buf_addf(&name, "%s/ca.pem", secrets_folder_of(machine, home));
+    if (!machine->token.ca.len)
+        return !members->tls || !members->joined || members->settings[SETTING_TLS_CA][0];
+    return home && files_read(home, buf_text(&name), &ca) &&
+           certificates_signed_by(&ca, &machine->token.ca);
+}
+
+bool stored_token_derive(struct machine *machine)
+{
+    const struct membership *members = machine->members;
+    struct token *token = &machine->token;
+    bool can_derive = members->settings[SETTING_SECRET][0] && (members->roster || !members->joined);
+    if (can_derive && !(members->joined ? founding_make_token(machine, roster_copy(members->roster))
+                                        : founding_derive_secrets(machine)))
+        return false;
+    const char *place = members->secrets_at[0] ? members->secrets_at : "the data directories";
+    bool ok =
+        can_derive && (revocations_find_request(&token->secret) != CA_KEPT || keeps_ca(machine));
+    if (ok)
+        output_error("this machine's secrets in %s are missing or outdated, so they are derived "
+                     "from the cluster secret",
+                     place);
+    else
+        output_error("this machine's secrets in %s are missing or outdated. Restore them from a "
+                     "current backup, or add '--token FILE' with the token of another machine. For "
+                     "the package's service, or if you have neither, see larder-secrets(7), "
+                     "'The secrets directory is lost'",
+                     place);
+    return ok;
+}

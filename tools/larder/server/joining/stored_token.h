@@ -1,0 +1,18 @@
+/* Finds the token that an earlier start has stored, and does without it if it is lost. */
+#ifndef LARDER_TOOLS_STORED_TOKEN_H
+#define LARDER_TOOLS_STORED_TOKEN_H
+
+#include "tools/larder/server/machine.h"
+
+/* Finds the token or a copy of it, but skips those with revoked secrets. Prints nothing. */
+bool stored_token_find(const struct membership *members, char path[FILE_PATH_SIZE]) MUST_CHECK;
+/* Reads that token into a zeroed struct, which stays zeroed if there is none. Prints nothing. */
+void stored_token_read(const struct membership *members, struct token *token);
+/* Returns whether the machine has had secrets, but its --secrets-dir is lost, or only revoked
+ * secrets are left. It must not create others then. Prints nothing. */
+bool stored_token_is_lost(const struct machine *machine) MUST_CHECK;
+/* Derives lost secrets from the file in --secret, and puts them into `machine->token`. It fails if
+ * that would change the CA without the operator's request. */
+bool stored_token_derive(struct machine *machine) MUST_CHECK;
+
+#endif

@@ -1,0 +1,121 @@
+/* See replacement.h. */
+#include "tools/larder/server/security/replacement.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "common/access/secret.h"
+#include "tools/larder/server/disks/directories.h"
+#include "tools/larder/server/security/certificates.h"
+#include "tools/larder/server/security/secrets_dir.h"
+#include "tools/larder/server/security/security.h"
+#include "tools/larder/terminal/output.h"
+
+bool replacement_check_secret(const struct membership *members, const char *path,
+                              const struct buf *secret)
+{
+    if (revocations_have(&members->revoked, secret))
+        output_error("cannot use the cluster secret in %s, because it was revoked when the CA was "
+                     "replaced. Copy the current secret from another machine, or give all machines "
+                     "a new secret; " SEE_LEAK,
+                     path);
+    else if (revocations_find_request(secret) == CA_SECRET_TOO_SHORT)
+        output_error("cannot use the cluster secret in %s, because it needs at least %d random "
+                     "characters after '" NEW_CA_PREFIX
+                     "'. Create them with 'openssl rand -hex 32'",
+                     path, CA_SECRET_MIN);
+    else
+        return true;
+    return false;
+}
+
+/* Leaves `content` empty if the file cannot be read. */
+static void read_file(const char *dir, const char *folder, const char *name, struct buf *content)
+{
+    char path[FILE_PATH_SIZE];
+    (void)snprintf(path, sizeof path, "%s/%s/%s", dir, folder, name);
+    if (durable_read(AT_FDCWD, path, content))
+        buf_clear(content);
+}
+
+/* The file that shows the revocation is deleted last, so that a crash does not hide the others. */
+static bool delete_in(const struct revocations *revoked, const char *dir, const char *folder)
+{
+    char path[FILE_PATH_SIZE];
+    SCOPED_BUF secret = BUF_INIT, ca_key = BUF_INIT;
+    if (!*dir || !revoked->hex[0])
+        return true;
+    read_file(dir, folder, "secret", &secret);
+    read_file(dir, folder, "ca-key.pem", &ca_key);
+    (void)snprintf(path, sizeof path, "%s/%s/token", dir, folder);
+    const struct {
+        const char *name;
+        bool is_revoked;
+    } files[] = {{"secret", revocations_have(revoked, &secret)},
+                 {"ca.pem", revocations_have(revoked, &ca_key)},
+                 {"ca-key.pem", revocations_have(revoked, &ca_key)},
+                 {"token", token_file_is_revoked(path, revoked)}};
+    for (size_t i = 0; i < sizeof files / sizeof *files; i++) {
+        (void)snprintf(path, sizeof path, "%s/%s/%s", dir, folder, files[i].name);
+        if (files[i].is_revoked && unlink(path) && errno != ENOENT) {
+            output_error("cannot delete %s, which has a revoked secret: %s. If that disk has "
+                         "failed, name it in --without",
+                         path, strerror(errno));
+            return false;
+        }
+    }
+    return true;
+}
+
+bool replacement_delete_revoked(const struct machine *machine)
+{
+    const struct membership *members = machine->members;
+    const struct revocations *revoked = &members->revoked;
+    bool ok = delete_in(revoked, members->secrets_at, "security") &&
+              delete_in(revoked, members->settings[SETTING_SECRETS_DIR], "security");
+    for (size_t i = 0; i < members->disk_count && ok && !members->secrets_at[0]; i++) {
+        const struct disk *disk = &members->disks[i];
+        ok = !directories_uses(disk) || (delete_in(revoked, disk->path, "security") &&
+                                         delete_in(revoked, disk->path, "security-copy"));
+    }
+    return ok;
+}
+
+static void assign(struct buf *to, const struct buf *from)
+{
+    buf_clear(to);
+    buf_add(to, buf_text(from), from->len);
+}
+
+bool replacement_apply(struct machine *machine, const struct token *last)
+{
+    struct token *token = &machine->token;
+    struct revocations *revoked = &machine->members->revoked;
+    SCOPED_BUF ca = BUF_INIT, key = BUF_INIT, stored_ca = BUF_INIT, stored_key = BUF_INIT;
+    char why[SECRET_WHY] = "OpenSSL could not create a CA";
+    if (revocations_find_request(&token->secret) == CA_KEPT)
+        return true;
+    if (!secret_setup(machine->paths.secret, why) || !certificates_derive_ca(&ca, &key)) {
+        output_error("%s", why);
+        return false;
+    }
+    read_file(secrets_home(machine)->path, secrets_folder(machine), "ca.pem", &stored_ca);
+    read_file(secrets_home(machine)->path, secrets_folder(machine), "ca-key.pem", &stored_key);
+    revocations_add(revoked, &last->secret, &token->secret);
+    revocations_add(revoked, &last->ca_key, &key);
+    revocations_add(revoked, &stored_key, &key);
+    buf_clear(&token->ca_key);
+    /* A machine with a certificate of its own may still trust the CA that its token has. */
+    if (!security_issues_certificates(machine->members) && !certificates_is_store_ca(&token->ca))
+        return true;
+    if (last->ca_key.len && !revocations_are_same(&last->ca_key, &key))
+        output_error("the new cluster secret has replaced the store's CA. Give every client the "
+                     "new ca.pem, and remove the old file from it");
+    /* Derived certificates differ from call to call, and clients should see no further change. */
+    assign(&token->ca, certificates_signed_by(&stored_ca, &ca) ? &stored_ca : &ca);
+    assign(&token->ca_key, &key);
+    return true;
+}

@@ -1,0 +1,48 @@
+/*
+ * The cluster secrets and CAs that a store has given up after a leak.
+ *
+ * A cluster secret that begins with NEW_CA_PREFIX asks for a CA that is derived from it. The
+ * request is part of the secret, so that no machine can get one without the other. A machine that
+ * starts with such a secret *revokes* its former secret and CA. The record and the token list their
+ * fingerprints, and no token, disk or backup that still has them is used again.
+ */
+#ifndef LARDER_TOOLS_REVOCATIONS_H
+#define LARDER_TOOLS_REVOCATIONS_H
+
+#include <stdbool.h>
+
+#include "common/base/attr.h"
+
+#define NEW_CA_PREFIX "larder-new-ca:"
+#define SEE_LEAK      "see larder-secrets(7), 'A disk, machine or token is lost'"
+
+struct buf;
+struct json;
+
+enum {
+    /* Any client could test guesses of a shorter secret against the CA that is derived from it. */
+    CA_SECRET_MIN = 32,
+    FINGERPRINT_LENGTH = 16,
+    REVOCATIONS_MAX = 64 /* Beyond this number, the oldest are forgotten. */
+};
+
+struct revocations {
+    char hex[REVOCATIONS_MAX * FINGERPRINT_LENGTH + 1]; /* The fingerprints, oldest first. */
+};
+
+/* In these functions, a secret is the content of a file with a cluster secret or a CA's private
+ * key. Its encoding and white space do not matter, and an empty secret is never revoked. */
+
+enum ca_request { CA_KEPT, CA_REPLACED, CA_SECRET_TOO_SHORT };
+enum ca_request revocations_find_request(const struct buf *secret) MUST_CHECK;
+bool revocations_are_same(const struct buf *secret, const struct buf *other) MUST_CHECK;
+bool revocations_have(const struct revocations *list, const struct buf *secret) MUST_CHECK;
+/* Revokes `former`, unless it is the same as `present`. */
+void revocations_add(struct revocations *list, const struct buf *former, const struct buf *present);
+void revocations_merge(struct revocations *list, const struct revocations *other);
+
+/* These two handle the optional member "revoked" of a JSON object. */
+bool revocations_read(struct revocations *list, const struct json *object) MUST_CHECK;
+void revocations_format(const struct revocations *list, struct buf *out);
+
+#endif

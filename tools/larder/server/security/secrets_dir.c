@@ -1,0 +1,371 @@
+/* Checks the directory for the secrets, and moves them; see secrets_dir.h. */
+#include "tools/larder/server/security/secrets_dir.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <libgen.h>
+#include <linux/magic.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <sys/vfs.h>
+#include <unistd.h>
+
+#include "common/base/file_advice.h"
+#include "common/base/text.h"
+#include "tools/larder/server/disks/directories.h"
+#include "tools/larder/server/disks/inspection.h"
+#include "tools/larder/server/disks/mounts.h"
+#include "tools/larder/server/failover/role.h"
+#include "tools/larder/server/files.h"
+#include "tools/larder/terminal/output.h"
+
+/* Outside the folder in use, these files are copies or outdated. Any other file may be unique. */
+#define REDUNDANT_FILES                                                                            \
+    "credentials|secret|previous-secret|token|last-root-key|ca.pem|ca-key.pem|server.pem|"         \
+    "etcd.pem|etcd-ca.pem"
+
+const struct disk *secrets_home(const struct machine *machine)
+{
+    return machine->secrets.path[0] ? &machine->secrets : directories_home(machine);
+}
+
+const char *secrets_folder_of(const struct machine *machine, const struct disk *disk)
+{
+    bool is_home = disk == directories_home(machine) && !role_missing_home(machine->members);
+    return is_home || disk == &machine->secrets ? "security" : "security-copy";
+}
+
+const char *secrets_folder(const struct machine *machine)
+{
+    return secrets_folder_of(machine, secrets_home(machine));
+}
+
+bool secrets_dir_load(struct machine *machine)
+{
+    struct disk *dir = &machine->secrets;
+    memcpy(dir->path, machine->members->secrets_at, sizeof dir->path);
+    dir->fd = machine->former_secrets.fd = -1;
+    return (access(dir->path, F_OK) && errno == ENOENT) ||
+           (dir->fd = inspection_open(dir->path)) >= 0;
+}
+
+void secrets_dir_close(struct machine *machine)
+{
+    if (machine->secrets.path[0] && machine->secrets.fd >= 0)
+        (void)close(machine->secrets.fd);
+    if (machine->former_secrets.path[0] && machine->former_secrets.fd >= 0)
+        (void)close(machine->former_secrets.fd);
+}
+
+/* --- Checks --- */
+
+/* Returns whether the path, or the file to which it leads, is in the directory. */
+static bool is_inside(const char *typed, const char *dir)
+{
+    for (int resolves = 0; resolves <= 1; resolves++) {
+        char path[DISK_PATH_SIZE];
+        const char *rest =
+            files_make_absolute(typed, resolves, path) ? NULL : text_after_prefix(path, dir);
+        if (rest && (!*rest || *rest == '/'))
+            return true;
+    }
+    return false;
+}
+
+/* Finds the directory itself, or else its nearest parent that exists. */
+static void find_existing(const char *dir, char path[DISK_PATH_SIZE], struct stat *info)
+{
+    (void)snprintf(path, DISK_PATH_SIZE, "%s", dir);
+    while (stat(path, info) && strlen(path) > 1)
+        (void)dirname(path);
+}
+
+static dev_t device_of(const char *dir)
+{
+    char path[DISK_PATH_SIZE];
+    struct stat info = {0};
+    find_existing(dir, path, &info);
+    return info.st_dev;
+}
+
+/* A trial, or the package's first directory, shares the system disk, so that gets only a warning.
+ */
+static bool check_off_disks(const struct membership *members, const char *option, const char *path)
+{
+    const char *shared = NULL;
+    for (size_t i = 0; i < members->disk_count; i++) {
+        const struct disk *disk = &members->disks[i];
+        if (is_inside(path, disk->path)) {
+            output_error("--%s: %s is in the data directory %s, which --secrets-dir must keep free "
+                         "of secrets. Put it on the system disk",
+                         option, path, disk->path);
+            return false;
+        }
+        bool is_present = directories_uses(disk) || !disk->initialized;
+        if (is_present && device_of(disk->path) == device_of(path))
+            shared = disk->path;
+    }
+    const char *dir = members->settings[SETTING_SECRETS_DIR];
+    if (shared && (path == dir || device_of(path) != device_of(dir)))
+        output_error("warning: %s is on the same disk as %s, so that disk still has secrets", path,
+                     shared);
+    return true;
+}
+
+/* The operator's files are not moved, and must not be deleted with the folder that has them. */
+static bool check_own_files(const struct machine *machine)
+{
+    const struct membership *members = machine->members;
+    const char *wanted = members->settings[SETTING_SECRETS_DIR];
+    const struct {
+        const char *option, *path;
+    } files[] = {{"credentials", members->settings[SETTING_CREDENTIALS]},
+                 {"secret", members->settings[SETTING_SECRET]},
+                 {"tls-cert", members->settings[SETTING_TLS_CERT]},
+                 {"tls-key", members->settings[SETTING_TLS_KEY]},
+                 {"tls-ca", members->settings[SETTING_TLS_CA]},
+                 {"token", machine->options->token},
+                 {"previous-secret", machine->options->previous_secret},
+                 {"root-password-file", machine->options->root_password_file},
+                 {"webhooks", machine->options->webhooks},
+                 {"oidc-client-secret-file", machine->sso.oidc.client_secret_file}};
+    char former[FILE_PATH_SIZE], path[DISK_PATH_SIZE];
+    bool is_leaving = members->secrets_at[0] && strcmp(members->secrets_at, wanted) != 0;
+    (void)snprintf(former, sizeof former, "%s/security", members->secrets_at);
+    for (size_t i = 0; i < sizeof files / sizeof *files; i++) {
+        if (!files[i].path || files_make_absolute(files[i].path, false, path))
+            continue;
+        if (is_leaving && is_inside(path, former)) {
+            output_error("--%s: %s is in a folder that the change of --secrets-dir would delete. "
+                         "Move the file elsewhere",
+                         files[i].option, path);
+            return false;
+        }
+        if (*wanted && !check_off_disks(members, files[i].option, path))
+            return false;
+    }
+    return true;
+}
+
+static bool is_in_memory(const char *path)
+{
+    char existing[DISK_PATH_SIZE];
+    struct stat info;
+    struct statfs system;
+    find_existing(path, existing, &info);
+    return !statfs(existing, &system) && system.f_type == TMPFS_MAGIC;
+}
+
+/* The other store's disks may merely be unmounted, and this may be its only set of secrets. */
+static bool belongs_to_other_store(const struct membership *members, const char *dir)
+{
+    char path[FILE_PATH_SIZE];
+    struct token token = {0};
+    (void)snprintf(path, sizeof path, "%s/security/token", dir);
+    bool is_other = token_try_read(&token, path) && strcmp(token.store, members->store) != 0;
+    token_free(&token);
+    return is_other;
+}
+
+/* Returns why the directory cannot have this machine's secrets, or NULL. */
+static const char *find_obstacle(const struct membership *members, const char *dir)
+{
+    char existing[DISK_PATH_SIZE], point[DISK_PATH_SIZE], record[FILE_PATH_SIZE];
+    struct stat info = {0};
+    find_existing(dir, existing, &info);
+    (void)snprintf(record, sizeof record, "%s/" RECORD_FILE, dir);
+    if (!S_ISDIR(info.st_mode))
+        return "it is not a directory. Give a directory on the system disk";
+    if (mounts_find_missing(dir, point))
+        return "its disk is in /etc/fstab, but is not mounted. Mount that disk";
+    if (access(existing, W_OK) && strcmp(existing, members->secrets_at) != 0)
+        return "this user cannot write there. Create it with this user as its owner. For the "
+               "package's service, use /var/lib/larder/secrets";
+    if (is_in_memory(dir) && !is_in_memory(members->disks[0].path))
+        return "it is in memory, so a reboot would lose the secrets. Give a directory on the "
+               "system disk";
+    if (!access(record, F_OK))
+        return "it is a data directory of a store. Give a directory on the system disk";
+    if (belongs_to_other_store(members, dir))
+        return "it has the secrets of another store. If this machine's disks are not mounted, "
+               "mount them. If you no longer need that store, move the directory away";
+    return NULL;
+}
+
+bool secrets_dir_check(const struct machine *machine)
+{
+    const struct membership *members = machine->members;
+    const char *dir = members->settings[SETTING_SECRETS_DIR];
+    if (!*dir && machine->is_new && machine->token.has_secrets_dir)
+        output_error("warning: the token's machine keeps the store's secrets off its data disks, "
+                     "but this machine does not. To do the same, add --secrets-dir");
+    if (*dir && !check_off_disks(members, "secrets-dir", dir))
+        return false;
+    const char *why = *dir ? find_obstacle(members, dir) : NULL;
+    if (why)
+        output_error("--secrets-dir: cannot use %s, because %s", dir, why);
+    return !why && check_own_files(machine);
+}
+
+/* --- Moving --- */
+
+static bool is_same_file(int fd, const char *name, int other_fd, const char *other_name)
+{
+    struct stat info, other;
+    return !fstatat(fd, name, &info, 0) && !fstatat(other_fd, other_name, &other, 0) &&
+           info.st_dev == other.st_dev && info.st_ino == other.st_ino;
+}
+
+/* A folder whose files are copied to secrets_home(), or deleted. */
+struct source {
+    const struct machine *machine;
+    const struct disk *dir;
+    const char *folder; /* "." stands for the directory itself. */
+    size_t deleted;
+};
+
+/* After an interrupted move, `larder key` may have edited either file, so the newer file wins. */
+static bool copy_file(struct source *source, int fd, const char *name)
+{
+    const struct disk *home = secrets_home(source->machine);
+    SCOPED_BUF from = BUF_INIT, to = BUF_INIT, content = BUF_INIT;
+    buf_addf(&from, "%s/%s/%s", source->dir->path, source->folder, name);
+    buf_addf(&to, "%s/%s/%s", home->path,
+             *source->folder == '.' ? "." : secrets_folder(source->machine), name);
+    if (files_is_newer(buf_text(&to), buf_text(&from)))
+        return true;
+    enum status st = durable_read(fd, name, &content);
+    if (st)
+        output_file_error("cannot move", buf_text(&from),
+                          st == ST_CORRUPT ? "it is larger than 1 MiB"
+                                           : file_advice_unreadable(buf_text(&from), errno));
+    return !st && buf_ok(&to) &&
+           files_write(home, to.data + strlen(home->path) + 1, &content,
+                       strcmp(name, "ca.pem") == 0 ? FILE_PUBLIC : FILE_PRIVATE);
+}
+
+static bool delete_file(struct source *source, int fd, const char *name)
+{
+    const struct machine *machine = source->machine;
+    bool is_public = strcmp(name, "ca.pem") == 0;
+    if (is_public && source->dir != &machine->former_secrets &&
+        strcmp(source->folder, secrets_folder_of(machine, source->dir)) == 0)
+        return true;
+    if (!text_is_one_of(REDUNDANT_FILES, name) && !copy_file(source, fd, name))
+        return false;
+    source->deleted += !is_public;
+    return !unlinkat(fd, name, 0) && !fsync(fd);
+}
+
+/* Calls `visit` for each file with secrets, and returns whether all calls have succeeded. A link
+ * may have made the source the very folder that is in use, which is skipped. */
+static bool visit_files(struct source *source,
+                        bool (*visit)(struct source *source, int fd, const char *name))
+{
+    const struct machine *machine = source->machine;
+    bool is_top = *source->folder == '.', ok = true;
+    if (source->dir->fd < 0 || !files_exist(source->dir, source->folder) ||
+        is_same_file(source->dir->fd, source->folder, secrets_home(machine)->fd,
+                     is_top ? "." : secrets_folder(machine)))
+        return true;
+    int fd = openat(source->dir->fd, source->folder, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    DIR *entries = fd < 0 ? NULL : fdopendir(fd);
+    if (!entries) {
+        if (fd >= 0)
+            (void)close(fd);
+        return false;
+    }
+    for (const struct dirent *entry; errno = 0, (entry = readdir(entries));) {
+        struct stat info;
+        const char *name = entry->d_name;
+        bool has_secrets = !is_top || text_after_prefix(name, MINIO_WEBHOOKS_FILE) ||
+                           text_after_prefix(name, MINIO_CLIENT_SECRET_FILE);
+        if (has_secrets && (fstatat(fd, name, &info, 0) || S_ISREG(info.st_mode)))
+            ok = visit(source, fd, name) && ok;
+    }
+    ok = ok && !errno;
+    (void)closedir(entries);
+    return ok;
+}
+
+bool secrets_dir_move(struct machine *machine)
+{
+    const char *wanted = machine->members->settings[SETTING_SECRETS_DIR];
+    struct disk *dir = &machine->secrets;
+    struct source source = {machine,
+                            dir->path[0] ? &machine->former_secrets : secrets_home(machine),
+                            secrets_folder(machine), 0};
+    if (!*wanted && !dir->path[0])
+        return true;
+    if (!is_same_file(dir->fd, ".", AT_FDCWD, wanted)) {
+        machine->former_secrets = *dir;
+        dir->fd = -1;
+    }
+    memcpy(dir->path, wanted, sizeof dir->path);
+    if (*wanted && dir->fd < 0 &&
+        (!files_create_directory(wanted) || (dir->fd = inspection_open(wanted)) < 0))
+        return false;
+    if (visit_files(&source, copy_file))
+        return true;
+    output_error("the secrets could not be copied from %s/%s, so they remain there. Correct the "
+                 "cause, or start with --secrets-dir '%s'",
+                 source.dir->path, source.folder, machine->members->secrets_at);
+    return false;
+}
+
+/* Returns the number of files with secrets that the directory had. */
+static size_t clear(const struct machine *machine, const struct disk *dir)
+{
+    static const char *const folders[] = {"security", "security-copy", "."};
+    struct source source = {machine, dir, NULL, 0};
+    bool ok = true;
+    for (size_t i = 0; i < sizeof folders / sizeof *folders; i++) {
+        source.folder = folders[i];
+        ok = visit_files(&source, delete_file) && ok;
+    }
+    if (!ok)
+        output_error("warning: %s may still have secrets, because they could not be deleted. Check "
+                     "that disk, and restart this machine's 'larder server'",
+                     dir->path);
+    return ok ? source.deleted : 0;
+}
+
+/* Every start clears the disks, because one may have been missing when the secrets moved. */
+void secrets_dir_finish(struct machine *machine)
+{
+    struct membership *members = machine->members;
+    const struct disk *home = secrets_home(machine);
+    bool is_on = machine->secrets.path[0], was_on = members->secrets_at[0];
+    bool has_token = is_on && files_exist(home, "security/token");
+    if (is_on && members->secured && !has_token) /* The failed write has been reported. */
+        return;
+    /* An interrupted start, or the operator, may have left files there that are not synced. */
+    if (strcmp(members->secrets_at, machine->secrets.path) != 0 && syncfs(home->fd)) {
+        output_file_error("the secrets have not moved, because larder cannot sync", home->path,
+                          strerror(errno));
+        return;
+    }
+    memcpy(members->secrets_at, machine->secrets.path, sizeof members->secrets_at);
+    members->secrets_have_token = has_token;
+    if (!directories_save(machine))
+        return;
+    if (clear(machine, &machine->former_secrets))
+        output_error("the secrets have moved from %s to %s", machine->former_secrets.path,
+                     is_on ? home->path : "the data disks");
+    size_t deleted = 0;
+    for (size_t i = 0; is_on && i < members->disk_count; i++) {
+        const struct disk *disk = &members->disks[i];
+        deleted += clear(machine, disk);
+        if (!was_on && !directories_uses(disk))
+            output_error("warning: the disk of %s is missing, so it keeps its secrets until it "
+                         "returns",
+                         disk->path);
+    }
+    if (deleted)
+        output_error("the secrets have moved from the data disks to %s, so back up that directory. "
+                     "The disks' free space still has the old secrets, which stay valid until you "
+                     "replace them; " SEE_LEAK,
+                     home->path);
+}

@@ -1,0 +1,36 @@
+/*
+ * Implements --secrets-dir. That directory takes the home disk's place for the folder security/ and
+ * for the files that are generated from MinIO's variables. The data disks keep only ca.pem.
+ *
+ * The setting says where the secrets should be, and the record's `secrets_at` where they are. If
+ * the two differ, a start copies the files, saves the record, and only then deletes the old files.
+ * After a crash, the next start repeats these steps.
+ */
+#ifndef LARDER_TOOLS_SECRETS_DIR_H
+#define LARDER_TOOLS_SECRETS_DIR_H
+
+#include "tools/larder/server/machine.h"
+
+#define MINIO_WEBHOOKS_FILE      "minio-webhooks"
+#define MINIO_CLIENT_SECRET_FILE "minio-client-secret"
+
+/* Returns the directory that has the secrets, which is the home disk by default. */
+const struct disk *secrets_home(const struct machine *machine);
+/* Returns the name of the folder in that directory whose files are in use. */
+const char *secrets_folder(const struct machine *machine);
+/* Returns the name of the folder in which a data disk has its ca.pem, and by default the rest. */
+const char *secrets_folder_of(const struct machine *machine, const struct disk *disk);
+
+/* A start calls the following functions in this order. */
+
+/* Opens the directory in the record, unless it is lost. */
+bool secrets_dir_load(struct machine *machine) MUST_CHECK;
+/* Checks that the setting can keep its promise. It writes nothing. */
+bool secrets_dir_check(const struct machine *machine) MUST_CHECK;
+/* Copies the secrets to where the setting wants them, and makes secrets_home() return that. */
+bool secrets_dir_move(struct machine *machine) MUST_CHECK;
+/* Saves the record, and deletes the secrets elsewhere. Call it after the token has been written. */
+void secrets_dir_finish(struct machine *machine);
+void secrets_dir_close(struct machine *machine);
+
+#endif
