@@ -10,6 +10,14 @@
 #include "common/base/durable.h"
 #include "common/base/json.h"
 
+/* Each rotation revokes this impossible line, so that the table remembers the revision. */
+#define ERA_LINE "#rotation -"
+
+uint64_t account_rotation_era(const struct account_table *table)
+{
+    return account_table_revoked_at(table, ERA_LINE) + 1;
+}
+
 static bool has_secret_key(const struct account_entry *entry)
 {
     return entry->line && !policy_entry_name(entry->name) && strcmp(entry->name, ANONYMOUS) != 0;
@@ -97,6 +105,7 @@ enum status account_rotation_apply(const struct json *request, struct account_ta
         buf_adds(why, "each secret key must be new, and " SECRET_KEY_RULE);
     if (!st && account_table_line(table, WEB_SECRET_ENTRY) && !web_session_replace_secret(table))
         st = ST_NO_MEMORY;
+    account_table_revoke(table, ERA_LINE, true);
     if (!st)
         revoke_old(table, &old, limit);
     table->follows_mirror = false;

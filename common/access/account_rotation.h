@@ -32,4 +32,7 @@ enum status account_rotation_apply(const struct json *request, struct account_ta
                                    const struct account_table *others, size_t limit,
                                    struct buf *why) MUST_CHECK;
 
+/* Returns the table's *era*, a number that is at least 1, and rises with each stored rotation. */
+uint64_t account_rotation_era(const struct account_table *table);
+
 #endif

@@ -9,6 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/access/account_rotation.h"
 #include "common/access/account_space.h"
 #include "common/access/credentials.h"
 #include "common/access/secret.h"
@@ -269,6 +270,8 @@ static bool compute(struct master *master)
     if (!why && !lines.len && !stored.number)
         why = NOT_RECEIVED;
     bool ok = credentials_replace(accounts->in_force, &lines, why);
+    /* Set the era last, so that no request gets the new era with an old secret key. */
+    master->key_era = account_rotation_era(&stored.table);
     account_table_free(&stored.table);
     return ok;
 }

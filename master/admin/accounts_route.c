@@ -27,6 +27,7 @@
 #include "master/config.h"
 #include "master/context.h"
 #include "master/http/input.h"
+#include "master/http/key_era.h"
 #include "master/http/request_log.h"
 #include "master/objects/accounts_change.h"
 
@@ -190,15 +191,29 @@ static enum status merge_file(void *arg, struct account_table *table, struct buf
     return account_merge(table, &editing->body, (enum account_source)editing->source, why);
 }
 
+/* Each attempt checks again, because a rotation may be the change that has overtaken it. */
+static bool check_era(const struct editing *editing, struct buf *why)
+{
+    accounts_refresh(editing->change.worker->master);
+    if (!key_era_has_ended(editing->change.worker, editing->req))
+        return true;
+    buf_adds(why, KEY_ERA_ENDED);
+    return false;
+}
+
 static enum status apply_request(void *arg, struct account_table *table, struct buf *why)
 {
     const struct editing *editing = arg;
+    if (!check_era(editing, why))
+        return ST_LAGGING;
     return accounts_apply_request(editing->change.worker->master, table, &editing->request, why);
 }
 
 static enum status rotate_all(void *arg, struct account_table *table, struct buf *why)
 {
     const struct editing *editing = arg;
+    if (!check_era(editing, why))
+        return ST_LAGGING;
     return accounts_rotate(editing->change.worker->master, table, &editing->body, why);
 }
 
@@ -245,6 +260,7 @@ static void edited(void *arg, enum status st, const char *why, const struct acco
 {
     struct editing *editing = arg;
     SCOPED_BUF out = BUF_INIT;
+    accounts_refresh(editing->change.worker->master); /* End the era for waiting requests. */
     bool is_file = editing->change.edit == merge_file;
     if (is_file && !st && table->size_limit) { /* Only the file's removals have been stored. */
         st = ST_TOO_LARGE;

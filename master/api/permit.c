@@ -34,6 +34,7 @@
 #include "master/http/client_address.h"
 #include "master/http/denial.h"
 #include "master/http/input.h"
+#include "master/http/key_era.h"
 #include "master/http/sandbox.h"
 #include "master/objects/catalog.h"
 #include "master/objects/stored.h"
@@ -339,8 +340,9 @@ static void note_sender(struct http_request *req, const struct account *account)
 static void note_ticket_holder(struct http_request *req)
 {
     struct http_trace *trace = http_request_trace(req);
-    trace->by_secret =
-        !secret_ticket_holder(http_request_head(req), trace->user, sizeof trace->user);
+    const struct http_head *head = http_request_head(req);
+    trace->by_secret = !secret_ticket_holder(head, trace->user, sizeof trace->user);
+    trace->key_era = trace->by_secret ? 0 : key_era_of_ticket(head->query, head->query_len);
     trace->may_write = true; /* The master that issued the ticket has checked the permission. */
 }
 
@@ -354,6 +356,7 @@ static bool authenticate(struct permit *permit)
                                               .why = explanation};
     struct signer signer;
     explanation[0] = 0;
+    key_era_note(permit->worker, permit->req);
     enum status st = signature_check(permit->worker->master->credentials, head, &context, &signer);
     if (st != ST_UNSIGNED && check_later(permit, st))
         return false;
@@ -516,7 +519,10 @@ void permit_start_eager(struct worker *worker, struct http_request *req, enum pe
             return;
         }
         note_ticket_holder(req);
-        next->to_gate(worker, req, next->route);
+        if (key_era_has_ended(worker, req))
+            http_reply_status(req, ST_LAGGING, KEY_ERA_ENDED);
+        else
+            next->to_gate(worker, req, next->route);
     } else if (sandbox_is_forged(worker->master, req)) {
         http_reply_status(req, ST_DENIED,
                           "a web page of another origin may not use this password; if the page is "

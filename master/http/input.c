@@ -8,6 +8,7 @@
 #include "common/format/objects/key.h"
 #include "common/format/objects/version.h"
 #include "common/http/server/http_server.h"
+#include "master/http/key_era.h"
 
 enum { TEXT_MAX = 4096 };
 
@@ -116,6 +117,8 @@ static void body_ended(void *arg, enum status st)
         st = ST_TOO_LARGE;
     if (!st && !buf_ok(&body->text))
         st = ST_NO_MEMORY;
+    if (!st && key_era_has_ended(body->worker, body->req))
+        st = ST_LAGGING;
     body->read(body->worker, body->req, st, &body->text, body->context);
     buf_free(&body->text);
     free(body);

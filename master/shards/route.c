@@ -1,10 +1,12 @@
 /* Redirects requests to the master or shard that can serve them. */
 #include "master/shards/route.h"
 
+#include <inttypes.h>
 #include <stdlib.h>
 
 #include "common/access/secret.h"
 #include "common/format/network/scheme.h"
+#include "common/format/network/url.h"
 #include "common/http/server/http_request.h"
 #include "common/http/server/http_trace.h"
 #include "common/protocol/headers.h"
@@ -15,8 +17,11 @@
  * again (api/permit.h). */
 static void name_sender(struct http_request *req, struct buf *url)
 {
-    if (!secret_is_claimed(http_request_head(req)))
-        secret_add_holder(url, http_request_trace(req)->user);
+    if (!secret_is_set() || secret_is_claimed(http_request_head(req)))
+        return;
+    url_put_flag(url, TICKET_ERA);
+    buf_addf(url, "%" PRIu64, http_request_trace(req)->key_era);
+    secret_add_holder(url, http_request_trace(req)->user);
 }
 
 void route_url(struct worker *worker, struct http_request *req, const char *address,

@@ -7,6 +7,9 @@
 struct buf;
 struct http_request;
 
+/* This parameter precedes a ticket's holder, and ends with the request's era (http/key_era.h). */
+#define TICKET_ERA "larder-ticket=era."
+
 /* Writes the URL of the same request at `address`, with a ticket if the store has credentials. */
 void route_url(struct worker *worker, struct http_request *req, const char *address,
                struct buf *url);

@@ -26,6 +26,7 @@ struct http_trace {
     enum status failure;     /* The status that was given to http_reply_status(). */
     /* The remaining members belong to the handler. */
     void *context;
+    uint64_t key_era;         /* The era of the access keys that authenticated it, or 0. */
     const char *error;        /* The response's S3 error code, or NULL. */
     bool is_passed_on;        /* Another master has made the response, or will make it. */
     bool has_bad_credentials; /* The request is refused, although the status is not 401 or 403. */

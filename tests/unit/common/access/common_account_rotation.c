@@ -124,7 +124,7 @@ START_TEST(no_old_file_revives_a_secret_key)
     } rows[] = {
         {"a small table", 3, SPACIOUS, true},
         {"more access keys than revocations", 2100, SPACIOUS, true},
-        {"a full table", 50, 10, false},
+        {"a full table", 50, 35, false},
     };
     FOR_EACH (row, rows) {
         SCOPED_BUF secrets = BUF_INIT, mirror = BUF_INIT, own = BUF_INIT;
@@ -145,6 +145,7 @@ START_TEST(no_old_file_revives_a_secret_key)
         size_t limit = text.len + row->spare_bytes;
         ck_row(rotate(table.revision, secrets.data, limit) == ST_OK);
         commit(limit);
+        uint64_t era = table.revision + 1;
         ck_row(!revives(mirror.data, SOURCE_MIRROR) && !revives(own.data, SOURCE_IMPORT));
         ck_row(!revives("root old" ROOT "\n", SOURCE_MIRROR));
         ck_row(!row->remembers_own || (!revives("own old write\n", SOURCE_IMPORT) &&
@@ -153,6 +154,8 @@ START_TEST(no_old_file_revives_a_secret_key)
         buf_clear(&text);
         account_table_commit(&table, 0, &text);
         ck_row(!revives("root old" ROOT "\n", SOURCE_MIRROR));
+        account_table_free(&table);
+        ck_row(account_table_parse(&table, text.data) && account_rotation_era(&table) == era);
         clear();
     }
 }

@@ -1,0 +1,26 @@
+/*
+ * Keeps a request from outlasting `larder key rotate-all`. The request remembers the era
+ * (common/access/account_rotation.h) in which it was authenticated, and so does its ticket. A thief
+ * could otherwise keep a ticket, or delay a body, and regain access with it afterwards.
+ */
+#ifndef LARDER_MASTER_KEY_ERA_H
+#define LARDER_MASTER_KEY_ERA_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include "common/base/attr.h"
+
+struct http_request;
+struct worker;
+
+#define KEY_ERA_ENDED "all secret keys have been rotated since this request began; send it again"
+
+/* Call this before the request's signature is checked. */
+void key_era_note(const struct worker *worker, struct http_request *req);
+/* Returns the era in a query whose ticket is valid and has a holder, or 0 if it has none. */
+uint64_t key_era_of_ticket(const char *query, size_t len);
+bool key_era_has_ended(const struct worker *worker, struct http_request *req) MUST_CHECK;
+
+#endif
