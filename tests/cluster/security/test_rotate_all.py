@@ -38,9 +38,9 @@ def add(store, name, *options):
 
 class OneMachine(ServerTest):
     def test_the_old_secret_keys_stay_revoked(self):
-        def start():
+        def start(*options):
             with racing():  # The old secret keys must not work even for a moment.
-                store.start("a", env=ROOT_KEY)
+                store.start("a", *options, env=ROOT_KEY)
             self.assertNotIn(200, statuses(store, old))
 
         store = self.local_machine()
@@ -77,10 +77,26 @@ class OneMachine(ServerTest):
             shutil.rmtree(store / "a/index")
             if restores:
                 store.larder("restore", store / "backup", "--db", store / "a/index")
-            start()
+                start()
+            else:
+                start("--replace", "a")
             store.larder("verify", "--repair")
             store.until("only the new secret keys work",
                         lambda: statuses(store, old + new) == [403] * 3 + [200] * 3)
+
+    def test_a_disk_with_the_old_mirror_returns(self):
+        store = self.local_machine()
+        store.start("a", "b", "c", "--replicas", "2", env=ROOT_KEY)
+        old = [OLD_ROOT, add(store, "app")]
+        store.stop()
+        store.start("a", "b", "c", "--without", "b", env=ROOT_KEY)
+        store.larder("key", "rotate-all", store / "keys")
+        store.stop()
+        self.assertIn("the-old-password", (store / "b/security-copy/credentials").read_text())
+        (store / "a/security/credentials").unlink()
+        with racing():
+            store.start("a", "b", "c", env=ROOT_KEY)
+        self.assertEqual(statuses(store, old + saved(store / "keys")), [403, 403, 200, 200])
 
     def test_the_operators_own_files(self):
         store = self.local_machine()

@@ -317,28 +317,6 @@ static bool has_waiting_revocation(const struct machine *machine, const struct b
     return is_waiting;
 }
 
-bool root_key_write(struct machine *machine)
-{
-    struct root_key *key = &machine->root_key;
-    if (!key->name || machine->members->settings[SETTING_CREDENTIALS][0])
-        return true;
-    struct edited_file file;
-    SCOPED_BUF why = BUF_INIT;
-    bool ok = edited_file_open(&file, machine->paths.credentials, true, &why);
-    bool waits = ok && has_waiting_revocation(machine, &file.content);
-    if (ok && !waits)
-        ok = edit_accounts(key, ACCOUNT_ROOT_MARK, &file.content, &key->outcome, &why) &&
-             (!key->outcome.has_changed || edited_file_replace(&file, &file.content, &why));
-    if (!ok)
-        output_error("cannot save the root access key: %s", buf_text(&why));
-    else if (machine->options->setup_only)
-        (waits ? report_revoked : report)(key);
-    edited_file_close(&file);
-    return ok;
-}
-
-/* --- The store --- */
-
 static void add_digest(struct buf *out, const struct root_key *key)
 {
     SCOPED_BUF line = BUF_INIT;
@@ -355,6 +333,44 @@ static bool has_operator_changed_key(const struct machine *machine)
     return files_read(secrets_home(machine), LAST_KEY_FILE, &last) && buf_ok(&now) &&
            !buf_equal(&last, &now);
 }
+
+/* Returns whether the store has replaced the key that this machine's last start had too. The mirror
+ * must not get that key, because it would apply while a restored index awaits its repair. */
+static bool is_superseded(const struct machine *machine, const struct buf *content)
+{
+    struct account_stamp stamp = {0};
+    SCOPED_BUF given = BUF_INIT;
+    add_line(&given, &machine->root_key, "");
+    bool superseded = files_exist(secrets_home(machine), LAST_KEY_FILE) &&
+                      !has_operator_changed_key(machine) &&
+                      account_stamp_parse(&stamp, buf_text(content)) && stamp.count &&
+                      !account_stamp_has(&stamp, buf_text(&given), ACCOUNT_SECRET);
+    account_stamp_free(&stamp);
+    return superseded;
+}
+
+bool root_key_write(struct machine *machine)
+{
+    struct root_key *key = &machine->root_key;
+    if (!key->name || machine->members->settings[SETTING_CREDENTIALS][0])
+        return true;
+    struct edited_file file;
+    SCOPED_BUF why = BUF_INIT;
+    bool ok = edited_file_open(&file, machine->paths.credentials, true, &why);
+    bool waits = ok && (has_waiting_revocation(machine, &file.content) ||
+                        is_superseded(machine, &file.content));
+    if (ok && !waits)
+        ok = edit_accounts(key, ACCOUNT_ROOT_MARK, &file.content, &key->outcome, &why) &&
+             (!key->outcome.has_changed || edited_file_replace(&file, &file.content, &why));
+    if (!ok)
+        output_error("cannot save the root access key: %s", buf_text(&why));
+    else if (machine->options->setup_only)
+        (waits ? report_revoked : report)(key);
+    edited_file_close(&file);
+    return ok;
+}
+
+/* --- The store --- */
 
 /* A missing file revives nothing, but an outdated one could. */
 static void remember_key(const struct machine *machine)
