@@ -57,6 +57,10 @@ static const struct option_spec specs[] = {
      "the master remembers, otherwise 1)"},
     {"encrypted-disks", 0, OPTION_FLAG, &parsed.encrypted_disks, 0, 0, NULL, NULL,
      "declare that you have encrypted the disks, for example with LUKS"},
+    {"minio-auto-encryption", 0, OPTION_CHOICE, &parsed.minio_auto_encryption, 0, 0, "off|on",
+     "off|on",
+     "have the status warn unless --encrypted-disks is given; used by 'larder server' (default: "
+     "off)"},
     {"sync", 0, OPTION_CHOICE, &parsed.sync, 0, 0, "full|none", "full|none",
      "'none' skips fsync; use it only for benchmarks (default: full)"},
     {"threads", 0, OPTION_UNSIGNED, &parsed.threads, 1, MAX_THREADS, NULL, "N",

@@ -37,16 +37,17 @@ struct config {
     char *secret;     /* path of the cluster secret's file, or NULL */
     char *socket_dir; /* directory for Unix sockets (http_local.h), or NULL */
     unsigned max_connections;
-    unsigned upload_pause_ms;     /* idle timeout for uploads */
-    unsigned download_pause_ms;   /* idle timeout for downloads */
-    unsigned long long max_value; /* maximum object size in bytes; 0 for no limit */
-    unsigned long long reserve;   /* bytes to keep free per disk; ULLONG_MAX for the default */
-    unsigned scrub_days;          /* days per scrub pass; 0 to scrub only on request */
-    char *wake_hours_text;        /* as given, or NULL */
-    struct wake_hours wake_hours; /* in local time */
-    char *zone, *weight;          /* as given, or NULL */
-    struct zoning zoning;         /* the parsed form of `zone` and `weight` */
-    bool encrypted_disks;         /* the operator's declaration, which is not verified */
+    unsigned upload_pause_ms;       /* idle timeout for uploads */
+    unsigned download_pause_ms;     /* idle timeout for downloads */
+    unsigned long long max_value;   /* maximum object size in bytes; 0 for no limit */
+    unsigned long long reserve;     /* bytes to keep free per disk; ULLONG_MAX for the default */
+    unsigned scrub_days;            /* days per scrub pass; 0 to scrub only on request */
+    char *wake_hours_text;          /* as given, or NULL */
+    struct wake_hours wake_hours;   /* in local time */
+    char *zone, *weight;            /* as given, or NULL */
+    struct zoning zoning;           /* the parsed form of `zone` and `weight` */
+    bool encrypted_disks;           /* the operator's declaration, which is not verified */
+    unsigned minio_auto_encryption; /* 1 if the operator expects encryption */
 };
 
 /* Parses and validates the options. After OPTIONS_OK, the caller frees `config` with config_free().

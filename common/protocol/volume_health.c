@@ -128,6 +128,7 @@ static bool wire_health(struct wire *wire, struct volume_health *health)
     wire_text(wire, "master", &health->master);
     wire_flag(wire, "secret", &health->has_secret);
     wire_flag(wire, "encrypted", &health->encrypted);
+    wire_flag(wire, "minio_auto_encryption", &health->minio_auto_encryption);
     if (wire_optional(wire, "batch_base", &health->takes_batches) || !wire->out)
         wire_text(wire, "batch_base", &health->batch_base);
     if (wire->out) {

@@ -69,10 +69,11 @@ struct other_owner {
 
 struct volume_health {
     const char *id;
-    const char *name;   /* The name that the store has given the volume, or "". */
-    const char *master; /* The address of a master that is running, or "". */
-    bool has_secret;    /* The server accepts only signed requests. */
-    bool encrypted;     /* The server runs with --encrypted-disks. */
+    const char *name;           /* The name that the store has given the volume, or "". */
+    const char *master;         /* The address of a master that is running, or "". */
+    bool has_secret;            /* The server accepts only signed requests. */
+    bool encrypted;             /* The server runs with --encrypted-disks. */
+    bool minio_auto_encryption; /* It runs with --minio-auto-encryption. */
     bool takes_batches;
     /* With `takes_batches`, this is the part of the request's path that precedes ROUTE_HEALTH. It
      * reveals a proxy that rewrites paths, which would not rewrite the paths inside a batch. */

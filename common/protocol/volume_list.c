@@ -138,6 +138,7 @@ static void wire_volumes(struct wire *wire, struct volume_list *list)
         wire_volume(wire, &list->items[i]);
     }
     wire_close(wire);
+    wire_flag(wire, "needs_encryption", &list->needs_encryption);
     wire_end_line(wire);
 }
 

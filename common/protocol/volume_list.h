@@ -68,6 +68,7 @@ struct volume_list {
     struct listed_volume *items;
     size_t count;
     struct wire_memory memory; /* `memory.json` is the whole response, with any unknown members. */
+    bool needs_encryption;     /* The store refuses new volumes without --encrypted-disks. */
 };
 
 /* Appends the response. If `list->memory` has failed, so does `out`. */

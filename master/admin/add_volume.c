@@ -14,7 +14,8 @@
  *   volume, unless a volume already has that name or address.
  *
  * A server with the old files of a volume that was given up or replaced is refused (stale.h). So
- * is a replacement that does not respond, if it would get the name of such a volume.
+ * is a replacement that does not respond, if it would get the name of such a volume. A store with
+ * default encryption also refuses a new server without --encrypted-disks (undeclared.h).
  *
  * A volume that registers itself sends its identity in the Larder-Identity header. The request
  * fails with 503 or 409 unless the probe finds that identity.
@@ -63,6 +64,7 @@
 #include "master/volumes/checks/probe.h"
 #include "master/volumes/owners/stale.h"
 #include "master/volumes/registry.h"
+#include "master/volumes/undeclared.h"
 #include "master/volumes/volumes.h"
 
 enum {
@@ -377,6 +379,15 @@ static bool is_stale(const struct join *join, const struct volume_report *report
            stale_was_replaced(master, report, replaces, why);
 }
 
+/* Returns true if the request would add or replace a volume. `known` says whether a member has the
+ * server's identity. */
+static bool brings_new_disks(const struct join *join, bool known)
+{
+    char name[VOLUME_NAME_MAX + 1];
+    return !known && (http_request_has(join->req, "replace") ||
+                      !volumes_at(join->worker->master->volumes, join->address, name));
+}
+
 static void join_probed(struct join *join, const struct volume_report *report,
                         enum status st UNUSED)
 {
@@ -409,7 +420,9 @@ static void join_probed(struct join *join, const struct volume_report *report,
                any_bucket_is_versioned(join->worker->master)) {
         volume_explain_no_versions(join->address, report->kind, why, sizeof why);
         join_finish(join, ST_CONFLICT, "this store uses versioning, but %s", why);
-    } else if (!known && is_stale(join, report, why)) {
+    } else if ((!known && is_stale(join, report, why)) ||
+               (brings_new_disks(join, known) &&
+                undeclared_refuse(join->worker->master, report, why))) {
         join_finish(join, ST_CONFLICT, "%s", why);
     } else if (known && strcmp(facts.address, join->address) != 0) {
         memcpy(join->old_address, facts.address, sizeof join->old_address);

@@ -1048,6 +1048,7 @@ void health_of_master(struct master *master, struct health *health)
     check_reloads(master, health);
     health_of_certificates(master, health);
     health_of_issuer(master, health);
+    health_of_encryption(master, health);
     check_clock(master, health);
     health_of_webhooks(master, &view, health);
 }

@@ -95,6 +95,8 @@ void health_of_issuer(const struct master *master, struct health *health);
 void health_of_certificates(struct master *master, struct health *health);
 /* Adds findings if the hours of --wake-hours are too few, or differ between the servers. */
 void health_of_wake_hours(struct master *master, struct health *health);
+/* Adds a finding if a volume lacks --encrypted-disks although encryption is expected. */
+void health_of_encryption(const struct master *master, struct health *health);
 /* Adds a finding if a drain cannot finish because there are too few other volumes. */
 void health_of_draining(const struct master *master, struct health *health);
 /* Adds findings for failed conversions, and for a volume that is too old for a coded store. */

@@ -116,6 +116,7 @@ struct volume_report {
     char why[VOLUMES_WHY]; /* The problem, for operators, or "". */
     /* See struct volume_health. */
     uint64_t certificate_expires;
+    bool minio_auto_encryption;
 };
 
 /* Creates an empty table, or returns NULL if memory runs out. A volume that has been down for
@@ -262,6 +263,8 @@ bool volumes_has_responded(struct volumes *volumes, const char *location);
  * that is down or foreign keeps its last declaration. One that has not responded since this master
  * started, or since its address changed, has none. This function takes no lock. */
 bool volumes_all_encrypted(struct volumes *volumes);
+/* Returns true if at least one of the store's volumes has declared that. */
+bool volumes_any_encrypted(struct volumes *volumes);
 /* Returns the --wake-hours, in UTC, of the first responding volume with any. This takes no lock. */
 struct wake_hours volumes_wake_hours(struct volumes *volumes);
 /* Returns the time to add to a timeout because the disk at `location` may be asleep, or 0. If
@@ -424,7 +427,7 @@ bool volumes_lack_shards(struct volumes *volumes, char name[VOLUME_NAME_MAX + 1]
  * pending, and those that have a full disk. */
 void volumes_count_states(struct volumes *volumes, size_t *writable, size_t *checked, size_t *full);
 /* These append the JSON for GET /admin/volumes and the lines for /admin/metrics. */
-void volumes_json(struct volumes *volumes, struct buf *out);
+void volumes_json(struct volumes *volumes, bool needs_encryption, struct buf *out);
 void volumes_metrics(struct volumes *volumes, struct buf *out);
 
 #endif

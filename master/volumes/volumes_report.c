@@ -116,9 +116,9 @@ static struct listed_volume list_volume(const struct volume *volume, unsigned su
         .why = volume->why};
 }
 
-void volumes_json(struct volumes *volumes, struct buf *out)
+void volumes_json(struct volumes *volumes, bool needs_encryption, struct buf *out)
 {
-    SCOPED_VOLUME_LIST list = {0};
+    SCOPED_VOLUME_LIST list = {.needs_encryption = needs_encryption};
     (void)pthread_rwlock_rdlock(&volumes->lock);
     list.items = wire_allocate(&list.memory, volumes->count, sizeof *list.items);
     for (size_t i = 0; list.items && i < volumes->count; i++)

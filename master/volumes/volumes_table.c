@@ -236,6 +236,16 @@ bool volumes_all_encrypted(struct volumes *volumes)
     return atomic_load(&volumes->all_encrypted);
 }
 
+bool volumes_any_encrypted(struct volumes *volumes)
+{
+    bool found = false;
+    (void)pthread_rwlock_rdlock(&volumes->lock);
+    for (size_t i = 0; i < volumes->count && !found; i++)
+        found = volumes->list[i]->encrypted && !volumes->list[i]->facts.removed;
+    (void)pthread_rwlock_unlock(&volumes->lock);
+    return found;
+}
+
 /* --- Queries about a replica location --- */
 
 /* The status of a replica location. A location on an unknown volume is assumed to be usable. */
@@ -674,6 +684,7 @@ static bool check_succeeded(struct volumes *volumes, struct volume *volume,
     if (report->wake_hours.minutes || volumes_wake_hours(volumes).minutes)
         update_wake_hours(volumes);
     volume->certificate_expires = report->certificate_expires;
+    volume->minio_auto_encryption = report->minio_auto_encryption;
     volume->waits = report->waits;
     if (report->claims != volume->claims)
         volume->claims_since_ms = loop_now_ms();

@@ -8,6 +8,9 @@ from masters import Masters
 from s3 import PART, S3Test, delete_document, texts, with_endpoint
 from shards import Shards, ShardsTest, owner
 
+DEFAULT_ENCRYPTION = (b"<ServerSideEncryptionConfiguration><Rule><ApplyServerSideEncryptionByDefault>"
+                      b"<SSEAlgorithm>AES256</SSEAlgorithm>"
+                      b"</ApplyServerSideEncryptionByDefault></Rule></ServerSideEncryptionConfiguration>")
 ROOT, ANN, READER = (("root", "the-secret-of-root"), ("ann", "the-secret-of-ann"),
                      ("reader", "the-secret-of-reader"))
 FIELDS = {"content-type": "text/odd", "x-amz-meta-colour": "blue", "cache-control": "no-store"}

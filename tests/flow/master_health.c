@@ -59,6 +59,10 @@ void health_of_certificates(struct master *master UNUSED, struct health *health 
 {
 }
 
+void health_of_encryption(const struct master *master UNUSED, struct health *health UNUSED)
+{
+}
+
 void health_of_wake_hours(struct master *master UNUSED, struct health *health UNUSED)
 {
 }

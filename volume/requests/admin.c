@@ -315,6 +315,7 @@ void admin_health_start(struct service *service, struct http_request *req)
                                    .master = master,
                                    .has_secret = secret_is_set(),
                                    .encrypted = service->config->encrypted_disks,
+                                   .minio_auto_encryption = service->config->minio_auto_encryption,
                                    .takes_batches = true,
                                    .batch_base = buf_text(&base),
                                    .features = FEATURES,

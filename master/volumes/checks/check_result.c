@@ -18,6 +18,7 @@
 #include "master/volumes/owners/claims.h"
 #include "master/volumes/owners/stale.h"
 #include "master/volumes/owners/votes.h"
+#include "master/volumes/undeclared.h"
 
 static void restored_saved(void *arg, enum status st)
 {
@@ -51,6 +52,16 @@ static void mark_restored(struct health_check *health, const char *shards)
     index_commit(master->index, &health->restored);
 }
 
+/* Returns why the volume's disks must not be claimed now, or NULL. */
+static const char *find_hold(struct check *check, const char *name, struct volume_report *report)
+{
+    struct master *master = check_master(check);
+    struct volume_facts facts;
+    (void)volumes_facts(master->volumes, name, &facts);
+    const char *why = undeclared_hold(master, &facts, report);
+    return why ? why : votes_hold(check->health->votes);
+}
+
 /* Returns true if the volume belongs to this store. */
 static bool judge_owners(struct check *check, const char *name, struct volume_report *report)
 {
@@ -65,7 +76,7 @@ static bool judge_owners(struct check *check, const char *name, struct volume_re
         return false;
     }
     stale_keep_out_disks(master, name, report);
-    claims_hold(check->claims, votes_hold(health->votes));
+    claims_hold(check->claims, find_hold(check, name, report));
     bool ours = !removed && claims_check(check->claims, name, report, !trust_is_accepted(master));
     report->stale = report->foreign && claims_found_newer(check->claims);
     if (claims_found_newer(check->claims))

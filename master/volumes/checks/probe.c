@@ -130,6 +130,7 @@ void probe_parse(struct volume_report *report, const char *text, size_t len)
         return;
     report->has_secret = health.has_secret;
     report->encrypted = health.encrypted;
+    report->minio_auto_encryption = health.minio_auto_encryption;
     report->certificate_expires = health.certificate_expires;
     if (strlen(health.id) == IDENTITY_SIZE)
         memcpy(report->id, health.id, IDENTITY_SIZE + 1);

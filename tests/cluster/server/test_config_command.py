@@ -99,7 +99,7 @@ class ConfigTest(ServerTest):
         defaults = {row["name"]: row["default"] for row in json.loads(store.larder("config", "--json"))}
         own = re.findall(r"(?m)^  (?:-., |    )--([\w-]+)", run(LARDER, "server", "--help").stdout)
         managed = (r"db|volumes|subvolumes|socket-dir|cluster.*|join|credentials-role|unready-file|founding"
-                   r"|master|base|weight")
+                   r"|master|base|weight|minio-auto-encryption")
         for part in ("master", "volume"):
             program = f"{BIN}/larder-{part}"
             for entry in re.split(r"(?m)^  (?:-., |    )--", run(program, "--help").stdout)[1:]:

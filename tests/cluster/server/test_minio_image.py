@@ -260,6 +260,7 @@ class RootTest(unittest.TestCase):
             said = start(content)
             self.assertIn(f"\n{line}\n", said, content)
             self.assertNotIn("MINIO_DOMAIN", said)
+        self.assertIn("\nLARDER_ENCRYPTED_DISKS=on\n", start(b"LARDER_ENCRYPTED_DISKS=on"))
         for unclear in "MINIO_ROOT_PASSWORD: hidden", "set MINIO_ROOT_PASSWORD=hidden":
             said = start(f"\r\n{unclear}\r\n".encode(), status=2)
             self.assertIn("line 2 of variables is not understood", said)

@@ -24,6 +24,7 @@
 #include "tools/larder/server/network/addresses.h"
 #include "tools/larder/server/network/listed_name.h"
 #include "tools/larder/server/network/master_client.h"
+#include "tools/larder/server/options/encrypted_disks.h"
 #include "tools/larder/server/options/erasure_option.h"
 #include "tools/larder/server/options/given.h"
 #include "tools/larder/server/options/minio_openid.h"
@@ -159,7 +160,8 @@ static int find_store(struct machine *machine)
 static int configure(struct machine *machine)
 {
     if (!apply_store_options(machine) || !security_check_files(machine->members) ||
-        !provisions_choose(machine) || !minio_options_apply(machine))
+        !provisions_choose(machine) || !minio_options_apply(machine) ||
+        !encrypted_disks_check_variables(machine))
         return EXIT_TROUBLE;
     listed_name_follow(machine);
     if (!addresses_choose(machine))
@@ -169,13 +171,15 @@ static int configure(struct machine *machine)
 }
 
 /* Checks the ports, the disks that are given up, and the store that a new machine joins. It needs
- * the addresses. That can take long, so it ends by checking that no disk was mounted meanwhile. */
+ * the addresses. That can take long, so it then checks that no disk was mounted meanwhile. */
 static int check_start(struct machine *machine)
 {
     if (!addresses_check_ports(machine) || !giving_up_check(machine) ||
         (machine->is_new && machine->members->joined && !join_contact_master(machine)))
         return EXIT_FAILED;
-    return directories_have_changed(machine) ? EXIT_MOUNTED : NEXT_PHASE;
+    if (directories_have_changed(machine))
+        return EXIT_MOUNTED;
+    return encrypted_disks_check_new(machine) ? NEXT_PHASE : EXIT_TROUBLE;
 }
 
 /* Writes the records, and then the other files. --sole-master follows, because it needs the
@@ -461,7 +465,8 @@ static int parse_and_run(int argc, char **argv, bool only_parses)
         {"tls-ca", 0, OPTION_TEXT, &settings[SETTING_TLS_CA], 0, 0, NULL, "FILE",
          "CA certificates to trust with --tls-cert (default: the system's)"},
         {"encrypted-disks", 0, OPTION_FLAG, &o.encrypted_disks, 0, 0, NULL, NULL,
-         "declare that you have encrypted this machine's disks"},
+         "declare that you have encrypted this machine's disks; LARDER_ENCRYPTED_DISKS=on does the "
+         "same"},
         {"wake-hours", 0, OPTION_TEXT, &o.wake_hours, 0, 0, NULL, "FROM-TO",
          "let this machine's idle disks sleep, and wake them for the scrub and the audit only in "
          "these hours of local time, such as 2-6 (default: off)"},

@@ -69,7 +69,7 @@ static void print_omissions(const struct import *import)
                  counts[COUNT_COPIED]);
     print_if_any("  the ETags of # multipart or encrypted object~; each new ETag is an MD5",
                  counts[COUNT_NEW_ETAG]);
-    print_if_any("  the encryption of # object~; see larder-security(7), 'Encryption at rest'",
+    print_if_any("  the encryption of # object~; see larder-encryption(7)",
                  counts[COUNT_DECRYPTED]);
     print_if_any("  the storage class, redirect or unreadable metadata of # object~",
                  counts[COUNT_WITHOUT_EXTRAS]);

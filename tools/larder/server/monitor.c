@@ -261,6 +261,8 @@ struct observation monitor_check(struct machine *machine)
     if (responded && role_of(machine->members) == ROLE_VOLUMES && machine->members->roster &&
         roster_client_identify(machine, machine->master) == PEER_STORE_OTHER)
         responded = false;
+    if (responded)
+        machine->members->needs_encryption = list.needs_encryption;
     struct observation seen = {.responded = responded};
     if (responded && accept_replacements(machine) && !find_lost(machine, &list, seen.lost) &&
         list.count)

@@ -27,7 +27,7 @@ START_TEST(pages)
     (void)checked(0, ID_A);
     checked_subvolume(1, "sv\"00", VOLUME_FULL);
     volumes_failed(volumes, "b:1/sub/sv00");
-    volumes_json(volumes, &text);
+    volumes_json(volumes, false, &text);
     struct json *json = json_parse(buf_text(&text), text.len, NULL);
     const struct json *list = json_member(json, "volumes");
     ck_assert_uint_eq(json_count(list), 3);

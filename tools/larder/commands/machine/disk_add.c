@@ -60,6 +60,8 @@ static bool plan(struct job *job, unsigned *added)
             !disk_survey_add(&job->survey, path) || !check_port(job, first_port + (*added)++))
             return false;
     }
+    if (*added && !job_store_check_encryption(job))
+        return false;
     const struct membership *members = job->survey.members;
     for (size_t i = 0; i < job->count; i++)
         if (is_new(job, i))

@@ -91,7 +91,7 @@ static bool plan(struct job *job, bool rebuilds)
     if (!job_check_other_disks(job, rebuilds) || !job_store_start(job))
         return false;
     (void)job_store_examine(job, NULL);
-    if (!job_store_check_lost_disks(job))
+    if (!job_store_check_encryption(job) || !job_store_check_lost_disks(job))
         return false;
     for (size_t i = 0; i < job->count; i++)
         say("The old disk of %s will be given up, and the new disk will be filled.\n",

@@ -1,6 +1,7 @@
 /* Asks the store's leader, and runs larder's commands for a job; see job_store.h. */
 #include "tools/larder/commands/machine/job_store.h"
 
+#include <fcntl.h>
 #include <inttypes.h>
 #include <stdio.h>
 
@@ -178,6 +179,47 @@ bool job_store_check_complete(const struct job *job, const char *path)
     return false;
 }
 
+/* Reads the declaration from server.conf, or else from the file of its line `volume-config`. */
+static bool declares_encryption(const struct job *job)
+{
+    SCOPED_BUF text = BUF_INIT;
+    enum option_switch declared = OPTION_UNSET;
+    char *path = NULL;
+    const struct option_spec specs[] = {
+        {.name = "encrypted-disks", .kind = OPTION_SWITCH, .target = &declared},
+        {.name = "volume-config", .kind = OPTION_TEXT, .target = (void *)&path}};
+    const struct option_program server = {.name = "larder", .options = specs, .count = 2},
+                                volume = {.name = "larder", .options = specs, .count = 1};
+    bool ok = options_config_subset(&server, buf_text(&job->conf.saved), job->conf.saved.len,
+                                    buf_text(&job->service.conf_path));
+    if (ok && declared == OPTION_UNSET && path && !durable_read(AT_FDCWD, path, &text))
+        ok = options_config_subset(&volume, buf_text(&text), text.len, path);
+    ok = ok && declared == OPTION_ON;
+    options_free(&server);
+    return ok;
+}
+
+static bool lacks_encryption(const struct job *job)
+{
+    const struct membership *members = job->survey.members;
+    bool is_needed = job->store.volumes.count ? job->store.volumes.needs_encryption
+                                              : members && members->needs_encryption;
+    return is_needed && !declares_encryption(job);
+}
+
+bool job_store_check_encryption(const struct job *job)
+{
+    if (!lacks_encryption(job))
+        return true;
+    output_error(
+        "the store refuses the new disks, because a bucket has default encryption. Encrypt "
+        "this machine's disks, add the line 'encrypted-disks' to %s, %sand run the command "
+        "again. See larder-encryption(7)",
+        buf_text(&job->service.conf_path),
+        job->survey.members && job->service.is_active ? "restart the service, " : "");
+    return false;
+}
+
 /* --- Waiting --- */
 
 bool job_store_command(const struct job *job, const char *const *words, struct buf *output)
@@ -243,11 +285,29 @@ static bool has_disks(const struct job *job)
     return job->store.status.replicas == members->replicas;
 }
 
+/* The store may not have been able to say earlier that it needs encrypted disks. */
+static bool refuses_disks(const struct job *job)
+{
+    const struct membership *members = job->survey.members;
+    for (size_t i = 0; i < members->disk_count; i++) {
+        const struct disk *disk = &members->disks[i];
+        if (job_names(job, disk->path) && (disk->replaces || !disk->name[0]))
+            return lacks_encryption(job);
+    }
+    return false;
+}
+
+static bool has_decided(const struct job *job)
+{
+    return has_disks(job) || refuses_disks(job);
+}
+
 bool job_store_await_disks(struct job *job)
 {
     service_unlock(&job->service);
     return job_reload(job) && job_require_store(job) &&
-           job_store_await(job, has_disks, "the store has accepted the change");
+           job_store_await(job, has_decided, "the store has accepted the change") &&
+           (has_disks(job) || job_store_check_encryption(job));
 }
 
 static bool has_offline_volume(const struct job *job)

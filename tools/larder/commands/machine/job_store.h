@@ -26,6 +26,9 @@ bool job_store_check_loss(struct job *job, const struct volume_choice *choice) M
 bool job_store_check_lost_disks(struct job *job) MUST_CHECK;
 /* Checks that the store is not being refilled, so that the working disk `path` may leave. */
 bool job_store_check_complete(const struct job *job, const char *path) MUST_CHECK;
+/* Checks that server.conf declares encrypted disks, if the store demands that of new disks. Unless
+ * the store has been examined, this relies on the machine's record. */
+bool job_store_check_encryption(const struct job *job) MUST_CHECK;
 
 /* --- After a change --- */
 

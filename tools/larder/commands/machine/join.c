@@ -123,7 +123,8 @@ static bool plan_replacement(struct job *job, const struct contact *contact)
 static bool plan(struct job *job, struct contact *contact)
 {
     const struct server_options *options = &job->conf.options;
-    if (!check_token(job, &contact->machine.token) || !contact_identify(contact, job))
+    if (!check_token(job, &contact->machine.token) || !contact_identify(contact, job) ||
+        !job_store_check_encryption(job))
         return false;
     say("This machine will join the store at %s%s%s.\n", contact->machine.token.master,
         *contact->advertise ? ", as " : "", contact->advertise);

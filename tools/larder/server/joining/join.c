@@ -315,5 +315,6 @@ bool join_contact_master(struct machine *machine)
     for (size_t i = 0; i < members->disk_count && ok; i++)
         ok = check_address(machine, &members->disks[i], &volumes);
     choose_zone(members, &volumes);
+    members->needs_encryption = volumes.needs_encryption;
     return ok;
 }

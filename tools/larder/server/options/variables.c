@@ -17,6 +17,7 @@ const char *const variable_names[VARIABLES] = {
     [LARDER_ROOT_PASSWORD] = "LARDER_ROOT_PASSWORD",
     [LARDER_ROOT_PASSWORD_FILE] = "LARDER_ROOT_PASSWORD_FILE",
     [LARDER_BUCKETS] = "LARDER_BUCKETS",
+    [LARDER_ENCRYPTED_DISKS] = "LARDER_ENCRYPTED_DISKS",
     [LARDER_API_LINE] = "LARDER_API_LINE",
     [MINIO_ROOT_USER] = "MINIO_ROOT_USER",
     [MINIO_ROOT_USER_FILE] = "MINIO_ROOT_USER_FILE",
@@ -25,6 +26,7 @@ const char *const variable_names[VARIABLES] = {
     [MINIO_API_CORS_ALLOW_ORIGIN] = "MINIO_API_CORS_ALLOW_ORIGIN",
     [MINIO_DOMAIN] = "MINIO_DOMAIN",
     [MINIO_SERVER_URL] = "MINIO_SERVER_URL",
+    [MINIO_KMS_AUTO_ENCRYPTION] = "MINIO_KMS_AUTO_ENCRYPTION",
 };
 
 /* Removes the variables that are meant for commands that the user types. They must not point the
@@ -75,8 +77,7 @@ static const char *advice_for(const char *name)
         {"MINIO_*ADDRESS", "the command line sets the addresses"},
         {"MINIO_VOLUMES", "the command line names the directories"},
         {"MINIO_*REGION*", "larder accepts any region"},
-        {"MINIO_KMS_*",
-         "larder does NOT encrypt objects. See larder-security(7), 'Encryption at rest'"},
+        {"MINIO_KMS_*", "larder does NOT encrypt objects. See larder-encryption(7)"},
         {"MINIO_IDENTITY_*",
          "larder supports only access keys and OpenID Connect. See larder-sso(7)"},
         {"MINIO_STORAGE_CLASS_*", "use --erasure; see larder-erasure(7)"},
@@ -115,4 +116,17 @@ void variables_free(char *values[VARIABLES])
 {
     for (enum variable i = 0; i < VARIABLES; i++)
         free(values[i]);
+}
+
+enum option_switch variables_switch(const char *value)
+{
+    static const char quotes[] = "\"'"; /* Compose leaves the quotes in `- NAME="VALUE"`. */
+    const char *word = value ? value + strspn(value, quotes) : "";
+    size_t len = strlen(word);
+    while (len && strchr(quotes, word[len - 1]))
+        len--;
+    if (text_choice("on|true|t|1|yes|enable|enabled", word, len) >= 0)
+        return OPTION_ON;
+    return text_choice("off|false|f|0|no|disable|disabled", word, len) >= 0 ? OPTION_OFF
+                                                                            : OPTION_UNSET;
 }

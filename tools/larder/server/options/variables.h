@@ -8,6 +8,7 @@
 #include <stdbool.h>
 
 #include "common/base/attr.h"
+#include "common/base/options.h"
 
 enum variable {
     LARDER_ROOT_USER,
@@ -15,6 +16,7 @@ enum variable {
     LARDER_ROOT_PASSWORD,
     LARDER_ROOT_PASSWORD_FILE,
     LARDER_BUCKETS,
+    LARDER_ENCRYPTED_DISKS,
     LARDER_API_LINE, /* The images set this for MinIO's command; see banner_print_api(). */
     MINIO_ROOT_USER,
     MINIO_ROOT_USER_FILE,
@@ -23,6 +25,7 @@ enum variable {
     MINIO_API_CORS_ALLOW_ORIGIN,
     MINIO_DOMAIN,
     MINIO_SERVER_URL,
+    MINIO_KMS_AUTO_ENCRYPTION,
     VARIABLES
 };
 extern const char *const variable_names[VARIABLES];
@@ -34,5 +37,8 @@ bool variables_take(char *values[VARIABLES]) MUST_CHECK;
  * this after variables_take(), webhook_file_choose() and minio_openid_take() have taken theirs. */
 bool variables_drop_unused(void) MUST_CHECK;
 void variables_free(char *values[VARIABLES]);
+
+/* Parses "on", "off" and their synonyms. Returns OPTION_UNSET for NULL and for any other value. */
+enum option_switch variables_switch(const char *value) MUST_CHECK;
 
 #endif

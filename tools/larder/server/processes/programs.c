@@ -11,6 +11,7 @@
 #include "tools/larder/server/disks/directories.h"
 #include "tools/larder/server/failover/role.h"
 #include "tools/larder/server/network/addresses.h"
+#include "tools/larder/server/options/encrypted_disks.h"
 #include "tools/larder/server/options/part_options.h"
 #include "tools/larder/server/options/shared_options.h"
 
@@ -176,8 +177,10 @@ void programs_volume(const struct machine *machine, const struct disk *disk, str
     add_text(child, "zone", *zone ? zone : host_name);
     if (size)
         child_add(child, "--weight=%" PRIu64 "M", size);
-    if (machine->options->encrypted_disks)
+    if (encrypted_disks_are_declared(machine))
         child_add(child, "--encrypted-disks");
+    else if (variables_switch(machine->options->variables[MINIO_KMS_AUTO_ENCRYPTION]) == OPTION_ON)
+        child_add(child, "--minio-auto-encryption=on");
     add_text(child, "wake-hours", machine->options->wake_hours);
     add_text(child, "log-level", machine->options->log_level);
     add_text(child, "socket-dir", machine->sockets.path);

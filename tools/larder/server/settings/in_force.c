@@ -11,6 +11,7 @@
 #include "tools/larder/server/failover/role.h"
 #include "tools/larder/server/files.h"
 #include "tools/larder/server/network/own_address.h"
+#include "tools/larder/server/options/encrypted_disks.h"
 #include "tools/larder/server/options/given.h"
 #include "tools/larder/server/options/shared_options.h"
 #include "tools/larder/server/settings/report.h"
@@ -114,6 +115,9 @@ static void find_variable(const struct machine *machine, const char *name, struc
         const char *list = options->variables[LARDER_BUCKETS];
         fact->value = list ? list : "none";
         fact->variable = list ? variable_names[LARDER_BUCKETS] : NULL;
+    } else if (strcmp(name, "encrypted-disks") == 0 && options->variables[LARDER_ENCRYPTED_DISKS]) {
+        fact->value = encrypted_disks_are_declared(machine) ? "on" : "off";
+        fact->variable = variable_names[LARDER_ENCRYPTED_DISKS];
     } else if (strcmp(name, "webhooks") == 0 && machine->webhooks[0]) {
         fact->value = machine->webhooks;
         fact->variable = "MINIO_NOTIFY_WEBHOOK_*";

@@ -1,0 +1,42 @@
+/* Adds findings about undeclared volumes (undeclared.h) in a store that should be encrypted. */
+#include "common/base/buf.h"
+#include "master/context.h"
+#include "master/health/health.h"
+#include "master/volumes/undeclared.h"
+#include "master/volumes/volumes_state.h"
+
+/* Appends the name of the first undeclared volume, and the number of the others. A volume that is
+ * down, or is not used yet, does not count. */
+static void name_undeclared(struct volumes *volumes, bool only_with_variable, struct buf *out)
+{
+    size_t count = 0;
+    (void)pthread_rwlock_rdlock(&volumes->lock);
+    for (size_t i = 0; i < volumes->count; i++) {
+        const struct volume *volume = volumes->list[i];
+        if (volume->facts.removed || volume->encrypted || volume->state != VOLUME_UP ||
+            volume->waits || (only_with_variable && !volume->minio_auto_encryption))
+            continue;
+        if (!count++)
+            buf_addf(out, "the volume %s", volume->name);
+    }
+    (void)pthread_rwlock_unlock(&volumes->lock);
+    if (count > 1)
+        buf_addf(out, " and %zu more", count - 1);
+}
+
+/* Only the advice names the bucket, because /admin/ready shows the problem to everyone. */
+void health_of_encryption(const struct master *master, struct health *health)
+{
+    SCOPED_BUF names = BUF_INIT, advice = BUF_INIT;
+    const char *bucket = undeclared_find_bucket(master);
+    name_undeclared(master->volumes, !bucket, &names);
+    if (!names.len)
+        return;
+    buf_addf(&advice,
+             "Encrypt the disks and declare that, or remove the %s%s; see larder-encryption(7)",
+             bucket ? "default encryption of the bucket " : "variable", bucket ? bucket : "");
+    health_add(health, HEALTH_WARNING, buf_text(&advice), "%s on %s",
+               bucket ? "a bucket has default encryption, and --encrypted-disks is missing"
+                      : "MINIO_KMS_AUTO_ENCRYPTION is on, and larder does NOT encrypt the objects",
+               buf_text(&names));
+}

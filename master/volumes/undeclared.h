@@ -1,0 +1,33 @@
+/*
+ * A volume is *undeclared* if it runs without --encrypted-disks. While a bucket has default
+ * encryption, the store accepts no new undeclared volume, because a repair or a rebalance would
+ * move objects there whose encryption was confirmed. Volumes that it already has keep working.
+ *
+ * These functions must run on an event loop.
+ */
+#ifndef LARDER_MASTER_UNDECLARED_H
+#define LARDER_MASTER_UNDECLARED_H
+
+#include <stdbool.h>
+
+#include "common/base/attr.h"
+#include "master/volumes/volumes.h"
+
+struct master;
+
+/* Returns the name of the first bucket with default encryption, or NULL. */
+const char *undeclared_find_bucket(const struct master *master);
+/* Returns true if the store accepts no new undeclared volume at present. */
+bool undeclared_are_refused(const struct master *master) MUST_CHECK;
+
+/* Returns true, and explains it in `why`, if the probed server must not be added to the store, or
+ * replace one of its volumes. */
+bool undeclared_refuse(const struct master *master, const struct volume_report *report,
+                       char why[VOLUMES_WHY]) MUST_CHECK;
+
+/* Handles the health check of a volume that was listed without a probe, as with --volumes. If it
+ * must not be claimed, makes it read-only and returns the reason. Otherwise returns NULL. */
+const char *undeclared_hold(const struct master *master, const struct volume_facts *facts,
+                            struct volume_report *report) MUST_CHECK;
+
+#endif

@@ -1,0 +1,62 @@
+/* Checks the declaration of encrypted disks at a start; see encrypted_disks.h. */
+#include "tools/larder/server/options/encrypted_disks.h"
+
+#include <string.h>
+
+#include "tools/larder/server/machine.h"
+#include "tools/larder/server/options/given.h"
+#include "tools/larder/terminal/output.h"
+
+#define MANUAL  "larder-encryption(7)"
+#define DECLARE "declare that with LARDER_ENCRYPTED_DISKS=on or --encrypted-disks"
+
+bool encrypted_disks_are_declared(const struct machine *machine)
+{
+    const struct server_options *options = machine->options;
+    if (given_find(options->given, "encrypted-disks"))
+        return options->encrypted_disks;
+    const struct given *line = given_find(machine->part_lines, "encrypted-disks");
+    return line ? strcmp(buf_text(&line->value), "true") == 0
+                : variables_switch(options->variables[LARDER_ENCRYPTED_DISKS]) == OPTION_ON;
+}
+
+static bool is_malformed(const char *value)
+{
+    return value && variables_switch(value) == OPTION_UNSET;
+}
+
+bool encrypted_disks_check_variables(const struct machine *machine)
+{
+    char *const *values = machine->options->variables;
+    if (is_malformed(values[LARDER_ENCRYPTED_DISKS])) {
+        output_error("LARDER_ENCRYPTED_DISKS is not valid. Set it to 'on' or 'off'");
+        return false;
+    }
+    if (is_malformed(values[MINIO_KMS_AUTO_ENCRYPTION]))
+        output_error("MINIO_KMS_AUTO_ENCRYPTION is ignored, because it is neither 'on' nor 'off'. "
+                     "larder does NOT encrypt objects; see " MANUAL);
+    if (variables_switch(values[MINIO_KMS_AUTO_ENCRYPTION]) != OPTION_ON ||
+        encrypted_disks_are_declared(machine))
+        return true;
+    bool creates_store = machine->is_new && !machine->token.store[0];
+    output_error("%s: MINIO_KMS_AUTO_ENCRYPTION is on, but larder does NOT encrypt objects. Either "
+                 "encrypt the disks and " DECLARE ", or remove MINIO_KMS_AUTO_ENCRYPTION to store "
+                 "the objects unencrypted. See " MANUAL,
+                 creates_store ? "cannot create the store" : "warning");
+    return !creates_store;
+}
+
+bool encrypted_disks_check_new(const struct machine *machine)
+{
+    const struct membership *members = machine->members;
+    if (!members->needs_encryption || encrypted_disks_are_declared(machine))
+        return true;
+    for (size_t i = 0; i < members->disk_count; i++)
+        if (!members->disks[i].initialized) {
+            output_error("cannot add %s to the store, because a bucket has default encryption. "
+                         "Encrypt this machine's disks, and " DECLARE ". See " MANUAL,
+                         members->disks[i].path);
+            return false;
+        }
+    return true;
+}

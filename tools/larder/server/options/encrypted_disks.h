@@ -1,0 +1,23 @@
+/* Decides whether this machine declares its disks as encrypted, and refuses a start that needs such
+ * a declaration but lacks it (larder-encryption(7)). */
+#ifndef LARDER_TOOLS_ENCRYPTED_DISKS_H
+#define LARDER_TOOLS_ENCRYPTED_DISKS_H
+
+#include <stdbool.h>
+
+#include "common/base/attr.h"
+
+struct machine;
+
+/* --encrypted-disks overrides a line in --volume-config, which overrides LARDER_ENCRYPTED_DISKS. */
+bool encrypted_disks_are_declared(const struct machine *machine) MUST_CHECK;
+
+/* The next functions return false after printing an error. */
+
+/* Checks LARDER_ENCRYPTED_DISKS and MINIO_KMS_AUTO_ENCRYPTION. Call it once the token is loaded. */
+bool encrypted_disks_check_variables(const struct machine *machine) MUST_CHECK;
+/* Checks that the store would accept the disks that this start adds or replaces. The master may not
+ * be running yet, so this relies on the record's `needs_encryption`. */
+bool encrypted_disks_check_new(const struct machine *machine) MUST_CHECK;
+
+#endif
