@@ -259,7 +259,10 @@ enum status account_request_apply(const struct account_request *request,
     enum status st = edit(request, table, why);
     if (st || !count(&after, table, why) || !count(&after, others, why))
         return st ? st : ST_BAD_REQUEST;
-    if (!after.accounts)
+    if (!after.accounts && policy)
+        buf_adds(why, "the store has no access key yet. Add one with 'larder key add' before you "
+                      "set policies");
+    else if (!after.accounts)
         buf_addf(why,
                  "'%s' is the last access key. Add another one first, or replace its secret key "
                  "with 'larder key add %s --rotate'",

@@ -333,7 +333,7 @@ static bool read_key(const char *option, const char *path, unsigned char derived
             (st && st != ST_NOT_FOUND) || derived == previous_key
                 ? ""
                 : ". If the store already has a secret, copy it from one of its servers; "
-                  "for a new store, see larder-security(7)");
+                  "for a new store, see larder-secrets(7)");
     return !error;
 }
 

@@ -13,6 +13,15 @@ from store_secrets import VARIABLES, in_force, private_files, write_secret
 from supervised import ServerTest, objects
 
 
+def cut_power(disk):
+    """Continues with a copy of the image, because another test's mount namespace may hold the original."""
+    disk.cut()
+    disk.unmount()
+    means.run("cp", disk.image, disk.image + ".copy")
+    os.replace(disk.image + ".copy", disk.image)
+    disk.mount()
+
+
 class MovingSecrets(ServerTest):
     def setUp(self):
         means.need_strace()
@@ -50,8 +59,7 @@ class MovingSecrets(ServerTest):
                 means.run("sync", "-f", *self.dirs)
                 is_killed = self.is_killed(options, sync)
                 for disk in self.disks.disks.values() if cuts_power else ():
-                    disk.cut()
-                    disk.mount_again()
+                    cut_power(disk)
                 self.store.run(*options, "--setup-only")
                 yield in_force(self.a)
                 if not is_killed:

@@ -101,7 +101,10 @@ class SecretsDir(ServerTest):
         shutil.rmtree(store / "keys")
         shutil.copytree(store / "backup", store / "keys")
         self.assert_refused(store, ["a", "b", "--secret", ""], "missing or outdated", 2)
+        store.run("a", "b", "--setup-only")
+        self.assertIsNone(store.account())
         store.start("a", "b")
+        store.until("the mirror is back", store.account)
         self.assertEqual(in_force(store / "a")["ca_key"], replaced["ca_key"])
         self.assert_readable(store, self.stored)
 

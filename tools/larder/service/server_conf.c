@@ -72,6 +72,19 @@ bool server_conf_write_token(const struct service *service, const struct buf *to
     return ok;
 }
 
+bool server_conf_write_secret(const struct service *service, const char *path,
+                              const struct buf *secret)
+{
+    SCOPED_BUF usual = BUF_INIT;
+    buf_addf(&usual, "%s/secret", buf_text(&service->config_dir));
+    if (strcmp(path, buf_text(&usual)) == 0)
+        return write_file(service, &usual, secret);
+    output_error("the cluster secret in %s is missing or revoked. Copy that file from another "
+                 "machine, and run the command again",
+                 path);
+    return false;
+}
+
 /* --- Options --- */
 
 static struct option_program describe(struct server_conf *conf, struct option_spec specs[SPECS])

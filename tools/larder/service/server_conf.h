@@ -33,5 +33,9 @@ void server_conf_free(struct server_conf *conf);
 bool server_conf_read_token(const struct service *service, struct buf *token) MUST_CHECK;
 /* Replaces that token atomically. If `token` is empty, the file is deleted. */
 bool server_conf_write_token(const struct service *service, const struct buf *token) MUST_CHECK;
+/* Writes the cluster secret to `path`, if that is the file `secret` beside server.conf. The path
+ * may come from a false record, so any other path is refused. */
+bool server_conf_write_secret(const struct service *service, const char *path,
+                              const struct buf *secret) MUST_CHECK;
 
 #endif

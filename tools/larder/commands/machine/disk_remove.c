@@ -257,8 +257,9 @@ static void say_verdict(const struct job *job, const struct removal *removal)
     }
     if (may_erase)
         say("You may erase %s. Do so before the disk leaves your control, because it has the "
-            "store's secrets.\n",
-            job->count == 1 ? "that directory" : "those directories");
+            "store's %s.\n",
+            job->count == 1 ? "that directory" : "those directories",
+            job->survey.members && job->survey.members->secrets_at[0] ? "data" : "secrets");
     else
         job_store_say_keep();
 }

@@ -150,6 +150,24 @@ static bool has_same_secret(const struct job *job, const struct token *token)
            buf_equal(&secret, &token->secret);
 }
 
+/* Returns a setting from server.conf, or else from the record. */
+static const char *find_setting(const struct job *job, enum setting setting)
+{
+    const char *line = job->conf.options.settings[setting];
+    return line ? line : job->survey.members ? job->survey.members->settings[setting] : "";
+}
+
+/* Returns whether a member's file with the cluster secret is missing or revoked. */
+static bool needs_secret(const struct job *job, const struct token *token)
+{
+    const char *path = find_setting(job, SETTING_SECRET);
+    SCOPED_BUF secret = BUF_INIT;
+    return job->survey.members && *path &&
+           !token_is_revoked(token, &job->survey.members->revoked) &&
+           (durable_read(AT_FDCWD, path, &secret) == ST_NOT_FOUND ||
+            revocations_have(&token->revoked, &secret));
+}
+
 static bool is_configured(const struct job *job)
 {
     const struct option_list *dirs = &job->conf.options.dirs;
@@ -167,10 +185,13 @@ static void edit_conf(struct job *job, const struct contact *contact)
     bool lists_directories = !is_configured(job);
     for (size_t i = 0; i < job->count && lists_directories; i++)
         (i ? conf_edit_add : conf_edit_set)(text, "dir", job->paths[i]);
+    bool has_usual_dir = job->survey.members
+                             ? strcmp(job->survey.members->secrets_at, SERVICE_SECRETS_DIR) == 0
+                             : token->has_secrets_dir;
+    if (has_usual_dir && !job->conf.options.settings[SETTING_SECRETS_DIR])
+        conf_edit_set(text, "secrets-dir", SERVICE_SECRETS_DIR);
     if (job->survey.members)
         return;
-    if (token->has_secrets_dir && !job->conf.options.settings[SETTING_SECRETS_DIR])
-        conf_edit_set(text, "secrets-dir", SERVICE_SECRETS_DIR);
     conf_edit_remove(text, "without", NULL);
     conf_edit_remove(text, "forget", NULL);
     if (!has_same_secret(job, token)) {
@@ -210,6 +231,14 @@ static bool set_up(struct job *job, const struct contact *contact, const struct 
     bool ok = server_conf_read_token(&job->service, &old_token) && service_stop(&job->service);
     for (size_t i = 0; i < job->count && ok && !is_member; i++)
         ok = new_directory_create(&job->service, job->paths[i]);
+    /* systemd creates this directory only at the service's first start. */
+    if (ok && access(SERVICE_STATE_DIR, F_OK))
+        ok = new_directory_create(&job->service, SERVICE_STATE_DIR);
+    if (ok && needs_secret(job, &contact->machine.token)) {
+        const char *path = find_setting(job, SETTING_SECRET);
+        conf_edit_set(&job->conf.text, "secret", path);
+        ok = server_conf_write_secret(&job->service, path, &contact->machine.token.secret);
+    }
     if (!ok || !server_conf_write_token(&job->service, token) || !job_save(job))
         return false;
     if (run_setup(job, token))
@@ -296,6 +325,7 @@ static bool join_store(struct job *job, struct contact *contact, const struct bu
     if (job_is_dry(job))
         return true;
     bool is_set_up = is_member && is_configured(job) &&
+                     !needs_secret(job, &contact->machine.token) &&
                      !needs_token(job->survey.members, &contact->machine.token);
     if ((!is_set_up && !set_up(job, contact, token)) || !service_enable(&job->service))
         return false;

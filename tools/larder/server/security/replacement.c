@@ -41,6 +41,16 @@ static void read_file(const char *dir, const char *folder, const char *name, str
         buf_clear(content);
 }
 
+/* The mirror beside a revoked token has the secret keys that leaked, which would apply while an
+ * index is restored or rebuilt. It is kept for the operator, in case the stored access keys are
+ * lost. */
+static int set_aside(const char *path)
+{
+    char other[FILE_PATH_SIZE + sizeof ".revoked"];
+    (void)snprintf(other, sizeof other, "%s.revoked", path);
+    return rename(path, other);
+}
+
 /* The file that shows the revocation is deleted last, so that a crash does not hide the others. */
 static bool delete_in(const struct revocations *revoked, const char *dir, const char *folder)
 {
@@ -54,13 +64,15 @@ static bool delete_in(const struct revocations *revoked, const char *dir, const 
     const struct {
         const char *name;
         bool is_revoked;
-    } files[] = {{"secret", revocations_have(revoked, &secret)},
-                 {"ca.pem", revocations_have(revoked, &ca_key)},
-                 {"ca-key.pem", revocations_have(revoked, &ca_key)},
-                 {"token", token_file_is_revoked(path, revoked)}};
+        int (*remove)(const char *path);
+    } files[] = {{"secret", revocations_have(revoked, &secret), unlink},
+                 {"ca.pem", revocations_have(revoked, &ca_key), unlink},
+                 {"ca-key.pem", revocations_have(revoked, &ca_key), unlink},
+                 {"credentials", token_file_is_revoked(path, revoked), set_aside},
+                 {"token", token_file_is_revoked(path, revoked), unlink}};
     for (size_t i = 0; i < sizeof files / sizeof *files; i++) {
         (void)snprintf(path, sizeof path, "%s/%s/%s", dir, folder, files[i].name);
-        if (files[i].is_revoked && unlink(path) && errno != ENOENT) {
+        if (files[i].is_revoked && files[i].remove(path) && errno != ENOENT) {
             output_error("cannot delete %s, which has a revoked secret: %s. If that disk has "
                          "failed, name it in --without",
                          path, strerror(errno));
