@@ -42,6 +42,21 @@ class OneMachine(ServerTest):
         self.assertEqual(in_force(store.home)["ca"], new["ca"])
         self.assert_readable(store, stored)
 
+    def test_the_old_ca_is_revoked_without_its_files(self):
+        store = self.local_machine()
+        store.options += ["a", "--tls", "--secrets-dir", "keys", "--setup-only", *SECRET]
+        write_secret(store, prefix="")
+        store.run()
+        (store / "keys").rename(store / "old")
+        write_secret(store)
+        self.assertIn("has replaced the store's CA", store.run())
+        own = ["--tls-cert", "old/security/server.pem", "--tls-ca", "old/security/ca.pem"]
+        self.assertIn("has the CA that the new cluster secret revokes", store.run(*own, status=1))
+        write_secret(store, prefix="")
+        store.run("--tls-cert", "", "--tls-ca", "")
+        shutil.copytree(store / "old", store / "keys", dirs_exist_ok=True)
+        self.assert_refused(store, [], "missing or outdated", 2)
+
 
 class SeveralMachines(FailoverTest):
     def restart_all(self, machines, *options):
@@ -75,6 +90,20 @@ class SeveralMachines(FailoverTest):
         self.assertIn("has revoked its secrets", late.restart("a", "--token", second / "token"))
         self.assertEqual({ca_key(second), ca_key(late)}, {ca_key(first)} - {old})
         self.assert_serves(first)
+
+    def test_the_master_gets_the_new_secret_from_a_token(self):
+        first, second = self.new_hosts(2)
+        self.found(first)
+        self.join(second, first)
+        first.stop()
+        second.stop()
+        old, account = ca_key(first), first.account()
+        write_secret(second)
+        second.run("a", *SECRET, "--setup-only")
+        second.launch("a")
+        self.join(first, second)
+        first.until("the mirror is back", lambda: first.account() == account)
+        self.assertEqual({ca_key(second)}, {ca_key(first)} - {old})
 
     def test_a_returning_machine_without_tls(self):
         first, second = self.new_hosts(2)

@@ -26,15 +26,20 @@ class SecretsDir(ServerTest):
     def test_the_secrets_move_and_return(self):
         store = self.new_store()
         (store / "b/security-copy/credentials.refused-1").write_text("unique")
+        (store / "a/security/old").mkdir()
         said = store.start("a", "b", "--without", "b", "--secrets-dir", "system/keys/", env=WEBHOOK)
         for text in "free space still has", "keeps its secrets until it returns", "on the same disk":
             self.assertIn(text, said)
+        self.assertIn("old is not a file of larder", said)
+        (store / "a/security/old").rename(store / "old")
+        foreign = store / "system/keys/security/limits.conf"
+        foreign.touch()
         self.assertEqual(private_files(store / "a"), [])
         self.assertIn("hush", (store / "system/keys/minio-webhooks").read_text())
         self.assert_unchanged(store)
 
         store.restart("a", "b", "--secrets-dir", "other")
-        self.assertEqual(private_files(store / "a", store / "b", store / "system/keys"), [])
+        self.assertEqual(private_files(store / "a", store / "b", store / "system/keys"), [foreign])
         self.assertEqual((store / "other/security/credentials.refused-1").read_text(), "unique")
         self.assertFalse(any(path.stat().st_mode & 0o077 for path in private_files(store / "other")))
         self.assertNotIn("have moved", store.restart("a", "b"))
@@ -64,7 +69,10 @@ class SecretsDir(ServerTest):
                                  (["file/keys"], "not a directory"),
                                  (["keys", "--secret", "a/security/secret"], "Put it on the system disk")):
             self.assert_refused(store, ["a", "b", "--secrets-dir", *options], message, 2)
+        shutil.copytree(store / "a/security", store / "outdated/security")
+        (store / "a/security/secret").write_text("a secret that was changed in place")
         store.run("a", "b", "--secrets-dir", "keys", "--setup-only")
+        self.assert_refused(store, ["a", "b", "--secrets-dir", "outdated"], "cluster secret differs", 2)
         self.assert_refused(store, ["c", "--secrets-dir", "keys"], "secrets of another store", 2)
         self.assert_refused(store, ["c", "--secrets-dir", "b"], "a data directory of a store", 2)
         self.assert_refused(store, ["a", "b", "--secrets-dir", "", "--secret", "keys/security/secret"],

@@ -4,6 +4,7 @@
 #include "common/base/json.h"
 #include "tests/unit/rows.h"
 #include "tools/larder/server/joining/token.h"
+#include "tools/larder/server/security/certificates.h"
 
 #define HALF       "0123456789abcdef"
 #define TEXT(text) ((struct buf){.data = (char *)(text), .len = strlen(text)})
@@ -29,23 +30,28 @@ END_TEST
 
 START_TEST(a_token_is_revoked_with_its_secret_or_its_ca)
 {
-    static const struct {
-        const char *name, *secret, *ca_key;
+    SCOPED_BUF old_ca = BUF_INIT, new_ca = BUF_INIT, no_ca = BUF_INIT, keys = BUF_INIT;
+    ck_assert(certificates_create_ca(HALF, &old_ca, &keys) &&
+              certificates_create_ca(HALF, &new_ca, &keys));
+    const struct {
+        const char *name, *secret;
+        const struct buf *ca;
         bool is_revoked;
     } rows[] = {
-        {"the current token", "new", "new key", false},
-        {"a current token without a CA", "new", "", false},
-        {"the former secret", "old", "", true},
-        {"the former secret, saved again", " old\r\n", "new key", true},
-        {"an even older secret with the former CA", "older", "old key", true},
+        {"the current token", "new", &new_ca, false},
+        {"a current token without a CA", "new", &no_ca, false},
+        {"the former secret", "old", &no_ca, true},
+        {"the former secret, saved again", " old\r\n", &new_ca, true},
+        {"an even older secret with the former CA", "older", &old_ca, true},
     };
     struct revocations list = {0};
     revocations_add(&list, &TEXT("old\n"), &TEXT("new"));
     revocations_add(&list, &TEXT("new\r\n"), &TEXT("new"));
-    revocations_add(&list, &TEXT("old key"), &TEXT("new key"));
-    revocations_add(&list, &TEXT(""), &TEXT("new key"));
+    revocations_add_ca(&list, &old_ca, &new_ca);
+    revocations_add_ca(&list, &new_ca, &new_ca);
+    revocations_add_ca(&list, &no_ca, &new_ca);
     FOR_EACH (row, rows) {
-        const struct token token = {.secret = TEXT(row->secret), .ca_key = TEXT(row->ca_key)};
+        const struct token token = {.secret = TEXT(row->secret), .ca = *row->ca};
         ck_row(token_is_revoked(&token, &list) == row->is_revoked);
     }
 }

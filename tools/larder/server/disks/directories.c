@@ -309,7 +309,7 @@ static bool create_record(struct machine *machine)
     if (!may_join && (options->replace.count || options->forget.count)) {
         output_error("none of the directories belongs to a store, so there is nothing to %s. Give "
                      "this machine's other directories too. If it has none left, add '--token "
-                     "FILE' with the file DIR/security/token from another machine of the store",
+                     "FILE' with the file security/token from another machine of the store",
                      options->replace.count ? "refill them from" : "forget");
         return false;
     }

@@ -366,7 +366,7 @@ static void report_store(struct search *search, size_t at)
     report(search, &peers[at], buf_text(&why),
            "Start 'larder server' on every listed machine, and remove retired ones from "
            "--machines. To join a store without waiting, add '--token FILE' with the file "
-           "DIR/security/token from one of its machines");
+           "security/token from one of its machines");
 }
 
 /* Returns true if the machine can join a store or create one. */

@@ -36,7 +36,7 @@ static bool read_stored_token(struct machine *machine)
     if (machine->options->peers.count && was_interrupted)
         return founding_make_token(machine, roster_copy(members->roster));
     output_error("these directories have joined a store, but its token is missing from them. Add "
-                 "'--token FILE' with the file DIR/security/token from the first machine");
+                 "'--token FILE' with the file security/token from the first machine");
     return false;
 }
 
@@ -71,7 +71,7 @@ static bool take_over(struct machine *machine, const char *host, unsigned port)
         others += !members->volumes.items[i].lost;
     if (!others) {
         output_error("this token lists no other machine from which the index could be rebuilt. Use "
-                     "the file DIR/security/token from a machine that has joined, which is kept up "
+                     "the file security/token from a machine that has joined, which is kept up "
                      "to date");
         return false;
     }
@@ -141,11 +141,9 @@ static bool read_given_token(struct machine *machine)
         revocations_merge(&members->revoked, &stored.revoked);
     if (strcmp(token->store, store) == 0)
         revocations_merge(&members->revoked, &token->revoked);
-    bool changes_secret = machine->drops_secret && members->joined && machine->options->token &&
-                          stored.secret.len &&
-                          !revocations_are_same(&stored.secret, &token->secret);
     token_free(&stored);
-    if (changes_secret) {
+    if (machine->drops_secret && members->joined && machine->options->token &&
+        stored_token_conflicts(members, token)) {
         output_error("cannot drop --secret, because the token may then make a former secret valid "
                      "again. First delete /etc/larder/token, or leave out --token");
         return false;

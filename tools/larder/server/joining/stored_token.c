@@ -14,36 +14,43 @@
 #include "tools/larder/terminal/output.h"
 
 /* A token that cannot be read counts, so that its reader reports the cause. */
-static bool find_in(const struct membership *members, const char *dir, const char *folder,
+static bool find_in(const char *dir, const char *folder, const struct revocations *skipped,
                     char path[FILE_PATH_SIZE])
 {
     (void)snprintf(path, FILE_PATH_SIZE, "%s/%s/token", dir, folder);
     return *dir && (!access(path, F_OK) || errno != ENOENT) &&
-           !token_file_is_revoked(path, &members->revoked);
+           !token_file_is_revoked(path, skipped);
 }
 
 /* The disk with the index comes first, because a former home disk may have an older token. */
 static bool find_on_disks(const struct membership *members, const char *folder,
-                          char path[FILE_PATH_SIZE])
+                          const struct revocations *skipped, char path[FILE_PATH_SIZE])
 {
     for (int has_index = 1; has_index >= 0; has_index--)
         for (size_t i = 0; i < members->disk_count; i++) {
             const struct disk *disk = &members->disks[i];
             if (directories_uses(disk) && disk->has_index == has_index &&
-                find_in(members, disk->path, folder, path))
+                find_in(disk->path, folder, skipped, path))
                 return true;
         }
     return false;
+}
+
+static bool find_as_recorded(const struct membership *members, const struct revocations *skipped,
+                             char path[FILE_PATH_SIZE])
+{
+    if (members->secrets_at[0])
+        return find_in(members->secrets_at, "security", skipped, path);
+    return find_on_disks(members, "security", skipped, path) ||
+           find_on_disks(members, "security-copy", skipped, path);
 }
 
 /* The setting's directory has a token too if a move was interrupted, or was made by hand. */
 bool stored_token_find(const struct membership *members, char path[FILE_PATH_SIZE])
 {
     char moved[FILE_PATH_SIZE];
-    bool found = members->secrets_at[0] ? find_in(members, members->secrets_at, "security", path)
-                                        : find_on_disks(members, "security", path) ||
-                                              find_on_disks(members, "security-copy", path);
-    if (!find_in(members, members->settings[SETTING_SECRETS_DIR], "security", moved) ||
+    bool found = find_as_recorded(members, &members->revoked, path);
+    if (!find_in(members->settings[SETTING_SECRETS_DIR], "security", &members->revoked, moved) ||
         !files_is_newer(moved, found ? path : ""))
         return found;
     memcpy(path, moved, sizeof moved);
@@ -52,9 +59,22 @@ bool stored_token_find(const struct membership *members, char path[FILE_PATH_SIZ
 
 void stored_token_read(const struct membership *members, struct token *token)
 {
+    static const struct revocations none;
     char path[FILE_PATH_SIZE];
-    if (stored_token_find(members, path) && !token_try_read(token, path))
+    if ((stored_token_find(members, path) || find_as_recorded(members, &none, path)) &&
+        !token_try_read(token, path))
         token_free(token);
+}
+
+bool stored_token_conflicts(const struct membership *members, const struct token *other)
+{
+    char path[FILE_PATH_SIZE];
+    struct token own = {0};
+    bool conflicts = find_as_recorded(members, &members->revoked, path) &&
+                     token_try_read(&own, path) &&
+                     !revocations_are_same(&own.secret, &other->secret);
+    token_free(&own);
+    return conflicts;
 }
 
 bool stored_token_is_lost(const struct machine *machine)

@@ -6,8 +6,12 @@
 
 /* Finds the token or a copy of it, but skips those with revoked secrets. Prints nothing. */
 bool stored_token_find(const struct membership *members, char path[FILE_PATH_SIZE]) MUST_CHECK;
-/* Reads that token into a zeroed struct, which stays zeroed if there is none. Prints nothing. */
+/* Reads that token, or else a revoked token, into a zeroed struct. The struct stays zeroed if there
+ * is neither. Prints nothing. */
 void stored_token_read(const struct membership *members, struct token *token);
+/* Returns whether the machine has a cluster secret that is not revoked, and differs from that of
+ * `other`. It looks only where the record says that the secrets are. Prints nothing. */
+bool stored_token_conflicts(const struct membership *members, const struct token *other) MUST_CHECK;
 /* Returns whether the machine has had secrets, but its --secrets-dir is lost, or only revoked
  * secrets are left. It must not create others then. Prints nothing. */
 bool stored_token_is_lost(const struct machine *machine) MUST_CHECK;

@@ -15,7 +15,7 @@
 enum { FORMAT = 1 };
 
 static const char not_a_token[] = "it is not a complete token. Use the output of 'larder token', "
-                                  "or the file DIR/security/token from a machine of the store";
+                                  "or the file security/token from a machine of the store";
 
 /* The secret is in base64, because its file may be binary. */
 static bool read_secret(struct buf *secret, const char *text)
@@ -85,7 +85,7 @@ bool token_try_read(struct token *token, const char *path)
 
 bool token_is_revoked(const struct token *token, const struct revocations *list)
 {
-    return revocations_have(list, &token->secret) || revocations_have(list, &token->ca_key);
+    return revocations_have(list, &token->secret) || revocations_have_ca(list, &token->ca);
 }
 
 bool token_file_is_revoked(const char *path, const struct revocations *list)

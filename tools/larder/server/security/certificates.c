@@ -293,6 +293,18 @@ bool certificates_is_store_ca(const struct buf *pem)
     return is_own;
 }
 
+bool certificates_public_key(const struct buf *pem, struct buf *out)
+{
+    X509 *certificate = read_certificate(pem);
+    const ASN1_BIT_STRING *key = certificate ? X509_get0_pubkey_bitstr(certificate) : NULL;
+    if (key)
+        base64_add(out, ASN1_STRING_get0_data(key), (size_t)ASN1_STRING_length(key));
+    bool ok = key && buf_ok(out);
+    X509_free(certificate);
+    ERR_clear_error();
+    return ok;
+}
+
 bool certificates_are_fresh(const struct buf *pem)
 {
     time_t renewal = time(NULL) + (time_t)RENEW_DAYS * DAY_S;

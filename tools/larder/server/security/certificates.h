@@ -43,6 +43,8 @@ bool certificates_cover(const struct buf *pem, const char *host) MUST_CHECK;
 bool certificates_signed_by(const struct buf *pem, const struct buf *ca) MUST_CHECK;
 /* Returns whether it is that of a CA which larder has created. */
 bool certificates_is_store_ca(const struct buf *pem) MUST_CHECK;
+/* Appends its public key in base64, which identifies a CA even after it has been signed again. */
+bool certificates_public_key(const struct buf *pem, struct buf *out) MUST_CHECK;
 /* Returns whether it is valid now and will not have to be renewed soon. */
 bool certificates_are_fresh(const struct buf *pem) MUST_CHECK;
 /* Copies the first host name in the certificate that has no wildcard. */

@@ -9,6 +9,7 @@
 
 #include "common/access/secret.h"
 #include "tools/larder/server/disks/directories.h"
+#include "tools/larder/server/joining/stored_token.h"
 #include "tools/larder/server/security/certificates.h"
 #include "tools/larder/server/security/secrets_dir.h"
 #include "tools/larder/server/security/security.h"
@@ -51,25 +52,28 @@ static int set_aside(const char *path)
     return rename(path, other);
 }
 
-/* The file that shows the revocation is deleted last, so that a crash does not hide the others. */
-static bool delete_in(const struct revocations *revoked, const char *dir, const char *folder)
+/* The file that shows the revocation is deleted last, so that a crash does not hide the others. A
+ * machine's only token stays until it is replaced, because the access keys may need its secret. */
+static bool delete_in(const struct machine *machine, const char *dir, const char *folder)
 {
+    const struct revocations *revoked = &machine->members->revoked;
     char path[FILE_PATH_SIZE];
-    SCOPED_BUF secret = BUF_INIT, ca_key = BUF_INIT;
+    SCOPED_BUF secret = BUF_INIT, ca = BUF_INIT;
     if (!*dir || !revoked->hex[0])
         return true;
     read_file(dir, folder, "secret", &secret);
-    read_file(dir, folder, "ca-key.pem", &ca_key);
+    read_file(dir, folder, "ca.pem", &ca);
     (void)snprintf(path, sizeof path, "%s/%s/token", dir, folder);
+    bool has_old_token = token_file_is_revoked(path, revoked);
     const struct {
         const char *name;
         bool is_revoked;
         int (*remove)(const char *path);
     } files[] = {{"secret", revocations_have(revoked, &secret), unlink},
-                 {"ca.pem", revocations_have(revoked, &ca_key), unlink},
-                 {"ca-key.pem", revocations_have(revoked, &ca_key), unlink},
-                 {"credentials", token_file_is_revoked(path, revoked), set_aside},
-                 {"token", token_file_is_revoked(path, revoked), unlink}};
+                 {"ca-key.pem", revocations_have_ca(revoked, &ca), unlink},
+                 {"ca.pem", revocations_have_ca(revoked, &ca), unlink},
+                 {"credentials", has_old_token, set_aside},
+                 {"token", has_old_token && !stored_token_is_lost(machine), unlink}};
     for (size_t i = 0; i < sizeof files / sizeof *files; i++) {
         (void)snprintf(path, sizeof path, "%s/%s/%s", dir, folder, files[i].name);
         if (files[i].is_revoked && files[i].remove(path) && errno != ENOENT) {
@@ -85,13 +89,12 @@ static bool delete_in(const struct revocations *revoked, const char *dir, const 
 bool replacement_delete_revoked(const struct machine *machine)
 {
     const struct membership *members = machine->members;
-    const struct revocations *revoked = &members->revoked;
-    bool ok = delete_in(revoked, members->secrets_at, "security") &&
-              delete_in(revoked, members->settings[SETTING_SECRETS_DIR], "security");
+    bool ok = delete_in(machine, members->secrets_at, "security") &&
+              delete_in(machine, members->settings[SETTING_SECRETS_DIR], "security");
     for (size_t i = 0; i < members->disk_count && ok && !members->secrets_at[0]; i++) {
         const struct disk *disk = &members->disks[i];
-        ok = !directories_uses(disk) || (delete_in(revoked, disk->path, "security") &&
-                                         delete_in(revoked, disk->path, "security-copy"));
+        ok = !directories_uses(disk) || (delete_in(machine, disk->path, "security") &&
+                                         delete_in(machine, disk->path, "security-copy"));
     }
     return ok;
 }
@@ -102,11 +105,30 @@ static void assign(struct buf *to, const struct buf *from)
     buf_add(to, buf_text(from), from->len);
 }
 
+/* The operator's file may have several CAs, and larder cannot edit it. */
+static bool check_given_ca(const struct membership *members)
+{
+    const char *path = members->settings[SETTING_TLS_CA];
+    SCOPED_BUF pem = BUF_INIT;
+    if (!*path || durable_read(AT_FDCWD, path, &pem))
+        return true;
+    for (char *at = pem.data; at && (at = strstr(at, "-----BEGIN")); at++)
+        if (revocations_have_ca(&members->revoked, &(struct buf){.data = at, .len = strlen(at)})) {
+            output_error("--tls-ca: %s has the CA that the new cluster secret revokes. Give a file "
+                         "without that CA, and a certificate that it has not issued",
+                         path);
+            return false;
+        }
+    return true;
+}
+
 bool replacement_apply(struct machine *machine, const struct token *last)
 {
     struct token *token = &machine->token;
     struct revocations *revoked = &machine->members->revoked;
-    SCOPED_BUF ca = BUF_INIT, key = BUF_INIT, stored_ca = BUF_INIT, stored_key = BUF_INIT;
+    const struct disk *disk = directories_home(machine);
+    bool issues = security_issues_certificates(machine->members);
+    SCOPED_BUF ca = BUF_INIT, key = BUF_INIT, stored = BUF_INIT, on_disk = BUF_INIT;
     char why[SECRET_WHY] = "OpenSSL could not create a CA";
     if (revocations_find_request(&token->secret) == CA_KEPT)
         return true;
@@ -114,20 +136,22 @@ bool replacement_apply(struct machine *machine, const struct token *last)
         output_error("%s", why);
         return false;
     }
-    read_file(secrets_home(machine)->path, secrets_folder(machine), "ca.pem", &stored_ca);
-    read_file(secrets_home(machine)->path, secrets_folder(machine), "ca-key.pem", &stored_key);
+    read_file(secrets_home(machine)->path, secrets_folder(machine), "ca.pem", &stored);
+    read_file(disk->path, secrets_folder_of(machine, disk), "ca.pem", &on_disk);
+    const struct buf *formers[] = {&last->ca, &token->ca, &stored, &on_disk};
     revocations_add(revoked, &last->secret, &token->secret);
-    revocations_add(revoked, &last->ca_key, &key);
-    revocations_add(revoked, &stored_key, &key);
+    for (size_t i = 0; i < sizeof formers / sizeof formers[0]; i++)
+        if (certificates_is_store_ca(formers[i]) || (issues && formers[i] == &stored))
+            revocations_add_ca(revoked, formers[i], &ca);
     buf_clear(&token->ca_key);
-    /* A machine with a certificate of its own may still trust the CA that its token has. */
-    if (!security_issues_certificates(machine->members) && !certificates_is_store_ca(&token->ca))
-        return true;
-    if (last->ca_key.len && !revocations_are_same(&last->ca_key, &key))
+    if (issues && revocations_have_ca(revoked, &on_disk))
         output_error("the new cluster secret has replaced the store's CA. Give every client the "
                      "new ca.pem, and remove the old file from it");
-    /* Derived certificates differ from call to call, and clients should see no further change. */
-    assign(&token->ca, certificates_signed_by(&stored_ca, &ca) ? &stored_ca : &ca);
-    assign(&token->ca_key, &key);
-    return true;
+    /* A machine with a certificate of its own may still trust the CA that its token has. */
+    if (issues || certificates_is_store_ca(&token->ca)) {
+        /* Derived certificates differ from call to call, so the stored one is kept. */
+        assign(&token->ca, certificates_signed_by(&stored, &ca) ? &stored : &ca);
+        assign(&token->ca_key, &key);
+    }
+    return check_given_ca(machine->members);
 }

@@ -10,6 +10,7 @@
 #include "common/base/json.h"
 #include "common/base/json_writer.h"
 #include "common/base/text.h"
+#include "tools/larder/server/security/certificates.h"
 
 enum ca_request revocations_find_request(const struct buf *secret)
 {
@@ -72,6 +73,20 @@ void revocations_add(struct revocations *list, const struct buf *former, const s
     char hex[FINGERPRINT_LENGTH + 1];
     if (!revocations_are_same(former, present) && make_fingerprint(former, hex))
         add_fingerprint(list, hex);
+}
+
+bool revocations_have_ca(const struct revocations *list, const struct buf *ca)
+{
+    SCOPED_BUF key = BUF_INIT;
+    return certificates_public_key(ca, &key) && revocations_have(list, &key);
+}
+
+void revocations_add_ca(struct revocations *list, const struct buf *former,
+                        const struct buf *present)
+{
+    SCOPED_BUF former_key = BUF_INIT, key = BUF_INIT;
+    if (certificates_public_key(former, &former_key) && certificates_public_key(present, &key))
+        revocations_add(list, &former_key, &key);
 }
 
 void revocations_merge(struct revocations *list, const struct revocations *other)

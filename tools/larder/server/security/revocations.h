@@ -30,8 +30,8 @@ struct revocations {
     char hex[REVOCATIONS_MAX * FINGERPRINT_LENGTH + 1]; /* The fingerprints, oldest first. */
 };
 
-/* In these functions, a secret is the content of a file with a cluster secret or a CA's private
- * key. Its encoding and white space do not matter, and an empty secret is never revoked. */
+/* In these functions, a secret is the content of a file with a cluster secret. Its
+ * encoding and white space do not matter, and an empty secret is never revoked. */
 
 enum ca_request { CA_KEPT, CA_REPLACED, CA_SECRET_TOO_SHORT };
 enum ca_request revocations_find_request(const struct buf *secret) MUST_CHECK;
@@ -39,6 +39,10 @@ bool revocations_are_same(const struct buf *secret, const struct buf *other) MUS
 bool revocations_have(const struct revocations *list, const struct buf *secret) MUST_CHECK;
 /* Revokes `former`, unless it is the same as `present`. */
 void revocations_add(struct revocations *list, const struct buf *former, const struct buf *present);
+/* These work like the two above, for the first certificate in the PEM text. */
+bool revocations_have_ca(const struct revocations *list, const struct buf *ca) MUST_CHECK;
+void revocations_add_ca(struct revocations *list, const struct buf *former,
+                        const struct buf *present);
 void revocations_merge(struct revocations *list, const struct revocations *other);
 
 /* These two handle the optional member "revoked" of a JSON object. */

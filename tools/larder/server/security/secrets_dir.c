@@ -19,6 +19,7 @@
 #include "tools/larder/server/disks/mounts.h"
 #include "tools/larder/server/failover/role.h"
 #include "tools/larder/server/files.h"
+#include "tools/larder/server/joining/stored_token.h"
 #include "tools/larder/terminal/output.h"
 
 /* Outside the folder in use, these files are copies or outdated. Any other file may be unique. */
@@ -158,15 +159,24 @@ static bool is_in_memory(const char *path)
     return !statfs(existing, &system) && system.f_type == TMPFS_MAGIC;
 }
 
-/* The other store's disks may merely be unmounted, and this may be its only set of secrets. */
-static bool belongs_to_other_store(const struct membership *members, const char *dir)
+/* Returns why the secrets that the directory already has are in the way, or NULL. Using it would
+ * then destroy what may be the only copy of one of the two cluster secrets. */
+static const char *find_conflict(const struct membership *members, const char *dir)
 {
     char path[FILE_PATH_SIZE];
     struct token token = {0};
+    const char *why = NULL;
     (void)snprintf(path, sizeof path, "%s/security/token", dir);
-    bool is_other = token_try_read(&token, path) && strcmp(token.store, members->store) != 0;
+    bool has_token = token_try_read(&token, path);
+    if (has_token && strcmp(token.store, members->store) != 0)
+        why = "it has the secrets of another store. If this machine's disks are not mounted, "
+              "mount them. If you no longer need that store, move the directory away";
+    else if (has_token && !members->settings[SETTING_SECRET][0] &&
+             stored_token_conflicts(members, &token))
+        why = "its cluster secret differs from the one that this machine last used. If the "
+              "directory is outdated, move it away. Otherwise, give its secret with --secret";
     token_free(&token);
-    return is_other;
+    return why;
 }
 
 /* Returns why the directory cannot have this machine's secrets, or NULL. */
@@ -188,10 +198,7 @@ static const char *find_obstacle(const struct membership *members, const char *d
                "system disk";
     if (!access(record, F_OK))
         return "it is a data directory of a store. Give a directory on the system disk";
-    if (belongs_to_other_store(members, dir))
-        return "it has the secrets of another store. If this machine's disks are not mounted, "
-               "mount them. If you no longer need that store, move the directory away";
-    return NULL;
+    return find_conflict(members, dir);
 }
 
 bool secrets_dir_check(const struct machine *machine)
@@ -259,6 +266,17 @@ static bool delete_file(struct source *source, int fd, const char *name)
     return !unlinkat(fd, name, 0) && !fsync(fd);
 }
 
+/* A former --secrets-dir may be one such as /etc, whose security/ has other programs' files. */
+static bool may_have_secrets(const struct source *source, const char *name)
+{
+    if (*source->folder == '.')
+        return text_after_prefix(name, MINIO_WEBHOOKS_FILE) ||
+               text_after_prefix(name, MINIO_CLIENT_SECRET_FILE);
+    if (source->dir == &source->machine->former_secrets)
+        return text_is_one_of(REDUNDANT_FILES, name) || text_after_prefix(name, "credentials.");
+    return !text_is_one_of(".|..", name);
+}
+
 /* Calls `visit` for each file with secrets, and returns whether all calls have succeeded. A link
  * may have made the source the very folder that is in use, which is skipped. */
 static bool visit_files(struct source *source,
@@ -280,10 +298,14 @@ static bool visit_files(struct source *source,
     for (const struct dirent *entry; errno = 0, (entry = readdir(entries));) {
         struct stat info;
         const char *name = entry->d_name;
-        bool has_secrets = !is_top || text_after_prefix(name, MINIO_WEBHOOKS_FILE) ||
-                           text_after_prefix(name, MINIO_CLIENT_SECRET_FILE);
-        if (has_secrets && (fstatat(fd, name, &info, 0) || S_ISREG(info.st_mode)))
+        if (!may_have_secrets(source, name))
+            continue;
+        if (fstatat(fd, name, &info, 0) || S_ISREG(info.st_mode))
             ok = visit(source, fd, name) && ok;
+        else if (visit == delete_file)
+            output_error("warning: %s/%s/%s is not a file of larder. If it has secrets, move it "
+                         "off that disk",
+                         source->dir->path, source->folder, name);
     }
     ok = ok && !errno;
     (void)closedir(entries);

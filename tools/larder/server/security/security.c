@@ -179,10 +179,21 @@ static bool prepare_secret(struct machine *machine)
 /* The secret comes from the token, because the operator's file may have been deleted. */
 bool security_adopt_secret(const struct machine *machine)
 {
-    char path[FILE_PATH_SIZE];
+    char path[FILE_PATH_SIZE], own_path[FILE_PATH_SIZE];
     struct token last = {0};
+    SCOPED_BUF own = BUF_INIT;
     set_path(machine, path, "", TOKEN);
-    bool ok = token_read(&last, path) && store(machine, SECRET, &last.secret);
+    set_path(machine, own_path, "", SECRET);
+    bool ok = token_read(&last, path);
+    bool was_edited = ok && files_is_newer(own_path, path) && read_path(own_path, &own) &&
+                      !revocations_are_same(&own, &last.secret);
+    if (was_edited)
+        output_error(
+            "cannot drop --secret, because that keeps the present cluster secret, and would "
+            "overwrite the other secret in %s. To change the secret, put it into the file of "
+            "--secret. Then delete %s",
+            own_path, own_path);
+    ok = ok && !was_edited && store(machine, SECRET, &last.secret);
     token_free(&last);
     return ok;
 }
@@ -261,7 +272,7 @@ static bool issue_certificate(const struct machine *machine)
     if (buf_ok(&hosts) && certificates_issue(&token->ca, &token->ca_key, buf_text(&hosts), &pem))
         return store(machine, SERVER_CERT, &pem);
     output_error("cannot issue a certificate, because %s or its private key is corrupt. "
-                 "Restore both from another machine or from DIR/security-copy",
+                 "Restore both from another machine, a backup or DIR/security-copy",
                  machine->paths.ca);
     return false;
 }
@@ -289,6 +300,10 @@ static bool prepare_own_ca(struct machine *machine)
     set_path(machine, key_path, "", CA_KEY);
     if (!token->ca_key.len && exists(machine, CA))
         return read_path(machine->paths.ca, &token->ca) && read_path(key_path, &token->ca_key);
+    if (!token->ca_key.len && files_exist(directories_home(machine), files[CA].name))
+        output_error(
+            "warning: %s is lost, so the store gets a new CA. Give every client the new ca.pem",
+            key_path);
     if (!token->ca_key.len &&
         !(machine->options->peers.count
               ? certificates_derive_ca(&token->ca, &token->ca_key)
