@@ -142,6 +142,9 @@ static enum resolution ask_masters(struct contact *contact, const char *name)
     for (const char *at = buf_text(&contact->masters); *at; at += strspn(at, ",")) {
         char master[VOLUME_NAME_MAX + 1];
         at += snprintf(master, sizeof master, "%.*s", (int)strcspn(at, ","), at);
+        /* This machine's own master may still run, and Debian resolves its name to loopback. */
+        if (address_has_host(master, name) && network_has_address(name))
+            continue;
         SCOPED_JSON *json =
             master_client_get_from(&contact->machine, master, buf_text(&path), RESOLVE_MS);
         const char *address = resolved_name_read(json);
