@@ -41,7 +41,7 @@ void accounts_add_unchanged(const struct master *master, const struct account_ta
         root = root->next;
     if (root)
         json_put_text(out, UNCHANGED_ROOT_PASSWORD, "");
-    if (config->credentials && config->credentials_role != SOURCE_MIRROR)
+    if (config->credentials && config->credentials_role == SOURCE_IMPORT)
         json_put_text(out, UNCHANGED_CREDENTIALS, config->credentials);
     /* A target without a token counts too, because its URL may contain one. */
     SCOPED_BUF targets = BUF_INIT;

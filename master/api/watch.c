@@ -36,10 +36,12 @@
 #include "common/http/server/http_server.h"
 #include "common/http/server/http_text.h"
 #include "common/protocol/headers.h"
+#include "master/accounts/accounts.h"
 #include "master/api/api.h"
 #include "master/config.h"
 #include "master/context.h"
 #include "master/http/input.h"
+#include "master/http/key_era.h"
 #include "master/index/changes.h"
 #include "master/repair/late_md5.h"
 #include "master/shards/merge.h"
@@ -118,9 +120,16 @@ static void add_range(const struct watch *watch, struct buf *out)
     json_close_object(out);
 }
 
+/* Refreshes the era first, because a follower may have had no request since the rotation. */
+static bool is_revoked(const struct worker *worker, struct http_request *req)
+{
+    accounts_refresh(worker->master);
+    return key_era_has_ended(worker, req);
+}
+
 static void send_text(struct watch *watch)
 {
-    if (buf_ok(&watch->text))
+    if (buf_ok(&watch->text) && !is_revoked(watch->worker, watch->req))
         http_reply_piece(watch->req, buf_text(&watch->text), watch->text.len, watch_piece_sent,
                          watch);
     else
@@ -194,7 +203,8 @@ static void start(struct worker *worker, struct http_request *req, enum watch_ki
     } else if (!admit(worker->master, kind)) {
         http_reply_status(req, ST_BUSY, "too many watches are open; try again later");
     } else if (merged) {
-        merged_watch_start(worker, req, &watch->prefix, since.last ? &since : NULL, false);
+        merged_watch_start(worker, req, &watch->prefix, since.last ? &since : NULL, false,
+                           is_revoked);
     } else {
         http_reply_header(req, "Content-Type",
                           kind == WATCH_FEED ? MERGE_ROWS : "text/event-stream");
@@ -330,7 +340,7 @@ static void watch_pump(struct watch *watch)
      */
     if (needs_merge(watch)) {
         const struct watch_id since = {.last = 1, .count = 1, .positions = {{1, seen}}};
-        merged_watch_start(watch->worker, watch->req, &watch->prefix, &since, true);
+        merged_watch_start(watch->worker, watch->req, &watch->prefix, &since, true, is_revoked);
         watch_free(watch);
     } else if (feeds && (st || (!more && (left || changes_stopped(changes))))) {
         /* After an error, just end the feed. If the reader has fallen behind, its next request gets

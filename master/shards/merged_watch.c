@@ -55,6 +55,7 @@ struct feed {
 struct merged_watch {
     struct worker *worker;
     struct http_request *req;
+    watch_check *is_revoked;
     struct buf path; /* The path and query for requesting a feed. */
     /* How far the client has read each shard's changes (watch_id.h). If the watch starts now,
      * `id.last` is 0 until the ranges arrive. */
@@ -145,7 +146,8 @@ static void send_text(struct merged_watch *watch)
 {
     watch->sending = true;
     watch->heartbeat_ms = loop_now_ms() + WATCH_HEARTBEAT_MS;
-    if (buf_ok(&watch->text) && buf_ok(&watch->id_text))
+    if (buf_ok(&watch->text) && buf_ok(&watch->id_text) &&
+        !watch->is_revoked(watch->worker, watch->req))
         http_reply_piece(watch->req, watch->text.data, watch->text.len, sent, watch);
     else
         sent(watch, false);
@@ -477,7 +479,7 @@ static void pump(void *arg)
 }
 
 void merged_watch_start(struct worker *worker, struct http_request *req, const struct buf *prefix,
-                        const struct watch_id *since, bool begun)
+                        const struct watch_id *since, bool begun, watch_check *is_revoked)
 {
     struct merged_watch *watch = calloc(1, sizeof *watch);
     if (!watch || !(watch->timer = loop_timer_new(worker->loop, open_feeds, watch))) {
@@ -489,6 +491,7 @@ void merged_watch_start(struct worker *worker, struct http_request *req, const s
     watch->worker = worker;
     watch->req = req;
     watch->begun = begun;
+    watch->is_revoked = is_revoked;
     watch->later = (struct loop_later){.fn = pump, .arg = watch};
     buf_adds(&watch->path, ROUTE_EVENTS "?rows");
     merge_add_key(&watch->path, "prefix", prefix);

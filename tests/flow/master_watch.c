@@ -1,10 +1,15 @@
 /* Watches, over a fake client and the real ring: where they begin, what is sent, who is cut off. */
+#include "master/accounts/accounts.h"
 #include "master/api/api.h"
 #include "master/index/changes.h"
 #include "tests/flow/fake_http.h"
 #include "tests/flow/fake_loop.h"
 #include "tests/flow/fake_master.h"
 #include "tests/flow/fake_merge.h"
+
+void accounts_refresh(struct master *refreshed UNUSED)
+{
+}
 
 static enum http_method method;
 

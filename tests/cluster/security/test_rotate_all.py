@@ -4,9 +4,10 @@ import os
 import pathlib
 import shutil
 import subprocess
+import urllib.request
 
 from access import Secret, basic, file_with
-from harness import BIN, SLOW, fetch
+from harness import BIN, SLOW, build_release, fetch, from_release, poll
 from lossy_relay import LossyRelay
 from masters import MastersTest
 from s3 import endpoint_of
@@ -133,24 +134,36 @@ class SeparateMasters:
         return {"volumes": 1, "volume_options": secret,
                 "master_options": ["--credentials", file_with("%s %s keys\n" % ROOT), *secret]}
 
-    def launch(self, url, user, *args):
+    def launch(self, url, user, *args, options=("--json",), wrapper=()):
         name, secret = user.split(":")
         self.command = subprocess.Popen(
-            [BIN + "/larder", "key", *args, "--json", "-m", url], stdout=subprocess.PIPE, text=True,
+            [*wrapper, BIN + "/larder", "key", *args, *options, "-m", url], text=True,
+            stdout=subprocess.PIPE, stderr=None if options else subprocess.STDOUT,
             env={**os.environ, "LARDER_ACCESS_KEY": name, "LARDER_SECRET_KEY": secret})
         return self.command
 
-    def key(self, *args, status=0):
-        command = self.launch(*args)
+    def key(self, *args, status=0, **how):
+        command = self.launch(*args, **how)
         output, _ = command.communicate(timeout=120 * SLOW)
         self.assertEqual(command.returncode, status)
         return output
+
+    def watch(self, server, user):
+        request = urllib.request.Request(server.url + "/?watch", headers=basic(user))
+        stream = urllib.request.urlopen(request, timeout=60 * SLOW)
+        self.addCleanup(stream.close)
+        return stream
+
+    def assert_ends_without_event(self, stream):
+        with self.assertRaises(ConnectionResetError):
+            while piece := stream.read1():
+                self.assertNotIn(b"event:", piece)
 
 
 class TwoMasters(SeparateMasters, MastersTest):
     cluster_class = S3Masters
 
-    def test_tickets_sessions_and_delayed_requests_end(self):
+    def test_tickets_sessions_watches_and_delayed_requests_end(self):
         def redirect(user, method, path, body):
             response = self.expect(fetch(method, follower.url + path, body, basic(user), follow=False), 307)
             return method, response.headers["location"], body
@@ -174,6 +187,7 @@ class TwoMasters(SeparateMasters, MastersTest):
             self.expect(connection.answer(), 100)
             delayed.append((connection, body))
 
+        watches = [self.watch(master, old) for master in c.masters]
         file = pathlib.Path(c.path("keys"))
         self.key(follower.url, old, "rotate-all", file)
         responses = [connection.send(body).answer() for connection, body in delayed]
@@ -182,6 +196,8 @@ class TwoMasters(SeparateMasters, MastersTest):
         self.expect(session.get("/bucket"), 403)
         for request in requests:
             self.expect(fetch(*redirect(*saved(file), *request)), 200, 201)
+        for watch in watches:
+            self.assert_ends_without_event(watch)
 
 
 class TwoShards(SeparateMasters, ShardsTest):
@@ -207,13 +223,76 @@ class TwoShards(SeparateMasters, ShardsTest):
         old = [caller, *first, *saved(file)]
         relay.lose(ROTATE, lambda: old.append(add_key("late")))
         report = json.loads(self.key(*rotate))
-        self.assertIn({"secret": "secret_key", "name": ROOT[0]}, report["unchanged"])
+        self.assertEqual(report["unchanged"],
+                         [{"secret": "secret_key", "name": ROOT[0]}, {"secret": "offsite_credentials"}])
         self.assertEqual(statuses(store.master, old + saved(file)), [403] * 4 + [200] * 2)
         self.assertEqual([saved(file.with_name(f"keys.old-{n}"))[0] for n in (1, 2)], old[1:3])
 
         store.join(store.master_options)
         for through in store.shards:
             old = saved(file)
-            self.key(through.url, caller, "rotate-all", file)
+            watches = [self.watch(shard, old[0]) for shard in store.shards]
+            said = self.key(through.url, caller, "rotate-all", file, options=())
+            self.assertIn("Rotated 2 access keys, but NOT the 1 in", said)
+            self.expect(fetch("PUT", f"{through.url}/{through.name}", b"a", basic(saved(file)[0]),
+                              follow=True), 201)
+            for watch in watches:
+                self.assert_ends_without_event(watch)
             for shard in store.shards:
                 self.assertEqual(statuses(shard, old + saved(file)), [403, 403, 200, 200])
+
+        # A full disk leaves the secret keys in force only in a renamed file.
+        in_force, full_disk = saved(file), ["sh", "-c", 'trap "" XFSZ; ulimit -f 0; exec "$@"', "sh"]
+        self.assertIn(f"{file}.old-*", self.key(*rotate, status=1, options=(), wrapper=full_disk))
+        self.assertIn(in_force, map(saved, file.parent.glob("keys.old-*")))
+
+
+class Release14(SeparateMasters, MastersTest, ShardsTest):
+    cluster_class = S3Masters
+
+    def run_release(self, server):
+        server.stop()
+        server.argv = from_release(build_release("7081097b"), server.argv)
+        with racing():
+            server.start()
+
+    def rotate(self, server, file):
+        self.key(server.url, ":".join(ROOT), "rotate-all", file)
+        return saved(pathlib.Path(file))[0]
+
+    def add(self, server, name):
+        return user_of(self.key(server.url, ":".join(ROOT), "add", name, "--permissions", "keys"))
+
+    def check_redirect(self, server, key, old, new):
+        def is_stored():
+            response = fetch("PUT", server.url + key, b"a", basic(new), follow=False)
+            return response.status == 307 and fetch("PUT", response.headers["location"], b"a").status == 201
+        poll("the other release accepts the ticket", 60 * SLOW, is_stored)
+        self.assertEqual(statuses(server, [old, new]), [403, 200])
+
+    def test_as_follower_and_as_leader(self):
+        c = self.new_masters(masters=2, etcds=1, **self.options())
+        current, released = c.leader_and_follower(ROOT)
+        self.run_release(released)
+        old = self.add(current, "app")
+        new = self.rotate(current, c.path("keys"))
+        self.check_redirect(released, "/a", old, new)
+        current.stop()
+        poll("the earlier release leads", 60 * SLOW,
+             lambda: fetch("DELETE", released.url + "/k", None, basic(new), follow=False).status == 404)
+        self.add(released, "other")
+        current.start()
+        self.assertIn("upgrade all masters",
+                      self.key(current.url, new, "rotate-all", c.path("keys"), status=1, options=()))
+        self.check_redirect(current, "/b", old, new)
+
+    def test_as_shard(self):
+        store = self.new_store(Guarded, **self.options())
+        current, released = store.master, store.join(store.master_options)
+        self.run_release(released)
+        store.wait_connected()
+        old = self.add(current, "app")
+        new = self.rotate(current, store.path("keys"))
+        self.add(released, "other")
+        self.check_redirect(released, store.key_of(current), old, new)
+        self.check_redirect(current, store.key_of(released), old, new)

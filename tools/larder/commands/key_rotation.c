@@ -28,6 +28,8 @@
 #include "tools/larder/terminal/output.h"
 
 #define HEADING "# ACCESS-KEY SECRET-KEY, from 'larder key rotate-all'\n"
+#define ROTATE_IN_FILE                                                                             \
+    "Run 'larder key add NAME --rotate --file FILE', and give every master the new line"
 
 enum { ATTEMPTS = 3, OLD_FILES_MAX = 1000, OLD_PATH_SIZE = PATH_MAX + 16 };
 
@@ -37,6 +39,7 @@ struct rotation {
     struct json *list, *response;
     struct buf own_secret; /* The caller's secret key, if an earlier attempt has changed it. */
     size_t count;          /* The number of secret keys in the file. */
+    size_t skipped;        /* The number of access keys that a separate master's file defines. */
     bool has_sent, has_renamed;
     struct buf *why;
 };
@@ -187,7 +190,7 @@ static const char *name_if(const struct json *account, bool stored)
 static bool generate(struct rotation *rotation, struct buf *content, struct buf *body)
 {
     const struct json *accounts = json_member(rotation->list, "accounts");
-    rotation->count = 0;
+    rotation->count = rotation->skipped = 0;
     buf_adds(content, HEADING);
     json_begin(body);
     json_put_uint(body, ROTATION_REVISION, json_unsigned(rotation->list, "revision"));
@@ -195,6 +198,7 @@ static bool generate(struct rotation *rotation, struct buf *content, struct buf 
     for (size_t i = 0; i < json_count(accounts); i++) {
         SCOPED_ACCOUNT_TEXT account = {0};
         const char *name = name_if(json_item(accounts, i), true);
+        rotation->skipped += name_if(json_item(accounts, i), false) != NULL;
         if (!name)
             continue;
         if (!accounts_generate_secret(&account, rotation->why))
@@ -208,8 +212,8 @@ static bool generate(struct rotation *rotation, struct buf *content, struct buf 
     if (!buf_ok(content))
         buf_adds(rotation->why, "out of memory");
     else if (!rotation->count)
-        buf_adds(rotation->why, "all access keys come from the master's credentials file. Rotate "
-                                "each with 'larder key add NAME --rotate --file FILE'");
+        buf_adds(rotation->why,
+                 "all access keys come from the master's credentials file. " ROTATE_IN_FILE);
     return buf_ok(content) && rotation->count;
 }
 
@@ -230,11 +234,11 @@ static bool rotate(struct rotation *rotation)
         if (client_status(rotation->client) != 412 && !is_signed_out(rotation))
             break;
     }
-    if (rotation->has_sent)
+    if (rotation->has_sent || rotation->has_renamed)
         buf_addf(rotation->why,
-                 ". The store has not confirmed the new secret keys. Keep %s%s, and run the same "
-                 "command again",
-                 rotation->file.path, rotation->has_renamed ? " and its .old-N files" : "");
+                 ". The store has not confirmed the new secret keys. Keep %s and any %s.old-*, and "
+                 "run the same command again",
+                 rotation->file.path, rotation->file.path);
     return false;
 }
 
@@ -275,9 +279,10 @@ static void add_advice(struct buf *out, bool json, const struct unchanged *secre
 
 static void add_unchanged(const struct rotation *rotation, bool json, struct buf *out)
 {
-    static const struct unchanged of_file = {
-        "secret_key", "The old secret key of '",
-        "' and its sessions still work, because the master's credentials file defines it.", false};
+    static const struct unchanged of_file = {"secret_key", "The old secret key of '",
+                                             "' and its sessions still work, because the master's "
+                                             "credentials file defines it. " ROTATE_IN_FILE ".",
+                                             false};
     const struct json *accounts = json_member(rotation->list, "accounts");
     for (size_t i = 0; i < json_count(accounts); i++) {
         const char *name = name_if(json_item(accounts, i), false);
@@ -306,11 +311,14 @@ static void describe(const struct rotation *rotation, bool json, struct buf *out
         json_put_raw(out, "access_keys", "");
         return;
     }
-    progress_counts(out, "Rotated # access key~, and ended all sessions.",
-                    &(uint64_t){rotation->count});
+    progress_counts(out,
+                    rotation->skipped
+                        ? "Rotated # access key~, but NOT the # in the master's credentials file."
+                        : "Rotated # access key~, and ended all sessions.",
+                    (uint64_t[]){rotation->count, rotation->skipped});
     buf_addf(out, " The new secret keys are in %s.\n", path);
     if (rotation->has_renamed)
-        buf_addf(out, "This store does not accept the earlier ones in %s.old-*.\n", path);
+        buf_addf(out, "This store does not accept the earlier secret keys in %s.old-*.\n", path);
     buf_adds(out, "\nlarder cannot change these secrets, so replace them yourself:\n");
     add_unchanged(rotation, json, out);
     buf_adds(out, "\nRemove any access key that you do not know with 'larder key remove NAME'.\n"
