@@ -34,7 +34,7 @@
     "it --secret FILE"
 #define OTHER_SECRET                                                                               \
     "the store's access keys are encrypted with another cluster secret; restart the master with "  \
-    "that one in --previous-secret FILE"
+    "that one in --previous-secret FILE, or see larder-secrets(7) if it is lost"
 #define RESTORED                                                                                   \
     "the index was restored or is outdated, so the access keys in it are not used; run 'larder "   \
     "verify --repair' with the cluster secret"

@@ -20,11 +20,13 @@ class OneMachine(ServerTest):
         store.start("a", "b", "--tls", env=VARIABLES)
         stored, old = self.fill(store, objects(2)), ca_key(store)
         leaked = write_secret(store, prefix="")
-        store.restart("a", "b", *SECRET)
+        self.assertIn("does not replace the CA", store.restart("a", "b", *SECRET))
         self.assertEqual(ca_key(store), old)
 
         # The disk that had the secrets is the one that is lost.
         store.stop()
+        (store / "secret").write_text("larder-new-ca:" + leaked)
+        self.assert_refused(store, ["a", "b"], "a former secret follows", 2)
         wipe(store / "a")
         write_secret(store)
         self.assertIn("has replaced the store's CA", store.start("--replace", "a", "b"))
@@ -34,7 +36,8 @@ class OneMachine(ServerTest):
         self.assertNotIn("has replaced", store.restart("a", "b"))
         store.stop()
 
-        for text, message in (leaked, "was revoked"), ("larder-new-ca:short", "32 random characters"):
+        for text, message in ((leaked, "was revoked"), ("larder-new-ca:short", "32 random characters"),
+                              ("larder-new-ca:" + leaked, "a former secret follows")):
             (store / "secret").write_text(text)
             self.assert_refused(store, ["a", "b"], message, 2)
         write_secret(store, prefix="")

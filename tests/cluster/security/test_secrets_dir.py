@@ -63,7 +63,8 @@ class SecretsDir(ServerTest):
     def test_refusals(self):
         store = self.new_store()
         (store / "link").symlink_to("b")
-        (store / "file").touch()
+        (store / "file").write_text("secrets-dir = keys")
+        self.assert_refused(store, ["a", "b", "--config", "file"], "relative path", 2)
         for options, message in ((["a/keys"], "is in the data directory"),
                                  (["link"], "is in the data directory"),
                                  (["file/keys"], "not a directory"),

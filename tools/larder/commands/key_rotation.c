@@ -321,6 +321,9 @@ static void describe(const struct rotation *rotation, bool json, struct buf *out
         buf_addf(out, "This store does not accept the earlier secret keys in %s.old-*.\n", path);
     buf_adds(out, "\nlarder cannot change these secrets, so replace them yourself:\n");
     add_unchanged(rotation, json, out);
+    buf_adds(out,
+             "\nThis command does not replace the cluster secret and the CA. If they have leaked,\n"
+             "and a machine still has them, follow larder-secrets(7), and then run it again.\n");
     buf_adds(out, "\nRemove any access key that you do not know with 'larder key remove NAME'.\n"
                   "Check 'anonymous' and the bucket policies too, which need no secret key.\n\n");
 }

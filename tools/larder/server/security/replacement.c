@@ -18,6 +18,10 @@
 bool replacement_check_secret(const struct membership *members, const char *path,
                               const struct buf *secret)
 {
+    struct token last = {0};
+    stored_token_read(members, &last);
+    bool is_disguised = revocations_is_disguised(&members->revoked, secret, &last.secret);
+    token_free(&last);
     if (revocations_have(&members->revoked, secret))
         output_error("cannot use the cluster secret in %s, because it was revoked when the CA was "
                      "replaced. Copy the current secret from another machine, or give all machines "
@@ -28,6 +32,11 @@ bool replacement_check_secret(const struct membership *members, const char *path
                      "characters after '" NEW_CA_PREFIX
                      "'. Create them with 'openssl rand -hex 32'",
                      path, CA_SECRET_MIN);
+    else if (is_disguised)
+        output_error(
+            "cannot use the cluster secret in %s, because a former secret follows '" NEW_CA_PREFIX
+            "'. Put the output of 'openssl rand -hex 32' there",
+            path);
     else
         return true;
     return false;
@@ -130,8 +139,12 @@ bool replacement_apply(struct machine *machine, const struct token *last)
     bool issues = security_issues_certificates(machine->members);
     SCOPED_BUF ca = BUF_INIT, key = BUF_INIT, stored = BUF_INIT, on_disk = BUF_INIT;
     char why[SECRET_WHY] = "OpenSSL could not create a CA";
-    if (revocations_find_request(&token->secret) == CA_KEPT)
+    if (revocations_find_request(&token->secret) == CA_KEPT) {
+        if (issues && last->secret.len && !revocations_are_same(&last->secret, &token->secret))
+            output_error("the cluster secret has changed, but it does not replace the CA, because "
+                         "it does not begin with '" NEW_CA_PREFIX "'. After a leak, " SEE_LEAK);
         return true;
+    }
     if (!secret_setup(machine->paths.secret, why) || !certificates_derive_ca(&ca, &key)) {
         output_error("%s", why);
         return false;
@@ -146,7 +159,8 @@ bool replacement_apply(struct machine *machine, const struct token *last)
     buf_clear(&token->ca_key);
     if (issues && revocations_have_ca(revoked, &on_disk))
         output_error("the new cluster secret has replaced the store's CA. Give every client the "
-                     "new ca.pem, and remove the old file from it");
+                     "new ca.pem, and remove the old file from it. The secret keys stay valid "
+                     "until you run 'larder key rotate-all FILE'");
     /* A machine with a certificate of its own may still trust the CA that its token has. */
     if (issues || certificates_is_store_ca(&token->ca)) {
         /* Derived certificates differ from call to call, so the stored one is kept. */

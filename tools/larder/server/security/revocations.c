@@ -21,6 +21,16 @@ enum ca_request revocations_find_request(const struct buf *secret)
     return text.len - len < CA_SECRET_MIN ? CA_SECRET_TOO_SHORT : CA_REPLACED;
 }
 
+bool revocations_is_disguised(const struct revocations *list, const struct buf *secret,
+                              const struct buf *last)
+{
+    SCOPED_BUF text = BUF_INIT, rest = BUF_INIT;
+    if (revocations_find_request(secret) == CA_KEPT || !secret_normalize(&text, secret))
+        return false;
+    buf_add(&rest, text.data + strlen(NEW_CA_PREFIX), text.len - strlen(NEW_CA_PREFIX));
+    return revocations_are_same(&rest, last) || revocations_have(list, &rest);
+}
+
 /* The plain SHA-256 of a cluster secret is the key of its signatures, so this uses an HMAC. */
 static bool make_fingerprint(const struct buf *secret, char hex[FINGERPRINT_LENGTH + 1])
 {

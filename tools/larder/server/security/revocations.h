@@ -37,6 +37,9 @@ enum ca_request { CA_KEPT, CA_REPLACED, CA_SECRET_TOO_SHORT };
 enum ca_request revocations_find_request(const struct buf *secret) MUST_CHECK;
 bool revocations_are_same(const struct buf *secret, const struct buf *other) MUST_CHECK;
 bool revocations_have(const struct revocations *list, const struct buf *secret) MUST_CHECK;
+/* Returns whether `secret` is just the prefix, followed by `last` or by a revoked secret. */
+bool revocations_is_disguised(const struct revocations *list, const struct buf *secret,
+                              const struct buf *last) MUST_CHECK;
 /* Revokes `former`, unless it is the same as `present`. */
 void revocations_add(struct revocations *list, const struct buf *former, const struct buf *present);
 /* These work like the two above, for the first certificate in the PEM text. */

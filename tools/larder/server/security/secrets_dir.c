@@ -20,6 +20,7 @@
 #include "tools/larder/server/failover/role.h"
 #include "tools/larder/server/files.h"
 #include "tools/larder/server/joining/stored_token.h"
+#include "tools/larder/server/options/given.h"
 #include "tools/larder/terminal/output.h"
 
 /* Outside the folder in use, these files are copies or outdated. Any other file may be unique. */
@@ -211,6 +212,10 @@ bool secrets_dir_check(const struct machine *machine)
     if (*dir && !check_off_disks(members, "secrets-dir", dir))
         return false;
     const char *why = *dir ? find_obstacle(members, dir) : NULL;
+    const struct given *line = given_find(machine->options->given, "secrets-dir");
+    if (*dir && line && line->file.len && *buf_text(&line->value) != '/')
+        why = "the configuration has a relative path, so the secrets would move with the working "
+              "directory. Write an absolute path";
     if (why)
         output_error("--secrets-dir: cannot use %s, because %s", dir, why);
     return !why && check_own_files(machine);
