@@ -178,7 +178,7 @@ class Client:
     """A client with kept connections, for many requests; not for several threads at once."""
 
     def __init__(self, timeout=60):
-        self.timeout, self.kept = timeout, {}
+        self.timeout, self.kept, self.used = timeout, {}, {}
 
     def close(self):
         for connection in self.kept.values():
@@ -211,6 +211,10 @@ class Client:
         if body is not None:
             head += "Content-Length: %d\r\n" % len(body)
         data = head.encode("latin-1") + b"\r\n" + (body or b"")
+        # A server closes an idle connection, and a write cannot be repeated safely.
+        if host in self.kept and time.monotonic() - self.used.get(host, 0) > 20:
+            self.drop(host)
+        self.used[host] = time.monotonic()
         for again in (True, False):
             old = host in self.kept
             connection = self.kept.get(host) or self._connect(host, tls)
