@@ -43,6 +43,7 @@ class RestoredKeys(ServerTest):
 
     def follow(self, store, lines, saved):
         script = "\n".join(lines).replace("/mnt/disk1/larder", str(store.home))
+        script = script.replace("/var/lib/larder", str(store.top))
         done = subprocess.run(["sh", "-ec", script.replace("SAVED", shlex.quote(str(saved)))],
                               env={"PATH": BIN + ":/usr/bin:/bin", "LARDER_CONFIG_DIR": "",
                                    "LARDER_STORE": str(store.home)},
