@@ -96,9 +96,9 @@ def mint(header, claims, key):
 
 
 @functools.cache
-def _certificate():
+def _certificate(host):
     authority = Authority()
-    return authority.cert, authority.issue()
+    return authority.cert, authority.issue(f"IP:{host},DNS:localhost")
 
 
 class Issuer:
@@ -116,7 +116,7 @@ class Issuer:
     `requests` counts the requests per path as they arrive, including those that fail or hang.
     """
 
-    def __init__(self, keys=None, path="", port=0):
+    def __init__(self, keys=None, path="", port=0, host="127.0.0.1"):
         self.keys = list(keys or [rsa_key(), ec_key()])
         self.person = {"sub": "id-of-ann", "preferred_username": "ann", "groups": ["readwrite"]}
         self.discovery, self.id_claims, self.userinfo, self.responses = {}, {}, {}, {}
@@ -125,10 +125,10 @@ class Issuer:
         self._codes, self._access_tokens = {}, {}
         self._lock, self._responsive = threading.Lock(), threading.Event()
         self._responsive.set()
-        self.ca, certificate = _certificate()
-        self._server = _Server(self, port, certificate)
+        self.ca, certificate = _certificate(host)
+        self._server = _Server(self, (host, port), certificate)
         self.port, self.path = self._server.server_address[1], path
-        self.url = f"https://127.0.0.1:{self.port}{path}"
+        self.url = f"https://{host}:{self.port}{path}"
         threading.Thread(target=self._server.serve_forever, args=(0.05,), daemon=True).start()
 
     def close(self):
@@ -276,8 +276,8 @@ class _Handler(http.server.BaseHTTPRequestHandler):
 class _Server(http.server.ThreadingHTTPServer):
     request_queue_size = 128
 
-    def __init__(self, issuer, port, certificate):
-        super().__init__(("127.0.0.1", port), _Handler)
+    def __init__(self, issuer, address, certificate):
+        super().__init__(address, _Handler)
         self.issuer, self.tls = issuer, ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
         self.tls.load_cert_chain(*certificate)
 
