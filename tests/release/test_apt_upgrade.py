@@ -80,6 +80,19 @@ class AptUpgradeTest(ContainerTest):
             larder verify --deep""")
         self.assertIn("AccessDenied", self.inside("curl -s localhost:9000/photos/new"))
         self.check_routine_jobs()
+        self.check_secrets()
+
+    def check_secrets(self):
+        """The unit's sandbox must allow the move and the replacement."""
+        self.assertEqual(self.inside("""
+            echo "larder-new-ca:$(cat /proc/sys/kernel/random/uuid)" |
+                install -m 640 -g larder /dev/stdin /etc/larder/secret
+            printf '%s\\n' 'secret = /etc/larder/secret' 'secrets-dir = /var/lib/larder/secrets' \\
+                >>/etc/larder/server.conf
+            systemctl restart larder-server; larder key rotate-all new-keys >/dev/null
+            find /srv/[ab]/security* -type f"""), "")
+        self.assertIn("403", self.inside(f"! {S3} localhost:9000/photos/large 2>&1"))
+        self.inside(f"sed -n 's/^app //p' new-keys >secret; {S3} localhost:9000/photos/large | cmp large")
 
     def check_routine_jobs(self):
         """The other tests of these commands have only a stand-in for systemd."""
