@@ -297,8 +297,10 @@ bool join_refill(struct job *job)
 {
     bool ok = service_start(&job->service) && job_store_await_disks(job) &&
               give_up_old_volumes(job) && job_store_await_repair(job) && job_store_finish(job);
-    if (ok)
+    if (ok) {
+        job_store_await_availability(job);
         job_store_say_state(job);
+    }
     job_store_say_keep();
     return ok;
 }
