@@ -132,7 +132,8 @@ class SecretsDir(ServerTest):
         store.start("a", "b", env=VARIABLES + WEBHOOK)
         self.assertEqual(private_files(store / "a", store / "b"), files)
         for name in "secret", "ca-key.pem", "server.pem":
-            self.assertEqual((store / "a/security" / name).read_bytes(), contents[store / "a/security" / name])
+            path = store / "a/security" / name
+            self.assertEqual(path.read_bytes(), contents[path])
         self.assert_unchanged(store)
         store.stop()
 
