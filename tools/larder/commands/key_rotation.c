@@ -292,7 +292,7 @@ static void add_unchanged(const struct rotation *rotation, bool json, struct buf
     for (size_t i = 0; i < sizeof unchanged / sizeof *unchanged; i++) {
         const char *detail = json_text(json_member(rotation->response, unchanged[i].kind));
         /* Skip the TLS key that `larder server` has generated, and replaces along with its CA. */
-        if (detail ? fnmatch("*/security/server.pem", detail, 0) : unchanged[i].is_always_named)
+        if (detail ? fnmatch("*/security*/server.pem", detail, 0) : unchanged[i].is_always_named)
             add_advice(out, json, &unchanged[i], detail ? detail : "");
     }
 }
