@@ -43,7 +43,9 @@ class OneMachine(GivingUpTest):
 
         # Two disks may go, but a later command must not take a third.
         store.run(*"abcd", "--forget", "e,f", "--setup-only")
-        self.assert_kept(store, [*"abc", "--forget", "d"], "4 objects would be lost")
+        # The stored access keys are an object too, and the ports decide which three disks have it.
+        lost = 4 if any(store.holds(disk, ["/admin/s3/c/admin"]) for disk in "abc") else 5
+        self.assert_kept(store, [*"abc", "--forget", "d"], f"{lost} objects would be lost")
         with racing():  # The fragments cannot be recreated.
             store.start(*"abcd")
         self.assert_readable(store, stored)
