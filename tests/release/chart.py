@@ -214,7 +214,8 @@ def scale_behind_helm(store, ledger):
 def delete_all_pods(store, ledger):
     old = store.pod_ids()
     with ledger:
-        store.kubectl("delete", "pods", "--all", "--grace-period=1")
+        # kubectl can miss a quick deletion, and then waits for the new pod of the same name to go.
+        store.kubectl("delete", "pods", "--all", "--grace-period=1", "--wait=false")
         store.await_rollout(old)
     store.await_failover()
     store.larder("verify")
