@@ -7,6 +7,7 @@
 #include "tests/flow/fake_master.h"
 #include "tests/flow/fake_merge.h"
 
+/* NOLINTNEXTLINE(readability-inconsistent-declaration-parameter-name): `master` is a global. */
 void accounts_refresh(struct master *refreshed UNUSED)
 {
 }
