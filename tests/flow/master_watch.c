@@ -6,9 +6,9 @@
 #include "tests/flow/fake_loop.h"
 #include "tests/flow/fake_master.h"
 #include "tests/flow/fake_merge.h"
+#include "tests/unit/fake.h"
 
-/* NOLINTNEXTLINE(readability-inconsistent-declaration-parameter-name): `master` is a global. */
-void accounts_refresh(struct master *refreshed UNUSED)
+FAKE(void, accounts_refresh, struct master *refreshed UNUSED)
 {
 }
 
