@@ -87,11 +87,16 @@ bool files_write(const struct disk *disk, const char *name, const struct buf *co
     return ok;
 }
 
+bool files_are_same(int fd, const char *name, int other_fd, const char *other_name)
+{
+    struct stat info, other;
+    return !fstatat(fd, name, &info, 0) && !fstatat(other_fd, other_name, &other, 0) &&
+           info.st_dev == other.st_dev && info.st_ino == other.st_ino;
+}
+
 void files_remove_generated(const struct disk *disk, const char *name, const char *own_path)
 {
-    struct stat generated, own;
-    if (!fstatat(disk->fd, name, &generated, 0) &&
-        (stat(own_path, &own) || own.st_dev != generated.st_dev || own.st_ino != generated.st_ino))
+    if (!faccessat(disk->fd, name, F_OK, 0) && !files_are_same(disk->fd, name, AT_FDCWD, own_path))
         (void)unlinkat(disk->fd, name, 0);
 }
 

@@ -37,6 +37,8 @@ bool files_set_aside(const struct disk *disk, const char *name) MUST_CHECK;
 
 /* Creates a directory and its missing parents. On failure, it prints an error and returns false. */
 bool files_create_directory(const char *path) MUST_CHECK;
+/* Returns whether two names, each relative to a directory, lead to the same file. */
+bool files_are_same(int fd, const char *name, int other_fd, const char *other_name) MUST_CHECK;
 /* Returns whether the file exists, and the other file is older or missing. */
 bool files_is_newer(const char *path, const char *other) MUST_CHECK;
 

@@ -10,7 +10,7 @@ bool stored_token_find(const struct membership *members, char path[FILE_PATH_SIZ
  * is neither. Prints nothing. */
 void stored_token_read(const struct membership *members, struct token *token);
 /* Returns whether the machine has a cluster secret that is not revoked, and differs from that of
- * `other`. It looks only where the record says that the secrets are. Prints nothing. */
+ * `other`. It ignores a --secrets-dir to which the secrets have yet to move. Prints nothing. */
 bool stored_token_conflicts(const struct membership *members, const struct token *other) MUST_CHECK;
 /* Returns whether the machine has had secrets, but its --secrets-dir is lost, or only revoked
  * secrets are left. It must not create others then. Prints nothing. */

@@ -73,14 +73,15 @@ static bool delete_in(const struct machine *machine, const char *dir, const char
     read_file(dir, folder, "secret", &secret);
     read_file(dir, folder, "ca.pem", &ca);
     (void)snprintf(path, sizeof path, "%s/%s/token", dir, folder);
+    bool has_old_ca = revocations_have_ca(revoked, &ca);
     bool has_old_token = token_file_is_revoked(path, revoked);
     const struct {
         const char *name;
         bool is_revoked;
         int (*remove)(const char *path);
     } files[] = {{"secret", revocations_have(revoked, &secret), unlink},
-                 {"ca-key.pem", revocations_have_ca(revoked, &ca), unlink},
-                 {"ca.pem", revocations_have_ca(revoked, &ca), unlink},
+                 {"ca-key.pem", has_old_ca, unlink},
+                 {"ca.pem", has_old_ca, unlink},
                  {"credentials", has_old_token, set_aside},
                  {"token", has_old_token && !stored_token_is_lost(machine), unlink}};
     for (size_t i = 0; i < sizeof files / sizeof *files; i++) {

@@ -223,13 +223,6 @@ bool secrets_dir_check(const struct machine *machine)
 
 /* --- Moving --- */
 
-static bool is_same_file(int fd, const char *name, int other_fd, const char *other_name)
-{
-    struct stat info, other;
-    return !fstatat(fd, name, &info, 0) && !fstatat(other_fd, other_name, &other, 0) &&
-           info.st_dev == other.st_dev && info.st_ino == other.st_ino;
-}
-
 /* A folder whose files are copied to secrets_home(), or deleted. */
 struct source {
     const struct machine *machine;
@@ -290,8 +283,8 @@ static bool visit_files(struct source *source,
     const struct machine *machine = source->machine;
     bool is_top = *source->folder == '.', ok = true;
     if (source->dir->fd < 0 || !files_exist(source->dir, source->folder) ||
-        is_same_file(source->dir->fd, source->folder, secrets_home(machine)->fd,
-                     is_top ? "." : secrets_folder(machine)))
+        files_are_same(source->dir->fd, source->folder, secrets_home(machine)->fd,
+                       is_top ? "." : secrets_folder(machine)))
         return true;
     int fd = openat(source->dir->fd, source->folder, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     DIR *entries = fd < 0 ? NULL : fdopendir(fd);
@@ -326,7 +319,7 @@ bool secrets_dir_move(struct machine *machine)
                             secrets_folder(machine), 0};
     if (!*wanted && !dir->path[0])
         return true;
-    if (!is_same_file(dir->fd, ".", AT_FDCWD, wanted)) {
+    if (!files_are_same(dir->fd, ".", AT_FDCWD, wanted)) {
         machine->former_secrets = *dir;
         dir->fd = -1;
     }
