@@ -20,6 +20,7 @@ struct sign_on_issuer {
      * "", `error` says why nobody can sign in now. */
     const char *authorization_url;
     const char *error;
+    const char *redirect_uri; /* The URL or the path in --oidc-redirect-uri, or "". */
 };
 
 /* The body of POST ROUTE_OIDC_CODE. */
@@ -32,6 +33,11 @@ struct sign_on_key {
     const char *access_key, *secret_key, *session_token;
     const char *name; /* The person's user name or email address, or otherwise the subject. */
     uint64_t seconds; /* How long the access key is valid. */
+    /* The access key for the person's own tools. It expires at the same time, works only on the S3
+     * port, and never has the admin permission. Its texts are "" if the person has no policy. */
+    struct {
+        const char *access_key, *secret_key, *session_token;
+    } tools;
 };
 
 /* Each function writes or reads the members of one message; see wire.h. */

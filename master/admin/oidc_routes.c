@@ -39,7 +39,7 @@ void oidc_show(struct worker *worker, struct http_request *req)
     }
     struct wire wire = wire_writer(&out);
     wire_sign_on_issuer(&wire, &(struct sign_on_issuer){options->issuer, options->client_id != NULL,
-                                                        buf_text(&url), buf_text(&error)});
+                                                        buf_text(&url), buf_text(&error), ""});
     wire_end_line(&wire);
     out.failed |= !buf_ok(&url);
     http_text_reply(req, 200, HTTP_TEXT_JSON, &out);
@@ -61,9 +61,12 @@ static void send_key(struct http_request *req, const struct exchange *exchange)
     SCOPED_BUF text = BUF_INIT, encrypted = BUF_INIT;
     struct wire wire = wire_writer(&text);
     wire_sign_on_key(&wire,
-                     &(struct sign_on_key){key->access_key, key->secret, key->token.data,
+                     &(struct sign_on_key){key->access_key,
+                                           key->secret,
+                                           key->token.data,
                                            *exchange->name ? exchange->name : exchange->subject,
-                                           exchange->seconds});
+                                           exchange->seconds,
+                                           {"", "", ""}});
     wire_close(&wire);
     log_event(LOG_INFO, "oidc", "request=%s event=signed-in account=%s session=%s admin=%s",
               http_request_id(req), label, key->access_key,
