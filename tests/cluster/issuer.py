@@ -109,26 +109,29 @@ class Issuer:
     person         The claims of the person who signs in. None makes the issuer deny the sign-in.
     id_claims      Claims that replace those of the ID token. None removes a claim.
     userinfo       Claims that replace those of the userinfo response, in the same way.
+    client_id      The only client that the issuer knows, and the default audience of its tokens.
     client_secret  None makes the client public.
+    redirect_uri   The client's registered redirect URI. None allows any.
     responses      Maps a path to the (status, headers, body) to send instead of the usual ones.
     down           If true, every request gets the status 503.
 
     `requests` counts the requests per path as they arrive, including those that fail or hang.
+    `authorizations` has the query of each request to the authorization endpoint.
     """
 
-    def __init__(self, keys=None, path="", port=0, host="127.0.0.1"):
+    def __init__(self, keys=None, path="", port=0, host="127.0.0.1", tls=True):
         self.keys = list(keys or [rsa_key(), ec_key()])
         self.person = {"sub": "id-of-ann", "preferred_username": "ann", "groups": ["readwrite"]}
         self.discovery, self.id_claims, self.userinfo, self.responses = {}, {}, {}, {}
-        self.client_secret, self.down = CLIENT_SECRET, False
-        self.requests = collections.Counter()
+        self.client_id, self.client_secret, self.redirect_uri = CLIENT_ID, CLIENT_SECRET, None
+        self.down, self.requests, self.authorizations = False, collections.Counter(), []
         self._codes, self._access_tokens = {}, {}
         self._lock, self._responsive = threading.Lock(), threading.Event()
         self._responsive.set()
         self.ca, certificate = _certificate(host)
-        self._server = _Server(self, (host, port), certificate)
+        self._server = _Server(self, (host, port), certificate if tls else None)
         self.port, self.path = self._server.server_address[1], path
-        self.url = f"https://{host}:{self.port}{path}"
+        self.url = f"{'https' if tls else 'http'}://{host}:{self.port}{path}"
         threading.Thread(target=self._server.serve_forever, args=(0.05,), daemon=True).start()
 
     def close(self):
@@ -157,13 +160,13 @@ class Issuer:
         """Returns the arguments of a master or of `larder server` that uses this issuer."""
         secret = ["--oidc-client-secret-file", file_with(self.client_secret + "\n")] \
             if self.client_secret else []
-        return ["--oidc-issuer", self.url, "--oidc-ca", self.ca, "--oidc-client-id", CLIENT_ID,
+        return ["--oidc-issuer", self.url, "--oidc-ca", self.ca, "--oidc-client-id", self.client_id,
                 *secret, *more]
 
     def claims(self, **changes):
         """Returns the claims of a token that is valid for an hour. None removes a claim."""
         now = int(time.time())
-        return present({"iss": self.url, "aud": CLIENT_ID, "sub": "id-of-ann", "iat": now,
+        return present({"iss": self.url, "aud": self.client_id, "sub": "id-of-ann", "iat": now,
                         "exp": now + 3600, **changes})
 
     def token(self, key=None, header=None, **claims):
@@ -210,8 +213,10 @@ class Issuer:
         return 200, {}, {"keys": [key.jwk if isinstance(key, Key) else key for key in self.keys]}
 
     def _authorize(self, query, _headers):
-        fixed = {"response_type": "code", "client_id": CLIENT_ID, "code_challenge_method": "S256"}
+        self.authorizations.append(query)
+        fixed = {"response_type": "code", "client_id": self.client_id, "code_challenge_method": "S256"}
         if (not fixed.items() <= query.items() or not {"redirect_uri", "code_challenge"} <= query.keys()
+                or self.redirect_uri not in (None, query["redirect_uri"])
                 or "openid" not in query.get("scope", "").split()):
             return 400, {}, {"error": "invalid_request", "query": query}
         result = {"error": "access_denied"}
@@ -230,7 +235,8 @@ class Issuer:
             if "client_secret" in form:  # RFC 6749 allows one method per request.
                 return False
         offered = self._document().get("token_endpoint_auth_methods_supported", ["client_secret_basic"])
-        return client == (CLIENT_ID, self.client_secret) and (not self.client_secret or method in offered)
+        return (client == (self.client_id, self.client_secret)
+                and (not self.client_secret or method in offered))
 
     def _redeem(self, form, headers):
         if not self._authenticates(form, headers):
@@ -278,15 +284,22 @@ class _Server(http.server.ThreadingHTTPServer):
 
     def __init__(self, issuer, address, certificate):
         super().__init__(address, _Handler)
-        self.issuer, self.tls = issuer, ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
-        self.tls.load_cert_chain(*certificate)
+        self.issuer, self.tls = issuer, None
+        if certificate:
+            self.tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+            self.tls.load_cert_chain(*certificate)
 
     def finish_request(self, request, client_address):
         try:
-            with self.tls.wrap_socket(request, server_side=True) as secured:
-                super().finish_request(secured, client_address)
+            with self.tls.wrap_socket(request, server_side=True) if self.tls else request as connection:
+                super().finish_request(connection, client_address)
         except OSError:  # The client distrusts the certificate, or has stopped waiting.
             pass
+
+
+def role_arn(client_id):
+    """Returns the RoleArn that MinIO derives from the client ID of a provider with a ROLE_POLICY."""
+    return "arn:minio:iam:::role/" + b64url(hashlib.sha1(client_id.encode()).digest())
 
 
 def exchange(port, token, **parameters):
