@@ -131,10 +131,13 @@ class PeopleTest(SiteTest, BrowserCase):
         self.open(url or self.console.url)
         self.click("#sign-on")
 
-    def sign_on(self, person, then, url=None):
-        self.press_the_button(url)
+    def enter_password(self, person):
         self.type("[name=login]", person)
         self.type("[name=password]", "any" + ENTER)
+
+    def sign_on(self, person, then, url=None):
+        self.press_the_button(url)
+        self.enter_password(person)
         self.click("[value=consent] + button")
         self.browser.shows(then)
 
@@ -187,6 +190,16 @@ class PeopleTest(SiteTest, BrowserCase):
         self.browser.shows("salaries.txt")
         self.assertNotIn("Access keys", self.text())
 
+    def test_another_person_signs_in_after_a_sign_out(self):
+        self.sign_on("bob", "Repair now")
+        self.click("header button")
+        self.element("#sign-in")
+        self.sign_on("ann", "Sign out")
+        self.assertNotIn("Overview", self.text())
+        self.site.store.larder("key", "end-sessions")
+        self.press_the_button()  # Nobody has signed out since, so the provider shows no page.
+        self.browser.shows("Sign out")
+
     def test_a_person_without_a_grant_sees_the_claims(self):
         """The group `readwrite` has the name of a policy, but --oidc-policies does not list it."""
         self.sign_on("eve", "Single sign-on failed: the claim 'groups' (--oidc-claim) gives no valid policy")
@@ -221,6 +234,7 @@ class PeopleTest(SiteTest, BrowserCase):
         self.open(used)
         self.browser.shows("no sign-in in progress")
         self.press_the_button()
+        self.enter_password("ann")
         self.element("#back")
         with_a_valid_state = re.sub(r"code=[^&]+", re.search(r"code=[^&]+", used)[0],
                                     self.browser.value("back.href"))

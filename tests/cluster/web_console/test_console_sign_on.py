@@ -59,17 +59,18 @@ def send(console, method, target, headers):
 class Flow:
     """Presses the button, and signs in at the issuer. finish() returns to the console."""
 
-    def __init__(self, console, issuer, origin=None):
+    def __init__(self, console, issuer, origin=None, cookie=""):
         origin = origin or console.url
         self.console, self.host = console, {"Host": urlsplit(origin).netloc}
-        self.begun = send(console, "POST", "/sign-in/start", {**self.host, "Origin": origin})
+        self.begun = send(console, "POST", "/sign-in/start", {**self.host, "Origin": origin, "Cookie": cookie})
         assert self.begun.status == 200, text_of(self.begun)
         self.cookie = self.begun.cookies["larder-sign-on"].split(";")[0]
         self.request = query_of(next_url(self.begun))
         self.result = query_of(issuer.authorize(next_url(self.begun)))
 
-    def finish(self, headers=None, **changes):
-        return send(self.console, "GET", "/sign-in/callback?" + urlencode({**self.result, **changes}),
+    def finish(self, headers=None, path=None, **changes):
+        path = path or urlsplit(self.request["redirect_uri"]).path
+        return send(self.console, "GET", path + "?" + urlencode({**self.result, **changes}),
                     {**self.host, **FROM_ISSUER, "Cookie": self.cookie, **(headers or {})})
 
 
@@ -161,6 +162,31 @@ class SignOnTest(ClusterTest):
             self.assertEqual(response.cookies, {})
         for kind in ("image", "iframe", "empty"):
             self.assertIn("another site", text_of(self.flow().finish({"Sec-Fetch-Dest": kind})))
+
+    def test_the_callback_of_minio(self):
+        for path in ("/oauth_callback", "/oauth_callback/"):
+            flow = self.flow()
+            self.refused(flow.finish(path=path, state="0" * 64), "state does not match")
+            self.assertIn("another site", text_of(flow.finish({"Sec-Fetch-Dest": "iframe"}, path)))
+            self.assertIn("larder-console", flow.finish(path=path).cookies)
+
+    def test_a_link_begins_no_sign_in(self):
+        response = send(self.console, "GET", "/sign-in/callback?begin", FROM_ISSUER)
+        self.assertIn(BUTTON, text_of(response))
+        self.assertEqual(response.cookies, {})
+
+    def test_the_issuer_must_ask_again_after_a_sign_out(self):
+        self.assertNotIn("prompt", self.flow().request)
+        ann = self.person("ann", "readwrite")
+        for status in (303, 401):  # The second time, the login has already ended.
+            response = send(self.console, "POST", "/sign-out?token=" + ann.token, ann.cookie)
+            mark = self.expect(response, status).cookies["larder-signed-out"].split(";")[0]
+        failed, flow = (Flow(self.console, self.issuer, cookie=each) for each in (mark, f"{mark}; {mark}"))
+        self.assertEqual([failed.request["prompt"], flow.request["prompt"]], ["login", "login"])
+        response = failed.finish({"Cookie": f"{mark}; {failed.cookie}"}, code="wrong")
+        self.assertNotIn("larder-signed-out", self.expect(response, 403).cookies)
+        response = flow.finish({"Cookie": f"{mark}; {flow.cookie}"})
+        self.assertIn("Max-Age=0", response.cookies["larder-signed-out"])
 
     def test_refusals_are_shown_as_text(self):
         for code in ("", "x" * 9000, "a\0"):

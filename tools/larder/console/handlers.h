@@ -140,8 +140,10 @@ const char *sign_in_cookie(const struct visit *visit, const char *prefix);
 /* --- sign_on.c --- */
 
 /* Handles POST /sign-in/start, which sends the browser to the OpenID Connect issuer, and
- * GET /sign-in/callback, to which it returns. It begins the visit's session itself. */
+ * a GET of the callback, to which it returns. It begins the visit's session itself. */
 void sign_on(struct visit *visit);
+/* Makes the issuer ask this browser who is signing in, until a single sign-on succeeds. */
+void sign_on_require_prompt(struct visit *visit);
 /* Asks the master whether it offers single sign-on, unless it was asked recently. The calling
  * thread must have no session. */
 void sign_on_update_offer(struct console *console);

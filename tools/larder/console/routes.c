@@ -28,6 +28,7 @@
 #include "common/protocol/routes.h"
 #include "tools/larder/api/client.h"
 #include "tools/larder/api/versions.h"
+#include "tools/larder/console/callback.h"
 #include "tools/larder/console/handlers.h"
 #include "tools/larder/console/objects/preview.h"
 #include "tools/larder/console/visit.h"
@@ -273,13 +274,15 @@ static bool has_token(const struct visit *visit)
 /* Checks who sends the request, and then routes it. */
 static void admit(struct visit *visit)
 {
+    const struct buf *path = &visit->request->path;
     bool login = visit->console->logins != NULL;
     if (login && is_route(visit, HTTP_POST, "/sign-in")) {
         sign_in(visit);
         return;
     }
-    if (login && (is_route(visit, HTTP_POST, "/sign-in/start") ||
-                  is_route(visit, HTTP_GET, WEB_CALLBACK_PATH))) {
+    if (login &&
+        (is_route(visit, HTTP_POST, "/sign-in/start") ||
+         (visit->request->method == HTTP_GET && callback_is_path(buf_text(path), path->len)))) {
         sign_on(visit);
         return;
     }

@@ -58,6 +58,9 @@ bool sign_in_find(struct visit *visit)
         return true;
     }
     sign_on_update_offer(visit->console);
+    /* The person's session at the issuer may have outlasted the login. */
+    if (request->method == HTTP_POST && strcmp(buf_text(&request->path), "/sign-out") == 0)
+        sign_on_require_prompt(visit);
     /* Without this text, a person whose login is on another console would return from the issuer
      * only to see the button again. */
     const char *ended = "You are no longer signed in. Your session was ended, the console has "
@@ -169,5 +172,6 @@ void sign_out(struct visit *visit)
 {
     logins_remove(visit->console->logins, visit->login.id);
     set_cookie(visit, "", 0);
+    sign_on_require_prompt(visit);
     visit_redirect(visit, "/");
 }

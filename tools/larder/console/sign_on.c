@@ -10,6 +10,11 @@
  * same name, the flow fails (see sign_in.c). Such a page can plant a cookie in a browser that has
  * none, and so sign that browser in as the page's author. It can do the same with a login's cookie.
  *
+ * If the redirect URI names another address than the browser has opened, the cookie would not reach
+ * the callback. The button then forwards the browser to the callback with "?begin", and the flow
+ * begins there. Other sites can link to that URL too, but they can neither choose nor read any part
+ * of the flow, so the browser can only be signed in as its own user.
+ *
  * Both steps end with a page that forwards the browser, and not with a redirect. A redirect to the
  * issuer would violate the policy "form-action 'self'". A redirect from the callback would still
  * count as a request from the issuer's site, so it would lack the login's cookie.
@@ -28,13 +33,16 @@
 #include "common/protocol/routes.h"
 #include "common/protocol/sign_on.h"
 #include "tools/larder/api/client.h"
+#include "tools/larder/console/callback.h"
 #include "tools/larder/console/handlers.h"
 #include "tools/larder/console/visit.h"
 
-#define FLOW_COOKIE "larder-sign-on"
+#define FLOW_COOKIE   "larder-sign-on"
+#define PROMPT_COOKIE "larder-signed-out"
 
 enum {
     FLOW_SECONDS = 10 * 60,
+    PROMPT_SECONDS = 400 * 24 * 60 * 60, /* Browsers keep no cookie for longer. */
     OFFER_QUERY_MS = 1000,     /* The longest time for which the sign-in page waits for a master. */
     OFFER_CACHE_MS = 5 * 1000, /* The page then uses the result for this long. */
     BEGIN_MS = 10 * 1000,
@@ -53,7 +61,9 @@ _Static_assert(sizeof(struct flow_cookie) == SHA256_SIZE, "the size of a cookie"
 struct flow {
     struct flow_cookie cookie;
     char state[SHA256_HEX + 1], nonce[SHA256_HEX + 1], verifier[SHA256_HEX + 1];
-    struct buf redirect_uri;
+    struct sign_on_issuer issuer;
+    struct wire_memory memory; /* It holds the texts of `issuer`. */
+    struct callback callback;
 };
 
 static bool derive(const struct visit *visit, const struct flow *flow, const char *purpose,
@@ -68,22 +78,42 @@ static bool derive(const struct visit *visit, const struct flow *flow, const cha
     return true;
 }
 
-/* Computes the other members of `flow` from its cookie. */
+/* Computes the state, the nonce and the verifier of `flow` from its cookie. */
 static bool derive_flow(const struct visit *visit, struct flow *flow)
 {
-    buf_addf(&flow->redirect_uri, "%s://%s" WEB_CALLBACK_PATH,
-             flow->cookie.secure ? "https" : "http", buf_text(&visit->request->host));
-    return buf_ok(&flow->redirect_uri) && derive(visit, flow, "state", flow->state) &&
-           derive(visit, flow, "nonce", flow->nonce) &&
+    return derive(visit, flow, "state", flow->state) && derive(visit, flow, "nonce", flow->nonce) &&
            derive(visit, flow, "verifier", flow->verifier);
 }
 
 /* The cookie is not "Strict", because the browser must send it when it returns from the issuer. */
-static void set_flow_cookie(struct visit *visit, const char *value, int seconds)
+static void set_flow_cookie(struct visit *visit, const struct flow *flow, const char *value,
+                            int seconds)
 {
     buf_addf(&visit->request->flow_cookie,
-             FLOW_COOKIE "-%u=%s; Path=" WEB_CALLBACK_PATH "; Max-Age=%d; HttpOnly; SameSite=Lax%s",
-             visit->console->port, value, seconds, visit->request->secure ? "; Secure" : "");
+             FLOW_COOKIE "-%u=%s; Path=%.*s; Max-Age=%d; HttpOnly; SameSite=Lax%s",
+             visit->console->port, value, flow->callback.path_len, flow->callback.path, seconds,
+             visit->request->secure ? "; Secure" : "");
+}
+
+/* This cookie can only make a sign-in stricter, so it is not limited to TLS. */
+static void set_prompt_cookie(struct visit *visit, int seconds)
+{
+    buf_addf(&visit->request->prompt_cookie,
+             PROMPT_COOKIE "-%u=1; Path=/; Max-Age=%d; HttpOnly; SameSite=Lax",
+             visit->console->port, seconds);
+}
+
+static bool has_prompt_cookie(const struct visit *visit)
+{
+    char name[32];
+    (void)snprintf(name, sizeof name, PROMPT_COOKIE "-%u=", visit->console->port);
+    return strstr(buf_text(&visit->request->cookies), name) != NULL;
+}
+
+void sign_on_require_prompt(struct visit *visit)
+{
+    if (visit->page.has_signed_on || visit->console->offers_sign_on)
+        set_prompt_cookie(visit, PROMPT_SECONDS);
 }
 
 /* Shows the sign-in page again, with a reason that may come from the master or the issuer. */
@@ -142,6 +172,29 @@ void sign_on_update_offer(struct console *console)
     atomic_fetch_sub(&console->offer_queries, 1);
 }
 
+static void fail_for_callback(struct visit *visit, const struct flow *flow, const char *fault)
+{
+    SCOPED_BUF reason = BUF_INIT;
+    buf_addf(&reason,
+             "cannot use the redirect URI %s: %s. An admin can change it with --oidc-redirect-uri",
+             buf_text(&flow->callback.uri), fault);
+    fail(visit, 502, buf_text(&reason));
+}
+
+/* Sets the flow's issuer and callback. On failure, it renders the reason. */
+static bool fetch_settings(struct visit *visit, struct flow *flow)
+{
+    if (!fetch_issuer(visit->console, &visit->session, BEGIN_MS, &flow->issuer, &flow->memory)) {
+        fail_as_master(visit);
+        return false;
+    }
+    const char *fault = callback_locate(&flow->callback, flow->issuer.redirect_uri,
+                                        buf_text(&visit->request->host), visit->request->secure);
+    if (fault)
+        fail_for_callback(visit, flow, fault);
+    return !fault;
+}
+
 /* Adds the PKCE challenge, which is the verifier's SHA-256 in base64url without padding. */
 static bool put_challenge(struct buf *url, const char *verifier)
 {
@@ -158,43 +211,68 @@ static bool put_challenge(struct buf *url, const char *verifier)
     return buf_ok(url);
 }
 
-static bool forward_to_issuer(struct visit *visit, struct flow *flow, const char *endpoint)
+static bool forward_to_issuer(struct visit *visit, struct flow *flow)
 {
     SCOPED_BUF url = BUF_INIT;
     char cookie[SHA256_HEX + 1];
+    visit->request->secure = flow->callback.secure;
     flow->cookie =
         (struct flow_cookie){.began_ms = loop_wall_ms(), .secure = visit->request->secure};
     if (getentropy(flow->cookie.random, sizeof flow->cookie.random) || !derive_flow(visit, flow))
         return false;
-    buf_adds(&url, endpoint);
-    url_put_text(&url, "redirect_uri", flow->redirect_uri.data);
+    buf_adds(&url, flow->issuer.authorization_url);
+    url_put_text(&url, "redirect_uri", flow->callback.uri.data);
     url_put_text(&url, "state", flow->state);
     url_put_text(&url, "nonce", flow->nonce);
+    if (has_prompt_cookie(visit))
+        url_put_text(&url, "prompt", "login");
     if (!put_challenge(&url, flow->verifier))
         return false;
     crypto_hex((const unsigned char *)&flow->cookie, cookie);
-    set_flow_cookie(visit, cookie, FLOW_SECONDS);
+    set_flow_cookie(visit, flow, cookie, FLOW_SECONDS);
     page_forward(&visit->page, url.data);
     return true;
 }
 
+static bool forward_to_callback(struct visit *visit, const struct flow *flow)
+{
+    SCOPED_BUF url = BUF_INIT;
+    buf_adds(&url, flow->callback.uri.data);
+    url_put_flag(&url, "begin");
+    if (buf_ok(&url))
+        page_forward(&visit->page, url.data);
+    return buf_ok(&url);
+}
+
+/* The master decides whether the issuer may lack TLS. */
+static bool is_web_url(const char *url)
+{
+    return !strncasecmp(url, "https://", strlen("https://")) ||
+           !strncasecmp(url, "http://", strlen("http://"));
+}
+
 static void begin(struct visit *visit, struct flow *flow)
 {
-    struct sign_on_issuer issuer = {0};
-    struct wire_memory memory = {0};
+    const struct callback *callback = &flow->callback;
+    bool is_button = visit->request->method == HTTP_POST;
     SCOPED_BUF reason = BUF_INIT;
-    if (!fetch_issuer(visit->console, &visit->session, BEGIN_MS, &issuer, &memory)) {
-        fail_as_master(visit);
-    } else if (!issuer.has_client) {
+    if (!fetch_settings(visit, flow))
+        return;
+    if (!flow->issuer.has_client) {
         fail(visit, 404, "the master has no client ID. Start it with --oidc-client-id");
-    } else if (strncasecmp(issuer.authorization_url, "https://", strlen("https://")) != 0) {
+    } else if (!is_web_url(flow->issuer.authorization_url)) {
         buf_addf(&reason, "the master cannot use the issuer: %s",
-                 *issuer.error ? issuer.error : "its sign-in page lacks TLS");
+                 *flow->issuer.error ? flow->issuer.error : "its sign-in page has an invalid URL");
         fail(visit, 502, buf_text(&reason));
-    } else if (!forward_to_issuer(visit, flow, issuer.authorization_url)) {
+    } else if (!is_button && !callback->is_fixed) {
+        sign_in_ask(visit, 200, NULL);
+    } else if (is_button && !callback->is_elsewhere && callback->secure != visit->request->secure) {
+        fail_for_callback(visit, flow,
+                          callback->secure ? "that port has no TLS" : "that port needs https://");
+    } else if (!(is_button && callback->is_elsewhere ? forward_to_callback(visit, flow)
+                                                     : forward_to_issuer(visit, flow))) {
         fail(visit, 500, "the console has no memory or no random bytes");
     }
-    wire_memory_free(&memory);
 }
 
 /* --- The browser's return --- */
@@ -207,12 +285,10 @@ static struct json *send_code(struct visit *visit, const struct flow *flow, cons
     struct sign_on_code message = {.code = code,
                                    .code_verifier = flow->verifier,
                                    .nonce = flow->nonce,
-                                   .redirect_uri = flow->redirect_uri.data};
+                                   .redirect_uri = flow->callback.uri.data};
     struct wire wire = wire_writer(&text);
     wire_sign_on_code(&wire, &message);
     wire_close(&wire);
-    if (!session_begin(visit->console->store, NULL, NULL, session))
-        return NULL;
     if (!buf_ok(&text) || !secret_encrypt(&encrypted, SIGN_ON_REQUEST, &text)) {
         buf_adds(&session->why, "the console is out of memory");
         return NULL;
@@ -267,8 +343,11 @@ static void admit(struct visit *visit)
         fail_as_master(visit);
     } else {
         (void)snprintf(login->principal, sizeof login->principal, "%s", may.report.name);
-        if (sign_in_add(visit))
+        if (sign_in_add(visit)) {
+            if (has_prompt_cookie(visit))
+                set_prompt_cookie(visit, 0);
             page_forward(&visit->page, may.admin ? "/" : "/keys");
+        }
     }
     permissions_free(&may);
 }
@@ -318,7 +397,9 @@ static void finish(struct visit *visit, struct flow *flow)
         return;
     }
     visit->request->secure = flow->cookie.secure;
-    set_flow_cookie(visit, "", 0);
+    if (!fetch_settings(visit, flow))
+        return;
+    set_flow_cookie(visit, flow, "", 0);
     if (visit_has(visit, "error"))
         show_issuer_error(visit);
     else if (!visit_parameter(visit, "code", code, sizeof code) || !*code)
@@ -336,10 +417,11 @@ void sign_on(struct visit *visit)
         fail(visit, 503, "too many sign-ins are waiting for the issuer. Try again in a moment");
     else if (!secret_is_set())
         fail(visit, 404, "the console lacks the cluster secret. Start it with --secret FILE");
-    else if (visit->request->method == HTTP_POST)
+    else if (visit->request->method == HTTP_POST || visit_has(visit, "begin"))
         begin(visit, &flow);
     else
         finish(visit, &flow);
     atomic_fetch_sub(&visit->console->sign_ons, 1);
-    buf_free(&flow.redirect_uri);
+    buf_free(&flow.callback.uri);
+    wire_memory_free(&flow.memory);
 }

@@ -20,6 +20,7 @@
 #include "common/base/pool.h"
 #include "common/format/network/address.h"
 #include "common/protocol/headers.h"
+#include "tools/larder/console/callback.h"
 #include "tools/larder/http/connections.h"
 #include "tools/larder/terminal/interrupt.h"
 
@@ -76,6 +77,7 @@ static void add_headers(struct exchange *exchange, int64_t length)
     connection_add_header(connection, "Location", request->location.data);
     connection_add_header(connection, "Set-Cookie", request->cookie.data);
     connection_add_header(connection, "Set-Cookie", request->flow_cookie.data);
+    connection_add_header(connection, "Set-Cookie", request->prompt_cookie.data);
 }
 
 static void end_response(struct exchange *exchange)
@@ -84,7 +86,7 @@ static void end_response(struct exchange *exchange)
     if (request->aborted && !exchange->is_head) {
         connection_abort(exchange->connection);
     } else if (buf_ok(&request->body) && buf_ok(&request->location) && buf_ok(&request->cookie) &&
-               buf_ok(&request->flow_cookie)) {
+               buf_ok(&request->flow_cookie) && buf_ok(&request->prompt_cookie)) {
         add_headers(exchange, (int64_t)request->body.len);
         connection_end(exchange->connection, request->status, buf_text(&request->body),
                        request->body.len);
@@ -157,6 +159,7 @@ static void exchange_free(struct exchange *exchange)
     buf_free(&request->disposition);
     buf_free(&request->cookie);
     buf_free(&request->flow_cookie);
+    buf_free(&request->prompt_cookie);
     buf_free(&request->body);
     (void)sem_destroy(&exchange->done);
     free(exchange);
@@ -234,8 +237,8 @@ static bool is_foreign(const struct web *web, const struct connection *connectio
     const char *target = connection_target(connection);
     bool is_page = strcmp(connection_header(connection, "Sec-Fetch-Dest"), "document") == 0;
     /* After a form of the issuer, a browser may send that form's Origin header to the callback. */
-    if (connection_method(connection) == HTTP_GET && (is_page || !*site) &&
-        strncmp(target, WEB_CALLBACK_PATH "?", strlen(WEB_CALLBACK_PATH "?")) == 0)
+    if (connection_method(connection) == HTTP_GET && (is_page || !*site) && strchr(target, '?') &&
+        callback_is_path(target, strcspn(target, "?")))
         return false;
     if (!has_own_origin(web, connection))
         return true;

@@ -17,9 +17,6 @@
 
 enum { WEB_THREADS = 106 }; /* The limit on concurrent handlers. Further requests wait. */
 
-/* An OpenID Connect issuer sends browsers to this path, so other sites may link to it. */
-#define WEB_CALLBACK_PATH "/sign-in/callback"
-
 struct option_list;
 struct web;
 
@@ -37,8 +34,9 @@ struct web_request {
     int64_t length;   /* The length of a streamed response, initially -1 for unknown. */
     const char *type; /* The Content-Type, as a static string. */
     bool sandboxed;   /* If a browser opens the body as a page, it gets no origin and no scripts. */
-    /* The Location, Content-Disposition and two Set-Cookie headers, which are omitted if empty. */
-    struct buf location, disposition, cookie, flow_cookie;
+    /* The Location, Content-Disposition and three Set-Cookie headers, which are omitted if empty.
+     */
+    struct buf location, disposition, cookie, flow_cookie, prompt_cookie;
     struct buf body; /* The response body, unless the handler streams it with web_send(). */
     bool aborted;    /* The handler sets this if it cannot complete a streamed response. */
 };
