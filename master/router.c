@@ -148,7 +148,7 @@ static const struct route routes[] = {
     {GET, PERMIT_ADMIN, ROUTE_ACCOUNTS, accounts_show, ON_ADMIN("revision? sealed? "),
      .reads_index = true},
     {POST, PERMIT_ADMIN, ROUTE_ACCOUNTS, accounts_edit,
-     ON_ADMIN("merge rotate? discard? sealed? ")},
+     ON_ADMIN("merge group? rotate? discard? sealed? ")},
     {GET, PERMIT_ADMIN, ROUTE_OIDC, .start = oidc_show},
     {POST, PERMIT_ADMIN, ROUTE_OIDC_CODE, oidc_redeem_code, ON_ADMIN("")},
     {POST, PERMIT_ADMIN, ROUTE_END_SESSIONS, oidc_end_sessions, ON_ADMIN("")},

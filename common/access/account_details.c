@@ -9,10 +9,12 @@
 #include "common/base/text.h"
 #include "common/format/objects/key.h"
 
+#define MEMBER_PARENT "/groups" /* No access key has a '/'. */
+
 enum { LABEL_MAX = 1024 };
 
-const char *const account_detail_names[DETAIL_COUNT] = {"policies",    "parent",  "status",  "name",
-                                                        "description", "dialect", "document"};
+const char *const account_detail_names[DETAIL_COUNT] = {
+    "policies", "parent", "status", "name", "description", "dialect", "document", "groups"};
 
 bool account_details_parse_word(char *details[DETAIL_COUNT], char *word)
 {
@@ -30,7 +32,7 @@ bool account_details_parse_word(char *details[DETAIL_COUNT], char *word)
 
 /* Encodes only '%' and the bytes that are not visible ASCII, because key_encode() on the complete
  * text would double the size of a policy. */
-void account_details_add_words(struct buf *line, char *const details[DETAIL_COUNT])
+static void add_words(struct buf *line, char *const details[DETAIL_COUNT])
 {
     for (enum account_detail i = 0; i < DETAIL_COUNT; i++) {
         if (!details[i])
@@ -42,6 +44,37 @@ void account_details_add_words(struct buf *line, char *const details[DETAIL_COUN
             else
                 key_encode(line, at, 1);
     }
+}
+
+/* A member's status stays in the disguise, so that an earlier release can disable the member. */
+void account_details_add_words(struct buf *line, const char *name,
+                               char *const details[DETAIL_COUNT])
+{
+    char *rest[DETAIL_COUNT];
+    memcpy((void *)rest, (const void *)details, sizeof rest);
+    if (group_entry_name(name) && details[DETAIL_POLICIES]) {
+        buf_adds(line, " document=" POLICY_DENY_ALL " " GROUPS_MARK);
+    } else if (details[DETAIL_GROUPS]) {
+        buf_adds(line, " parent=" MEMBER_PARENT);
+        add_words(line, (char *[DETAIL_COUNT]){[DETAIL_STATUS] = details[DETAIL_STATUS]});
+        buf_adds(line, " " GROUPS_MARK);
+        rest[DETAIL_STATUS] = NULL;
+    }
+    add_words(line, rest);
+}
+
+/* An earlier release may have narrowed the supposed service account with a document. A user cannot
+ * have one, so it is disabled instead. */
+bool account_details_remove_disguise(const char *name, char *details[DETAIL_COUNT])
+{
+    static char disabled[] = STATUS_DISABLED;
+    bool is_member = details[DETAIL_PARENT] && strcmp(details[DETAIL_PARENT], MEMBER_PARENT) == 0;
+    if (!is_member && !group_entry_name(name))
+        return false;
+    char *status = is_member && details[DETAIL_DOCUMENT] ? disabled : details[DETAIL_STATUS];
+    for (enum account_detail i = 0; i < DETAIL_COUNT; i++)
+        details[i] = i == DETAIL_STATUS ? status : NULL;
+    return true;
 }
 
 bool account_details_replace_permissions(char *const details[DETAIL_COUNT])
@@ -57,15 +90,25 @@ static bool is_text(const char *text, size_t max)
     return !left;
 }
 
-static const char *check_values(char *const details[DETAIL_COUNT])
+static const char *check_list(const char *list, size_t max, const char *too_long)
 {
     char entry[POLICY_ENTRY_SIZE];
-    const char *list = details[DETAIL_POLICIES];
     for (size_t count = 1; policy_list_next(&list, entry); count++) {
         const char *why = account_text_check_name(entry + strlen(POLICY_ENTRY));
-        if (why || count > POLICIES_ATTACHED_MAX)
-            return why ? why : "an access key can have at most 32 policies";
+        if (why || count > max)
+            return why ? why : too_long;
     }
+    return NULL;
+}
+
+static const char *check_values(char *const details[DETAIL_COUNT], bool is_group)
+{
+    const char *why = check_list(details[DETAIL_POLICIES], POLICIES_ATTACHED_MAX,
+                                 is_group ? "a group can have at most 32 policies"
+                                          : "an access key can have at most 32 policies");
+    if (why || (why = check_list(details[DETAIL_GROUPS], GROUPS_JOINED_MAX,
+                                 "an access key can be in at most 32 groups")))
+        return why;
     if (details[DETAIL_STATUS] && strcmp(details[DETAIL_STATUS], STATUS_DISABLED) != 0)
         return "the status must be 'disabled', or in a request also 'enabled'";
     if (details[DETAIL_DIALECT] &&
@@ -81,7 +124,12 @@ static const char *check_values(char *const details[DETAIL_COUNT])
 
 const char *account_details_check(const char *name, char *const details[DETAIL_COUNT])
 {
-    bool is_policy = policy_entry_name(name), has_parent = details[DETAIL_PARENT];
+    const char *group = group_entry_name(name);
+    bool is_policy = !group && policy_entry_name(name), has_parent = details[DETAIL_PARENT];
+    if (group && (!details[DETAIL_POLICIES] || account_text_check_name(group)))
+        return "a group must have a valid name and a list of policies, which may be empty";
+    if (details[DETAIL_GROUPS] && (group || !details[DETAIL_POLICIES]))
+        return MEMBER_RULE;
     if (strcmp(name, ANONYMOUS) == 0)
         return "the access key 'anonymous' can have only permissions; use a bucket policy instead";
     if (is_policy && (!details[DETAIL_DOCUMENT] || details[DETAIL_POLICIES] || has_parent ||
@@ -92,7 +140,7 @@ const char *account_details_check(const char *name, char *const details[DETAIL_C
     if (!has_parent && (details[DETAIL_NAME] || details[DETAIL_DESCRIPTION] ||
                         (details[DETAIL_DOCUMENT] && !is_policy)))
         return "only a service account can have a name, a description or its own document";
-    return check_values(details);
+    return check_values(details, group != NULL);
 }
 
 /* --- Named policies --- */
@@ -102,15 +150,30 @@ const char *policy_entry_name(const char *entry_name)
     return text_after_prefix(entry_name, POLICY_ENTRY);
 }
 
+const char *group_entry_name(const char *entry_name)
+{
+    return text_after_prefix(entry_name, GROUP_ENTRY);
+}
+
 /* `entry` has one spare byte, so a name that is too long is still too long after truncation. */
-bool policy_list_next(const char **list, char entry[POLICY_ENTRY_SIZE])
+static bool next_entry(const char **list, const char *prefix, char *entry, size_t size)
 {
     if (!*list || !**list)
         return false;
     size_t len = strcspn(*list, ",");
-    (void)snprintf(entry, POLICY_ENTRY_SIZE, POLICY_ENTRY "%.*s", (int)len, *list);
+    (void)snprintf(entry, size, "%s%.*s", prefix, (int)len, *list);
     *list += len + ((*list)[len] == ',');
     return true;
+}
+
+bool policy_list_next(const char **list, char entry[POLICY_ENTRY_SIZE])
+{
+    return next_entry(list, POLICY_ENTRY, entry, POLICY_ENTRY_SIZE);
+}
+
+bool groups_next(const char **list, char entry[GROUP_ENTRY_SIZE])
+{
+    return next_entry(list, GROUP_ENTRY, entry, GROUP_ENTRY_SIZE);
 }
 
 bool policy_list_has(const char *list, const char *name)

@@ -5,6 +5,7 @@
  * - a user, which has a list of named policies instead of permissions;
  * - a service account, which has a parent, and may have a policy that narrows the parent's access;
  * - a named policy, which is not an access key at all;
+ * - a group, which is no access key either, and has policies for the users that name it;
  * - a disabled access key that has ordinary permissions.
  *
  * The details are stored at the start of the line's comment, so that earlier releases preserve
@@ -12,6 +13,12 @@
  * releases refuse the access key. The real expiry time is stored among the details. For example:
  *
  *   app s3cr3t download,expires=1970-01-01T00:00:01Z /admin/policy #+iam policies=a,b
+ *
+ * Releases up to 1.4.0 reject the whole table if a detail is unknown, and would miss a group's
+ * Deny. The details of groups and members therefore follow GROUPS_MARK, where those releases see a
+ * comment. The words before it are a *disguise*. They make a group look like a policy that denies
+ * everything, and a member like a service account whose parent cannot exist. No request to those
+ * releases can change a parent.
  */
 #ifndef LARDER_COMMON_ACCOUNT_DETAILS_H
 #define LARDER_COMMON_ACCOUNT_DETAILS_H
@@ -23,18 +30,26 @@
 struct buf;
 
 #define DETAILS_MARK     "#+iam"
+#define GROUPS_MARK      "#+groups"
 #define DETAILS_GUARD_MS 1000
 /* RIGHT_POLICY is written as the permission "download" with this prefix. That grants nothing by
  * itself, because no object's key starts with /admin/. */
 #define DETAILS_PREFIX "/admin/policy"
 
 #define POLICY_ENTRY    "policy#" /* The name of a policy's entry starts with this. */
+#define GROUP_ENTRY     POLICY_ENTRY "group#"
 #define POLICY_DENY_ALL "{\"Statement\":{\"Effect\":\"Deny\",\"Action\":\"*\",\"Resource\":\"*\"}}"
 #define DIALECT_MINIO   "minio"
 #define STATUS_DISABLED "disabled"
 #define STATUS_ENABLED  "enabled"
 
 enum { POLICIES_ATTACHED_MAX = 32, POLICY_NAME_MAX = 128, POLICY_DOCUMENT_MAX = 20 * 1024 };
+enum { GROUPS_JOINED_MAX = 32 };
+
+#define NO_SUCH_GROUP "there is no group '%s'; see 'larder key group list'"
+#define MEMBER_RULE                                                                                \
+    "only an access key with policies can be in a group ('--policy none' is enough), and not one " \
+    "with permissions or a parent"
 
 enum account_detail {
     DETAIL_POLICIES, /* Names, separated by commas. "" is a user who may do nothing. */
@@ -44,6 +59,7 @@ enum account_detail {
     DETAIL_DESCRIPTION,
     DETAIL_DIALECT,  /* DIALECT_MINIO or absent. It is replaced whenever the document is. */
     DETAIL_DOCUMENT, /* The text of a named policy, or of a service account's own. */
+    DETAIL_GROUPS,   /* The names of a user's groups, separated by commas. */
     DETAIL_COUNT
 };
 
@@ -52,20 +68,29 @@ extern const char *const account_detail_names[DETAIL_COUNT];
 
 /* Decodes the word NAME=VALUE in place. Returns false if it is unknown, malformed or repeated. */
 bool account_details_parse_word(char *details[DETAIL_COUNT], char *word) MUST_CHECK;
-/* Appends a space and the word NAME=VALUE for each detail that is present. */
-void account_details_add_words(struct buf *line, char *const details[DETAIL_COUNT]);
+/* Appends a space and the word NAME=VALUE for each detail that is present, and any disguise. */
+void account_details_add_words(struct buf *line, const char *name,
+                               char *const details[DETAIL_COUNT]);
+/* Clears the details that are a disguise. Returns false if the entry `name` has no disguise. */
+bool account_details_remove_disguise(const char *name, char *details[DETAIL_COUNT]) MUST_CHECK;
 /* Returns NULL, or why the entry `name` cannot have these details. */
 const char *account_details_check(const char *name, char *const details[DETAIL_COUNT]) MUST_CHECK;
 bool account_details_replace_permissions(char *const details[DETAIL_COUNT]) MUST_CHECK;
 
-/* Returns the name of the policy that an entry holds, or NULL if the entry is an access key. */
+/* Returns the name of the policy that an entry holds, or NULL if the entry is an access key. It
+ * returns "group#NAME" for a group, which is not a valid name of a policy. */
 const char *policy_entry_name(const char *entry_name);
+const char *group_entry_name(const char *entry_name); /* Returns NULL unless it is a group. */
 
 enum { POLICY_ENTRY_SIZE = sizeof POLICY_ENTRY + POLICY_NAME_MAX + 1 };
 /* Writes the entry name ("policy#NAME") of the first policy in the comma-separated `*list`, and
  * advances `*list` past that policy. Returns false if `*list` is empty or NULL. */
 bool policy_list_next(const char **list, char entry[POLICY_ENTRY_SIZE]) MUST_CHECK;
 bool policy_list_has(const char *list, const char *name) MUST_CHECK;
+
+enum { GROUP_ENTRY_SIZE = sizeof GROUP_ENTRY + POLICY_NAME_MAX + 1 };
+/* Works like policy_list_next() for DETAIL_GROUPS. */
+bool groups_next(const char **list, char entry[GROUP_ENTRY_SIZE]) MUST_CHECK;
 
 /* The built-in policies, which are in MinIO's dialect. A stored policy with the same name overrides
  * a built-in policy. The list ends with a NULL name. */

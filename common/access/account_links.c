@@ -1,25 +1,69 @@
 /* Implements account_links.h. */
 #include "common/access/account_links.h"
 
+#include <stdio.h>
 #include <string.h>
 
 #include "common/access/credentials.h"
 
-static bool check_unattached(const char *policy, const struct account_table *table, struct buf *why)
+static void explain_use(const char *used, const char *user, struct buf *why)
 {
-    bool ok = true;
-    for (const struct account_entry *entry = table->first; ok && entry; entry = entry->next) {
+    if (group_entry_name(used))
+        buf_addf(why, "the group '%s' still has the member '%s'; remove its members first",
+                 group_entry_name(used), user);
+    else if (group_entry_name(user))
+        buf_addf(why, "the group '%s' has the policy '%s'; change or remove that group first",
+                 group_entry_name(user), policy_entry_name(used));
+    else
+        buf_addf(why,
+                 "the access key '%s' has the policy '%s'; change or remove that access key first",
+                 user, policy_entry_name(used));
+}
+
+static bool check_unused(const char *used, const struct account_table *table, bool by_groups,
+                         struct buf *why)
+{
+    const char *group = group_entry_name(used);
+    for (const struct account_entry *entry = table->first; entry; entry = entry->next) {
         SCOPED_ACCOUNT_TEXT user = {0};
-        ok = !entry->line || account_request_read_line(&user, entry->line, why);
-        if (policy_list_has(user.details[DETAIL_POLICIES], policy)) {
-            buf_addf(
-                why,
-                "the access key '%s' has the policy '%s'; change or remove that access key first",
-                entry->name, policy);
-            ok = false;
+        if (!entry->line || (by_groups && !group_entry_name(entry->name)))
+            continue;
+        if (!account_request_read_line(&user, entry->line, why))
+            return false;
+        if (group ? policy_list_has(user.details[DETAIL_GROUPS], group)
+                  : policy_list_has(user.details[DETAIL_POLICIES], policy_entry_name(used))) {
+            explain_use(used, entry->name, why);
+            return false;
         }
     }
-    return ok;
+    return true;
+}
+
+bool account_links_check_unused(const char *entry, const struct account_table *table,
+                                struct buf *why)
+{
+    return check_unused(entry, table, false, why);
+}
+
+bool account_links_group_relies_on(const struct account_table *table, const char *entry)
+{
+    const char *policy = policy_entry_name(entry);
+    SCOPED_BUF why = BUF_INIT;
+    return policy && builtin_policy(policy) && account_table_line(table, entry) &&
+           !check_unused(entry, table, true, &why);
+}
+
+bool account_links_check_policy(const char *name, const struct account_table *table,
+                                const struct account_table *others, struct buf *why)
+{
+    char entry[POLICY_ENTRY_SIZE];
+    (void)snprintf(entry, sizeof entry, POLICY_ENTRY "%.*s", POLICY_NAME_MAX, name);
+    if (!account_text_check_name(name) &&
+        (account_table_line(table, entry) || account_table_line(others, entry) ||
+         builtin_policy(name)))
+        return true;
+    buf_addf(why, "there is no policy '%.200s'; see 'larder key policy list'", name);
+    return false;
 }
 
 static bool check_parent(const char *name, const struct account_table *table, struct buf *why)
@@ -38,19 +82,20 @@ static bool check_parent(const char *name, const struct account_table *table, st
 bool account_links_check(const struct account_request *request, const struct account_table *table,
                          const struct account_table *others, struct buf *why)
 {
-    char entry[POLICY_ENTRY_SIZE];
+    char entry[GROUP_ENTRY_SIZE];
     const char *name = buf_text(&request->name), *policy = policy_entry_name(name);
     const char *parent = request->wanted.details[DETAIL_PARENT];
     const char *list = request->wanted.details[DETAIL_POLICIES];
     if (policy && (request->action == ACCOUNT_REMOVE ||
                    (request->action == ACCOUNT_ADD && !account_table_line(table, name))))
-        return check_unattached(policy, table, why) && check_unattached(policy, others, why);
-    while (policy_list_next(&list, entry)) {
-        policy = entry + strlen(POLICY_ENTRY);
-        if (account_table_line(table, entry) || account_table_line(others, entry) ||
-            builtin_policy(policy))
+        return check_unused(name, table, false, why) && check_unused(name, others, false, why);
+    while (policy_list_next(&list, entry))
+        if (!account_links_check_policy(entry + strlen(POLICY_ENTRY), table, others, why))
+            return false;
+    for (list = request->wanted.details[DETAIL_GROUPS]; groups_next(&list, entry);) {
+        if (account_table_line(table, entry) || account_table_line(others, entry))
             continue;
-        buf_addf(why, "there is no policy '%s'; see 'larder key policy list'", policy);
+        buf_addf(why, NO_SUCH_GROUP, entry + strlen(GROUP_ENTRY));
         return false;
     }
     return !parent ||

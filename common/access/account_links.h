@@ -1,14 +1,22 @@
-/* Keeps valid the references from stored accounts to their policies and their parents. */
+/* Keeps valid the references from stored accounts to their policies, groups and parents. */
 #ifndef LARDER_COMMON_ACCOUNT_LINKS_H
 #define LARDER_COMMON_ACCOUNT_LINKS_H
 
 #include "common/access/account_request.h"
 
 /* Checks a request to change `table`; `others` has the accounts that exist outside that table.
- * Returns false, and appends the reason to `why`, if the request names a policy or a parent that
- * neither table has, or if it would create or remove a policy whose name is attached to a user. */
+ * Returns false, and appends the reason to `why`, if the request names a policy, group or parent
+ * that neither table has, or if it would create or remove a policy whose name is attached to a user
+ * or group. */
 bool account_links_check(const struct account_request *request, const struct account_table *table,
                          const struct account_table *others, struct buf *why) MUST_CHECK;
+/* These check that a policy exists, and that nothing refers to the entry of a policy or group. */
+bool account_links_check_policy(const char *name, const struct account_table *table,
+                                const struct account_table *others, struct buf *why) MUST_CHECK;
+bool account_links_check_unused(const char *entry, const struct account_table *table,
+                                struct buf *why) MUST_CHECK;
+/* Returns whether removing the entry would give a group the built-in policy of the same name. */
+bool account_links_group_relies_on(const struct account_table *table, const char *entry) MUST_CHECK;
 /* Removes the service accounts of `parent`. If `parent` is NULL, removes every service account
  * whose parent is marked as removed in the table. */
 void account_links_remove_children(struct account_table *table, const char *parent);

@@ -65,6 +65,11 @@ static void refuse_unless_outdated(const struct merge *merge, const char *name)
         refuse(merge, name);
 }
 
+static bool must_stay(const struct account_table *table, const char *name)
+{
+    return web_session_relies_on(table, name) || account_links_group_relies_on(table, name);
+}
+
 /* --- A file without a stamp --- */
 
 static bool revives_secret(const struct merge *merge, const char *name, const char *line)
@@ -103,7 +108,7 @@ static void import_absence(const struct merge *merge, struct account_entry *entr
 {
     if (merge->source != SOURCE_IMPORT || !entry->was_listed)
         return;
-    if (web_session_relies_on(merge->table, entry->name)) {
+    if (must_stay(merge->table, entry->name)) {
         refuse(merge, entry->name);
         return;
     }
@@ -192,7 +197,7 @@ static void mirror_absence(const struct merge *merge, const struct account_entry
     bool applies =
         is_edit ? has_seen_secret(merge, entry->line)
                 : merge->rules == RULES_REVISIONS && !has_changed_since_stamp(merge, entry->name);
-    if (applies && !web_session_relies_on(merge->table, entry->name))
+    if (applies && !must_stay(merge->table, entry->name))
         account_table_set(merge->table, entry->name, NULL);
     else if (is_edit)
         refuse(merge, entry->name);

@@ -15,7 +15,7 @@
 #define ACTIONS "add|update|remove|check"
 #define MEMBERS                                                                                    \
     "action|access_key|secret_key|permissions|prefixes|expires|rotate|force|"                      \
-    "policy|policies|parent|status|name|description|dialect|document"
+    "policy|policies|parent|status|name|description|dialect|document|groups"
 
 /* A mistyped member, such as "prefix", must not give access to all keys. */
 static void check_member(void *arg, const char *name, const struct json *value UNUSED)
@@ -212,6 +212,8 @@ static const char *check_request(const struct account_request *request)
     bool adds_key = request->action == ACCOUNT_ADD && !policy;
     if (!strcmp(name, WEB_SECRET_ENTRY))
         return "that name is reserved for the sign-in secret; see 'larder key end-sessions'";
+    if (group_entry_name(name))
+        return "that name is reserved for a group; see 'larder key group list'";
     if (request->action == ACCOUNT_REMOVE)
         return NULL;
     if (request->action == ACCOUNT_CHECK)

@@ -104,6 +104,19 @@ static const char *check_change_of_kind(const struct account_text *wanted,
     return NULL;
 }
 
+static const char *check_membership(const struct account_text *wanted,
+                                    const struct account_text *old)
+{
+    const char *groups = (wanted->details[DETAIL_GROUPS] ? wanted : old)->details[DETAIL_GROUPS];
+    if (!groups || !*groups || wanted->details[DETAIL_POLICIES] ||
+        (old->details[DETAIL_POLICIES] && !gives_permissions(wanted)))
+        return NULL;
+    return wanted->details[DETAIL_GROUPS]
+               ? MEMBER_RULE
+               : "this access key is in a group, so it cannot have permissions. To take it out of "
+                 "its groups, add '--group none'";
+}
+
 /* An account with only the metrics permission has no prefixes, which would otherwise mean all keys.
  */
 const char *account_text_check_change(const struct account_text *wanted,
@@ -111,7 +124,7 @@ const char *account_text_check_change(const struct account_text *wanted,
 {
     unsigned permissions = wanted->permissions ? wanted->permissions : old->permissions;
     const char *why = check_change_of_kind(wanted, old);
-    if (why || wanted->details[DETAIL_POLICIES])
+    if (why || (why = check_membership(wanted, old)) || wanted->details[DETAIL_POLICIES])
         return why;
     if (permissions == RIGHT_METRICS && wanted->prefixes.len)
         return "the metrics permission alone covers no keys, so it takes no buckets or prefixes";
@@ -174,7 +187,7 @@ void account_text_compose(struct buf *line, const char *name, const struct accou
     if (has_details) {
         buf_adds(line, " " DETAILS_MARK);
         add_expiry(line, ' ', expires_ms);
-        account_details_add_words(line, details);
+        account_details_add_words(line, name, details);
     }
     if (old->comment.len)
         buf_addf(line, " %s", buf_text(&old->comment));
@@ -183,6 +196,11 @@ void account_text_compose(struct buf *line, const char *name, const struct accou
 }
 
 /* --- JSON --- */
+
+static bool is_list(enum account_detail detail)
+{
+    return detail == DETAIL_POLICIES || detail == DETAIL_GROUPS;
+}
 
 /* Appends a JSON array of the words in `text`, which are separated by commas or spaces. */
 static void add_words(struct buf *out, const char *name, const char *text)
@@ -208,7 +226,7 @@ void account_text_add_json(struct buf *out, const struct account_text *account)
     else if (account->expires_ms)
         json_put_text(out, "expires", account_text_time(account->expires_ms, time));
     for (enum account_detail i = 0; i < DETAIL_COUNT; i++)
-        if (account->details[i] && i == DETAIL_POLICIES)
+        if (account->details[i] && is_list(i))
             add_words(out, account_detail_names[i], account->details[i]);
         else if (account->details[i])
             json_put_text(out, account_detail_names[i], account->details[i]);
@@ -245,17 +263,20 @@ static bool parse_prefixes(struct account_text *account, const struct json *list
     return !list || json_is_list(list);
 }
 
-static bool parse_policies(struct account_text *account, const struct json *list)
+static bool parse_names(struct account_text *account, enum account_detail detail,
+                        const struct json *list)
 {
     SCOPED_BUF names = BUF_INIT;
-    bool ok = json_is_list(list) && json_count(list) <= POLICIES_ATTACHED_MAX;
+    bool ok = json_is_list(list) &&
+              json_count(list) <= (detail == DETAIL_GROUPS ? (size_t)GROUPS_JOINED_MAX
+                                                           : (size_t)POLICIES_ATTACHED_MAX);
     for (size_t i = 0; ok && i < json_count(list); i++) {
         const char *name = json_text(json_item(list, i));
         ok = name && !account_text_check_name(name);
         if (ok && !policy_list_has(buf_text(&names), name))
             buf_addf(&names, "%s%s", i ? "," : "", name);
     }
-    account_text_set(account, DETAIL_POLICIES, buf_text(&names));
+    account_text_set(account, detail, buf_text(&names));
     account->failed |= !buf_ok(&names);
     return ok;
 }
@@ -265,8 +286,7 @@ static bool parse_details(struct account_text *account, const struct json *json)
     for (enum account_detail i = 0; i < DETAIL_COUNT; i++) {
         const struct json *value = json_member(json, account_detail_names[i]);
         account_text_set(account, i, json_text(value));
-        if (value &&
-            !(i == DETAIL_POLICIES ? parse_policies(account, value) : json_text(value) != NULL))
+        if (value && !(is_list(i) ? parse_names(account, i, value) : json_text(value) != NULL))
             return false;
     }
     if (account_details_replace_permissions(account->details) &&
@@ -286,8 +306,8 @@ const char *account_text_parse_json(struct account_text *account, const struct j
     if (!parse_prefixes(account, json_member(json, "prefixes")))
         return "'prefixes' must be a list of percent-encoded prefixes, such as /bucket/folder/";
     if (!parse_details(account, json))
-        return "'policies' must be a list of at most 32 names, and 'document' and the other "
-               "details must be strings";
+        return "'policies' must be a list of at most 32 names, and so must 'groups'; 'document' "
+               "and the other details must be strings";
     if (strcmp(expires, "never") == 0)
         account->expires_ms = EXPIRES_NEVER;
     else if (json_member(json, "expires") && !credentials_parse_time(expires, &account->expires_ms))

@@ -90,6 +90,46 @@ static bool check_removal(const struct account_table *table, const char *entry, 
     return false;
 }
 
+static bool check_groups_are_known(const struct master *master, struct buf *why)
+{
+    char too_old[OLD_SERVERS_WHY];
+    if (old_servers_allow_groups(master, too_old))
+        return true;
+    buf_adds(why, too_old);
+    return false;
+}
+
+/* A user of an imported file cannot join a group, because the next edit of its line would end the
+ * membership unnoticed, and with it the group's Deny. */
+static enum status check_new_member(const struct master *master, const char *name, struct buf *why)
+{
+    struct account_table file = {0};
+    enum status st = check_groups_are_known(master, why) ? ST_OK : ST_CONDITION;
+    if (!st && master->config->credentials_role == SOURCE_IMPORT)
+        st = accounts_merge_file(master, &file);
+    if (!st && account_table_line(&file, name)) {
+        buf_addf(why, MEMBER_IS_IN_FILE, name);
+        st = ST_CONDITION;
+    }
+    account_table_free(&file);
+    return st;
+}
+
+enum status accounts_apply_group(const struct master *master, struct account_table *table,
+                                 const struct group_change *change, struct buf *why)
+{
+    if ((change->action == GROUP_ADD || change->add_members.count) &&
+        !check_groups_are_known(master, why))
+        return ST_CONDITION;
+    struct account_table others = {0};
+    bool is_mirror = master->config->credentials_role == SOURCE_MIRROR;
+    enum status st = accounts_merge_file(master, is_mirror ? table : &others);
+    if (!st)
+        st = account_groups_apply(change, table, &others, why);
+    account_table_free(&others);
+    return st;
+}
+
 /* If the request has a policy document, this validates it and removes its white space before
  * applying the request. */
 enum status accounts_apply_request(const struct master *master, struct account_table *table,
@@ -100,9 +140,13 @@ enum status accounts_apply_request(const struct master *master, struct account_t
         return ST_NO_MEMORY;
     if (request->action == ACCOUNT_REMOVE && !check_removal(table, request->name.data, why))
         return ST_CONDITION;
+    const char *groups = request->wanted.details[DETAIL_GROUPS];
+    enum status st = groups && *groups ? check_new_member(master, request->name.data, why) : ST_OK;
+    if (st)
+        return st;
     if (!document || !*document)
         return apply(master, table, request, why);
-    enum status st = check_document(master, document, request->wanted.details[DETAIL_DIALECT], why);
+    st = check_document(master, document, request->wanted.details[DETAIL_DIALECT], why);
     if (st)
         return st;
     struct account_request compact = *request;

@@ -2,6 +2,7 @@
 #ifndef LARDER_MASTER_ACCOUNTS_EDITS_H
 #define LARDER_MASTER_ACCOUNTS_EDITS_H
 
+#include "common/access/account_groups.h"
 #include "common/access/account_request.h"
 
 struct master;
@@ -21,5 +22,8 @@ bool accounts_check_policy(const char *document, const char *dialect, struct buf
 enum status accounts_apply_request(const struct master *master, struct account_table *table,
                                    const struct account_request *request,
                                    struct buf *why) MUST_CHECK;
+/* Likewise for a change of a group. It fails like account_groups_apply(). */
+enum status accounts_apply_group(const struct master *master, struct account_table *table,
+                                 const struct group_change *change, struct buf *why) MUST_CHECK;
 
 #endif

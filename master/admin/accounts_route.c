@@ -1,7 +1,7 @@
 /*
  * Handles ROUTE_ACCOUNTS; see larder-api(7) and larder-protocol(7), 'Master requests'. A GET lists
- * the accounts or, with ?revision, describes the stored ones. A POST changes one account, merges a
- * file (?merge), rotates all (?rotate) or discards all (?discard).
+ * the accounts or, with ?revision, describes the stored ones. A POST changes one account or group
+ * (?group), merges a file (?merge), rotates all (?rotate) or discards all (?discard).
  *
  * Secret keys cross the network in these requests. They therefore need TLS or loopback, unless the
  * client has the cluster secret and encrypts the bodies with it (?sealed).
@@ -102,6 +102,19 @@ static void add_policy(struct buf *out, const struct account_table *table, const
         json_put_text(out, "error", buf_text(&why));
 }
 
+/* Adds the list of all groups, or only of the group `only` if that is not NULL. */
+static void add_groups(struct buf *out, const struct account_table *table, const char *only)
+{
+    struct group_list list;
+    out->failed |= !account_groups_list(table, &list);
+    if (only) {
+        list.groups = group_list_find(&list, only);
+        list.count = list.groups != NULL;
+    }
+    group_list_add(out, &list);
+    wire_memory_free(&list.memory);
+}
+
 /* --- GET --- */
 
 static void add_policies(const struct account_table *table, struct buf *out)
@@ -109,7 +122,7 @@ static void add_policies(const struct account_table *table, struct buf *out)
     char name[POLICY_ENTRY_SIZE];
     json_open_array(out, "policies");
     for (const struct account_entry *entry = table->first; entry; entry = entry->next) {
-        if (!entry->line || !policy_entry_name(entry->name) ||
+        if (!entry->line || !policy_entry_name(entry->name) || group_entry_name(entry->name) ||
             !strcmp(entry->name, WEB_SECRET_ENTRY))
             continue;
         json_open_object(out, NULL);
@@ -142,6 +155,7 @@ static void add_list(const struct master *master, struct account_table *table, s
     }
     json_close_array(out);
     add_policies(table, out);
+    add_groups(out, table, NULL);
 }
 
 void accounts_show(struct worker *worker, struct http_request *req)
@@ -174,14 +188,17 @@ struct editing {
     struct accounts_change change;
     struct http_request *req;
     struct buf body;
-    int source; /* The enum account_source of a file that is merged. */
-    struct account_request request;
+    int source;                     /* The enum account_source of a file that is merged. */
+    struct account_request request; /* For a group, it has only the name of the entry. */
+    struct group_change group;
+    struct wire_memory memory;
 };
 
 static void editing_free(struct editing *editing)
 {
     buf_free(&editing->body);
     account_request_free(&editing->request);
+    wire_memory_free(&editing->memory);
     free(editing);
 }
 
@@ -206,6 +223,8 @@ static enum status apply_request(void *arg, struct account_table *table, struct 
     const struct editing *editing = arg;
     if (!check_era(editing, why))
         return ST_LAGGING;
+    if (editing->group.name)
+        return accounts_apply_group(editing->change.worker->master, table, &editing->group, why);
     return accounts_apply_request(editing->change.worker->master, table, &editing->request, why);
 }
 
@@ -246,6 +265,8 @@ static void describe_result(const struct editing *editing, const struct account_
     json_begin(out);
     if (editing->change.edit == rotate_all)
         accounts_add_unchanged(editing->change.worker->master, table, out);
+    else if (editing->group.name)
+        add_groups(out, table, editing->group.name);
     else if (line && policy_entry_name(name))
         add_policy(out, table, name);
     else if (line)
@@ -290,6 +311,12 @@ static const char *parse(struct editing *editing, const struct buf *text)
     if (http_request_has(req, "rotate")) {
         editing->change.edit = rotate_all;
         return NULL;
+    }
+    if (http_request_has(req, GROUP_QUERY)) {
+        const char *why = group_change_parse(&editing->group, &editing->body, &editing->memory);
+        editing->change.edit = apply_request;
+        buf_addf(&editing->request.name, GROUP_ENTRY "%s", editing->group.name);
+        return why;
     }
     if (!http_request_has(req, "merge")) {
         editing->change.edit = apply_request;

@@ -114,7 +114,7 @@ static unsigned shard_without(struct shards *shards, struct abilities needed)
     return name;
 }
 
-static bool all_have(const struct master *master, struct abilities needed,
+static bool all_have(const struct master *master, struct abilities needed, const char *what,
                      char why[OLD_SERVERS_WHY])
 {
     char where[32] = "this cluster";
@@ -127,23 +127,26 @@ static bool all_have(const struct master *master, struct abilities needed,
         return true;
     (void)snprintf(
         why, OLD_SERVERS_WHY,
-        "not every master of %s has announced that it understands %s%s on all of them. If "
+        "not every master of %s has announced that it understands %s: run %s%s on all of them. If "
         "one is gone for good, see larder-services(7), 'A retired master prevents "
         "versioning'",
-        where,
-        needed.fragments ? "fragments: run release 1.3.0 or later"
-                         : "this policy: run a release after ",
+        where, what, needed.fragments ? "release 1.3.0 or later" : "a release after ",
         needed.fragments ? "" : policy_level_refused_by(needed.policy_level));
     return false;
 }
 
 bool old_servers_allow_fragments(struct master *master, char why[OLD_SERVERS_WHY])
 {
-    return all_have(master, (struct abilities){.fragments = true}, why);
+    return all_have(master, (struct abilities){.fragments = true}, "fragments", why);
 }
 
 bool old_servers_allow_policy(const struct master *master, enum policy_level level,
                               char why[OLD_SERVERS_WHY])
 {
-    return all_have(master, (struct abilities){.policy_level = level}, why);
+    return all_have(master, (struct abilities){.policy_level = level}, "this policy", why);
+}
+
+bool old_servers_allow_groups(const struct master *master, char why[OLD_SERVERS_WHY])
+{
+    return all_have(master, (struct abilities){.policy_level = POLICY_LEVEL_1_5}, "groups", why);
 }

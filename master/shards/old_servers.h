@@ -28,5 +28,7 @@ bool old_servers_allow_fragments(struct master *master, char why[OLD_SERVERS_WHY
 /* Likewise for a policy of the given level. */
 bool old_servers_allow_policy(const struct master *master, enum policy_level level,
                               char why[OLD_SERVERS_WHY]) MUST_CHECK;
+/* Likewise for new members of groups, which an older master would lock out. */
+bool old_servers_allow_groups(const struct master *master, char why[OLD_SERVERS_WHY]) MUST_CHECK;
 
 #endif

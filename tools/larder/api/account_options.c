@@ -68,21 +68,34 @@ bool account_options_permissions(const struct option_list *words, unsigned *perm
     return true;
 }
 
-bool account_options_policies(const struct option_list *names, struct account_text *account,
-                              struct buf *why)
+static bool parse_names(const struct option_list *names, enum account_detail detail,
+                        struct account_text *account, struct buf *why)
 {
     SCOPED_BUF list = BUF_INIT;
     const char *fault = NULL;
     for (size_t i = 0; !fault && i < names->count; i++) {
         const char *name = text_trim(names->items[i]);
         if ((fault = account_text_check_name(name)))
-            buf_addf(why, "'%.100s' is not the name of a policy: %s", options_redact(name), fault);
+            buf_addf(why, "'%.100s' is not the name of a %s: %s", options_redact(name),
+                     detail == DETAIL_GROUPS ? "group" : "policy", fault);
         else if (names->count > 1 || strcmp(name, NO_POLICIES) != 0)
             buf_addf(&list, "%s%s", list.len ? "," : "", name);
-        account_text_set(account, DETAIL_POLICIES, buf_text(&list));
+        account_text_set(account, detail, buf_text(&list));
     }
     account->failed |= !buf_ok(&list);
     return !fault;
+}
+
+bool account_options_policies(const struct option_list *names, struct account_text *account,
+                              struct buf *why)
+{
+    return parse_names(names, DETAIL_POLICIES, account, why);
+}
+
+bool account_options_groups(const struct option_list *names, struct account_text *account,
+                            struct buf *why)
+{
+    return parse_names(names, DETAIL_GROUPS, account, why);
 }
 
 /* Returns why the prefix is invalid, or NULL. */

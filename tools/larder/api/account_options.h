@@ -32,5 +32,8 @@ bool account_options_expiry(const char *label, const char *text, uint64_t *ms,
 #define NO_POLICIES "none"
 bool account_options_policies(const struct option_list *names, struct account_text *account,
                               struct buf *why) MUST_CHECK;
+/* Likewise for the groups. */
+bool account_options_groups(const struct option_list *names, struct account_text *account,
+                            struct buf *why) MUST_CHECK;
 
 #endif

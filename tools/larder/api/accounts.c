@@ -73,8 +73,9 @@ struct json *accounts_call(struct client *client, struct accounts_call *call, st
         if (http == 404)
             buf_adds(why, ". That master's release cannot store access keys; upgrade it");
         if (http == 400 && client_refused(client, REFUSAL_UNKNOWN_MEMBER))
-            buf_adds(why, ". An earlier release does not know policies, parents or a status; "
-                          "upgrade all masters first");
+            buf_adds(why,
+                     ". An earlier release does not know groups, policies, parents or a status; "
+                     "upgrade all masters first");
     }
     return json;
 }
@@ -189,4 +190,6 @@ void accounts_describe_policies(struct buf *out, const struct account_text *acco
                  account->details[DETAIL_DOCUMENT] ? ", with its own policy" : "");
     else
         buf_addf(out, "policies: %s", policies && *policies ? policies : "none");
+    if (account->details[DETAIL_GROUPS])
+        buf_addf(out, "; groups: %s", account->details[DETAIL_GROUPS]);
 }

@@ -30,6 +30,7 @@
 #include "tools/larder/api/account_options.h"
 #include "tools/larder/api/accounts.h"
 #include "tools/larder/api/client.h"
+#include "tools/larder/commands/key_group.h"
 #include "tools/larder/commands/key_policy.h"
 #include "tools/larder/commands/key_rotation.h"
 #include "tools/larder/files/edited_file.h"
@@ -58,10 +59,11 @@ struct survey {
 
 struct key_command {
     char *file, *store, *master, *ca, *secret, *import_secret, *expires, *parent, *status;
-    struct option_list permissions, prefixes, buckets, policies;
+    struct option_list permissions, prefixes, buckets, policies, groups;
     bool update, rotate, force, json;
 
     const char *verb;
+    struct key_group group;
     char *const *policy_args; /* The words after "policy". */
     const char *output;       /* The FILE of "rotate-all". */
     const char *name;
@@ -448,11 +450,16 @@ static bool print_list(void *key, const struct json *list)
     return load_list(key, list) && print_accounts(key);
 }
 
-static bool rotate_all(struct key_command *key)
+static void exchange_local_mirror(struct key_command *key)
 {
     if (key->is_local && local_config_accounts() && is_mirror(local_config_accounts()))
         key->path = local_config_accounts();
     exchange_file(key);
+}
+
+static bool rotate_all(struct key_command *key)
+{
+    exchange_local_mirror(key);
     bool ok = key_rotation_run(key->client, key->output, key->json, print_list, key, &key->why);
     if (ok)
         exchange_file(key);
@@ -499,6 +506,17 @@ static bool end_sessions(struct key_command *key)
 static bool manage_policies(struct key_command *key)
 {
     return key_policy_run(key->client, key->policy_args, key->json, &key->why);
+}
+
+/* --- larder key group --- */
+
+static bool manage_groups(struct key_command *key)
+{
+    exchange_local_mirror(key);
+    bool ok = key_group_run(key->client, &key->group, &key->why);
+    if (ok)
+        exchange_file(key);
+    return ok;
 }
 
 /* --- larder key add --- */
@@ -723,7 +741,7 @@ static bool refuse_value(const struct key_command *key)
 
 static bool has_detail_options(const struct key_command *key)
 {
-    return key->policies.count || key->parent || key->status;
+    return key->policies.count || key->groups.count || key->parent || key->status;
 }
 
 static bool parse_detail_options(struct key_command *key)
@@ -737,7 +755,11 @@ static bool parse_detail_options(struct key_command *key)
         return refuse("--status must be 'enabled' or 'disabled'");
     account_text_set(&key->wanted, DETAIL_PARENT, key->parent);
     account_text_set(&key->wanted, DETAIL_STATUS, key->status);
-    return account_options_policies(&key->policies, &key->wanted, &key->why) || refuse_value(key);
+    if (key->groups.count && !key->update && !key->rotate && !has_permissions && !key->parent)
+        account_text_set(&key->wanted, DETAIL_POLICIES, "");
+    return (account_options_policies(&key->policies, &key->wanted, &key->why) &&
+            account_options_groups(&key->groups, &key->wanted, &key->why)) ||
+           refuse_value(key);
 }
 
 static bool parse_add_options(struct key_command *key)
@@ -765,10 +787,22 @@ static bool parse_add_options(struct key_command *key)
     if (key->update && !key->rotate && !key->import_secret && !wanted->permissions &&
         !wanted->prefixes.len && !key->expires && !has_detail_options(key))
         return refuse("--update needs --permissions, --bucket, --prefix, --policy, --status, "
-                      "--expires or --import-secret");
+                      "--group, --expires or --import-secret");
     if (key->import_secret && !account_options_secret(key->import_secret, &wanted->secret, why))
         return refuse_value(key);
     return (buf_ok(&wanted->secret) && buf_ok(&wanted->prefixes)) || refuse("out of memory");
+}
+
+static bool parse_group_options(struct key_command *key)
+{
+    if (key->permissions.count || key->prefixes.count || key->buckets.count || key->groups.count ||
+        key->parent || key->rotate || key->import_secret || key->expires || key->force)
+        return refuse("a group has only members, --policy and --status");
+    if (!parse_detail_options(key))
+        return false;
+    const char *fault =
+        account_text_ok(&key->wanted) ? key_group_check(&key->group) : "out of memory";
+    return !fault || refuse(fault);
 }
 
 typedef bool key_action(struct key_command *key);
@@ -777,6 +811,8 @@ static bool check_options(struct key_command *key, key_action *action)
 {
     if (action == add_account)
         return parse_detail_options(key) && parse_add_options(key);
+    if (action == manage_groups)
+        return parse_group_options(key);
     if (key->permissions.count || key->prefixes.count || key->buckets.count || key->update ||
         key->rotate || key->import_secret || key->expires || has_detail_options(key))
         return refuse("the options that describe an access key apply only to 'add'");
@@ -898,10 +934,9 @@ static int refuse_verb(const char *word)
     for (size_t i = 0; i < sizeof synonyms / sizeof *synonyms; i++)
         if (text_is_one_of(synonyms[i][0], word))
             buf_addf(&hint, ". Did you mean 'larder key %s'?", synonyms[i][1]);
-    output_error(
-        "key: the first argument must be add, list, remove, policy, rotate-all, end-sessions or "
-        "discard; see 'larder key --help'%s",
-        buf_text(&hint));
+    output_error("key: the first argument must be add, list, remove, policy, group, rotate-all, "
+                 "end-sessions or discard; see 'larder key --help'%s",
+                 buf_text(&hint));
     return EXIT_TROUBLE;
 }
 
@@ -913,6 +948,7 @@ static int run(struct key_command *key, char *const *args, int count)
                          : strcmp(word, "remove") == 0       ? remove_account
                          : strcmp(word, "discard") == 0      ? discard_accounts
                          : strcmp(word, "policy") == 0       ? manage_policies
+                         : strcmp(word, "group") == 0        ? manage_groups
                          : strcmp(word, "end-sessions") == 0 ? end_sessions
                          : strcmp(word, "rotate-all") == 0   ? rotate_all
                                                              : NULL;
@@ -931,6 +967,8 @@ static int run(struct key_command *key, char *const *args, int count)
         const char *fault = key_policy_check(key->policy_args, count - 1, key->json);
         if (fault)
             return usage(fault);
+    } else if (action == manage_groups) {
+        key->group = (struct key_group){args + 1, count - 1, &key->wanted, key->update, key->json};
     } else if (!arguments_check_count("larder key", count, expected, expected)) {
         return EXIT_TROUBLE;
     } else if (action == rotate_all) {
@@ -940,7 +978,8 @@ static int run(struct key_command *key, char *const *args, int count)
     }
     if (!check_options(key, action) ||
         choose_location(key, action == discard_accounts || action == manage_policies ||
-                                 action == end_sessions || action == rotate_all))
+                                 action == manage_groups || action == end_sessions ||
+                                 action == rotate_all))
         return EXIT_TROUBLE;
     bool ok = action(key);
     edited_file_close(&key->edited);
@@ -974,6 +1013,8 @@ int key_run(int argc, char **argv)
          "limit it to these prefixes, such as s3://photos/2024/"},
         {"policy", 0, OPTION_LIST, &key.policies, 0, 0, NULL, "LIST",
          "give it these named policies, or 'none', instead of permissions"},
+        {"group", 0, OPTION_LIST, &key.groups, 0, 0, NULL, "LIST",
+         "make it a member of exactly these groups, or of 'none'"},
         {"parent", 0, OPTION_TEXT, &key.parent, 0, 0, NULL, "NAME",
          "make it a service account of the access key NAME"},
         {"status", 0, OPTION_TEXT, &key.status, 0, 0, NULL, "WORD",
@@ -996,11 +1037,15 @@ int key_run(int argc, char **argv)
         "larder key",
         "add NAME [OPTION]...\n   or: larder key list [--json]\n   or: larder key remove NAME\n"
         "   or: larder key policy set NAME FILE | show NAME | list | remove NAME\n"
+        "   or: larder key group add NAME [USER]... [--policy LIST] [--status WORD]\n"
+        "   or: larder key group remove NAME [USER]... | show NAME | list\n"
         "   or: larder key rotate-all FILE [--json]\n"
         "   or: larder key end-sessions\n   or: larder key discard --force",
         "Manages the store's access keys. 'add' creates the access key NAME and prints its secret\n"
         "key once. To let anyone download from a bucket, run 'larder key add anonymous --bucket\n"
         "BUCKET'. 'discard' gives up stored access keys that can no longer be read.\n"
+        "'group add' creates or changes a group, whose members get its policies. 'group remove'\n"
+        "takes the USERs out of the group, or removes an empty group if you name no USER.\n"
         "'end-sessions' signs out everyone who has used single sign-on, and needs only admin.\n"
         "'rotate-all' gives all access keys new secret keys, saves them in FILE, and ends all\n"
         "sessions. If it is interrupted, run it again; it keeps an earlier FILE as FILE.old-N.\n"
