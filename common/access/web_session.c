@@ -80,6 +80,8 @@ void web_session_describe(struct buf *out, const struct web_description *descrip
     add_encoded(out, description->subject, SIZE_MAX);
     buf_addc(out, ' ');
     add_encoded(out, description->name, NAME_SHOWN);
+    if (description->claims)
+        buf_addf(out, "?%s", description->claims);
     buf_addf(out, " %s ", description->policies);
     add_encoded(out, description->audience, SIZE_MAX);
 }
@@ -156,8 +158,8 @@ struct account *web_session_open(struct credentials *credentials, const char *de
     buf_adds(&words, description);
     char *audience = buf_ok(&words) ? words.data : NULL;
     const char *kind = strsep(&audience, " ");
-    char *subject = strsep(&audience, " "), *name = strsep(&audience, " "),
-         *claimed = strsep(&audience, " ");
+    char *subject = strsep(&audience, " "), *claims = strsep(&audience, " "),
+         *name = strsep(&claims, "?"), *claimed = strsep(&audience, " ");
     if (!options || !kind || !audience || !subject || !name || !*subject ||
         !key_decode_in_place(subject) || !key_decode_in_place(name) ||
         !key_decode_in_place(audience) || !is_accepted(audience))
@@ -176,6 +178,7 @@ struct account *web_session_open(struct credentials *credentials, const char *de
     return credentials_new_identity(
         credentials, &(struct web_identity){.principal = principal.data,
                                             .label = label.data,
+                                            .claims = claims,
                                             .policies = is_admin ? NULL : buf_text(&policies),
                                             .secret_entry = WEB_SECRET_ENTRY,
                                             .salt = salt,

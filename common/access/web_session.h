@@ -3,11 +3,12 @@
  * Connect issuer. It is the parent of a session (session.h), but it is not stored. Instead, the
  * session's token has its *description*, from which every request builds its account again:
  *
- *   KIND SUBJECT NAME POLICIES AUDIENCE
+ *   KIND SUBJECT NAME[?CLAIMS] POLICIES AUDIENCE
  *
  * KIND is "s3", "console" or "admin". POLICIES are those that the claim has named, and the other
  * words are percent-encoded. The account gets only what the options and the stored policies grant
- * at the time of the request.
+ * at the time of the request. CLAIMS is the text for account_claims(). Release 1.4.0 takes it for a
+ * part of the name, which only logs show.
  *
  * The account's secret key, which signs the description, comes from the stored *sign-in secret* and
  * the cluster secret. Replacing either ends all sessions.
@@ -58,6 +59,7 @@ struct web_description {
     const char *subject, *audience;
     const char *name;     /* It may be "". */
     const char *policies; /* Their names are separated by commas. */
+    const char *claims;   /* One word, or NULL. */
 };
 void web_session_describe(struct buf *out, const struct web_description *description);
 /* Returns the account of a description. Returns NULL if the description is malformed, if its

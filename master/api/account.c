@@ -57,7 +57,8 @@ static void add_folders(struct buf *out, const struct access *sender)
     SCOPED_BUF folders = BUF_INIT;
     for (const struct account *at = sender->account; at; at = account_parent(at))
         for (size_t i = 0; account_policy(at, i); i++)
-            policy_add_folders(account_policy(at, i), account_principal(at), &folders);
+            policy_add_folders(account_policy(at, i), account_principal(at), account_claims(at),
+                               &folders);
     for (const char *at = NULL; (at = strings_next(&folders, at));) {
         if (!may(sender, ACTION_ListBucket, at) && !may(sender, ACTION_GetObject, at) &&
             !may(sender, ACTION_PutObject, at))

@@ -18,7 +18,8 @@ struct signer;
 struct policy_request {
     const char *account; /* The sender's name, or NULL if the request is not signed. */
     const char
-        *own_name; /* If `account` is a service account's parent, a Deny may name this too. */
+        *own_name;      /* If `account` is a service account's parent, a Deny may name this too. */
+    const char *claims; /* The sender's claims (claim_text.h), or NULL. */
     enum action action;
     /* "/BUCKET/NAME" for an object, "/BUCKET/PREFIX" for a listing, and "/BUCKET/" otherwise. */
     const char *key;
@@ -57,11 +58,12 @@ struct condition {
     const struct condition_operator *comparison;
     const struct condition_key *key;
     bool if_exists;
-    bool takes_username; /* Set this before parsing to accept the variable ${aws:username}. */
-    bool is_minio;       /* Set this before parsing to get MinIO's dialect. */
-    bool for_all_values; /* The operator has MinIO's qualifier ForAllValues. */
-    struct buf tag;      /* The name of the tag, if the key is about a tag. */
-    struct buf values;   /* Each value is followed by a NUL. */
+    bool is_stored; /* Set this before parsing to accept variables, and the keys for claims. */
+    bool is_minio;  /* Set this before parsing to get MinIO's dialect. */
+    bool for_all_values, for_any_value; /* The operator has this qualifier. */
+    unsigned claims;                    /* The set of claims that the key and the values use. */
+    struct buf tag;                     /* The name of the tag, if the key is about a tag. */
+    struct buf values;                  /* Each value is followed by a NUL. */
     enum policy_level level;
 };
 
@@ -79,6 +81,7 @@ bool condition_applies(const struct condition *condition, enum action action);
 bool condition_reads_object(const struct condition *condition, enum action action);
 bool condition_reads_encryption(const struct condition *condition);
 bool condition_reads_principal_type(const struct condition *condition);
+bool condition_names_group(const struct condition *condition, const char *group);
 /* Returns whether the condition limits clients to networks that are too small to count as
  * public. */
 bool condition_limits_network(const struct condition *condition);
@@ -86,13 +89,13 @@ bool condition_limits_network(const struct condition *condition);
 /* Returns whether the text has a "${" that does not begin one of the escapes ${$}, ${*} and ${?}.
  */
 bool has_policy_variable(const char *text);
-/* Appends the text, with a mark in place of each ${aws:username} and ${aws:userid}. */
-void mark_username(struct buf *out, const char *text);
-enum { EXPANDED_MAX = 4096 };
-/* Returns the text with `name` in place of those marks, in `space` if necessary. For a pattern, the
- * name is escaped. Returns NULL if the name is NULL or the result does not fit. */
-const char *expand_username(const char *text, const char *name, bool is_pattern,
-                            char space[EXPANDED_MAX]);
+struct pattern {
+    const char *text;          /* It may have the marks of variables.h. */
+    bool is_minio, is_negated; /* These describe the element that has the pattern. */
+};
+/* Works like wildcard_matches(), with the sender's values for the variables. The caller negates. */
+enum truth pattern_matches(struct pattern pattern, const struct policy_request *request,
+                           const char *text, size_t len);
 /* Matches a pattern in which '*' stands for any text, '?' for one character, and an escape for the
  * character in its braces. */
 bool wildcard_matches(const char *pattern, const char *text, size_t len, bool ignore_case);

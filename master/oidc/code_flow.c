@@ -60,24 +60,42 @@ static struct json *request_tokens(struct exchange *exchange, const struct disco
     return tokens;
 }
 
-static enum exchange_result read_userinfo(struct exchange *exchange, const char *url,
-                                          const struct json *tokens)
+/* Uses up the exchange's tokens. Returns NULL on failure. */
+static struct json *request_userinfo(struct exchange *exchange, const char *url, struct buf *why)
 {
+    SCOPED_JSON *tokens = exchange->tokens;
+    exchange->tokens = NULL;
     const char *access_token = string_member(tokens, "access_token");
-    SCOPED_BUF header = BUF_INIT, why = BUF_INIT;
+    SCOPED_BUF header = BUF_INIT;
     buf_addf(&header, "Authorization: Bearer %s", access_token);
     struct issuer_request request = {.url = url, .authorization = header.data};
     if (!*access_token || !text_is_one_of("Bearer", string_member(tokens, "token_type")) ||
-        strpbrk(access_token, "\r\n") || !buf_ok(&header))
-        buf_adds(&why, "the issuer sent no valid bearer token");
-    else
-        exchange->userinfo = issuer_client_call(
-            issuer_code_client(exchange->worker->master->issuer), &request, &why);
+        strpbrk(access_token, "\r\n") || !buf_ok(&header)) {
+        buf_adds(why, "the issuer sent no valid bearer token");
+        return NULL;
+    }
+    return issuer_client_call(issuer_code_client(exchange->worker->master->issuer), &request, why);
+}
+
+static enum exchange_result read_userinfo(struct exchange *exchange, const char *url)
+{
+    SCOPED_BUF why = BUF_INIT;
+    exchange->userinfo = request_userinfo(exchange, url, &why);
     if (exchange->userinfo)
         return EXCHANGE_OK;
     buf_addf(&exchange->why, "the ID token lacks the claim, and userinfo cannot be read: %s",
              buf_text(&why));
     return EXCHANGE_NO_ISSUER;
+}
+
+void code_flow_read_profile(struct exchange *exchange)
+{
+    struct discovery discovery;
+    SCOPED_BUF why = BUF_INIT;
+    if (issuer_discovery(exchange->worker->master->issuer, &discovery) && *discovery.userinfo_url)
+        exchange->profile = request_userinfo(exchange, discovery.userinfo_url, &why);
+    json_free(exchange->tokens);
+    exchange->tokens = NULL;
 }
 
 enum exchange_result code_flow_redeem(struct exchange *exchange)
@@ -90,7 +108,7 @@ enum exchange_result code_flow_redeem(struct exchange *exchange)
         buf_adds(&exchange->why, "the issuer's token endpoint is not known; see 'larder status'");
         return EXCHANGE_NO_ISSUER;
     }
-    SCOPED_JSON *tokens = request_tokens(exchange, &discovery, &status);
+    const struct json *tokens = exchange->tokens = request_tokens(exchange, &discovery, &status);
     exchange->is_bad_code = status == 400;
     if (!tokens)
         return status / 100 == 4 ? EXCHANGE_REFUSED : EXCHANGE_NO_ISSUER;
@@ -99,5 +117,5 @@ enum exchange_result code_flow_redeem(struct exchange *exchange)
     if (!*discovery.userinfo_url || (!options->policies.count && !options->admin) ||
         claims_find(exchange->parsed.claims, oidc_options_claim(options)))
         return EXCHANGE_OK;
-    return read_userinfo(exchange, discovery.userinfo_url, tokens);
+    return read_userinfo(exchange, discovery.userinfo_url);
 }

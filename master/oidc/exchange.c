@@ -4,7 +4,8 @@
  * 1. exchange_start_eager() parses the token. For the console, a thread first redeems the code.
  * 2. verify() checks the issuer and the signature. If no cached key fits, it fetches the keys once.
  * 3. check() checks the other claims, and lets the index of a follower catch up.
- * 4. grant() finds the policies, and issues the key.
+ * 4. grant() finds the policies, and issues the key. If they use a claim that the console's ID
+ *    token lacks, a thread reads userinfo, and this step starts again.
  */
 #include "master/oidc/exchange.h"
 
@@ -19,6 +20,7 @@
 #include "master/index/clock.h"
 #include "master/oidc/code_flow.h"
 #include "master/oidc/issuer_client.h"
+#include "master/oidc/session_claims.h"
 
 static const struct oidc_options *options_of(const struct exchange *exchange)
 {
@@ -132,6 +134,39 @@ static void issue(struct exchange *exchange, const char *description)
         exchange->done(exchange->arg, EXCHANGE_OK);
 }
 
+/* The claims get only the space that the token has left, so they never make a sign-in fail. */
+static void add_claims(struct buf *description, const struct exchange *exchange,
+                       struct web_description parts)
+{
+    SCOPED_BUF claims = BUF_INIT;
+    size_t spare = session_spare_bytes(description->data, exchange->policy);
+    session_claims_write(&claims, exchange->identity, exchange->parsed.claims,
+                         exchange->userinfo ? exchange->userinfo : exchange->profile,
+                         spare ? spare - strlen("?") : 0);
+    if (!claims.len || !buf_ok(&claims))
+        return;
+    parts.claims = claims.data;
+    buf_clear(description);
+    web_session_describe(description, &parts);
+}
+
+static void read_profile(void *exchange)
+{
+    code_flow_read_profile(exchange);
+}
+
+/* Returns true if a thread reads the missing claims, and then calls `done`. */
+static bool awaits_profile(struct exchange *exchange, void (*done)(void *exchange))
+{
+    struct worker *worker = exchange->worker;
+    if (!exchange->tokens ||
+        !session_claims_are_missing(exchange->identity, exchange->parsed.claims))
+        return false;
+    exchange->wait.job =
+        (struct pool_job){.run = read_profile, .done = done, .arg = exchange, .loop = worker->loop};
+    return pool_submit(issuer_code_client(worker->master->issuer)->pool, &exchange->wait.job);
+}
+
 /* While policies may be missing, no key is issued, because one of them could have a Deny. */
 static void grant(void *arg)
 {
@@ -150,11 +185,18 @@ static void grant(void *arg)
     exchange->name =
         name_in(*name_in(exchange->parsed.claims) ? exchange->parsed.claims : exchange->userinfo);
     enum web_kind kind = is_admin ? WEB_ADMIN : exchange->code ? WEB_CONSOLE : WEB_S3;
-    web_session_describe(&description,
-                         &(struct web_description){kind, exchange->subject, exchange->audience,
-                                                   exchange->name, buf_text(&claimed.policies)});
-    if (buf_ok(&description) && buf_ok(&claimed.policies))
-        exchange->identity = web_session_open(credentials, description.data);
+    struct web_description parts = {.kind = kind,
+                                    .subject = exchange->subject,
+                                    .audience = exchange->audience,
+                                    .name = exchange->name,
+                                    .policies = buf_text(&claimed.policies)};
+    web_session_describe(&description, &parts);
+    account_release(exchange->identity);
+    exchange->identity = buf_ok(&description) && buf_ok(&claimed.policies)
+                             ? web_session_open(credentials, description.data)
+                             : NULL;
+    if (exchange->identity)
+        add_claims(&description, exchange, parts);
     buf_free(&claimed.policies);
 
     if (incomplete)
@@ -167,7 +209,9 @@ static void grant(void *arg)
              "has --oidc-issuer and can write; see 'larder status'");
     else if (!is_admin && !account_policy(exchange->identity, 0))
         refuse_without_policy(exchange, claim != NULL, claimed.missing);
-    else
+    else if (!buf_ok(&description))
+        fail(exchange, EXCHANGE_NOT_READY, status_text(ST_NO_MEMORY));
+    else if (!awaits_profile(exchange, grant))
         issue(exchange, description.data);
 }
 
@@ -268,4 +312,6 @@ void exchange_clear(struct exchange *exchange)
     account_release(exchange->identity);
     token_free(&exchange->parsed);
     json_free(exchange->userinfo);
+    json_free(exchange->tokens);
+    json_free(exchange->profile);
 }

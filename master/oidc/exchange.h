@@ -46,6 +46,8 @@ struct exchange {
     /* The remaining members are private to master/oidc. */
     struct token parsed;
     struct json *userinfo;
+    struct json *tokens;  /* The token endpoint's response, while userinfo has not been asked. */
+    struct json *profile; /* Userinfo that was read only for the claims that policies use. */
     struct issuer_wait wait;
     enum exchange_result redeemed;
     bool has_refreshed;

@@ -4,6 +4,7 @@
 
 #include "common/protocol/sign_on.h"
 #include "master/accounts/accounts.h"
+#include "master/buckets/policy.h"
 #include "master/config.h"
 #include "master/context.h"
 #include "master/index/clock.h"
@@ -23,6 +24,12 @@
 #define NO_POLICY       REFUSED("no valid policy")
 
 enum { MINUTE_MS = 60 * 1000, DAY_MS = 24 * 60 * MINUTE_MS };
+
+/* web_credentials() does not parse its policies. */
+FAKE(unsigned, policy_claims, const struct policy *policy UNUSED)
+{
+    return 0;
+}
 
 struct row {
     const char *name;

@@ -16,7 +16,7 @@ build/fuzz/libcommon.a: $(patsubst %.c,build/fuzz/obj/%.o,$(call lib_sources,com
 build/fuzz/libbuckets.a: $(patsubst %.c,build/fuzz/obj/%.o,$(call lib_sources,master/buckets))
 	@rm -f $@
 	$(Q)$(AR) rcs $@ $^
-build/fuzz/settings build/fuzz/policy build/fuzz/acl: build/fuzz/libbuckets.a
+build/fuzz/settings build/fuzz/policy build/fuzz/acl build/fuzz/claim_text: build/fuzz/libbuckets.a
 build/fuzz/receipt: build/fuzz/obj/master/s3/objects/receipt.o
 build/fuzz/oidc_token build/fuzz/oidc_keys build/fuzz/oidc_discovery: \
 	$(patsubst %,build/fuzz/obj/master/oidc/%.o,token jws discovery)

@@ -29,6 +29,8 @@ static void try_policy(enum kind kind, const uint8_t *bytes, size_t len)
                                      .len = strlen("/bucket/name"),
                                      .head = &head,
                                      .account = len % 3 ? "n*me" : NULL,
+                                     .claims =
+                                         len % 5 ? "sub=a%2A&email=a/b&groups=a,b,*" : "groups=",
                                      .native = len % 2,
                                      .peer = "[2001:db8::1]:80",
                                      .tags = head.query,
@@ -36,7 +38,7 @@ static void try_policy(enum kind kind, const uint8_t *bytes, size_t len)
     for (request.action = 0; request.action < ACTION_COUNT; request.action++)
         check(policy_evaluate(policy, &request) != POLICY_DENIES || policy_has_deny(policy),
               "only a Deny denies");
-    policy_add_folders(policy, request.account, &folders);
+    policy_add_folders(policy, request.account, request.claims, &folders);
     policy_free(policy);
     buf_free(&document);
     buf_free(&ignored);

@@ -151,7 +151,7 @@ class OneMaster(PolicyTest, S3Test):
         self.assertEqual(texts(self.ann.get("/"), "Buckets/Bucket/Name"), ["home", "public"])
         self.post(action="check", document=document)
         for bad in ("", "{", policy(statement("s3:GetObjekt", "*")), HOME.ljust(20481),
-                    policy(statement("s3:*", ARN + "${jwt:sub}/*", "Deny"))):
+                    policy(statement("s3:*", ARN + "${ldap:user}/*", "Deny"))):
             self.post(400, action="check", document=bad, dialect="minio")
             self.post(400, action="update", policy="home", document=bad)
 

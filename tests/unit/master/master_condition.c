@@ -5,6 +5,7 @@
 #include "common/base/json.h"
 #include "common/base/loop.h"
 #include "master/buckets/condition.h"
+#include "master/buckets/variables.h"
 #include "tests/unit/fake.h"
 #include "tests/unit/policy_fixture.h"
 
@@ -41,7 +42,7 @@ static bool parse(struct condition *condition, const char *comparison, const cha
 static char test(enum dialect dialect, const char *comparison, const char *key, const char *value,
                  const char *sent, struct policy_request request)
 {
-    struct condition condition = {.is_minio = dialect == MINIO, .takes_username = true};
+    struct condition condition = {.is_minio = dialect == MINIO, .is_stored = true};
     struct http_head head;
     SCOPED_BUF bytes = BUF_INIT, quoted = BUF_INIT;
     buf_addf(&quoted, "'%s'", value);
@@ -138,12 +139,13 @@ START_TEST(a_text_that_is_too_long_decides_nothing)
     ck_assert(test(AWS, "StringLike", "aws:Referer", "0*", sent.data, listing) == 'y');
     buf_addc(&sent, '0');
     ck_assert(test(AWS, "StringLike", "aws:Referer", "0*", sent.data, listing) == '?');
-    mark_username(&pattern, "a/${aws:username}/${aws:userid}");
-    ck_assert_str_eq(expand_username(pattern.data, "$?", true, space), "a/${$}${?}/${$}${?}");
+    variables_mark(&pattern, "a/${aws:username}/${aws:userid}");
+    ck_assert_str_eq(variables_expand(pattern.data, "$?", NULL, EXPAND_PATTERN, space),
+                     "a/${$}${?}/${$}${?}");
     buf_clear(&pattern);
     buf_addf(&pattern, "%0*d", EXPANDED_MAX - 8, 0);
-    mark_username(&pattern, "${aws:username}");
-    ck_assert(!expand_username(pattern.data, "**", true, space));
+    variables_mark(&pattern, "${aws:username}");
+    ck_assert(!variables_expand(pattern.data, "**", NULL, EXPAND_PATTERN, space));
 }
 END_TEST
 

@@ -419,7 +419,12 @@ START_TEST(each_kind_of_policy_accepts_only_what_it_enforces)
             {"-3--", ALLOW(TO("*") ",'Resource':'b/*'")},
             {"--33", DENY(TO("*") ON("b/${aws:username}"))},
             {"--33", DENY(EVERYTHING PROVIDED("StringLike", "s3:prefix", "${aws:username}"))},
-            {"----", DENY(TO("*") ON("b/${jwt:sub}"))},
+            {"--55", DENY(TO("*") ON("b/${jwt:sub}"))},
+            {"--55", DENY(EVERYTHING PROVIDED("StringLike", "s3:prefix", "${jwt:email}"))},
+            {"--55", DENY(EVERYTHING PROVIDED("ForAnyValue:StringLike", "jwt:groups", "a"))},
+            {"---5", DENY(ANYONE EVERYTHING PROVIDED("StringLike", "jwt:sub", "a"))},
+            {"----", DENY(EVERYTHING PROVIDED("StringLike", "jwt:name", "a"))},
+            {"----", DENY(TO("*") ON("b/${jwt:groups}"))},
             {"----", DENY(TO("*"))},
             {"----", DENY(EVERYTHING NOT_ON("b"))},
             {"----", DENY(EVERYTHING ",'Sid':1")},
@@ -502,7 +507,7 @@ START_TEST(the_allowed_folders_are_listed)
         OF_KEY, ALLOW(TO("*") ON("a")) ALLOW(TO("*") ON("a/*"))
                     ALLOW(TO("*") ON("b/${aws:username}/*")) ALLOW(TO("*") ON("c/d/e?/f"))
                         ALLOW(TO("*") ON("x*/")) DENY(TO("*") ON("y")) ALLOW(TO("*") NOT_ON("z")));
-    policy_add_folders(policy, "ann", &folders);
+    policy_add_folders(policy, "ann", NULL, &folders);
     ck_assert_uint_eq(folders.len, sizeof expected);
     ck_assert_mem_eq(folders.data, expected, sizeof expected);
     policy_free(policy);

@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "common/access/rename_warning.h"
 #include "common/base/file_advice.h"
 #include "common/base/json.h"
 #include "common/base/text.h"
@@ -111,6 +112,9 @@ static bool change(struct client *client, const struct json *list, const char *n
     say("%s the policy '%s'.\n", !path ? "Removed" : old ? "Replaced" : "Added", name);
     if (json_member(result, "ignored"))
         say("These actions have no effect here: %s\n", string_member(result, "ignored"));
+    const char *warning = rename_warning(buf_text(&document));
+    if (warning)
+        say("WARNING: %s\n", warning);
     if (json_member(result, "dialect"))
         say("It keeps MinIO's meaning; see larder-minio-policies(7).\n");
     return true;

@@ -1,0 +1,69 @@
+/* Implements session_claims.h. */
+#include "master/oidc/session_claims.h"
+
+#include <string.h>
+
+#include "common/access/credentials.h"
+#include "common/base/json.h"
+#include "master/buckets/claim_text.h"
+#include "master/buckets/policy.h"
+
+static bool uses(const struct account *identity, enum claim claim)
+{
+    for (size_t i = 0; account_policy(identity, i); i++)
+        if (policy_claims(account_policy(identity, i)) & 1U << claim)
+            return true;
+    return false;
+}
+
+bool session_claims_are_missing(const struct account *identity, const struct json *token)
+{
+    for (enum claim claim = 0; claim < CLAIM_COUNT; claim++)
+        if (uses(identity, claim) && json_is_absent(json_member(token, claim_names[claim])))
+            return true;
+    return false;
+}
+
+static bool names_group(const struct account *identity, const char *group)
+{
+    for (size_t i = 0; account_policy(identity, i); i++)
+        if (policy_names_group(account_policy(identity, i), group))
+            return true;
+    return false;
+}
+
+static const char *text_of(const struct json *value)
+{
+    return json_text(value) ? json_text(value) : "";
+}
+
+/* The groups that the policies name come first, because the last ones may not fit. */
+static void add_groups(struct buf *values, const struct account *identity, const struct json *list)
+{
+    SCOPED_BUF others = BUF_INIT;
+    for (size_t i = 0; i < json_count(list); i++) {
+        const char *group = text_of(json_item(list, i));
+        buf_add(names_group(identity, group) ? values : &others, group, strlen(group) + 1);
+    }
+    buf_add(values, buf_text(&others), others.len);
+    values->failed |= !buf_ok(&others);
+}
+
+void session_claims_write(struct buf *text, const struct account *identity,
+                          const struct json *token, const struct json *userinfo, size_t max)
+{
+    for (enum claim claim = 0; claim < CLAIM_COUNT; claim++) {
+        if (!uses(identity, claim))
+            continue;
+        SCOPED_BUF values = BUF_INIT;
+        const struct json *value = json_member(token, claim_names[claim]);
+        if (json_is_absent(value) &&
+            !strcmp(string_member(userinfo, "sub"), string_member(token, "sub")))
+            value = json_member(userinfo, claim_names[claim]);
+        if (claim == CLAIM_GROUPS && json_is_list(value))
+            add_groups(&values, identity, value);
+        else
+            buf_add(&values, text_of(value), strlen(text_of(value)) + 1);
+        claim_text_add(text, claim, &values, max);
+    }
+}

@@ -1,0 +1,68 @@
+"""Policies that use the claims of single sign-on."""
+import base64
+import json
+
+from s3 import text, texts
+from web_identity import ARN, ConsoleClient, WebIdentityTest
+
+
+def statement(action, resource, effect="Allow", **more):
+    return {"Effect": effect, "Action": "s3:" + action, "Resource": ARN + resource, **more}
+
+
+def in_group(name):
+    return {"ForAnyValue:StringEquals": {"jwt:groups": name}}
+
+
+class ClaimPolicies(WebIdentityTest):
+    def setUp(self):
+        super().setUp()
+        self.serve("--oidc-policies", "home,readonly")
+        self.ok(self.s3.put("/home"))
+
+    def store(self, *statements):
+        return self.key("policy", "set", "home", "-", data=json.dumps({"Statement": statements}))
+
+    def test_home_folders(self):
+        folder = "${jwt:preferred_username}/*"
+        self.assertIn("WARNING: Some issuers", self.store(
+            statement("ListBucket", "home", Condition={"StringLike": {"s3:prefix": folder}}),
+            statement("*Object", "home/" + folder)))
+        ann = self.session(groups=["home"], preferred_username="ann")
+        self.ok(ann.put("/home/ann/a/b", b"value"))
+        self.assertEqual(texts(ann.get("/home", prefix="ann/"), "Contents/Key"), ["ann/a/b"])
+        for name in ("bob", "*", "ann/a", "", None, ["ann"], "ann,bob", "ann" + " " * 3000):
+            other = self.session(groups=["home"], preferred_username=name, email="ann")
+            self.expect(other.get("/home/ann/a/b"), 403)
+            self.expect(other.get("/home", prefix="ann/a/"), 403)
+
+        console = ConsoleClient(self.master, self.secret, self.issuer)
+        self.issuer.person["groups"] = ["home"]
+        for lacking, requests in (((), 0), (["preferred_username"], 1),
+                                  (["preferred_username", "groups"], 2)):
+            self.issuer.id_claims = dict.fromkeys(lacking)
+            session = console.sign_in()
+            self.assertIn(b'"/home/ann/"', self.expect(session.get("/admin/account"), 200).body)
+            self.expect(session.get("/home/ann/", list=""), 200)
+            self.assertEqual(self.issuer.requests["/userinfo"], requests)
+        self.issuer.id_claims, self.issuer.userinfo = {"preferred_username": None}, {"sub": "id-of-bob"}
+        self.expect(console.sign_in().get("/home/ann/", list=""), 403)
+        self.issuer.responses["/userinfo"] = 500, {}, {}
+        self.expect(console.sign_in().get("/home/ann/", list=""), 403)
+
+    def test_groups(self):
+        self.store(statement("*", "*"))
+        earlier = self.session(groups=["home", "staff"])
+        token = text(self.exchange(self.token(groups=["home", "staff"])), "*/Credentials/SessionToken")
+        self.assertNotIn(b"staff", base64.b64decode(token))
+        self.assertNotIn("WARNING", self.store(
+            statement("*", "*", Condition=in_group("staff")),
+            statement("PutObject", "*", "Deny", Condition=in_group("guests"))))
+        self.assertIn(b"sign in again", self.expect(earlier.get(self.object), 403).body)
+        many = [f"department-{number}" for number in range(500)]
+        long_policy = json.dumps({"Statement": statement("*", "*", Sid="a" * 1900)})
+        for groups, abilities in (([], ""), (["staff"], "rw"), (["staff", "guests"], "r"), (many, ""),
+                                  ([*many, "staff", "guests"], "r")):
+            for policy in (None, long_policy):
+                session = self.session(policy=policy, groups=["home", *groups])
+                self.assertEqual(self.abilities(session), abilities, groups[-2:])
