@@ -133,6 +133,8 @@ class Security(PageTest):
         self.assertEqual(self.statuses("laptop", "DELETE /vault/a?versionId=" + version, "DELETE /vault",
                                        "PUT /vault?versioning", "DELETE /vault?lifecycle"), [403] * 4)
         self.follow("Make a bucket public", "Change or remove an access key", "Rotate an access key")
+        self.follow("Groups")
+        self.assertEqual(self.statuses("ben", "PUT /home/ben/a", "PUT /home/ann/a"), [200, 403])
 
 
 class AnotherMachine(PageTest):

@@ -1,12 +1,15 @@
 /* Any input is tried as a stored table, a credentials file, a request and an encrypted text.
  * Whatever is accepted can be stored and read again. */
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
 #include <unistd.h>
 
+#include "common/access/account_groups.h"
 #include "common/access/account_merge.h"
 #include "common/access/account_request.h"
+#include "common/access/credentials.h"
 #include "common/access/secret.h"
 #include "common/access/secret_cipher.h"
 #include "tests/fuzz/fuzz.h"
@@ -14,7 +17,9 @@
 #define START                                                                                      \
     "9 2\n5 0 0 K secret admin\n6 1 1 gone\n9 0 1 app secret read /a/ # note\n"                    \
     "9 0 0 user secret download #+iam policies=p\n9 0 0 job secret download #+iam parent=user\n"   \
-    "9 0 0 policy#p secret download #+iam document={}\n"
+    "9 0 0 policy#p secret download #+iam document={}\n"                                           \
+    "9 0 0 policy#group#g secret download #+iam policies=p\n"                                      \
+    "9 0 0 member secret download #+iam policies= groups=g\n"
 
 static void set_up(void)
 {
@@ -46,6 +51,39 @@ static void finish(struct account_table *table, bool accepted)
     buf_free(&after);
 }
 
+static void *parse_policy(const char *document, const char *dialect UNUSED)
+{
+    return strdup(document);
+}
+
+/* Expands and lists the groups of a table, and returns whether all its lines are valid. */
+static bool load_groups(const struct account_table *table)
+{
+    static const struct policy_reader reader = {parse_policy, free};
+    struct credentials *set = credentials_new(&reader);
+    struct group_list list;
+    SCOPED_BUF lines = BUF_INIT;
+    account_table_add_lines(table, false, &lines);
+    bool ok = account_groups_list(table, &list) && credentials_replace(set, &lines, NULL);
+    wire_memory_free(&list.memory);
+    credentials_free(set);
+    return ok;
+}
+
+static void try_groups(const struct buf *input, struct buf *why)
+{
+    struct account_table table = {0};
+    struct group_change change;
+    struct wire_memory memory = {0};
+    check(account_table_parse(&table, START), "the first table is valid");
+    bool accepted = group_change_parse(&change, input, &memory)
+                        ? !account_merge(&table, input, SOURCE_SEPARATE, why)
+                        : !account_groups_apply(&change, &table, &(struct account_table){0}, why);
+    check(!accepted || load_groups(&table), "the changed table can be loaded");
+    finish(&table, accepted);
+    wire_memory_free(&memory);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
 {
     struct account_table table = {0};
@@ -65,6 +103,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
     check(account_table_parse(&table, START), "the first table is valid");
     finish(&table, !account_request_parse(&request, &input) &&
                        !account_request_apply(&request, &table, &(struct account_table){0}, &why));
+    try_groups(&input, &why);
     check(!secret_decrypt(&opened, "fuzz", buf_text(&input), len),
           "only an encrypted text can be opened");
     check(secret_encrypt(&encrypted, "fuzz", &input) &&

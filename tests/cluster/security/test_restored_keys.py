@@ -14,6 +14,7 @@ EDITOR = policy(statement("s3:*", ARN + "*"), statement("s3:PutObject", ARN + "p
 BUCKET_POLICY = policy(statement("s3:GetObject", ARN + "private/*", "Deny", Principal={"AWS": "reader"}))
 # Each access key has a secret key, options, and the statuses of a GET and a PUT for each of PATHS.
 USERS = {
+    "member": ("secret-of-member", ["--policy", "readwrite", "--group", "editors"], [200, 200, 200, 403]),
     "app": ("secret-of-app", ["--prefix", "/photos/2030/"], [200, 200, 403, 403]),
     "former": ("secret-of-former", ["--bucket", "photos", "--status", "disabled"], [403] * 4),
     "guest": ("secret-of-guest", ["--bucket", "photos", "--expires", "1s"], [403] * 4),
@@ -54,6 +55,7 @@ class RestoredKeys(ServerTest):
     def test_each_access_key_may_do_what_it_could_before(self):
         old = self.store("the-old-password")
         old.larder("key", "policy", "set", "editor", "-", data=EDITOR.encode())
+        old.larder("key", "group", "add", "editors", "--policy", "editor")
         for name, (secret, options, _) in USERS.items():
             old.larder("key", "add", name, "--import-secret", "-", *options, data=secret.encode())
         old.until("'guest' has expired", lambda: self.access(old)["guest"] == EXPECTED["guest"])

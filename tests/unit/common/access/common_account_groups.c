@@ -1,0 +1,243 @@
+/* Which changes of groups a table accepts, and which policies the members then have. */
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/access/account_groups.h"
+#include "common/access/account_merge.h"
+#include "common/access/account_request.h"
+#include "common/access/credentials.h"
+#include "tests/unit/rows.h"
+
+#define IAM " s download #+iam "
+#define BASE                                                                                       \
+    "root s keys\njob" IAM "parent=ann\npolicy#a" IAM "document=A\npolicy#b" IAM "document=B\n"
+#define ANN   "ann" IAM "policies=a groups=g\n"
+#define GROUP GROUP_ENTRY "g" IAM
+#define START BASE ANN GROUP "policies=b\n"
+
+static struct account_table table, others;
+static struct credentials *set;
+static struct buf why;
+
+static void *parse(const char *document, const char *dialect UNUSED)
+{
+    return strcmp(document, "invalid") == 0 ? NULL : strdup(document);
+}
+
+static enum status merge(struct account_table *into, const char *lines)
+{
+    SCOPED_BUF file = BUF_INIT;
+    buf_adds(&file, lines);
+    for (struct account_entry *entry = into->first; entry; entry = entry->next)
+        entry->in_file = false;
+    return account_merge(into, &file, SOURCE_IMPORT, &why);
+}
+
+static enum status start(const char *lines)
+{
+    static const struct policy_reader reader = {parse, free};
+    set = set ? set : credentials_new(&reader);
+    account_table_free(&table);
+    buf_clear(&why);
+    ck_assert(!merge(&others, "filed" IAM "policies=\n" GROUP_ENTRY "filed" IAM "policies=\n"));
+    return merge(&table, lines);
+}
+
+/* Applies a request for a group or an account. `members` has ' in place of each ". */
+static bool post(const char *action, const char *members)
+{
+    struct group_change change;
+    struct account_request request = {0};
+    struct wire_memory memory = {0};
+    SCOPED_BUF body = BUF_INIT;
+    buf_addf(&body, "{'action':'%s',%s}", action, members);
+    for (char *at; (at = strchr(body.data, '\''));)
+        *at = '"';
+    bool is_group = strstr(members, "'group'");
+    const char *fault = is_group ? group_change_parse(&change, &body, &memory)
+                                 : account_request_parse(&request, &body);
+    buf_adds(&why, fault ? fault : "");
+    bool ok = !fault && !(is_group ? account_groups_apply(&change, &table, &others, &why)
+                                   : account_request_apply(&request, &table, &others, &why));
+    account_request_free(&request);
+    wire_memory_free(&memory);
+    return ok;
+}
+
+static struct account *load(const char *name)
+{
+    struct account *found;
+    SCOPED_BUF lines = BUF_INIT;
+    account_table_add_lines(&table, false, &lines);
+    ck_assert(credentials_replace(set, &lines, NULL));
+    return credentials_find(set, name, &found) ? found : NULL;
+}
+
+/* `expected` has the documents of ann's policies, or is "disabled". */
+static bool ann_has(const char *expected)
+{
+    struct account *ann = load("ann");
+    SCOPED_BUF documents = BUF_INIT;
+    for (size_t i = 0; account_policy(ann, i); i++)
+        buf_adds(&documents, account_policy(ann, i));
+    bool matches = !strcmp(account_is_disabled(ann) ? "disabled" : buf_text(&documents), expected);
+    ck_assert(!account_may_by_policy(ann, RIGHT_KEYS, "/", 1));
+    account_release(ann);
+    return matches;
+}
+
+START_TEST(lines_are_expanded)
+{
+    static const struct {
+        const char *name, *lines, *expected;
+    } rows[] = {
+        {"both", START, "AB"},
+        {"each once", BASE ANN GROUP "policies=b,a\n", "AB"},
+        {"disabled group", BASE ANN GROUP "policies=b status=disabled\n", "A" POLICY_DENY_ALL},
+        {"lost group", BASE ANN, "disabled"},
+        {"lost policy", BASE ANN GROUP "policies=b,c\n", "disabled"},
+        {"invalid policy", BASE ANN GROUP "policies=c\npolicy#c" IAM "document=invalid\n",
+         "disabled"},
+        {"lost own policy", BASE "ann" IAM "policies=c groups=g\n" GROUP "policies=b\n",
+         "disabled"},
+        {"narrowed by 1.4.0",
+         "ann" IAM "parent=/groups name=n document=D #+groups policies= groups=g\n" GROUP
+         "policies=\n",
+         "disabled"},
+        {"only a comment", BASE "ann" IAM "policies=a #+groups groups=g\n", "A"},
+        {"permissions", "ann s admin #+iam groups=g\n", NULL},
+        {"service account", "ann" IAM "parent=root groups=g\n", NULL},
+        {"nested", GROUP "policies= groups=g\n", NULL},
+        {"empty disguise", "ann" IAM "parent=/groups #+groups\n", NULL},
+    };
+    FOR_EACH (row, rows) {
+        ck_row(!start(row->lines) == (row->expected != NULL));
+        ck_row(!row->expected || (ann_has(row->expected) && !load(GROUP_ENTRY "g")));
+    }
+}
+END_TEST
+
+START_TEST(changes_apply_and_are_noticed)
+{
+    static const struct {
+        const char *action, *name, *expected;
+    } rows[] = {
+        {"add", "'group':'g','add_members':['ann','ann']", "AB"},
+        {"update", "'group':'g','remove_members':['ann']", "A"},
+        {"remove", "'group':'g','remove_members':['ann']", "A"},
+        {"update", "'group':'g','policies':[]", "A"},
+        {"update", "'group':'g','policies':[],'attach':['b']", "AB"},
+        {"update", "'group':'g','detach':['b','readonly']", "A"},
+        {"update", "'group':'g','status':'disabled'", "A" POLICY_DENY_ALL},
+        {"add", "'group':'h','status':'disabled','add_members':['ann']", "AB" POLICY_DENY_ALL},
+        {"update", "'policy':'b','document':'C'", "AC"},
+        {"update", "'access_key':'ann','policies':[]", "B"},
+        {"update", "'access_key':'ann','groups':[]", "A"},
+        {"update", "'access_key':'ann','status':'disabled'", "disabled"},
+        {"update", "'access_key':'ann','groups':[],'permissions':['read'],'prefixes':['/']", ""},
+    };
+    FOR_EACH (row, rows) {
+        ck_row(!start(START));
+        struct account *job = load("job");
+        ck_row(post(row->action, row->name) && ann_has(row->expected));
+        ck_row(credentials_still_have(set, job) == !strcmp(row->expected, "AB"));
+        account_release(job);
+    }
+}
+END_TEST
+
+START_TEST(refusals_name_the_cause)
+{
+    static const struct {
+        const char *action, *name, *why;
+    } rows[] = {
+        {"delete", "'group':'g'", "'action'"},
+        {"add", "'group':'g','members':['ann']", "unknown"},
+        {"add", "'group':'g','Detach':['b']", "unknown"},
+        {"add", "'group':'g','remove_members':'ann'", "wrong type"},
+        {"add", "'group':'g','status':false", "wrong type"},
+        {"add", "'group':'g','status':'off'", "the status must be"},
+        {"add", "'group':'g h'", "a name must"},
+        {"add", "'group':'filed'", "credentials file"},
+        {"add", "'group':'g','add_members':['filed']", "credentials file"},
+        {"add", "'group':'g','add_members':['root']", "only an access key with policies"},
+        {"add", "'group':'g','add_members':['job']", "only an access key with policies"},
+        {"add", "'group':'g','add_members':['policy#group#g']", "no access key"},
+        {"add", "'group':'g','remove_members':['anne']", "no access key"},
+        {"add", "'group':'g','attach':['c']", "no policy 'c'"},
+        {"add", "'group':'g','attach':['group#g']", "no policy"},
+        {"update", "'group':'h'", "no group 'h'"},
+        {"remove", "'group':'g'", "still has the member 'ann'"},
+        {"remove", "'policy':'b'", "the group 'g' has the policy"},
+        {"remove", "'policy':'group#g'", "reserved"},
+        {"update", "'access_key':'policy#group#g','rotate':true", "reserved"},
+        {"update", "'access_key':'ann','groups':['h']", "no group 'h'"},
+        {"update", "'access_key':'ann','permissions':['admin'],'prefixes':['/']", "is in a group"},
+        {"update", "'access_key':'root','groups':['g']", "only an access key with policies"},
+    };
+    FOR_EACH (row, rows)
+        ck_row(!start(START) && !post(row->action, row->name) && strstr(buf_text(&why), row->why));
+}
+END_TEST
+
+START_TEST(a_membership_ends_with_its_user)
+{
+    ck_assert(!start(START) && post("remove", "'access_key':'ann'"));
+    ck_assert(post("add", "'access_key':'ann','policies':[]") && ann_has(""));
+}
+END_TEST
+
+START_TEST(a_file_cannot_bring_back_a_builtin_policy)
+{
+    ck_assert(!start(BASE ANN GROUP "policies=readonly\npolicy#readonly" IAM "document=R\n"));
+    ck_assert(!merge(&table, BASE ANN GROUP "policies=readonly\n"));
+    ck_assert(ann_has("AR") && table.refused.len);
+}
+END_TEST
+
+START_TEST(the_limits_can_be_reached)
+{
+    SCOPED_BUF file = BUF_INIT, expected = BUF_INIT;
+    char request[64];
+    for (int i = 0; i < 33 * 32; i++) {
+        buf_addf(&file, "policy#%d" IAM "document=%d\n", i, i);
+        buf_addf(&expected, "%d", i);
+    }
+    buf_adds(&file, "ann" IAM "policies=0");
+    for (int i = 1; i < 33 * 32; i++)
+        if (i % 32)
+            buf_addf(&file, ",%d", i);
+        else
+            buf_addf(&file, "\n" GROUP_ENTRY "%d" IAM "policies=%d", i / 32, i);
+    ck_assert(!start(file.data));
+    for (int i = 1; i <= 33; i++) {
+        (void)snprintf(request, sizeof request, "'group':'%d','add_members':['ann']", i);
+        ck_assert(post("add", request) == (i <= 32));
+    }
+    ck_assert(strstr(why.data, "at most 32 groups") && ann_has(expected.data));
+    ck_assert(!post("add", "'group':'1','attach':['0']") &&
+              strstr(why.data, "at most 32 policies"));
+    struct group_list list;
+    ck_assert(account_groups_list(&table, &list) && list.count == 32);
+    const struct group *group = group_list_find(&list, "2");
+    ck_assert(group->members.count == 1 && group->policies.count == 32);
+    ck_assert_str_eq(group->policies.names[0], "64");
+    ck_assert_str_eq(group->policies.names[31], "95");
+    wire_memory_free(&list.memory);
+}
+END_TEST
+
+int main(void)
+{
+    const TTest *const tests[] = {lines_are_expanded,
+                                  changes_apply_and_are_noticed,
+                                  refusals_name_the_cause,
+                                  a_membership_ends_with_its_user,
+                                  a_file_cannot_bring_back_a_builtin_policy,
+                                  the_limits_can_be_reached,
+                                  NULL};
+    Suite *suite = suite_create("account_groups");
+    suite_case(suite, "groups", tests);
+    return suite_run(suite);
+}
