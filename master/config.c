@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 #include "common/access/account_merge.h"
+#include "common/access/oidc_extra.h"
 #include "common/access/secret.h"
 #include "common/base/buf.h"
 #include "common/base/text.h"
@@ -410,7 +411,8 @@ static bool check_access_log(struct config *config)
 static bool check_oidc(struct config *config)
 {
     SCOPED_BUF why = BUF_INIT;
-    if (!oidc_options_check(&config->oidc, &why) || !oidc_options_check_files(&config->oidc, &why))
+    if (!oidc_options_check(&config->oidc, &why) || !oidc_extra_parse(&config->oidc, &why) ||
+        !oidc_options_check_files(&config->oidc, &why))
         return usage_error(buf_text(&why));
     return !config->oidc.issuer || (config->credentials && secret_is_set()) ||
            usage_error("--oidc-issuer needs --credentials FILE and --secret FILE");
@@ -542,6 +544,7 @@ void config_address(const struct config *config, unsigned port, char *address, s
 
 void config_free(struct config *config)
 {
+    oidc_extra_free(&parsed.oidc);
     options_free(&program);
     *config = parsed;
 }

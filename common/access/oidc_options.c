@@ -1,6 +1,7 @@
 /* Implements oidc_options.h. */
 #include "common/access/oidc_options.h"
 
+#include <ctype.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <stdlib.h>
@@ -12,9 +13,8 @@
 #include "common/base/durable.h"
 #include "common/base/file_advice.h"
 #include "common/base/text.h"
+#include "common/format/network/address.h"
 #include "common/http/http_tls.h"
-
-#define HTTPS "https://"
 
 const char *oidc_options_claim(const struct oidc_options *options)
 {
@@ -41,21 +41,87 @@ const char *oidc_options_policy_for(const char *item, const char *subject)
     return item == end && !*subject ? end + 1 : NULL;
 }
 
-bool oidc_is_https_url(const char *text)
+/* --- URLs --- */
+
+static bool has_scheme(const char *url, const char *scheme)
+{
+    return !strncasecmp(url, scheme, strlen(scheme));
+}
+
+static const char *after_scheme(const char *url)
+{
+    return url + strcspn(url, ":") + strlen("://");
+}
+
+bool oidc_is_url(const char *text)
 {
     size_t len = 0;
     while (text[len] > ' ' && text[len] <= '~' && !strchr("\"<>\\#", text[len]))
         len++;
-    if (text[len] || len >= OIDC_URL_SIZE || strncasecmp(text, HTTPS, strlen(HTTPS)) != 0)
+    if (text[len] || len >= OIDC_URL_SIZE ||
+        !(has_scheme(text, "https://") || has_scheme(text, "http://")))
         return false;
-    const char *host = text + strlen(HTTPS);
+    const char *host = after_scheme(text);
     return strcspn(host, "/?:") && !memchr(host, '@', strcspn(host, "/?"));
+}
+
+const char *oidc_url_path(const char *url)
+{
+    return strchrnul(after_scheme(url), '/');
+}
+
+bool oidc_is_https_url(const char *text)
+{
+    return oidc_is_url(text) && has_scheme(text, "https://");
+}
+
+static bool is_http_on_loopback(const char *url)
+{
+    struct address address;
+    return has_scheme(url, "http://") &&
+           !address_parse(&address, url, strlen(url),
+                          ADDRESS_PATH | ADDRESS_ANY_SCHEME | ADDRESS_EXTRAS) &&
+           address_is_loopback(address.host);
+}
+
+bool oidc_options_allow_url(const struct oidc_options *options, const char *url)
+{
+    return oidc_is_url(url) && (has_scheme(url, "https://") || options->insecure_http ||
+                                (is_http_on_loopback(options->issuer) && is_http_on_loopback(url)));
+}
+
+/* Keycloak names itself by the host that each client has called, and its path tells realms apart.
+ */
+bool oidc_options_name_issuer(const struct oidc_options *options, const char *announced,
+                              const char *iss)
+{
+    if (!strcmp(iss, announced))
+        return true;
+    if (!options->other_address || !oidc_is_url(iss))
+        return false;
+    const char *path = oidc_url_path(announced);
+    return strlen(path) > 1 && !strcmp(path, oidc_url_path(iss));
 }
 
 size_t oidc_issuer_length(const char *url)
 {
     size_t len = strlen(url);
     return len - (len && url[len - 1] == '/');
+}
+
+bool oidc_is_same_issuer(const char *a, const char *b)
+{
+    size_t len = oidc_issuer_length(a);
+    return len == oidc_issuer_length(b) && !strncmp(a, b, len);
+}
+
+void oidc_normalize_issuer(char *url)
+{
+    char *discovery = strstr(after_scheme(url), OIDC_DISCOVERY);
+    if (discovery)
+        *discovery = 0;
+    for (; *url != ':'; url++)
+        *url = (char)tolower((unsigned char)*url);
 }
 
 /* --- Checks --- */
@@ -71,20 +137,26 @@ static void trim(char **option)
     }
 }
 
-static bool check_issuer(char *url, struct buf *why)
+static bool check_urls(const struct oidc_options *options, struct buf *why)
 {
-    char *discovery = strstr(url, OIDC_DISCOVERY);
-    if (!oidc_is_https_url(url) || strchr(url, '?')) {
+    const char *url = options->issuer, *redirect = options->redirect_uri;
+    if (!oidc_is_url(url) || strchr(url, '?'))
         buf_addf(why,
                  "--oidc-issuer: '%s' is not an https:// URL without a user name or a query. Give "
                  "the URL that the tokens have in their 'iss' claim",
                  options_redact(url));
-        return false;
-    }
-    if (discovery)
-        *discovery = 0;
-    memcpy(url, HTTPS, strlen(HTTPS)); /* NOLINT(bugprone-not-null-terminated-result) */
-    return true;
+    else if (!oidc_options_allow_url(options, url))
+        buf_adds(why, "--oidc-issuer: " OIDC_HTTP_RISK
+                      ". Use https://, or accept that risk with --oidc-insecure-http");
+    else if (redirect && !oidc_is_url(redirect) && strcmp(redirect, OIDC_CALLBACK) != 0 &&
+             strcmp(redirect, OIDC_MINIO_CALLBACK) != 0)
+        buf_addf(why,
+                 "--oidc-redirect-uri: '%s' is neither a URL, nor " OIDC_CALLBACK
+                 " or " OIDC_MINIO_CALLBACK ". Give the URI that is registered with the issuer",
+                 options_redact(redirect));
+    else
+        return true;
+    return false;
 }
 
 /* A subject cannot have a plain '=', because the list's commas would then split a name such as
@@ -100,6 +172,13 @@ static bool check_grants(const struct oidc_options *options, struct buf *why)
                      "--oidc-policies: '%s' cannot be a policy: %s. The claim must have the exact "
                      "name of a policy",
                      name, fault);
+            return false;
+        }
+    }
+    for (size_t i = 0; i < options->role_policies.count; i++) {
+        const char *name = options->role_policies.items[i], *fault = account_text_check_name(name);
+        if (fault) {
+            buf_addf(why, "--oidc-role-policies: '%s' cannot be a policy: %s", name, fault);
             return false;
         }
     }
@@ -121,20 +200,25 @@ static bool check_grants(const struct oidc_options *options, struct buf *why)
 /* The other options may remain without an issuer, so that one edit turns single sign-on off. */
 bool oidc_options_check(struct oidc_options *options, struct buf *why)
 {
-    char **texts[] = {&options->issuer, &options->client_id, &options->client_secret_file,
-                      &options->ca,     &options->claim,     &options->admin};
+    char **texts[] = {&options->issuer,      &options->client_id, &options->client_secret_file,
+                      &options->ca,          &options->claim,     &options->admin,
+                      &options->redirect_uri};
     for (size_t i = 0; i < sizeof texts / sizeof *texts; i++)
         trim(texts[i]);
     if (!options->issuer)
         return true;
-    if (!check_issuer(options->issuer, why) || !check_grants(options, why))
+    if (!check_urls(options, why) || !check_grants(options, why))
         return false;
-    if (!options->client_id && !options->audiences.count)
+    oidc_normalize_issuer(options->issuer);
+    if (!options->client_id && !options->audiences.count && !options->parties.count)
         buf_adds(why, "--oidc-issuer needs --oidc-client-id for the console, or --oidc-audience "
-                      "for workloads");
-    else if (!options->client_id && (options->client_secret_file || options->admin))
-        buf_adds(why, "--oidc-client-secret-file and --oidc-admin need --oidc-client-id");
-    else if (!options->policies.count && !options->subjects.count && !options->admin)
+                      "or --oidc-party for workloads");
+    else if (!options->client_id &&
+             (options->client_secret_file || options->admin || options->role_policies.count))
+        buf_adds(why, "--oidc-client-secret-file, --oidc-admin and --oidc-role-policies need "
+                      "--oidc-client-id");
+    else if (!options->policies.count && !options->subjects.count && !options->admin &&
+             !options->role_policies.count)
         buf_adds(why, "--oidc-issuer needs --oidc-policies, --oidc-subject or --oidc-admin, "
                       "because nobody could sign in otherwise");
     else
@@ -184,10 +268,12 @@ bool oidc_options_check_files(const struct oidc_options *options, struct buf *wh
     SCOPED_BUF secret = BUF_INIT;
     if (!options->issuer)
         return true;
-    if (options->ca && !http_tls_check_files(&(struct http_tls_files){.ca = options->ca}, "",
-                                             "--oidc-ca", fault)) {
-        buf_adds(why, fault);
-        return false;
-    }
+    for (const struct oidc_options *each = options; each; each = each->next)
+        if (each->ca &&
+            !http_tls_check_files(&(struct http_tls_files){.ca = each->ca}, "",
+                                  each == options ? "--oidc-ca" : "--oidc-extra-issuer", fault)) {
+            buf_adds(why, fault);
+            return false;
+        }
     return oidc_options_read_secret(options, &secret, why);
 }

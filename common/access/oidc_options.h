@@ -7,7 +7,11 @@
 
 struct buf;
 
-#define OIDC_DISCOVERY  "/.well-known/openid-configuration"
+#define OIDC_DISCOVERY      "/.well-known/openid-configuration"
+#define OIDC_CALLBACK       "/sign-in/callback"
+#define OIDC_MINIO_CALLBACK "/oauth_callback"
+#define OIDC_HTTP_RISK                                                                             \
+    "the issuer uses plain HTTP, so anyone who can alter that traffic can sign in as anyone"
 #define OIDC_ANY_POLICY "*"
 /* In --oidc-subject, a subject has these characters percent-encoded. */
 #define OIDC_ESCAPED ",=*"
@@ -16,8 +20,13 @@ enum { OIDC_SUBJECT_MAX = 255, OIDC_CLIENT_SECRET_MAX = 4096, OIDC_URL_SIZE = 10
 
 struct oidc_options {
     char *issuer; /* NULL if single sign-on is off. */
-    char *client_id, *client_secret_file, *ca, *claim, *admin;
-    struct option_list audiences, policies, subjects, scopes;
+    char *client_id, *client_secret_file, *ca, *claim, *admin, *redirect_uri;
+    struct option_list audiences, parties, policies, role_policies, subjects, scopes, extra_issuers;
+    bool insecure_http, other_address;
+    /* oidc_extra_parse() sets these. `id` names an extra issuer in sessions, and is "" for the main
+     * issuer. */
+    struct oidc_options *next;
+    char id[sizeof "0123456789abcdef"];
 };
 
 /* The rows of an option table, for the struct `to`. */
@@ -31,6 +40,9 @@ struct oidc_options {
      "file with the client secret (default: the client is public)"},                               \
     {"oidc-audience", 0, OPTION_LIST, &(to).audiences, 0, 0, NULL, "AUDIENCE,...",                 \
      "further audiences to accept in the tokens of workloads"},                                    \
+    {"oidc-party", 0, OPTION_LIST, &(to).parties, 0, 0, NULL, "CLIENT,...",                        \
+     "accept the tokens of workloads that were issued to this client ('azp'), whatever their "     \
+     "audience"},                                                                                  \
     {"oidc-ca", 0, OPTION_TEXT, &(to).ca, 0, 0, NULL, "FILE",                                      \
      "CA certificates to trust for the issuer (default: the system's and the store's)"},           \
     {"oidc-claim", 0, OPTION_TEXT, &(to).claim, 0, 0, NULL, "NAME",                                \
@@ -39,8 +51,20 @@ struct oidc_options {
      "policies that the claim may name; '*' allows all (default: none)"},                          \
     {"oidc-subject", 0, OPTION_LIST, &(to).subjects, 0, 0, NULL, "SUBJECT=POLICY,...",             \
      "give a policy to the tokens with exactly this subject"},                                     \
+    {"oidc-role-policies", 0, OPTION_LIST, &(to).role_policies, 0, 0, NULL, "POLICY,...",          \
+     "give these policies to everyone who has a token for the client ID (default: none)"},         \
     {"oidc-admin", 0, OPTION_TEXT, &(to).admin, 0, 0, NULL, "VALUE",                               \
      "claim value that gives the admin permission in the console (default: none)"},                \
+    {"oidc-extra-issuer", 0, OPTION_LIST, &(to).extra_issuers, 0, 0, NULL, "'URL WORD...'",        \
+     "a further issuer for workloads, with words such as audience=AUDIENCE and "                   \
+     "subject=SUBJECT=POLICY"},                                                                    \
+    {"oidc-insecure-http", 0, OPTION_FLAG, &(to).insecure_http, 0, 0, NULL, NULL,                  \
+     "allow an http:// issuer beyond loopback; anyone who can alter that traffic can then sign "   \
+     "in as anyone"},                                                                              \
+    {"oidc-other-address", 0, OPTION_FLAG, &(to).other_address, 0, 0, NULL, NULL,                  \
+     "let the issuer name itself by another address than the one at which larder reaches it"},     \
+    {"oidc-redirect-uri", 0, OPTION_TEXT, &(to).redirect_uri, 0, 0, NULL, "URI",                   \
+     "the console's redirect URI, as a URL or a path (default: " OIDC_CALLBACK ")"},               \
     {"oidc-scopes", 0, OPTION_LIST, &(to).scopes, 0, 0, NULL, "SCOPE,...",                         \
      "scopes that the console requests (default: profile, email, and the claim's name if the "     \
      "issuer offers it)"}
@@ -50,18 +74,31 @@ struct oidc_options {
  * OIDC_DISCOVERY. Returns false, and appends the reason to `why`, if they are invalid. It reads no
  * file, and may be called again on its result. */
 bool oidc_options_check(struct oidc_options *options, struct buf *why) MUST_CHECK;
-/* Checks that the files are usable. It fails in the same way. This function blocks. */
+/* Checks the files, including those of extra issuers. It fails in the same way. This function
+ * blocks. */
 bool oidc_options_check_files(const struct oidc_options *options, struct buf *why) MUST_CHECK;
 /* Appends the client secret, or nothing for a public client. This function blocks. */
 bool oidc_options_read_secret(const struct oidc_options *options, struct buf *secret,
                               struct buf *why) MUST_CHECK;
 
-/* Returns whether the text is an https:// URL without a user name or a fragment, and is safe in a
- * header or a log. */
+/* Returns whether the text is an HTTP or HTTPS URL without a user name or a fragment, and is safe
+ * in a header or a log. */
+bool oidc_is_url(const char *text) MUST_CHECK;
 bool oidc_is_https_url(const char *text) MUST_CHECK;
+/* Returns the path of a valid URL, or "". */
+const char *oidc_url_path(const char *url);
+/* Returns whether a URL of the issuer is valid, and has HTTPS unless the options allow HTTP. */
+bool oidc_options_allow_url(const struct oidc_options *options, const char *url) MUST_CHECK;
+/* Returns whether a token's `iss` names the issuer whose discovery document has `announced`. */
+bool oidc_options_name_issuer(const struct oidc_options *options, const char *announced,
+                              const char *iss) MUST_CHECK;
 
 /* Returns the length of an issuer's URL without a final slash. */
 size_t oidc_issuer_length(const char *url);
+/* Compares two issuers' URLs, and ignores a final slash. */
+bool oidc_is_same_issuer(const char *a, const char *b) MUST_CHECK;
+/* Puts the scheme of a valid URL into lower case, and removes OIDC_DISCOVERY. */
+void oidc_normalize_issuer(char *url);
 
 const char *oidc_options_claim(const struct oidc_options *options);
 /* Returns the policy in an item of `subjects` if the item is for `subject`, and otherwise NULL. */

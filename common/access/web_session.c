@@ -16,9 +16,6 @@
 #include "common/base/text.h"
 #include "common/format/objects/key.h"
 
-/* No access key contains a colon, so a web identity cannot be mistaken for one. */
-#define PRINCIPAL_PREFIX "oidc:"
-
 enum { PRINCIPAL_MAX = 255, NAME_SHOWN = 64 }; /* An ACL cannot have a longer owner. */
 
 static const char *const kinds[] = {
@@ -48,9 +45,13 @@ bool web_session_may_claim(const char *policy)
 
 bool web_session_grants_to_subject(const char *policy)
 {
-    for (size_t i = 0; options && i < options->subjects.count; i++)
-        if (!strcmp(strrchr(options->subjects.items[i], '=') + 1, policy))
+    for (const struct oidc_options *issuer = options; issuer; issuer = issuer->next) {
+        if (options_list_has(&issuer->role_policies, policy))
             return true;
+        for (size_t i = 0; i < issuer->subjects.count; i++)
+            if (!strcmp(strrchr(issuer->subjects.items[i], '=') + 1, policy))
+                return true;
+    }
     return false;
 }
 
@@ -76,7 +77,8 @@ static void add_encoded(struct buf *out, const char *text, size_t max)
 
 void web_session_describe(struct buf *out, const struct web_description *description)
 {
-    buf_addf(out, "%s ", kinds[description->kind]);
+    const char *id = description->issuer_id ? description->issuer_id : "";
+    buf_addf(out, "%s%s%s ", kinds[description->kind], *id ? "@" : "", id);
     add_encoded(out, description->subject, SIZE_MAX);
     buf_addc(out, ' ');
     add_encoded(out, description->name, NAME_SHOWN);
@@ -88,28 +90,62 @@ void web_session_describe(struct buf *out, const struct web_description *descrip
 
 /* --- Building the account --- */
 
-/* A principal that would be too long ends with '#' and a digest of the subject instead. */
-static void add_principal(struct buf *out, const char *subject)
+static bool has_main_url(const struct oidc_options *issuer)
+{
+    return issuer == options || oidc_is_same_issuer(issuer->issuer, options->issuer);
+}
+
+/* Appends "@ISSUER", which has neither a colon nor a slash. */
+static void add_issuer(struct buf *out, const char *url)
+{
+    size_t skipped = oidc_is_https_url(url) ? strlen("https://") : 0;
+    buf_addc(out, '@');
+    for (size_t i = skipped, len = oidc_issuer_length(url); i < len; i++)
+        if (strchr(":/", url[i]))
+            buf_addf(out, "%%%02X", (unsigned)url[i]);
+        else
+            key_encode(out, url + i, 1);
+}
+
+/* A principal is "oidc:SUBJECT", or "oidc@ISSUER:SUBJECT" for another than the main issuer. One
+ * that would be too long ends with '#' and a digest instead. No access key contains ':' or '#', so
+ * a web identity cannot be mistaken for one. */
+static void add_principal(struct buf *out, const struct oidc_options *issuer, const char *subject)
 {
     unsigned char digest[SHA256_SIZE] = {0};
     char hex[SHA256_HEX + 1];
-    buf_adds(out, PRINCIPAL_PREFIX);
+    buf_adds(out, "oidc");
+    if (!has_main_url(issuer))
+        add_issuer(out, issuer->issuer);
+    buf_addc(out, ':');
     add_encoded(out, subject, SIZE_MAX);
     if (out->len <= PRINCIPAL_MAX)
         return;
-    out->failed |= !crypto_digest(CRYPTO_SHA256, subject, strlen(subject), digest);
+    const char *unique = has_main_url(issuer) ? subject : out->data;
+    out->failed |= !crypto_digest(CRYPTO_SHA256, unique, strlen(unique), digest);
     crypto_hex(digest, hex);
     buf_truncate(out, PRINCIPAL_MAX - SHA256_HEX - 1);
     buf_addf(out, "#%s", hex);
 }
 
-const char *web_session_missing_policy(struct credentials *credentials, const char *subject)
+bool web_session_has_role(const struct oidc_options *issuer, const char *audience)
 {
-    for (size_t i = 0; i < options->subjects.count; i++) {
-        const char *name = oidc_options_policy_for(options->subjects.items[i], subject);
+    return issuer->role_policies.count && !strcmp(audience, issuer->client_id);
+}
+
+const char *web_session_missing_policy(struct credentials *credentials,
+                                       const struct oidc_options *issuer, const char *subject,
+                                       const char *audience)
+{
+    for (size_t i = 0; i < issuer->subjects.count; i++) {
+        const char *name = oidc_options_policy_for(issuer->subjects.items[i], subject);
         if (name && !credentials_have_policy(credentials, name))
             return name;
     }
+    for (size_t i = 0; web_session_has_role(issuer, audience) && i < issuer->role_policies.count;
+         i++)
+        if (!credentials_have_policy(credentials, issuer->role_policies.items[i]))
+            return issuer->role_policies.items[i];
     return NULL;
 }
 
@@ -119,25 +155,29 @@ static void add_policy(struct buf *list, const char *name)
         buf_addf(list, "%s%s", list->len ? "," : "", name);
 }
 
-static void add_policies(struct buf *list, const char *subject, char *claimed)
+static void add_policies(struct buf *list, const struct oidc_options *issuer, const char *subject,
+                         const char *audience, char *claimed)
 {
     for (size_t i = 0; claimed && i < POLICIES_ATTACHED_MAX; i++) {
         const char *name = strsep(&claimed, ",");
-        add_policy(list, web_session_may_claim(name) ? name : NULL);
+        add_policy(list, issuer == options && web_session_may_claim(name) ? name : NULL);
     }
     list->failed |= claimed != NULL;
-    for (size_t i = 0; i < options->subjects.count; i++)
-        add_policy(list, oidc_options_policy_for(options->subjects.items[i], subject));
+    for (size_t i = 0; i < issuer->subjects.count; i++)
+        add_policy(list, oidc_options_policy_for(issuer->subjects.items[i], subject));
+    for (size_t i = 0; web_session_has_role(issuer, audience) && i < issuer->role_policies.count;
+         i++)
+        add_policy(list, issuer->role_policies.items[i]);
 }
 
 /* The salt depends on the cluster secret, and on the options that give a description its meaning.
  */
-static bool make_salt(char salt[SHA256_HEX + 1], bool is_admin)
+static bool make_salt(char salt[SHA256_HEX + 1], const struct oidc_options *issuer, bool is_admin)
 {
     unsigned char key[SECRET_DERIVED_SIZE], mac[SHA256_SIZE];
     SCOPED_BUF text = BUF_INIT;
-    buf_add(&text, options->issuer, oidc_issuer_length(options->issuer));
-    buf_addf(&text, "\n%s\n%s", oidc_options_claim(options), is_admin ? options->admin : "");
+    buf_add(&text, issuer->issuer, oidc_issuer_length(issuer->issuer));
+    buf_addf(&text, "\n%s\n%s", oidc_options_claim(issuer), is_admin ? issuer->admin : "");
     bool ok = buf_ok(&text) && secret_derive("web sessions", key) &&
               crypto_hmac(CRYPTO_SHA256, key, sizeof key, text.data, text.len, mac);
     if (ok)
@@ -145,10 +185,19 @@ static bool make_salt(char salt[SHA256_HEX + 1], bool is_admin)
     return ok;
 }
 
-static bool is_accepted(const char *audience)
+static const struct oidc_options *find_issuer(const char *id)
 {
-    return (options->client_id && !strcmp(audience, options->client_id)) ||
-           options_list_has(&options->audiences, audience);
+    const struct oidc_options *issuer = options && id ? options->next : options;
+    while (id && issuer && strcmp(issuer->id, id) != 0)
+        issuer = issuer->next;
+    return issuer;
+}
+
+static bool is_accepted(const struct oidc_options *issuer, const char *audience)
+{
+    return (issuer->client_id && !strcmp(audience, issuer->client_id)) ||
+           options_list_has(&issuer->audiences, audience) ||
+           options_list_has(&issuer->parties, audience);
 }
 
 struct account *web_session_open(struct credentials *credentials, const char *description)
@@ -157,28 +206,32 @@ struct account *web_session_open(struct credentials *credentials, const char *de
     SCOPED_BUF words = BUF_INIT, principal = BUF_INIT, label = BUF_INIT, policies = BUF_INIT;
     buf_adds(&words, description);
     char *audience = buf_ok(&words) ? words.data : NULL;
-    const char *kind = strsep(&audience, " ");
+    char *id = strsep(&audience, " ");
+    const char *kind = strsep(&id, "@");
+    const struct oidc_options *issuer = find_issuer(id);
     char *subject = strsep(&audience, " "), *claims = strsep(&audience, " "),
          *name = strsep(&claims, "?"), *claimed = strsep(&audience, " ");
-    if (!options || !kind || !audience || !subject || !name || !*subject ||
+    if (!issuer || !kind || !audience || !subject || !name || !*subject ||
         !key_decode_in_place(subject) || !key_decode_in_place(name) ||
-        !key_decode_in_place(audience) || !is_accepted(audience))
+        !key_decode_in_place(audience) || !is_accepted(issuer, audience))
         return NULL;
-    bool is_admin = options->admin && !strcmp(kind, kinds[WEB_ADMIN]);
-    bool is_console = is_admin || !strcmp(kind, kinds[WEB_CONSOLE]);
+    bool is_admin = issuer->admin && !strcmp(kind, kinds[WEB_ADMIN]);
+    bool is_console = is_admin || (!id && !strcmp(kind, kinds[WEB_CONSOLE]));
     if (!is_console && strcmp(kind, kinds[WEB_S3]) != 0)
         return NULL;
-    add_principal(&principal, subject);
+    add_principal(&principal, issuer, subject);
     buf_addf(&label, "%s%s", buf_text(&principal), *name ? "/" : "");
     add_encoded(&label, name, NAME_SHOWN);
-    if (!web_session_missing_policy(credentials, subject))
-        add_policies(&policies, subject, claimed);
-    if (!buf_ok(&principal) || !buf_ok(&label) || !buf_ok(&policies) || !make_salt(salt, is_admin))
+    if (!web_session_missing_policy(credentials, issuer, subject, audience))
+        add_policies(&policies, issuer, subject, audience, claimed);
+    if (!buf_ok(&principal) || !buf_ok(&label) || !buf_ok(&policies) ||
+        !make_salt(salt, issuer, is_admin))
         return NULL;
+    /* Another issuer's claims could pass for those of a person from the main issuer. */
     return credentials_new_identity(
         credentials, &(struct web_identity){.principal = principal.data,
                                             .label = label.data,
-                                            .claims = claims,
+                                            .claims = has_main_url(issuer) ? claims : NULL,
                                             .policies = is_admin ? NULL : buf_text(&policies),
                                             .secret_entry = WEB_SECRET_ENTRY,
                                             .salt = salt,

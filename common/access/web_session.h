@@ -1,14 +1,16 @@
 /*
- * A *web identity* is a person or a workload that has presented a valid token of the store's OpenID
+ * A *web identity* is a person or a workload that has presented a valid token of an OpenID
  * Connect issuer. It is the parent of a session (session.h), but it is not stored. Instead, the
  * session's token has its *description*, from which every request builds its account again:
  *
- *   KIND SUBJECT NAME[?CLAIMS] POLICIES AUDIENCE
+ *   KIND[@ISSUER] SUBJECT NAME[?CLAIMS] POLICIES AUDIENCE
  *
  * KIND is "s3", "console" or "admin". POLICIES are those that the claim has named, and the other
  * words are percent-encoded. The account gets only what the options and the stored policies grant
  * at the time of the request. CLAIMS is the text for account_claims(). Release 1.4.0 takes it for a
  * part of the name, which only logs show.
+ *
+ * ISSUER is the `id` of an extra issuer, whose sessions release 1.4.0 refuses.
  *
  * The account's secret key, which signs the description, comes from the stored *sign-in secret* and
  * the cluster secret. Replacing either ends all sessions.
@@ -43,19 +45,25 @@ enum { POLICY_ALIAS_SIZE = sizeof "policy-0123456789abcdef" };
 const char *web_session_policy_name(const char *name, char alias[POLICY_ALIAS_SIZE]);
 /* Returns whether the options let a claim name this policy. */
 bool web_session_may_claim(const char *policy) MUST_CHECK;
-/* Returns whether an --oidc-subject names this policy. */
+/* Returns whether any issuer's options give this policy to a subject or a role. */
 bool web_session_grants_to_subject(const char *policy) MUST_CHECK;
 /* Returns whether a stored entry replaces a built-in policy that a claim or a subject could get.
  * Such an entry must not be removed, because the built-in policy may allow much more. It is false
  * without an issuer. */
 bool web_session_relies_on(const struct account_table *table, const char *entry) MUST_CHECK;
 
-/* Returns a policy that --oidc-subject gives the subject but that does not exist, or NULL. That
- * subject gets no policy at all, because the missing one may have been meant to deny something. */
-const char *web_session_missing_policy(struct credentials *credentials, const char *subject);
+/* Returns a policy that the issuer's options give the subject or its role, but that does not exist,
+ * or NULL. That subject gets no policy at all, because the missing one may have been meant to deny
+ * something. */
+const char *web_session_missing_policy(struct credentials *credentials,
+                                       const struct oidc_options *issuer, const char *subject,
+                                       const char *audience);
+/* Returns whether a token that was accepted for this audience gets --oidc-role-policies. */
+bool web_session_has_role(const struct oidc_options *issuer, const char *audience) MUST_CHECK;
 
 struct web_description {
     enum web_kind kind;
+    const char *issuer_id; /* It is NULL or "" for the main issuer. */
     const char *subject, *audience;
     const char *name;     /* It may be "". */
     const char *policies; /* Their names are separated by commas. */

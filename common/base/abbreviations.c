@@ -40,8 +40,8 @@ static const struct {
     {"larder rm", "c/onfig|no/-raw|r/aw|s/ecret"},
     {"larder scrub", "c/onfig|p/atience|s/ecret"},
     {"larder server",
-     "a/dvertise|e/ncrypted-disks|m/aster-config|no-s/etup-only|o/verwrite|p/ort|sec/ret|"
-     "w/ithout"},
+     "a/dvertise|e/ncrypted-disks|m/aster-config|no-o/verwrite|no-s/etup-only|o/verwrite|"
+     "oidc-i/ssuer|oidc-p/olicies|p/ort|sec/ret|w/ithout"},
     {"larder stat", "c/onfig|n/o-raw|s/ecret"},
     {"larder status", "c/onfig|n/o-json|s/ecret"},
     {"larder sync", "s/ecret"},
@@ -51,8 +51,8 @@ static const struct {
     {"larder watch", "n/o-json|s/ince"},
     {"larder-master",
      "a/dvertise|cluster-/prefix|co/nfig|cr/edentials|do/wn-after|f/allback|li/sten|"
-     "no-s/tale-reads|o/verwrite|pr/otect|rep/licas|s3-/domain|se/ssion-ttl|t/hreads|"
-     "u/pload-pause|w/atch-log"},
+     "no-o/verwrite|no-s/tale-reads|o/verwrite|oidc-i/ssuer|oidc-p/olicies|pr/otect|rep/licas|"
+     "s3-/domain|se/ssion-ttl|t/hreads|u/pload-pause|w/atch-log"},
     {"larder-volume", "d/ir|t/hreads|w/eight"},
 };
 

@@ -48,6 +48,11 @@ static bool is_flag(const struct option_spec *option)
     return option->kind == OPTION_FLAG || option->kind == OPTION_SWITCH;
 }
 
+static bool takes_any_text(const struct option_spec *option)
+{
+    return option->argument && strcmp(option->argument, "VALUE") == 0;
+}
+
 /* The codes that getopt returns for long options. They are larger than any letter. The option's
  * index in the table is added to CODE_OPTION, or to CODE_NEGATED for "--no-NAME". */
 enum { CODE_CONFIG = 1000, CODE_HELP, CODE_VERSION, CODE_NEGATED = 2000, CODE_OPTION = 3000 };
@@ -197,9 +202,7 @@ static char *clean_item(char *text)
     return text;
 }
 
-/* Appends the comma-separated items in `value` to the list. Returns false if there is not enough
- * memory, in which case only some items may have been appended. */
-static bool add_items(struct option_list *list, const char *value)
+bool options_list_add(struct option_list *list, const char *value)
 {
     while (*value) {
         size_t len = strcspn(value, ",");
@@ -222,6 +225,17 @@ static bool add_items(struct option_list *list, const char *value)
     return true;
 }
 
+static void warn_if_replaced(const struct option_program *program, const struct option_spec *option,
+                             const char *where, const char *value)
+{
+    const char *before = *(char **)option->target;
+    if (takes_any_text(option) && before && *before && *value && strcmp(before, value) != 0)
+        (void)fprintf(stderr,
+                      "%s: %s: '%s' replaces '%s', because this option has only one value. "
+                      "Remove the value that you do not want\n",
+                      program->name, where, value, before);
+}
+
 /* Sets an option from the command line or a config file. On failure, it prints an error and returns
  * false. The target is then unchanged, except that a list may have gained some items. */
 static bool set_option(const struct option_program *program, const struct option_spec *option,
@@ -235,9 +249,10 @@ static bool set_option(const struct option_program *program, const struct option
     case OPTION_CHOICE:
         return set_choice(program, option, where, value);
     case OPTION_TEXT:
+        warn_if_replaced(program, option, where, value);
         return set_text(option->target, value) || fail(program, where, "out of memory");
     case OPTION_LIST:
-        return add_items(option->target, value) || fail(program, where, "out of memory");
+        return options_list_add(option->target, value) || fail(program, where, "out of memory");
     default:
         return set_number(program, option, where, value);
     }
@@ -326,7 +341,7 @@ static char *clean_value(const struct option_program *program, const struct opti
     char *comment = find_comment(value);
     if (!comment)
         return value;
-    if (option->argument && strcmp(option->argument, "VALUE") == 0) {
+    if (takes_any_text(option)) {
         (void)bad_value(program, where, value,
                         "may include a comment; put the comment on a line of its own, or put the "
                         "value in quotes");
@@ -580,8 +595,7 @@ static const struct option_spec *spec_of(const struct option_program *program, i
     return NULL;
 }
 
-/* Frees the items and leaves an empty list. */
-static void clear_list(struct option_list *list)
+void options_list_clear(struct option_list *list)
 {
     for (size_t i = 0; i < list->count; i++)
         free(list->items[i]);
@@ -649,7 +663,7 @@ static enum options_result parse_arguments(const struct option_program *program,
          * file. Further occurrences append to it. */
         bool *given = &tables->given[option - program->options];
         if (option->kind == OPTION_LIST && !*given)
-            clear_list(option->target);
+            options_list_clear(option->target);
         *given = true;
         bool negated = code >= CODE_NEGATED && code < CODE_OPTION;
         char where[80];
@@ -710,7 +724,7 @@ void options_free(const struct option_program *program)
             free(*text);
             *text = NULL;
         } else if (option->kind == OPTION_LIST) {
-            clear_list(option->target);
+            options_list_clear(option->target);
         }
     }
 }

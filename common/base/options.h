@@ -9,7 +9,8 @@
  * A '#' starts a comment at the beginning of a line, or after white space. To put a
  * comment after a directory name, quote the name. Otherwise the comment counts as part of the name,
  * and the line is refused unless a directory of that name exists. An option whose placeholder is
- * VALUE takes any text, so it also needs quotes before a comment.
+ * VALUE takes any text, so it also needs quotes before a comment. It cannot be a list, so a second
+ * value causes a warning.
  *
  * The parser keeps global state, so use it only at startup, before other threads exist.
  */
@@ -110,6 +111,11 @@ bool options_was_set(const struct option_program *program, const char *name) MUS
 /* Treats an empty text option as not given. Returns the option, which may now be NULL. */
 char *options_drop_if_empty(char **option);
 bool options_list_has(const struct option_list *list, const char *item) MUST_CHECK;
+/* Appends the comma-separated items in `value` to the list. Returns false if there is not enough
+ * memory, in which case only some items may have been appended. */
+bool options_list_add(struct option_list *list, const char *value) MUST_CHECK;
+/* Frees the items and leaves an empty list. */
+void options_list_clear(struct option_list *list);
 
 /* Returns a form of an argument that is safe to quote in a message. The user name and password of a
  * URL are replaced with "***", and so is the value in "-NAME=VALUE". The result remains valid until

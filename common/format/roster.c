@@ -274,6 +274,7 @@ struct roster *roster_read(const struct json *json)
     roster->minio_root = json_bool(json_member(json, "minio_root"), false);
     roster->minio_options = json_bool(json_member(json, "minio_options"), false);
     roster->minio_openid = json_bool(json_member(json, "minio_openid"), false);
+    roster->minio_openid_full = json_bool(json_member(json, "minio_openid_full"), false);
     bool ok = roster_read_id(json_member(json, "store"), roster->store) &&
               roster_read_id(json_member(json, "founder"), roster->founder) &&
               read_mode(roster, json) &&
@@ -361,6 +362,8 @@ void roster_format(const struct roster *roster, const char *name, struct buf *ou
         json_put_bool(out, "minio_options", true);
     if (roster->minio_openid)
         json_put_bool(out, "minio_openid", true);
+    if (roster->minio_openid_full)
+        json_put_bool(out, "minio_openid_full", true);
     json_open_object(out, "options");
     for (size_t i = 0; i < ROSTER_OPTIONS; i++)
         if (roster->options[i])

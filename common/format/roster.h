@@ -93,7 +93,7 @@ struct roster {
      * it. */
     bool remembers_options;
     /* As in the membership record, for machines that join without a token. */
-    bool minio_root, minio_options, minio_openid;
+    bool minio_root, minio_options, minio_openid, minio_openid_full;
     char *options[ROSTER_OPTIONS]; /* NULL for an option that was not given. */
     struct roster_machine *machines;
     size_t count;

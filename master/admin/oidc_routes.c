@@ -38,8 +38,10 @@ void oidc_show(struct worker *worker, struct http_request *req)
         discovery_add_authorization_url(&url, &discovery, options);
     }
     struct wire wire = wire_writer(&out);
-    wire_sign_on_issuer(&wire, &(struct sign_on_issuer){options->issuer, options->client_id != NULL,
-                                                        buf_text(&url), buf_text(&error), ""});
+    wire_sign_on_issuer(
+        &wire, &(struct sign_on_issuer){options->issuer, options->client_id != NULL, buf_text(&url),
+                                        buf_text(&error),
+                                        options->redirect_uri ? options->redirect_uri : ""});
     wire_end_line(&wire);
     out.failed |= !buf_ok(&url);
     http_text_reply(req, 200, HTTP_TEXT_JSON, &out);
@@ -56,17 +58,17 @@ struct signing_in {
 
 static void send_key(struct http_request *req, const struct exchange *exchange)
 {
-    const struct session_key *key = &exchange->key;
+    const struct session_key *key = &exchange->key, *tools = &exchange->tools_key;
     const char *label = account_label(exchange->identity);
     SCOPED_BUF text = BUF_INIT, encrypted = BUF_INIT;
     struct wire wire = wire_writer(&text);
-    wire_sign_on_key(&wire,
-                     &(struct sign_on_key){key->access_key,
-                                           key->secret,
-                                           key->token.data,
-                                           *exchange->name ? exchange->name : exchange->subject,
-                                           exchange->seconds,
-                                           {"", "", ""}});
+    wire_sign_on_key(
+        &wire, &(struct sign_on_key){key->access_key,
+                                     key->secret,
+                                     key->token.data,
+                                     *exchange->name ? exchange->name : exchange->subject,
+                                     exchange->seconds,
+                                     {tools->access_key, tools->secret, buf_text(&tools->token)}});
     wire_close(&wire);
     log_event(LOG_INFO, "oidc", "request=%s event=signed-in account=%s session=%s admin=%s",
               http_request_id(req), label, key->access_key,

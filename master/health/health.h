@@ -89,7 +89,7 @@ void health_of_sickness(struct master *master, struct health *health);
 /* Adds findings for webhook targets whose events are stuck. */
 void health_of_webhooks(struct master *master, const struct shard_view *view,
                         struct health *health);
-/* Adds findings for an OpenID Connect issuer that is unavailable, and for a missing secret. */
+/* Adds findings for issuers that are unavailable or use plain HTTP, and for a missing secret. */
 void health_of_issuer(const struct master *master, struct health *health);
 /* Adds a finding if the TLS certificate of any server is about to expire. */
 void health_of_certificates(struct master *master, struct health *health);

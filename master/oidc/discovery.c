@@ -14,10 +14,10 @@ void discovery_add_url(struct buf *url, const struct oidc_options *options)
 }
 
 static bool read_url(char to[OIDC_URL_SIZE], const struct json *document, const char *name,
-                     bool is_required, struct buf *why)
+                     bool is_required, const struct oidc_options *options, struct buf *why)
 {
     if (json_copy_text(document, name, to, OIDC_URL_SIZE) &&
-        (*to ? oidc_is_https_url(to) : !is_required))
+        (*to ? oidc_options_allow_url(options, to) : !is_required))
         return true;
     buf_addf(why, "its discovery document has no https:// URL in '%s'", name);
     return false;
@@ -29,27 +29,27 @@ bool discovery_read(struct discovery *discovery, const struct json *document,
                     const struct oidc_options *options, struct buf *why)
 {
     const struct json *methods = json_member(document, "token_endpoint_auth_methods_supported");
-    size_t len = oidc_issuer_length(options->issuer);
     *discovery =
         (struct discovery){.posts_secret = json_has_text(methods, "client_secret_post") &&
                                            !json_has_text(methods, "client_secret_basic"),
                            .offers_claim = json_has_text(json_member(document, "scopes_supported"),
                                                          oidc_options_claim(options))};
-    if (!read_url(discovery->issuer, document, "issuer", true, why))
+    if (!read_url(discovery->issuer, document, "issuer", true, options, why))
         return false;
-    if (oidc_issuer_length(discovery->issuer) != len ||
-        strncmp(discovery->issuer, options->issuer, len) != 0) {
+    if (!options->other_address && !oidc_is_same_issuer(discovery->issuer, options->issuer)) {
         buf_addf(why,
-                 "its discovery document names the issuer %s, which differs from --oidc-issuer",
+                 "its discovery document names the issuer %s, which differs from --oidc-issuer. If "
+                 "both are the same server, add --oidc-other-address",
                  discovery->issuer);
         return false;
     }
-    return read_url(discovery->keys_url, document, "jwks_uri", true, why) &&
+    return read_url(discovery->keys_url, document, "jwks_uri", true, options, why) &&
            (!options->client_id ||
             (read_url(discovery->authorization_url, document, "authorization_endpoint", false,
-                      why) &&
-             read_url(discovery->token_url, document, "token_endpoint", false, why) &&
-             read_url(discovery->userinfo_url, document, "userinfo_endpoint", false, why)));
+                      options, why) &&
+             read_url(discovery->token_url, document, "token_endpoint", false, options, why) &&
+             read_url(discovery->userinfo_url, document, "userinfo_endpoint", false, options,
+                      why)));
 }
 
 void discovery_add_authorization_url(struct buf *url, const struct discovery *discovery,

@@ -6,9 +6,10 @@
 
 struct json;
 
-/* Every URL has https. Those for the console are "" if the issuer has none, as with Kubernetes. */
+/* The options allow every URL. Those for the console are "" if the issuer has none, as with
+ * Kubernetes. */
 struct discovery {
-    char issuer[OIDC_URL_SIZE]; /* Tokens must have exactly this in their `iss`. */
+    char issuer[OIDC_URL_SIZE]; /* See oidc_options_name_issuer(). */
     char keys_url[OIDC_URL_SIZE];
     char authorization_url[OIDC_URL_SIZE], token_url[OIDC_URL_SIZE], userinfo_url[OIDC_URL_SIZE];
     bool posts_secret; /* The client secret must be sent in the form, instead of in a header. */

@@ -31,6 +31,7 @@ struct exchange {
     /* Set either the token of a workload, or the code of a sign-in to the console. */
     const char *token;
     const struct sign_on_code *code;
+    const char *role;   /* The workload's RoleArn, or NULL. */
     const char *policy; /* The session's policy, or "". */
     uint64_t seconds;
     void (*done)(void *arg, enum exchange_result result);
@@ -42,8 +43,10 @@ struct exchange {
     struct account *identity;
     const char *issuer, *audience, *subject, *name;
     struct session_key key;
+    struct session_key tools_key; /* See `tools` in struct sign_on_key. */
 
     /* The remaining members are private to master/oidc. */
+    const struct oidc_options *options; /* Those of the token's issuer. */
     struct token parsed;
     struct json *userinfo;
     struct json *tokens;  /* The token endpoint's response, while userinfo has not been asked. */
@@ -51,6 +54,7 @@ struct exchange {
     struct issuer_wait wait;
     enum exchange_result redeemed;
     bool has_refreshed;
+    bool lacks_claims; /* The policies use a claim that is not in the token. */
 };
 
 /* Calls `done` once, possibly before it returns. */

@@ -24,6 +24,7 @@ enum {
 struct issuer {
     struct timed_job timed;
     const struct oidc_options *options;
+    struct issuer *next; /* The issuer of `options->next`. */
     struct issuer_client key_client, code_client;
     struct issuer_wait regular;
     /* The lock protects the remaining members. Only the thread of `key_client` changes them. */
@@ -80,7 +81,8 @@ static void run_refresh(void *arg)
     struct json *keys = fetch(issuer, &discovery, &problem);
     issuer_clean_text(&problem);
     if (problem.len && !buf_equal(&problem, &issuer->problem) && !issuer->timed.stopped)
-        log_event(LOG_WARN, "oidc", "event=issuer-unavailable error=\"%s\"", problem.data);
+        log_event(LOG_WARN, "oidc", "event=issuer-unavailable error=\"%s\" issuer=%s", problem.data,
+                  issuer->options->issuer);
     else if (!problem.len && (issuer->problem.len || !issuer->tried_ms))
         log_event(LOG_INFO, "oidc", "event=issuer-read issuer=%s", issuer->options->issuer);
     (void)pthread_rwlock_wrlock(&issuer->lock);
@@ -134,41 +136,71 @@ static void tick(void *arg)
         set_timer(issuer);
 }
 
-struct issuer *issuer_new(struct worker *worker)
+static struct issuer *new_issuers(struct worker *worker, const struct oidc_options *options)
 {
     struct issuer *issuer = timed_job_new(sizeof *issuer, worker, tick, 0);
     if (!issuer)
         return NULL;
     /* A flood of tokens must not keep the thread from replacing the keys. */
     issuer->lock = (pthread_rwlock_t)PTHREAD_RWLOCK_WRITER_NONRECURSIVE_INITIALIZER_NP;
-    issuer->options = &worker->master->config->oidc;
+    issuer->options = options;
+    if (options_list_has(&options->audiences, "account"))
+        log_event(
+            LOG_WARN, "oidc",
+            "event=shared-audience issuer=%s advice=\"Keycloak gives the audience 'account' to the "
+            "tokens of every application. Name your clients in --oidc-party instead\"",
+            options->issuer);
     issuer->regular =
         (struct issuer_wait){.job.loop = worker->loop, .done = set_timer, .arg = issuer};
-    if (issuer_client_open(&issuer->key_client, issuer->options, WAITING_MAX) &&
-        issuer_client_open(&issuer->code_client, issuer->options, CODES_MAX) &&
-        (issuer->options->ca || http_tls_load_system_cas()))
+    if (issuer_client_open(&issuer->key_client, options, WAITING_MAX) &&
+        (*options->id || issuer_client_open(&issuer->code_client, options, CODES_MAX)) &&
+        (options->ca || http_tls_load_system_cas()) &&
+        (!options->next || (issuer->next = new_issuers(worker, options->next))))
         return issuer;
     issuer_free(issuer);
     return NULL;
 }
 
+struct issuer *issuer_new(struct worker *worker)
+{
+    return new_issuers(worker, &worker->master->config->oidc);
+}
+
 void issuer_stop(void *arg)
 {
-    struct issuer *issuer = arg;
-    timed_job_stop(issuer);
-    issuer_client_interrupt(&issuer->key_client);
-    issuer_client_interrupt(&issuer->code_client);
+    for (struct issuer *issuer = arg; issuer; issuer = issuer->next) {
+        timed_job_stop(issuer);
+        issuer_client_interrupt(&issuer->key_client);
+        issuer_client_interrupt(&issuer->code_client);
+    }
+}
+
+bool issuer_idle(const void *arg)
+{
+    const struct issuer *issuer = arg;
+    while (issuer && timed_job_idle(issuer))
+        issuer = issuer->next;
+    return !issuer;
 }
 
 void issuer_free(void *arg)
 {
-    struct issuer *issuer = arg;
-    issuer_client_close(&issuer->code_client);
-    issuer_client_close(&issuer->key_client);
-    json_free(issuer->keys);
-    buf_free(&issuer->problem);
-    (void)pthread_rwlock_destroy(&issuer->lock);
-    timed_job_free(issuer);
+    for (struct issuer *issuer = arg, *next; issuer; issuer = next) {
+        next = issuer->next;
+        issuer_client_close(&issuer->code_client);
+        issuer_client_close(&issuer->key_client);
+        json_free(issuer->keys);
+        buf_free(&issuer->problem);
+        (void)pthread_rwlock_destroy(&issuer->lock);
+        timed_job_free(issuer);
+    }
+}
+
+struct issuer *issuer_find(struct issuer *first, const struct oidc_options *options)
+{
+    while (first->options != options)
+        first = first->next;
+    return first;
 }
 
 /* --- Reading the cache --- */

@@ -1,5 +1,5 @@
 /*
- * Caches the discovery document and the keys of the store's OpenID Connect issuer. A background job
+ * Caches the discovery document and the keys of an OpenID Connect issuer. A background job
  * fetches both regularly, so that a withdrawn key stops working. While the issuer is unavailable,
  * the cached keys are used for a day. The functions may be called from any thread.
  */
@@ -13,10 +13,15 @@
 struct issuer;
 struct worker;
 
-/* Returns NULL if memory runs out. The job stops with issuer_stop() and timed_job_idle(). */
+/* Returns the main issuer, or NULL if memory runs out. These four functions also handle the extra
+ * issuers, each of which has its own thread, so that an unavailable issuer delays no other. */
 struct issuer *issuer_new(struct worker *worker) MUST_CHECK;
 void issuer_stop(void *arg);
+bool issuer_idle(const void *arg) MUST_CHECK;
 void issuer_free(void *arg);
+
+/* Returns the issuer for the master's options, or for options that are linked to them. */
+struct issuer *issuer_find(struct issuer *first, const struct oidc_options *options);
 
 /* Copies the discovery document. Returns false if there is none, or if it is outdated. */
 bool issuer_discovery(struct issuer *issuer, struct discovery *discovery) MUST_CHECK;

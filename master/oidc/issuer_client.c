@@ -49,7 +49,8 @@ static const char *why_no_response(const struct http_fetcher *fetcher)
     switch (http_fetch_fault(fetcher)) {
     case HTTP_FAULT_UNKNOWN_CA:
     case HTTP_FAULT_OTHER_STORE:
-        return "its certificate is from an unknown CA; give that CA in --oidc-ca";
+        return "its certificate is from an unknown CA; give that CA in --oidc-ca, or as ca=FILE "
+               "for an extra issuer";
     case HTTP_FAULT_CERTIFICATE:
         return "its certificate has expired or is for another host name";
     case HTTP_FAULT_NO_TLS:

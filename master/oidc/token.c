@@ -122,25 +122,47 @@ static bool check_start(const struct token *token, uint64_t now_ms, struct buf *
            fail_time(why, "it is not valid before", start_ms, now_ms);
 }
 
+/* The advice names the client instead of the token's audience, which many applications may share.
+ */
+static void advise_party(struct buf *why, const struct oidc_options *options, const char *party,
+                         bool has_client)
+{
+    const char *prefix = *options->id ? "" : "--oidc-";
+    buf_addf(why,
+             ". To accept the tokens that were issued to the client '%.100s', an admin can add "
+             "%sparty=%.100s",
+             party, prefix, party);
+    if (has_client)
+        buf_addf(why, ", or %saudience=%s for all clients with that audience", prefix,
+                 options->client_id);
+}
+
 /* Some issuers add the console's client to the audiences of other clients' tokens. Such a token
- * names the other client in `azp`, and is accepted only for one of the further audiences. */
-static const char *find_audience(const struct token *token, const struct oidc_options *options,
-                                 bool is_console, struct buf *why)
+ * names the other client in `azp`, and is accepted only for a further audience or a party. */
+const char *token_find_audience(const struct token *token, const struct oidc_options *options,
+                                bool is_console, struct buf *why)
 {
     const struct json *audiences = json_member(token->claims, "aud");
-    const struct json *party = json_member(token->claims, "azp");
-    const char *client = options->client_id;
+    const char *client = options->client_id, *party = string_member(token->claims, "azp");
     for (size_t i = 0; !is_console && i < options->audiences.count; i++)
         if (json_has_text(audiences, options->audiences.items[i]))
             return options->audiences.items[i];
-    if (!client || !json_has_text(audiences, client))
+    if (!is_console && !json_is_absent(audiences) && options_list_has(&options->parties, party))
+        return party;
+    bool has_client = client && json_has_text(audiences, client);
+    bool suggests_party = !is_console && *party && !json_is_absent(audiences);
+    if (!has_client && *options->id)
+        buf_adds(why, "its audience ('aud') is not that of --oidc-extra-issuer");
+    else if (!has_client)
         buf_addf(why, "its audience ('aud') is not that of --oidc-client-id%s",
-                 is_console ? "" : " or --oidc-audience");
-    else if (party ? strcmp(string_member(token->claims, "azp"), client) != 0
-                   : is_console && json_count(audiences) > 1)
+                 is_console || suggests_party ? "" : " or --oidc-audience");
+    else if (json_member(token->claims, "azp") ? strcmp(party, client) != 0
+                                               : is_console && json_count(audiences) > 1)
         buf_adds(why, "its authorized party ('azp') is not the client in --oidc-client-id");
     else
         return client;
+    if (suggests_party)
+        advise_party(why, options, party, has_client);
     return NULL;
 }
 
@@ -153,7 +175,7 @@ const char *token_check_claims(const struct token *token, const struct oidc_opti
     else if (nonce && (!*nonce || strcmp(nonce, string_member(token->claims, "nonce")) != 0))
         buf_adds(why, "its nonce is not that of this sign-in");
     else if (check_start(token, now_ms, why))
-        return find_audience(token, options, nonce != NULL, why);
+        return token_find_audience(token, options, nonce != NULL, why);
     return NULL;
 }
 

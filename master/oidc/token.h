@@ -23,11 +23,14 @@ struct token {
 bool token_parse(struct token *token, const char *text, struct buf *why) MUST_CHECK;
 void token_free(struct token *token);
 
-/* Returns the audience for which the token is accepted, or NULL. `nonce` is NULL for a workload.
- * Otherwise, this must be the ID token of the console's sign-in with that nonce. The function also
- * checks the subject, and the times other than the expiry. */
+/* Returns the audience or the party for which the token is accepted, or NULL. `nonce` is NULL for a
+ * workload. Otherwise, this must be the ID token of the console's sign-in with that nonce. The
+ * function also checks the subject, and the times other than the expiry. */
 const char *token_check_claims(const struct token *token, const struct oidc_options *options,
                                const char *nonce, uint64_t now_ms, struct buf *why) MUST_CHECK;
+/* This is the part of that check which concerns `aud` and `azp`. */
+const char *token_find_audience(const struct token *token, const struct oidc_options *options,
+                                bool is_console, struct buf *why) MUST_CHECK;
 bool token_check_expiry(const struct token *token, uint64_t now_ms, struct buf *why) MUST_CHECK;
 
 /* Returns the claim with this name, or otherwise the one at a path such as "realm_access.roles".

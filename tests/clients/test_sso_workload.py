@@ -1,6 +1,7 @@
 """The procedure for a CI job in larder-sso(7), run as written with `aws` and a mock issuer."""
 import shutil
 
+from issuer import Issuer
 from sso_page import SsoPageTest, blocks
 from store import VENV
 
@@ -36,5 +37,13 @@ class Job(SsoPageTest):
 
         self.follow(blocks("End sessions"))
         self.assertNotEqual(self.shell(job[1]).returncode, 0)
+        shutil.rmtree(self.store / ".aws/cli/cache")
+        self.follow([job, shown])
+
+        people = Issuer(tls=False)
+        self.addCleanup(people.close)
+        self.config.write_text(self.config.read_text().replace(self.issuer.url, people.url))
+        (kind, script), = blocks("Several issuers")
+        self.follow([(kind, script.replace("audience=", f"ca={self.issuer.ca} audience="))])
         shutil.rmtree(self.store / ".aws/cli/cache")
         self.follow([job, shown])

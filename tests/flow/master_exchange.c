@@ -35,6 +35,8 @@ struct row {
     const char *name;
     const char *claims, *without; /* These replace or remove claims of a valid token. */
     const char *header, *signature, *userinfo, *session_policy;
+    const char *role;
+    const char *tools; /* The policies of the key for tools, if they differ. "" means no key. */
     char *claim_option;
     bool is_console, allows_any_policy;
     int token_status; /* The token endpoint fails with this status. */
@@ -48,6 +50,7 @@ static const struct oidc_options usual = {
     .ca = "ca.pem",
     .admin = "operators",
     .audiences = LIST("jobs", "pods"),
+    .parties = LIST("ci"),
     .policies = LIST("readonly", "writeonly", "absent"),
     .subjects =
         LIST("job=readwrite", "cn%3Dann%2cou=writeonly", "limited=readwrite", "limited=limits")};
@@ -125,6 +128,10 @@ struct json *issuer_client_call(struct issuer_client *client UNUSED, struct issu
                  "','jwks_uri':'https://keys','token_endpoint':'https://token',"
                  "'userinfo_endpoint':'https://me','token_endpoint_auth_methods_supported':[%s]}",
                  or_else(remote.auth_methods, ""));
+    } else if (!strcmp(request->url, "https://ci" OIDC_DISCOVERY)) {
+        buf_adds(&body, "{'issuer':'https://ci','jwks_uri':'https://ci/keys'}");
+    } else if (!strcmp(request->url, "https://ci/keys")) {
+        buf_adds(&body, "{'name':'ci','keys':[{'kty':'EC','crv':'P-256'}]}");
     } else if (!strcmp(request->url, "https://keys")) {
         buf_addf(&body, "{'name':'%s','keys':[%s]}", remote.key,
                  *remote.key ? "{'kty':'EC','crv':'P-256'}" : "");
@@ -175,6 +182,7 @@ static void teardown(void)
 {
     issuer_stop(fake_master.issuer);
     issuer_free(fake_master.issuer);
+    oidc_extra_free(&config.oidc);
 }
 
 static void add_token(struct buf *token, const struct row *row)
@@ -212,7 +220,17 @@ static void check_session(const struct row *row, const struct session_key *key)
     if (row->label)
         assert_text(row->name, account_label(session), row->label);
     account_release(session);
-    ck_trace("catch-up done ");
+}
+
+static void check_tools_key(const struct row *row, const struct session_key *key)
+{
+    struct row tools = *row;
+    tools.is_console = false;
+    tools.grants = or_else(row->tools, row->grants);
+    if (row->is_console && (!row->tools || *row->tools))
+        check_session(&tools, key);
+    else
+        ck_assert_msg(!*key->access_key && !key->token.len, "%s", row->name);
 }
 
 static void done(void *arg, enum exchange_result result)
@@ -235,6 +253,7 @@ static void play(const struct row *row)
                                 .token = row->is_console ? NULL : token.data,
                                 .code = row->is_console ? &code : NULL,
                                 .policy = or_else(row->session_policy, ""),
+                                .role = row->role,
                                 .seconds = 900,
                                 .done = done,
                                 .arg = &result};
@@ -245,8 +264,11 @@ static void play(const struct row *row)
     ck_assert_msg(count_words(trace, "done") == 1 && result == row->result, "%s: %d, %s", row->name,
                   result, buf_text(&exchange.why));
     assert_cause(row->name, exchange.why.data, row->cause);
-    if (!result)
+    if (!result) {
         check_session(row, &exchange.key);
+        check_tools_key(row, &exchange.tools_key);
+        ck_trace("catch-up done ");
+    }
     exchange_clear(&exchange);
 }
 
@@ -289,6 +311,13 @@ START_TEST(which_tokens_are_valid)
         {"the client as the party", .claims = "'azp':'larder'"},
         {"another party", "'azp':'larder2'", INVALID("('azp')")},
         {"a list as the party", "'azp':['larder']", INVALID("('azp')")},
+        {"a listed party", .claims = "'aud':'account','azp':'ci'"},
+        {"a party as the audience", "'aud':'ci'", INVALID("('aud')")},
+        {"a party without an audience", "'azp':'ci'", .without = "'aud'", INVALID("('aud')")},
+        {"the client only as the party", "'aud':'account','azp':'larder'",
+         INVALID("--oidc-party=larder")},
+        {"the client only as an audience", "'aud':['larder','account'],'azp':'app'",
+         INVALID("--oidc-audience=larder")},
         {"no subject", .without = "'sub'", INVALID("('sub')")},
         {"a number as the subject", "'sub':7", INVALID("('sub')")},
         {"a NUL in the subject", "'sub':'job\\u0000x'", INVALID("not valid")},
@@ -332,8 +361,7 @@ START_TEST(what_a_token_is_granted)
          .grants = "policy-28a7d54d15acfd45"},
         {"no policy of any name", "'groups':',sign-in#secret'", .allows_any_policy = true,
          NO_POLICY},
-        {"a claim is no pattern", "'groups':'*'", .allows_any_policy = true,
-         REFUSED("--oidc-policies")},
+        {"a claim is no pattern", "'groups':'*'", .allows_any_policy = true, NO_POLICY},
         {"a subject", "'sub':'job'", .without = "'groups'", .grants = "readwrite"},
         {"a subject and a claim", "'sub':'job'", .grants = "readonly,readwrite"},
         {"an escaped subject", "'sub':'cn=ann,ou'", .grants = "readonly,writeonly"},
@@ -355,6 +383,61 @@ START_TEST(what_a_token_is_granted)
     play(&(struct row){"incomplete", .result = EXCHANGE_NOT_READY, .cause = "may be missing"});
     load_policies(false, NULL);
     play(&(struct row){"no secret", .result = EXCHANGE_NOT_READY, .cause = "no sign-in secret"});
+}
+END_TEST
+
+#define ROLE        "role/u8a_GOC7IT-gAyfL7cP0fr34_-0" /* These have the SHA-1 of the client ID. */
+#define ROLE_OF_APP "arn:minio:iam:::role/fRBDRz1Vv6kOhTDTWAHU44G8afA"
+
+START_TEST(who_gets_a_role)
+{
+    static const struct row rows[] = {
+        {"the role", .role = "arn:minio:iam:::" ROLE, .grants = "readonly,p1"},
+        {"with a region", .role = "arn:minio:iam:eu::" ROLE, .without = "'groups'", .grants = "p1"},
+        {"no role", REFUSED(ROLE)},
+        {"another client's role", .role = ROLE_OF_APP, REFUSED(ROLE)},
+        {"another audience", "'aud':'jobs'", .role = "arn:minio:iam:::" ROLE},
+        {"another party", "'azp':'ci'", .role = "arn:minio:iam:::" ROLE},
+        {"the console", .is_console = true, .grants = "readonly,p1"},
+    };
+    config.oidc.role_policies = (struct option_list)LIST("p1");
+    FOR_EACH (row, rows)
+        play(row);
+    config.oidc.role_policies = (struct option_list)LIST("p1", "limits");
+    play(
+        &(struct row){"a missing policy", .is_console = true, REFUSED("'limits', which does not")});
+}
+END_TEST
+
+START_TEST(each_issuer_has_its_own_keys_and_grants)
+{
+#define OF_CI(claims) "'iss':'https://ci'," claims, .signature = "ci"
+    static const struct row rows[] = {
+        {"the main issuer", .label = "oidc:ann"},
+        {"the same subject", OF_CI("'aud':'builds'"), .grants = "p1", .label = "oidc@ci:ann"},
+        {"the main issuer's subject", OF_CI("'aud':'builds','sub':'job'"), NO_POLICY},
+        {"the main issuer's audience", OF_CI("'aud':'jobs'"), INVALID("('aud')")},
+        {"the main issuer's key", "'iss':'https://ci','aud':'builds'", INVALID("no key")},
+        {"the extra issuer's audience", "'aud':'builds'", INVALID("('aud')")},
+        {"the extra issuer's key", .signature = "ci", INVALID("no key")},
+        {"a second client", "'aud':'app'", .role = ROLE_OF_APP, .grants = "p2",
+         .label = "oidc:ann"},
+        {"without its role", "'aud':'app'", REFUSED(ROLE_OF_APP)},
+        {"its role for the first client", .role = ROLE_OF_APP, INVALID("('aud')")},
+        {"its role for another issuer", OF_CI("'aud':'app'"), .role = ROLE_OF_APP,
+         INVALID("('iss')")},
+        {"the console", OF_CI("'aud':'larder'"), .is_console = true, INVALID("('iss')")},
+    };
+    SCOPED_BUF why = BUF_INIT;
+    teardown();
+    config.oidc.extra_issuers =
+        (struct option_list)LIST("https://ci audience=builds subject=ann=p1 ca=a",
+                                 (ISSUER " client-id=app role-policies=p2 ca=a"));
+    ck_assert(oidc_extra_parse(&config.oidc, &why));
+    fake_master.issuer = issuer_new(&fake_worker);
+    FOR_EACH (row, rows)
+        play(row);
+    ck_assert(web_session_grants_to_subject("p1") && web_session_grants_to_subject("p2"));
 }
 END_TEST
 
@@ -390,7 +473,9 @@ START_TEST(who_signs_in_to_the_console)
 {
     static const struct row rows[] = {
         {"a person", .label = "oidc:ann"},
-        {"an admin", "'groups':['readonly','operators']", .grants = "(admin)"},
+        {"an admin", "'groups':['readonly','operators']", .grants = "(admin)", .tools = "readonly"},
+        {"an admin without a policy", "'groups':'operators'", .grants = "(admin)", .tools = ""},
+        {"a workload's party", "'azp':'ci'", INVALID("('azp')")},
         {"almost an admin", "'groups':['operators2','Operators'],'sub':'operators'", NO_POLICY},
         {"a forgery", .signature = "forged", INVALID("does not match")},
         {"no JSON Web Token", .header = "[]", INVALID("not a signed")},
@@ -490,6 +575,8 @@ int main(void)
 {
     const TTest *const tests[] = {which_tokens_are_valid,
                                   what_a_token_is_granted,
+                                  who_gets_a_role,
+                                  each_issuer_has_its_own_keys_and_grants,
                                   the_limits_of_a_session,
                                   who_signs_in_to_the_console,
                                   how_the_client_authenticates,

@@ -41,7 +41,11 @@ static const struct row {
     {"a duration in the query", ROLE, "POST /?DurationSeconds=901", .seconds = 901},
     {"two durations", ROLE LASTS "900" LASTS "900", .error = S3_InvalidArgument},
     {"the longest web session", WEB LASTS "43200", .has_issuer = true, .seconds = 43200},
-    {"too long a web session", WEB LASTS "43201", .has_issuer = true, .error = S3_InvalidArgument},
+    {"a web session is shortened", WEB LASTS "43201", .has_issuer = true, .seconds = 43200},
+    {"MinIO's alias", "Action=AssumeRoleWithClientGrants&Token=t", .has_issuer = true,
+     .seconds = 3600},
+    {"two tokens", WEB "&Token=t", .has_issuer = true, .error = S3_InvalidArgument},
+    {"more than a year", WEB LASTS "31536001", .has_issuer = true, .error = S3_InvalidArgument},
 
     {"the parent expires first", ROLE, .by = "brief", .seconds = 1200},
     {"the parent expires later", ROLE LASTS "1199", .by = "brief", .seconds = 1199},

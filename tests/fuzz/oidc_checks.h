@@ -6,6 +6,7 @@
 #include <string.h>
 #include <strings.h>
 
+#include "common/access/oidc_extra.h"
 #include "common/base/json.h"
 #include "common/base/text.h"
 #include "master/oidc/discovery.h"
@@ -172,6 +173,28 @@ static inline bool check_subject(const char *text)
     check(!*subject || !oidc_options_policy_for(own.data, subject + 1),
           "the end of a subject does not match");
     return policy != NULL;
+}
+
+/* --- The items of --oidc-extra-issuer --- */
+
+static inline bool check_extra_issuers(const char *text)
+{
+    struct oidc_options options = oidc;
+    SCOPED_BUF why = BUF_INIT;
+    size_t count = 0;
+    bool ok = options_list_add(&options.extra_issuers, text) && oidc_extra_parse(&options, &why);
+    check(ok == !why.len, "a refusal of the issuers has a cause");
+    for (const struct oidc_options *extra = options.next; ok && extra; extra = extra->next) {
+        check(++count <= OIDC_EXTRA_MAX && *extra->id, "the issuers are few, and have IDs");
+        check(oidc_options_allow_url(extra, extra->issuer), "the URL is allowed");
+        check(!extra->admin && !extra->policies.count, "no claim grants anything");
+        check(!extra->role_policies.count || extra->client_id, "a role has a client");
+        for (size_t i = 0; i < extra->subjects.count; i++)
+            check(strchr(extra->subjects.items[i], '=') != NULL, "a subject has a policy");
+    }
+    oidc_extra_free(&options);
+    options_list_clear(&options.extra_issuers);
+    return ok;
 }
 
 #endif

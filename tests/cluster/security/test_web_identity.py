@@ -99,14 +99,14 @@ class Tokens(WebIdentityTest):
         self.expect(self.exchange("x" * 200000), 400)
         for missing in (None, ""):
             self.sts_refused(self.exchange(missing), 400, "InvalidArgument", "WebIdentityToken")
-        for asked, seconds in ((None, 3600), (900, 900), (43200, 43200)):
+        for asked, seconds in ((None, 3600), (900, 900), (86400, 43200)):
             before = time.time()
             response = self.ok(self.exchange(token, DurationSeconds=asked, RoleArn="any",
                                              RoleSessionName="any"))
             self.assertTrue(before - 2 <= expiration(response) - seconds <= time.time() + 2, response)
         self.assertEqual(text(response, "AssumeRoleWithWebIdentityResult/SubjectFromWebIdentityToken"),
                          "id-of-ann")
-        for seconds in (899, 43201, "1h"):
+        for seconds in (899, 366 * 86400, "1h"):
             self.sts_refused(self.exchange(token, DurationSeconds=seconds), 400, "InvalidArgument",
                              "Duration")
         self.sts_refused(self.exchange(token, Policy="{"), 400, "MalformedPolicyDocument")

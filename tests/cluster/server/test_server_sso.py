@@ -177,7 +177,8 @@ class OneMachine(WithIssuer, ServerTest):
         store, valid = self.store([]), ["a", *self.issuer.options("--oidc-policies", "readonly")]
         self.assert_refused(store, valid, "needs a store with access keys", status=2)
         store.env = ROOT
-        for more, message in ((["--oidc-issuer", "http://127.0.0.1:1"], "--oidc-issuer"),
+        for more, message in ((["--oidc-issuer", "http://id.localhost:1"], "--oidc-insecure-http"),
+                              (["--oidc-extra-issuer", self.issuer.url], "Add audience="),
                               (["--oidc-client-id="], "--oidc-client-id"),
                               (["--oidc-client-secret-file", "absent"],
                                "--oidc-client-secret-file: there is no such file"),
@@ -197,8 +198,8 @@ class OneMachine(WithIssuer, ServerTest):
         store.run("a", "--setup-only")
         store.env += self.variables(REDIRECT_URI="https://minio.example/oauth_callback", DISPLAY_NAME="Work")
         said = store.start("a", *trust)
-        self.assertCountEqual(ignored(said), ["REDIRECT_URI", "DISPLAY_NAME"])
-        self.assertIn("replace MinIO's redirect URI", said)
+        self.assertCountEqual(ignored(said), ["DISPLAY_NAME"])
+        self.assertIn("Redirect    https://minio.example/oauth_callback", said)
         self.assertIn("the claim 'policy' may name any policy", said)
         self.assert_works(store, self.sign_in(store, policy="unknown,readwrite"))
         self.exchange(store, 403, groups="readwrite")
@@ -209,17 +210,18 @@ class OneMachine(WithIssuer, ServerTest):
 
         joined = self.store(store.env)
         said = joined.run("a", "--token", store / "a/security/token", "--setup-only")
-        self.assertCountEqual(ignored(said), ["REDIRECT_URI", "DISPLAY_NAME"])
-        store.until("the roster has the flag", lambda: store.record()["roster"]["minio_openid"])
+        self.assertCountEqual(ignored(said), ["DISPLAY_NAME"])
+        store.until("the roster has the flag", lambda: store.record()["roster"]["minio_openid_full"])
 
         store.env = [*MINIO_ROOT, *self.variables("_OLD", ENABLE="off"),
                      *self.variables("_SSO", CLAIM_PREFIX="s3:", CLAIM_NAME="roles", SCOPES="openid, email")]
-        said = store.restart("a", *trust, "--oidc-admin", "operators")
+        said = store.restart("a", *trust, "--oidc-admin", "former", "--oidc-admin", "operators")
+        self.assertIn("'operators' replaces 'former'", said)
         self.assertCountEqual(ignored(said),
                               ["CONFIG_URL_OLD", "CLIENT_ID_OLD", "CLIENT_SECRET_OLD", "ENABLE_OLD"])
         self.assert_works(store, self.sign_in(store, **{"s3:roles": ["readwrite"]}))
         self.exchange(store, 403, policy="readwrite", roles="readwrite")
-        self.assertLess({"admin": "operators", "scopes": "openid, email"}.items(),
+        self.assertLess({"admin": "operators", "scopes": "openid,email"}.items(),
                         self.master_options(store).items())
 
         store.env = MINIO_ROOT
@@ -252,9 +254,11 @@ class OneMachine(WithIssuer, ServerTest):
 
     def test_variables_that_larder_cannot_follow_leave_single_sign_on_off(self):
         store = self.store(MINIO_ROOT)
-        cases = ((self.variables(ROLE_POLICY="readonly"), "ROLE_POLICY is set"),
+        cases = ((self.variables(ROLE_POLICY="readonly", CLAIM_NAME="groups"), "both ROLE_POLICY and"),
                  (self.variables() + self.variables("_SECOND"), "only one provider"),
-                 (self.variables(CONFIG_URL="http://127.0.0.1:1" + DISCOVERY), "must begin with https://"),
+                 (self.variables() + self.variables("_SECOND", ROLE_POLICY="a"), "the same CLIENT_ID"),
+                 (self.variables(CONFIG_URL="127.0.0.1:1" + DISCOVERY), "must begin with https://"),
+                 (self.variables(CLIENT_ID="larder,account"), "contains a comma"),
                  (self.variables(CLAIM_NAME="realm_access.roles"), "nested claim"),
                  (self.variables(CLIENT_ID=" "), "CLIENT_ID is not set"),
                  (self.variables(ENABLE="off"), "is enabled"),
@@ -265,7 +269,7 @@ class OneMachine(WithIssuer, ServerTest):
             self.assertIn("CONFIG_URL", ignored(said))
             self.assertIn(reason, said)
             self.assertFalse((store / "a/minio-client-secret").exists())
-        store.start("a", env=self.variables(ROLE_POLICY="readonly", ENABLE="on"))
+        store.start("a", env=self.variables(CLAIM_NAME="a.b", ENABLE="on"))
         self.assertEqual(self.master_options(store), {})
         self.assert_secret_is_hidden(store)
 
@@ -310,6 +314,29 @@ class OneMachine(WithIssuer, ServerTest):
         self.assert_works(store, self.sign_in(store, policy="readwrite"))
         self.expect(Endpoint(store.settings["s3"], ("root", "with  spaces")).get("/photos/a"), 200)
         self.patiently(lambda: Endpoint(store.settings["s3"], None).get("/open"), 200)
+
+    def test_a_store_of_release_1_4_admits_nobody_new_until_it_is_told_to(self):
+        store, trust = self.store(MINIO_ROOT), ["--oidc-ca", self.issuer.ca]
+        store.program = build_release(RELEASE_1_4) + "/larder"
+        store.run("a", "--setup-only")
+        store.program = LARDER
+        for variables in (self.variables(ROLE_POLICY="readonly"),
+                          self.variables() + self.variables("_B", CLIENT_ID="b", ROLE_POLICY="readonly"),
+                          self.variables(CONFIG_URL="http://127.0.0.1:1" + DISCOVERY)):
+            self.assertIn("LARDER_MINIO_OPENID=on", store.start("a", *trust, env=variables))
+            self.assert_off(store)
+            store.stop()
+        store.env += self.variables(REDIRECT_URI="https://minio.example/oauth_callback")
+        forms = {"aud": "account", "azp": CLIENT_ID}, {"aud": [CLIENT_ID, "account"], "azp": "ci"}
+        for options, env, statuses in (([], [], (400, 400)), (["--oidc-party", CLIENT_ID], [], (200, 400)),
+                                       (["--minio-openid"], [], (200, 200)),
+                                       ([], ["LARDER_MINIO_OPENID=on"], (200, 200))):
+            said = store.start("a", *trust, *options, env=env)
+            self.assertEqual("LARDER_MINIO_OPENID=on" in said, 400 in statuses)
+            self.assertEqual("redirect-uri" in self.master_options(store), 400 not in statuses)
+            for claims, expected in zip(forms, statuses):
+                self.exchange(store, expected, policy="readwrite", **claims)
+            store.stop()
 
 
 class ThreeMachines(WithIssuer, FailoverTest):

@@ -210,7 +210,7 @@ START_TEST(which_options_are_accepted)
     } rows[] = {
         {"the document's URL", " HTTPS://issuer.example" OIDC_DISCOVERY, .policies = LIST("*")},
         {"only a subject", .subjects = LIST("cn%3Dann=a")},
-        {"no TLS", "http://issuer.example", .cause = "not an https"},
+        {"no TLS", "http://issuer.example", .cause = "--oidc-insecure-http"},
         {"a query", ISSUER "?a", .cause = "not an https"},
         {"no grant", .cause = "nobody could sign in"},
         {"no audience", .has_no_audience = true, .cause = "--oidc-audience"},
@@ -237,6 +237,94 @@ START_TEST(which_options_are_accepted)
 }
 END_TEST
 
+START_TEST(which_extra_issuers_are_accepted)
+{
+#define CI    "https://ci.example "
+#define GRANT "audience=a subject=s=p"
+    static const struct {
+        const char *name, *items, *cause;
+    } rows[] = {
+        {"one", CI GRANT, NULL},
+        {"quotes, tabs and capitals", CI "\t Audience=a  subject=\"a b=p\"", NULL},
+        {"lines add up", CI "audience=a,https://ci.example/ subject=s=p", NULL},
+        {"another client does not", CI "audience=a," CI "client-id=c subject=s=p", "Add subject="},
+        {"a list of audiences", CI GRANT " audience=b,c", "A comma starts"},
+        {"no audience", CI "subject=s=p", "Add audience="},
+        {"an empty audience", CI GRANT " audience=", "is not one of"},
+        {"a claim", CI GRANT " policies=*", "is not one of"},
+        {"an admin", CI GRANT " admin=a", "is not one of"},
+        {"a pattern", CI "audience=a subject=repo:*=p", "must be exact"},
+        {"an open quote", CI GRANT " ca=\"a", "not closed"},
+        {"a role without a client", CI "audience=a role-policies=p", "needs client-id"},
+        {"HTTP", "http://ci " GRANT, "plain HTTP"},
+        {"HTTP with its word", "http://ci insecure-http " GRANT, NULL},
+        {"a value for that word", "http://ci insecure-http=false " GRANT, "is not one of"},
+        {"nine",
+         "https://a,https://b,https://c,https://d,https://e,https://f,https://g,https://h,https://"
+         "i",
+         "at most 8"},
+    };
+    FOR_EACH (row, rows) {
+        struct oidc_options options = oidc;
+        SCOPED_BUF why = BUF_INIT;
+        ck_assert(options_list_add(&options.extra_issuers, row->items));
+        ck_assert_msg(oidc_extra_parse(&options, &why) == !row->cause, "%s", row->name);
+        assert_cause(row->name, why.data, row->cause);
+        oidc_extra_free(&options);
+        options_list_clear(&options.extra_issuers);
+    }
+    vary(check_extra_issuers, CI GRANT ",http://id/r client-id=\"c\" role-policies=p insecure-http",
+         ROUNDS);
+}
+END_TEST
+
+START_TEST(when_plain_http_is_allowed)
+{
+    static const struct {
+        char *issuer, *url;
+        bool is_allowed;
+    } rows[] = {
+        {"http://localhost:1/r", "http://127.0.0.2/keys", true},
+        {"http://[::1]:1", "HTTP://[::1]:1/keys?a", true},
+        {"http://localhost", "https://id/keys", true},
+        {"http://localhost", "http://id/keys", false},
+        {"http://localhost", "http://localhost.example/keys", false},
+        {"http://localhost", "http://127.0.0.1.example/keys", false},
+        {"https://localhost", "http://localhost/keys", false},
+        {"http://id", "http://localhost/keys", false},
+    };
+    FOR_EACH (row, rows) {
+        struct oidc_options options = {.issuer = row->issuer};
+        ck_assert_msg(oidc_options_allow_url(&options, row->url) == row->is_allowed, "%s",
+                      row->url);
+        options.insecure_http = true;
+        ck_assert(oidc_options_allow_url(&options, row->url));
+    }
+}
+END_TEST
+
+START_TEST(which_other_addresses_name_the_issuer)
+{
+    static const struct {
+        const char *announced, *iss;
+        bool is_same;
+    } rows[] = {
+        {"http://id:1/realms/a", "https://localhost/realms/a", true},
+        {"http://id:1/realms/a", "http://id:1/realms/b", false},
+        {"http://id:1/realms/a", "http://id:1/x/realms/a", false},
+        {"http://id:1/realms/a", "/realms/a", false},
+        {"https://id", "https://other", false},
+        {"https://id/", "https://other/", false},
+    };
+    FOR_EACH (row, rows) {
+        ck_assert(!oidc_options_name_issuer(&oidc, row->announced, row->iss));
+        ck_assert_msg(oidc_options_name_issuer(&(struct oidc_options){.other_address = true},
+                                               row->announced, row->iss) == row->is_same,
+                      "%s", row->iss);
+    }
+}
+END_TEST
+
 int main(void)
 {
     const TTest *const tests[] = {changed_tokens,
@@ -250,6 +338,9 @@ int main(void)
                                   which_keys_verify_a_token,
                                   which_discovery_documents_are_accepted,
                                   which_options_are_accepted,
+                                  which_extra_issuers_are_accepted,
+                                  when_plain_http_is_allowed,
+                                  which_other_addresses_name_the_issuer,
                                   NULL};
     Suite *suite = suite_create("oidc");
     suite_case(suite, "oidc", tests);

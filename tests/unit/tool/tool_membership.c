@@ -136,6 +136,7 @@ static void random_token(struct token *token)
                             .minio_root = below(2),
                             .minio_options = below(2),
                             .minio_openid = below(2),
+                            .minio_openid_full = below(2),
                             .replicas = 1 + below(PLACEMENT_BEST_MAX),
                             .fixed_replicas = below(2)};
     random_id(token->store);
@@ -161,7 +162,8 @@ START_TEST(tokens_survive_and_truncated_ones_are_refused)
                   token.fixed_replicas == parsed.fixed_replicas);
         ck_assert(token.minio_root == parsed.minio_root &&
                   token.minio_options == parsed.minio_options &&
-                  token.minio_openid == parsed.minio_openid);
+                  token.minio_openid == parsed.minio_openid &&
+                  token.minio_openid_full == parsed.minio_openid_full);
         ck_assert(buf_equal(&token.secret, &parsed.secret) && buf_equal(&token.ca, &parsed.ca) &&
                   buf_equal(&token.ca_key, &parsed.ca_key));
         assert_same_volumes(&token.volumes, &parsed.volumes);

@@ -455,6 +455,9 @@ static int parse_and_run(int argc, char **argv, bool only_parses)
         {"previous-secret", 0, OPTION_TEXT, &o.previous_secret, 0, 0, NULL, "FILE",
          "file with the former cluster secret, if the access keys are still encrypted with it"},
         OIDC_OPTION_SPECS(sso.oidc),
+        {"minio-openid", 0, OPTION_FLAG, &o.minio_openid.is_requested, 0, 0, NULL, NULL,
+         "let an older store follow MinIO's OpenID variables as a new store does; "
+         "LARDER_MINIO_OPENID=on does the same"},
         {"tls", 0, OPTION_SWITCH, &o.tls, 0, 0, NULL, NULL,
          "use TLS; --no-tls turns it off (default: on once the store has listened beyond "
          "loopback)"},
@@ -512,7 +515,7 @@ static int parse_and_run(int argc, char **argv, bool only_parses)
               join_list(&program, "buckets", &buckets, &o.buckets);
     bool is_done = parsed == OPTIONS_EXIT || (ok && only_parses);
     ok = ok && !only_parses && variables_take(o.variables) && webhook_file_choose(&o) &&
-         minio_openid_take(&o.minio_openid) && variables_drop_unused() &&
+         minio_openid_take(&o.minio_openid, &sso.oidc) && variables_drop_unused() &&
          peers_parse(&o.peers, &machines, o.port) && check_secret(&o) &&
          (!o.sole_master || check_sole_master(argc, argv));
     if (ok && !o.dirs.count && !o.replace.count) {

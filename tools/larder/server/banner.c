@@ -7,6 +7,7 @@
 
 #include "common/access/credentials.h"
 #include "common/base/durable.h"
+#include "common/base/text.h"
 #include "common/format/network/address.h"
 #include "common/format/network/scheme.h"
 #include "common/protocol/routes.h"
@@ -134,9 +135,17 @@ static void say_issuer(const struct machine *machine)
         return;
     say("  Issuer      %s\n", options_redact(issuer));
     (void)address_format(address, sizeof address, machine->members->host, port);
-    if (client && *client && port)
-        say("  Redirect    %s%s/sign-in/callback (register this URI with the issuer)\n",
-            url_scheme(), address);
+    if (!client || !*client || !port)
+        return;
+    const char *redirect = machine->sso.oidc.redirect_uri;
+    redirect = redirect && *redirect ? redirect : OIDC_CALLBACK;
+    bool is_path = *redirect == '/';
+    say("  Redirect    %s%s%s (register this URI with the issuer)\n", is_path ? url_scheme() : "",
+        is_path ? address : "", redirect);
+    const char *path = oidc_is_url(redirect) ? oidc_url_path(redirect) : redirect;
+    if (text_choice(OIDC_CALLBACK "|" OIDC_MINIO_CALLBACK, path, oidc_issuer_length(path)) < 0)
+        say("              The console cannot use this URI. It does not run below a path, and its "
+            "callback is " OIDC_MINIO_CALLBACK ".\n");
 }
 
 /* The secret key itself is never printed, because this output often goes to a log. */

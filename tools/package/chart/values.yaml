@@ -56,6 +56,12 @@ oidc:
   subjects: [] # For example: ["system:serviceaccount:shop:app=readonly"]
   admin: ""
   scopes: []
+  parties: []
+  rolePolicies: []
+  # For the issuer of the Kubernetes cluster itself, add the word ca=/run/secrets/cluster-ca/ca.crt.
+  extraIssuers: []
+  redirectUri: ""
+  otherAddress: false
 
 # Further names under which clients reach the store. A generated certificate covers those that are
 # listed at the installation.

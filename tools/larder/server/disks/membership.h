@@ -92,13 +92,14 @@ struct membership {
     bool fixed_replicas; /* The operator chose the number, so it does not rise with the disks. */
     bool secured;        /* The store has credentials and a cluster secret. */
     bool tls;
-    bool tls_declined;     /* The operator gave --no-tls. */
-    bool minio_root;       /* The store was created with MinIO's variables for the root key. */
-    bool minio_options;    /* MinIO's variables for options apply (minio_options.h). */
-    bool minio_openid;     /* MinIO's variables for OpenID apply (minio_openid.h). */
-    bool needs_rebuild;    /* The index was lost, and has not been rebuilt yet. */
-    bool needs_rebalance;  /* Disks or replicas were added, and the objects have yet to follow. */
-    bool needs_encryption; /* See struct volume_list. */
+    bool tls_declined;      /* The operator gave --no-tls. */
+    bool minio_root;        /* The store was created with MinIO's variables for the root key. */
+    bool minio_options;     /* MinIO's variables for options apply (minio_options.h). */
+    bool minio_openid;      /* MinIO's variables for OpenID apply (minio_openid.h). */
+    bool minio_openid_full; /* They accept all that MinIO does. */
+    bool needs_rebuild;     /* The index was lost, and has not been rebuilt yet. */
+    bool needs_rebalance;   /* Disks or replicas were added, and the objects have yet to follow. */
+    bool needs_encryption;  /* See struct volume_list. */
     char host[VOLUME_NAME_MAX + 1];          /* The address that this machine last advertised. */
     char settings[SETTINGS][DISK_PATH_SIZE]; /* A setting that was never given is "". */
     unsigned next_slot; /* Slots are not reused, because a volume's address becomes its name. */

@@ -200,6 +200,7 @@ static struct roster *create(const struct membership *members)
     roster->minio_root = members->minio_root;
     roster->minio_options = members->minio_options;
     roster->minio_openid = members->minio_openid;
+    roster->minio_openid_full = members->minio_openid_full;
     roster->replicas = members->replicas;
     roster->fixed_replicas = members->fixed_replicas;
     return roster;

@@ -106,6 +106,7 @@ bool founding_make_token(struct machine *machine, struct roster *roster)
     token->minio_root = roster->minio_root;
     token->minio_options = roster->minio_options;
     token->minio_openid = roster->minio_openid;
+    token->minio_openid_full = roster->minio_openid_full;
     token->roster = roster;
     return true;
 }

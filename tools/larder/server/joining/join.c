@@ -116,6 +116,7 @@ static bool start_record(struct machine *machine)
     members->minio_root = machine->token.minio_root;
     members->minio_options = machine->token.minio_options;
     members->minio_openid = machine->token.minio_openid;
+    members->minio_openid_full = machine->token.minio_openid_full;
     members->joined = true;
     members->tls = machine->token.tls;
     adopt_roster(machine);

@@ -40,6 +40,7 @@ static bool read_members(struct token *token, const struct json *json)
     token->minio_root = json_bool(json_member(json, "minio_root"), false);
     token->minio_options = json_bool(json_member(json, "minio_options"), false);
     token->minio_openid = json_bool(json_member(json, "minio_openid"), false);
+    token->minio_openid_full = json_bool(json_member(json, "minio_openid_full"), false);
     token->has_secrets_dir = json_bool(json_member(json, "has_secrets_dir"), false);
     buf_adds(&token->ca, string_member(json, "ca"));
     buf_adds(&token->ca_key, string_member(json, "ca_key"));
@@ -112,6 +113,8 @@ void token_format(const struct token *token, struct buf *out)
         json_put_bool(out, "minio_options", true);
     if (token->minio_openid)
         json_put_bool(out, "minio_openid", true);
+    if (token->minio_openid_full)
+        json_put_bool(out, "minio_openid_full", true);
     if (token->has_secrets_dir)
         json_put_bool(out, "has_secrets_dir", true);
     revocations_format(&token->revoked, out);

@@ -2,182 +2,296 @@
 #include "tools/larder/server/options/minio_openid.h"
 
 #include <fnmatch.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <unistd.h>
 
+#include "common/access/web_session.h"
 #include "common/base/text.h"
 #include "tools/larder/server/machine.h"
 #include "tools/larder/terminal/output.h"
 
 #define USE_OPTIONS "replace all the variables with --oidc options; see larder-sso(7)"
+#define OPT_IN      "set LARDER_MINIO_OPENID=on, or give --minio-openid"
+#define BROWSER_URL "MINIO_BROWSER_REDIRECT_URL"
 
-/* `name`, which lacks MINIO_OPENID, and `value` point into the allocated `entry`. */
-struct openid_variable {
-    char *entry, *name, *value;
-};
+enum { CONSOLE }; /* The index of the console's provider. */
 
-/* Returns the enabled provider's variable for a setting such as "CLIENT_ID", or NULL. */
-static struct openid_variable *find(const struct minio_openid *openid, const char *setting)
+static char *value_of(const struct minio_openid *openid, size_t provider, const char *setting)
 {
-    size_t len = strlen(setting);
-    for (size_t i = 0; i < openid->count; i++) {
-        const char *name = openid->variables[i].name;
-        if (!strncmp(name, setting, len) && !strcmp(name + len, openid->suffix))
-            return &openid->variables[i];
-    }
+    return minio_providers_get(&openid->providers, openid->providers.suffixes[provider], setting);
+}
+
+static bool uses_http(const struct minio_openid *openid, size_t provider)
+{
+    return !oidc_is_https_url(value_of(openid, provider, "CONFIG_URL"));
+}
+
+/* --- What larder cannot follow --- */
+
+/* These characters would separate or quote the items of an option. */
+static bool has_separator(const struct minio_openid *openid, size_t provider)
+{
+    const char *roles = value_of(openid, provider, "ROLE_POLICY");
+    return strpbrk(value_of(openid, provider, "CLIENT_ID"), ",\"'") ||
+           strchr(value_of(openid, provider, "CONFIG_URL"), ',') ||
+           (roles && strpbrk(roles, "\"'"));
+}
+
+static const char *why_invalid(const struct minio_openid *openid, size_t provider, bool is_full)
+{
+    const char *url = value_of(openid, provider, "CONFIG_URL"),
+               *claim = value_of(openid, provider, "CLAIM_NAME"),
+               *client = value_of(openid, provider, "CLIENT_ID");
+    bool has_role = value_of(openid, provider, "ROLE_POLICY");
+    if (!oidc_is_url(url) ||
+        (fnmatch("*" OIDC_DISCOVERY, url, 0) != 0 && fnmatch("*" OIDC_DISCOVERY "/", url, 0) != 0))
+        return "CONFIG_URL must begin with https:// or http://, and end with " OIDC_DISCOVERY;
+    if (!client)
+        return "CLIENT_ID is not set. Its name needs the same suffix as that of CONFIG_URL";
+    if (is_full && has_separator(openid, provider))
+        return "CLIENT_ID or CONFIG_URL contains a comma, or a value contains quotes. Remove them";
+    if (has_role && claim && strcmp(claim, "policy") != 0)
+        return "a provider has both ROLE_POLICY and CLAIM_NAME, which MinIO refuses too. Remove "
+               "one of them";
+    if (!has_role && provider != CONSOLE)
+        return "only one provider may lack ROLE_POLICY, as on MinIO. Set ENABLE to 'off' for the "
+               "others";
+    for (size_t i = 0; i < provider; i++)
+        if (!strcmp(client, value_of(openid, i, "CLIENT_ID")))
+            return "two providers have the same CLIENT_ID, which MinIO refuses too";
     return NULL;
 }
 
-static char *value_of(const struct minio_openid *openid, const char *setting)
+static const char *why_unsupported(const struct minio_openid *openid, bool is_full)
 {
-    const struct openid_variable *variable = find(openid, setting);
-    return variable ? variable->value : NULL;
-}
-
-/* Returns the number of enabled providers, and sets `suffix` to that of the last. */
-static size_t count_providers(struct minio_openid *openid)
-{
-    size_t count = 0;
-    struct minio_openid candidate = *openid;
-    for (size_t i = 0; i < openid->count; i++) {
-        const char *name = openid->variables[i].name;
-        if (strcmp(name, "CONFIG_URL") != 0 && fnmatch("CONFIG_URL_?*", name, 0) != 0)
-            continue;
-        candidate.suffix = name + strlen("CONFIG_URL");
-        const char *enable = value_of(&candidate, "ENABLE");
-        if (!enable || text_is_one_of("on|true|t|1|enabled", enable)) {
-            openid->suffix = candidate.suffix;
-            count++;
-        }
+    size_t count = openid->providers.count;
+    if (!count || count > MINIO_PROVIDERS_MAX)
+        return count ? "larder supports at most 9 providers"
+                     : "no provider has a CONFIG_URL and is enabled";
+    for (size_t i = 0; i < count; i++) {
+        const char *why = why_invalid(openid, i, is_full);
+        if (why)
+            return why;
     }
-    return count;
-}
-
-static const char *why_unsupported(const struct minio_openid *openid, size_t providers)
-{
-    const char *url = value_of(openid, "CONFIG_URL"), *secret = value_of(openid, "CLIENT_SECRET");
-    if (providers != 1 || !url)
-        return providers ? "larder supports only one provider. Set ENABLE to 'off' for the others"
-                         : "no provider has a CONFIG_URL and is enabled";
-    if (find(openid, "ROLE_POLICY"))
-        return "ROLE_POLICY is set, and larder gives no policy to every user of an issuer. Remove "
-               "it and name the policies in a claim, or " USE_OPTIONS;
-    if (fnmatch("https://*" OIDC_DISCOVERY, url, 0) != 0)
-        return "CONFIG_URL must begin with https:// and end with " OIDC_DISCOVERY;
-    if (!find(openid, "CLIENT_ID"))
-        return "CLIENT_ID is not set";
+    const char *secret = value_of(openid, CONSOLE, "CLIENT_SECRET"),
+               *claim = buf_text(&openid->claim);
     if (secret && strlen(secret) >= OIDC_CLIENT_SECRET_MAX)
         return "CLIENT_SECRET is too long";
     /* Refuse a dot, except in a URL, which larder does not read as a nested claim either. */
-    if (strchr(openid->claim, '.') && !strchr(openid->claim, '/'))
+    if (strchr(claim, '.') && !strchr(claim, '/'))
         return "the claim's name contains a dot. MinIO reads 'a.b' as one name, but larder reads "
                "it as a nested claim. Rename the claim, or " USE_OPTIONS;
+    if (!is_full &&
+        (count > 1 || value_of(openid, CONSOLE, "ROLE_POLICY") ||
+         fnmatch("https://*" OIDC_DISCOVERY, value_of(openid, CONSOLE, "CONFIG_URL"), 0) != 0))
+        return "release 1.4.0 created this store, and left single sign-on off for this CONFIG_URL, "
+               "for ROLE_POLICY, or for several providers. To turn it on, " OPT_IN;
     return NULL;
 }
 
-/* Moves one variable out of the environment. Returns false if memory runs out. */
-static bool take(struct minio_openid *openid, const char *text)
+/* Returns why a variable has no effect although the providers are supported, or NULL if it has. */
+static const char *why_unused(const struct minio_openid *openid,
+                              const struct openid_variable *variable, bool is_full)
 {
-    struct openid_variable *all = realloc(openid->variables, (openid->count + 1) * sizeof *all);
-    if (!all)
-        return false;
-    openid->variables = all;
-    char *entry = strdup(text), *value = entry;
-    bool ok = entry && !unsetenv(strsep(&value, "="));
-    if (ok && *(value = text_trim(value)))
-        all[openid->count++] = (struct openid_variable){entry, entry + strlen(MINIO_OPENID), value};
-    else
-        free(entry);
-    return ok;
-}
-
-bool minio_openid_take(struct minio_openid *openid)
-{
-    bool ok = true;
-    for (char **entry = environ; ok && *entry;)
-        if (fnmatch(MINIO_OPENID "*=*", *entry, 0) == 0) {
-            ok = take(openid, *entry);
-            entry = environ; /* Start again, because unsetenv() has changed the array. */
-        } else {
-            entry++;
-        }
-    openid->suffix = "";
-    size_t providers = count_providers(openid);
-    const char *prefix = value_of(openid, "CLAIM_PREFIX"), *name = value_of(openid, "CLAIM_NAME");
-    if (!ok || asprintf(&openid->claim, "%s%s", prefix ? prefix : "", name ? name : "policy") < 0) {
-        openid->claim = NULL;
-        output_error("out of memory");
-        return false;
-    }
-    openid->refusal = why_unsupported(openid, providers);
-    return true;
-}
-
-/* Returns why a variable has no effect although the provider is supported, or NULL if it has. */
-static const char *why_unused(const struct minio_openid *openid, const char *name)
-{
-    static const char *const used[] = {"CONFIG_URL", "ENABLE",       "CLIENT_ID", "CLIENT_SECRET",
-                                       "CLAIM_NAME", "CLAIM_PREFIX", "SCOPES"};
+    static const struct {
+        const char *setting;
+        bool is_for_console;
+    } used[] = {{"CONFIG_URL", false},         {"ENABLE", false},       {"CLIENT_ID", false},
+                {"ROLE_POLICY", false},        {"CLIENT_SECRET", true}, {"CLAIM_NAME", true},
+                {"CLAIM_PREFIX", true},        {"SCOPES", true},        {"REDIRECT_URI", true},
+                {"REDIRECT_URI_DYNAMIC", true}};
     static const char *const unused[][2] = {
-        {"REDIRECT_URI*", "the redirect URI is always the console's address and /sign-in/callback"},
         {"CLAIM_USERINFO*", "the console asks the userinfo endpoint whenever the claim is missing"},
         {"CLIENT_SECRET_FILE*", "MinIO has no such variable. Set CLIENT_SECRET, or " USE_OPTIONS},
         {"VENDOR*", "larder does NOT end the session of a user whom Keycloak has disabled. Use "
                     "'larder key end-sessions'"}};
-    for (size_t i = 0; i < sizeof used / sizeof *used; i++) {
-        const struct openid_variable *variable = find(openid, used[i]);
-        if (variable && variable->name == name)
-            return NULL;
-    }
+    if (!is_full && fnmatch("REDIRECT_URI*", variable->name, 0) == 0)
+        return "a store of release 1.4.0 keeps the redirect URI " OIDC_CALLBACK;
+    for (size_t provider = 0; provider < openid->providers.count; provider++)
+        for (size_t i = 0; i < sizeof used / sizeof *used; i++)
+            if (value_of(openid, provider, used[i].setting) == variable->value)
+                return provider != CONSOLE && used[i].is_for_console
+                           ? "the console has only one provider, and this one serves only workloads"
+                           : NULL;
     for (size_t i = 0; i < sizeof unused / sizeof *unused; i++)
-        if (fnmatch(unused[i][0], name, 0) == 0)
+        if (fnmatch(unused[i][0], variable->name, 0) == 0)
             return unused[i][1];
-    return "larder has no such setting for the enabled provider";
+    return "larder has no such setting for an enabled provider";
+}
+
+/* --- Translating the variables --- */
+
+static bool add_role_policies(struct option_list *list, const char *names)
+{
+    struct option_list originals = {0};
+    char alias[POLICY_ALIAS_SIZE];
+    bool ok = options_list_add(&originals, names ? names : "");
+    for (size_t i = 0; ok && i < originals.count; i++)
+        ok = options_list_add(list, web_session_policy_name(originals.items[i], alias));
+    options_list_clear(&originals);
+    return ok;
+}
+
+static bool add_extra_issuer(struct minio_openid *openid, size_t provider, const char *ca)
+{
+    const char *client = value_of(openid, provider, "CLIENT_ID");
+    struct option_list policies = {0};
+    SCOPED_BUF item = BUF_INIT;
+    buf_addf(&item, "%s client-id=\"%s\" audience=\"%s\" party=\"%s\" other-address%s",
+             value_of(openid, provider, "CONFIG_URL"), client, client, client,
+             uses_http(openid, provider) ? " insecure-http" : "");
+    if (ca && *ca)
+        buf_addf(&item, " ca=\"%s\"", ca);
+    bool ok = add_role_policies(&policies, value_of(openid, provider, "ROLE_POLICY"));
+    for (size_t i = 0; i < policies.count; i++)
+        buf_addf(&item, " role-policies=%s", policies.items[i]);
+    options_list_clear(&policies);
+    return ok && buf_ok(&item) && options_list_add(&openid->extra_issuers, item.data);
+}
+
+static bool find_redirect_uri(struct minio_openid *openid)
+{
+    const char *uri = value_of(openid, CONSOLE, "REDIRECT_URI"), *console = getenv(BROWSER_URL);
+    if (variables_switch(value_of(openid, CONSOLE, "REDIRECT_URI_DYNAMIC")) == OPTION_ON)
+        uri = OIDC_MINIO_CALLBACK;
+    if (!uri && console && oidc_is_url(console)) {
+        buf_add(&openid->redirect_uri, console, oidc_issuer_length(console));
+        (void)unsetenv(BROWSER_URL);
+    }
+    buf_adds(&openid->redirect_uri, uri ? uri : OIDC_MINIO_CALLBACK);
+    return buf_ok(&openid->redirect_uri);
+}
+
+static bool add_all(struct option_list *to, const struct option_list *from)
+{
+    for (size_t i = 0; i < from->count; i++)
+        if (!options_list_add(to, from->items[i]))
+            return false;
+    return true;
+}
+
+/* Returns false if memory runs out. */
+static bool translate(struct minio_openid *openid, const struct oidc_options *typed)
+{
+    const char *prefix = value_of(openid, CONSOLE, "CLAIM_PREFIX"),
+               *name = value_of(openid, CONSOLE, "CLAIM_NAME"),
+               *scopes = value_of(openid, CONSOLE, "SCOPES"),
+               *client = value_of(openid, CONSOLE, "CLIENT_ID");
+    buf_addf(&openid->claim, "%s%s", prefix ? prefix : "", name ? name : "policy");
+    bool ok = buf_ok(&openid->claim) && options_list_add(&openid->scopes, scopes ? scopes : "");
+    if (why_unsupported(openid, true))
+        return ok;
+    for (size_t i = CONSOLE + 1; ok && i < openid->providers.count; i++)
+        ok = add_extra_issuer(openid, i, typed->ca);
+    return ok && add_all(&openid->extra_issuers, &typed->extra_issuers) &&
+           options_list_add(&openid->audiences, client) &&
+           options_list_add(&openid->parties, client) &&
+           add_all(&openid->parties, &typed->parties) &&
+           add_role_policies(&openid->role_policies, value_of(openid, CONSOLE, "ROLE_POLICY")) &&
+           find_redirect_uri(openid);
+}
+
+bool minio_openid_take(struct minio_openid *openid, const struct oidc_options *typed)
+{
+    if (minio_providers_take(&openid->providers) &&
+        (!openid->providers.count || translate(openid, typed)))
+        return true;
+    output_error("out of memory");
+    return false;
+}
+
+/* --- Applying them --- */
+
+static bool applies_in_full(const struct machine *machine)
+{
+    return machine->members->minio_openid_full || machine->options->minio_openid.is_requested ||
+           variables_switch(machine->options->variables[LARDER_MINIO_OPENID]) == OPTION_ON;
+}
+
+static void set_options(struct oidc_options *oidc, const struct minio_openid *openid, bool is_full)
+{
+    static char any_policy[] = OIDC_ANY_POLICY, *policies[] = {any_policy};
+    oidc->issuer = value_of(openid, CONSOLE, "CONFIG_URL");
+    oidc->client_id = value_of(openid, CONSOLE, "CLIENT_ID");
+    oidc->claim = openid->claim.data;
+    oidc->scopes = openid->scopes;
+    if (!value_of(openid, CONSOLE, "ROLE_POLICY"))
+        oidc->policies = (struct option_list){policies, 1};
+    if (!is_full)
+        return;
+    oidc->audiences = openid->audiences;
+    oidc->parties = openid->parties;
+    oidc->role_policies = openid->role_policies;
+    oidc->extra_issuers = openid->extra_issuers;
+    oidc->insecure_http |= uses_http(openid, CONSOLE);
+    oidc->other_address = true;
+    if (!oidc->redirect_uri)
+        oidc->redirect_uri = openid->redirect_uri.data;
 }
 
 bool minio_openid_apply(struct machine *machine)
 {
-    static char any_policy[] = OIDC_ANY_POLICY, *policies[] = {any_policy};
     const struct minio_openid *openid = &machine->options->minio_openid;
+    const struct minio_providers *providers = &openid->providers;
     struct membership *members = machine->members;
     struct sso_options *sso = &machine->sso;
     if (machine->is_new && !machine->token.store[0])
-        members->minio_openid = members->secured && (members->minio_root || openid->count);
-    const char *why = openid->refusal;
+        members->minio_openid = members->minio_openid_full =
+            members->secured && (members->minio_root || providers->variable_count);
+    bool is_full = applies_in_full(machine);
+    const char *why = why_unsupported(openid, is_full);
     if (sso->excludes_variables)
-        why = "an --oidc option other than --oidc-admin and --oidc-ca is set. Remove such options, "
+        why = "an --oidc option is set that cannot be combined with the variables. Remove it, "
               "or " USE_OPTIONS;
-    else if (!members->minio_openid)
+    else if (!members->minio_openid && !is_full)
         why = "the store was created before release 1.4.0, or without access keys or these "
-              "variables. To use single sign-on, " USE_OPTIONS;
+              "variables. To use them, " OPT_IN;
     else if (sso->in_config)
         why = "--master-config has an oidc- line or is a pipe. Give a regular file without such "
               "lines, or " USE_OPTIONS;
-    for (size_t i = 0; i < openid->count; i++) {
-        const char *name = openid->variables[i].name,
-                   *reason = why ? why : why_unused(openid, name);
+    for (size_t i = 0; i < providers->variable_count; i++) {
+        const char *reason = why ? why : why_unused(openid, &providers->variables[i], is_full);
         if (reason)
-            output_error(MINIO_OPENID "%s is ignored, because %s", name, reason);
+            output_error(MINIO_OPENID "%s is ignored, because %s", providers->variables[i].name,
+                         reason);
     }
     if (why)
         return false;
-    struct openid_variable *scopes = find(openid, "SCOPES");
-    sso->oidc.issuer = value_of(openid, "CONFIG_URL");
-    sso->oidc.client_id = value_of(openid, "CLIENT_ID");
-    sso->oidc.claim = openid->claim;
-    sso->oidc.policies = (struct option_list){policies, 1};
-    if (scopes)
-        sso->oidc.scopes = (struct option_list){&scopes->value, 1}; /* The master splits it. */
-    sso->client_secret = value_of(openid, "CLIENT_SECRET");
+    set_options(&sso->oidc, openid, is_full);
+    sso->client_secret = value_of(openid, CONSOLE, "CLIENT_SECRET");
     return true;
+}
+
+void minio_openid_report(const struct machine *machine)
+{
+    const struct minio_openid *openid = &machine->options->minio_openid;
+    for (size_t i = 0; i < openid->providers.count; i++) {
+        const char *policies = value_of(openid, i, "ROLE_POLICY");
+        if (policies)
+            output_error(
+                "MinIO's variables set up single sign-on%s, and EVERY token for the client "
+                "'%s' gets the policies '%s'",
+                i == CONSOLE ? "" : " for workloads only", value_of(openid, i, "CLIENT_ID"),
+                policies);
+        else
+            output_error(
+                "MinIO's variables set up single sign-on, and the claim '%s' may name any policy",
+                openid->claim.data);
+    }
+    if (!applies_in_full(machine))
+        output_error(
+            "release 1.4.0 created this store, so it still refuses some tokens that MinIO "
+            "accepts, such as Keycloak's access tokens. To accept them, and to use MinIO's "
+            "redirect URI instead of " OIDC_CALLBACK ", " OPT_IN);
 }
 
 void minio_openid_free(struct minio_openid *openid)
 {
-    for (size_t i = 0; i < openid->count; i++)
-        free(openid->variables[i].entry);
-    free(openid->variables);
-    free(openid->claim);
+    struct option_list *lists[] = {&openid->audiences, &openid->parties, &openid->role_policies,
+                                   &openid->scopes, &openid->extra_issuers};
+    for (size_t i = 0; i < sizeof lists / sizeof *lists; i++)
+        options_list_clear(lists[i]);
+    buf_free(&openid->claim);
+    buf_free(&openid->redirect_uri);
+    minio_providers_free(&openid->providers);
 }

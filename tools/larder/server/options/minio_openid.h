@@ -1,36 +1,38 @@
 /*
- * Lets MinIO's variables for one issuer, which MinIO calls a provider, stand in for the options of
- * single sign-on (sso_options.h). If larder would grant more than MinIO does, none of them applies.
+ * Lets MinIO's variables (minio_providers.h) stand in for the options of single sign-on
+ * (sso_options.h). If larder would grant more than MinIO does, none of them applies.
  *
- * The variables apply only if the record has had `minio_openid` since the store's creation, because
- * releases before 1.4.0 ignored them, and an upgrade must not let anyone in.
+ * An upgrade must not let anyone in, so the variables keep the meaning that they had when the store
+ * was created, unless --minio-openid is given:
+ *
+ * - Without `minio_openid` in the record, they are ignored.
+ * - Without `minio_openid_full`, they can set up only one provider, with HTTPS and a claim. They
+ *   then accept only tokens that were issued to the client, and leave the redirect URI alone.
  */
 #ifndef LARDER_TOOLS_MINIO_OPENID_H
 #define LARDER_TOOLS_MINIO_OPENID_H
 
-#include <stdbool.h>
-#include <stddef.h>
-
-#include "common/base/attr.h"
+#include "common/base/buf.h"
+#include "tools/larder/server/options/minio_providers.h"
 
 struct machine;
 
-#define MINIO_OPENID "MINIO_IDENTITY_OPENID_"
-
 struct minio_openid {
-    struct openid_variable *variables; /* Those that are not blank. */
-    size_t count;
-    const char *suffix;  /* The "_NAME" that the enabled provider's variables end with, or "". */
-    char *claim;         /* CLAIM_PREFIX and CLAIM_NAME, joined. */
-    const char *refusal; /* Why larder cannot follow the variables, or NULL. */
+    bool is_requested; /* --minio-openid */
+    struct minio_providers providers;
+    /* These hold the values of the options that the variables set. */
+    struct buf claim, redirect_uri;
+    struct option_list audiences, parties, role_policies, scopes, extra_issuers;
 };
 
-/* Moves the variables from the environment to a zeroed struct, so that no child inherits the client
- * secret. Call minio_openid_free() even after a failure. */
-bool minio_openid_take(struct minio_openid *openid) MUST_CHECK;
+/* Takes the variables from the environment. `typed` has the --oidc options, whose lists the
+ * variables extend. Call minio_openid_free() even after a failure. */
+bool minio_openid_take(struct minio_openid *openid, const struct oidc_options *typed) MUST_CHECK;
 /* Returns whether the variables apply, and if so sets their options in `machine->sso`. It warns
  * about each variable that has no effect. */
 bool minio_openid_apply(struct machine *machine) MUST_CHECK;
+/* Tells the operator what the variables that apply have set up. */
+void minio_openid_report(const struct machine *machine);
 void minio_openid_free(struct minio_openid *openid);
 
 #endif

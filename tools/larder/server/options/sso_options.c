@@ -13,18 +13,20 @@
 #include "tools/larder/server/security/security.h"
 #include "tools/larder/terminal/output.h"
 
+#define ADD_TO_VARIABLES "oidc-admin|oidc-ca|oidc-party|oidc-extra-issuer|oidc-redirect-uri"
+
 void sso_options_note_given(struct sso_options *sso, const struct option_program *program)
 {
     const struct option_spec specs[] = {OIDC_OPTION_SPECS(sso->oidc)};
     for (size_t i = 0; i < sizeof specs / sizeof *specs; i++)
         if (options_was_set(program, specs[i].name)) {
             sso->given |= 1U << i;
-            sso->excludes_variables |= !text_is_one_of("oidc-admin|oidc-ca", specs[i].name);
+            sso->excludes_variables |= !text_is_one_of(ADD_TO_VARIABLES, specs[i].name);
         }
 }
 
 /* Sets `found` if the file has an option for single sign-on, or is a pipe, which only the master
- * may read. It parses every option as text, so that it also finds an empty list. */
+ * may read. It parses lists as text, so that it also finds an empty list. */
 static bool scan_config(const char *path, bool *found)
 {
     struct stat info;
@@ -38,11 +40,14 @@ static bool scan_config(const char *path, bool *found)
     const struct option_program program = {
         .name = "larder server", .options = specs, .count = sizeof specs / sizeof *specs};
     char *last = NULL;
+    enum option_switch flag = OPTION_UNSET;
     for (size_t i = 0; i < program.count; i++)
         specs[i] =
-            (struct option_spec){specs[i].name, .kind = OPTION_TEXT, .target = (void *)&last};
+            specs[i].kind == OPTION_FLAG
+                ? (struct option_spec){specs[i].name, .kind = OPTION_SWITCH, .target = &flag}
+                : (struct option_spec){specs[i].name, .kind = OPTION_TEXT, .target = (void *)&last};
     bool ok = options_config_subset(&program, buf_text(&text), text.len, path);
-    *found = last != NULL;
+    *found = last || flag != OPTION_UNSET;
     free(last);
     return ok;
 }
@@ -51,7 +56,10 @@ static bool scan_config(const char *path, bool *found)
 static bool check(const struct machine *machine, struct oidc_options *oidc, const char *context)
 {
     SCOPED_BUF why = BUF_INIT;
-    if (oidc_options_check(oidc, &why) && oidc_options_check_files(oidc, &why)) {
+    bool ok = oidc_options_check(oidc, &why) && oidc_extra_parse(oidc, &why) &&
+              oidc_options_check_files(oidc, &why);
+    oidc_extra_free(oidc);
+    if (ok) {
         if (!oidc->issuer || machine->members->secured || machine->token.store[0] ||
             (secrets_home(machine) && security_is_requested(machine)))
             return true;
@@ -74,6 +82,9 @@ bool sso_options_choose(struct machine *machine)
     *sso = *typed;
     sso->in_config = in_config;
     if (!minio_openid_apply(machine)) {
+        if (!in_config && !sso->oidc.issuer && sso->oidc.extra_issuers.count)
+            output_error("--oidc-extra-issuer is ignored, because single sign-on is off. Give the "
+                         "first issuer in --oidc-issuer");
         /* Pass nothing without an issuer, so that a master of an earlier release still starts. */
         if (!in_config && !sso->oidc.issuer)
             *sso = (struct sso_options){0};
@@ -83,10 +94,7 @@ bool sso_options_choose(struct machine *machine)
         *sso = (struct sso_options){0};
         return !typed->given;
     }
-    output_error("MinIO's variables set up single sign-on, and the claim '%s' may name any policy. "
-                 "At the issuer, replace MinIO's redirect URI /oauth_callback with the console's "
-                 "/sign-in/callback",
-                 sso->oidc.claim);
+    minio_openid_report(machine);
     return true;
 }
 
@@ -110,7 +118,9 @@ void sso_options_format(const struct option_spec *option, struct buf *value)
     const struct option_list *list = option->kind == OPTION_LIST ? option->target : NULL;
     for (size_t n = 0; list && n < list->count; n++)
         buf_addf(value, "%s%s", n ? "," : "", list->items[n]);
-    if (!list && *(char **)option->target)
+    if (option->kind == OPTION_FLAG && *(bool *)option->target)
+        buf_adds(value, "true");
+    if (option->kind == OPTION_TEXT && *(char **)option->target)
         buf_adds(value, *(char **)option->target);
 }
 
@@ -122,6 +132,8 @@ void sso_options_add(const struct machine *machine, struct child *master)
     for (size_t i = 0; i < sizeof specs / sizeof *specs; i++) {
         SCOPED_BUF value = BUF_INIT;
         sso_options_format(&specs[i], &value);
+        if (!value.len && (sso.given & 1U << i) && specs[i].kind == OPTION_FLAG)
+            buf_adds(&value, "false");
         if (value.len || (sso.given & 1U << i))
             child_add(master, "--%s=%s", specs[i].name, buf_text(&value));
         master->arguments.failed |= !buf_ok(&value);

@@ -12,9 +12,18 @@ static const struct list_option {
     const char *name;
     size_t abbreviation_min; /* The length of the option's shortest abbreviation. */
     size_t item_min;         /* The length of the shortest item, such as 3 for a bucket's name. */
-} lists[] = {{"machines", 3, 1},      {"buckets", 1, 3},     {"name", 2, 1},
-             {"trusted-proxy", 2, 3}, {"forget", 2, 1},      {"oidc-audience", 7, 1},
-             {"oidc-policies", 6, 1}, {"oidc-scopes", 7, 1}, {"oidc-subject", 7, 3}};
+} lists[] = {{"machines", 3, 1},
+             {"buckets", 1, 3},
+             {"name", 2, 1},
+             {"trusted-proxy", 2, 3},
+             {"forget", 2, 1},
+             {"oidc-audience", 7, 1},
+             {"oidc-policies", 6, 1},
+             {"oidc-scopes", 7, 1},
+             {"oidc-subject", 7, 3},
+             {"oidc-party", 7, 1},
+             {"oidc-role-policies", 7, 1},
+             {"oidc-extra-issuer", 6, 3}};
 
 static const struct list_option *find_list(const char *argument)
 {

@@ -17,6 +17,7 @@ enum variable {
     LARDER_ROOT_PASSWORD_FILE,
     LARDER_BUCKETS,
     LARDER_ENCRYPTED_DISKS,
+    LARDER_MINIO_OPENID,
     LARDER_API_LINE, /* The images set this for MinIO's command; see banner_print_api(). */
     MINIO_ROOT_USER,
     MINIO_ROOT_USER_FILE,

@@ -401,6 +401,7 @@ static bool write_token(struct machine *machine)
     token.minio_root = members->minio_root;
     token.minio_options = members->minio_options;
     token.minio_openid = members->minio_openid;
+    token.minio_openid_full = members->minio_openid_full;
     token.has_secrets_dir = machine->secrets.path[0];
     token.revoked = members->revoked;
     token.replicas = members->replicas;

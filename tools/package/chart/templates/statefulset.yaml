@@ -25,7 +25,7 @@
 {{- $oidc := (.Values.oidc | default dict).issuer | empty | ternary dict .Values.oidc }}
 {{- $oidcCa := $oidc.ca | default dict }}
 {{- $hasOidcCa := or $oidcCa.configMap $oidcCa.secret }}
-{{- if and $oidc (not (or $oidc.clientId $oidc.audiences)) }}
+{{- if and $oidc (not (or $oidc.clientId $oidc.audiences $oidc.parties)) }}
 {{- fail "oidc.issuer needs an audience for its tokens. Set oidc.clientId for the console, or oidc.audiences for workloads" }}
 {{- end }}
 {{- if and $oidcCa.configMap $oidcCa.secret }}
@@ -90,7 +90,9 @@ spec:
             - {{ print "--buckets=" (join "," .) | quote }}
             {{- end }}
             {{- range $option, $value := dict "issuer" $oidc.issuer "client-id" $oidc.clientId "audience" $oidc.audiences
-                "claim" $oidc.claim "policies" $oidc.policies "subject" $oidc.subjects "admin" $oidc.admin "scopes" $oidc.scopes }}
+                "claim" $oidc.claim "policies" $oidc.policies "subject" $oidc.subjects "admin" $oidc.admin "scopes" $oidc.scopes
+                "party" $oidc.parties "role-policies" $oidc.rolePolicies "extra-issuer" $oidc.extraIssuers
+                "redirect-uri" $oidc.redirectUri "other-address" $oidc.otherAddress }}
             {{- with $value }}
             - {{ print "--oidc-" $option "=" (join "," .) | quote }}
             {{- end }}
@@ -160,6 +162,9 @@ spec:
             {{- if $oidc.existingSecret }}
             - {name: oidc, mountPath: /run/secrets/oidc, readOnly: true}
             {{- end }}
+            {{- if $oidc.extraIssuers }}
+            - {name: cluster-ca, mountPath: /run/secrets/cluster-ca, readOnly: true}
+            {{- end }}
             {{- if $hasOidcCa }}
             - {name: oidc-ca, mountPath: /run/secrets/oidc-ca, readOnly: true}
             {{- end }}
@@ -177,6 +182,9 @@ spec:
         {{- if .Values.serviceMonitor.enabled }}
         - name: metrics
           secret: {secretName: {{ include "larder.name" . }}-metrics, defaultMode: 0440}
+        {{- end }}
+        {{- if $oidc.extraIssuers }}
+        - {name: cluster-ca, configMap: {name: kube-root-ca.crt}}
         {{- end }}
         {{- with $oidc.existingSecret }}
         - name: oidc

@@ -1,0 +1,53 @@
+/* Implements issuer_choice.h. */
+#include "master/oidc/issuer_choice.h"
+
+#include <string.h>
+
+#include "common/access/oidc_options.h"
+#include "common/base/hashes/crypto.h"
+#include "common/base/json.h"
+#include "common/base/text.h"
+
+#define ARN_START "arn:minio:iam:"
+
+enum { SHA1_BYTES = 20 };
+
+bool role_is_of_client(const char *role, const char *client_id, char arn[ROLE_ARN_SIZE])
+{
+    unsigned char digest[SHA1_BYTES];
+    char *id = stpcpy(arn, ARN_START "::role/");
+    if (!crypto_digest(CRYPTO_SHA1, client_id, strlen(client_id), digest))
+        return false;
+    id[base64_encode(id, digest, sizeof digest) - strlen("=")] = 0;
+    for (; *id; id++)
+        *id = (char)(*id == '+' ? '-' : *id == '/' ? '_' : *id);
+    if (!role || strncmp(role, ARN_START, strlen(ARN_START)) != 0)
+        return false;
+    const char *region = role + strlen(ARN_START);
+    return !strcmp(region + strcspn(region, ":"), arn + strlen(ARN_START));
+}
+
+/* The role counts most, then the issuer's URL, and then the audience. */
+static unsigned fitness(const struct oidc_options *options, const struct token *token,
+                        const char *role)
+{
+    char arn[ROLE_ARN_SIZE];
+    SCOPED_BUF unused = BUF_INIT;
+    bool has_role =
+        options->role_policies.count && role_is_of_client(role, options->client_id, arn);
+    bool has_url =
+        oidc_options_name_issuer(options, options->issuer, string_member(token->claims, "iss"));
+    bool is_exact = oidc_is_same_issuer(options->issuer, string_member(token->claims, "iss"));
+    bool has_audience = token_find_audience(token, options, false, &unused);
+    return 8U * has_role + 4U * (has_url || is_exact) + 2U * has_audience + is_exact;
+}
+
+const struct oidc_options *issuer_choose(const struct oidc_options *options,
+                                         const struct token *token, const char *role)
+{
+    const struct oidc_options *best = options;
+    for (const struct oidc_options *extra = options->next; extra; extra = extra->next)
+        if (fitness(extra, token, role) > fitness(best, token, role))
+            best = extra;
+    return best;
+}

@@ -1,0 +1,21 @@
+/*
+ * Decides which of the store's issuers checks a workload's token. The choice grants nothing,
+ * because the token must then pass all checks with that issuer's own keys and options.
+ */
+#ifndef LARDER_MASTER_ISSUER_CHOICE_H
+#define LARDER_MASTER_ISSUER_CHOICE_H
+
+#include "master/oidc/token.h"
+
+enum { ROLE_ARN_SIZE = 64 };
+
+/* Returns `options`, or one of the extra issuers that are linked to it. `role` is the request's
+ * RoleArn, or NULL. */
+const struct oidc_options *issuer_choose(const struct oidc_options *options,
+                                         const struct token *token, const char *role);
+
+/* Returns whether a RoleArn, which may be NULL, names the role of this client ID in any region. It
+ * writes the expected ARN to `arn`. MinIO derives the same ARN, so its clients need no change. */
+bool role_is_of_client(const char *role, const char *client_id, char arn[ROLE_ARN_SIZE]) MUST_CHECK;
+
+#endif

@@ -1,0 +1,38 @@
+"""Several issuers in one store: no token, grant or name of one issuer counts for another."""
+from harness import SLOW, poll
+from issuer import assume, ec_key
+from sessions import policy, statement
+from web_identity import WebIdentityTest
+
+
+class ExtraIssuers(WebIdentityTest):
+    def test_a_subject_stays_with_its_issuer(self):
+        jobs = self.new_issuer(keys=[ec_key("jobs")], tls=False)
+        people = ["--oidc-subject", "same=home", "--oidc-policies", "readwrite"]
+        self.serve(*people, "--oidc-extra-issuer", f"{jobs.url} audience=jobs subject=same=home")
+        homes = [statement("s3:PutObject", f"arn:aws:s3:::*/{name}/*")
+                 for name in ("${aws:username}", "${jwt:sub}")]
+        self.key("policy", "set", "home", "-", data=policy(*homes))
+        person = self.session(sub="same", groups=[])
+        job = assume(self.s3.port, jobs.token(sub="same", aud="jobs", groups=["readwrite"]))
+        of_job = f"oidc@http%3A%2F%2F127.0.0.1%3A{jobs.port}:same"
+        for folder, owner in ("oidc:same", person), ("same", person), (of_job, job):
+            for session in person, job:
+                self.expect(session.put(f"{self.b}/{folder}/a", b""), 200 if session is owner else 403)
+        self.invalid(jobs.token(sub="same", iss=self.issuer.url), "signature")
+        self.invalid(self.token(sub="same", aud="jobs", iss=jobs.url), "signature")
+
+        self.restart(*self.issuer.options(*people))
+        self.ok(person.put(f"{self.b}/same/a", b""))
+        self.expect(job.put(f"{self.b}/{of_job}/a", b""), 400, 403)
+
+    def test_the_status_warns_of_an_extra_issuer_that_is_down_or_insecure(self):
+        jobs = self.new_issuer(tls=False)
+        jobs.down = True
+        url = f"http://jobs.localhost:{jobs.port}"  # Only libcurl knows that this name is on loopback.
+        self.serve("--oidc-policies", "readwrite",
+                   "--oidc-extra-issuer", f"{url} audience=jobs subject=a=readonly insecure-http")
+        self.assertEqual(self.abilities(self.session()), "rw")
+        poll("the status names the outage", 30 * SLOW,
+             lambda: "--oidc-extra-issuer" in self.larder("status").stdout)
+        self.assertIn("can sign in as anyone", " ".join(self.larder("status").stdout.split()))

@@ -1,0 +1,91 @@
+/* See minio_providers.h. */
+#include "tools/larder/server/options/minio_providers.h"
+
+#include <fnmatch.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "common/base/text.h"
+
+char *minio_providers_get(const struct minio_providers *providers, const char *suffix,
+                          const char *setting)
+{
+    size_t len = strlen(setting);
+    for (size_t i = 0; i < providers->variable_count; i++) {
+        const char *name = providers->variables[i].name;
+        if (!strncmp(name, setting, len) && !strcmp(name + len, suffix))
+            return providers->variables[i].value;
+    }
+    return NULL;
+}
+
+/* Only the main issuer can use a claim, so the console gets that provider. Otherwise, a client
+ * secret suggests that a provider is for people. */
+static int rank(const struct minio_providers *providers, const char *suffix)
+{
+    return !minio_providers_get(providers, suffix, "ROLE_POLICY")    ? 0
+           : minio_providers_get(providers, suffix, "CLIENT_SECRET") ? 1
+                                                                     : 2;
+}
+
+static int by_rank(const void *a, const void *b, void *providers)
+{
+    const char *first = *(const char *const *)a, *second = *(const char *const *)b;
+    int order = rank(providers, first) - rank(providers, second);
+    return order ? order : strcmp(first, second);
+}
+
+static void find_enabled(struct minio_providers *providers)
+{
+    size_t kept = 0;
+    for (size_t i = 0; i < providers->variable_count; i++) {
+        const char *name = providers->variables[i].name;
+        if (strcmp(name, "CONFIG_URL") != 0 && fnmatch("CONFIG_URL_?*", name, 0) != 0)
+            continue;
+        const char *suffix = name + strlen("CONFIG_URL");
+        const char *enable = minio_providers_get(providers, suffix, "ENABLE");
+        if ((!enable || text_is_one_of("on|true|t|1|enabled", enable)) &&
+            providers->count++ < MINIO_PROVIDERS_MAX)
+            providers->suffixes[kept++] = suffix;
+    }
+    qsort_r((void *)providers->suffixes, kept, sizeof *providers->suffixes, by_rank, providers);
+}
+
+/* Moves one variable out of the environment. Returns false if memory runs out. */
+static bool take(struct minio_providers *providers, const char *text)
+{
+    struct openid_variable *all =
+        realloc(providers->variables, (providers->variable_count + 1) * sizeof *all);
+    if (!all)
+        return false;
+    providers->variables = all;
+    char *entry = strdup(text), *value = entry;
+    bool ok = entry && !unsetenv(strsep(&value, "="));
+    if (ok && *(value = text_trim(value)))
+        all[providers->variable_count++] =
+            (struct openid_variable){entry, entry + strlen(MINIO_OPENID), value};
+    else
+        free(entry);
+    return ok;
+}
+
+bool minio_providers_take(struct minio_providers *providers)
+{
+    for (char **entry = environ; *entry;)
+        if (fnmatch(MINIO_OPENID "*=*", *entry, 0) != 0)
+            entry++;
+        else if (take(providers, *entry))
+            entry = environ; /* Start again, because unsetenv() has changed the array. */
+        else
+            return false;
+    find_enabled(providers);
+    return true;
+}
+
+void minio_providers_free(struct minio_providers *providers)
+{
+    for (size_t i = 0; i < providers->variable_count; i++)
+        free(providers->variables[i].entry);
+    free(providers->variables);
+}
