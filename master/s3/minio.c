@@ -22,7 +22,6 @@ static const struct {
     const char *advice;
 } replacements[] = {
     {{"replication", "remote-target", "batch"}, NO_REPLICATION},
-    {{"group"}, MINIO_NO_GROUPS},
     {{"import-iam"}, NO_ADMIN_API "Use 'larder import --users FILE'"},
     {{"/config", "config-kv", "/service"},
      NO_ADMIN_API "Change the options of 'larder server', and restart it. For webhooks, see "

@@ -8,7 +8,6 @@
 
 #define MINIO_BUCKET     "/minio/"
 #define MINIO_ADMIN_PATH MINIO_BUCKET "admin/"
-#define MINIO_NO_GROUPS  "larder has no groups. Use 'mc admin policy attach --user' for each member"
 
 struct s3;
 

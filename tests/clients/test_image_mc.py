@@ -236,6 +236,10 @@ class AdminTest(McTest):
             self.assertEqual(self.policies_of("user"), names.split(","))
         self.mc("admin policy set store readonly,absent user=user", status=1)
         self.mc("admin policy set store readonly group=user", status=1)
+        self.mc("admin group add store user user")
+        for names in "own,readonly", "writeonly", "writeonly":
+            self.mc(f"admin policy set store {names} group=user")
+            self.assertEqual(json.loads(self.mc("--json admin group info store user"))["groupPolicy"], names)
         self.assertEqual(self.policies_of("user"), ["own"])
         add = "admin user svcacct add store user --access-key job --secret-key -secret- --policy /dev/stdin"
         for text in "no policy", "":

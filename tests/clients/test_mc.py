@@ -27,6 +27,9 @@ mc admin user add store reader {SECRET}
 mc admin policy attach store readonly --user reader
 mc admin user svcacct add store app --access-key thumbs --secret-key {SECRET} --policy read.json --json
 mc quota set store/uploads --size 1GiB
+mc admin group info store staff --json
+mc admin group add store staff idle --json
+mc admin policy attach store readwrite --group staff --json
 """
 CHANGES = f"""
 mc admin user svcacct add store {ROOT_USER} --access-key backup --secret-key {SECRET}
@@ -35,6 +38,14 @@ mc admin user svcacct info store thumbs --json
 mc admin user svcacct list store app --json
 mc admin policy detach store readonly readwrite --user reader --json
 mc admin user disable store writer
+mc admin group add store app app
+mc admin group add store staff reader nobody
+mc admin group add store staff thumbs
+mc admin group disable store staff
+mc admin group add store staff idle
+mc admin group info store staff --json
+mc admin group disable store missing
+mc admin user info store idle --json
 mc admin user list store --json
 mc admin policy list store --json
 mc admin policy info store app
@@ -45,6 +56,15 @@ mc admin user enable store writer
 mc admin policy remove store app
 mc admin user remove store app
 mc admin user remove store app
+mc admin group remove store app
+mc admin group remove store app
+mc admin group remove store staff
+mc admin group enable store staff
+mc admin group add store staff reader
+mc admin group remove store staff idle writer --json
+mc admin policy attach store writeonly --group staff
+mc admin policy detach store readwrite --group staff --json
+mc admin group list store --json
 mc admin policy remove store app
 mc admin policy remove store app
 mc admin policy info store app
@@ -116,7 +136,8 @@ class InitScript(ServerTest):
         self.assertEqual(seen["other releases"], [200, 200, 200, 426])
         self.assertEqual(seen["second", "app", "/uploads/kept/k"], [200, 200, 200, 403])
         self.assertEqual(seen["second", "thumbs", "/uploads/k"], [200, 403, 403, 403])
+        self.assertEqual([seen[step, "idle", "/reports/k"][0] for step in ("second", "changes")], [200, 403])
 
-        refused = larder.shell("mc admin group add store staff reader")
+        refused = larder.shell("mc admin group add store 'two words' reader")
         self.assertEqual(refused.returncode, 1)
-        self.assertIn("larder has no groups", refused.stderr)
+        self.assertIn("without spaces", refused.stderr)

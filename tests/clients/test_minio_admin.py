@@ -46,7 +46,18 @@ class AdminClients(ServerTest):
         admin.attach_policy(["readwrite", "read"], user="app")
         admin.add_service_account(access_key="backup", secret_key=SECRET)
         self.mc(url, "accesskey create store app --access-key thumbs --secret-key " + SECRET)
-        seen = [admin.user_list(), admin.get_policy_entities(["app"], [], ["read"])]
+        admin.group_add("staff", ["app", "idle"])
+        admin.policy_set("readonly", group="staff")
+        admin.policy_set("writeonly", group="staff")
+        admin.attach_policy(["read"], group="staff")
+        admin.detach_policy(["writeonly"], group="staff")
+        admin.group_remove("staff", ["app"])
+        admin.group_add("empty", [])
+        admin.group_disable("empty")
+        seen = [admin.user_list(), admin.get_policy_entities(["app"], ["empty"], ["read"]),
+                admin.group_info("staff"), admin.group_info("empty"), admin.user_info("idle")]
+        admin.group_remove("empty")
+        seen.append(admin.group_list())
         for line in LISTINGS:
             seen += sorted(self.mc(url, line + " --json").splitlines())
         seen = [essentials(json.loads(text)) for text in seen]

@@ -188,13 +188,14 @@ make_buckets()
     return $result
 }
 
-# Replaces a user's policies. Attaching comes first, so that the user never lacks both an old and a new Deny.
+# Replaces the policies of a user or a group. Attaching comes first, so that nobody ever lacks both an old and a new Deny.
 set_policies()
 {
-    local alias=${operands[0]} name old new surplus=()
+    local alias=${operands[0]} kind=user name old new surplus=()
+    [[ ${operands[2]} != g?(roup)=* ]] || kind=group
     options+=("--${operands[2]}")
-    old=$(MC_JSON=false mc admin user info "${connection[@]}" --no-color -- "$alias" "${operands[2]#*=}" |
-        sed -n 's/^PolicyName: *//p')
+    old=$(MC_JSON=false mc admin "$kind" info "${connection[@]}" --no-color -- "$alias" "${operands[2]#*=}" |
+        sed -En 's/^Policy(Name)?: *//p')
     IFS=, read -ra old <<<"$old"
     IFS=, read -ra new <<<"${operands[1]}"
     for name in "${old[@]}"; do [[ ,${operands[1]}, == *,"$name",* ]] || surplus+=("$name"); done

@@ -20,7 +20,9 @@ enum field {
     EXPIRY,
     QUOTA,
     QUOTA_TYPE,
-    RATE
+    RATE,
+    MEMBERS,
+    REMOVES
 };
 
 static const struct member {
@@ -52,6 +54,10 @@ static const struct member {
     {"quotatype", MC_BODY_QUOTA, QUOTA_TYPE},
     {"rate", MC_BODY_QUOTA, RATE},
     {"requests", MC_BODY_QUOTA, RATE},
+    {"group", MC_BODY_MEMBERS, GROUP},
+    {"groupStatus", MC_BODY_MEMBERS, STATUS},
+    {"members", MC_BODY_MEMBERS, MEMBERS},
+    {"isRemove", MC_BODY_MEMBERS, REMOVES},
 };
 
 const char *mc_status(const char *word)
@@ -70,15 +76,21 @@ static bool is_blank(const struct json *value)
     return blank || (json_is_list(value) && !json_count(value));
 }
 
+static bool is_list_of_strings(const struct json *value)
+{
+    for (size_t i = 0; i < json_count(value); i++)
+        if (!json_text(json_item(value, i)))
+            return false;
+    return json_is_list(value);
+}
+
 static bool read_policies(struct buf *list, const struct json *value)
 {
-    for (size_t i = 0; i < json_count(value); i++) {
-        const char *name = json_text(json_item(value, i));
-        if (!name)
-            return false;
-        buf_addf(list, "%s%s", i ? "," : "", name);
-    }
-    return json_is_list(value) && buf_ok(list);
+    if (!is_list_of_strings(value))
+        return false;
+    for (size_t i = 0; i < json_count(value); i++)
+        buf_addf(list, "%s%s", i ? "," : "", json_text(json_item(value, i)));
+    return buf_ok(list);
 }
 
 static void note_content(void *arg, const char *name UNUSED, const struct json *value)
@@ -141,6 +153,12 @@ static bool read_field(struct mc_body *body, enum field field, const struct json
         return text && !strcmp(text, "hard");
     case RATE:
         return json_int(value, -1) == 0;
+    case MEMBERS:
+        body->members = value;
+        return is_list_of_strings(value);
+    case REMOVES:
+        body->removes = json_bool(value, false);
+        return body->removes || !json_bool(value, true);
     default:
         return (*strings[field] = text) != NULL;
     }

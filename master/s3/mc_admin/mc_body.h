@@ -13,6 +13,7 @@ enum mc_body_kind {
     MC_BODY_NEW_SERVICE,
     MC_BODY_SERVICE_EDIT,
     MC_BODY_QUOTA,
+    MC_BODY_MEMBERS,
     MC_BODY_KINDS
 };
 
@@ -26,6 +27,8 @@ struct mc_body {
     struct buf document;
     uint64_t expires_ms; /* It may be EXPIRES_NEVER. */
     uint64_t quota;
+    const struct json *members; /* A list of strings that is not empty. */
+    bool removes;
 };
 
 /* Fills in a zeroed struct. Returns false and appends to `why` if the text is malformed, or sets a
@@ -38,5 +41,6 @@ void mc_body_free(struct mc_body *body);
 /* Returns STATUS_ENABLED for "enabled" or "on", STATUS_DISABLED for "disabled" or "off", and
  * otherwise NULL. */
 const char *mc_status(const char *word);
+#define MC_BAD_STATUS "The status must be 'enabled' or 'disabled'"
 
 #endif

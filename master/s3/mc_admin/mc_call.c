@@ -44,6 +44,10 @@ static void forget_result(struct mc_call *call)
     call->table = (struct account_table){0};
     account_text_free(&call->found);
     account_request_free(&call->change);
+    wire_memory_free(&call->groups.memory);
+    call->groups = (struct group_list){0};
+    call->group_change = (struct group_change){0};
+    buf_free(&call->names);
     buf_free(&call->out);
 }
 
@@ -121,7 +125,10 @@ static enum status edit(void *arg, struct account_table *table, struct buf *why)
         return ST_OK;
     if (st || !run->call.change.name.len)
         return st;
-    return accounts_apply_request(run->storing.worker->master, table, &run->call.change, why);
+    const struct master *master = run->storing.worker->master;
+    if (run->call.group_change.name)
+        return accounts_apply_group(master, table, &run->call.group_change, why);
+    return accounts_apply_request(master, table, &run->call.change, why);
 }
 
 static void warn_of_ignored_actions(const struct account_request *change)
@@ -253,10 +260,10 @@ static bool check_sender(struct s3 *s3, bool for_status)
 }
 
 /* Reads call->subject and call->value from the query. Their parameters have different names in
- * different commands, but no command accepts more than one name for each. */
+ * different commands, but no command that uses them accepts more than one name for each. */
 static bool read_query(struct mc_call *call)
 {
-    static const char *const subjects[] = {"accessKey", "name", "user", "userOrGroup"};
+    static const char *const subjects[] = {"accessKey", "name", "user", "group", "userOrGroup"};
     const struct s3 *s3 = call->s3;
     for (size_t i = 0; i < sizeof subjects / sizeof *subjects; i++)
         if (s3_has_parameter(s3, subjects[i]) && !s3_parameter(s3, subjects[i], &call->subject))

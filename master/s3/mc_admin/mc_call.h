@@ -4,6 +4,7 @@
 #define LARDER_MASTER_S3_MC_CALL_H
 
 #include "common/access/account_request.h"
+#include "common/protocol/groups.h"
 #include "master/s3/dispatch.h"
 #include "master/s3/errors.h"
 #include "master/s3/mc_admin/mc_body.h"
@@ -11,17 +12,21 @@
 struct mc_call {
     struct s3 *s3;
     /* The request. */
-    struct buf subject; /* The user, service account or policy that the query names. */
+    struct buf subject; /* The user, group, service account or policy that the query names. */
     struct buf value;   /* The subject's new status or policies, from the query. */
     struct buf text;    /* The body, decrypted. */
     struct mc_body body;
     /* `table` has all accounts and policies. `found` is the entry that was last looked up. */
     struct account_table table;
     struct account_text found;
+    struct group_list groups; /* See mc_read_groups(). */
     /* The result. */
     struct account_request change; /* If it has no name, nothing is changed. */
-    struct buf out;  /* The response. If memory runs out, a translation marks it as failed. */
-    const char *why; /* A static text that replaces the error's default message, or NULL. */
+    /* If this has a name, it is applied instead of `change`, which then serves only the logs. */
+    struct group_change group_change;
+    struct buf names; /* The array behind the list in `group_change`. */
+    struct buf out;   /* The response. If memory runs out, a translation marks it as failed. */
+    const char *why;  /* A static text that replaces the error's default message, or NULL. */
 };
 
 /* A translation fills in the result, but neither stores anything nor responds. It runs again if
@@ -52,6 +57,12 @@ static inline enum s3_error mc_refusal(struct mc_call *call, enum s3_error error
     return error;
 }
 
+/* Returns a detail of call->found, or "" if it is not set. */
+static inline const char *mc_detail(const struct mc_call *call, enum account_detail detail)
+{
+    return call->found.details[detail] ? call->found.details[detail] : "";
+}
+
 /* --- mc_users.c --- */
 
 enum mc_kind { MC_MISSING, MC_USER, MC_SERVICE, MC_KEY_WITH_PERMISSIONS };
@@ -65,12 +76,23 @@ enum s3_error mc_change_key(struct mc_call *call, enum account_action action,
                             const char *name) MUST_CHECK;
 mc_translation mc_add_user, mc_remove_user, mc_set_user_status, mc_show_user, mc_list_users;
 
+/* --- mc_groups.c --- */
+
+/* Sets call->found. */
+enum s3_error mc_find_group(struct mc_call *call, const char *name) MUST_CHECK;
+/* Fills in call->groups, and returns it. A translation may call this only once. */
+const struct group_list *mc_read_groups(struct mc_call *call);
+/* Gives a group the policies in call->change.wanted. */
+enum s3_error mc_change_group_policies(struct mc_call *call, const char *group) MUST_CHECK;
+mc_translation mc_change_members, mc_set_group_status, mc_show_group, mc_list_groups;
+
 /* --- mc_policies.c --- */
 
-/* Appends a policy with the statements of all the user's policies. It replaces call->found. */
+/* Appends a policy with the statements of all the policies of a user and its groups. It replaces
+ * call->found. */
 void mc_merge_policies(struct mc_call *call, const char *user, struct buf *out);
 mc_translation mc_create_policy, mc_remove_policy, mc_show_policy, mc_list_policies,
-    mc_attach_policies, mc_detach_policies, mc_set_policies, mc_add_policies;
+    mc_attach_policies, mc_detach_policies, mc_set_policies, mc_set_group_policies, mc_add_policies;
 
 /* --- mc_service_accounts.c --- */
 

@@ -29,6 +29,12 @@ static const struct mc_command commands[] = {
      MC_NO_BODY, 0},
     {ON_ACCOUNTS(GET, "GetUser", "accessKey "), "user-info", mc_show_user, MC_NO_BODY, 0},
     {ON_ACCOUNTS(GET, "ListUsers", ""), "list-users", mc_list_users, MC_NO_BODY, MC_ENCRYPTS},
+    {ON_ACCOUNTS(PUT, "UpdateGroupMembers", ""), "update-group-members", mc_change_members,
+     MC_BODY_MEMBERS, 0},
+    {ON_ACCOUNTS(PUT, "SetGroupStatus", "group status "), "set-group-status", mc_set_group_status,
+     MC_NO_BODY, 0},
+    {ON_ACCOUNTS(GET, "GetGroup", "group "), "group", mc_show_group, MC_NO_BODY, 0},
+    {ON_ACCOUNTS(GET, "ListGroups", ""), "groups", mc_list_groups, MC_NO_BODY, 0},
     {ON_ACCOUNTS(PUT, "CreatePolicy", "name "), "add-canned-policy", mc_create_policy, MC_NO_BODY,
      0},
     {ON_ACCOUNTS(DELETE, "RemovePolicy", "name "), "remove-canned-policy", mc_remove_policy,
@@ -42,8 +48,10 @@ static const struct mc_command commands[] = {
      MC_BODY_ATTACHMENT, MC_DECRYPTS | MC_ENCRYPTS},
     {ON_ACCOUNTS(PUT, "SetUserPolicies", "userOrGroup policyName isGroup=false "),
      "set-user-or-group-policy", mc_set_policies, MC_NO_BODY, 0},
+    {ON_ACCOUNTS(PUT, "SetGroupPolicies", "userOrGroup policyName isGroup=true "),
+     "set-user-or-group-policy", mc_set_group_policies, MC_NO_BODY, 0},
     /* MinIO lacks this command. It has a separate path, because a server that ignored an additional
-     * parameter of the command above would replace the user's policies. */
+     * parameter of SetUserPolicies would replace the user's policies. */
     {ON_ACCOUNTS(POST, "AddUserPolicies", "user policyName "), "add-user-policies", mc_add_policies,
      MC_NO_BODY, 0},
     {ON_ACCOUNTS(PUT, "AddServiceAccount", ""), "add-service-account", mc_add_service,

@@ -17,8 +17,8 @@ static const char *find_policy(struct mc_call *call, const char *name)
     SCOPED_BUF entry = BUF_INIT;
     buf_addf(&entry, POLICY_ENTRY "%s", name);
     call->out.failed |= !buf_ok(&entry);
-    bool exists =
-        strcmp(buf_text(&entry), WEB_SECRET_ENTRY) != 0 && mc_find_entry(call, buf_text(&entry));
+    bool exists = strcmp(buf_text(&entry), WEB_SECRET_ENTRY) != 0 &&
+                  !group_entry_name(buf_text(&entry)) && mc_find_entry(call, buf_text(&entry));
     return exists ? call->found.details[DETAIL_DOCUMENT] : NULL;
 }
 
@@ -82,7 +82,7 @@ enum s3_error mc_list_policies(struct mc_call *call)
     return S3_OK;
 }
 
-/* --- The policies of a user --- */
+/* --- The policies of a user or a group --- */
 
 /* Calls `visit` for each name in a comma-separated list. It works on a copy, so the list may belong
  * to call->found, which `visit` may replace. */
@@ -111,24 +111,38 @@ static void add_statements(struct mc_call *call, const char *name, struct buf *o
     }
 }
 
+static void add_name(struct mc_call *call UNUSED, const char *name, struct buf *list)
+{
+    if (!policy_list_has(list->data, name))
+        buf_addf(list, "%s%s", list->len ? "," : "", name);
+}
+
+static void add_policies_of_group(struct mc_call *call, const char *group, struct buf *list)
+{
+    if (!mc_find_group(call, group))
+        each_name(call, mc_detail(call, DETAIL_POLICIES), add_name, list);
+}
+
+static void add_statements_of_user(struct mc_call *call, struct buf *out)
+{
+    SCOPED_BUF list = BUF_INIT;
+    each_name(call, mc_detail(call, DETAIL_POLICIES), add_name, &list);
+    each_name(call, mc_detail(call, DETAIL_GROUPS), add_policies_of_group, &list);
+    each_name(call, buf_text(&list), add_statements, out);
+}
+
 void mc_merge_policies(struct mc_call *call, const char *user, struct buf *out)
 {
     json_begin(out);
     json_put_text(out, "Version", "2012-10-17");
     json_open_array(out, "Statement");
     if (mc_find_key(call, user) == MC_USER)
-        each_name(call, call->found.details[DETAIL_POLICIES], add_statements, out);
+        add_statements_of_user(call, out);
     else if (call->found.permissions & RIGHT_LIST && call->found.permissions & RIGHT_WRITE &&
              !call->found.prefixes.len)
         json_put_raw(out, NULL, ALLOW_ALL);
     json_close_array(out);
     json_close_object(out);
-}
-
-static void add_name(struct mc_call *call UNUSED, const char *name, struct buf *list)
-{
-    if (!policy_list_has(list->data, name))
-        buf_addf(list, "%s%s", list->len ? "," : "", name);
 }
 
 static void note_missing(struct mc_call *call, const char *name, struct buf *missing)
@@ -144,27 +158,39 @@ static bool all_exist(struct mc_call *call, const char *list)
     return !missing.len;
 }
 
-/* Replaces the policies of a user, and frees `list`. */
-static enum s3_error assign(struct mc_call *call, const char *user, struct buf *list)
+/* A user or a group. The two may have the same name. */
+struct holder {
+    const char *name;
+    bool is_group;
+};
+
+static enum s3_error find_holder(struct mc_call *call, struct holder holder)
+{
+    return holder.is_group ? mc_find_group(call, holder.name) : mc_find_user(call, holder.name);
+}
+
+/* Replaces the holder's policies, and frees `list`. */
+static enum s3_error assign(struct mc_call *call, struct holder holder, struct buf *list)
 {
     account_text_set(&call->change.wanted, DETAIL_POLICIES, buf_text(list));
     call->change.wanted.failed |= !buf_ok(list);
     buf_free(list);
-    return mc_change_key(call, ACCOUNT_UPDATE, user);
+    return holder.is_group ? mc_change_group_policies(call, holder.name)
+                           : mc_change_key(call, ACCOUNT_UPDATE, holder.name);
 }
 
-static enum s3_error assign_from_query(struct mc_call *call, bool keeps_old)
+static enum s3_error assign_from_query(struct mc_call *call, bool is_group, bool keeps_old)
 {
-    const char *user = buf_text(&call->subject);
+    struct holder holder = {buf_text(&call->subject), is_group};
     struct buf list = BUF_INIT;
-    enum s3_error error = mc_find_user(call, user);
+    enum s3_error error = find_holder(call, holder);
     if (error)
         return error;
     if (keeps_old)
         each_name(call, call->found.details[DETAIL_POLICIES], add_name, &list);
     each_name(call, buf_text(&call->value), add_name, &list);
     if (all_exist(call, buf_text(&call->value)))
-        return assign(call, user, &list);
+        return assign(call, holder, &list);
     buf_free(&list);
     return S3_XMinioAdminNoSuchPolicy;
 }
@@ -172,16 +198,21 @@ static enum s3_error assign_from_query(struct mc_call *call, bool keeps_old)
 /* Translates `mc admin policy set`, which older releases of mc have instead of `policy attach`. */
 enum s3_error mc_set_policies(struct mc_call *call)
 {
-    return assign_from_query(call, false);
+    return assign_from_query(call, false, false);
+}
+
+enum s3_error mc_set_group_policies(struct mc_call *call)
+{
+    return assign_from_query(call, true, false);
 }
 
 /* Translates `mc admin policy attach` for the mc in the images of 1.4.0, which cannot encrypt. */
 enum s3_error mc_add_policies(struct mc_call *call)
 {
-    return assign_from_query(call, true);
+    return assign_from_query(call, false, true);
 }
 
-/* attach() and detach_or_keep() build the user's new list of policies. They add each attached or
+/* attach() and detach_or_keep() build the new list of policies. They add each attached or
  * detached name to the response. */
 static void attach(struct mc_call *call, const char *name, struct buf *list)
 {
@@ -201,16 +232,16 @@ static void detach_or_keep(struct mc_call *call, const char *name, struct buf *l
 static enum s3_error change_attachments(struct mc_call *call, bool attaches)
 {
     const struct mc_body *body = &call->body;
-    if (body->group)
-        return mc_refusal(call, S3_NotImplemented, MINIO_NO_GROUPS);
-    if (!body->user || !body->policies.len)
-        return mc_refusal(call, S3_XMinioAdminInvalidArgument, "Name a user and a policy");
+    struct holder holder = {body->group ? body->group : body->user, body->group != NULL};
+    if (!holder.name || (body->user && body->group) || !body->policies.len)
+        return mc_refusal(call, S3_XMinioAdminInvalidArgument,
+                          "Name a policy, and either a user or a group");
     if (attaches && !all_exist(call, body->policies.data))
         return S3_XMinioAdminNoSuchPolicy;
-    enum s3_error error = mc_find_user(call, body->user);
+    enum s3_error error = find_holder(call, holder);
     if (error)
         return error;
-    const char *old = call->found.details[DETAIL_POLICIES];
+    const char *old = mc_detail(call, DETAIL_POLICIES);
     struct buf list = BUF_INIT;
     char now[ISO_TIME_TEXT];
     json_begin(&call->out);
@@ -222,7 +253,7 @@ static enum s3_error change_attachments(struct mc_call *call, bool attaches)
     json_close_array(&call->out);
     json_close_object(&call->out);
     if (strcmp(old, buf_text(&list)) != 0)
-        return assign(call, body->user, &list);
+        return assign(call, holder, &list);
     buf_free(&list);
     return S3_XMinioAdminPolicyChangeAlreadyApplied; /* mc treats this code as a success. */
 }

@@ -13,16 +13,17 @@
 struct pair {
     char *owner, *member;
     uint64_t expires_ms;
+    bool is_group; /* The member is a group. */
 };
 
-/* `pairs` holds an array of struct pair. */
-static void add_pair(struct buf *pairs, const char *owner, const char *member, uint64_t expires_ms)
+/* `pairs` holds an array of struct pair. `rest` has the new pair's other fields. */
+static void add_pair(struct buf *pairs, const char *owner, const char *member, struct pair rest)
 {
     buf_add(pairs, &(struct pair){0}, sizeof(struct pair));
     if (!buf_ok(pairs))
         return;
     struct pair *pair = (void *)(pairs->data + pairs->len - sizeof *pair);
-    *pair = (struct pair){strdup(owner), strdup(member), expires_ms};
+    *pair = (struct pair){strdup(owner), strdup(member), rest.expires_ms, rest.is_group};
     pairs->failed = !pair->owner || !pair->member;
 }
 
@@ -33,10 +34,10 @@ static int by_names(const void *left, const void *right)
     return order ? order : strcmp(a->member, b->member);
 }
 
-typedef void group_writer(struct buf *out, const struct pair *group, size_t count);
+typedef void owner_writer(struct mc_call *call, const struct pair *pairs, size_t count);
 
 /* Calls `put` for the pairs of each owner, and frees them. */
-static void put_groups(struct buf *out, struct buf *pairs, group_writer *put)
+static void put_owners(struct mc_call *call, struct buf *pairs, owner_writer *put)
 {
     struct pair *all = (void *)pairs->data;
     size_t count = pairs->len / sizeof *all;
@@ -44,14 +45,14 @@ static void put_groups(struct buf *out, struct buf *pairs, group_writer *put)
         qsort(all, count, sizeof *all, by_names);
     for (size_t first = 0, end = 1; buf_ok(pairs) && end <= count; end++)
         if (end == count || strcmp(all[first].owner, all[end].owner) != 0) {
-            put(out, all + first, end - first);
+            put(call, all + first, end - first);
             first = end;
         }
     for (size_t i = 0; i < count; i++) {
         free(all[i].owner);
         free(all[i].member);
     }
-    out->failed |= !buf_ok(pairs);
+    call->out.failed |= !buf_ok(pairs);
     buf_free(pairs);
 }
 
@@ -74,16 +75,17 @@ static bool asks_for(const struct mc_call *call, const char *name, const char *v
 
 /* Appends one user and its service accounts. A pair with an empty member stands for the user
  * itself, so that a user without service accounts is listed too. */
-static void put_access_keys(struct buf *out, const struct pair *group, size_t count)
+static void put_access_keys(struct mc_call *call, const struct pair *pairs, size_t count)
 {
-    size_t first = *group->member ? 0 : 1;
-    json_open_object(out, group->owner);
+    struct buf *out = &call->out;
+    size_t first = *pairs->member ? 0 : 1;
+    json_open_object(out, pairs->owner);
     if (first < count) {
         json_open_array(out, "serviceAccounts");
         for (size_t i = first; i < count; i++) {
             json_open_object(out, NULL);
-            json_put_text(out, "accessKey", group[i].member);
-            mc_put_expiry(out, group[i].expires_ms);
+            json_put_text(out, "accessKey", pairs[i].member);
+            mc_put_expiry(out, pairs[i].expires_ms);
             json_close_object(out);
         }
         json_close_array(out);
@@ -109,62 +111,122 @@ enum s3_error mc_list_access_keys(struct mc_call *call)
         const char *user = kind == MC_SERVICE ? call->found.details[DETAIL_PARENT] : entry->name;
         if (kind != MC_MISSING && (kind == MC_SERVICE ? with_services : with_users) &&
             lists_user(call, user))
-            add_pair(&pairs, user, kind == MC_SERVICE ? entry->name : "", call->found.expires_ms);
+            add_pair(&pairs, user, kind == MC_SERVICE ? entry->name : "",
+                     (struct pair){.expires_ms = call->found.expires_ms});
     }
     json_begin(&call->out);
-    put_groups(&call->out, &pairs, put_access_keys);
+    put_owners(call, &pairs, put_access_keys);
     json_close_object(&call->out);
     return S3_OK;
 }
 
-/* --- Policies and their users --- */
+/* --- Policies, and their users and groups --- */
 
-static void put_mapping(struct buf *out, const char *owner, const char *members,
-                        const struct pair *group, size_t count)
+/* Appends a list of either the members that are groups, or the other members. */
+static void put_members(struct buf *out, const char *title, bool of_groups,
+                        const struct pair *pairs, size_t count)
 {
-    json_open_object(out, NULL);
-    json_put_text(out, owner, group->owner);
-    json_open_array(out, members);
+    json_open_array(out, title);
     for (size_t i = 0; i < count; i++)
-        json_put_text(out, NULL, group[i].member);
+        if (pairs[i].is_group == of_groups)
+            json_put_text(out, NULL, pairs[i].member);
     json_close_array(out);
-    json_close_object(out);
 }
 
-static void put_user(struct buf *out, const struct pair *group, size_t count)
+static void put_mappings(struct mc_call *call, const char *title, struct buf *pairs,
+                         owner_writer *put)
 {
-    put_mapping(out, "user", "policies", group, count);
+    json_open_array(&call->out, title);
+    put_owners(call, pairs, put);
+    json_close_array(&call->out);
 }
 
-static void put_policy(struct buf *out, const struct pair *group, size_t count)
+static void add_policies(struct buf *pairs, const struct group *group)
 {
-    put_mapping(out, "policy", "users", group, count);
+    for (size_t i = 0; i < group->policies.count; i++)
+        add_pair(pairs, group->name, group->policies.names[i], (struct pair){0});
+}
+
+static void put_group(struct mc_call *call, const struct pair *pairs, size_t count)
+{
+    json_open_object(&call->out, NULL);
+    json_put_text(&call->out, "group", pairs->owner);
+    put_members(&call->out, "policies", false, pairs, count);
+    json_close_object(&call->out);
+}
+
+static void put_user(struct mc_call *call, const struct pair *pairs, size_t count)
+{
+    struct buf groups = BUF_INIT;
+    for (size_t i = 0; i < count; i++)
+        if (pairs[i].is_group)
+            add_policies(&groups, group_list_find(&call->groups, pairs[i].member));
+    json_open_object(&call->out, NULL);
+    json_put_text(&call->out, "user", pairs->owner);
+    put_members(&call->out, "policies", false, pairs, count);
+    put_mappings(call, "memberOfMappings", &groups, put_group);
+    json_close_object(&call->out);
+}
+
+static void put_policy(struct mc_call *call, const struct pair *pairs, size_t count)
+{
+    json_open_object(&call->out, NULL);
+    json_put_text(&call->out, "policy", pairs->owner);
+    put_members(&call->out, "users", false, pairs, count);
+    put_members(&call->out, "groups", true, pairs, count);
+    json_close_object(&call->out);
 }
 
 /* A request without parameters asks for every policy. */
+static bool lists_policy(const struct mc_call *call, const char *policy)
+{
+    return !call->s3->head->query_len || asks_for(call, "policy", policy);
+}
+
+/* The pairs of the response, by the kind of their owner. */
+struct entities {
+    struct buf users, groups, policies;
+};
+
+static void collect_user(struct mc_call *call, const char *user, struct entities *entities)
+{
+    for (char *rest = call->found.details[DETAIL_POLICIES], *name; (name = strsep(&rest, ","));) {
+        if (*name && asks_for(call, "user", user))
+            add_pair(&entities->users, user, name, (struct pair){0});
+        if (*name && lists_policy(call, name))
+            add_pair(&entities->policies, name, user, (struct pair){0});
+    }
+}
+
+static void collect_group(const struct mc_call *call, const struct group *group,
+                          struct entities *entities)
+{
+    const struct pair as_group = {.is_group = true};
+    if (asks_for(call, "group", group->name))
+        add_policies(&entities->groups, group);
+    for (size_t i = 0; i < group->policies.count; i++)
+        if (lists_policy(call, group->policies.names[i]))
+            add_pair(&entities->policies, group->policies.names[i], group->name, as_group);
+    for (size_t i = 0; group->policies.count && i < group->members.count; i++)
+        if (asks_for(call, "user", group->members.names[i]))
+            add_pair(&entities->users, group->members.names[i], group->name, as_group);
+}
+
 enum s3_error mc_list_entities(struct mc_call *call)
 {
-    struct buf users = BUF_INIT, policies = BUF_INIT;
+    const struct group_list *list = mc_read_groups(call);
+    struct entities entities = {0};
     char now[ISO_TIME_TEXT];
-    for (const struct account_entry *entry = call->table.first; entry; entry = entry->next) {
-        if (mc_find_key(call, entry->name) != MC_USER)
-            continue;
-        for (char *rest = call->found.details[DETAIL_POLICIES], *name;
-             (name = strsep(&rest, ","));) {
-            if (*name && asks_for(call, "user", entry->name))
-                add_pair(&users, entry->name, name, 0);
-            if (*name && (!call->s3->head->query_len || asks_for(call, "policy", name)))
-                add_pair(&policies, name, entry->name, 0);
-        }
-    }
+    for (const struct account_entry *entry = call->table.first; entry; entry = entry->next)
+        if (mc_find_key(call, entry->name) == MC_USER)
+            collect_user(call, entry->name, &entities);
+    for (size_t i = 0; i < list->count; i++)
+        collect_group(call, &list->groups[i], &entities);
     json_begin(&call->out);
     json_put_text(&call->out, "timestamp", iso_time_text(loop_wall_ms(), now));
-    json_open_array(&call->out, "userMappings");
-    put_groups(&call->out, &users, put_user);
-    json_close_array(&call->out);
-    json_open_array(&call->out, "policyMappings");
-    put_groups(&call->out, &policies, put_policy);
-    json_close_array(&call->out);
+    put_mappings(call, "userMappings", &entities.users, put_user);
+    put_mappings(call, "groupMappings", &entities.groups, put_group);
+    put_mappings(call, "policyMappings", &entities.policies, put_policy);
     json_close_object(&call->out);
     return S3_OK;
 }

@@ -79,17 +79,23 @@ enum s3_error mc_set_user_status(struct mc_call *call)
 {
     const char *name = buf_text(&call->subject);
     if (!(call->body.status = mc_status(buf_text(&call->value))))
-        return mc_refusal(call, S3_XMinioAdminInvalidArgument,
-                          "The status must be 'enabled' or 'disabled'");
+        return mc_refusal(call, S3_XMinioAdminInvalidArgument, MC_BAD_STATUS);
     enum s3_error error = mc_find_user(call, name);
     return error ? error : mc_change_key(call, ACCOUNT_UPDATE, name);
 }
 
-static void describe(struct buf *out, const char *member, const struct account_text *user)
+/* Splits the user's list of groups in place. */
+static void describe(struct buf *out, const char *member, struct account_text *user)
 {
     json_open_object(out, member);
     json_put_text(out, "policyName", user->details[DETAIL_POLICIES]);
     json_put_text(out, "status", user->details[DETAIL_STATUS] ? "disabled" : "enabled");
+    if (user->details[DETAIL_GROUPS]) {
+        json_open_array(out, "memberOf");
+        for (char *rest = user->details[DETAIL_GROUPS]; rest;)
+            json_put_text(out, NULL, strsep(&rest, ","));
+        json_close_array(out);
+    }
     json_close_object(out);
 }
 

@@ -16,6 +16,10 @@ ADMIN, NEW_USER = ("operator", "the-secret-of-operator"), {"secretKey": ANN[1], 
 ATTACH, INVALID = "idp/builtin/policy/attach", "XMinioAdminInvalidArgument"
 
 
+def membership(*users, **more):
+    return "PUT", "update-group-members", json.dumps({"group": "staff", "members": users, **more}).encode()
+
+
 class AdminTest(S3Test):
     def options(self):
         secret, file = Secret().options, file_with("%s %s keys\n%s %s admin\n" % (*ROOT, *ADMIN))
@@ -59,6 +63,12 @@ class AdminTest(S3Test):
         for word, status in (("disabled", 403), ("enabled", 200)):
             self.admin("PUT", "set-user-status", accessKey="ann", status=word)
             self.reads(service, key, status)
+        self.admin(*membership("ann"))
+        self.admin("PUT", "set-group-status", group="staff", status="disabled")
+        self.admin(*membership("ann", groupStatus="enabled"))
+        self.reads(service, key, 403)
+        self.admin(*membership("ann", isRemove=True))
+        self.reads(service, key, 200)
         self.admin("DELETE", "remove-user", accessKey="ann")
         self.reads(service, key, 403)
 
@@ -78,6 +88,7 @@ class OneMaster(AdminTest):
         for fields in ({"operation": "AddUser", "detail": "account-stored ann", "bucket": None},
                        {"operation": "CreatePolicy", "detail": "account-stored policy#app"},
                        {"operation": "AttachPolicy", "detail": "account-stored ann"},
+                       {"operation": "SetGroupStatus", "detail": "account-stored policy#group#staff"},
                        {"operation": "RemoveUser", "detail": "account-removed ann"},
                        {"operation": "PutBucketQuota", "bucket": self.b[1:]}):
             await_line(self.log, "changes", access_key="root", status=200, **fields)
@@ -89,6 +100,7 @@ class OneMaster(AdminTest):
         for account in (None, ADMIN, ANN, ("of-root", ANN[1]), ("root", "a-wrong-secret")):
             client = S3(self.s3.port, account)
             self.expect(call(client, "GET", "list-users"), 403)
+            self.expect(call(client, *membership("ann")), 403)
             self.expect(call(client, "PUT", "add-service-account", b"never decrypted"), 403)
         await_line(self.log, "", access_key="ann", operation="ListUsers", status=403)
         self.expect(call(self.s3, "GET", "list-users", expires=600), 501)
@@ -112,8 +124,27 @@ class OneMaster(AdminTest):
             self.expect(call(self.s3, "PUT", "add-user", NEW_USER, accessKey=name), 400, 403)
         for body in (b"", b'{"quota":-1}', b'{"rate":1}', b'{"quota":1,"quotatype":"fifo"}'):
             self.refused(call(self.s3, "PUT", "set-bucket-quota", body, bucket=self.b[1:]), 400, INVALID)
-        self.assertIn(b"no groups", call(self.s3, "POST", ATTACH, {"group": "g", "policies": ["p"]}).body)
+        self.refused(call(self.s3, "POST", ATTACH, {"group": "g", "policies": ["readonly"]}), 404,
+                     "XMinioAdminNoSuchGroup")
         self.assertEqual(decrypt(ROOT[1], self.admin("GET", "list-users")), {})
+
+    def test_bad_requests_change_no_group(self):
+        self.admin("PUT", "add-user", NEW_USER, accessKey="ann")
+        self.admin(*membership())
+        for request, status in ((membership("ann", isRemove="true"), 400), (membership("ann", 1), 400),
+                                (membership(members="ann"), 400), (membership(group=""), 400),
+                                (membership("ann", group="two words"), 400), (membership("ann", "root"), 403),
+                                (membership("ann", "nobody"), 404), (membership("", isRemove=True), 404)):
+            self.expect(call(self.s3, *request), status)
+        self.expect(call(self.s3, "PUT", "set-group-status", group="staff", status="closed"), 400)
+        both = {"user": "ann", "group": "staff", "policies": ["readonly"]}
+        self.expect(call(self.s3, "POST", ATTACH, both), 400)
+        document = json.dumps(policy(("Allow", "*", "*"))).encode()
+        self.expect(call(self.s3, "PUT", "add-canned-policy", document, name="group#staff"), 400)
+        self.admin("DELETE", "remove-canned-policy", name="group#staff")
+        self.assertEqual(json.loads(self.admin("GET", "groups")), ["staff"])
+        self.assertEqual(json.loads(self.admin("GET", "group", group="staff")),
+                         {"name": "staff", "status": "enabled", "members": [], "policy": ""})
 
     def test_concurrent_attachments_are_all_kept(self):
         names = ["consoleAdmin", "diagnostics", "readonly", "readwrite", "writeonly"]
