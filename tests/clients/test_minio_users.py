@@ -72,7 +72,7 @@ class Users(ImportsUsers, ClusterTest):
         names = self.create_accounts()
         output = self.run_import(self.export())
         self.assertIn("Policies: 4 added, 4 already present", output)
-        self.assertEqual(self.run_import(self.export()).count(": 0 added"), 3)
+        self.assertEqual(self.run_import(self.export()).count(": 0 added"), 4)
         self.assert_same_rights(names)
         self.assertEqual(set(statuses(self.source.port, "ann").values()), {200, 204, 403})
 
@@ -82,7 +82,8 @@ class Users(ImportsUsers, ClusterTest):
         for name in ("fay", "gus"):
             self.accounts(action="remove", access_key=name)
         output = self.run_import(self.export(), status=1)
-        self.assertIn("'fay' gets no rights: its group 'former' is disabled", output)
+        self.assertIn("'fay': its group 'former' is different in larder", output)
+        self.assertIn("MinIO's group is disabled", output)
         self.assertIn("'gus' gets no rights: its policy 'odd'", output)
         self.assert_same_rights(["fay", "of-fay"])
         self.assertEqual(set(statuses(endpoint_of(self.master).port, "gus").values()), {403})

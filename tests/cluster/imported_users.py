@@ -29,6 +29,10 @@ def users(**policies):
             "user_mappings": {name: {"policy": names} for name, names in policies.items()}}
 
 
+def group(*members, status="enabled"):
+    return {"version": 1, "status": status, "members": list(members)}
+
+
 def statement(effect, actions, resource="*", **more):
     return {"Effect": effect, "Action": ["s3:" + action for action in actions.split()],
             "Resource": ["arn:aws:s3:::" + resource], **more}
@@ -38,7 +42,7 @@ def policy(*statements):
     return {"Version": "2012-10-17", "Statement": list(statements)}
 
 
-UNENFORCEABLE = policy(statement("Allow", "*"), statement("Deny", "*", "files/${jwt:sub}/*"))
+UNENFORCEABLE = policy(statement("Allow", "*"), statement("Deny", "*", "files/${ldap:username}/*"))
 
 
 class ImportsUsers:
@@ -49,10 +53,10 @@ class ImportsUsers:
         return {"volumes": 1, "volume_options": secret,
                 "master_options": ["--credentials", credentials, *secret, *master_options]}
 
-    def run_import(self, path, *options, status=0):
+    def run_import(self, path, *options, status=0, programs=BIN):
         names = ("LARDER_ACCESS_KEY", "LARDER_SECRET_KEY", "AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY")
         done = subprocess.run(
-            [BIN + "/larder", "import", "http://" + self.source.host, "--users", path,
+            [programs + "/larder", "import", "http://" + self.source.host, "--users", path,
              "-m", self.master.url, *options],
             env={**os.environ, **dict(zip(names, ROOT + self.source.account))}, stdout=subprocess.PIPE,
             stderr=subprocess.STDOUT, text=True, timeout=120 * SLOW * patience())

@@ -38,7 +38,8 @@ struct row {
     const char *changes; /* What the master is asked to store, as record() writes it. */
     const char *policies, *users, *groups, *jobs, *attached, *of_groups, *external; /* The file. */
     const char *old_keys, *old_policies;
-    const char *error; /* A part of the error, or NULL if the import succeeds. */
+    const char *old_groups; /* If this is NULL, the master's release has no groups. */
+    const char *error;      /* A part of the error, or NULL if the import succeeds. */
     const char *says;
     bool is_dry_run, trusts_source_ip;
 };
@@ -106,6 +107,12 @@ FAKE(bool, client_reason, const struct client *client UNUSED, struct buf *out)
     return true;
 }
 
+static void record_names(const char *mark, const struct json *list)
+{
+    for (size_t i = 0; i < json_count(list); i++)
+        buf_addf(&changes, " %s%s", mark, json_text(json_item(list, i)));
+}
+
 /* Writes "ACTION NAME", the members that restrict the entry, and the Sid of its policy. */
 static void record(const struct json *request)
 {
@@ -113,10 +120,14 @@ static void record(const struct json *request)
     const struct json *policies = json_member(request, "policies");
     SCOPED_JSON *parsed = json_parse(document, strlen(document), NULL);
     const struct json *statement = json_member(parsed, "Statement");
-    buf_addf(&changes, "%s%s %s%s", changes.len ? "; " : "", string_member(request, "action"),
-             string_member(request, "policy"), string_member(request, "access_key"));
-    for (size_t i = 0; i < json_count(policies); i++)
-        buf_addf(&changes, " +%s", json_text(json_item(policies, i)));
+    buf_addf(&changes, "%s%s %s%s%s", changes.len ? "; " : "", string_member(request, "action"),
+             string_member(request, "policy"), string_member(request, "group"),
+             string_member(request, "access_key"));
+    record_names("+", policies);
+    record_names("in ", json_member(request, "groups"));
+    record_names("with ", json_member(request, "add_members"));
+    record_names("without ", json_member(request, "remove_members"));
+    ck_assert(current->old_groups || !json_member(request, "groups"));
     if (json_member(request, "parent"))
         buf_addf(&changes, " of %s", string_member(request, "parent"));
     if (json_member(request, "expires"))
@@ -131,7 +142,8 @@ static void record(const struct json *request)
         buf_addf(&changes, " (%s)", denies_all ? "nothing" : string_member(parsed, "Sid"));
     }
     if (json_member(request, "access_key")) {
-        ck_assert_str_eq(string_member(request, "secret_key"), "a-secret-key");
+        bool adds = json_has_text(json_member(request, "action"), "add");
+        ck_assert_str_eq(string_member(request, "secret_key"), adds ? "a-secret-key" : "");
         ck_assert(json_is_list(policies) || json_member(request, "parent"));
     }
 }
@@ -141,13 +153,17 @@ FAKE(struct json *, accounts_call, struct client *client UNUSED, struct accounts
 {
     SCOPED_BUF text = BUF_INIT, store = BUF_INIT;
     if (!call->body) {
-        buf_addf(&text, "{'accounts':[%s],'policies':[%s]}", or_else(current->old_keys, ""),
+        buf_addf(&text, "{'accounts':[%s],'policies':[%s]", or_else(current->old_keys, ""),
                  or_else(current->old_policies, ""));
+        if (current->old_groups)
+            buf_addf(&text, ",'groups':[%s]", current->old_groups);
+        buf_addc(&text, '}');
         add_json(&store, text.data);
         return json_parse(store.data, store.len, NULL);
     }
     const char *body = call->body->data;
     SCOPED_JSON *request = json_parse(body, strlen(body), NULL);
+    ck_assert(!call->query == !json_member(request, "group"));
     status = strstr(body, "down")    ? 503
              : strstr(body, "odd")   ? 400
              : strstr(body, "taken") ? 412
@@ -279,6 +295,102 @@ START_TEST(a_user_gets_all_of_its_policies_or_none)
 }
 END_TEST
 
+#define OLD_GROUP(status, policies) "{'group':'g','status':'" status "','policies':[" policies "]}"
+#define OLD_MEMBER                  KEY("ann", "'policies':[],'groups':['g']")
+#define G_HAS(status, member, policies)                                                            \
+    .groups = GROUP("g", status, member), .of_groups = HAS("g", policies)
+
+START_TEST(a_user_is_created_together_with_its_memberships)
+{
+    static const struct row rows[] = {
+        {"two groups", "add g +p +q; add h disabled; add ann +q in g in h", P_AND_Q,
+         .old_groups = "", .groups = GROUP("g", "enabled", "ann") "," GROUP("h", "disabled", "ann"),
+         .of_groups = HAS("g", "p,q,p"), .attached = HAS("ann", "q"), .says = "Groups: 2 added"},
+        {"no member", "add g +p; add ann", P_AND_Q, G_HAS("enabled", "anna", "p"),
+         .old_groups = ""},
+        {"a dry run", "", P_AND_Q, G_HAS("enabled", "ann", "p"), .old_groups = "",
+         .is_dry_run = true, .says = "Groups: 1 to add"},
+        {"after an interruption", "add ann in g", P_AND_Q, G_HAS("enabled", "ann", "p,q"),
+         .old_groups = OLD_GROUP("enabled", "'q','p'")},
+        {"the group lacks a policy", "add ann", P_AND_Q, G_HAS("enabled", "ann", "p,gone"),
+         .attached = HAS("ann", "q"), .old_groups = "", .error = "gets no rights"},
+        {"the user lacks a policy", "add g +p; add ann", P_AND_Q, G_HAS("enabled", "ann", "p"),
+         .attached = HAS("ann", "gone"), .old_groups = "", .error = "gets no rights"},
+        {"an invalid name", "add g; add ann +p in g", P_AND_Q, .old_groups = "",
+         .groups = GROUP("a b", "enabled", "ann") "," GROUP("g", "enabled", "ann"),
+         .of_groups = HAS("a b", "p"), .says = "each member gets its policies"},
+        {"a refused group", "add ann +p", P_AND_Q, .old_groups = "",
+         .groups = GROUP("taken", "enabled", "ann"), .of_groups = HAS("taken", "p"),
+         .says = "the master's reason"},
+        {"a refused group that is disabled", "add g +p; add ann", P_AND_Q, .old_groups = "",
+         .groups = GROUP("taken", "disabled", "ann") "," GROUP("g", "enabled", "ann"),
+         .of_groups = HAS("g", "p"), .error = "'taken' is disabled"},
+        {"an outage", "", P_AND_Q, .old_groups = "", .groups = GROUP("down", "enabled", "ann"),
+         .error = "stopped"},
+        {"more policies in larder", "", P_AND_Q, G_HAS("enabled", "ann", "p"),
+         .old_groups = OLD_GROUP("enabled", "'p','q'"), .error = "its group 'g' is different"},
+        {"fewer policies in larder", "", P_AND_Q, G_HAS("enabled", "ann", "p,q"),
+         .old_groups = OLD_GROUP("enabled", "'p'"), .error = "its policies are p,q"},
+        {"a new policy that is missing", "", P_AND_Q, G_HAS("enabled", "ann", "gone"),
+         .old_groups = OLD_GROUP("enabled", ""), .error = "its group 'g' is different"},
+        {"disabled on MinIO", "", P_AND_Q, G_HAS("disabled", "ann", "p"),
+         .old_groups = OLD_GROUP("enabled", "'p'"), .error = "group is disabled"},
+        {"a group's built-in", "", "'readonly':" READING,
+         .old_groups = OLD_GROUP("enabled", "'readonly'"),
+         .old_policies = POLICY("readonly", "'builtin':true"), .error = "group 'g' uses it"},
+    };
+    FOR_EACH (row, rows)
+        expect(row);
+}
+END_TEST
+
+#define SAME_G(status, member)                                                                     \
+    P_AND_Q, G_HAS(status, member, "p"), .old_groups = OLD_GROUP(status, "'p'")
+
+START_TEST(a_repeated_import_gives_no_member_more)
+{
+    static const struct row rows[] = {
+        {"no change", "add ann in g", SAME_G("enabled", "ann"), .old_keys = OLD_MEMBER},
+        {"removed on MinIO", "update g without ann; add ann", SAME_G("enabled", "bob"),
+         .old_keys = OLD_MEMBER, .says = "leaves the group"},
+        {"a dry run", "", SAME_G("enabled", "bob"), .old_keys = OLD_MEMBER, .is_dry_run = true,
+         .says = "leaves the group"},
+        {"removed in larder", "", SAME_G("enabled", "ann"), .old_keys = OLD_ANN,
+         .error = "--group g"},
+        {"a disabled group", "", SAME_G("disabled", "bob"), .old_keys = OLD_MEMBER,
+         .error = "--group none"},
+        {"a group with a Deny", "", "'p':{'Effect':'Deny'}", ANN, G_HAS("enabled", "bob", "p"),
+         .old_policies = POLICY("p", "'dialect':'minio','document':'{\\'Effect\\':\\'Deny\\'}'"),
+         .old_groups = OLD_GROUP("enabled", "'p'"), .old_keys = OLD_MEMBER,
+         .error = "--group none"},
+        {"larder's own group", "", P_AND_Q, .old_groups = OLD_GROUP("enabled", "'p'"),
+         .old_keys = OLD_MEMBER, .error = "--group none", .says = "'g' is only in larder"},
+        {"copies", "add ann +p +q; update ann +q in g", SAME_G("enabled", "ann"),
+         .attached = HAS("ann", "q"), .old_keys = KEY("ann", "'policies':['p','q']")},
+        {"copies in a dry run", "", SAME_G("enabled", "ann"), .is_dry_run = true,
+         .old_keys = KEY("ann", "'policies':['p']"), .says = "joins its groups"},
+        {"a former member's copies", "", SAME_G("enabled", "bob"),
+         .old_keys = KEY("ann", "'policies':['p']"), .error = "policies on MinIO are none"},
+        {"copies of a disabled user", "", SAME_G("enabled", "ann"),
+         .old_keys = KEY("ann", "'policies':['p'],'status':'disabled'"), .error = "is disabled"},
+    };
+    FOR_EACH (row, rows)
+        expect(row);
+}
+END_TEST
+
+START_TEST(a_user_in_too_many_groups_gets_their_policies)
+{
+    SCOPED_BUF groups = BUF_INIT, expected = BUF_INIT;
+    for (int i = 1; i <= 33; i++) {
+        buf_addf(&groups, "," GROUP("g%d", "enabled", "ann"), i);
+        buf_addf(&expected, "add g%d%s", i, i < 33 ? "; " : " +p; add ann +p");
+    }
+    expect(&(struct row){"33 groups", expected.data, P_AND_Q, .groups = groups.data + 1,
+                         .of_groups = HAS("g33", "p"), .old_groups = "", .says = "joins none"});
+}
+END_TEST
+
 #define OF_ANN(policy) .users = ANN, .jobs = JOB("ann", policy)
 #define ADDED          "add ann; add job of ann"
 
@@ -385,6 +497,9 @@ int main(void)
                                   a_user_gets_all_of_its_policies_or_none,
                                   a_service_account_keeps_its_parent_policy_and_expiry,
                                   a_user_has_at_most_32_policies,
+                                  a_user_is_created_together_with_its_memberships,
+                                  a_repeated_import_gives_no_member_more,
+                                  a_user_in_too_many_groups_gets_their_policies,
                                   the_size_counts_new_and_stored_entries,
                                   NULL};
     Suite *suite = suite_create("import_users");

@@ -40,7 +40,7 @@ static inline void interpret_entry(void *file, const char *name, const struct js
 {
     struct exported_service_account account;
     struct buf names = BUF_INIT;
-    if (users_export_policies(file, name, &names))
+    if (users_export_policies(file, name, NULL, &names))
         check(names.len > 0, "a member of a disabled group has a group");
     if (!users_export_service_account(entry, &account) &&
         json_count(json_member(json_member(entry, "sessionPolicy"), "Statement")))

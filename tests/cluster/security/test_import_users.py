@@ -3,8 +3,8 @@ import bisect
 import json
 
 from access import file_with
-from harness import Cluster, ClusterTest, fetch, free_port
-from imported_users import SECRET, UNENFORCEABLE, USER, ImportsUsers, export, policy, statement, users
+from harness import BIN, Cluster, ClusterTest, build_release, fetch, free_port, from_release
+from imported_users import SECRET, UNENFORCEABLE, USER, ImportsUsers, export, group, policy, statement, users
 from masters import MastersTest
 from s3 import endpoint_of, with_endpoint
 from s3_stores import ROOT, Guarded, S3Masters, basic
@@ -39,6 +39,12 @@ class Case(ImportsUsers):
         self.run_import(export(policies={"app": READING}, **users(ann="app"),
                                svcaccts={"job": service("ann")}))
         self.assert_rights(ann="r", job="r")
+
+    def import_a_member(self):
+        self.run_import(export(policies={"app": READING}, **users(bob=""), groups={"staff": group("bob")},
+                               group_mappings={"staff": {"policy": "app"}}))
+        self.assert_rights(bob="r")
+        self.assertEqual(self.accounts()["groups"][0]["members"], ["bob"])
 
 
 class OneMaster(Case, ClusterTest):
@@ -145,6 +151,38 @@ class OneMaster(Case, ClusterTest):
         self.assertEqual(self.accounts(), before)
 
 
+class Groups(Case, ClusterTest):
+    def file(self, *staff):
+        return export(policies={"all": EVERYTHING, "keep": policy(statement("Deny", "PutObject"))},
+                      **users(ann="", bob="", cat="all"), svcaccts={"job": service("ann")},
+                      groups={"staff": group(*staff), "careful": group("bob"), "no writes": group("cat")},
+                      group_mappings={"staff": {"policy": "all"}, "careful": {"policy": "keep"},
+                                      "no writes": {"policy": "keep"}})
+
+    def run_release(self, c, programs):
+        c.master.stop()
+        c.master.argv = from_release(programs, self.argv)
+        c.start_master()
+
+    def test_from_release_1_4_until_a_member_leaves(self):
+        earlier, path = build_release("7081097b"), self.file("ann", "bob")
+        c = self.new_cluster(**self.options("--s3", str(free_port())))
+        self.argv = c.master.argv
+        self.run_release(c, earlier)
+        self.prepare(c.master)
+        self.assertIn("the master's release has no groups", self.run_import(path))
+        self.assertIn("Users: 0 added, 3 already", self.run_import(path, programs=earlier))
+        self.assert_rights(ann="rw", job="rw", bob="r", cat="r")
+
+        self.run_release(c, BIN)
+        self.assertIn("Groups: 2 added, 0 already present, 1 not", self.run_import(path))
+        self.assertEqual({each["group"]: sorted(each["members"]) for each in self.accounts()["groups"]},
+                         {"careful": ["bob"], "staff": ["ann", "bob"]})
+        self.assert_rights(ann="rw", job="rw", bob="r", cat="r")
+        self.assertIn("'ann' leaves the group 'staff'", self.run_import(self.file("bob")))
+        self.assert_rights(ann="", job="", bob="r", cat="r")
+
+
 class SeveralMasters(Case, MastersTest):
     cluster_class = S3Masters
 
@@ -152,6 +190,7 @@ class SeveralMasters(Case, MastersTest):
         c = self.new_masters(masters=2, etcds=1, **self.options())
         self.prepare(c.leader_and_follower(ROOT)[1])
         self.import_a_reader()
+        self.import_a_member()
 
 
 class SeveralShards(Case, ShardsTest):
@@ -159,3 +198,4 @@ class SeveralShards(Case, ShardsTest):
         store = self.new_store(Guarded, **self.options())
         self.prepare(store.join([*store.master_options, "--s3", str(free_port())]))
         self.import_a_reader()
+        self.import_a_member()

@@ -291,6 +291,9 @@ bool policy_name_refusals(const struct buf *text, bool is_of_user, const char *l
             }
     if (ok)
         (is_of_user ? name_user_refusals : name_anonymous_refusals)(&review, locked_buckets, out);
+    if (ok && is_of_user && strstr(text->data, "jwt:"))
+        buf_adds(out, "requests that lack a claim, or have *, ? or / in it: give the policy only "
+                      "to people from single sign-on, and check their tokens\n");
     free((void *)review.statements);
     return ok && buf_ok(out);
 }

@@ -1,10 +1,10 @@
 /*
- * Imports policies, then users, then service accounts. Nobody gains a right, because:
+ * Imports policies, then groups, then users, then service accounts. Nobody gains a right, because:
  *
  * 1. Nothing that the store's access keys use is changed. Each entry is created complete, by one
- *    request.
- * 2. An entry refers only to policies and parents that this run has created or found identical.
- *    The exception is MinIO's root user, who had every right.
+ *    request. The exceptions, end_memberships() and move_into_groups(), add no right.
+ * 2. An entry refers only to policies, groups and parents that this run has created or found
+ * identical. The exception is MinIO's root user, who had every right.
  * 3. An account gets all of its policies or no rights, since any of them may contain a Deny.
  * 4. A request that gets no verdict ends the run, so that a repeated run decides in the same way.
  * 5. A policy's name gets the meaning that it had on MinIO, or denies everything, because a token
@@ -24,11 +24,13 @@
 #include "common/base/hashes/crc.h"
 #include "common/base/json.h"
 #include "common/base/json_writer.h"
+#include "common/protocol/groups.h"
 #include "tools/larder/api/accounts.h"
 #include "tools/larder/api/client.h"
 #include "tools/larder/import/users_canonical.h"
 #include "tools/larder/import/users_export.h"
 #include "tools/larder/import/users_forecast.h"
+#include "tools/larder/import/users_grants.h"
 #include "tools/larder/terminal/access_key.h"
 #include "tools/larder/terminal/output.h"
 
@@ -49,18 +51,20 @@ struct run {
     size_t added_bytes;   /* What the new entries take in the store. */
     struct users_export file;
     struct json *store; /* The store's accounts and policies before the run. */
+    struct group_list stored_groups;
     /* JSON objects that map the names of the imported entries to their names in the store. */
-    struct json *policies, *users;
+    struct json *policies, *groups, *users;
 };
 
 /* The import of one part of the file. */
 struct step {
     struct run *run;
     const char *kind;
-    /* Returns whether the store has the entry now. If not, it appends the reason to `why`. */
+    /* Returns whether the store has the entry now. If not, it appends the reason to `why`,
+     * unless that is no error. */
     bool (*import)(struct step *step, const struct json *entry);
     uint64_t added, present, skipped;
-    struct buf names; /* The text of run.policies or run.users. */
+    struct buf names; /* The text of run.policies, run.groups or run.users. */
     /* The current entry: */
     const char *name;
     struct buf stored_name, why;
@@ -77,13 +81,14 @@ static void stop(struct run *run, const char *why)
     run->has_stopped = true;
 }
 
-/* Closes, sends and frees `body`. If the master refuses it, the reason is appended to `why`. */
-static bool post(struct step *step, struct buf *body, struct buf *why)
+/* Sends a request. If the master refuses it, the reason is appended to `why`. */
+static bool send_request(struct step *step, const char *query, const struct buf *body,
+                         struct buf *why)
 {
     struct run *run = step->run;
-    struct accounts_call call = {.body = body, .is_repeatable = true, .retries = true};
+    struct accounts_call call = {
+        .query = query, .body = body, .is_repeatable = true, .retries = true};
     SCOPED_BUF failure = BUF_INIT;
-    json_close_object(body);
     SCOPED_JSON *response = run->has_stopped ? NULL : accounts_call(run->client, &call, &failure);
     int status = call.was_unavailable ? 0 : client_status(run->client);
     bool ok = response != NULL;
@@ -92,6 +97,14 @@ static bool post(struct step *step, struct buf *body, struct buf *why)
     if (json_member(response, "ignored") && !builtin_policy(step->name))
         NOTE(step->run, say, "The %s '%s' names actions that grant nothing in larder: %s\n",
              step->kind, step->name, string_member(response, "ignored"));
+    return ok;
+}
+
+/* Closes, sends and frees `body`. */
+static bool post(struct step *step, struct buf *body, struct buf *why)
+{
+    json_close_object(body);
+    bool ok = send_request(step, NULL, body, why);
     buf_free(body);
     return ok;
 }
@@ -155,13 +168,12 @@ static bool is_custom(const struct json *stored)
     return stored && !json_bool(json_member(stored, "builtin"), false);
 }
 
-/* Returns the name of an access key that has the policy, or NULL. */
-static const char *find_holder(const struct run *run, const char *policy)
+/* Returns the member `name` of the first entry in `list` that has the policy, or NULL. */
+static const char *find_holder(const struct json *list, const char *name, const char *policy)
 {
-    const struct json *accounts = json_member(run->store, "accounts");
-    for (size_t i = 0; i < json_count(accounts); i++)
-        if (json_has_text(json_member(json_item(accounts, i), "policies"), policy))
-            return string_member(json_item(accounts, i), "access_key");
+    for (size_t i = 0; i < json_count(list); i++)
+        if (json_has_text(json_member(json_item(list, i), "policies"), policy))
+            return string_member(json_item(list, i), name);
     return NULL;
 }
 
@@ -171,7 +183,10 @@ static void report_conflict(void *arg, const char *original, const struct json *
     struct run *run = arg;
     char alias[POLICY_ALIAS_SIZE];
     SCOPED_BUF document = BUF_INIT, why = BUF_INIT;
-    const char *name = web_session_policy_name(original, alias), *holder = find_holder(run, name);
+    const char *name = web_session_policy_name(original, alias);
+    const char *group = find_holder(json_member(run->store, "groups"), "group", name);
+    const char *holder =
+        group ? group : find_holder(json_member(run->store, "accounts"), "access_key", name);
     const struct json *stored = accounts_find_policy(run->store, name);
     bool has_subject = json_bool(json_member(stored, "has_subject"), false);
     json_add_value(&document, policy);
@@ -179,7 +194,7 @@ static void report_conflict(void *arg, const char *original, const struct json *
         (!holder && (is_custom(stored) ? has_document(stored, PLACEHOLDER) : !has_subject)))
         return;
     if (holder)
-        buf_addf(&why, ", and the access key '%s' uses it", holder);
+        buf_addf(&why, ", and the %s '%s' uses it", group ? "group" : "access key", holder);
     else if (has_subject)
         buf_adds(&why, ", and --oidc-subject grants it");
     buf_adds(&why, ". If MinIO's version is the right one, store it with 'mc admin policy create'. "
@@ -188,10 +203,15 @@ static void report_conflict(void *arg, const char *original, const struct json *
     run->has_conflict = true;
 }
 
+static bool may_deny(const char *document)
+{
+    return strcasestr(document, "\"Deny\"");
+}
+
 /* Returns whether a token gets more while the store lacks this policy. */
 static bool restricts(const char *name, const char *document)
 {
-    return builtin_policy(name) || strcasestr(document, "\"Deny\"");
+    return builtin_policy(name) || may_deny(document);
 }
 
 /* Stores a policy under step->stored_name. */
@@ -276,6 +296,147 @@ static bool import_policy(struct step *step, const struct json *policy)
     return !step->run->has_stopped;
 }
 
+/* --- Groups --- */
+
+static bool change_group(struct step *step, const struct group_change *change, struct buf *why)
+{
+    SCOPED_BUF body = BUF_INIT;
+    group_change_write(&body, change);
+    if (step->run->is_measuring && change->action == GROUP_ADD)
+        step->run->added_bytes += users_size_of_request(&body);
+    return step->run->is_dry_run || send_request(step, GROUP_QUERY, &body, why);
+}
+
+/* Creates a group without members. It is no error if the store cannot have the group, because the
+ * members then get its policies. `why` may already have a reason for that. */
+static bool add_group(struct step *step, const char *status, struct name_set *policies,
+                      struct buf *why)
+{
+    const struct group_change change = {.action = GROUP_ADD,
+                                        .name = step->name,
+                                        .status = status,
+                                        .has_policies = true,
+                                        .policies = {policies->names, policies->count}};
+    if (why->len) {
+        NOTE(step->run, say, "The group '%s' is not imported: %s.\n", step->name, why->data);
+        return false;
+    }
+    const char *fault = step->run->stored_groups.is_supported
+                            ? account_text_check_name(step->name)
+                            : "the master's release has no groups";
+    bool ok = !fault && change_group(step, &change, why);
+    if (!ok && !step->run->has_stopped)
+        NOTE(step->run, say,
+             "The group '%s' is not imported, so each member gets its policies instead: %s.\n",
+             step->name, fault ? fault : buf_text(why));
+    step->added += ok;
+    return ok;
+}
+
+static bool import_group(struct step *step, const struct json *entry)
+{
+    struct run *run = step->run;
+    SCOPED_BUF why = BUF_INIT;
+    struct name_set policies = grants_of_group(&run->file, step->name, run->policies, &why);
+    const struct group *stored = group_list_find(&run->stored_groups, step->name);
+    bool is_disabled = strcmp(string_member(entry, "status"), "enabled") != 0;
+    const char *status = is_disabled ? STATUS_DISABLED : STATUS_ENABLED;
+    if (!buf_ok(&why))
+        stop(run, status_text(ST_NO_MEMORY));
+    if (!stored)
+        return add_group(step, status, &policies, &why);
+    if (!why.len && stored->is_disabled == is_disabled &&
+        name_set_equals(&policies, stored->policies.names, stored->policies.count)) {
+        step->present++;
+        return true;
+    }
+    if (!why.len) {
+        buf_adds(&why, "its policies are ");
+        name_set_describe(&why, &policies);
+    }
+    buf_addf(&step->why,
+             "larder's group of this name is different, and was left as it is. MinIO's group is "
+             "%s, and %s. If you want to change larder's group, use 'larder key group'",
+             status, buf_text(&why));
+    return false;
+}
+
+/* Returns whether leaving the group can only take permissions away. */
+static bool only_allows(const struct run *run, const struct group *group)
+{
+    for (size_t i = 0; i < group->policies.count; i++) {
+        const struct json *policy = accounts_find_policy(run->store, group->policies.names[i]);
+        if (!policy || may_deny(string_member(policy, "document")))
+            return false;
+    }
+    return !group->is_disabled;
+}
+
+/* Takes the current user out of those imported groups that it is not in on MinIO, and returns its
+ * other groups. A group that restricts the user stays, since it may have been joined in larder. */
+static struct name_set end_memberships(struct step *step, const struct name_set *groups)
+{
+    struct run *run = step->run;
+    struct name_set kept = {0};
+    SCOPED_BUF why = BUF_INIT;
+    for (size_t i = 0; i < groups->count; i++) {
+        const char *name = groups->names[i];
+        const struct group *group = group_list_find(&run->stored_groups, name);
+        const struct group_change change = {
+            .action = GROUP_UPDATE, .name = name, .remove_members = {&step->name, 1}};
+        if (group && json_member(run->groups, name) &&
+            !users_export_is_member(&run->file, step->name, name) && only_allows(run, group) &&
+            change_group(step, &change, &why))
+            NOTE(run, say,
+                 "The user '%s' leaves the group '%s', because it is no member on MinIO.\n",
+                 step->name, name);
+        else
+            name_set_add(&kept, name);
+    }
+    return kept;
+}
+
+/* Refuses a user if the store has a different group under the name of one of its groups. */
+static bool check_groups(struct step *step)
+{
+    const struct run *run = step->run;
+    for (size_t i = 0; i < run->stored_groups.count; i++) {
+        const char *name = run->stored_groups.groups[i].name;
+        if (!json_member(run->groups, name) &&
+            users_export_is_member(&run->file, step->name, name)) {
+            buf_addf(&step->why, "its group '%s' is different in larder", name);
+            return false;
+        }
+    }
+    return true;
+}
+
+/* Returns whether the current user has its groups' policies as its own. Release 1.4.0 imported
+ * members in that way. */
+static bool has_copies(const struct step *step, const struct grants *stored)
+{
+    SCOPED_BUF why = BUF_INIT;
+    struct grants copies =
+        grants_of_user(&step->run->file, step->name, step->run->policies, NULL, &why);
+    return buf_ok(&why) && !why.len && grants_equal(stored, &copies);
+}
+
+/* Replaces the copies with memberships. Otherwise, a change of a group would miss this user. */
+static bool move_into_groups(struct step *step, const struct grants *wanted)
+{
+    SCOPED_BUF body = BUF_INIT;
+    json_begin(&body);
+    json_put_text(&body, "action", "update");
+    json_put_text(&body, "access_key", step->name);
+    grants_put(&body, wanted);
+    bool ok = step->run->is_dry_run || post(step, &body, &step->why);
+    if (ok)
+        NOTE(step->run, say, "The user '%s' joins its groups, and keeps the same permissions.\n",
+             step->name);
+    step->present -= !ok;
+    return ok;
+}
+
 /* --- Accounts --- */
 
 static const struct json *find_account(const struct run *run, const char *name)
@@ -324,55 +485,57 @@ static bool store_account(struct step *step, const struct json *entry, struct bu
     return ok;
 }
 
-/* Fills the empty `list` with a JSON array of the user's policies, by their names in the store. */
-static void list_policies(struct step *step, struct buf *list)
+static void advise(struct buf *why, const struct grants *wanted, const struct grants *old)
 {
-    SCOPED_BUF names = BUF_INIT, seen = BUF_INIT;
-    struct buf *restriction = &step->restriction;
-    const char *group = users_export_policies(&step->run->file, step->name, &names);
-    unsigned count = 0;
-    if (group)
-        buf_addf(restriction, "its group '%s' is disabled, so MinIO denies it everything", group);
-    json_open_array(list, NULL);
-    for (char *rest = names.data, *name; !restriction->len && (name = strsep(&rest, ","));) {
-        const char *stored = string_member(step->run->policies, name);
-        if (!*name || (*stored && policy_list_has(buf_text(&seen), stored)))
-            continue;
-        if (!*stored)
-            buf_addf(restriction, "its policy '%s' was not imported", name);
-        else if (++count > POLICIES_ATTACHED_MAX)
-            buf_addf(restriction, "it has more than %d policies", POLICIES_ATTACHED_MAX);
-        buf_addf(&seen, "%s,", stored);
-        json_put_text(list, NULL, stored);
+    buf_adds(why, ". Its policies on MinIO are ");
+    name_set_describe(why, &wanted->policies);
+    if (wanted->groups.count || old->groups.count) {
+        buf_adds(why, ". For its groups, add --group ");
+        name_set_describe(why, &wanted->groups);
     }
-    if (restriction->len)
-        buf_truncate(list, 1);
-    json_close_array(list);
-    if (!buf_ok(&names) || !buf_ok(restriction) || !buf_ok(list))
-        stop(step->run, status_text(ST_NO_MEMORY));
+}
+
+static void note_limits(const struct step *step, const struct grants *wanted)
+{
+    SCOPED_BUF all = BUF_INIT;
+    if (!users_export_policies(&step->run->file, step->name, NULL, &all) &&
+        policy_list_has(buf_text(&all), "consoleAdmin"))
+        NOTE(step->run, say,
+             "The user '%s' has consoleAdmin, which allows only S3 requests in larder.\n",
+             step->name);
+    if (wanted->groups.has_overflowed)
+        NOTE(step->run, say,
+             "The user '%s' is in more than %d groups, so it joins none, and gets their policies "
+             "instead.\n",
+             step->name, GROUPS_JOINED_MAX);
 }
 
 static bool import_user(struct step *step, const struct json *user)
 {
+    struct run *run = step->run;
     if (!check_credentials(step, user))
         return false;
-    const struct json *stored = find_account(step->run, step->name);
-    struct buf body = BUF_INIT, wanted = BUF_INIT, attached = BUF_INIT;
-    list_policies(step, &wanted);
-    json_add_value(&attached, json_member(stored, "policies"));
-    bool is_same = users_canonical_equal(buf_text(&attached), buf_text(&wanted));
+    const struct json *stored = find_account(run, step->name);
+    struct grants old = grants_read(stored);
+    struct grants wanted =
+        grants_of_user(&run->file, step->name, run->policies, run->groups, &step->restriction);
+    if (!buf_ok(&step->restriction))
+        stop(run, status_text(ST_NO_MEMORY));
+    old.groups = end_memberships(step, &old.groups);
+    if (!check_groups(step))
+        return false;
+    bool is_user = json_member(stored, "policies");
+    bool moves = is_user && wanted.groups.count && has_copies(step, &old);
+    bool is_same = moves || (is_user && grants_equal(&old, &wanted));
+    struct buf body = BUF_INIT;
     begin_addition(&body, step->name);
-    json_put_raw(&body, "policies", buf_text(is_same ? &attached : &wanted));
-    bool ok = store_account(step, user, &body, stored, is_same);
-    if (!ok && stored && !is_same)
-        buf_addf(&step->why, ". Its policies on MinIO are %s",
-                 strcmp(buf_text(&wanted), "[]") ? buf_text(&wanted) : "none");
-    if (ok && strstr(buf_text(&wanted), "\"consoleAdmin\""))
-        NOTE(step->run, say,
-             "The user '%s' has consoleAdmin, which allows only S3 requests in larder.\n",
-             step->name);
-    buf_free(&wanted);
-    buf_free(&attached);
+    grants_put(&body, is_same ? &old : &wanted);
+    bool ok = store_account(step, user, &body, stored, is_same) &&
+              (!moves || move_into_groups(step, &wanted));
+    if (stored && !is_same)
+        advise(&step->why, &wanted, &old);
+    if (ok && !step->restriction.len)
+        note_limits(step, &wanted);
     return ok;
 }
 
@@ -491,7 +654,8 @@ static void import_entry(void *arg, const char *name, const struct json *entry)
     bool ok = step->import(step, entry);
     if (ok)
         json_put_text(&step->names, name, buf_text(&step->stored_name));
-    if (!ok && !run->has_stopped)
+    bool has_failed = !ok && (step->why.len || !buf_ok(&step->why));
+    if (has_failed && !run->has_stopped)
         NOTE(run, output_error, "cannot import the %s '%s': %s", step->kind, name,
              buf_text(&step->why));
     else if (ok && step->restriction.len)
@@ -500,7 +664,7 @@ static void import_entry(void *arg, const char *name, const struct json *entry)
              "remove the account from larder, and import a new export",
              step->kind, name, buf_text(&step->restriction));
     step->skipped += !ok;
-    run->is_incomplete |= !ok || step->restriction.len;
+    run->is_incomplete |= has_failed || step->restriction.len;
     buf_free(&step->stored_name);
     buf_free(&step->why);
     buf_free(&step->restriction);
@@ -519,7 +683,8 @@ static struct json *import_part(struct run *run, enum export_part part, const ch
     buf_free(&step.names);
     if (!names)
         stop(run, status_text(ST_NO_MEMORY));
-    if (!run->has_stopped && !run->is_measuring)
+    bool is_unused = part == EXPORT_GROUPS && !step.added && !step.present && !step.skipped;
+    if (!run->has_stopped && !run->is_measuring && !is_unused)
         say("%s: %" PRIu64 " %s, %" PRIu64 " already present, %" PRIu64 " not imported\n", title,
             step.added, run->is_dry_run ? "to add" : "added", step.present, step.skipped);
     return names;
@@ -538,7 +703,7 @@ static void report_external(void *arg, const char *name, const struct json *atta
     run->is_incomplete = true;
 }
 
-/* Names the users and service accounts that the store has, but the file lacks. */
+/* Names the users, groups and service accounts that the store has, but the file lacks. */
 static void report_surplus(const struct run *run)
 {
     const struct json *accounts = json_member(run->store, "accounts");
@@ -552,6 +717,11 @@ static void report_surplus(const struct run *run)
                 "remove'.\n",
                 name);
     }
+    for (size_t i = 0; i < run->stored_groups.count; i++)
+        if (!json_member(run->file.parts[EXPORT_GROUPS], run->stored_groups.groups[i].name))
+            say("The group '%s' is only in larder. If MinIO has removed it, use 'larder key group "
+                "remove'.\n",
+                run->stored_groups.groups[i].name);
 }
 
 static bool load(struct run *run, const char *path)
@@ -564,6 +734,8 @@ static bool load(struct run *run, const char *path)
     else if ((run->store = accounts_call(run->client, &call, &why)) &&
              !(ok = json_is_list(json_member(run->store, "policies"))))
         buf_adds(&why, "the master's release does not support policies; upgrade all masters first");
+    if (ok && !(ok = group_list_read(&run->stored_groups, run->store)))
+        buf_adds(&why, status_text(ST_NO_MEMORY));
     if (!ok)
         output_file_error("cannot import users from", path, buf_text(&why));
     return ok;
@@ -572,6 +744,7 @@ static bool load(struct run *run, const char *path)
 static void import_parts(struct run *run)
 {
     run->policies = import_part(run, EXPORT_POLICIES, "Policies", "policy", import_policy);
+    run->groups = import_part(run, EXPORT_GROUPS, "Groups", "group", import_group);
     run->users = import_part(run, EXPORT_USERS, "Users", "user", import_user);
     json_free(import_part(run, EXPORT_SERVICE_ACCOUNTS, "Service accounts", "service account",
                           import_service_account));
@@ -580,7 +753,9 @@ static void import_parts(struct run *run)
 static void run_free(struct run *run)
 {
     users_export_free(&run->file);
+    wire_memory_free(&run->stored_groups.memory);
     json_free(run->store);
+    json_free(run->groups);
     json_free(run->policies);
     json_free(run->users);
 }

@@ -1,4 +1,4 @@
-/* Copies MinIO's users, service accounts and policies into the store. */
+/* Copies MinIO's users, groups, service accounts and policies into the store. */
 #ifndef LARDER_TOOLS_IMPORT_USERS_H
 #define LARDER_TOOLS_IMPORT_USERS_H
 

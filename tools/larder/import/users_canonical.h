@@ -9,7 +9,7 @@
 struct buf;
 struct json;
 
-/* Appends a text that identifies a policy or a list of names. It ignores order and repetition, the
+/* Appends a text that identifies a policy. It ignores order and repetition, the
  * brackets around a single value, and statements that only concern MinIO's administration. */
 void users_canonical_add(struct buf *out, const struct json *value);
 /* Returns whether two JSON texts are valid and have the same canonical form. */

@@ -129,8 +129,14 @@ void users_export_free(struct users_export *file)
 
 /* --- Users --- */
 
+bool users_export_is_member(const struct users_export *file, const char *user, const char *group)
+{
+    const struct json *entry = json_member(file->parts[EXPORT_GROUPS], group);
+    return json_has_text(json_member(entry, "members"), user);
+}
+
 struct group_search {
-    const struct json *attached;
+    const struct json *attached, *ignored;
     const char *user, *disabled_group;
     struct buf *names;
 };
@@ -138,22 +144,18 @@ struct group_search {
 static void search_group(void *arg, const char *name, const struct json *group)
 {
     struct group_search *search = arg;
-    const struct json *members = json_member(group, "members");
-    for (size_t i = 0; i < json_count(members); i++) {
-        if (strcmp(json_text(json_item(members, i)), search->user) != 0)
-            continue;
-        if (strcmp(string_member(group, "status"), "enabled") != 0)
-            search->disabled_group = name;
-        buf_addf(search->names, ",%s",
-                 string_member(json_member(search->attached, name), "policy"));
+    if (json_member(search->ignored, name) ||
+        !json_has_text(json_member(group, "members"), search->user))
         return;
-    }
+    if (strcmp(string_member(group, "status"), "enabled") != 0)
+        search->disabled_group = name;
+    buf_addf(search->names, ",%s", string_member(json_member(search->attached, name), "policy"));
 }
 
 const char *users_export_policies(const struct users_export *file, const char *user,
-                                  struct buf *names)
+                                  const struct json *ignored, struct buf *names)
 {
-    struct group_search search = {file->parts[EXPORT_GROUP_POLICIES], user, NULL, names};
+    struct group_search search = {file->parts[EXPORT_GROUP_POLICIES], ignored, user, NULL, names};
     buf_adds(names, string_member(json_member(file->parts[EXPORT_USER_POLICIES], user), "policy"));
     json_each(file->parts[EXPORT_GROUPS], search_group, &search);
     return search.disabled_group;

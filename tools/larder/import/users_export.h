@@ -36,10 +36,13 @@ bool users_export_parse(struct users_export *file, const void *bytes, size_t len
                         struct buf *why) MUST_CHECK;
 void users_export_free(struct users_export *file);
 
+bool users_export_is_member(const struct users_export *file, const char *user,
+                            const char *group) MUST_CHECK;
 /* Appends the policies of a user and of its groups, separated by commas. Names may be empty or
- * repeated. Returns NULL, or the name of a disabled group that the user belongs to. */
+ * repeated. Returns NULL, or the name of a disabled group that the user belongs to. It ignores the
+ * groups that the JSON object `ignored` names, which may be NULL. */
 const char *users_export_policies(const struct users_export *file, const char *user,
-                                  struct buf *names) MUST_CHECK;
+                                  const struct json *ignored, struct buf *names) MUST_CHECK;
 
 struct exported_service_account {
     const struct json *policy; /* NULL if it has all rights of its parent. */

@@ -21,15 +21,19 @@ enum {
     LINE_OVERHEAD = sizeof "1234567890123 0 0 " /* This includes the line's end. */
 };
 
-/* `entry` describes an account or a policy. If `secret` is empty, a generated one is assumed. */
+/* `entry` describes an account, a group or a policy. If `secret` is empty, a generated one is
+ * assumed. */
 static size_t size_of(const struct json *entry, const char *secret)
 {
     SCOPED_ACCOUNT_TEXT account = {0};
     SCOPED_BUF name = BUF_INIT, line = BUF_INIT;
     bool is_policy = json_member(entry, "policy") != NULL;
     (void)!account_text_parse_json(&account, entry);
-    buf_addf(&name, "%s%s", is_policy ? POLICY_ENTRY : "",
-             string_member(entry, is_policy ? "policy" : "access_key"));
+    if (json_member(entry, "group"))
+        buf_addf(&name, GROUP_ENTRY "%s", string_member(entry, "group"));
+    else
+        buf_addf(&name, "%s%s", is_policy ? POLICY_ENTRY : "",
+                 string_member(entry, is_policy ? "policy" : "access_key"));
     buf_clear(&account.secret);
     account_text_compose(&line, buf_text(&name), &account, &(struct account_text){0});
     credentials_add_secret(&line, secret);
@@ -55,7 +59,10 @@ bool users_size_check(const struct json *store, const struct users_export *file,
 {
     const struct json *accounts = json_member(store, "accounts");
     const struct json *policies = json_member(store, "policies");
+    const struct json *groups = json_member(store, "groups");
     size_t size = added;
+    for (size_t i = 0; i < json_count(groups); i++)
+        size += size_of(json_item(groups, i), "");
     for (size_t i = 0; i < json_count(accounts); i++) {
         const struct json *account = json_item(accounts, i);
         if (json_bool(json_member(account, "stored"), true))
@@ -104,7 +111,7 @@ static void review_user(void *arg, const char *user, const struct json *entry UN
 {
     struct report *report = arg;
     SCOPED_BUF names = BUF_INIT, subject = BUF_INIT, policies = BUF_INIT;
-    bool has_rights = !users_export_policies(report->file, user, &names);
+    bool has_rights = !users_export_policies(report->file, user, NULL, &names);
     for (char *rest = names.data, *name; has_rights && (name = strsep(&rest, ","));) {
         const char *stored = string_member(report->imported, name);
         if (!*name || !(has_rights = *stored))
@@ -132,12 +139,24 @@ static void review_service_account(void *arg, const char *name, const struct jso
     review(arg, &subject, &policy);
 }
 
+/* A policy with claims is meant for tokens, so it is reviewed even if no user has it. */
+static void review_claims(void *arg, const char *name, const struct json *stored_name)
+{
+    struct report *report = arg;
+    SCOPED_BUF subject = BUF_INIT, policy = BUF_INIT;
+    buf_addf(&subject, "  the policy '%s': ", json_text(stored_name));
+    json_add_value(&policy, json_member(report->file->parts[EXPORT_POLICIES], name));
+    if (strstr(buf_text(&policy), "jwt:"))
+        review(report, &subject, &policy);
+}
+
 bool users_report_refusals(const struct users_export *file, const struct json *imported,
                            const char *locked_buckets)
 {
     struct report report = {.file = file, .imported = imported, .locked_buckets = locked_buckets};
     json_each(file->parts[EXPORT_USERS], review_user, &report);
     json_each(file->parts[EXPORT_SERVICE_ACCOUNTS], review_service_account, &report);
+    json_each(imported, review_claims, &report);
     bool ok = buf_ok(&report.lines);
     if (report.lines.len)
         say("Requests that larder may refuse, although MinIO allows them:\n%s"
