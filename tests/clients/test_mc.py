@@ -41,12 +41,12 @@ mc admin user disable store writer
 mc admin group add store app app
 mc admin group add store staff reader nobody
 mc admin group add store staff thumbs
-mc admin group disable store staff
-mc admin group add store staff idle
 mc admin group info store staff --json
 mc admin group disable store missing
 mc admin user info store idle --json
 mc admin user list store --json
+mc admin group disable store staff
+mc admin group add store staff idle
 mc admin policy list store --json
 mc admin policy info store app
 mc quota info store/uploads --json

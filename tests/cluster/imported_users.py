@@ -53,10 +53,10 @@ class ImportsUsers:
         return {"volumes": 1, "volume_options": secret,
                 "master_options": ["--credentials", credentials, *secret, *master_options]}
 
-    def run_import(self, path, *options, status=0, programs=BIN):
+    def run_import(self, path, *options, status=0, programs=None):
         names = ("LARDER_ACCESS_KEY", "LARDER_SECRET_KEY", "AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY")
         done = subprocess.run(
-            [programs + "/larder", "import", "http://" + self.source.host, "--users", path,
+            [(programs or BIN) + "/larder", "import", "http://" + self.source.host, "--users", path,
              "-m", self.master.url, *options],
             env={**os.environ, **dict(zip(names, ROOT + self.source.account))}, stdout=subprocess.PIPE,
             stderr=subprocess.STDOUT, text=True, timeout=120 * SLOW * patience())

@@ -11,6 +11,7 @@
 #include "master/s3/mc_admin/mc_call.h"
 
 #include "common/access/payload.h"
+#include "common/access/rename_warning.h"
 #include "common/base/log.h"
 #include "common/base/pool.h"
 #include "common/format/mc_cipher.h"
@@ -131,7 +132,7 @@ static enum status edit(void *arg, struct account_table *table, struct buf *why)
     return accounts_apply_request(master, table, &run->call.change, why);
 }
 
-static void warn_of_ignored_actions(const struct account_request *change)
+static void warn_of_policy(const struct account_request *change)
 {
     SCOPED_BUF ignored = BUF_INIT, why = BUF_INIT;
     const char *document = change->wanted.details[DETAIL_DOCUMENT];
@@ -139,6 +140,9 @@ static void warn_of_ignored_actions(const struct account_request *change)
         log_event(LOG_WARN, "master",
                   "account=%s warning=\"These actions have no effect in larder: %.256s\"",
                   change->name.data, ignored.data);
+    const char *warning = document ? rename_warning(document) : NULL;
+    if (warning)
+        log_event(LOG_WARN, "master", "account=%s warning=\"%s\"", change->name.data, warning);
 }
 
 static void stored(void *arg, enum status st, const char *why,
@@ -153,7 +157,7 @@ static void stored(void *arg, enum status st, const char *why,
                   http_request_id(s3->req), s3->peer ? s3->peer : http_request_peer(s3->req), event,
                   change->name.data);
         request_log_note_change(s3->req, event, change->name.data);
-        warn_of_ignored_actions(change);
+        warn_of_policy(change);
     }
     respond(run, !st && run->error ? ST_BAD_REQUEST : st, why);
 }

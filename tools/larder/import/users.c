@@ -19,6 +19,7 @@
 
 #include "common/access/account_text.h"
 #include "common/access/credentials.h"
+#include "common/access/rename_warning.h"
 #include "common/access/web_session.h"
 #include "common/base/buf.h"
 #include "common/base/hashes/crc.h"
@@ -291,6 +292,9 @@ static bool import_policy(struct step *step, const struct json *policy)
         NOTE(step->run, say, "MinIO's policy '%s' replaces larder's built-in policy.\n", name);
     if (!is_present)
         put_policy(step, document, stored || restricts(name, document));
+    const char *warning = rename_warning(document);
+    if (warning)
+        NOTE(step->run, say, "WARNING for the policy '%s': %s\n", name, warning);
     *(is_present ? &step->present : &step->added) += 1;
     prefer_earlier_copy(step, policy, document);
     return !step->run->has_stopped;
@@ -388,7 +392,7 @@ static struct name_set end_memberships(struct step *step, const struct name_set 
             !users_export_is_member(&run->file, step->name, name) && only_allows(run, group) &&
             change_group(step, &change, &why))
             NOTE(run, say,
-                 "The user '%s' leaves the group '%s', because it is no member on MinIO.\n",
+                 "The user '%s' leaves the group '%s', because it is not a member on MinIO.\n",
                  step->name, name);
         else
             name_set_add(&kept, name);
