@@ -14,7 +14,7 @@ BUDGET = 1710  # In the seconds of price(). tests/README.md says how long that t
 WAITING_TESTS_PER_CORE = 8
 # These need an idle machine, versions of etcd that take minutes to build, the build with planted faults,
 # or clients that only `tools/deps.sh test` installs.
-NEVER = {"clients/test_javascript", "clients/test_sdks",
+NEVER = {"clients/test_javascript", "clients/test_keycloak", "clients/test_sdks",
          "cluster/test_05_latency", "cluster/test_09_memory", "cluster/test_12_standstill",
          "cluster/test_etcd_versions", "cluster/test_failover_upgrade",
          "faults/test_frozen", "faults/test_planted", "faults/test_speed", "faults/test_machine_speed"}

@@ -27,8 +27,7 @@ def blocks(heading):
 class SsoPageTest(NetworkTest):
     def setUp(self):
         super().setUp()
-        self.issuer, self.store = Issuer(), self.machine()
-        self.addCleanup(self.issuer.close)
+        self.issuer, self.store = self.new_issuer(), self.machine()
         self.config = self.store / "server.conf"
         self.config.write_text(f"dir = data\nlisten = 0.0.0.0\nadvertise = {HOST}\n")
         self.store.start("--config", self.config)
@@ -36,12 +35,18 @@ class SsoPageTest(NetworkTest):
         self.env = {"PATH": f"{BIN}:{os.environ['PATH']}", "HOME": str(self.store.top),
                     "LARDER_STORE": str(self.store.home), "LARDER_CONFIG_DIR": ""}
 
+    def new_issuer(self):
+        issuer = Issuer()
+        self.addCleanup(issuer.close)
+        return issuer
+
     def localize(self, text):
         """Replaces the page's examples with the test's own values, and jq, which may be missing."""
         for shown, own in {"https://id.example.com/realms/home": self.issuer.url,
                            "https://token.actions.githubusercontent.com": self.issuer.url,
                            "/etc/larder": self.store.top, "/mnt/disk1/larder": self.store.home,
                            "store1": HOST, "-g larder ": "", "CLIENT_SECRET": CLIENT_SECRET,
+                           "jq -r .access_token": "cut -d '\"' -f 4",
                            "jq -r .value": "cut -d '\"' -f 4"}.items():
             text = text.replace(shown, str(own))
         return text

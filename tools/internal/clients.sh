@@ -5,7 +5,8 @@
 # so that only the test step `clients` fails.
 #
 # MinIO and its mc come from conda-forge, if micromamba is installed. Without it, their tests are skipped.
-# With the argument "full", the JavaScript SDKs and an OpenID provider come from npm, if that is installed.
+# With the argument "full", the JavaScript SDKs and an OpenID provider come from npm, if that is installed,
+# and Keycloak comes from Maven Central, if Maven is.
 set -u
 
 cache=${XDG_CACHE_HOME:-$HOME/.cache}/larder-tests
@@ -57,4 +58,28 @@ if [ "${1:-}" = full ] && command -v npm >/dev/null; then
     install_from_npm "$cache/javascript" minio@8 aws-sdk@2 @aws-sdk/client-s3@3
     # Version 9 needs a later Node.js than Debian has.
     install_from_npm "$cache/oidc-provider" oidc-provider@8.8.1
+fi
+
+# Usage: install_keycloak VERSION SHA256
+# Unpacks Keycloak into the current directory, and builds it there, so that a test only has to start it.
+install_keycloak()
+{
+    archive=keycloak-quarkus-dist-$1.tar.gz
+    timeout 900 mvn --batch-mode --quiet dependency:copy -DoutputDirectory=. \
+        "-Dartifact=org.keycloak:keycloak-quarkus-dist:$1:tar.gz" &&
+        echo "$2  $archive" | sha256sum --check --quiet &&
+        tar --extract --no-same-owner --strip-components=1 --file "$archive" && rm "$archive" &&
+        JAVA_OPTS_APPEND=-XX:TieredStopAtLevel=1 timeout 900 bin/kc.sh build --db=dev-mem &&
+        echo "$1" >installed
+}
+
+keycloak=$cache/keycloak version=26.4.0
+checksum=9fe5f9213ecf83f24b53b27409f3e0f20e10edce36aaa0828778a57c80f07a87
+if [ "${1:-}" = full ] && command -v mvn >/dev/null && ! grep -sqxF "$version" "$keycloak/installed"; then
+    echo "clients.sh: installing Keycloak $version"
+    rm -rf "$keycloak" && mkdir "$keycloak" || exit 1
+    if ! (cd "$keycloak" && install_keycloak "$version" "$checksum") >"$keycloak/log" 2>&1; then
+        tail -n 5 "$keycloak/log"
+        echo "clients.sh: Keycloak could not be installed, so its tests will be skipped"
+    fi
 fi

@@ -1,4 +1,4 @@
-"""The console's procedure in larder-sso(7), run as written. clients/test_sso_workload has the other one."""
+"""The console's procedure in larder-sso(7), run as written. tests/clients runs those for workloads."""
 import contextlib
 import html
 import http.client
@@ -38,7 +38,8 @@ class Person(User):
 
 class Page(SsoPageTest):
     def test_every_procedure_has_a_test(self):
-        self.assertEqual(procedures.headings(PAGE), ["Sign in to the console", "Give a CI job access"])
+        self.assertEqual(procedures.headings(PAGE),
+                         ["Sign in to the console", "Give a CI job access", "Give a Keycloak client access"])
 
     def test_sign_in_to_the_console(self):
         *setup, search, shown = blocks("Sign in to the console")
