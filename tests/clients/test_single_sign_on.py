@@ -29,7 +29,8 @@ CLIENT_SECRET = "only+for/these:tests 100%"  # HTTP Basic authentication must en
 ROOT_USER, ROOT_PASSWORD = "root", "only-for-these-tests"
 GROUPS = {"ann": ["staff", "photographers"], "bob": ["storage admins"], "eve": ["staff", "readwrite"],
           "uploader": ["photographers"]}
-PHOTOGRAPHERS = policy(statement("s3:*", ["arn:aws:s3:::photos", "arn:aws:s3:::photos/*"]))
+PHOTOGRAPHERS = policy(statement(["s3:ListBucket", "s3:GetObject", "s3:PutObject"],
+                                 ["arn:aws:s3:::photos", "arn:aws:s3:::photos/*"]))
 PROXY_NAME = "console.test"
 NGINX = """daemon off; master_process off; pid nginx.pid; events {}
 http { access_log off; client_body_temp_path body; server {
@@ -43,6 +44,10 @@ needs_provider = unittest.skipUnless((PACKAGES / "installed").exists(),
 class Site(contextlib.ExitStack):
     """A provider, and a `larder server` that trusts it. The store has the buckets `photos` and `payroll`."""
 
+    def __init__(self, has_redirect_uri=False):
+        super().__init__()
+        self.has_redirect_uri = has_redirect_uri
+
     def __enter__(self):
         port, self.proxy_port = free_port(), free_port()
         host = "127.1.%d.%d" % divmod(port, 256)  # No other test has this address, so its ports are free.
@@ -51,6 +56,10 @@ class Site(contextlib.ExitStack):
             self.store = Machine(["--listen", host, "--port", port, "--s3", port + 10,
                                   "--console", port + 11])
             self.store.host = host
+            self.redirect_uris = [url + "/sign-in/callback" for url in (self.url, self.proxy_url)]
+            if self.has_redirect_uri:
+                self.redirect_uris = [self.proxy_url + "/oauth_callback"]
+                self.store.options += ["--oidc-redirect-uri", *self.redirect_uris]
             stack.callback(self.store.close)
             self._start_provider(stack)
             self._start_store()
@@ -60,7 +69,7 @@ class Site(contextlib.ExitStack):
     def _start_provider(self, stack):
         port, (cert, key) = free_port(), CA.issue()
         settings = {"port": port, "cert": cert, "key": key, "secret": CLIENT_SECRET, "groups": GROUPS,
-                    "redirectUris": [url + "/sign-in/callback" for url in (self.url, self.proxy_url)],
+                    "redirectUris": self.redirect_uris,
                     "workloads": ["reader", "uploader", "stranger"]}
         argv = ["node", pathlib.Path(__file__).with_name("openid_provider.js"), json.dumps(settings)]
         self.provider = Server("oidc-provider", argv, port, "/jwks", self.store.root / "provider.log")
@@ -184,6 +193,31 @@ class PeopleTest(SiteTest, BrowserCase):
         self.click("#sign-on")  # The provider still knows the person, so it shows no page.
         self.browser.shows("Sign out")
 
+    def test_the_settings_for_aws_and_rclone_work_as_printed(self):
+        self.sign_on("ann", "Sign out")
+        self.browser.choose("My access key")
+        self.browser.shows("Your temporary access key")
+        self.element("body.scripted")
+        pathlib.Path(self.home, "note").write_text("mine")
+        # The store has no TLS, so a request for AWS's own endpoints would end at this unused proxy port.
+        environment = {"PATH": VENV + "/bin:" + os.environ["PATH"], "HOME": self.home,
+                       "AWS_EC2_METADATA_DISABLED": "true", "https_proxy": f"http://127.0.0.1:{free_port()}"}
+        for tool, upload in (("aws", 'aws --endpoint-url "$AWS_ENDPOINT_URL" s3 cp --quiet note s3://'),
+                             ("rclone", "rclone copyto note larder:")):
+            self.click(f".copy:has(#{tool}) button")
+            script = self.browser.value(f"{tool}.value.slice({tool}.selectionStart, {tool}.selectionEnd)")
+            self.assertIn(self.site.store.settings["s3"], script)
+            done = subprocess.run(["sh", "-ec", f"{script}\n{upload}photos/{tool}"], env=environment,
+                                  cwd=self.home, capture_output=True, text=True,
+                                  timeout=180 * SLOW * patience())
+            self.assertEqual(done.returncode, 0, done)
+            self.assertEqual([line.split()[-1] for line in done.stdout.splitlines()], ["photos"])
+            self.assertEqual(self.site.request("GET", "/photos/" + tool).body, b"mine")
+        self.click("header button")
+        self.element("#sign-in")
+        self.browser.do("back")
+        self.element("#sign-in")
+
     def test_the_admin_value(self):
         self.sign_on("bob", "Repair now")
         self.open(self.console.url + "/keys?prefix=/payroll/")
@@ -241,7 +275,7 @@ class PeopleTest(SiteTest, BrowserCase):
         self.return_to(with_a_valid_state, "invalid_grant")
         self.expect_signed_out()
 
-    def test_behind_a_proxy_that_provides_tls(self):
+    def start_proxy(self):
         root, port = self.site.store.root, self.site.proxy_port
         (root / "nginx.conf").write_text(NGINX % (port, *CA.issue(), self.console.url))
         argv = [shutil.which("nginx") or "/usr/sbin/nginx", "-p", root, "-c", "nginx.conf", "-e", "stderr"]
@@ -249,6 +283,18 @@ class PeopleTest(SiteTest, BrowserCase):
         proxy.url = "https://" + proxy.address
         self.addCleanup(proxy.kill)
         proxy.start()
+
+    def test_the_redirect_uri_has_another_name_than_the_browser(self):
+        self.site = self.console = self.enterContext(Site(has_redirect_uri=True))
+        self.start_proxy()
+        self.sign_on("bob", "Repair now")
+        self.assertEqual(self.browser.value("location.origin"), self.site.proxy_url)
+        self.click("header button")
+        self.element("#sign-in")
+        self.sign_on("ann", "photos")  # The sign-out counts under the first name too.
+
+    def test_behind_a_proxy_that_provides_tls(self):
+        self.start_proxy()
         self.sign_on("ann", "Sign out", self.site.proxy_url)
         self.assertEqual(self.browser.value("location.origin"), self.site.proxy_url)
         cookies = self.browser.do("goog/cdp/execute", cmd="Network.getCookies", params={})["cookies"]

@@ -1,4 +1,6 @@
 """Single sign-on in the console, with a mock issuer and the requests that a browser would send."""
+import base64
+import calendar
 import html
 import http.client
 import re
@@ -16,6 +18,7 @@ from issuer import Issuer, exchange
 from masters import MastersTest
 from s3 import endpoint_of, with_endpoint
 from s3_stores import ROOT, Guarded, S3Masters, basic
+from sessions import Session
 from shards import ShardsTest
 
 SECRET = Secret().options
@@ -81,6 +84,10 @@ class Person(User):
         self.url = console.url
         self.cookie = {"Cookie": self.sign_in.cookies["larder-console"].split(";")[0]}
         self.token = re.search(rb"name=token value=(\w+)", self.get("/keys").body)[1].decode()
+
+    def tools_key(self, port):
+        fields = re.findall(r"readonly[^>]*value='([^']*)'", self.get("/my-key").body.decode())
+        return Session(port, *map(html.unescape, fields[:3]))
 
     def share(self, key, seconds):
         page = self.post("/share", key=key, seconds=seconds).body.decode()
@@ -262,6 +269,50 @@ class SignOnTest(ClusterTest):
         self.expect(fetch("GET", link), 400, 403)
         self.expect(self.person("ann", "readwrite").get("/keys"), 200)
 
+    def test_the_key_for_tools_has_the_policies_but_is_no_admin(self):
+        admin = self.person("adam", "staff", "readonly")
+        key = admin.tools_key(self.s3.port)
+        self.assertEqual(key.get("/team/plan").body, b"text")
+        self.expect(admin.upload("/team/by-adam", b"x"), 201)
+        for response in (key.put("/team/by-tool", b"x"), key.put("/adams"), key.get("/minio/admin/v3/info")):
+            self.expect(response, 403)
+        for path in ("/admin/volumes", "/team/plan"):
+            self.expect(key.but(port=self.cluster.master.port).get(path), 401, 403)
+        own = query_of(admin.share("/team/plan", 60))
+        page = self.expect(admin.get("/my-key"), 200)
+        self.assertEqual(page.headers["cache-control"], "no-store")
+        for text in (own["X-Amz-Credential"].split("/")[0], own["X-Amz-Security-Token"]):
+            self.assertNotIn(text, page.body.decode())
+        self.expect(key.but(token=own["X-Amz-Security-Token"]).get("/team/plan"), 403)
+        self.assertNotIn(key.secret, self.console.log_text() + self.cluster.master.log_text())
+
+    def test_when_the_key_for_tools_ends(self):
+        def expiry(token):
+            return int(base64.b64decode(token).split()[1])
+
+        began, ann = time.time(), self.person("ann", "readwrite")
+        seconds = int(re.search(r"Max-Age=(\d+)", ann.sign_in.cookies["larder-console"])[1])
+        login_ends = time.time() + seconds
+        key, page = ann.tools_key(self.s3.port), text_of(ann.get("/my-key"))
+        own = query_of(ann.share("/team/plan", 60))["X-Amz-Security-Token"]
+        self.assertLessEqual(expiry(key.token), min(expiry(own), login_ends))
+        shown = calendar.timegm(time.strptime(re.search(r"at (.{16}) UTC", page)[1], "%Y-%m-%d %H:%M"))
+        self.assertAlmostEqual(shown, expiry(key.token), delta=60 + time.time() - began)
+        self.assertIn("Signing out does not end this access key", page)
+        self.expect(ann.post("/sign-out"), 303)
+        self.expect(ann.get("/my-key"), 401)
+        self.expect(key.get("/team/plan"), 200)
+        self.expect(fetch("POST", self.cluster.url + "/admin/end-sessions", b"", basic(ROOT)), 204)
+        self.expect(key.get("/team/plan"), 400, 403)
+        self.expect(self.person("ann", "readwrite").tools_key(self.s3.port).get("/team/plan"), 200)
+
+    def test_who_gets_no_key_for_tools(self):
+        for user, words in ((self.person("adam", "staff"), "need a policy"),
+                            (User(self.console, *ROOT), "Only people who sign in with single sign-on")):
+            page = self.expect(user.get("/my-key"), 404)
+            self.assertIn(words, text_of(page))
+            self.assertNotIn(b"readonly", page.body)
+
     def test_a_person_displaces_only_their_own_logins(self):
         other, first = self.person("rita", "readwrite"), self.person("ann", "readwrite")
         for _ in range(LOGINS_PER_PERSON):
@@ -274,6 +325,33 @@ class SignOnTest(ClusterTest):
         self.assertEqual(flow.request["redirect_uri"], "https://store.test:8443/sign-in/callback")
         self.assertIn("; Secure", flow.begun.cookies["larder-sign-on"])
         self.assertIn("; Secure", self.expect(flow.finish(), 200).cookies["larder-console"])
+
+    def console_with_redirect_uri(self, uri):
+        store = self.new_cluster(**store_options(*self.issuer.options(
+            "--oidc-policies", "readwrite", "--oidc-redirect-uri", uri)))
+        poll("the master accepts tokens", 30 * SLOW, every=0.1, condition=lambda: exchange(
+            endpoint_of(store.master).port, self.issuer.token(groups=["readwrite"])).status == 200)
+        return self.enterContext(Console(store, "--login", "--name", "store.test", *SECRET))
+
+    def test_a_path_as_the_redirect_uri(self):
+        console = self.console_with_redirect_uri("/oauth_callback")
+        for origin in (console.url, "https://store.test"):
+            flow = Flow(console, self.issuer, origin)
+            self.assertEqual(flow.request["redirect_uri"], origin + "/oauth_callback")
+            self.assertIn("larder-console", flow.finish().cookies)
+
+    def test_a_url_as_the_redirect_uri(self):
+        uri = "https://Store.test:8443/ui/oauth_callback/"
+        console = self.console_with_redirect_uri(uri)
+        flow = Flow(console, self.issuer, "https://store.test:8443")
+        self.assertEqual(flow.request["redirect_uri"], uri)
+        self.assertIn("; Secure", flow.finish().cookies["larder-console"])
+        self.refused(send(console, "POST", "/sign-in/start", flow.host), "that port has no TLS", 502)
+        elsewhere = send(console, "POST", "/sign-in/start", {})
+        self.assertEqual((next_url(elsewhere), elsewhere.cookies), (uri + "?begin", {}))
+        begun = send(console, "GET", "/ui/oauth_callback/?begin&state=chosen", {**flow.host, **FROM_ISSUER})
+        self.assertRegex(begun.cookies["larder-sign-on"], "Path=/ui/oauth_callback;.*; Secure")
+        self.assertNotIn("chosen", next_url(begun))
 
     def test_another_console_says_why_it_cannot_finish(self):
         flow = self.flow()

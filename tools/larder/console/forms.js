@@ -12,7 +12,7 @@ document.addEventListener("change", ({target}) => {
 // The clipboard API needs TLS or loopback, whereas copying the selected text works everywhere.
 document.addEventListener("click", ({target}) => {
   if (!target.matches(".copy button")) return;
-  target.parentNode.querySelector("input").select();
+  target.parentNode.querySelector("input, textarea").select();
   if (document.execCommand("copy")) target.textContent = "Copied";
   target.focus();
 });

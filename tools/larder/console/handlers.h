@@ -148,4 +148,9 @@ void sign_on_require_prompt(struct visit *visit);
  * thread must have no session. */
 void sign_on_update_offer(struct console *console);
 
+/* --- tools_key.c --- */
+
+/* GET /my-key shows the temporary access key for the tools of a person from the issuer. */
+void route_tools_key(struct visit *visit);
+
 #endif

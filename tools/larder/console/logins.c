@@ -67,10 +67,12 @@ bool logins_add(struct logins *logins, struct login *login, uint64_t now_ms)
 {
     if (!login_random_token(login->id) || !login_random_token(login->token))
         return false;
-    uint64_t seconds = user_key_limit(&login->key, LOGIN_SECONDS, now_ms);
+    uint64_t expires_ms = now_ms + (uint64_t)LOGIN_SECONDS * 1000;
+    if (login->key.expires_ms && login->key.expires_ms < expires_ms)
+        expires_ms = login->key.expires_ms;
     (void)pthread_mutex_lock(&logins->lock);
     *choose_slot(logins, owner_of(login), now_ms) =
-        (struct slot){.expires_ms = now_ms + seconds * 1000, .login = *login};
+        (struct slot){.expires_ms = expires_ms, .login = *login};
     (void)pthread_mutex_unlock(&logins->lock);
     return true;
 }

@@ -22,6 +22,7 @@ struct login {
     char id[SHA256_HEX + 1];    /* The random value of the cookie. */
     char token[SHA256_HEX + 1]; /* The CSRF token of this login's pages. */
     struct user_key key;
+    struct user_key tools; /* The access key for the person's own tools. Its name may be empty. */
     /* After a single sign-on, these are the person's name and the master's unique name for the
      * person. Otherwise they are empty. */
     char person[USER_KEY_SIZE], principal[USER_KEY_SIZE];

@@ -24,7 +24,7 @@ struct share;
 enum { FIELD_SIZE = 1024 }; /* The size of a form's text field, including the NUL. */
 
 /* The entries of the navigation bar. */
-enum page_tab { TAB_NONE, TAB_OVERVIEW, TAB_BUCKETS, TAB_OBJECTS, TAB_ACCESS_KEYS };
+enum page_tab { TAB_NONE, TAB_OVERVIEW, TAB_BUCKETS, TAB_OBJECTS, TAB_ACCESS_KEYS, TAB_MY_KEY };
 
 struct page {
     struct buf out;

@@ -232,6 +232,7 @@ static const struct {
     {HTTP_POST, TAB_ACCESS_KEYS, "/edit-access-key", route_edit_access_key},
     {HTTP_GET, TAB_ACCESS_KEYS, "/policy", route_policy},
     {HTTP_POST, TAB_ACCESS_KEYS, "/policy", route_change_policy},
+    {HTTP_GET, TAB_MY_KEY, "/my-key", route_tools_key},
 };
 
 static const char *find_notice(const struct visit *visit)

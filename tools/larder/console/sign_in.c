@@ -128,7 +128,8 @@ bool sign_in_add(struct visit *visit)
         sign_in_ask(visit, 500, "Could not sign you in, because no random bytes are available.");
         return false;
     }
-    set_cookie(visit, login->id, user_key_limit(&login->key, LOGIN_SECONDS, now_ms));
+    /* Round up, so that the cookie lasts as long as the login. */
+    set_cookie(visit, login->id, user_key_limit(&login->key, LOGIN_SECONDS, now_ms - 999));
     return true;
 }
 

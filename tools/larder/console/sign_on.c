@@ -312,11 +312,10 @@ static bool copy_text(char *to, size_t size, const char *text)
     return *text && (size_t)snprintf(to, size, "%s", text) < size;
 }
 
-/* Exchanges the code for a temporary access key, which it stores in visit->login. */
+/* Exchanges the code for the temporary access keys, which it stores in visit->login. */
 static bool redeem(struct visit *visit, const struct flow *flow, const char *code)
 {
-    struct user_key *key = &visit->login.key;
-    uint64_t asked_ms = loop_wall_ms();
+    struct user_key *key = &visit->login.key, *tools = &visit->login.tools;
     struct wire_memory memory = {.json = send_code(visit, flow, code)};
     struct sign_on_key granted = {0};
     struct wire wire = wire_reader(memory.json, &memory);
@@ -325,8 +324,13 @@ static bool redeem(struct visit *visit, const struct flow *flow, const char *cod
               copy_text(key->secret, sizeof key->secret, granted.secret_key) &&
               copy_text(key->session_token, sizeof key->session_token, granted.session_token);
     (void)snprintf(visit->login.person, sizeof visit->login.person, "%s", granted.name);
-    key->expires_ms =
-        asked_ms + 1000 * (granted.seconds < LOGIN_SECONDS ? granted.seconds : LOGIN_SECONDS);
+    if (!copy_text(tools->name, sizeof tools->name, granted.tools.access_key) ||
+        !copy_text(tools->secret, sizeof tools->secret, granted.tools.secret_key) ||
+        !copy_text(tools->session_token, sizeof tools->session_token, granted.tools.session_token))
+        *tools->name = 0;
+    /* Count from the response, so that a slow issuer does not end the login before its keys. */
+    key->expires_ms = tools->expires_ms =
+        loop_wall_ms() + 1000 * (granted.seconds < LOGIN_SECONDS ? granted.seconds : LOGIN_SECONDS);
     wire_memory_free(&memory);
     return ok;
 }
