@@ -65,7 +65,8 @@ class Flow:
     def __init__(self, console, issuer, origin=None, cookie=""):
         origin = origin or console.url
         self.console, self.host = console, {"Host": urlsplit(origin).netloc}
-        self.begun = send(console, "POST", "/sign-in/start", {**self.host, "Origin": origin, "Cookie": cookie})
+        self.begun = send(console, "POST", "/sign-in/start",
+                          {**self.host, "Origin": origin, "Cookie": cookie})
         assert self.begun.status == 200, text_of(self.begun)
         self.cookie = self.begun.cookies["larder-sign-on"].split(";")[0]
         self.request = query_of(next_url(self.begun))

@@ -8,6 +8,7 @@
 #include "common/base/loop.h"
 #include "tools/larder/api/account_options.h"
 #include "tools/larder/api/accounts.h"
+#include "tools/larder/console/group_pages.h"
 #include "tools/larder/console/html.h"
 #include "tools/larder/console/pages.h"
 
@@ -82,12 +83,6 @@ static void add_row(struct page *page, const struct json *entry)
     html(out, "\n");
 }
 
-static void add_checkbox(struct buf *out, const char *name, const char *label, bool checked)
-{
-    html(out, "<label><input type=checkbox name=policies value='$t'$t>$t</label>", name,
-         checked ? " checked" : "", label);
-}
-
 /* Appends a checkbox for each policy of the store, and ticks those in `chosen`. A chosen policy
  * that the store lacks gets a checkbox too, so that saving the form does not silently drop it.
  * `has_permissions` says that the access key has permissions as long as nothing is ticked. */
@@ -99,18 +94,19 @@ static void add_policies_field(struct buf *out, const struct json *list, const c
     html(out, "<div role=group aria-label=Policies><b>Policies</b><div class=choices>");
     for (size_t i = 0; i < json_count(policies); i++) {
         const char *name = string_member(json_item(policies, i), "policy");
-        add_checkbox(out, name, name, policy_list_has(chosen, name));
+        page_add_checkbox(out, "policies", name, name, policy_list_has(chosen, name));
     }
     for (const char *rest = chosen; policy_list_next(&rest, entry);) {
         const char *name = entry + strlen(POLICY_ENTRY);
         if (!accounts_find_policy(list, name) && strcmp(name, NO_POLICIES) != 0)
-            add_checkbox(out, name, name, true);
+            page_add_checkbox(out, "policies", name, name, true);
     }
     if (has_permissions)
-        add_checkbox(out, NO_POLICIES, "Allow nothing", policy_list_has(chosen, NO_POLICIES));
+        page_add_checkbox(out, "policies", NO_POLICIES, "Allow nothing",
+                          policy_list_has(chosen, NO_POLICIES));
     html(out, "</div><small>$t</small></div>",
          has_permissions ? "If you tick any, they replace the permissions and buckets."
-                         : "Without a policy, this access key can do nothing.");
+                         : "Without a policy or a group, this access key can do nothing.");
 }
 
 static void add_policies(struct buf *out, const struct json *policies)
@@ -170,6 +166,7 @@ void page_access_keys(struct page *page, const struct json *list,
         add_row(page, json_item(accounts, i));
     html(out, "</table></section>\n");
     add_form(page, list, form);
+    page_add_groups(out, list);
     if (json_member(list, "policies"))
         add_policies(out, json_member(list, "policies"));
     if (!page->user)
@@ -180,8 +177,6 @@ void page_access_keys(struct page *page, const struct json *list,
 
 void page_edit_access_key(struct page *page, const struct json *list, const struct json *account)
 {
-    static const struct choice states[] = {
-        {STATUS_ENABLED, STATUS_ENABLED}, {STATUS_DISABLED, STATUS_DISABLED}, {NULL, NULL}};
     struct buf *out = &page->out;
     SCOPED_ACCOUNT_TEXT text = {0};
     const char *name = string_member(account, "access_key");
@@ -193,11 +188,11 @@ void page_edit_access_key(struct page *page, const struct json *list, const stru
          "method=post action='/edit-access-key?name=$u'><input type=hidden name=token value=$t>"
          "<label><b>Status</b>",
          name, name, page->token);
-    page_add_select(out, "status", states,
-                    text.details[DETAIL_STATUS] ? STATUS_DISABLED : STATUS_ENABLED);
+    page_add_status(out, text.details[DETAIL_STATUS] != NULL);
     html(out, "</label>");
     if (!text.details[DETAIL_PARENT])
         add_policies_field(out, list, policies ? policies : "", !policies);
+    page_add_memberships(out, list, account);
     if (text.details[DETAIL_DOCUMENT])
         html(out, "<pre>$j</pre>", text.details[DETAIL_DOCUMENT]);
     html(out, "<p class=buttons><a href=/access-keys>Cancel</a> <button class='primary "

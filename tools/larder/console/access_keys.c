@@ -16,8 +16,7 @@
 
 enum { CHOSEN_SECRET_MIN = 8 }; /* In characters. */
 
-/* Returns the master's list of accounts. Otherwise, it renders the reason and returns NULL. */
-static struct json *fetch_accounts(struct visit *visit)
+struct json *access_keys_fetch(struct visit *visit)
 {
     struct session *session = &visit->session;
     struct permissions may;
@@ -66,7 +65,7 @@ void route_access_keys(struct visit *visit)
 {
     char name[USER_KEY_SIZE];
     bool rotates = visit_has(visit, "rotate");
-    SCOPED_JSON *list = fetch_accounts(visit);
+    SCOPED_JSON *list = access_keys_fetch(visit);
     if (!list)
         return;
     if (visit_has(visit, "edit")) {
@@ -223,7 +222,7 @@ void route_add_access_key(struct visit *visit)
                    visit_field(visit, "permissions", form.permissions) &&
                    visit_field(visit, "expires", form.expires) &&
                    visit_long_field(visit, "policies", &form.policies);
-    SCOPED_JSON *list = is_read ? fetch_accounts(visit) : NULL;
+    SCOPED_JSON *list = is_read ? access_keys_fetch(visit) : NULL;
     bool valid = list && parse_form(&form, list, &wanted, &why);
     if (list && !valid)
         visit->request->status = 400;
@@ -262,7 +261,7 @@ void route_edit_access_key(struct visit *visit)
     SCOPED_BUF policies = BUF_INIT, why = BUF_INIT;
     bool is_read =
         visit_field(visit, "status", status) && visit_long_field(visit, "policies", &policies);
-    SCOPED_JSON *list = is_read ? fetch_accounts(visit) : NULL;
+    SCOPED_JSON *list = is_read ? access_keys_fetch(visit) : NULL;
     const struct json *account = list ? chosen_account(visit, list, "name") : NULL;
     account_text_set(&wanted, DETAIL_STATUS, status);
     account_text_set(&wanted, DETAIL_POLICIES, json_member(account, "policies") ? "" : NULL);
@@ -278,7 +277,7 @@ void route_edit_access_key(struct visit *visit)
 void route_policy(struct visit *visit)
 {
     char name[FIELD_SIZE];
-    SCOPED_JSON *list = visit_field(visit, "name", name) ? fetch_accounts(visit) : NULL;
+    SCOPED_JSON *list = visit_field(visit, "name", name) ? access_keys_fetch(visit) : NULL;
     const struct json *stored = accounts_find_policy(list, name);
     struct policy_draft draft = {.document = stored ? string_member(stored, "document") : NULL};
     (void)visit_parameter(visit, "template", draft.template_name, sizeof draft.template_name);
@@ -292,7 +291,7 @@ void route_change_policy(struct visit *visit)
     SCOPED_BUF document = BUF_INIT, why = BUF_INIT;
     bool is_read =
         visit_field(visit, "name", name) && visit_long_field(visit, "document", &document);
-    SCOPED_JSON *list = is_read ? fetch_accounts(visit) : NULL, *result = NULL;
+    SCOPED_JSON *list = is_read ? access_keys_fetch(visit) : NULL, *result = NULL;
     if (!list)
         return;
     struct accounts_call call = {0};

@@ -7,6 +7,7 @@
 #include "common/base/attr.h"
 
 struct console;
+struct json;
 struct visit;
 
 /* --- assets.c --- */
@@ -38,6 +39,8 @@ void route_change_bucket_policy(struct visit *visit);
 
 /* --- access_keys.c --- */
 
+/* Returns the master's list of accounts. Otherwise, it renders the reason and returns NULL. */
+struct json *access_keys_fetch(struct visit *visit) MUST_CHECK;
 /* GET /access-keys lists them, or asks for confirmation if `rotate` or `remove` names one. With
  * `edit`, it shows the form for POST /edit-access-key. */
 void route_access_keys(struct visit *visit);
@@ -52,6 +55,16 @@ void route_edit_access_key(struct visit *visit);
  * policy, unless it has `replace` or `remove`. */
 void route_policy(struct visit *visit);
 void route_change_policy(struct visit *visit);
+
+/* --- group_routes.c --- */
+
+/* GET /group shows the form for the group `name`, or for a new group. With `remove`, it asks for
+ * confirmation instead. */
+void route_group(struct visit *visit);
+/* POST /group applies the differences between each field NAME and `was-NAME`, so that it keeps what
+ * others have changed in the meantime. Without `was-status`, it creates the group. With `remove`,
+ * it removes the group, unless that has more members than `was-members`. */
+void route_change_group(struct visit *visit);
 
 /* --- objects/archives.c --- */
 

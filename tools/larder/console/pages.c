@@ -12,6 +12,7 @@
 
 #include <string.h>
 
+#include "common/access/account_text.h"
 #include "tools/larder/console/html.h"
 
 /* `next_url` is where the browser continues automatically, or NULL. */
@@ -123,6 +124,20 @@ void page_add_select(struct buf *out, const char *name, const struct choice *cho
         html(out, "<option value='$t'$t>$t", choices->value,
              strcmp(choices->value, chosen) == 0 ? " selected" : "", choices->label);
     html(out, "</select>");
+}
+
+void page_add_status(struct buf *out, bool is_disabled)
+{
+    static const struct choice states[] = {
+        {STATUS_ENABLED, STATUS_ENABLED}, {STATUS_DISABLED, STATUS_DISABLED}, {NULL, NULL}};
+    page_add_select(out, "status", states, is_disabled ? STATUS_DISABLED : STATUS_ENABLED);
+}
+
+void page_add_checkbox(struct buf *out, const char *name, const char *value, const char *label,
+                       bool checked)
+{
+    html(out, "<label><input type=checkbox name=$t value='$t'$t>$t</label>", name, value,
+         checked ? " checked" : "", label);
 }
 
 void page_add_copyable(struct buf *out, const char *label, const char *text)

@@ -55,6 +55,10 @@ struct choice {
 /* Appends a menu. `choices` ends with a NULL value. */
 void page_add_select(struct buf *out, const char *name, const struct choice *choices,
                      const char *chosen);
+/* Appends the menu that enables or disables an access key or a group. */
+void page_add_status(struct buf *out, bool is_disabled);
+void page_add_checkbox(struct buf *out, const char *name, const char *value, const char *label,
+                       bool checked);
 /* Appends a read-only field with a button that copies it. */
 void page_add_copyable(struct buf *out, const char *label, const char *text);
 /* Appends the form for the ticked rows of a folder. It is shown only while there are any. It has a

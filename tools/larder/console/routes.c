@@ -53,7 +53,8 @@ static const char *const notices[][2] = {
     {"remove", "The access key was removed."}, {"restore", "Restored."},
     {"settings", "The settings were saved."},  {"tags", "The tags were saved."},
     {"folder", "The folder was created."},     {"policy", "The policy was saved."},
-    {"no_policy", "The policy was removed."}};
+    {"no_policy", "The policy was removed."},  {"group", "The group was saved."},
+    {"no_group", "The group was removed."}};
 
 /* --- Pages --- */
 
@@ -232,6 +233,8 @@ static const struct {
     {HTTP_POST, TAB_ACCESS_KEYS, "/edit-access-key", route_edit_access_key},
     {HTTP_GET, TAB_ACCESS_KEYS, "/policy", route_policy},
     {HTTP_POST, TAB_ACCESS_KEYS, "/policy", route_change_policy},
+    {HTTP_GET, TAB_ACCESS_KEYS, "/group", route_group},
+    {HTTP_POST, TAB_ACCESS_KEYS, "/group", route_change_group},
     {HTTP_GET, TAB_MY_KEY, "/my-key", route_tools_key},
 };
 

@@ -1,0 +1,77 @@
+"""The console's pages for groups in Chromium, and what each change does to a member's requests."""
+from access import Secret, file_with
+from browser import ENTER, BrowserCase
+from console import Console
+from console_user import User
+from s3 import endpoint_of, with_endpoint
+
+SECRET = Secret().options
+NAME = "<i>R&D+%41"
+
+
+class GroupTest(BrowserCase):
+    OPTIONS = with_endpoint("--overwrite", "--credentials", file_with("root root-secret keys\n"), *SECRET,
+                            volume_options=SECRET, volumes=1, subvolumes=1)
+
+    def setUp(self):
+        self.console = self.enterContext(Console(self.cluster, "--login"))
+        s3 = endpoint_of(self.cluster.master, account=("root", "root-secret"))
+        s3.put("/docs")
+        s3.put("/docs/a", b"text")
+        root = User(self.console, "root", "root-secret")
+        for name, policies in (("ann", "none"), ("<b>bob", "readonly"), ("app", "")):
+            self.expect(root.post("/add-access-key", name=name, secret="their-secret", policies=policies,
+                                  permissions="read,write"), 200)
+        self.sign_in("root", "root-secret", "Sign out")
+
+    def expect_access(self, ann, bob):
+        for name, access in (("ann", ann), ("<b>bob", bob)):
+            s3 = endpoint_of(self.cluster.master, account=(name, "their-secret"))
+            self.expect(s3.get("/docs/a"), 200 if "read" in access else 403)
+            self.expect(s3.put("/docs/b", b"x"), 200 if "write" in access else 403)
+
+    def choose(self, *values):
+        for value in values:
+            self.click(f"#edit :is(option, [type=checkbox])[value='{value}']")
+
+    def save(self, *values):
+        self.choose(*values)
+        self.click("#edit button")
+        self.browser.shows("The group was saved")
+
+    def test_a_group_from_creation_to_removal(self):
+        b = self.browser
+        self.click("nav [href='/access-keys']")
+        self.click("#groups .button")
+        self.choose("ann", "<b>bob", "readwrite")
+        self.assertCountEqual(b.value("[...edit.members].map(box => box.labels[0].innerText)"),
+                              ["ann", "<b>bob"])
+        self.type("[name=name]", "two words" + ENTER)
+        b.shows("without spaces")
+        b.do(self.element("[name=name]") + "/clear")
+        self.type("[name=name]", NAME)
+        self.save()
+        self.assertIn(NAME, b.value("groups.innerText"))
+        self.expect_access(ann="read, write", bob="read, write")
+
+        self.click("[aria-label='Edit ann']")
+        self.click("#edit button")  # Saving an access key keeps its groups.
+        b.shows("The settings were saved")
+        self.expect_access(ann="read, write", bob="read, write")
+
+        b.choose("Edit the group " + NAME)
+        self.save("disabled")
+        self.expect_access(ann="", bob="")
+        self.click("[aria-label='Edit ann']")
+        b.shows(NAME + " disabled, so this access key can do nothing")
+        self.click("#memberships a")
+        self.element("[name=members]")
+        self.save("enabled", "<b>bob", "readwrite", "writeonly")
+        self.expect_access(ann="write", bob="read")
+
+        self.click("#groups .delete")
+        b.shows("Members: ann")
+        self.click("#confirm button")
+        b.shows("The group was removed")
+        self.assertNotIn(NAME, b.value("document.body.innerText"))
+        self.expect_access(ann="", bob="read")

@@ -1,0 +1,144 @@
+/* This file handles the console's requests for groups, which work like `larder key group`. */
+#include <string.h>
+
+#include "common/access/account_text.h"
+#include "common/base/json.h"
+#include "tools/larder/api/accounts.h"
+#include "tools/larder/api/groups.h"
+#include "tools/larder/console/group_pages.h"
+#include "tools/larder/console/handlers.h"
+#include "tools/larder/console/visit.h"
+
+static bool check_memory(struct visit *visit, const struct wire_memory *memory)
+{
+    if (memory->failed)
+        visit_refuse(visit, 503, "Nothing was changed", "The console is out of memory.");
+    return !memory->failed;
+}
+
+/* Reads the groups, and keeps the list of accounts in `all->memory`. It renders any failure. */
+static bool fetch_groups(struct visit *visit, struct group_list *all)
+{
+    struct json *list = access_keys_fetch(visit);
+    if (list && group_list_read(all, list) && !all->is_supported)
+        visit_refuse(visit, 502, "The master has no groups", "Upgrade all masters first.");
+    all->memory.json = list;
+    return check_memory(visit, &all->memory) && all->is_supported;
+}
+
+static void show_group(struct visit *visit, const struct group_list *all, const char *name)
+{
+    struct group *group = group_list_find(all, name);
+    if (group)
+        group_sort_names(group);
+    if (!*name)
+        page_group(&visit->page, all->memory.json, &(struct group){.name = ""}, NULL);
+    else if (!group)
+        visit_refuse(visit, 404, "No such group", "Choose a group from the list.");
+    else if (visit_has(visit, "remove"))
+        page_confirm_group(&visit->page, group);
+    else
+        page_group(&visit->page, all->memory.json, group, group);
+}
+
+void route_group(struct visit *visit)
+{
+    char name[FIELD_SIZE];
+    struct group_list all = {0};
+    if (visit_field(visit, "name", name) && fetch_groups(visit, &all))
+        show_group(visit, &all, name);
+    wire_memory_free(&all.memory);
+}
+
+static bool read_names(struct visit *visit, const char *field, struct group_names *list,
+                       struct wire_memory *memory)
+{
+    SCOPED_BUF text = BUF_INIT;
+    if (!visit_long_field(visit, field, &text))
+        return false;
+    list->names = (const char **)wire_allocate(memory, text.len + 1, sizeof *list->names);
+    for (char *rest = text.data; list->names && rest && *rest;)
+        list->names[list->count++] = wire_copy(memory, strsep(&rest, ","));
+    return true;
+}
+
+static bool read_status(struct visit *visit, const char *field, bool *is_disabled)
+{
+    char status[FIELD_SIZE];
+    if (!visit_field(visit, field, status))
+        return false;
+    *is_disabled = strcmp(status, STATUS_DISABLED) == 0;
+    if (*is_disabled || !*status || strcmp(status, STATUS_ENABLED) == 0)
+        return true;
+    visit_refuse(visit, 400, "Nothing was changed", "The status must be enabled or disabled.");
+    return false;
+}
+
+static struct group_names without(const struct group_names *list, const struct group_names *others,
+                                  struct wire_memory *memory)
+{
+    struct group_names rest = {
+        (const char **)wire_allocate(memory, list->count + 1, sizeof *list->names), 0};
+    for (size_t i = 0; rest.names && i < list->count; i++)
+        if (!group_names_have(others, list->names[i]))
+            rest.names[rest.count++] = list->names[i];
+    return rest;
+}
+
+static struct group_change difference(struct group *was, struct group *wanted,
+                                      struct wire_memory *memory)
+{
+    const char *status = wanted->is_disabled ? STATUS_DISABLED : STATUS_ENABLED;
+    group_sort_names(was);
+    group_sort_names(wanted);
+    return (struct group_change){.name = wanted->name,
+                                 .status = wanted->is_disabled == was->is_disabled ? NULL : status,
+                                 .add_members = without(&wanted->members, &was->members, memory),
+                                 .remove_members = without(&was->members, &wanted->members, memory),
+                                 .attach = without(&wanted->policies, &was->policies, memory),
+                                 .detach = without(&was->policies, &wanted->policies, memory)};
+}
+
+static void apply(struct visit *visit, struct group_list *all, struct group *was,
+                  struct group *wanted)
+{
+    struct group_change change = difference(was, wanted, &all->memory);
+    struct accounts_call call = {0};
+    SCOPED_BUF why = BUF_INIT;
+    SCOPED_JSON *result = NULL;
+    if (!check_memory(visit, &all->memory))
+        return;
+    change.action = visit_has(visit, "remove")       ? GROUP_REMOVE
+                    : visit_has(visit, "was-status") ? GROUP_UPDATE
+                                                     : GROUP_ADD;
+    if (change.action == GROUP_ADD && group_list_find(all, change.name))
+        buf_adds(&why, "a group with this name already exists. Choose another name");
+    else
+        result = groups_change(visit->session.client, &change, &call, &why);
+    visit->request->status = call.was_unavailable ? 502 : 409;
+    if (result) {
+        visit_redirect(visit, change.action == GROUP_REMOVE ? "/access-keys?done=no_group#groups"
+                                                            : "/access-keys?done=group#groups");
+    } else if (change.action == GROUP_REMOVE) {
+        visit_refuse_with(visit, visit->request->status, "The request failed", &why);
+    } else {
+        visit->page.problem = visit_sentence(&why);
+        page_group(&visit->page, all->memory.json, wanted, change.action == GROUP_ADD ? NULL : was);
+    }
+}
+
+void route_change_group(struct visit *visit)
+{
+    char name[FIELD_SIZE];
+    struct group_list all = {0};
+    struct group was = {.name = name}, wanted = was;
+    if (fetch_groups(visit, &all) && visit_field(visit, "name", name) &&
+        read_status(visit, "status", &wanted.is_disabled) &&
+        read_status(visit, "was-status", &was.is_disabled) &&
+        read_names(visit, "members", &wanted.members, &all.memory) &&
+        read_names(visit, "was-members", &was.members, &all.memory) &&
+        read_names(visit, "policies", &wanted.policies, &all.memory) &&
+        read_names(visit, "was-policies", &was.policies, &all.memory))
+        apply(visit, &all, &was, &wanted);
+    wire_memory_free(&all.memory);
+}
