@@ -14,9 +14,12 @@ import unittest
 import urllib.parse
 from unittest import mock
 
-from access import basic, file_with
+from access import Secret, basic, file_with
 from browser import ENTER, BrowserCase
-from harness import SLOW, ClusterTest, Server, fetch, free_port, patience
+from console import Console
+from harness import SLOW, ClusterTest, Server, fetch, free_port, patience, poll
+from issuer import Issuer, exchange
+from s3 import endpoint_of, with_endpoint
 from sessions import FORM, policy, statement
 from store import CA, VENV
 from supervised import Machine
@@ -311,6 +314,32 @@ class PeopleTest(SiteTest, BrowserCase):
         self.sign_in(ROOT_USER, ROOT_PASSWORD, "Sign out")
         self.upload(self.console.url, "with-a-key.txt")
         self.assertIn(self.site.provider.url, self.site.store.larder("status", status=None))
+
+
+class PlainHttpTest(BrowserCase):
+    """Without TLS, a browser sends no Sec-Fetch headers to a name other than those of loopback."""
+    BROWSER_FLAGS = (f"--host-resolver-rules=MAP {PROXY_NAME} 127.0.0.1, MAP * ~NOTFOUND, EXCLUDE 127.0.0.1",)
+
+    def test_neither_the_issuer_nor_the_console_has_tls(self):
+        issuer, secret, port = Issuer(tls=False), Secret().options, free_port()
+        self.addCleanup(issuer.close)
+        origin = f"http://{PROXY_NAME}:{port}"
+        issuer.redirect_uri = origin + "/oauth_callback"
+        store = self.new_cluster(**with_endpoint(
+            "--credentials", file_with(f"{ROOT_USER} {ROOT_PASSWORD} keys\n"), *secret,
+            *issuer.options("--oidc-policies", "readwrite", "--oidc-redirect-uri", issuer.redirect_uri),
+            volume_options=secret, volumes=1, subvolumes=1))
+        poll("the master accepts tokens", 30 * SLOW, every=0.1, condition=lambda: exchange(
+            endpoint_of(store.master).port, issuer.token(groups=["readwrite"])).status == 200)
+        console = self.enterContext(Console(store, "--login", "--name", PROXY_NAME, *secret, port=port))
+        console.shows("single sign-on")
+        for url in (origin, console.url):
+            self.browser.do("url", url=url)
+            self.click("#sign-on")
+            self.click("header button")
+            self.element("#sign-in")
+            self.assertEqual(self.browser.value("location.origin"), origin)
+        self.assertEqual([query.get("prompt") for query in issuer.authorizations], [None, "login"])
 
 
 @needs_provider

@@ -9,8 +9,8 @@ from harness import BIN, COMPLAINTS, SLOW, Server, fetch, free_port, poll
 class Console(Server):
     """Runs within `with`, and must end well."""
 
-    def __init__(self, cluster, *options):
-        port = free_port()
+    def __init__(self, cluster, *options, port=None):
+        port = port or free_port()
         argv = [BIN + "/larder", "console", "-m", cluster.url, "--port", str(port), *options]
         super().__init__("console", argv, port, "/console.css", cluster.path("console%d.log" % port))
 

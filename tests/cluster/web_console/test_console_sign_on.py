@@ -18,7 +18,7 @@ from issuer import Issuer, exchange
 from masters import MastersTest
 from s3 import endpoint_of, with_endpoint
 from s3_stores import ROOT, Guarded, S3Masters, basic
-from sessions import Session
+from sessions import Session, policy, statement
 from shards import ShardsTest
 
 SECRET = Secret().options
@@ -306,6 +306,13 @@ class SignOnTest(ClusterTest):
         self.expect(fetch("POST", self.cluster.url + "/admin/end-sessions", b"", basic(ROOT)), 204)
         self.expect(key.get("/team/plan"), 400, 403)
         self.expect(self.person("ann", "readwrite").tools_key(self.s3.port).get("/team/plan"), 200)
+
+    def test_the_editor_warns_of_a_claim_that_users_may_change(self):
+        root = User(self.console, *ROOT)
+        for claim, warns in (("preferred_username", True), ("sub", False)):
+            document = policy(statement("s3:GetObject", "arn:aws:s3:::team/${jwt:%s}/*" % claim))
+            saved = self.expect(root.post("/policy", name=claim, document=document), 303)
+            self.assertEqual("issuers" in text_of(root.get(saved.headers["location"])), warns)
 
     def test_who_gets_no_key_for_tools(self):
         for user, words in ((self.person("adam", "staff"), "need a policy"),

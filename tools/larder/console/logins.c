@@ -69,7 +69,7 @@ bool logins_add(struct logins *logins, struct login *login, uint64_t now_ms)
         return false;
     uint64_t expires_ms = now_ms + (uint64_t)LOGIN_SECONDS * 1000;
     if (login->key.expires_ms && login->key.expires_ms < expires_ms)
-        expires_ms = login->key.expires_ms;
+        expires_ms = login->key.expires_ms > now_ms ? login->key.expires_ms : now_ms;
     (void)pthread_mutex_lock(&logins->lock);
     *choose_slot(logins, owner_of(login), now_ms) =
         (struct slot){.expires_ms = expires_ms, .login = *login};

@@ -2,6 +2,7 @@
  */
 #include <string.h>
 
+#include "common/access/rename_warning.h"
 #include "common/base/json.h"
 #include "tools/larder/console/html.h"
 #include "tools/larder/console/pages.h"
@@ -141,6 +142,9 @@ void page_policy(struct page *page, const struct json *stored, const char *name,
     if (json_member(stored, "ignored"))
         html(out, "<p>These actions have no effect here: $t.</p>",
              string_member(stored, "ignored"));
+    const char *warning = rename_warning(string_member(stored, "document"));
+    if (warning)
+        html(out, "<p class='problem care'>$t</p>", warning);
     if (json_member(stored, "dialect"))
         html(out, "<p>This policy has MinIO's meaning; see larder-minio-policies(7).</p>");
     html(out, "<p class=buttons><a href=/access-keys>Cancel</a> <button class='primary busy'>Save "

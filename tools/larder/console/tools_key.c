@@ -53,14 +53,18 @@ static void add_settings(struct buf *out, const struct user_key *key, const char
     add_export(&rclone, REMOTE "ACCESS_KEY_ID", key->name);
     add_export(&rclone, REMOTE "SECRET_ACCESS_KEY", key->secret);
     add_export(&rclone, REMOTE "SESSION_TOKEN", key->session_token);
+    /* Otherwise an upload begins with CreateBucket, which few policies allow. */
+    add_export(&rclone, REMOTE "NO_CHECK_BUCKET", "true");
     buf_adds(&rclone, "rclone lsd larder:");
     page_add_copyable(out, "S3 endpoint", endpoint);
     if (!address_parse(&address, endpoint, strlen(endpoint), ADDRESS_ANY_SCHEME) &&
         address_is_loopback(address.host))
         html(out, "<small>This endpoint works only on the store's own machine.</small>");
     html(out, "<p>Paste the settings into a shell. The last line lists your buckets.</p>");
-    add_script(out, "aws", &aws, 6);
-    add_script(out, "rclone", &rclone, 7);
+    add_script(out, "aws", &aws, 7);
+    add_script(out, "rclone", &rclone, 9);
+    html(out, "<small>To create a bucket with rclone, change <code>true</code> to "
+              "<code>false</code>.</small>");
     if (strncasecmp(endpoint, "https:", strlen("https:")) == 0)
         html(out, "<p>If the store has its own CA, ask an administrator for <code>ca.pem</code>. "
                   "Add <code>--ca-bundle ca.pem</code> for aws, or <code>--ca-cert ca.pem</code> "
