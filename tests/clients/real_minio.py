@@ -10,6 +10,12 @@ from store import VENV
 ROOT_USER, ROOT_PASSWORD = "minio-root", "only-for-these-tests"
 
 
+def seeds(default):
+    """Returns the seeds of a comparison with MinIO. RIGHTS_SEEDS, such as 7,100-150, replaces the default."""
+    ranges = [list(map(int, part.split("-"))) for part in os.environ.get("RIGHTS_SEEDS", default).split(",")]
+    return [seed for bounds in ranges for seed in range(bounds[0], bounds[-1] + 1)]
+
+
 def program(test, name):
     path = os.path.join(os.path.dirname(VENV), name, "bin", name)
     if not os.path.exists(path):

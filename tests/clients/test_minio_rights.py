@@ -3,10 +3,10 @@
 To try other setups, set RIGHTS_SEEDS to a range such as 100-150.
 """
 
+import collections
 import io
 import itertools
 import json
-import os
 import random
 import re
 import zipfile
@@ -14,13 +14,13 @@ import zipfile
 import imported_users
 from access import file_with
 from harness import ClusterTest, free_port, md5
-from imported_users import SECRET, ImportsUsers
+from imported_users import SECRET, USER, ImportsUsers, group
 from importing import tagging
-from real_minio import Minio
+from real_minio import Minio, seeds
 from s3 import S3, b64, endpoint_of
 from s3_stores import ROOT
+from sessions import Session, ask
 
-SEEDS = os.environ.get("RIGHTS_SEEDS", "1-12,332,374,416")
 ADMIN = "/minio/admin/v3/"
 WITH_LOCK = {"x-amz-bucket-object-lock-enabled": "true"}
 
@@ -168,6 +168,14 @@ def send_requests(s3, bucket, versions):
     yield "put bucket ACL", s3.put(bucket, None, public, acl="")
 
 
+def send_without_sharing(*args):
+    """Omits the last two of send_requests(), so that several senders can take turns."""
+    for name, response in send_requests(*args):
+        yield name, response
+        if name == "get bucket ACL":
+            return
+
+
 def policy_by_tag(effect, comparison, key):
     """Returns a function that works like draw_policy()."""
     def draw(_, bucket, has_principal):
@@ -248,6 +256,9 @@ class Rights(ImportsUsers, ClusterTest):
             "users": {"user-" + name: {"secretKey": SECRET, "status": "enabled"} for name in buckets},
             "user_mappings": {"user-" + name: {"version": 1, "policy": attached[name]} for name in buckets},
         }
+        return self.import_on_minio(parts)
+
+    def import_on_minio(self, parts):
         content = io.BytesIO()
         with zipfile.ZipFile(content, "w") as archive:
             for name, part in parts.items():
@@ -255,14 +266,15 @@ class Rights(ImportsUsers, ClusterTest):
         self.expect(self.source.put(ADMIN + "import-iam", content.getvalue()), 200)
         return file_with(self.expect(self.source.get(ADMIN + "export-iam"), 200).body)
 
-    def verdicts(self, root, bucket, send=send_requests):
+    def verdicts(self, root, bucket, send=send_requests, clients=None):
         keys = [f"/{bucket}/{folder}/a" for folder in ("open", "private")]
         versions = {key: self.expect(root.head(key), 200).headers.get("x-amz-version-id", "null")
                     for key in keys}
         senders = {"anonymous": None, "user": ("user-" + bucket, SECRET), "root": root.account}
+        clients = clients or {sender: S3(root.port, account) for sender, account in senders.items()}
         verdicts = {}
-        for sender, account in senders.items():
-            for name, response in send(S3(root.port, account), "/" + bucket, versions):
+        for sender, s3 in clients.items():
+            for name, response in send(s3, "/" + bucket, versions):
                 self.assertIn(response.status, (200, 204, 403, 404, 405, 501), (name, response))
                 verdicts[f"{sender}: {name}"] = b"<Code>AccessDenied" not in response.body
         return verdicts
@@ -283,9 +295,7 @@ class Rights(ImportsUsers, ClusterTest):
 
     def test_random_policies(self):
         self.start()
-        ranges = [list(map(int, part.split("-"))) for part in SEEDS.split(",")]
-        seeds = [seed for bounds in ranges for seed in range(bounds[0], bounds[-1] + 1)]
-        setups = {f"seed{seed}": self.furnish(seed) for seed in seeds}
+        setups = {f"seed{seed}": self.furnish(seed) for seed in seeds("1-12,332,374,416")}
         export = self.add_users(setups)
         status = int(any("aws:groups" in policies["user"] for policies in setups.values()))
         planned = self.run_import(export, "--trust-source-ip", "--dry-run", status=status)
@@ -307,6 +317,74 @@ class Rights(ImportsUsers, ClusterTest):
                     faults.append(f"{bucket}: {wrong}\n{policy}")
         self.assertEqual(len(faults), 0, "\n" + "\n".join(faults))
         self.assertEqual(len(agreed), 5, "everyone but the root key must be both allowed and refused")
+
+    def draw_groups(self, seed, parts):
+        """Adds three groups, a user and two service accounts to `parts`. Returns all the user's policies."""
+        rng, bucket = random.Random(f"groups {seed}"), f"seed{seed}"
+        user, inline = "user-" + bucket, json.loads(self.furnish(seed)["user"])
+        names = [f"{bucket}-{number}" for number in range(4)]
+        for name in names:
+            self.put_accepted(lambda: draw_policy(rng, bucket, False), ADMIN + "add-canned-policy", name=name)
+
+        def attach(part, holder, most):
+            policies = rng.sample([*names, "readwrite"], rng.randint(0, most))
+            if policies:
+                parts[part][holder] = {"version": 1, "policy": ",".join(policies)}
+            return policies
+
+        policies = attach("user_mappings", user, 1)
+        for name in names[:3]:
+            is_disabled = name == names[1] and seed % 3 == 0
+            members = [user] * (seed % 6 == 0 or rng.random() < 0.7)
+            parts["groups"][name] = group(*members, status="disabled" if is_disabled else "enabled")
+            policies += attach("group_mappings", name, 2) * len(members)
+        parts["users"][user] = USER
+        for name, document in ("job-" + bucket, None), ("narrow-" + bucket, inline):
+            parts["svcaccts"][name] = {"parent": user, "accessKey": name, "secretKey": SECRET, "status": "on"}
+            parts["svcaccts"][name] |= {"sessionPolicy": document} if document else {}
+        return policies
+
+    def verdicts_of_member(self, root, bucket):
+        clients = {kind: S3(root.port, (f"{kind}-{bucket}", SECRET)) for kind in ("user", "job", "narrow")}
+        issued = ask(clients["user"], Version="2011-06-15")
+        if issued.status == 200:
+            clients["session"] = Session.of(clients["user"], Version="2011-06-15")
+        return collections.defaultdict(bool, self.verdicts(root, bucket, send_without_sharing, clients))
+
+    def is_named_for_member(self, request, bucket, output, policies):
+        if request == "session: read policy":  # A temporary access key never has the admin permission.
+            return True
+        kind, _, name = request.partition(":")
+        if kind == "narrow":
+            output = output.replace(f"of the service account 'narrow-{bucket}'", f"'{policies}'")
+        return (f"'{kind}-{bucket}' gets no rights" in output
+                or self.is_named("user:" + name, bucket, output, policies))
+
+    def test_random_groups(self):
+        self.start()
+        parts = collections.defaultdict(dict)
+        setups = {f"seed{seed}": self.draw_groups(seed, parts) for seed in seeds("1-12")}
+        self.import_on_minio(parts)
+        disabled = [name for name, each in parts["groups"].items() if each["status"] == "disabled"]
+        for name in disabled:
+            self.expect(self.source.put(ADMIN + "set-group-status", b"", group=name, status="disabled"), 200)
+        output = self.run_import(self.import_on_minio({}), "--trust-source-ip", status=None)
+        self.assertRegex(output, "Groups: [1-9]")
+        self.assertNotIn("gets its policies instead", output)
+        counts, faults = collections.Counter(), []
+        for bucket, policies in setups.items():
+            on_minio, on_larder = (self.verdicts_of_member(root, bucket)
+                                   for root in (self.source, self.larder))
+            for request in sorted({*on_minio, *on_larder}):
+                counts[on_minio[request], on_larder[request]] += 1
+                if on_larder[request] > on_minio[request]:
+                    faults.append(f"{bucket}: GRANTS {request}")
+                elif on_larder[request] < on_minio[request] and not self.is_named_for_member(
+                        request, bucket, output, "' with '".join(policies)):
+                    faults.append(f"{bucket}: refuses {request}")
+        print("Requests by whether MinIO and larder allow them:", dict(counts))
+        self.assertEqual(len(faults), 0, "\n" + "\n".join(faults))
+        self.assertTrue(counts[True, True] and counts[False, False], counts)
 
     def test_conditions_on_tags(self):
         self.maxDiff = None

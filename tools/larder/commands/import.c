@@ -326,7 +326,7 @@ static const char summary[] =
     "  larder import --dry-run http://minio:9000\n"
     "  # Copy two buckets.\n"
     "  larder import http://minio:9000 photos invoices\n"
-    "  # Copy all buckets, and also MinIO's users and policies.\n"
+    "  # Copy all buckets, and also MinIO's users, groups and policies.\n"
     "  larder import --users iam-info.zip http://minio:9000";
 
 int import_run(int argc, char **argv)
@@ -338,7 +338,8 @@ int import_run(int argc, char **argv)
         {"endpoint", 0, OPTION_TEXT, &command.endpoint, 0, 0, NULL, "URL",
          "URL of larder's S3 endpoint (default: the URL that the master reports)"},
         {"users", 0, OPTION_TEXT, &command.users, 0, 0, NULL, "FILE",
-         "also import the users and policies in FILE, a ZIP file from 'mc admin cluster iam "
+         "also import the users, groups and policies in FILE, a ZIP file from 'mc admin cluster "
+         "iam "
          "export'"},
         {"minio-data", 0, OPTION_LIST, &command.minio_data, 0, 0, NULL, "DIR,...",
          "directories of MinIO's drives, to search for objects that MinIO does not list; the "
