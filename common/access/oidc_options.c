@@ -167,7 +167,7 @@ static bool check_grants(const struct oidc_options *options, struct buf *why)
         const char *name = options->policies.items[i], *fault = account_text_check_name(name);
         if (!fault && strchr(name, '*') && strcmp(name, OIDC_ANY_POLICY) != 0)
             fault = "'*' works only alone, and not as a part of a name";
-        if (fault) {
+        if (fault && strcmp(name, OIDC_GROUP_PATHS) != 0) {
             buf_addf(why,
                      "--oidc-policies: '%s' cannot be a policy: %s. The claim must have the exact "
                      "name of a policy",

@@ -13,6 +13,9 @@ struct buf;
 #define OIDC_HTTP_RISK                                                                             \
     "the issuer uses plain HTTP, so anyone who can alter that traffic can sign in as anyone"
 #define OIDC_ANY_POLICY "*"
+/* In --oidc-policies, this lets a value such as "/staff", which is a group's path, name a policy.
+ */
+#define OIDC_GROUP_PATHS "/*"
 /* In --oidc-subject, a subject has these characters percent-encoded. */
 #define OIDC_ESCAPED ",=*"
 
@@ -55,8 +58,8 @@ struct oidc_options {
      "give these policies to everyone who has a token for the client ID (default: none)"},         \
     {"oidc-admin", 0, OPTION_TEXT, &(to).admin, 0, 0, NULL, "VALUE",                               \
      "claim value that gives the admin permission in the console (default: none)"},                \
-    {"oidc-extra-issuer", 0, OPTION_LIST, &(to).extra_issuers, 0, 0, NULL, "'URL WORD...'",        \
-     "a further issuer for workloads, with words such as audience=AUDIENCE and "                   \
+    {"oidc-extra-issuer", 0, OPTION_LIST, &(to).extra_issuers, 0, 0, NULL, "ISSUER",        \
+     "a further issuer for workloads: its URL, then words such as audience=A and "                 \
      "subject=SUBJECT=POLICY"},                                                                    \
     {"oidc-insecure-http", 0, OPTION_FLAG, &(to).insecure_http, 0, 0, NULL, NULL,                  \
      "allow an http:// issuer beyond loopback; anyone who can alter that traffic can then sign "   \

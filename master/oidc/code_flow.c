@@ -2,6 +2,7 @@
 #include "master/oidc/code_flow.h"
 
 #include "common/base/json.h"
+#include "common/base/log.h"
 #include "common/base/text.h"
 #include "common/format/objects/key.h"
 #include "common/protocol/sign_on.h"
@@ -94,6 +95,9 @@ void code_flow_read_profile(struct exchange *exchange)
     SCOPED_BUF why = BUF_INIT;
     if (issuer_discovery(exchange->worker->master->issuer, &discovery) && *discovery.userinfo_url)
         exchange->profile = request_userinfo(exchange, discovery.userinfo_url, &why);
+    issuer_clean_text(&why);
+    if (why.len)
+        log_event(LOG_WARN, "oidc", "event=userinfo-unavailable error=\"%s\"", why.data);
     json_free(exchange->tokens);
     exchange->tokens = NULL;
 }

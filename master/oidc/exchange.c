@@ -156,7 +156,8 @@ void exchange_start_eager(struct exchange *exchange)
         if (!pool_submit(issuer_code_client(worker->master->issuer)->pool, &exchange->wait.job))
             fail(exchange, EXCHANGE_NO_ISSUER, "too many sign-ins wait for the issuer");
     } else if (token_parse(&exchange->parsed, exchange->token, &exchange->why)) {
-        exchange->options = issuer_choose(exchange->options, &exchange->parsed, exchange->role);
+        exchange->options = issuer_choose(worker->master->issuer, exchange->options,
+                                          &exchange->parsed, exchange->role);
         verify(exchange);
     } else {
         fail(exchange, EXCHANGE_INVALID, "");

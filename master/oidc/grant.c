@@ -22,6 +22,7 @@ struct claimed {
 static void claim_policy(struct claimed *claimed, const struct exchange *exchange, const char *name)
 {
     char alias[POLICY_ALIAS_SIZE];
+    name += *name == '/' && options_list_has(&exchange->options->policies, OIDC_GROUP_PATHS);
     name = web_session_policy_name(name, alias);
     if (claimed->count > POLICIES_ATTACHED_MAX || !web_session_may_claim(name) ||
         policy_list_has(buf_text(&claimed->policies), name))
@@ -79,6 +80,12 @@ static enum exchange_result refuse_without_policy(struct exchange *exchange, boo
     else if (*options->id)
         buf_adds(why, "the subject has no valid policy. An admin can add subject=SUBJECT=POLICY to "
                       "--oidc-extra-issuer");
+    else if (options_list_has(&options->policies, OIDC_ANY_POLICY))
+        buf_addf(why,
+                 "%s '%s', so the token has no valid policy. Let the issuer put the name of a "
+                 "policy into that claim; see 'larder key policy list'",
+                 has_claim ? "no existing policy is in the claim" : "there is no claim",
+                 oidc_options_claim(options));
     else
         buf_addf(why,
                  "%s '%s' (--oidc-claim)%s, and the subject has no valid policy. An admin can "

@@ -28,26 +28,29 @@ bool role_is_of_client(const char *role, const char *client_id, char arn[ROLE_AR
 }
 
 /* The role counts most, then the issuer's URL, and then the audience. */
-static unsigned fitness(const struct oidc_options *options, const struct token *token,
-                        const char *role)
+static unsigned fitness(struct issuer *first, const struct oidc_options *options,
+                        const struct token *token, const char *role)
 {
     char arn[ROLE_ARN_SIZE];
     SCOPED_BUF unused = BUF_INIT;
     bool has_role =
         options->role_policies.count && role_is_of_client(role, options->client_id, arn);
-    bool has_url =
-        oidc_options_name_issuer(options, options->issuer, string_member(token->claims, "iss"));
-    bool is_exact = oidc_is_same_issuer(options->issuer, string_member(token->claims, "iss"));
+    const char *iss = string_member(token->claims, "iss");
+    struct discovery discovery;
+    const char *url = issuer_discovery(issuer_find(first, options), &discovery) ? discovery.issuer
+                                                                                : options->issuer;
+    bool has_url = oidc_options_name_issuer(options, url, iss),
+         is_exact = oidc_is_same_issuer(url, iss);
     bool has_audience = token_find_audience(token, options, false, &unused);
     return 8U * has_role + 4U * (has_url || is_exact) + 2U * has_audience + is_exact;
 }
 
-const struct oidc_options *issuer_choose(const struct oidc_options *options,
+const struct oidc_options *issuer_choose(struct issuer *first, const struct oidc_options *options,
                                          const struct token *token, const char *role)
 {
     const struct oidc_options *best = options;
     for (const struct oidc_options *extra = options->next; extra; extra = extra->next)
-        if (fitness(extra, token, role) > fitness(best, token, role))
+        if (fitness(first, extra, token, role) > fitness(first, best, token, role))
             best = extra;
     return best;
 }

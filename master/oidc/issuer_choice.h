@@ -5,13 +5,14 @@
 #ifndef LARDER_MASTER_ISSUER_CHOICE_H
 #define LARDER_MASTER_ISSUER_CHOICE_H
 
+#include "master/oidc/issuer.h"
 #include "master/oidc/token.h"
 
 enum { ROLE_ARN_SIZE = 64 };
 
-/* Returns `options`, or one of the extra issuers that are linked to it. `role` is the request's
- * RoleArn, or NULL. */
-const struct oidc_options *issuer_choose(const struct oidc_options *options,
+/* Returns the `options` of the main issuer `first`, or those of an extra issuer. `role` is the
+ * request's RoleArn, or NULL. */
+const struct oidc_options *issuer_choose(struct issuer *first, const struct oidc_options *options,
                                          const struct token *token, const char *role);
 
 /* Returns whether a RoleArn, which may be NULL, names the role of this client ID in any region. It

@@ -133,8 +133,10 @@ static void advise_party(struct buf *why, const struct oidc_options *options, co
              "%sparty=%.100s",
              party, prefix, party);
     if (has_client)
-        buf_addf(why, ", or %saudience=%s for all clients with that audience", prefix,
-                 options->client_id);
+        buf_addf(why,
+                 ". To accept all clients' tokens with this audience, add %saudience=%s, or with "
+                 "MinIO's variables --minio-openid",
+                 prefix, options->client_id);
 }
 
 /* Some issuers add the console's client to the audiences of other clients' tokens. Such a token
@@ -144,23 +146,30 @@ const char *token_find_audience(const struct token *token, const struct oidc_opt
 {
     const struct json *audiences = json_member(token->claims, "aud");
     const char *client = options->client_id, *party = string_member(token->claims, "azp");
+    bool has_client = client && json_has_text(audiences, client);
+    bool is_for_client = has_client && (json_member(token->claims, "azp")
+                                            ? !strcmp(party, client)
+                                            : !is_console || json_count(audiences) <= 1);
+    bool suggests_party =
+        !is_console && *party && (json_text(audiences) || json_is_list(audiences));
+    bool has_party = suggests_party && options_list_has(&options->parties, party);
+    /* A further audience must not exempt a token from its role, whose policies may have a Deny. */
+    if (client && options->role_policies.count && !is_console &&
+        (is_for_client || (has_client && options_list_has(&options->audiences, client)) ||
+         (has_party && !strcmp(party, client))))
+        return client;
     for (size_t i = 0; !is_console && i < options->audiences.count; i++)
         if (json_has_text(audiences, options->audiences.items[i]))
             return options->audiences.items[i];
-    if (!is_console && !json_is_absent(audiences) && options_list_has(&options->parties, party))
-        return party;
-    bool has_client = client && json_has_text(audiences, client);
-    bool suggests_party = !is_console && *party && !json_is_absent(audiences);
+    if (is_for_client || has_party)
+        return is_for_client ? client : party;
     if (!has_client && *options->id)
         buf_adds(why, "its audience ('aud') is not that of --oidc-extra-issuer");
     else if (!has_client)
         buf_addf(why, "its audience ('aud') is not that of --oidc-client-id%s",
                  is_console || suggests_party ? "" : " or --oidc-audience");
-    else if (json_member(token->claims, "azp") ? strcmp(party, client) != 0
-                                               : is_console && json_count(audiences) > 1)
-        buf_adds(why, "its authorized party ('azp') is not the client in --oidc-client-id");
     else
-        return client;
+        buf_adds(why, "its authorized party ('azp') is not the client in --oidc-client-id");
     if (suggests_party)
         advise_party(why, options, party, has_client);
     return NULL;

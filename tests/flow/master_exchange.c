@@ -54,7 +54,7 @@ static const struct oidc_options usual = {
     .policies = LIST("readonly", "writeonly", "absent"),
     .subjects =
         LIST("job=readwrite", "cn%3Dann%2cou=writeonly", "limited=readwrite", "limited=limits")};
-static const struct option_list any_policy = LIST("*");
+static struct option_list any_policy = LIST("*");
 static struct config config;
 static struct master fake_master = {.config = &config};
 static struct worker fake_worker = {.master = &fake_master};
@@ -313,6 +313,7 @@ START_TEST(which_tokens_are_valid)
         {"a list as the party", "'azp':['larder']", INVALID("('azp')")},
         {"a listed party", .claims = "'aud':'account','azp':'ci'"},
         {"a party as the audience", "'aud':'ci'", INVALID("('aud')")},
+        {"a number as the audience", "'azp':'ci','aud':7", INVALID("('aud')")},
         {"a party without an audience", "'azp':'ci'", .without = "'aud'", INVALID("('aud')")},
         {"the client only as the party", "'aud':'account','azp':'larder'",
          INVALID("--oidc-party=larder")},
@@ -361,6 +362,7 @@ START_TEST(what_a_token_is_granted)
          .grants = "policy-28a7d54d15acfd45"},
         {"no policy of any name", "'groups':',sign-in#secret'", .allows_any_policy = true,
          NO_POLICY},
+        {"a group's path", "'groups':'/p0'", .allows_any_policy = true, NO_POLICY},
         {"a claim is no pattern", "'groups':'*'", .allows_any_policy = true, NO_POLICY},
         {"a subject", "'sub':'job'", .without = "'groups'", .grants = "readwrite"},
         {"a subject and a claim", "'sub':'job'", .grants = "readonly,readwrite"},
@@ -379,6 +381,9 @@ START_TEST(what_a_token_is_granted)
     };
     FOR_EACH (row, rows)
         play(row);
+    any_policy = (struct option_list)LIST("*", "/*");
+    play(&(struct row){"paths", "'groups':['/p0','/a/p1','//p2','/*','p3']",
+                       .allows_any_policy = true, .grants = "p0,p3"});
     load_policies(true, "policies may be missing");
     play(&(struct row){"incomplete", .result = EXCHANGE_NOT_READY, .cause = "may be missing"});
     load_policies(false, NULL);
@@ -396,6 +401,7 @@ START_TEST(who_gets_a_role)
         {"with a region", .role = "arn:minio:iam:eu::" ROLE, .without = "'groups'", .grants = "p1"},
         {"no role", REFUSED(ROLE)},
         {"another client's role", .role = ROLE_OF_APP, REFUSED(ROLE)},
+        {"a further audience", "'aud':['jobs','larder']", REFUSED(ROLE)},
         {"another audience", "'aud':'jobs'", .role = "arn:minio:iam:::" ROLE},
         {"another party", "'azp':'ci'", .role = "arn:minio:iam:::" ROLE},
         {"the console", .is_console = true, .grants = "readonly,p1"},

@@ -11,11 +11,22 @@
 
 #define ALLOW_ALL "{\"Effect\":\"Allow\",\"Action\":[\"s3:*\"],\"Resource\":[\"arn:aws:s3:::*\"]}"
 
+/* A policy is often named after an issuer's group, which may have spaces or letters beyond ASCII.
+ * It then gets the name under which a claim finds it. */
+static const char *stored_name(const char *name, char alias[POLICY_ALIAS_SIZE])
+{
+    for (const unsigned char *at = (const unsigned char *)name; *at; at++)
+        if (*at == ' ' || *at > 0x7f)
+            return web_session_policy_name(name, alias);
+    return name;
+}
+
 /* Returns the policy's document, which belongs to call->found, or NULL if there is none. */
 static const char *find_policy(struct mc_call *call, const char *name)
 {
     SCOPED_BUF entry = BUF_INIT;
-    buf_addf(&entry, POLICY_ENTRY "%s", name);
+    char alias[POLICY_ALIAS_SIZE];
+    buf_addf(&entry, POLICY_ENTRY "%s", stored_name(name, alias));
     call->out.failed |= !buf_ok(&entry);
     bool exists = strcmp(buf_text(&entry), WEB_SECRET_ENTRY) != 0 &&
                   !group_entry_name(buf_text(&entry)) && mc_find_entry(call, buf_text(&entry));
@@ -24,8 +35,9 @@ static const char *find_policy(struct mc_call *call, const char *name)
 
 static enum s3_error change_policy(struct mc_call *call, enum account_action action)
 {
+    char alias[POLICY_ALIAS_SIZE];
     call->change.action = action;
-    buf_addf(&call->change.name, POLICY_ENTRY "%s", buf_text(&call->subject));
+    buf_addf(&call->change.name, POLICY_ENTRY "%s", stored_name(buf_text(&call->subject), alias));
     return S3_OK;
 }
 
@@ -91,10 +103,11 @@ static void each_name(struct mc_call *call, const char *list,
                       struct buf *result)
 {
     SCOPED_BUF copy = BUF_INIT;
+    char alias[POLICY_ALIAS_SIZE];
     buf_adds(&copy, list);
     for (char *rest = copy.data, *name; (name = strsep(&rest, ","));)
         if (*name)
-            visit(call, name, result);
+            visit(call, stored_name(name, alias), result);
     call->out.failed |= !buf_ok(&copy) || !buf_ok(result);
 }
 

@@ -228,6 +228,17 @@ class OneMachine(WithIssuer, ServerTest):
         store.restart("a")
         self.assertFalse(secret.exists())
 
+    def test_an_added_provider_does_not_become_the_main_issuer(self):
+        store = self.store(MINIO_ROOT)
+        present = self.variables("_B", ROLE_POLICY="readonly")
+        added = self.variables("_A", CONFIG_URL=self.issuer.url + "/a" + DISCOVERY, CLIENT_ID="a")
+        for variables, message in (([], ""), (present, "EVERY token"),
+                                   (present + added, "would become the main issuer"), (added, "has changed"),
+                                   (present + added, "for workloads only")):
+            self.assertIn(message, store.start("a", env=variables))
+            self.assertEqual(bool(self.master_options(store)), bool(variables) and "would" not in message)
+            store.stop()
+
     def test_other_options_and_any_in_the_master_config_turn_the_variables_off(self):
         store = self.store(MINIO_ROOT + self.variables())
         for options, config in ((["--oidc-issuer="], []), (["--oidc-claim", "groups"], []),

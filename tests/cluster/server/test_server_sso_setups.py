@@ -10,6 +10,7 @@ from urllib.parse import urlsplit
 from issuer import CLIENT_SECRET, DISCOVERY, Issuer, assume, exchange, role_arn
 from namespaces import NetworkTest
 from sessions import policy, statement
+from supervised import Endpoint
 from visitor import Visitor, origin_of
 
 OPENID, S3_PORT = "MINIO_IDENTITY_OPENID_", 9000
@@ -32,7 +33,6 @@ class Provider:
     policy: str = "team"  # The policy that the claims or ROLE_POLICY name.
     userinfo: bool = False  # The ID token lacks the claims.
     no_console: str = ""  # What the start says if larder cannot let people sign in.
-    no_policy: str = ""  # What larder says if it cannot store the policy, so that nobody can sign in.
 
 
 TEAM, GROUPS = {"policy": "team"}, {"groups": ["staff", "team"]}
@@ -50,7 +50,7 @@ SETUPS = {
     "public_issuer_without_a_secret": [Provider(SECURE, "", TEAM)],
     "full_name_as_policy": [Provider(
         PLAIN + "/dex", f"{USUAL} CLAIM_NAME=name", {"name": "Ann Lee"}, "http://127.0.0.1:7001" + CALLBACK,
-        policy="Ann Lee", no_policy="without spaces")],
+        policy="Ann Lee")],
     "empty_claim_prefix": [Provider(
         SECURE + "/application/o/files/", f"{USUAL} CLAIM_NAME=groups CLAIM_PREFIX= {SCOPES},groups "
         "MINIO_BROWSER_REDIRECT_URL=https://files.test", GROUPS, PROXIED)],
@@ -144,17 +144,17 @@ class Setups(NetworkTest):
         if "SCOPES" in values:
             self.assertCountEqual(issuer.authorizations[0]["scope"].split(), values["SCOPES"].split(","))
 
+    def create_policy(self, name):
+        """Sends the request of `mc admin policy create`, as an init script does."""
+        root = Endpoint(S3_PORT, ("root", "root-password"))
+        self.patiently(lambda: root.put("/minio/admin/v3/add-canned-policy", PHOTOS.encode(), name=name), 200)
+
     def check(self, providers):
         registered = [(provider, *self.register(provider)) for provider in providers]
         said = self.store.start("data")
         for provider, issuer, values in registered:
-            create = "key", "policy", "set", provider.policy, "-"
-            if provider.no_policy:
-                self.assertIn(provider.no_policy, self.store.larder(*create, data=PHOTOS.encode(), status=2))
-                self.expect(exchange(S3_PORT, issuer.token(**issuer.person)), 403)
-                continue
             if provider.policy != "consoleAdmin":
-                self.store.larder(*create, data=PHOTOS.encode())
+                self.create_policy(provider.policy)
             self.check_workload(provider, issuer, values)
             if provider.no_console:
                 self.assertIn(provider.no_console, said)

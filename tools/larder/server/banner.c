@@ -143,7 +143,8 @@ static void say_issuer(const struct machine *machine)
     say("  Redirect    %s%s%s (register this URI with the issuer)\n", is_path ? url_scheme() : "",
         is_path ? address : "", redirect);
     const char *path = oidc_is_url(redirect) ? oidc_url_path(redirect) : redirect;
-    if (text_choice(OIDC_CALLBACK "|" OIDC_MINIO_CALLBACK, path, oidc_issuer_length(path)) < 0)
+    if (text_choice(OIDC_CALLBACK "|" OIDC_MINIO_CALLBACK, path,
+                    strchr(path, '?') ? strcspn(path, "?") : oidc_issuer_length(path)) < 0)
         say("              The console cannot use this URI. It does not run below a path, and its "
             "callback is " OIDC_MINIO_CALLBACK ".\n");
 }

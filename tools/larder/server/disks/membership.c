@@ -175,6 +175,8 @@ static bool read_record(const struct json *json, struct membership *m)
     m->minio_options = read_flag(json, "minio_options");
     m->minio_openid = read_flag(json, "minio_openid");
     m->minio_openid_full = read_flag(json, "minio_openid_full");
+    if (!roster_read_id(json_member(json, "minio_issuer"), m->minio_issuer))
+        m->minio_issuer[0] = 0;
     m->needs_rebuild = read_flag(json, "needs_rebuild");
     m->needs_rebalance = read_flag(json, "needs_rebalance");
     m->needs_encryption = read_flag(json, "needs_encryption");
@@ -297,6 +299,8 @@ void membership_format(const struct membership *membership, const char *self, st
     add_flag(out, "minio_options", m->minio_options);
     add_flag(out, "minio_openid", m->minio_openid);
     add_flag(out, "minio_openid_full", m->minio_openid_full);
+    if (*m->minio_issuer)
+        json_put_text(out, "minio_issuer", m->minio_issuer);
     add_flag(out, "needs_rebuild", m->needs_rebuild);
     add_flag(out, "needs_rebalance", m->needs_rebalance);
     add_flag(out, "needs_encryption", m->needs_encryption);

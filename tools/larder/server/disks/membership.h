@@ -97,9 +97,10 @@ struct membership {
     bool minio_options;     /* MinIO's variables for options apply (minio_options.h). */
     bool minio_openid;      /* MinIO's variables for OpenID apply (minio_openid.h). */
     bool minio_openid_full; /* They accept all that MinIO does. */
-    bool needs_rebuild;     /* The index was lost, and has not been rebuilt yet. */
-    bool needs_rebalance;   /* Disks or replicas were added, and the objects have yet to follow. */
-    bool needs_encryption;  /* See struct volume_list. */
+    char minio_issuer[IDENTITY_SIZE + 1]; /* A digest of their main issuer, or "". */
+    bool needs_rebuild;                   /* The index was lost, and has not been rebuilt yet. */
+    bool needs_rebalance;  /* Disks or replicas were added, and the objects have yet to follow. */
+    bool needs_encryption; /* See struct volume_list. */
     char host[VOLUME_NAME_MAX + 1];          /* The address that this machine last advertised. */
     char settings[SETTINGS][DISK_PATH_SIZE]; /* A setting that was never given is "". */
     unsigned next_slot; /* Slots are not reused, because a volume's address becomes its name. */

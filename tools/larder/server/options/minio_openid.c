@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "common/access/web_session.h"
+#include "common/base/hashes/crypto.h"
 #include "common/base/text.h"
 #include "tools/larder/server/machine.h"
 #include "tools/larder/terminal/output.h"
@@ -107,6 +108,9 @@ static const char *why_unused(const struct minio_openid *openid,
                     "'larder key end-sessions'"}};
     if (!is_full && fnmatch("REDIRECT_URI*", variable->name, 0) == 0)
         return "a store of release 1.4.0 keeps the redirect URI " OIDC_CALLBACK;
+    if (variable->value == value_of(openid, CONSOLE, "REDIRECT_URI") &&
+        !oidc_is_url(variable->value))
+        return "it must begin with https:// or http://, and have no quotes";
     for (size_t provider = 0; provider < openid->providers.count; provider++)
         for (size_t i = 0; i < sizeof used / sizeof *used; i++)
             if (value_of(openid, provider, used[i].setting) == variable->value)
@@ -152,7 +156,8 @@ static bool add_extra_issuer(struct minio_openid *openid, size_t provider, const
 static bool find_redirect_uri(struct minio_openid *openid)
 {
     const char *uri = value_of(openid, CONSOLE, "REDIRECT_URI"), *console = getenv(BROWSER_URL);
-    if (variables_switch(value_of(openid, CONSOLE, "REDIRECT_URI_DYNAMIC")) == OPTION_ON)
+    if (variables_switch(value_of(openid, CONSOLE, "REDIRECT_URI_DYNAMIC")) == OPTION_ON ||
+        (uri && !oidc_is_url(uri)))
         uri = OIDC_MINIO_CALLBACK;
     if (!uri && console && oidc_is_url(console)) {
         buf_add(&openid->redirect_uri, console, oidc_issuer_length(console));
@@ -177,7 +182,9 @@ static bool translate(struct minio_openid *openid, const struct oidc_options *ty
                *name = value_of(openid, CONSOLE, "CLAIM_NAME"),
                *scopes = value_of(openid, CONSOLE, "SCOPES"),
                *client = value_of(openid, CONSOLE, "CLIENT_ID");
-    buf_addf(&openid->claim, "%s%s", prefix ? prefix : "", name ? name : "policy");
+    /* With a role, only --oidc-admin reads the claim. */
+    const char *usual = value_of(openid, CONSOLE, "ROLE_POLICY") ? "groups" : "policy";
+    buf_addf(&openid->claim, "%s%s", prefix ? prefix : "", name ? name : usual);
     bool ok = buf_ok(&openid->claim) && options_list_add(&openid->scopes, scopes ? scopes : "");
     if (why_unsupported(openid, true))
         return ok;
@@ -208,15 +215,50 @@ static bool applies_in_full(const struct machine *machine)
            variables_switch(machine->options->variables[LARDER_MINIO_OPENID]) == OPTION_ON;
 }
 
+static void digest_issuer(const struct minio_openid *openid, size_t provider,
+                          char hex[IDENTITY_SIZE + 1])
+{
+    const char *url = value_of(openid, provider, "CONFIG_URL");
+    unsigned char digest[SHA256_SIZE] = {0};
+    (void)!crypto_digest(CRYPTO_SHA256, url, oidc_issuer_length(url), digest);
+    hex_encode(hex, digest, IDENTITY_SIZE / 2);
+}
+
+/* Only the main issuer's users have the names "oidc:SUBJECT" and `jwt:` claims, so a provider that
+ * was merely added must not take that place. Returns why it would, or otherwise records the main
+ * issuer. */
+static const char *keep_main_issuer(const struct minio_openid *openid, struct membership *members)
+{
+    char first[IDENTITY_SIZE + 1], other[IDENTITY_SIZE + 1];
+    digest_issuer(openid, CONSOLE, first);
+    bool has_changed = *members->minio_issuer && strcmp(first, members->minio_issuer) != 0;
+    for (size_t i = CONSOLE + 1; has_changed && i < openid->providers.count; i++) {
+        digest_issuer(openid, i, other);
+        if (!strcmp(other, members->minio_issuer))
+            return "another provider would become the main issuer, and its users would get the "
+                   "names and home folders of "
+                   "the present issuer's users. Give that provider a ROLE_POLICY and no "
+                   "CLIENT_SECRET, and a later name. If you do want the "
+                   "change, start once with ENABLE=off for the present provider";
+    }
+    if (has_changed)
+        output_error("the main issuer in MinIO's variables has changed. Its users now get what "
+                     "policies and ACLs give to "
+                     "equal subjects and user names of the former issuer, so review those");
+    memcpy(members->minio_issuer, first, sizeof first);
+    return NULL;
+}
+
 static void set_options(struct oidc_options *oidc, const struct minio_openid *openid, bool is_full)
 {
-    static char any_policy[] = OIDC_ANY_POLICY, *policies[] = {any_policy};
+    static char any_policy[] = OIDC_ANY_POLICY, paths[] = OIDC_GROUP_PATHS,
+                *policies[] = {any_policy, paths};
     oidc->issuer = value_of(openid, CONSOLE, "CONFIG_URL");
     oidc->client_id = value_of(openid, CONSOLE, "CLIENT_ID");
     oidc->claim = openid->claim.data;
     oidc->scopes = openid->scopes;
     if (!value_of(openid, CONSOLE, "ROLE_POLICY"))
-        oidc->policies = (struct option_list){policies, 1};
+        oidc->policies = (struct option_list){policies, is_full ? 2 : 1};
     if (!is_full)
         return;
     oidc->audiences = openid->audiences;
@@ -249,6 +291,8 @@ bool minio_openid_apply(struct machine *machine)
     else if (sso->in_config)
         why = "--master-config has an oidc- line or is a pipe. Give a regular file without such "
               "lines, or " USE_OPTIONS;
+    else if (!why)
+        why = keep_main_issuer(openid, members);
     for (size_t i = 0; i < providers->variable_count; i++) {
         const char *reason = why ? why : why_unused(openid, &providers->variables[i], is_full);
         if (reason)

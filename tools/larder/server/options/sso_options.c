@@ -13,7 +13,9 @@
 #include "tools/larder/server/security/security.h"
 #include "tools/larder/terminal/output.h"
 
-#define ADD_TO_VARIABLES "oidc-admin|oidc-ca|oidc-party|oidc-extra-issuer|oidc-redirect-uri"
+#define ADD_TO_VARIABLES                                                                           \
+    "oidc-admin|oidc-ca|oidc-party|oidc-extra-issuer|oidc-redirect-uri|"                           \
+    "oidc-insecure-http|oidc-other-address"
 
 void sso_options_note_given(struct sso_options *sso, const struct option_program *program)
 {
