@@ -82,7 +82,8 @@ static enum exchange_result refuse_without_policy(struct exchange *exchange, boo
                       "--oidc-extra-issuer");
     else if (options_list_has(&options->policies, OIDC_ANY_POLICY))
         buf_addf(why,
-                 "%s '%s', so the token has no valid policy. Let the issuer put the name of a "
+                 "%s '%s', so the token has no valid policy. --oidc-policies allows any, so let "
+                 "the issuer put the name of a "
                  "policy into that claim; see 'larder key policy list'",
                  has_claim ? "no existing policy is in the claim" : "there is no claim",
                  oidc_options_claim(options));

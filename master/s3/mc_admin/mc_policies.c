@@ -124,10 +124,15 @@ static void add_statements(struct mc_call *call, const char *name, struct buf *o
     }
 }
 
-static void add_name(struct mc_call *call UNUSED, const char *name, struct buf *list)
+static void append_name(struct mc_call *call UNUSED, const char *name, struct buf *list)
+{
+    buf_addf(list, "%s%s", list->len ? "," : "", name);
+}
+
+static void add_name(struct mc_call *call, const char *name, struct buf *list)
 {
     if (!policy_list_has(list->data, name))
-        buf_addf(list, "%s%s", list->len ? "," : "", name);
+        append_name(call, name, list);
 }
 
 static void add_policies_of_group(struct mc_call *call, const char *group, struct buf *list)
@@ -244,12 +249,16 @@ static void detach_or_keep(struct mc_call *call, const char *name, struct buf *l
 
 static enum s3_error change_attachments(struct mc_call *call, bool attaches)
 {
-    const struct mc_body *body = &call->body;
+    struct mc_body *body = &call->body;
     struct holder holder = {body->group ? body->group : body->user, body->group != NULL};
     if (!holder.name || (body->user && body->group) || !body->policies.len)
         return mc_refusal(call, S3_XMinioAdminInvalidArgument,
                           "Name a policy, and either a user or a group");
-    if (attaches && !all_exist(call, body->policies.data))
+    struct buf stored_names = BUF_INIT;
+    each_name(call, body->policies.data, append_name, &stored_names);
+    buf_free(&body->policies);
+    body->policies = stored_names;
+    if (attaches && !all_exist(call, buf_text(&body->policies)))
         return S3_XMinioAdminNoSuchPolicy;
     enum s3_error error = find_holder(call, holder);
     if (error)
@@ -262,7 +271,7 @@ static enum s3_error change_attachments(struct mc_call *call, bool attaches)
     json_open_array(&call->out, attaches ? "policiesAttached" : "policiesDetached");
     each_name(call, old, attaches ? add_name : detach_or_keep, &list);
     if (attaches)
-        each_name(call, body->policies.data, attach, &list);
+        each_name(call, buf_text(&body->policies), attach, &list);
     json_close_array(&call->out);
     json_close_object(&call->out);
     if (strcmp(old, buf_text(&list)) != 0)

@@ -146,7 +146,7 @@ class Setups(NetworkTest):
 
     def create_policy(self, name):
         """Sends the request of `mc admin policy create`, as an init script does."""
-        root = Endpoint(S3_PORT, ("root", "root-password"))
+        root = Endpoint(self.store.settings["s3"], ("root", "root-password"))
         self.patiently(lambda: root.put("/minio/admin/v3/add-canned-policy", PHOTOS.encode(), name=name), 200)
 
     def check(self, providers):
