@@ -22,8 +22,11 @@ struct claimed {
 static void claim_policy(struct claimed *claimed, const struct exchange *exchange, const char *name)
 {
     char alias[POLICY_ALIAS_SIZE];
-    name += *name == '/' && options_list_has(&exchange->options->policies, OIDC_GROUP_PATHS);
-    name = web_session_policy_name(name, alias);
+    bool is_path = *name == '/' && options_list_has(&exchange->options->policies, OIDC_GROUP_PATHS);
+    name = web_session_policy_name(name + is_path, alias);
+    /* As on MinIO, a group's path never names a built-in policy. */
+    if (is_path && !credentials_have_own_policy(exchange->worker->master->credentials, name))
+        return;
     if (claimed->count > POLICIES_ATTACHED_MAX || !web_session_may_claim(name) ||
         policy_list_has(buf_text(&claimed->policies), name))
         return;

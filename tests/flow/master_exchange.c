@@ -382,7 +382,7 @@ START_TEST(what_a_token_is_granted)
     FOR_EACH (row, rows)
         play(row);
     any_policy = (struct option_list)LIST("*", "/*");
-    play(&(struct row){"paths", "'groups':['/p0','/a/p1','//p2','/*','p3']",
+    play(&(struct row){"paths", "'groups':['/p0','/a/p1','//p2','/*','/readwrite','p3']",
                        .allows_any_policy = true, .grants = "p0,p3"});
     load_policies(true, "policies may be missing");
     play(&(struct row){"incomplete", .result = EXCHANGE_NOT_READY, .cause = "may be missing"});
