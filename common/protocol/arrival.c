@@ -33,7 +33,7 @@ bool arrival_matches(const struct arrival *arrival, const struct record *rec,
         return false;
     if (rec->md5[0])
         return strcmp(rec->md5, arrival->md5) == 0;
-    if (meta && meta->size != arrival->size)
+    if (meta && meta->stored_size != arrival->size)
         return false;
     /* Only generation 0 is used again after a deletion, so its time must identify the object. */
     return rec->generation || (meta && meta->time_ms == arrival->time_ms);

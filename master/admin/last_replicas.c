@@ -65,7 +65,8 @@ static bool may_have_block_checksums(const struct master *master, const struct k
 {
     SCOPED_BUF text = BUF_INIT;
     struct meta meta;
-    return !index_get_meta(master->index, key, rec, &text, &meta) && meta.size > CHECKSUMS_ABOVE;
+    return !index_get_meta(master->index, key, rec, &text, &meta) &&
+           meta.stored_size > CHECKSUMS_ABOVE;
 }
 
 /* Returns a bit for each corrupt or quarantined file that the object needs because too few files

@@ -63,7 +63,7 @@ static enum status add_description(struct buf *out, struct index *index, const s
     enum status st = index_get_meta(index, key, rec, &text, &meta);
     buf_addf(out, "%s\n", md5);
     if (!st) {
-        meta.size = label_file_size(label, meta.size);
+        meta.stored_size = label_file_size(label, meta.stored_size);
         meta_encode(out, &meta, rec->generation, md5);
     }
     return st == ST_NOT_FOUND ? ST_OK : st;

@@ -174,7 +174,8 @@ static void take_index_headers(struct copy_job *job)
 
 /* Returns true if the index has a header that `response` lacks, or has with another value. The
  * checksum does not count, because the replicas of a large object often never had it. No replica
- * has an import's stamp. `response` is NULL for a source that has no headers at all. */
+ * has an import's stamp or INDEXED_LABEL. `response` is NULL for a source that has no headers at
+ * all. */
 static bool lacks_index_header(const struct copy_job *job, const struct http_call *response)
 {
     SCOPED_BUF lines = BUF_INIT;
@@ -184,7 +185,7 @@ static bool lacks_index_header(const struct copy_job *job, const struct http_cal
     for (const char *name, *value; !lacks && stored_headers_next(&at, &name, &value);) {
         const char *found = response ? http_call_header(response, name) : NULL;
         lacks = strcmp(name, STORED_CHECKSUM) != 0 && strcmp(name, IMPORT_STAMP) != 0 &&
-                (!found || strcmp(found, value) != 0);
+                strcmp(name, INDEXED_LABEL) != 0 && (!found || strcmp(found, value) != 0);
     }
     return lacks;
 }
@@ -257,7 +258,7 @@ static bool may_be_empty(const struct copy_job *job)
 {
     const char *md5 = http_call_header(job->call, "Content-MD5");
     return job->spec.md5[0] || (md5 && strcmp(md5, MD5_OF_EMPTY) == 0) ||
-           (job->spec.meta && job->spec.meta->size == 0);
+           (job->spec.meta && job->spec.meta->stored_size == 0);
 }
 
 static void copy_source_ended(void *arg, struct http_call *call, enum status st)

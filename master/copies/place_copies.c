@@ -140,7 +140,7 @@ static bool lists_good_replica(const struct record *rec, const struct ranked *lo
 static bool lacks_space(const struct place_copies *job, const struct ranked *location)
 {
     return job->has_meta && !lists_good_replica(job->rec, location) &&
-           volumes_lack_space(job->volumes, location->location, job->meta.size);
+           volumes_lack_space(job->volumes, location->location, job->meta.stored_size);
 }
 
 /* A disk without space cannot replace a bad replica, so another location takes its place. */
@@ -196,9 +196,9 @@ static void presume_source(struct place_copies *job)
             source = loc;
     }
     if (source && draining && !job->check_all && job->rec->md5[0] && job->has_meta &&
-        job->meta.size <= HTTP_BATCH_OBJECT_MAX) {
+        job->meta.stored_size <= HTTP_BATCH_OBJECT_MAX) {
         job->presumed = source;
-        job->length = job->meta.size;
+        job->length = job->meta.stored_size;
     }
 }
 
@@ -394,7 +394,7 @@ static enum status update_record(struct place_copies *job)
         rec->since = loop_wall_ms();
     for (size_t i = 0; i < job->ranked_count && under_replicated; i++)
         if (lacks_space(job, &job->ranked[i]))
-            volumes_await_space(job->volumes, job->ranked[i].location, job->meta.size);
+            volumes_await_space(job->volumes, job->ranked[i].location, job->meta.stored_size);
     return ST_OK;
 }
 
@@ -423,9 +423,9 @@ static size_t list_salvage(const struct place_copies *job, struct fragment_sourc
         if (loc->checked && (loc->quarantined || loc->corrupt))
             sources[count++] = (struct fragment_source){loc->location, 1};
     }
-    if (!job->has_meta || !gather_describe_replicas(job->rec->md5, job->meta.size, manifest))
+    if (!job->has_meta || !gather_describe_replicas(job->rec->md5, job->meta.stored_size, manifest))
         return 0;
-    return count > 1 || job->meta.size > CHECKSUMS_ABOVE ? count : 0;
+    return count > 1 || job->meta.stored_size > CHECKSUMS_ABOVE ? count : 0;
 }
 
 static bool can_salvage(const struct place_copies *job)
@@ -548,7 +548,7 @@ static void salvaged(void *arg, const struct fragment_result *result)
     if (st)
         place_copies_finish(job, st);
     else if (!result->st)
-        place_copies_copied(job, ST_OK, stored, job->meta.size);
+        place_copies_copied(job, ST_OK, stored, job->meta.stored_size);
 }
 
 static enum status salvage(struct place_copies *job)

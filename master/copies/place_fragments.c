@@ -325,7 +325,7 @@ static enum status learn_manifest(struct place_fragments *job, const struct mani
             return ST_OK;
         memcpy(rec->md5, manifest->md5, sizeof rec->md5);
         job->learned_md5 = true;
-        job->has_meta &= job->meta.size == manifest->size;
+        job->has_meta &= job->meta.stored_size == manifest->size;
     }
     return record_set_manifest(rec, manifest);
 }

@@ -85,7 +85,8 @@ static enum evidence examine(const struct surplus *job, struct label label,
     if (found == EVIDENCE_PLAUSIBLE && response->length >= 0 &&
         !index_get_meta(job->worker->master->index, job->key, job->rec, &text, &meta)) {
         bool is_fragment = label_is_fragment(label);
-        if (meta.size != (is_fragment ? response->manifest.size : (uint64_t)response->length))
+        if (meta.stored_size !=
+            (is_fragment ? response->manifest.size : (uint64_t)response->length))
             found = EVIDENCE_DIFFERENT;
         else if (is_fragment && meta.time_ms / 1000 == response->time_ms / 1000)
             found = EVIDENCE_PROVEN;

@@ -211,10 +211,11 @@ static char *write_meta(const struct record_cache *cache, union draft *draft, ch
 {
     size_t max = cache->shard_bytes / 4 < ENTRY_MAX ? cache->shard_bytes / 4 : ENTRY_MAX;
     size_t headers = strlen(meta->headers) + 1;
-    if ((size_t)(at - draft->bytes) + sizeof meta->size + sizeof meta->time_ms + headers > max)
+    if ((size_t)(at - draft->bytes) + sizeof meta->stored_size + sizeof meta->time_ms + headers >
+        max)
         return at;
     draft->entry.has_meta = true;
-    at = mempcpy(at, &meta->size, sizeof meta->size);
+    at = mempcpy(at, &meta->stored_size, sizeof meta->stored_size);
     at = mempcpy(at, &meta->time_ms, sizeof meta->time_ms);
     return mempcpy(at, meta->headers, headers);
 }
@@ -283,8 +284,8 @@ static const char *read_entry(const struct entry *entry, const struct intern *lo
 /* Returns false if memory runs out. */
 static bool read_meta(const char *at, struct buf *text, struct meta *meta)
 {
-    memcpy(&meta->size, at, sizeof meta->size);
-    at += sizeof meta->size;
+    memcpy(&meta->stored_size, at, sizeof meta->stored_size);
+    at += sizeof meta->stored_size;
     memcpy(&meta->time_ms, at, sizeof meta->time_ms);
     buf_clear(text);
     buf_adds(text, at + sizeof meta->time_ms);

@@ -52,7 +52,7 @@ static const struct manifest *find_manifest(const struct stored *object, uint64_
     struct code code;
     for (uint64_t form; (form = form_next(rec->labels, rec->location_count, &rest, &code));) {
         const struct manifest *manifest = record_manifest(rec, code);
-        if (!manifest || manifest->size != object->meta.size ||
+        if (!manifest || manifest->size != object->meta.stored_size ||
             strcmp(manifest->md5, rec->md5) != 0)
             continue;
         uint64_t width = fragment_width(code, manifest->size);

@@ -28,6 +28,7 @@
 
 #include "common/base/loop.h"
 #include "common/base/table.h"
+#include "common/encryption/cipher_label.h"
 #include "common/format/objects/size_tag.h"
 #include "common/http/conditions.h"
 #include "master/config.h"
@@ -400,7 +401,7 @@ static enum status check_size(struct edit *edit, uint64_t size)
     enum status st = index_get_meta(edit->worker->master->index, subject_key(edit),
                                     subject_record(edit), &text, &meta);
     if (st != ST_NOT_FOUND)
-        return st ? st : meta.size == size ? ST_OK : ST_CONDITION;
+        return st ? st : meta_client_size(&meta) == size ? ST_OK : ST_CONDITION;
     edit->why = "the object's size cannot be compared, because the index does not have it yet. Run "
                 "'larder ls --sizes' once";
     return ST_CONDITION;
@@ -574,7 +575,8 @@ void edit_publish(struct edit *edit, enum changes_event event, const struct meta
     if (edit->flow->publish)
         edit->flow->publish(edit, &edit->change);
     if (!key_is_internal(edit->key.bytes, edit->key.len))
-        index_change_event(&edit->change, event, &edit->key, meta ? meta->size : 0, edit->rec.md5);
+        index_change_event(&edit->change, event, &edit->key, meta ? meta_client_size(meta) : 0,
+                           edit->rec.md5);
     index_commit(edit->worker->master->index, &edit->change);
 }
 

@@ -78,7 +78,7 @@ static void ended(void *arg, enum status st)
 static void found(void *arg, enum status st)
 {
     struct settings_refill *refill = arg;
-    uint64_t size = refill->object.meta.size;
+    uint64_t size = refill->object.meta.stored_size;
     if (!st && (!size || size > SETTINGS_BYTES_MAX + DELETION_MARK_BYTES))
         st = ST_CORRUPT;
     if (st || !(refill->reader = reader_collect(refill->timed.worker, "settings", &refill->object,

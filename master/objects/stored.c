@@ -370,11 +370,11 @@ static void add_vote(struct lookup *lookup, const struct http_call *call)
 {
     const char *md5 = http_call_header(call, "Content-MD5");
     struct meta meta = {.time_ms = last_modified_ms(call)};
-    if (!read_size(lookup, call, &meta.size))
+    if (!read_size(lookup, call, &meta.stored_size))
         return;
     /* Accept an empty file only if an MD5 shows that the object is empty. A crash can leave an
      * empty file on a server that does not sync. */
-    if (!meta.size && strcmp(md5 ? md5 : lookup->object->rec.md5, MD5_OF_EMPTY) != 0)
+    if (!meta.stored_size && strcmp(md5 ? md5 : lookup->object->rec.md5, MD5_OF_EMPTY) != 0)
         return;
     bool unverified = http_call_header(call, HEADER_UNVERIFIED);
     bool has_attributes = !unverified && (md5 || http_call_header(call, HEADER_DIGEST));
@@ -557,7 +557,7 @@ bool stored_awaits_md5(struct master *master, const struct stored *object)
 {
     struct key buffer;
     /* The second check notices an MD5 that has arrived since the lookup. */
-    return !object->rec.md5[0] && object->meta.size >= LATE_MD5_SIZE_MIN &&
+    return !object->rec.md5[0] && object->meta.stored_size >= LATE_MD5_SIZE_MIN &&
            shards_is_here(master->shards, &object->key) &&
            (late_md5_demand(master, stored_record_key(object, &buffer)) ||
             stored_may_be_outdated(master, object));

@@ -85,9 +85,9 @@ uint64_t circumstances_of_repair(const struct locked_record *entry)
         const char *location = ranked[i].location;
         bool lacks_space = has_size && !record_has_fragments(rec) &&
                            !(record_file_bit(rec, replica_at(location)) & ~record_bad_bits(rec)) &&
-                           volumes_lack_space(master->volumes, location, meta.size);
+                           volumes_lack_space(master->volumes, location, meta.stored_size);
         if (lacks_space && rec->under_replicated)
-            volumes_await_space(master->volumes, location, meta.size);
+            volumes_await_space(master->volumes, location, meta.stored_size);
         hash = add_number(add_disk(hash, master->volumes, location), ranked[i].zone);
         hash = add_number(hash, lacks_space);
     }

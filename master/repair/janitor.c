@@ -189,7 +189,7 @@ static bool is_small(struct index *index, const struct index_cursor *entry)
     struct meta meta;
     return !key_from_bytes(&key, entry->key + skip, entry->key_len - skip) &&
            !index_get_all(index, &key, &rec) && !index_get_meta(index, &key, &rec, &text, &meta) &&
-           meta.size <= HTTP_BATCH_OBJECT_MAX;
+           meta.stored_size <= HTTP_BATCH_OBJECT_MAX;
 }
 
 /* Returns what the key needs in this pass. Every pass reads all keys, so a key is added to the

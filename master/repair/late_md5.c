@@ -20,6 +20,7 @@
 #include "common/base/json.h"
 #include "common/base/log.h"
 #include "common/base/table.h"
+#include "common/encryption/cipher_label.h"
 #include "common/http/client/http_client.h"
 #include "common/protocol/features.h"
 #include "common/protocol/headers.h"
@@ -176,7 +177,8 @@ static void job_commit(struct job *job)
             index_change_meta(&entry->change, &entry->key, &entry->rec, &meta);
             /* The latest event of a noncurrent version's key is about another version. */
             if (!key_is_internal(entry->key.bytes, entry->key.len))
-                index_change_event(&entry->change, CHANGES_MD5, &entry->key, meta.size, job->md5);
+                index_change_event(&entry->change, CHANGES_MD5, &entry->key,
+                                   meta_client_size(&meta), job->md5);
         }
         index_commit(index, &entry->change);
     }
@@ -311,7 +313,8 @@ static unsigned compute_timeout(struct job *job)
     SCOPED_BUF text = BUF_INIT;
     struct meta meta;
     bool sized = !index_get_meta(master_of(job)->index, &job->entry.key, &job->rec, &text, &meta);
-    return sized ? (unsigned)MIN(COMPUTE_MS + meta.size / BYTES_PER_MS, (uint64_t)COMPUTE_MAX_MS)
+    return sized ? (unsigned)MIN(COMPUTE_MS + meta.stored_size / BYTES_PER_MS,
+                                 (uint64_t)COMPUTE_MAX_MS)
                  : COMPUTE_MAX_MS;
 }
 

@@ -15,6 +15,7 @@ enum s3_error s3_error_of(enum status st)
         [ST_SIGNATURE] = S3_SignatureDoesNotMatch,
         [ST_BODY_SIGNED] = S3_SignatureDoesNotMatch,
         [ST_SKEWED] = S3_RequestTimeTooSkewed,
+        [ST_NEEDS_KEY] = S3_InvalidRequest,
         [ST_AUTHORIZATION] = S3_AuthorizationHeaderMalformed,
         [ST_DIGEST] = S3_BadDigest,
         [ST_CHECKSUM] = S3_BadDigest,

@@ -80,6 +80,8 @@ void s3_free(struct s3 *s3)
     buf_free(&s3->xml);
     free(s3->merged);
     free(s3->unwrapped);
+    explicit_bzero(&s3->client_key, sizeof s3->client_key);
+    explicit_bzero(&s3->source_key, sizeof s3->source_key);
     free(s3);
 }
 

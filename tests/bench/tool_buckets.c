@@ -103,7 +103,7 @@ static enum status add_metadata(struct plan *plan)
         const struct meta meta = {i * 7919 % 5000000, 1700000000000 + i * 1009,
                                   "Content-Type: image/jpeg\n"};
         describe(plan, i, &key, md5);
-        plan->bytes += meta.size;
+        plan->bytes += meta.stored_size;
         buf_clear(&name);
         buf_adds(&name, INDEX_META);
         buf_add(&name, key.bytes, key.len);

@@ -113,7 +113,7 @@ void fragment_call_cancel(struct fragment_call *call)
 
 static void setup(void)
 {
-    static const struct meta meta = {.size = 100, .headers = ""};
+    static const struct meta meta = {.stored_size = 100, .headers = ""};
     master_is_new();
     fake_config.converts = true;
     fake_config.erasure = (struct code){3, 1};

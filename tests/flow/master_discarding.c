@@ -471,7 +471,7 @@ START_TEST(a_key_that_needs_a_leaving_volume_is_counted_once)
         (void)snprintf(last.leaving, sizeof last.leaving, "%s", departure->leaving);
         set_scene(&departure->scene);
         volume_at("v6:1")->state = VOLUME_DOWN;
-        meta.size = departure->size;
+        meta.stored_size = departure->size;
         fake_index.meta = &meta;
         count_entry(&last, INDEX_WORK "/k", fake_index.work);
         count_entry(&last, "/k", fake_index.value);

@@ -219,7 +219,7 @@ void stored_find_eager(struct worker *worker UNUSED, struct stored *object,
     size_t i = find_item(object->key.bytes, object->version);
     const struct item *item = &row->items[i];
     object->rec.generation = generation_of(i) + item->replaced;
-    object->meta = (struct meta){.size = item->size,
+    object->meta = (struct meta){.stored_size = item->size,
                                  .time_ms = time_of(i),
                                  .headers = item->tagged ? PROPERTY_TAGS ": temp=yes\n" : ""};
     found(arg, item->lookup_error);

@@ -306,7 +306,7 @@ static void purged(void *arg UNUSED)
 static void play_removal(const struct removal *row)
 {
     static struct meta meta = {.time_ms = 5999};
-    meta.size = row->size ? row->size : 100;
+    meta.stored_size = row->size ? row->size : 100;
     load(row->record, row->work);
     fake_index.meta = &meta;
     fake_volumes[0].state = row->is_unclaimed ? VOLUME_READ_ONLY : VOLUME_UP;

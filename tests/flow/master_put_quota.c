@@ -28,7 +28,7 @@ enum status index_get_meta(struct index *index UNUSED, const struct key *key UNU
                            const struct record *rec UNUSED, struct buf *text UNUSED,
                            struct meta *meta)
 {
-    meta->size = old_size;
+    meta->stored_size = old_size;
     return ST_OK;
 }
 

@@ -565,7 +565,7 @@ static void play_move(const struct move *row)
     fake_volumes[0].state = row->first ? row->first : VOLUME_UP;
     fake_volumes[0].discounted = row->first == VOLUME_DRAINING;
     index_holds(row->before, row->work);
-    meta.size = row->size;
+    meta.stored_size = row->size;
     fake_index.meta = row->size ? &meta : NULL;
     spreads = 0;
     ck_assert(!read_index(&rec, true));

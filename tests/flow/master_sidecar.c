@@ -80,7 +80,7 @@ static struct meta sidecar_meta(void)
 {
     SCOPED_BUF body = BUF_INIT;
     properties_select(&body, row->sidecar);
-    return (struct meta){.size = body.len, .headers = row->only_in_body ? "" : row->sidecar};
+    return (struct meta){.stored_size = body.len, .headers = row->only_in_body ? "" : row->sidecar};
 }
 
 static void ended(void *arg UNUSED, enum status st)

@@ -159,7 +159,7 @@ static void respond(const char *name, const char *request, const char *responses
 
 static void play(const struct surplus_case *row)
 {
-    static const struct meta meta = {.size = 100};
+    static const struct meta meta = {.stored_size = 100};
     if (row->key)
         ck_assert(!key_from_bytes(&fake_key, row->key, strlen(row->key)));
     if (row->webdav)

@@ -17,10 +17,11 @@ int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
     check(meta_size((const char *)bytes, len) >= 0, "a size is never negative");
     if (meta_decode(&meta, text.data, 0, "")) {
         meta_encode(&again, &meta, 0, "");
-        check(meta_decode(&read, again.data, 0, "") && read.size == meta.size &&
+        check(meta_decode(&read, again.data, 0, "") && read.size == meta.stored_size &&
                   read.time_ms == meta.time_ms && !strcmp(read.headers, meta.headers),
               "written again, it is the same");
-        check(meta.size > INT64_MAX || meta_size(again.data, again.len) == (int64_t)meta.size,
+        check(meta.stored_size > INT64_MAX ||
+                  meta_size(again.data, again.len) == (int64_t)meta.stored_size,
               "the size alone is the same");
         meta_etag(&meta, "", etag);
         check(strchr(etag + 1, '"') == etag + strlen(etag) - 1, "a tag stands in quotes");

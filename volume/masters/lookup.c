@@ -223,7 +223,7 @@ static void parse_response(struct lookup *lookup, const char *text, uint64_t gen
             return;
         lookup->object->index_time_ms = meta.time_ms;
         lookup->has_size = true;
-        lookup->other_size = meta.size != lookup->object->size;
+        lookup->other_size = meta.stored_size != lookup->object->size;
     }
     memcpy(lookup->object->attributes.md5, md5, sizeof md5);
     lookup->found = true;

@@ -13,7 +13,7 @@ enum { MD5_DIGITS = 8 }; /* Enough digits to distinguish a version from the prev
 
 void meta_encode(struct buf *out, const struct meta *meta, uint64_t generation, const char *md5)
 {
-    buf_addf(out, "I1 %" PRIu64 " %" PRIu64 " %" PRIu64 " %.*s\n", generation, meta->size,
+    buf_addf(out, "I1 %" PRIu64 " %" PRIu64 " %" PRIu64 " %.*s\n", generation, meta->stored_size,
              meta->time_ms, MD5_DIGITS, md5);
     buf_adds(out, meta->headers);
 }
@@ -38,7 +38,7 @@ bool meta_decode(struct meta *meta, const char *text, uint64_t generation, const
         return false;
     text += 3;
     if (!read_number(&text, &stored_generation) || stored_generation != generation ||
-        !read_number(&text, &meta->size) || !read_number(&text, &meta->time_ms) ||
+        !read_number(&text, &meta->stored_size) || !read_number(&text, &meta->time_ms) ||
         strncmp(text, md5, digits) != 0 || text[digits] != '\n')
         return false;
     meta->headers = text + digits + 1;
@@ -68,5 +68,5 @@ void meta_etag(const struct meta *meta, const char *md5, char etag[META_ETAG])
         memcpy(mempcpy(mempcpy(etag, "\"", 1), tag, len), "\"", 2);
     else
         (void)snprintf(etag, META_ETAG, "\"%016" PRIx64 "%016" PRIx64 "-1\"", meta->time_ms,
-                       meta->size);
+                       meta->stored_size);
 }

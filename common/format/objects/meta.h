@@ -23,8 +23,8 @@ struct buf;
 enum { META_TYPE_MAX = 255, META_ETAG = 44 };
 
 struct meta {
-    uint64_t size;
-    uint64_t time_ms; /* When the object was stored, in Unix milliseconds. */
+    uint64_t stored_size; /* Clients see less if the object is encrypted; see meta_client_size(). */
+    uint64_t time_ms;     /* When the object was stored, in Unix milliseconds. */
     /* The Content-Type, the other stored headers and the S3 checksum, as "Name: value" lines. Never
      * NULL. */
     const char *headers;

@@ -12,7 +12,7 @@ void meta_votes_add(struct meta_votes *votes, const struct meta *meta, bool has_
     if (votes->count == RECORD_REPLICAS_MAX)
         return;
     votes->list[votes->count++] = (struct meta_vote){
-        .size = meta->size,
+        .size = meta->stored_size,
         .time_ms = meta->time_ms,
         .headers = votes->text.len,
         .has_attributes = has_attributes && object_lock_read(&lock, meta->headers)};
@@ -97,7 +97,7 @@ enum status meta_votes_count(const struct meta_votes *votes, const struct record
         *verdict = META_NO_ATTRIBUTES;
     buf_clear(text);
     buf_adds(text, votes->text.data + winner->headers);
-    *meta = (struct meta){.size = winner->size,
+    *meta = (struct meta){.stored_size = winner->size,
                           .time_ms = earliest_time(votes, winner, rec),
                           .headers = buf_text(text)};
     return buf_ok(text) ? ST_OK : ST_NO_MEMORY;

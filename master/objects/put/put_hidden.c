@@ -117,7 +117,7 @@ static enum status describe_staged(struct put *put)
         return ST_NO_MEMORY;
     struct record *rec = &put->staged->rec;
     put->staged->key = put->edit.key;
-    put->staged->meta.size = put->received;
+    put->staged->meta.stored_size = put->received;
     rec->generation = put->generation;
     rec->naming = put->naming;
     memcpy(rec->md5, put->op.md5, sizeof rec->md5);

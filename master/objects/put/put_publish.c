@@ -157,7 +157,7 @@ void put_publish(struct put *put)
         buf_addf(&lines, PROPERTY_TAGS ": %s\n", put->op.tags);
     if (!st && put->op.add_index_headers)
         put->op.add_index_headers(put->edit.op.arg, &lines);
-    const struct meta meta = {.size = put->op.parts ? (uint64_t)put->length : put->received,
+    const struct meta meta = {.stored_size = put->op.parts ? (uint64_t)put->length : put->received,
                               .time_ms = put->time_ms,
                               .headers = buf_text(&lines)};
     if (st || !buf_ok(&lines))

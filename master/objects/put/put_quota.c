@@ -75,7 +75,7 @@ static uint64_t size_freed(const struct edit *edit, enum versioning versioning)
     struct meta meta;
     bool freed = rec->location_count && !is_kept &&
                  !index_get_meta(edit->worker->master->index, &edit->key, rec, &text, &meta);
-    return freed ? meta.size : 0;
+    return freed ? meta.stored_size : 0;
 }
 
 /* Returns how much the write may store if the usage were lower by `ignored`. */

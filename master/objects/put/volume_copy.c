@@ -152,7 +152,7 @@ static struct http_call *send_request(const struct volume_copy_spec *spec, const
     headers[count++] = buf_text(&from);
     headers[count++] = timeout;
     headers[count++] = HEADER_COPY_HEADERS ": request";
-    if (spec->length != spec->original->meta.size)
+    if (spec->length != spec->original->meta.stored_size)
         headers[count++] = range;
     for (const char *const *line = base->headers; *line && count < REACH_CALLER_HEADERS; line++)
         headers[count++] = *line;

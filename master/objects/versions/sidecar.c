@@ -51,7 +51,7 @@ static enum status override_from_headers(struct stored *object, const struct met
     SCOPED_BUF properties = BUF_INIT;
     properties_select(&properties, sidecar->headers);
     enum status st = buf_ok(&properties) ? ST_NO_METADATA : ST_NO_MEMORY;
-    if (buf_ok(&properties) && properties.len == sidecar->size)
+    if (buf_ok(&properties) && properties.len == sidecar->stored_size)
         st = override(object, buf_text(&properties));
     if (!st)
         override_stamp(object, sidecar);
@@ -181,7 +181,7 @@ static void sidecar_found(void *arg, enum status st)
     else if ((st = override_from_headers(loading->object, &loading->sidecar.meta)) !=
              ST_NO_METADATA)
         finish(loading, st);
-    else if (loading->sidecar.meta.size > BODY_MAX)
+    else if (loading->sidecar.meta.stored_size > BODY_MAX)
         finish(loading, ST_CORRUPT);
     else if (!(loading->reader = reader_collect(loading->worker, "-", &loading->sidecar,
                                                 &loading->body, body_ended, loading)))

@@ -175,7 +175,7 @@ static void count_coding(const struct census *census, struct census_count *count
         count->codes |= code_set_of(view->labels[i].code);
     if (config->converts && conversion_wants_view(config, entry->key, entry->key_len, view, meta)) {
         count->awaiting++;
-        count->awaiting_bytes += meta ? meta->size : 0;
+        count->awaiting_bytes += meta ? meta->stored_size : 0;
     }
 }
 
@@ -214,7 +214,7 @@ static void count_live(struct census *census, enum key_kind kind, const struct i
      * also cannot replace a corrupt replica of an object that has no MD5. */
     count->reported += (record_bad_bits(work) && !queued) || (work->bad.corrupt && !view->md5[0]);
     count->sized += sized;
-    count->bytes += sized ? meta.size : 0;
+    count->bytes += sized ? meta.stored_size : 0;
     folder_totals_add(census->new_totals, entry->key, entry->key_len, view, sized ? &meta : NULL);
 }
 

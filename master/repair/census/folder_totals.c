@@ -77,7 +77,7 @@ static void add_to(struct folder *folder, enum totals_figure figure, const struc
 {
     folder->figures[figure]++;
     if (figure != TOTAL_UPLOADS)
-        folder->figures[figure + (meta ? 1 : 2)] += meta ? meta->size : 1;
+        folder->figures[figure + (meta ? 1 : 2)] += meta ? meta->stored_size : 1;
 }
 
 /* Adds to all folders that contain the client's key `key`. */

@@ -82,7 +82,7 @@ static uint64_t size_of(struct index *index, const struct key *key, const struct
 {
     SCOPED_BUF text = BUF_INIT;
     struct meta meta;
-    return index_get_meta(index, key, rec, &text, &meta) ? 0 : meta.size;
+    return index_get_meta(index, key, rec, &text, &meta) ? 0 : meta.stored_size;
 }
 
 /* Returns true if the `chosen` replicas are all in one zone, although the store has another. */

@@ -37,7 +37,7 @@ bool conversion_wants_view(const struct config *config, const char *key, size_t 
             return true;
     }
     return has_replica && config->erasure.data && view->state == KEY_LIVE && view->md5[0] && meta &&
-           meta->size > config->erasure_above && !naming_is_marker(view->naming) &&
+           meta->stored_size > config->erasure_above && !naming_is_marker(view->naming) &&
            is_client_object(key, key_len) && fragment_headers_fit(meta, config->erasure);
 }
 

@@ -371,7 +371,7 @@ static void begin_form(struct convert *convert)
     convert->loss_count = volumes_loss_count(convert->master->volumes);
     if (!conversion_wants_record(convert->master->config, &entry->key, rec, meta_of(convert)) ||
         must_yield(convert, false) ||
-        !conversion_plan_make(plan, entry, convert->meta.size, &convert->result)) {
+        !conversion_plan_make(plan, entry, convert->meta.stored_size, &convert->result)) {
         finish(convert, ST_OK);
         return;
     }

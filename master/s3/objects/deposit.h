@@ -17,14 +17,17 @@
 struct buf;
 struct deposit;
 struct key;
+struct put_operation;
 struct s3;
 
 /* Returns whether the request is a PutObject or an UploadPart with a body of its own. */
 bool s3_is_upload(const struct s3 *s3) MUST_CHECK;
 /* Returns whether this master is a follower that should try to deposit the request's body. */
 bool s3_may_deposit(const struct s3 *s3) MUST_CHECK;
-/* Continues an authorized upload to `key`, whose payload is open but unread. */
-void s3_deposit(struct s3 *s3, const struct key *key);
+/* Continues an authorized upload to `key`, whose payload is open but unread.
+ * `put` supplies the body. If that is encrypted, `object_id` is the ID in its frames. */
+void s3_deposit(struct s3 *s3, const struct key *key, const struct put_operation *put,
+                const unsigned char *object_id);
 
 void deposit_add_receipt(struct deposit *deposit, struct buf *out);
 /* Notes the status and the body of the leader's response. */

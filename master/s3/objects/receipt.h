@@ -4,6 +4,7 @@
 #define LARDER_MASTER_S3_RECEIPT_H
 
 #include "common/access/checksum.h"
+#include "common/encryption/client_key.h"
 #include "common/format/objects/record.h"
 #include "common/http/http_source.h"
 #include "common/protocol/features.h"
@@ -16,6 +17,8 @@ struct receipt {
     struct http_source body;        /* It has only a length. */
     struct checksum_value checksum; /* The verified S3 checksum, if any. */
     struct record at;               /* It has only the deposit's locations. */
+    bool is_encrypted;
+    unsigned char object_id[OBJECT_ID_SIZE]; /* The ID in the encrypted frames, or zeros. */
 };
 
 /* Appends the value of HEADER_RECEIPT. */

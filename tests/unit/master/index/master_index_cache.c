@@ -95,7 +95,7 @@ END_TEST
 static void save_headers(const char *headers)
 {
     const struct key key = key_of("/a");
-    const struct meta meta = {.size = 7, .time_ms = 9, .headers = headers};
+    const struct meta meta = {.stored_size = 7, .time_ms = 9, .headers = headers};
     struct commit commit;
     begin_change(&commit);
     index_change_meta(&commit.change, &key, &(struct record){0}, headers ? &meta : NULL);
@@ -111,7 +111,8 @@ static bool expect_object(enum status st, const char *location, const char *head
     for (int round = 0; round < 2; round++) {
         ck_assert_int_eq(index_get_object(tested, &key, &rec, &text, &meta), st);
         ck_assert_str_eq(rec.location_count ? rec.locations[0] : "", location);
-        ck_assert(st || (meta.size == 7 && meta.time_ms == 9 && !strcmp(meta.headers, headers)));
+        ck_assert(st ||
+                  (meta.stored_size == 7 && meta.time_ms == 9 && !strcmp(meta.headers, headers)));
         record_free(&rec);
     }
     /* The index's own text would start with the generation, the size and the time. */

@@ -1,0 +1,223 @@
+/* Implements cipher_label.h. */
+#include "common/encryption/cipher_label.h"
+
+#include <assert.h>
+#include <openssl/rand.h>
+#include <string.h>
+
+#include "common/base/hashes/crypto.h"
+#include "common/base/text.h"
+#include "common/format/objects/key.h"
+#include "common/format/objects/meta.h"
+#include "common/format/objects/stored_headers.h"
+
+/* --- Derived values --- */
+
+static bool derive_check(const struct cipher_label *label, const struct client_key *key,
+                         unsigned char check[CLIENT_KEY_SIZE])
+{
+    const struct derivation how = {"larder check 1", label->id, OBJECT_ID_SIZE, "", 0};
+    return client_key_derive(key->bytes, &how, check, CLIENT_KEY_SIZE);
+}
+
+static bool derive_layout_key(struct cipher_label *label, const struct client_key *key,
+                              const struct key *name)
+{
+    const struct derivation how = {"larder layout 1", label->id, OBJECT_ID_SIZE, name->bytes,
+                                   name->len};
+    return client_key_derive(key->bytes, &how, label->layout_key, CLIENT_KEY_SIZE);
+}
+
+static bool derive_seal(struct cipher_label *label)
+{
+    const struct derivation how = {"larder seal 1", label->id, OBJECT_ID_SIZE, label->layout,
+                                   strcspn(label->layout, "\n")};
+    return client_key_derive(label->layout_key, &how, label->seal, CLIENT_KEY_SIZE);
+}
+
+static bool digest_name(const struct key *name, unsigned char out[NAME_DIGEST_SIZE])
+{
+    unsigned char digest[SHA256_SIZE];
+    if (!crypto_digest(CRYPTO_SHA256, name->bytes, name->len, digest))
+        return false;
+    memcpy(out, digest, NAME_DIGEST_SIZE);
+    return true;
+}
+
+bool cipher_label_mask(const struct cipher_label *label, const struct client_key *key,
+                       const char *algorithm, char *base64)
+{
+    const struct derivation how = {"larder checksum 1", label->id, OBJECT_ID_SIZE, algorithm,
+                                   strlen(algorithm)};
+    unsigned char bytes[SHA512_SIZE], mask[SHA512_SIZE];
+    long len = base64_decode((char *)bytes, sizeof bytes, base64, strlen(base64));
+    if (len <= 0 || !client_key_derive(key->bytes, &how, mask, (size_t)len))
+        return false;
+    for (long i = 0; i < len; i++)
+        bytes[i] ^= mask[i];
+    base64[base64_encode(base64, bytes, (size_t)len)] = 0;
+    return true;
+}
+
+/* --- Writing --- */
+
+bool cipher_label_make(struct cipher_label *label, const struct client_key *key,
+                       const struct key *name, const unsigned char *id, bool is_upload)
+{
+    *label = (struct cipher_label){.kind = is_upload ? CIPHER_UPLOAD : CIPHER_SINGLE};
+    if (id)
+        memcpy(label->id, id, OBJECT_ID_SIZE);
+    return (id || RAND_bytes(label->id, OBJECT_ID_SIZE) == 1) &&
+           derive_check(label, key, label->check) && digest_name(name, label->name) &&
+           (!is_upload || derive_layout_key(label, key, name));
+}
+
+static void add_word(struct buf *line, const unsigned char *bytes, size_t len)
+{
+    char hex[2 * CLIENT_KEY_SIZE + 1];
+    hex_encode(hex, bytes, len);
+    buf_addf(line, " %s", hex);
+}
+
+static void add_line(struct buf *lines, const char *header, const struct cipher_label *label)
+{
+    buf_addf(lines, "%s: 1", header);
+    add_word(lines, label->id, sizeof label->id);
+    add_word(lines, label->check, sizeof label->check);
+    add_word(lines, label->name, sizeof label->name);
+    if (label->kind == CIPHER_UPLOAD)
+        add_word(lines, label->layout_key, sizeof label->layout_key);
+    if (label->kind == CIPHER_JOINED) {
+        add_word(lines, label->seal, sizeof label->seal);
+        buf_addf(lines, " %s", label->layout);
+    }
+    buf_addc(lines, '\n');
+}
+
+void cipher_label_add(struct buf *lines, const struct cipher_label *label)
+{
+    assert(label->kind != CIPHER_JOINED);
+    add_line(lines, STORED_ENCRYPTED, label);
+}
+
+static bool add_joined(struct buf *lines, const char *header, struct cipher_label label,
+                       const struct buf *layout)
+{
+    label.kind = CIPHER_JOINED;
+    label.layout = buf_text(layout);
+    if (!buf_ok(layout) || !derive_seal(&label))
+        return false;
+    add_line(lines, header, &label);
+    return buf_ok(lines);
+}
+
+bool cipher_label_join(struct buf *lines, struct buf *index_lines,
+                       const struct cipher_label *upload, const struct segment *segments,
+                       size_t count)
+{
+    SCOPED_BUF sized = BUF_INIT, unsized = BUF_INIT;
+    size_t before = lines->len;
+    segments_add_layout(&sized, segments, count, true);
+    if (upload->kind != CIPHER_UPLOAD || !add_joined(lines, STORED_ENCRYPTED, *upload, &sized))
+        return false;
+    if (lines->len - before <= CIPHER_LABEL_USUAL)
+        return true;
+    buf_truncate(lines, before);
+    segments_add_layout(&unsized, segments, count, false);
+    return add_joined(lines, STORED_ENCRYPTED, *upload, &unsized) &&
+           add_joined(index_lines, INDEXED_LABEL, *upload, &sized);
+}
+
+/* --- Reading --- */
+
+static bool read_word(const char **at, unsigned char *bytes, size_t len)
+{
+    if (**at != ' ' || strcspn(*at + 1, " \n") != 2 * len || !hex_decode(bytes, *at + 1, len))
+        return false;
+    *at += 1 + 2 * len;
+    return true;
+}
+
+bool cipher_label_parse(struct cipher_label *label, const char *text)
+{
+    unsigned char word[CLIENT_KEY_SIZE];
+    *label = (struct cipher_label){.kind = CIPHER_SINGLE};
+    if (*text++ != '1' || !read_word(&text, label->id, sizeof label->id) ||
+        !read_word(&text, label->check, sizeof label->check) ||
+        !read_word(&text, label->name, sizeof label->name))
+        return false;
+    if (*text != ' ')
+        return true;
+    if (!read_word(&text, word, sizeof word))
+        return false;
+    label->kind = *text == ' ' ? CIPHER_JOINED : CIPHER_UPLOAD;
+    label->layout = label->kind == CIPHER_JOINED ? text + 1 : NULL;
+    memcpy(label->layout ? label->seal : label->layout_key, word, sizeof word);
+    return true;
+}
+
+static const char *find(const struct meta *meta, const char *header)
+{
+    size_t len;
+    return stored_headers_find(meta->headers, header, &len);
+}
+
+bool cipher_label_read(struct cipher_label *label, const struct meta *meta)
+{
+    const char *text = find(meta, STORED_ENCRYPTED),
+               *indexed = text ? find(meta, INDEXED_LABEL) : NULL;
+    return text && cipher_label_parse(label, indexed ? indexed : text);
+}
+
+bool meta_is_encrypted(const struct meta *meta)
+{
+    return find(meta, STORED_ENCRYPTED) != NULL;
+}
+
+uint64_t meta_client_size(const struct meta *meta)
+{
+    struct cipher_label label;
+    uint64_t size;
+    if (!meta_is_encrypted(meta))
+        return meta->stored_size;
+    if (cipher_label_read(&label, meta) && label.layout && decimal_next(&label.layout, &size))
+        return size;
+    return segment_plain_size(meta->stored_size);
+}
+
+/* --- Verifying --- */
+
+bool cipher_label_has_name(const struct cipher_label *label, const struct key *name)
+{
+    unsigned char digest[NAME_DIGEST_SIZE];
+    return digest_name(name, digest) && !memcmp(digest, label->name, sizeof digest);
+}
+
+bool cipher_label_segments(const struct cipher_label *label, uint64_t stored,
+                           struct segment_cursor *cursor)
+{
+    if (label->kind == CIPHER_JOINED)
+        return segments_read_layout(cursor, label->layout, stored);
+    *cursor = segments_single(segment_plain_size(stored));
+    return label->kind == CIPHER_SINGLE && segment_stored_size(cursor->segment.size) == stored;
+}
+
+enum cipher_verdict cipher_label_verify(const struct cipher_label *label,
+                                        const struct client_key *key, const struct key *name)
+{
+    struct cipher_label own = *label;
+    if (!derive_check(label, key, own.check) ||
+        !crypto_equal(own.check, label->check, sizeof own.check))
+        return CIPHER_OTHER_KEY;
+    if (!cipher_label_has_name(label, name))
+        return CIPHER_OTHER_NAME;
+    if (label->kind == CIPHER_SINGLE)
+        return CIPHER_VALID;
+    bool is_valid =
+        derive_layout_key(&own, key, name) &&
+        (label->kind == CIPHER_UPLOAD
+             ? crypto_equal(own.layout_key, label->layout_key, sizeof own.layout_key)
+             : derive_seal(&own) && crypto_equal(own.seal, label->seal, sizeof own.seal));
+    explicit_bzero(own.layout_key, sizeof own.layout_key);
+    return is_valid ? CIPHER_VALID : CIPHER_ALTERED;
+}

@@ -1,0 +1,71 @@
+/*
+ * The *label* is the stored header STORED_ENCRYPTED, which marks an encrypted object. Its forms
+ * are:
+ *
+ *   1 ID CHECK NAME               an object from a single PUT, or a part
+ *   1 ID CHECK NAME LAYOUT-KEY    the marker of a multipart upload
+ *   1 ID CHECK NAME SEAL LAYOUT   a joined object
+ *
+ * CHECK recognizes the client's key, and NAME recognizes the object's name. SEAL authenticates the
+ * layout (segments.h). It comes from the layout key, because a client need not send its own key to
+ * complete an upload. The layout key decrypts nothing, and is deleted with the marker.
+ *
+ * A part's frames have the ID of the upload. The ID in the part's own label only masks its
+ * checksum.
+ */
+#ifndef LARDER_COMMON_CIPHER_LABEL_H
+#define LARDER_COMMON_CIPHER_LABEL_H
+
+#include "common/encryption/client_key.h"
+#include "common/encryption/segments.h"
+
+struct key;
+struct meta;
+
+/* A label's line exceeds CIPHER_LABEL_USUAL only if the part numbers have dozens of gaps. */
+enum { CIPHER_LABEL_USUAL = 512, NAME_DIGEST_SIZE = 8 };
+
+struct cipher_label {
+    enum { CIPHER_SINGLE, CIPHER_UPLOAD, CIPHER_JOINED } kind;
+    unsigned char id[OBJECT_ID_SIZE], check[CLIENT_KEY_SIZE], name[NAME_DIGEST_SIZE];
+    unsigned char layout_key[CLIENT_KEY_SIZE], seal[CLIENT_KEY_SIZE];
+    const char *layout; /* This points into the parsed text. */
+};
+
+bool meta_is_encrypted(const struct meta *meta) MUST_CHECK;
+/* Returns the size that clients see, whether or not the object is encrypted. */
+uint64_t meta_client_size(const struct meta *meta);
+
+/* Makes a label of the kind CIPHER_SINGLE or CIPHER_UPLOAD. If `id` is NULL, the ID is random. */
+bool cipher_label_make(struct cipher_label *label, const struct client_key *key,
+                       const struct key *name, const unsigned char *id, bool is_upload) MUST_CHECK;
+/* Appends the line of such a label. */
+void cipher_label_add(struct buf *lines, const struct cipher_label *label);
+/* Appends the label of the object that an upload's segments form to `lines`, and any INDEXED_LABEL
+ * to `index_lines`. */
+bool cipher_label_join(struct buf *lines, struct buf *index_lines,
+                       const struct cipher_label *upload, const struct segment *segments,
+                       size_t count) MUST_CHECK;
+
+/* Parses a label's value, which ends at a newline or a NUL. */
+bool cipher_label_parse(struct cipher_label *label, const char *text) MUST_CHECK;
+/* Parses the label of an object, and prefers INDEXED_LABEL. */
+bool cipher_label_read(struct cipher_label *label, const struct meta *meta) MUST_CHECK;
+
+bool cipher_label_has_name(const struct cipher_label *label, const struct key *name) MUST_CHECK;
+/* Puts the cursor on the first segment. Returns false unless the label describes an object of this
+ * stored size. Trust the cursor only after cipher_label_verify(). */
+bool cipher_label_segments(const struct cipher_label *label, uint64_t stored,
+                           struct segment_cursor *cursor) MUST_CHECK;
+
+enum cipher_verdict { CIPHER_VALID, CIPHER_OTHER_KEY, CIPHER_OTHER_NAME, CIPHER_ALTERED };
+enum cipher_verdict cipher_label_verify(const struct cipher_label *label,
+                                        const struct client_key *key,
+                                        const struct key *name) MUST_CHECK;
+
+/* Masks or unmasks a part's checksum in place. One label must mask only one value of an algorithm.
+ */
+bool cipher_label_mask(const struct cipher_label *label, const struct client_key *key,
+                       const char *algorithm, char *base64) MUST_CHECK;
+
+#endif
