@@ -150,6 +150,9 @@ static const struct option_spec specs[] = {
     {"s3-url", 0, OPTION_TEXT, &parsed.s3_url, 0, 0, NULL, "URL",
      "public URL of the S3 endpoint, for shared links and new access keys (default: this master's "
      "address, with the port of --s3)"},
+    {"client-keys", 0, OPTION_FLAG, &parsed.client_keys, 0, 0, NULL, NULL,
+     "let S3 clients encrypt objects with their own keys (SSE-C); after the first such object, "
+     "release 1.4.0 refuses the store (default: off)"},
     {"abandon-after", 0, OPTION_DURATION, &parsed.abandon_after_ms, 1, 0xffffffff, NULL, "TIME",
      "delete multipart uploads left open this long (default: 7d)"},
     {"lifecycle-day", 0, OPTION_DURATION, &parsed.lifecycle_day_ms, 1, DAY_MS, NULL, "TIME",

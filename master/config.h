@@ -87,6 +87,8 @@ struct config {
     struct code erasure; /* The code of large objects. It is NO_CODE if off or not given. */
     unsigned long long erasure_above; /* Objects up to this size keep their replicas. */
     unsigned erasure_pause_ms;        /* The shortest pause before a walk of the conversion job. */
+
+    bool client_keys; /* New objects may be encrypted with a client's key. */
 };
 
 /* Parses the command line, and prints any error to standard error. Sets *rest to the index of the

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "master/cluster/cluster.h"
+#include "master/config.h"
 #include "master/shards/map/state.h"
 #include "master/volumes/volumes.h"
 
@@ -149,4 +150,12 @@ bool old_servers_allow_policy(const struct master *master, enum policy_level lev
 bool old_servers_allow_groups(const struct master *master, char why[OLD_SERVERS_WHY])
 {
     return all_have(master, (struct abilities){.policy_level = POLICY_LEVEL_1_5}, "groups", why);
+}
+
+bool old_servers_allow_client_keys(const struct master *master, char why[OLD_SERVERS_WHY])
+{
+    (void)snprintf(why, OLD_SERVERS_WHY,
+                   "encryption with a client's key (SSE-C) is off in this store: start 'larder "
+                   "server', or every larder-master, with --client-keys");
+    return master->config->client_keys;
 }

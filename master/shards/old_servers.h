@@ -30,5 +30,9 @@ bool old_servers_allow_policy(const struct master *master, enum policy_level lev
                               char why[OLD_SERVERS_WHY]) MUST_CHECK;
 /* Likewise for new members of groups, which an older master would lock out. */
 bool old_servers_allow_groups(const struct master *master, char why[OLD_SERVERS_WHY]) MUST_CHECK;
+/* Returns true if a new object may be encrypted with a client's key. Otherwise `why` says what to
+ * do. Reads need no such check. Any thread may call this function. */
+bool old_servers_allow_client_keys(const struct master *master,
+                                   char why[OLD_SERVERS_WHY]) MUST_CHECK;
 
 #endif
