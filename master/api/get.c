@@ -21,6 +21,7 @@
 #include "common/format/objects/record.h"
 #include "common/http/conditions.h"
 #include "common/http/server/http_server.h"
+#include "common/protocol/encrypted_reads.h"
 #include "common/protocol/headers.h"
 #include "master/api/api.h"
 #include "master/config.h"
@@ -219,6 +220,8 @@ static void reply_found(struct worker *worker, struct http_request *req, const s
     struct buf *url = &worker->scratch[0];
     enum status st = replica ? write_location(url, found, replica, key)
                              : write_gatherer(url, worker, req, key, found, gatherers);
+    if ((!replica || replica->is_larder) && http_request_has(req, REDIRECT_PARAMETER))
+        url_put_flag(url, REDIRECT_PARAMETER);
     if (!st && worker->master->config->secret)
         secret_add_ticket(url, TICKET_FOR_VOLUME, http_request_head(req));
     redirect(req, st, url);

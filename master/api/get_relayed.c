@@ -2,11 +2,14 @@
  * Handles a native GET or HEAD from a client that cannot follow a redirect. http/relay.c does the
  * work, and this file supplies the headers and errors that are specific to the native API.
  */
+#include <inttypes.h>
 #include <stdlib.h>
 
+#include "common/encryption/cipher_label.h"
 #include "common/format/objects/properties.h"
 #include "common/format/objects/stored_headers.h"
 #include "common/http/server/http_request.h"
+#include "common/protocol/encrypted_reads.h"
 #include "master/api/api.h"
 #include "master/api/edit_request.h"
 #include "master/config.h"
@@ -38,6 +41,22 @@ bool relay_is_wanted(const struct config *config, const struct http_request *req
            http_request_has(req, "relay") || version_of(req).kind || cors_origin(config, req);
 }
 
+/* A HEAD may describe an encrypted object, but a GET cannot read it. */
+static enum status refuse_encrypted(void *arg, const struct stored *object,
+                                    struct conditions *conditions UNUSED)
+{
+    struct http_request *req = ((struct relayed_get *)arg)->req;
+    if (!meta_is_encrypted(&object->meta))
+        return ST_OK;
+    http_reply_headerf(req, HEADER_ENCRYPTED_SIZE, "%" PRIu64, object->meta.stored_size);
+    return http_request_method(req) == HTTP_HEAD ? ST_OK : ST_NEEDS_KEY;
+}
+
+static const struct client_key *no_key(void *arg UNUSED)
+{
+    return NULL;
+}
+
 static void add_headers(void *arg, const struct stored *object, char *lines, int status)
 {
     struct http_request *req = ((struct relayed_get *)arg)->req;
@@ -46,7 +65,8 @@ static void add_headers(void *arg, const struct stored *object, char *lines, int
     if (status == 200 && object->rec.md5[0])
         http_reply_header(req, "Content-MD5", object->rec.md5);
     for (const char *name, *text; stored_headers_next(&lines, &name, &text);)
-        if ((stored_headers_accepts(name) && !properties_name(name)) ||
+        if ((stored_headers_accepts(name) && !properties_name(name) &&
+             strcmp(name, STORED_ENCRYPTED) != 0) ||
             !strcmp(name, "Content-Type"))
             http_reply_header(req, name, text);
 }
@@ -68,8 +88,12 @@ static void finished(void *arg, enum status st, const struct stored *object)
 
 void get_relayed(struct worker *worker, struct http_request *req, const struct key *key)
 {
-    static const struct relay_endpoint endpoint = {
-        .add_headers = add_headers, .done = finished, .asks_for_password = true, .needs_md5 = true};
+    static const struct relay_endpoint endpoint = {.narrow = refuse_encrypted,
+                                                   .key = no_key,
+                                                   .add_headers = add_headers,
+                                                   .done = finished,
+                                                   .asks_for_password = true,
+                                                   .needs_md5 = true};
     struct relayed_get *get = malloc(sizeof *get);
     if (!get) {
         http_reply_status(req, ST_NO_MEMORY, NULL);

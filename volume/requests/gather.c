@@ -146,10 +146,8 @@ static void send_opened(void *arg)
     if (plan.status / 100 == 2) {
         http_reply_start_length(req, plan.status, plan.length);
         http_reply_end(req, true);
-    } else if (plan.status == 416) {
-        http_reply_status(req, ST_RANGE, NULL);
     } else {
-        http_reply(req, plan.status, NULL, 0);
+        response_without_object(&plan, req);
     }
     gather_free(gather);
 }

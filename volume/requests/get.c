@@ -789,10 +789,7 @@ static void get_send_file(struct get *get)
         http_reply_file_eager(req, plan->status, fd, plan->offset, plan->length, get_sent, get);
         return;
     }
-    if (plan->status == 416)
-        http_reply_status(req, ST_RANGE, NULL);
-    else
-        http_reply(req, plan->status, NULL, 0);
+    response_without_object(plan, req);
     get_free(get);
 }
 

@@ -18,7 +18,7 @@ struct http_request;
 enum { RESPONSE_ETAG = MD5_HEX + 16 };
 
 struct response_plan {
-    int status;              /* 200, 206, 304, 412 or 416. */
+    int status;              /* 200, 206, 304, 400 (ST_NEEDS_KEY), 412 or 416. */
     uint64_t offset, length; /* The requested range. */
     bool sends;              /* True if object data is sent, which is never the case for HEAD. */
     char etag[RESPONSE_ETAG];
@@ -32,6 +32,9 @@ void plan_response(struct response_plan *plan, const struct http_request *req,
 /* Adds the response headers that the planned status requires. */
 void response_headers(const struct response_plan *plan, struct http_request *req,
                       const struct store_object *object);
+
+/* Sends a response whose planned status is 300 or above. */
+void response_without_object(const struct response_plan *plan, struct http_request *req);
 
 /*
  * Redirects the client to a master, which chooses another replica (larder-protocol(7), 'Missing

@@ -11,6 +11,7 @@
 #include <string.h>
 
 #include "common/base/table.h"
+#include "common/encryption/cipher_label.h"
 #include "common/format/objects/meta.h"
 #include "common/format/objects/record.h"
 #include "common/format/objects/version.h"
@@ -77,7 +78,7 @@ static void add_to(struct folder *folder, enum totals_figure figure, const struc
 {
     folder->figures[figure]++;
     if (figure != TOTAL_UPLOADS)
-        folder->figures[figure + (meta ? 1 : 2)] += meta ? meta->stored_size : 1;
+        folder->figures[figure + (meta ? 1 : 2)] += meta ? meta_client_size(meta) : 1;
 }
 
 /* Adds to all folders that contain the client's key `key`. */

@@ -35,6 +35,7 @@
 #include "common/format/objects/key.h"
 #include "common/http/client/http_client.h"
 #include "common/http/client/http_fetch.h"
+#include "common/protocol/encrypted_reads.h"
 #include "common/protocol/headers.h"
 #include "common/protocol/routes.h"
 #include "common/protocol/store_status.h"
@@ -770,6 +771,8 @@ void client_why(const struct client *client, enum status st, struct buf *out)
         buf_addf(out, ": %s responded with %d (%s)", master, http, status_reason(http));
         if (client_reason(client, &reason))
             buf_addf(out, ": %s", buf_text(&reason));
+        else if (http == 400 && client_header(client, HEADER_ENCRYPTED_SIZE))
+            buf_addf(out, ": %s", status_text(ST_NEEDS_KEY));
         if (client_header(client, HEADER_CONSOLE))
             buf_adds(out, "; that is the console's port. This command needs the master's native "
                           "port (3000 by default)");

@@ -12,6 +12,7 @@
 #include "common/format/network/scheme.h"
 #include "common/format/network/url.h"
 #include "common/protocol/account_report.h"
+#include "common/protocol/encrypted_reads.h"
 #include "common/protocol/routes.h"
 #include "tools/larder/api/buckets/settings.h"
 #include "tools/larder/api/client.h"
@@ -60,6 +61,8 @@ static bool check_object(struct share *share)
         return refuse(share, ": the access key may not read it, so the URL would not work");
     if (http != 200)
         return fail(share, st);
+    if (client_header(share->client, HEADER_ENCRYPTED_SIZE))
+        return fail(share, ST_NEEDS_KEY);
     return settings_is_in_bucket(key) || refuse(share, no_bucket);
 }
 

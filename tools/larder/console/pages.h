@@ -160,6 +160,7 @@ struct object_page {
     enum {
         PREVIEW_NONE,
         PREVIEW_EMPTY,
+        PREVIEW_ENCRYPTED,
         PREVIEW_TOO_LARGE,
         PREVIEW_FAILED,
         PREVIEW_IMAGE,

@@ -34,6 +34,10 @@ void visit_fail(struct visit *visit, const char *doing)
     const char *title = status ? "The request failed" : "The master does not respond";
     buf_addf(&text, "Could not %s%s", doing, buf_text(&visit->session.why));
     (void)visit_sentence(&text);
+    if (strstr(buf_text(&visit->session.why), status_text(ST_NEEDS_KEY))) {
+        visit_refuse(visit, 400, "The object is encrypted", buf_text(&text));
+        return;
+    }
     if (session_exceeds_quota(&visit->session)) {
         title = "The bucket is full";
     } else if (status == 401 || status == 403) {

@@ -134,6 +134,26 @@ static bool fetch_tags(struct description *object, struct remote *remote, const 
     return !is_counted && remote->http && !remote_failed_temporarily(remote);
 }
 
+/* Returns whether the store has responded with 400 because of SSE-C. Only the error's message shows
+ * that, so a HEAD is repeated as a GET. */
+static bool demands_key(struct remote *remote, struct remote_request request)
+{
+    request.method = "GET";
+    request.headers = "Range: bytes=0-0\n";
+    if (!remote->error && remote_send(remote, &request))
+        return false;
+    const char *message = xml_text(remote->error, "Message");
+    return remote->http == 400 && message && strcasestr(message, "encrypt");
+}
+
+static bool reject_encrypted(struct description *object, struct remote *remote)
+{
+    object->needs_key = true;
+    return remote_reject(
+        remote,
+        "the object is encrypted with a client's key (SSE-C). Use an S3 client that has that key");
+}
+
 bool description_fetch(struct description *object, struct remote *remote, const char *bucket,
                        const char *key, struct buf *body)
 {
@@ -147,6 +167,8 @@ bool description_fetch(struct description *object, struct remote *remote, const 
     const char *stamp = remote_header(remote, IMPORT_STAMP);
     if (strlen(stamp) == IMPORT_STAMP_LENGTH)
         memcpy(object->stamp, stamp, sizeof object->stamp);
+    if (remote->http == 400)
+        return demands_key(remote, request) && reject_encrypted(object, remote);
     if (!exists) {
         object->has_delete_marker = !strcmp(remote_header(remote, "x-amz-delete-marker"), "true");
         /* Accept MinIO's 404 only if it has a request ID, because a proxy may respond with 404

@@ -23,6 +23,7 @@ struct description {
     struct retention retention;
     bool is_retention_over;
     bool is_encrypted;
+    bool needs_key;       /* The description has failed because of SSE-C. */
     bool has_opaque_etag; /* Because of encryption, the ETag says nothing about the bytes. */
     bool has_extras; /* It has a storage class, a redirect, or metadata that HTTP cannot carry. */
     char stamp[IMPORT_STAMP_LENGTH + 1]; /* Empty unless an import has stored the object. */

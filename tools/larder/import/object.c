@@ -282,9 +282,10 @@ static struct remote *try_check_copy(struct import_job *job, struct pair *pair)
     /* Treat a 400 as "not at the source" if the copy was not imported. MinIO responds with 400 for
      * a key that it could never store. */
     bool is_foreign = failed == &job->source && job->source.http == 400 && !*pair->copy.stamp;
+    is_foreign |= pair->copy.needs_key; /* An import never stores such an object. */
     if (!is_foreign && (failed || pair->original.exists || !pair->copy.exists))
         return failed;
-    if (!import->deletes || !stamp_matches_copy(&pair->copy, &pair->original)) {
+    if (is_foreign || !import->deletes || !stamp_matches_copy(&pair->copy, &pair->original)) {
         import->counts[COUNT_ONLY_IN_LARDER]++;
         return NULL;
     }

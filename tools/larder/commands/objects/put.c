@@ -8,6 +8,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "common/http/client/http_client.h"
+#include "common/protocol/encrypted_reads.h"
 #include "tools/larder/api/batch.h"
 #include "tools/larder/api/client.h"
 #include "tools/larder/api/s3_url.h"
@@ -148,6 +150,19 @@ static void list_files(void *arg, struct batch *batch)
     }
 }
 
+/* An encrypted object has the MD5 of its ciphertext. An unchanged file would therefore seem to
+ * differ, and replace the object with plain text. */
+static enum batch_result check_comparable(struct batch_job *job)
+{
+    const struct http_call_spec spec = {.method = "HEAD", .timeout_ms = 60 * 1000};
+    enum status st = client_send_retrying(job->client, &spec, &job->object->key, "?relay");
+    if (st || client_status(job->client) >= 500)
+        return batch_explain(job, st, "read the headers of", &job->object->key);
+    return client_header(job->client, HEADER_ENCRYPTED_SIZE)
+               ? batch_fail(job, "compare", status_text(ST_NEEDS_KEY))
+               : BATCH_DONE;
+}
+
 /* Compares a file with its object. Returns BATCH_SAME if they match, and BATCH_DONE if the file has
  * to be stored. If the index has no MD5, a file of the same size matches if it is older than the
  * object. */
@@ -168,7 +183,7 @@ static enum batch_result compare(struct batch_job *job, struct upload *upload)
         return upload->modified_ms < stored.time_ms ? BATCH_SAME : BATCH_DONE;
     if (!upload_digest(upload, NULL))
         return BATCH_FAILED;
-    return strcmp(upload->md5, stored.md5) == 0 ? BATCH_SAME : BATCH_DONE;
+    return strcmp(upload->md5, stored.md5) == 0 ? BATCH_SAME : check_comparable(job);
 }
 
 /* Called if a PUT was refused because the key already has the same content. Returns BATCH_SAME if

@@ -14,9 +14,11 @@
 #include "common/base/buf.h"
 #include "common/base/json_writer.h"
 #include "common/base/options.h"
+#include "common/base/text.h"
 #include "common/format/json_key.h"
 #include "common/format/objects/key.h"
 #include "common/http/client/http_fetch.h"
+#include "common/protocol/encrypted_reads.h"
 #include "tools/larder/api/client.h"
 #include "tools/larder/api/info.h"
 #include "tools/larder/api/object_list.h"
@@ -47,6 +49,8 @@ struct probes {
     struct replica *replicas; /* In the order of the record. */
     size_t count;
     bool sizes_differ;
+    bool is_encrypted;
+    uint64_t plain_size; /* This is set only if the object is encrypted. */
 };
 
 /* Sends a HEAD request for one replica, and fills in `replica`, which must be zeroed. If the
@@ -79,6 +83,28 @@ static int64_t find_size(struct client *client, const struct info *info)
                                : object_list_find(client, &key, &object, &st) == OBJECT_FOUND) &&
                  strcmp(object.md5, info->record.md5) == 0;
     return known ? (int64_t)object.size : -1;
+}
+
+/* Returns the size of the ciphertext if the object is encrypted, and otherwise the `listed` size.
+ * The request would wait for a pending MD5, so it is then sent only if a replica has another size.
+ */
+static int64_t find_stored_size(struct client *client, const struct info *info, int64_t listed,
+                                struct probes *probes)
+{
+    struct key key;
+    char query[VERSIONS_QUERY];
+    uint64_t stored;
+    struct version_id version = version_key_object(&key, &info->key);
+    bool asks = info->record.md5[0];
+    for (size_t i = 0; i < probes->count; i++)
+        asks |= probes->replicas[i].copy.size > (uint64_t)listed;
+    probes->is_encrypted =
+        asks && listed >= 0 &&
+        !client_key_request(client, "HEAD", &key,
+                            version.kind ? versions_query(version, query) : "?relay") &&
+        decimal_parse(client_header(client, HEADER_ENCRYPTED_SIZE), &stored) &&
+        decimal_parse(client_header(client, "Content-Length"), &probes->plain_size);
+    return probes->is_encrypted ? (int64_t)stored : listed;
 }
 
 static bool has_wrong_size(const struct replica *replica)
@@ -148,9 +174,11 @@ static bool sizes_differ(const struct replica *replicas, size_t count)
 
 /* Probes all replicas. Returns whether no problem was found. The caller frees `probes->replicas`.
  */
-static bool probe_replicas(struct http_fetcher *fetcher, const struct inventory *volumes,
-                           const struct info *info, int64_t size, struct probes *probes)
+static bool probe_replicas(struct client *client, struct http_fetcher *fetcher,
+                           const struct inventory *volumes, const struct info *info,
+                           struct probes *probes)
 {
+    int64_t size = find_size(client, info);
     const struct record *record = &info->record;
     struct replica *replicas = calloc(record->location_count + 1, sizeof *replicas);
     *probes = (struct probes){.replicas = replicas, .count = replicas ? record->location_count : 0};
@@ -160,6 +188,7 @@ static bool probe_replicas(struct http_fetcher *fetcher, const struct inventory 
     }
     for (size_t i = 0; i < probes->count; i++)
         probe_replica(fetcher, volumes, info, i, &replicas[i]);
+    size = find_stored_size(client, info, size, probes);
     /* If the replicas differ in size, do not compare them with the size that the master lists. If
      * the index has no size for an object, the master gets the size from one replica, which may be
      * the corrupt one. */
@@ -303,7 +332,11 @@ static bool print_key(struct client *client, struct http_fetcher *fetcher,
     if (json) {
         add_record_json(info, &out);
         add_properties(client, info, true, &out);
-        ok = probe_replicas(fetcher, volumes, info, find_size(client, info), &probes);
+        ok = probe_replicas(client, fetcher, volumes, info, &probes);
+        if (probes.is_encrypted) {
+            json_put_text(&out, "encryption", "SSE-C");
+            json_put_uint(&out, "plain_size", probes.plain_size);
+        }
         add_replicas_json(&probes, &out);
         json_close_object(&out);
         say("%s\n", buf_text(&out));
@@ -313,8 +346,11 @@ static bool print_key(struct client *client, struct http_fetcher *fetcher,
         say("%s", buf_text(&out));
         print_counts(&info->record);
         (void)fflush(stdout); /* A volume server may take seconds to respond. */
-        ok = probe_replicas(fetcher, volumes, info, find_size(client, info), &probes);
+        ok = probe_replicas(client, fetcher, volumes, info, &probes);
         print_replicas(&probes);
+        if (probes.is_encrypted)
+            say("encrypted:  with a client's key (SSE-C), %" PRIu64 " bytes of plain text\n",
+                probes.plain_size);
         print_pending_work(info);
     }
     if (!buf_ok(&out)) {
@@ -428,6 +464,8 @@ static const char summary[] =
     "'2of4+2'. In JSON, that is the member \"label\".\n\n"
     "The lines 'retention', 'legal hold' and 'tag' appear if the object has them. In a 'tag'\n"
     "line, characters beyond ASCII and any '=' in the tag's key are percent-encoded.\n\n"
+    "An object that is encrypted with a client's key has the line 'encrypted', or in JSON\n"
+    "\"encryption\":\"SSE-C\" and \"plain_size\":N. Its MD5 and replicas are the ciphertext's.\n\n"
     "--json prints {\"key\":encoded, \"state\":S, \"generation\":N, \"md5\":hex or \"\",\n"
     "\"replicas\":[{\"location\":L, \"state\":S, \"size\":N}, ...]}. If they apply, it adds\n"
     "\"version\":ID, \"marker\":true|false, \"retention\":{\"mode\":M, \"until\":TIME},\n"

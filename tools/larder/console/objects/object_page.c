@@ -28,14 +28,14 @@ static void add_actions(struct page *page, const struct object_page *object)
 {
     struct buf *out = &page->out;
     const char *key = object->versions.key;
-    html(out,
-         "<section id=actions><p><a class='button primary busy' "
-         "href='/download?key=$u'>Download</a>",
-         key);
+    bool is_readable = object->preview != PREVIEW_ENCRYPTED;
+    html(out, "<section id=actions><p>");
+    if (is_readable)
+        html(out, "<a class='button primary busy' href='/download?key=$u'>Download</a>", key);
     if (object->versions.may.write)
         html(out, " <a class=button href='/delete?key=$u'>Delete</a>", key);
     html(out, "</p>");
-    if (is_in_bucket(object)) {
+    if (is_readable && is_in_bucket(object)) {
         html(out,
              "<form id=share method=post action='/share?key=$u'><input type=hidden name=token "
              "value=$t><label>Share for ",
@@ -52,6 +52,8 @@ static void add_preview(struct buf *out, const struct object_page *object)
     static const char *const reasons[] = {
         [PREVIEW_NONE] = "Only images and text have a preview.",
         [PREVIEW_EMPTY] = "This object is empty.",
+        [PREVIEW_ENCRYPTED] = "This object is encrypted with a client's key (SSE-C). Read it with "
+                              "an S3 client that has that key.",
         [PREVIEW_TOO_LARGE] = "This image is too large for a preview.",
         [PREVIEW_FAILED] = "The content could not be read. Download the object to see why."};
     html(out, "<section id=preview><h2>Preview</h2><div class=card>");

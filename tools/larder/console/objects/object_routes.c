@@ -11,6 +11,7 @@
 #include "common/format/objects/stored_headers.h"
 #include "common/http/client/http_client.h"
 #include "common/http/conditions.h"
+#include "common/protocol/encrypted_reads.h"
 #include "tools/larder/api/client.h"
 #include "tools/larder/api/share.h"
 #include "tools/larder/console/handlers.h"
@@ -40,7 +41,9 @@ static bool read_details(struct visit *visit, struct object_page *object)
     const char *md5 = client_header(client, "Content-MD5");
     const char *modified = client_header(client, "Last-Modified");
     buf_adds(&object->type, type ? type : "");
-    if (!md5 || md5_parse(md5, object->md5))
+    if (client_header(client, HEADER_ENCRYPTED_SIZE))
+        object->preview = PREVIEW_ENCRYPTED;
+    if (!md5 || object->preview == PREVIEW_ENCRYPTED || md5_parse(md5, object->md5))
         *object->md5 = 0;
     if (modified && date_parse(modified, &stored) && stored > 0)
         object->time_ms = (uint64_t)stored * 1000;
@@ -95,7 +98,8 @@ static void show_object(struct visit *visit, const struct key *key, const struct
     struct object_page object = {.versions.key = visit->key, .typed = typed};
     if (store_permissions(&visit->session, visit->key, &object.versions.may) &&
         read_details(visit, &object)) {
-        read_preview(visit, &object);
+        if (object.preview != PREVIEW_ENCRYPTED)
+            read_preview(visit, &object);
         object.versioning = settings_versioning(client, visit->key);
         object_properties_fetch(client, key, (struct version_id){VERSION_NONE, 0},
                                 &object.properties);
