@@ -17,8 +17,9 @@ static struct totals_row rows[ROWS];
 
 static void add_named(const char *key, int size, enum naming naming)
 {
-    folder_totals_add(totals, key, strlen(key), &(struct record_view){.naming = naming},
-                      size == UNSIZED ? NULL : &(struct meta){.stored_size = (uint64_t)size});
+    folder_totals_add(
+        totals, key, strlen(key), &(struct record_view){.naming = naming},
+        size == UNSIZED ? NULL : &(struct meta){.stored_size = (uint64_t)size, .headers = ""});
 }
 
 static void add(const char *key, int size)

@@ -1,0 +1,160 @@
+"""The native API, the commands and the console cannot send a client's key, so they never get ciphertext."""
+import json
+import os
+import pathlib
+import subprocess
+import tempfile
+
+import coding
+from access import Secret
+from client_keys import FRAME_OVERHEAD, keyed
+from console import Console
+from console_user import User, text_of
+from harness import SLOW, Cluster, build_release, fetch
+from importing import ImportTest
+from s3 import PART, S3Test, endpoint_of, text, with_endpoint
+
+TEXT = b"confidential " * 20
+WHY = b"encrypted with a client's key"
+VERSIONING = b"<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>"
+
+
+class WithoutKey(S3Test):
+    SHARED = True
+
+    @classmethod
+    def setUpClass(cls):
+        cls.cluster = Cluster(**with_endpoint("--client-keys", "--overwrite"))
+
+    def setUp(self):
+        super().setUp()
+        self.c, self.key = self.cluster, self.b + "/secret.png"
+        self.dir = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        self.ok(self.s3.put(self.key, TEXT, keyed()))
+
+    def run_tool(self, *args, status=0):
+        done = self.c.larder(*args)
+        self.assertEqual(done.returncode, status, done)
+        self.assertEqual(WHY in done.stderr, bool(status), done)
+        return done.stdout.decode()
+
+    def assert_intact(self, value=TEXT):
+        self.assertEqual(self.ok(self.s3.get(self.key, keyed())).body, value)
+        self.assertIn(WHY, self.expect(self.c.get(self.key), 400).body)
+
+    def test_native_requests(self):
+        url = self.c.url + self.key
+        self.assertIn(WHY, self.expect(fetch("GET", url + "?relay"), 400).body)
+        self.assertIn(WHY, self.expect(fetch("PUT", f"{url}2?from={self.key}", b""), 400).body)
+        self.assertIn(b"S3 port", self.expect(fetch("PUT", url, b"plain", keyed()), 501).body)
+        for query in "?redirect", "?avoid=other":
+            location = fetch("GET", url + query).headers["location"]
+            self.expect(fetch("GET", location, headers={"Larder-Internal": "1", "Range": "bytes=1-"}), 400)
+        headers = self.ok(fetch("HEAD", url + "?relay")).headers
+        self.assertEqual(int(headers["content-length"]), len(TEXT))
+        self.assertEqual(int(headers["larder-encrypted-size"]), len(TEXT) + FRAME_OVERHEAD)
+        self.assertNotIn("larder-encrypted", headers)
+        self.assert_intact()
+
+    def test_commands_that_need_the_content_fail(self):
+        file = self.dir / "secret.png"
+        for args in (("get", self.key, file), ("get", "--salvage", self.key, file),
+                     ("get", "--version-id", "null", self.key, file), ("get", "-r", self.b, self.dir),
+                     ("cp", self.key, "/copy"), ("mv", self.key, "/copy"), ("mv", "-r", self.b, "/copy"),
+                     ("share", self.key)):
+            self.run_tool(*args, status=1)
+        self.assertEqual(os.listdir(self.dir), [])
+        file.write_bytes(TEXT)
+        self.run_tool("sync", self.dir, self.b, status=1)
+        self.assert_intact()
+
+    def test_release_1_4_0_gets_nothing(self):
+        done = subprocess.run([build_release("7081097b") + "/larder", "get", "-m", self.c.url, self.key],
+                              capture_output=True, timeout=120 * SLOW)
+        self.assertEqual((done.returncode, done.stdout), (1, b""))
+        self.assertIn(b"400", done.stderr)
+
+    def test_commands_show_the_plain_size(self):
+        for args in ("ls", "--sizes", self.b + "/"), ("du", "-b", self.b), ("stat", self.key):
+            self.assertRegex(self.run_tool(*args), rf"\b{len(TEXT)}\b")
+        self.assertEqual(json.loads(self.run_tool("stat", "--json", self.key))["encryption"], "SSE-C")
+        self.run_tool("verify", "--deep")
+
+    def test_unlinked_objects_return_with_their_labels(self):
+        for parts in [TEXT], [PART, TEXT]:
+            if len(parts) > 1:
+                upload = text(self.ok(self.s3.post(self.key, None, keyed(), uploads="")), "UploadId")
+                document = "<CompleteMultipartUpload>"
+                for n, part in enumerate(parts, 1):
+                    etag = self.s3.put(self.key, part, keyed(), uploadId=upload, partNumber=n).headers["etag"]
+                    document += f"<Part><ETag>{etag}</ETag><PartNumber>{n}</PartNumber></Part>"
+                document += "</CompleteMultipartUpload>"
+                self.ok(self.s3.post(self.key, document.encode(), uploadId=upload))
+            self.assertIn("encrypted:", self.run_tool("stat", self.key))
+            self.expect(self.c.request("UNLINK", self.key), 204)
+            self.run_tool("undo", self.key)
+            self.assert_intact(b"".join(parts))
+
+    def test_versions(self):
+        self.ok(self.s3.put(self.b, VERSIONING, versioning=""))
+        self.run_tool("rm", self.key)
+        self.run_tool("undo", self.key)
+        self.assert_intact()
+        self.ok(self.s3.put(self.key, b"plain"))
+        self.run_tool("undo", self.key, status=1)
+        self.assertIn("encrypted:", self.run_tool("stat", "--version-id", "null", self.key))
+        self.ok(self.s3.put(self.key, TEXT, keyed()))
+        self.run_tool("undo", self.key)
+        self.has(self.key, b"plain")
+
+    def test_console(self):
+        user, query = User(self.enterContext(Console(self.c))), "?key=" + self.key
+        page = self.ok(user.get("/object" + query))
+        self.assertIn(WHY.decode(), text_of(page))
+        self.assertNotIn(b"/share", page.body)
+        self.expect(user.post("/tags" + query, name0="a", value0="b"), 303)
+        self.assert_intact()
+        refusals = [user.get("/download" + query), user.get("/preview" + query),
+                    user.get(f"/zip?prefix={self.b}/"), user.post("/share" + query, seconds=900)]
+        self.ok(self.s3.put(self.b, VERSIONING, versioning=""))
+        self.ok(self.s3.put(self.key, b"plain"))
+        for response in *refusals, user.post("/restore" + query):
+            self.assertIn(WHY.decode(), text_of(self.expect(response, 400)))
+            self.assertNotIn("content-disposition", response.headers)
+
+
+class OtherStores(ImportTest):
+    def test_a_ticket_reads_neither_replicas_nor_fragments(self):
+        secret = Secret().options
+        c = self.store("--client-keys", "--erasure", "2+1", *secret, volume_options=secret, volumes=3,
+                       subvolumes=1, replicas=2)
+        for name, value in ("/small", TEXT), ("/large", coding.content(1)):
+            key = self.b + name
+            self.ok(self.s3.put(key, value, keyed()))
+            if value != TEXT:
+                coding.convert(c, key, "2+1")
+            location = fetch("GET", c.url + key).headers["location"]
+            self.assertIn(WHY, self.expect(fetch("GET", location, None, {"Larder-Internal": "1"}), 400).body)
+            self.assertIn(WHY, c.larder("get", key).stderr)
+            stat = c.larder("stat", *secret, key)
+            self.assertEqual((stat.returncode, b"%d bytes of plain" % len(value) in stat.stdout), (0, True))
+            self.assertEqual(self.ok(self.s3.get(key, keyed())).body, value)
+
+    def test_import_names_encrypted_objects_and_keeps_their_copies(self):
+        self.source = endpoint_of(self.new_cluster(**with_endpoint("--client-keys", volumes=1)).master)
+        self.master_url = self.store("--client-keys", volumes=1).url
+        self.give(self.b)
+        self.give(self.b + "/replaced", b"plain")
+        self.ok(self.s3.put(self.b + "/own", TEXT, keyed()))
+        self.run_import("--delete", copied=1, deleted=0)
+        encrypted = {"/replaced": TEXT, "/new": TEXT, "/empty": b""}
+        for name, value in encrypted.items():
+            self.give(self.b + name, value, keyed())
+        self.give(self.b + "/plain", b"plain")
+        for option in "--dry-run", "--delete":
+            output = self.run_import(option, status=1, deleted=0)
+            for name in encrypted:
+                self.assertRegex(output, name + ".*" + WHY.decode())
+        self.assertRegex(output, r"copied:? +1\b")
+        self.has(self.b + "/replaced", b"plain")
+        self.ok(self.s3.get(self.b + "/own", keyed()))
