@@ -123,7 +123,7 @@ static void larder_volume(const char *subvolumes, const char *tombstones)
 START_TEST(names_that_are_not_utf8_are_stray_files)
 {
     (void)fake_copy("a:1/sv00", "/k", 0, 5, NULL, "");
-    (void)fake_answer("http://b:1/?meta&fragments", 200,
+    (void)fake_answer("http://b:1/?meta&fragments&client-keys", 200,
                       "[{ \"name\":\"\xff\", \"type\":\"file\", \"size\":1 },"
                       "{ \"name\":\"\\udcff\", \"type\":\"file\", \"size\":1 }]");
     ck_assert_int_eq(rebuild(""), EXIT_OK);
@@ -135,7 +135,8 @@ END_TEST
 START_TEST(an_answer_that_is_no_array_is_no_listing)
 {
     (void)fake_copy("a:1/sv00", "/k", 0, 5, NULL, "");
-    (void)fake_answer("http://b:1/?meta&fragments", 200, "{\"message\":\"maintenance\"}");
+    (void)fake_answer("http://b:1/?meta&fragments&client-keys", 200,
+                      "{\"message\":\"maintenance\"}");
     ck_assert_int_eq(rebuild(""), EXIT_FAILED);
     ck_assert_uint_eq(count_files("db"), 0);
 }
@@ -156,13 +157,15 @@ START_TEST(listings_that_came_along_are_not_asked_for)
     static const char along[] = "[" DIRECTORY_OF("57") BELOW "[" DIRECTORY_OF("deep") BELOW
         "[" FILE_OF("x") "]}," FILE_OF("L2sxNTM=") "," FILE_OF("L2s0MTI=") "]}," DIRECTORY_OF(
             "8f") "}," DIRECTORY_OF("7a") BELOW "null}]";
-    (void)fake_answer("http://a:1/sv00/54/?meta&fragments&below&headers&unsorted", 200, along);
+    (void)fake_answer("http://a:1/sv00/54/?meta&fragments&client-keys&below&headers&unsorted", 200,
+                      along);
     struct fake_entry *first =
-        fake_answer("http://a:1/sv00/54/57/?meta&fragments&headers&unsorted", 500, "");
-    struct fake_entry *deep =
-        fake_answer("http://a:1/sv00/54/57/deep/?meta&fragments&headers&unsorted", 200, "[]");
-    struct fake_entry *second = fake_answer(
-        "http://a:1/sv00/54/8f/?meta&fragments&headers&unsorted", 200, "[" FILE_OF("L2s0MTI=") "]");
+        fake_answer("http://a:1/sv00/54/57/?meta&fragments&client-keys&headers&unsorted", 500, "");
+    struct fake_entry *deep = fake_answer(
+        "http://a:1/sv00/54/57/deep/?meta&fragments&client-keys&headers&unsorted", 200, "[]");
+    struct fake_entry *second =
+        fake_answer("http://a:1/sv00/54/8f/?meta&fragments&client-keys&headers&unsorted", 200,
+                    "[" FILE_OF("L2s0MTI=") "]");
     ck_assert_int_eq(rebuild(""), EXIT_OK);
     check_index("/k153", "HASH" MD5_A "a:1/sv00");
     check_index("/k412", "HASH" MD5_A "a:1/sv00");
@@ -309,7 +312,7 @@ START_TEST(a_volume_that_fails_meanwhile_stops_it)
     old_index();
     (void)fake_copy("a:1", "/k", 0, 5, NULL, "");
     (void)fake_copy("b:1/sv00", "/k", 0, 5, NULL, "");
-    (void)fake_answer("http://b:1/sv00/?meta&fragments", 500, "");
+    (void)fake_answer("http://b:1/sv00/?meta&fragments&client-keys", 500, "");
     ck_assert_int_eq(rebuild(""), EXIT_FAILED);
     check_index("/old", "a:1");
     ck_assert_uint_eq(count_files("db"), 1);
@@ -318,7 +321,7 @@ END_TEST
 
 START_TEST(a_listing_that_is_none_stops_it)
 {
-    (void)fake_answer("http://b:1/?meta&fragments", 200, "<html>Index of /</html>");
+    (void)fake_answer("http://b:1/?meta&fragments&client-keys", 200, "<html>Index of /</html>");
     ck_assert_int_eq(rebuild(""), EXIT_FAILED);
     ck_assert_uint_eq(count_files("db"), 0);
 }

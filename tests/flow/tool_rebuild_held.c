@@ -81,7 +81,7 @@ END_TEST
 START_TEST(a_failure_leaves_what_was_there)
 {
     char lock[120];
-    (void)fake_answer("http://b:1/?meta&fragments", 500, "");
+    (void)fake_answer("http://b:1/?meta&fragments&client-keys", 500, "");
     (void)snprintf(lock, sizeof lock, "%s/LOCK", db);
     ck_assert_int_eq(rebuild(""), EXIT_FAILED);
     ck_assert_uint_eq(count_files("db"), 0);

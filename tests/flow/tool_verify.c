@@ -221,7 +221,7 @@ START_TEST(a_value_written_after_the_scan_is_no_fault)
 {
     two_keys_stand(MD5_A);
     /* The listings are older than the record. */
-    (void)fake_answer("http://a:1/sv00/?meta&fragments", 200, "[]");
+    (void)fake_answer("http://a:1/sv00/?meta&fragments&client-keys", 200, "[]");
     ck_assert_int_eq(verify(""), EXIT_OK);
 }
 END_TEST
@@ -240,7 +240,7 @@ START_TEST(a_value_deleted_after_the_scan_is_no_fault)
     (void)snprintf(directory, sizeof directory, "%s", entry->url);
     strrchr(directory, '/')[1] = 0;
     ck_assert(fake_list(directory, &list));
-    (void)snprintf(listing, sizeof listing, "%s?meta&fragments&unsorted", directory);
+    (void)snprintf(listing, sizeof listing, "%s?meta&fragments&client-keys&unsorted", directory);
     (void)fake_answer(listing, 200, buf_text(&list));
     free(entry->url);
     entry->url = strdup(directory); /* so that the directory is still found */

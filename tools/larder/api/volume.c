@@ -170,6 +170,7 @@ enum status volume_list(struct http_fetcher *fetcher, const char *base, const ch
     key_encode(&url, directory, strlen(directory));
     url_put_flag(&url, "meta");
     url_put_flag(&url, "fragments");
+    url_put_flag(&url, "client-keys"); /* A volume with encrypted objects refuses otherwise. */
     if (extras & LIST_BELOW)
         url_put_flag(&url, "below");
     if (extras & LIST_HEADERS)
