@@ -48,7 +48,7 @@ class WithoutKey(S3Test):
         self.assertIn(WHY, self.expect(fetch("PUT", f"{url}2?from={self.key}", b""), 400).body)
         self.assertIn(b"S3 port", self.expect(fetch("PUT", url, b"plain", keyed()), 501).body)
         for query in "?redirect", "?avoid=other":
-            location = fetch("GET", url + query).headers["location"]
+            location = fetch("GET", url + query, follow=False).headers["location"]
             self.expect(fetch("GET", location, headers={"Larder-Internal": "1", "Range": "bytes=1-"}), 400)
         headers = self.ok(fetch("HEAD", url + "?relay")).headers
         self.assertEqual(int(headers["content-length"]), len(TEXT))
@@ -133,7 +133,7 @@ class OtherStores(ImportTest):
             self.ok(self.s3.put(key, value, keyed()))
             if value != TEXT:
                 coding.convert(c, key, "2+1")
-            location = fetch("GET", c.url + key).headers["location"]
+            location = fetch("GET", c.url + key, follow=False).headers["location"]
             self.assertIn(WHY, self.expect(fetch("GET", location, None, {"Larder-Internal": "1"}), 400).body)
             self.assertIn(WHY, c.larder("get", key).stderr)
             stat = c.larder("stat", *secret, key)
