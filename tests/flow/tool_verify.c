@@ -236,7 +236,7 @@ START_TEST(a_value_deleted_after_the_scan_is_no_fault)
     /* The listing still has it; the volume does not. */
     struct fake_entry *entry = &fake_entries[fake_count - 1];
     char directory[200];
-    char listing[230];
+    char listing[240];
     (void)snprintf(directory, sizeof directory, "%s", entry->url);
     strrchr(directory, '/')[1] = 0;
     ck_assert(fake_list(directory, &list));
