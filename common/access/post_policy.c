@@ -110,7 +110,8 @@ static bool starts_with(const char *name, const char *value, const char *prefix)
     return false;
 }
 
-/* A missing field counts as empty. */
+/* A missing field counts as empty. The message is logged, so it hides an encryption key and its
+ * MD5. */
 static void match(struct check *c, bool exact, const char *name, const char *expected)
 {
     const char *value = multipart_field(c->fields, name);
@@ -122,7 +123,8 @@ static void match(struct check *c, bool exact, const char *name, const char *exp
         refuse(c, ST_DENIED,
                "Invalid according to Policy: Policy Condition failed: [\"%s\", \"$%.64s\", "
                "\"%.128s\"]%s",
-               exact ? "eq" : "starts-with", name, expected,
+               exact ? "eq" : "starts-with", name,
+               strcasestr(name, "customer-key") ? "(hidden)" : expected,
                strstr(expected, "${filename}")
                    ? ". Conditions apply after ${filename} has been replaced, so use starts-with "
                      "with the text before it"

@@ -38,8 +38,9 @@ struct policy_request {
     bool as_minio;
     /* The request counts as one that asks for encryption, whatever its headers say. */
     bool assumes_encryption;
-    bool moves_tags;    /* The action reads or sets tags as a part of an upload or a copy. */
-    bool lists_buckets; /* The action is s3:ListAllMyBuckets, whatever `action` says. */
+    bool assumes_client_key; /* Likewise, it counts as one that has an encryption key (SSE-C). */
+    bool moves_tags;         /* The action reads or sets tags as a part of an upload or a copy. */
+    bool lists_buckets;      /* The action is s3:ListAllMyBuckets, whatever `action` says. */
     /* The tags of the existing object, in the form of a query, or NULL if they are not known. */
     const char *tags;
     size_t tags_len;

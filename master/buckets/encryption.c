@@ -10,7 +10,6 @@ static bool is_either(const char *text, const char *one, const char *other)
     return !strcmp(text, one) || !strcmp(text, other);
 }
 
-/* SSE-C is always refused, so a rule may block it. */
 static bool has_valid_options(const struct xml *rule)
 {
     const char *bucket_key = xml_text(rule, "BucketKeyEnabled");
@@ -50,6 +49,18 @@ static bool parse(const char *bucket UNUSED, const char *text, size_t len, void 
 {
     SCOPED_XML *root = setting_parse_xml("ServerSideEncryptionConfiguration", text, len, error);
     return root && check_rule(root, error);
+}
+
+/* A stored document is valid and normalized, so a search finds only elements and their values. */
+bool encryption_needs_disks(const char *text)
+{
+    return text && (strstr(text, "SSEAlgorithm") || !strstr(text, "BlockedEncryptionTypes"));
+}
+
+bool encryption_blocks_client_keys(const struct bucket_settings *settings)
+{
+    const char *text = settings->text[SETTING_ENCRYPTION];
+    return text && strstr(text, ">SSE-C<");
 }
 
 const struct setting_kind encryption_kind = {.parse = parse};

@@ -1,5 +1,5 @@
 /* The default encryption of a bucket, whose document is S3's <ServerSideEncryptionConfiguration>.
- * It has no parsed form, because it only repeats what the volumes' disks do. */
+ * It repeats what the volumes' disks do, and may block uploads with a client's key (SSE-C). */
 #ifndef LARDER_MASTER_BUCKETS_ENCRYPTION_H
 #define LARDER_MASTER_BUCKETS_ENCRYPTION_H
 
@@ -8,5 +8,10 @@
 #define ENCRYPTION_ALGORITHM "AES256"
 
 extern const struct setting_kind encryption_kind;
+
+bool encryption_blocks_client_keys(const struct bucket_settings *settings) MUST_CHECK;
+/* Returns whether a document, which may be NULL, promises encrypted disks. A document that only
+ * blocks or allows SSE-C does not. */
+bool encryption_needs_disks(const char *text) MUST_CHECK;
 
 #endif

@@ -14,7 +14,9 @@
     ", x-amz-request-id, " HEADER_VERSION ", " HEADER_DELETE_MARKER                                \
     ", x-amz-version-id, x-amz-delete-marker, "                                                    \
     "x-amz-mp-parts-count, x-amz-checksum-type, x-amz-checksum-crc32, x-amz-checksum-crc32c, "     \
-    "x-amz-checksum-crc64nvme, x-amz-checksum-sha1, x-amz-checksum-sha256"
+    "x-amz-checksum-crc64nvme, x-amz-checksum-sha1, x-amz-checksum-sha256, "                       \
+    "x-amz-server-side-encryption-customer-algorithm, "                                            \
+    "x-amz-server-side-encryption-customer-key-MD5"
 
 bool cors_is_named(const struct config *config, const char *origin)
 {

@@ -13,6 +13,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "common/format/network/address.h"
+#include "common/format/network/scheme.h"
 #include "common/http/client/http_client.h"
 #include "common/http/server/http_request.h"
 #include "master/cluster/cluster.h"
@@ -154,6 +156,19 @@ static bool is_lost(const struct forward *forward)
     return now[0] && (!up || strcmp(now, forward->address) != 0);
 }
 
+/* Fails the request and returns false if forwarding would expose the client's encryption key. */
+static bool check_privacy(struct forward *forward)
+{
+    struct address address;
+    if (!forward->has_client_key || url_scheme_is_tls() ||
+        (!address_parse_listener(&address, forward->address) && address_is_loopback(address.host)))
+        return true;
+    fail(forward, ST_BAD_REQUEST,
+         "Another master must handle this request, but the encryption key cannot be forwarded "
+         "without TLS. Turn on TLS for the store; see larder-security(7)");
+    return false;
+}
+
 static struct http_call *start_call(struct forward *forward)
 {
     SCOPED_BUF url = BUF_INIT, lines = BUF_INIT;
@@ -179,6 +194,8 @@ static struct http_call *start_call(struct forward *forward)
 static void send_again(struct forward *forward)
 {
     bool known = forward_find_leader(forward);
+    if (known && !check_privacy(forward))
+        return;
     if (!known && loop_now_ms() >= forward->retry_until_ms)
         forward_give_up(forward, "did not respond", "try again");
     else if (known && !(forward->call = start_call(forward)))
@@ -203,6 +220,8 @@ static void check_destination(void *arg)
 void forward_start_eager(struct forward *forward)
 {
     static const struct http_body_sink sink = {body_received, body_ended};
+    if (!check_privacy(forward))
+        return;
     if (!(forward->watch = loop_timer_new(forward->worker->loop, check_destination, forward)) ||
         !(forward->call = start_call(forward))) {
         fail(forward, ST_NO_MEMORY, NULL);

@@ -42,8 +42,9 @@ struct forward {
     struct http_request *req;
     unsigned shard; /* The destination shard, or 0 for the leader of this shard. */
     char address[SHARD_ADDRESS];
-    struct buf piece; /* The piece of the body that is being passed on. */
-    bool ended;       /* The client's body has been read completely. */
+    struct buf piece;    /* The piece of the body that is being passed on. */
+    bool ended;          /* The client's body has been read completely. */
+    bool has_client_key; /* The request must not leave this machine without TLS. */
     /* If this is not 0, the request goes without its body, which was deposited at this time. The
      * wait for a leader then counts from there. */
     uint64_t deposited_ms;

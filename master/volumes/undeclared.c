@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "master/buckets/encryption.h"
 #include "master/buckets/settings.h"
 #include "master/context.h"
 #include "master/index/trust.h"
@@ -14,7 +15,7 @@
 const char *undeclared_find_bucket(const struct master *master)
 {
     const struct bucket_settings *settings = bucket_settings_next(master, "");
-    while (settings && !settings->text[SETTING_ENCRYPTION])
+    while (settings && !encryption_needs_disks(settings->text[SETTING_ENCRYPTION]))
         settings = bucket_settings_next(master, settings->bucket);
     return settings ? settings->bucket : NULL;
 }

@@ -25,6 +25,8 @@
 #define IF_RED      PROVIDED("StringEquals", "s3:ExistingObjectTag/team", "red")
 #define IF_SENT_RED PROVIDED("StringEquals", "s3:RequestObjectTag/team", "red")
 #define IF_ROLE     PROVIDED("StringEquals", "aws:PrincipalType", "AssumedRole")
+#define ALGORITHM   "x-amz-server-side-encryption-customer-algorithm"
+#define IF_NO_KEY   PROVIDED("Null", "s3:" ALGORITHM, "true")
 #define IF_PLAIN    PROVIDED("Null", "s3:x-amz-server-side-encryption", "true")
 #define FROM(net)   PROVIDED("IpAddress", "aws:SourceIp", net)
 #define BLOCK(name) "<" name ">true</" name ">"
@@ -592,6 +594,21 @@ START_TEST(conditions_see_the_request_and_the_object)
         {"a part", ALLOWED, PUT "?uploadId=1", "root", .policy = DENY(ANYONE ALL IF_PLAIN)},
         {"a completion", ALLOWED, "POST /b/k?uploadId=1", "root",
          .policy = DENY(ANYONE ALL IF_PLAIN)},
+        {"no key", REFUSED, PUT, "root", .policy = DENY(ANYONE ALL IF_NO_KEY), .why = "--sse-c"},
+        {"a key", ALLOWED, PUT "\n" ALGORITHM ": AES256", "root",
+         .policy = DENY(ANYONE ALL IF_NO_KEY)},
+        {"an empty algorithm", REFUSED, PUT "\n" ALGORITHM ": ", "root",
+         .policy = DENY(ANYONE ALL IF_NO_KEY)},
+        {"a native upload with a key", REFUSED, PUT "\n" ALGORITHM ": AES256", "root",
+         .policy = DENY(ANYONE ALL IF_NO_KEY), .api = NATIVE},
+        {"a key instead of AES256", REFUSED, PUT "\n" ALGORITHM ": AES256", "root",
+         .policy = DENY(ANYONE ALL IF_PLAIN)},
+        {"a part without a key", REFUSED, PUT "?uploadId=1", "root",
+         .policy = DENY(ANYONE ALL IF_NO_KEY)},
+        {"a completion without a key", ALLOWED, "POST /b/k?uploadId=1", "root",
+         .policy = DENY(ANYONE ALL IF_NO_KEY)},
+        {"a completion where keys are denied", ALLOWED, "POST /b/k?uploadId=1", "root",
+         .policy = DENY(ANYONE ALL PROVIDED("Null", "s3:" ALGORITHM, "false"))},
         {"an unencrypted part", ALLOWED, PUT "?uploadId=1", .policy = ALLOW(ANYONE ALL IF_PLAIN)},
         {"a part where encryption is denied", ALLOWED, PUT "?uploadId=1", "root",
          .policy = DENY(ANYONE ALL PROVIDED("Null", "s3:x-amz-server-side-encryption", "false"))},

@@ -88,6 +88,19 @@ static bool follow_header(const char *value, struct in6_addr *hop)
     return true;
 }
 
+const char *http_proxies_find_scheme(const char *peer, const struct http_head *head)
+{
+    struct in6_addr hop;
+    if (!parse_hop(peer, strlen(peer), &hop) || !is_trusted(&hop))
+        return NULL;
+    for (size_t i = head->header_count; i-- > 0;)
+        if (!strcasecmp(head->headers[i].name, "X-Forwarded-Proto")) {
+            const char *value = head->headers[i].value, *comma = strrchr(value, ',');
+            return comma ? comma + 1 + strspn(comma + 1, " \t") : value;
+        }
+    return NULL;
+}
+
 bool http_proxies_find_client(const char *peer, const struct http_head *head,
                               char client[HTTP_CLIENT_SIZE])
 {

@@ -26,6 +26,12 @@ const char *http_proxies_trust(const char *text) MUST_CHECK;
 bool http_proxies_find_client(const char *peer, const struct http_head *head,
                               char client[HTTP_CLIENT_SIZE]) MUST_CHECK;
 
+/* Returns the last value of X-Forwarded-Proto if `peer` is a trusted proxy, and otherwise NULL. */
+const char *http_proxies_find_scheme(const char *peer, const struct http_head *head);
+
+/* Works like http_request_is_private(), but a trusted proxy may report the client's scheme. */
+bool http_request_has_private_client(const struct http_request *req) MUST_CHECK;
+
 /* Returns true if the client's address is unknown, so that http_request_peer() is the proxy's. */
 bool http_request_hides_client(const struct http_request *req) MUST_CHECK;
 

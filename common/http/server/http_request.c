@@ -105,6 +105,12 @@ bool http_request_is_private(const struct http_request *req)
     return url_scheme_is_tls() || peer_is_loopback(req->conn->peer);
 }
 
+bool http_request_has_private_client(const struct http_request *req)
+{
+    const char *scheme = http_proxies_find_scheme(req->conn->peer, &req->head);
+    return scheme ? !strcasecmp(scheme, "https") : http_request_is_private(req);
+}
+
 struct loop *http_request_loop(const struct http_request *req)
 {
     return req->conn->server->options.loop;

@@ -7,6 +7,7 @@
 
 #include "common/format/xml.h"
 #include "master/buckets/access_settings.h"
+#include "master/buckets/encryption.h"
 #include "master/buckets/policy.h"
 #include "master/config.h"
 #include "master/context.h"
@@ -122,7 +123,8 @@ static void send_configured(struct s3 *s3)
 void s3_get_setting(struct s3 *s3)
 {
     const struct unset_setting *setting = find(s3);
-    bool no_longer_true = s3_setting_of(s3) == SETTING_ENCRYPTION && !s3_is_encrypted(s3);
+    bool no_longer_true = s3_setting_of(s3) == SETTING_ENCRYPTION && !s3_is_encrypted(s3) &&
+                          encryption_needs_disks(s3_settings(s3)->text[SETTING_ENCRYPTION]);
     if (is_configured(s3) && !no_longer_true) {
         send_configured(s3);
         return;

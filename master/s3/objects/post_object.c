@@ -23,6 +23,7 @@
 #include "common/format/xml.h"
 #include "common/http/server/allow_list.h"
 #include "master/context.h"
+#include "master/s3/objects/client_keys.h"
 #include "master/s3/objects/post_file.h"
 #include "master/s3/s3.h"
 #include "master/s3/sts.h"
@@ -260,6 +261,16 @@ static bool translate_field(struct s3 *s3, const struct http_header *given)
            add_header(s3, given->name, given->value);
 }
 
+/* A key in a header would be ignored, and the file would be stored as plain text. */
+static bool check_place_of_key(struct s3 *s3)
+{
+    const char *name = S3_CLIENT_KEY "key", *in_form = field(s3, name);
+    return (in_form && *in_form) || !s3_nonempty_header(s3, name) ||
+           refuse_field(
+               s3, S3_InvalidArgument, name,
+               "is missing. Send the encryption key as a field before the file, not in a header");
+}
+
 static bool build_put(struct s3 *s3)
 {
     struct post_object *post = s3->post;
@@ -297,7 +308,8 @@ static bool build_put(struct s3 *s3)
 static void fields_complete(void *arg)
 {
     struct s3 *s3 = arg;
-    if (expand_fields(s3) && check_signature(s3) && check_policy(s3) && build_put(s3))
+    if (expand_fields(s3) && check_signature(s3) && check_policy(s3) && check_place_of_key(s3) &&
+        build_put(s3))
         s3->post->ready(s3);
 }
 

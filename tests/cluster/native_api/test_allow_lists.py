@@ -62,7 +62,7 @@ class AllowListTest(S3Test):
             self.unsupported(s3.post(k, None, {name: value}, uploads=""), name)
             self.unsupported(s3.copy(k, self.b + "/copy", {name: value}), name)
         self.unsupported(s3.put(self.b + "-new", None, {"x-amz-bucket-object-lock-enabled": "maybe"}), "lock")
-        self.unsupported(s3.get(k, {"x-amz-server-side-encryption-customer-key": "k"}), "customer-key")
+        self.refused(s3.get(k, {"x-amz-server-side-encryption-customer-key": "k"}), 400, "InvalidArgument")
         self.refused(s3.put(self.b + "/copy", b"body", {"x-amz-copy-source": k}), 400, "InvalidRequest")
         self.expect(s3.head(self.b + "/copy"), 404)
 
@@ -78,7 +78,7 @@ class AllowListTest(S3Test):
                 self.ok(answer)
             self.assertEqual(text(self.ok(s3.get(self.b, headers, list_type=2)), "Contents/Key"), "photo")
         self.assertEqual(self.ok(s3.get(k, expires=60, x_amz_invented="1")).body, b"photo")
-        for name, value in (("x-amz-server-side-encryption-customer-algorithm", "AES256"),
+        for name, value in (("x-amz-server-side-encryption-aws-kms-key-id", "id"),
                             ("x-amz-server-side-encryption", "aws:kms"), ("x-amz-if-match-size", "1")):
             self.unsupported(s3.get(k, {name: value}), name)
             self.expect(s3.head(k, {name: value}), 501)

@@ -176,7 +176,7 @@ class Forms(FormTest):
         self.has(self.b + "/k", b"content", headers)
         self.refused(self.submit(self.signed(**{"x-amz-meta-a": "1\r\nb: 2"})), 400, "InvalidArgument")
         self.refused(self.submit(self.signed(tagging="a=b")), 400, "MalformedXML")
-        for name in ("x-amz-copy-source", "x-amz-server-side-encryption-customer-key"):
+        for name in ("x-amz-copy-source", "x-amz-server-side-encryption-aws-kms-key-id"):
             self.refused(self.submit(self.signed(**{name: self.b + "/k"})), 501, "NotImplemented")
 
     def test_versions_and_locks(self):

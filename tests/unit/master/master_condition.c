@@ -378,7 +378,8 @@ START_TEST(a_key_has_the_level_of_the_release_that_introduced_it)
                               "aws:EpochTime", "s3:signatureAge", "s3:signatureversion",
                               "s3:authType", "s3:versionid", "s3:x-amz-storage-class",
                               "s3:x-amz-content-sha256"},
-        [POLICY_LEVEL_1_5] = {"s3:if-match", "s3:if-none-match", "s3:ObjectCreationOperation"}};
+        [POLICY_LEVEL_1_5] = {"s3:if-match", "s3:if-none-match", "s3:ObjectCreationOperation",
+                              "s3:x-amz-server-side-encryption-customer-algorithm"}};
     for (enum policy_level level = 0; level <= POLICY_LEVEL_OWN; level++)
         for (const char *const *key = keys[level]; *key; key++) {
             struct condition condition = {0};

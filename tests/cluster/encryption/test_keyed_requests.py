@@ -1,0 +1,320 @@
+"""S3 requests with an encryption key (SSE-C), at a single master, through a follower and across shards."""
+import hashlib
+import json
+import pathlib
+import re
+import zlib
+
+from access import file_with
+from client_keys import FRAME_TEXT, KEY, OTHER_KEY, keyed
+from depositing import BODY, DepositTest
+from harness import SLOW, Cluster, Raw, poll
+from lifecycles import PAST, SHORT_DAY, LifecycleTest, rule as lifecycle_rule
+from namespaces import NetworkTest
+from receivers import Receiver, document, rule, targets_file
+from s3 import PART, S3, S3Test, b64, endpoint_of, etag, files_of, text, texts, with_endpoint
+from s3_stores import DEFAULT_ENCRYPTION, ROOT, ShardedS3Test
+
+SSE, CRC = "x-amz-server-side-encryption", "x-amz-checksum-crc32"
+ALGORITHM, KEY_HEADER, KEY_MD5 = keyed()
+ORIGIN = "https://app.example"
+
+
+def crc32(data):
+    return b64(zlib.crc32(data).to_bytes(4, "big"))
+
+
+def sending(key, source=False):
+    return keyed(key, source) if key else {}
+
+
+class KeyedTest(S3Test):
+    def confirmed(self, response, key=KEY, status=200):
+        headers = self.expect(response, status).headers
+        self.assertEqual({name: value for name, value in headers.items() if name.startswith(SSE)},
+                         {name: value for name, value in sending(key).items() if name != KEY_HEADER})
+        return response
+
+    def reads(self, path, body, key=KEY, **query):
+        self.assertTrue(self.confirmed(self.s3.get(path, sending(key), **query), key).body == body)
+
+    def await_keys(self, path):
+        poll("the store accepts keys", 30 * SLOW, lambda: self.s3.put(path, b"", keyed()).status == 200)
+
+    def create(self, path, key=KEY, headers=None):
+        response = self.s3.post(path, None, {**sending(key), **(headers or {})}, uploads="")
+        return text(self.confirmed(response, key), "UploadId")
+
+    def send_parts(self, path, upload, parts):
+        for number, part in enumerate(parts, 1):
+            self.confirmed(self.s3.put(path, part, {**keyed(), CRC: crc32(part)}, uploadId=upload,
+                                       partNumber=number))
+
+    def complete(self, path, upload, headers=None):
+        etags = texts(self.ok(self.s3.get(path, uploadId=upload)), "Part/ETag")
+        parts = "".join("<Part><PartNumber>%d</PartNumber><ETag>%s</ETag></Part>" % pair
+                        for pair in enumerate(etags, 1))
+        body = f"<CompleteMultipartUpload>{parts}</CompleteMultipartUpload>".encode()
+        return self.s3.post(path, body, headers, uploadId=upload)
+
+    def submit(self, path, fields, headers=None, **query):
+        fields = {"key": path[len(self.b) + 1:], **fields, "file": "from a form"}
+        body = "".join('--B\r\nContent-Disposition: form-data; name="%s"\r\n\r\n%s\r\n' % field
+                       for field in fields.items()) + "--B--\r\n"
+        headers = {"Content-Type": "multipart/form-data; boundary=B", **(headers or {})}
+        return S3(self.s3.port).post(self.b, body.encode(), headers, **query)
+
+    def block(self, kind):
+        return self.s3.put(self.b, b"<ServerSideEncryptionConfiguration><Rule><BlockedEncryptionTypes>"
+                           b"<EncryptionType>%s</EncryptionType></BlockedEncryptionTypes></Rule>"
+                           b"</ServerSideEncryptionConfiguration>" % kind, encryption="")
+
+    def check_writes(self, source, target):
+        self.confirmed(self.submit(target, keyed()), status=204)
+        self.reads(target, b"from a form")
+        for old, new in (None, KEY), (KEY, None), (KEY, KEY), (KEY, OTHER_KEY):
+            headers = {**sending(old, source=True), **sending(new)}
+            self.confirmed(self.s3.put(source, BODY, sending(old)), old)
+            upload = self.create(target, new)
+            ranged = {**headers, "x-amz-copy-source-range": "bytes=9-99999"}
+            self.confirmed(self.s3.copy(source, target, ranged, uploadId=upload, partNumber=1), new)
+            self.confirmed(self.complete(target, upload, sending(new)), new)
+            self.reads(target, BODY[9:100000], new)
+            for path in target, source:
+                self.confirmed(self.s3.copy(source, path, headers), new)
+                self.reads(path, BODY, new)
+
+
+class OneMaster(KeyedTest, LifecycleTest):
+    @classmethod
+    def setUpClass(cls):
+        accounts = file_with("%s %s admin\nanonymous - write\n" % ROOT)
+        cls.cluster = c = Cluster(**with_endpoint("--client-keys", "--credentials", accounts,
+                                                  "--cors", ORIGIN, *SHORT_DAY, volumes=1, start=False))
+        c.master.argv += ["--access-log=all", "--access-log-dir", c.path("access")]
+        c.volumes[0].start()
+        c.start_master()
+
+    def setUp(self):
+        self.enter(self.cluster.master, account=ROOT)
+        self.k = self.b + "/k"
+        self.await_keys(self.k)
+
+    def test_reads(self):
+        s3, k = self.s3, self.k
+        self.refused(s3.get(k, {**keyed(), "Range": "bytes=0-"}), 416, "InvalidRange")
+        digests = {"Content-MD5": b64(hashlib.md5(BODY).digest()), CRC: crc32(BODY)}
+        stored = self.confirmed(s3.put(k, BODY, {**keyed(), **digests})).headers
+        self.assertEqual(stored[CRC], crc32(BODY))
+        self.assertNotEqual(stored["etag"], etag(BODY))
+        for name, value in digests.items():
+            self.refused(s3.put(k, b"other", {**keyed(), name: value}), 400, "BadDigest")
+        head = self.confirmed(s3.head(k, {**keyed(), "Origin": ORIGIN})).headers
+        self.assertEqual((head["etag"], int(head["content-length"])), (stored["etag"], len(BODY)))
+        self.assertIn(KEY_MD5, head["access-control-expose-headers"].lower())
+        self.assertNotIn("larder-encrypted", head)
+        for asked, first in (f"{FRAME_TEXT - 1}-", FRAME_TEXT - 1), ("-1", len(BODY) - 1):
+            response = self.confirmed(s3.get(k, {**keyed(), "Range": "bytes=" + asked}), status=206)
+            self.assertEqual(response.headers["content-range"], f"bytes {first}-{len(BODY) - 1}/{len(BODY)}")
+            self.assertTrue(response.body == BODY[first:])
+        beyond = self.expect(s3.get(k, {**keyed(), "Range": f"bytes={len(BODY)}-"}), 416)
+        self.assertEqual(text(beyond, "ActualObjectSize"), str(len(BODY)))
+        self.assertTrue(s3.get(k, keyed(), partNumber=1).body == BODY)
+        self.expect(s3.get(k, {**keyed(), "If-None-Match": stored["etag"]}), 304)
+        self.ok(s3.put(k, b"<Tagging><TagSet/></Tagging>", tagging=""))
+        self.reads(k, BODY)
+
+    def test_keys_that_do_not_suit(self):
+        s3, k = self.s3, self.k
+        for stored, sent, *error in ((KEY, None, 400, "InvalidRequest"), (None, KEY, 400, "InvalidRequest"),
+                                     (KEY, OTHER_KEY, 403, "AccessDenied")):
+            self.ok(s3.put(k, b"v", sending(stored)))
+            self.refused(s3.get(k, sending(sent)), *error)
+            self.confirmed(s3.head(k, {**sending(sent), "If-None-Match": "*"}), None, error[0])
+            self.refused(s3.get(k, {**sending(sent), "x-amz-object-attributes": "ETag"}, attributes=""),
+                         *error)
+            self.refused(s3.copy(k, k + "2", sending(sent, source=True)), *error)
+            upload = self.create(k, stored)
+            self.refused(s3.put(k, b"v", sending(sent), uploadId=upload, partNumber=1), 400, "InvalidRequest")
+            self.ok(s3.put(k, b"v", sending(stored), uploadId=upload, partNumber=1))
+            if sent:
+                self.refused(s3.get(k, keyed(sent), uploadId=upload), 400, "InvalidRequest")
+                self.refused(self.complete(k, upload, keyed(sent)), 400, "InvalidRequest")
+
+    def test_forms_and_copies(self):
+        self.check_writes(self.k, self.k + "2")
+
+    def test_multipart_uploads(self):
+        s3, k, parts = self.s3, self.k, [PART, b"end"]
+        whole = {"x-amz-checksum-algorithm": "CRC32", "x-amz-checksum-type": "FULL_OBJECT"}
+        for choice, last in ({}, {}), (whole, {}), (whole, {**keyed(), CRC: crc32(PART + b"end")}):
+            upload = self.create(k, headers=choice)
+            self.send_parts(k, upload, parts)
+            for headers, checksums in ({}, []), (keyed(), [*map(crc32, parts)]):
+                listed = self.ok(s3.get(k, headers, uploadId=upload))
+                self.assertEqual(texts(listed, "Part/Size"), [str(len(PART)), "3"])
+                self.assertEqual(texts(listed, "Part/ChecksumCRC32"), checksums)
+            if last:
+                self.refused(self.complete(k, upload, {CRC: last[CRC]}), 400, "InvalidRequest")
+                self.refused(self.complete(k, upload, {**last, CRC: crc32(PART)}), 400, "BadDigest")
+            self.assertEqual(text(self.ok(self.complete(k, upload, last)), "ChecksumCRC32"), last.get(CRC))
+            self.reads(k, PART + b"end")
+        second = self.confirmed(s3.get(k, keyed(), partNumber=2), status=206)
+        self.assertEqual((second.body, second.headers["x-amz-mp-parts-count"]), (b"end", "2"))
+        shown = s3.get(k, {**keyed(), "x-amz-object-attributes": "ObjectSize,ObjectParts"}, attributes="")
+        self.assertEqual([text(shown, "ObjectSize"), text(shown, "ObjectParts/PartsCount")],
+                         [str(len(PART) + 3), "2"])
+
+    def test_each_version_keeps_its_key(self):
+        self.versioning()
+        old = self.put("k", b"old", keyed())
+        self.put("k", b"newer", keyed(OTHER_KEY))
+        self.reads(self.k, b"old", versionId=old)
+        self.refused(self.s3.get(self.k, keyed()), 403, "AccessDenied")
+        self.assertEqual(self.listed("Version/Size"), ["5", "3", "0"])
+        self.expect(self.s3.delete(self.k), 204)
+        self.refused(self.s3.get(self.k, keyed()), 404, "NoSuchKey")
+        source = {"x-amz-copy-source": f"{self.k}?versionId={old}", **keyed(source=True)}
+        self.put("k", None, {**source, **keyed()})
+        self.reads(self.k, b"old")
+
+    def test_presigned_urls(self):
+        for count in range(4):
+            query, headers = dict([*keyed().items()][:count]), dict([*keyed().items()][count:])
+            self.confirmed(self.s3.put(self.k, b"%d" % count, headers, expires=60, **query))
+            self.assertEqual(self.ok(self.s3.get(self.k, headers, expires=60, **query)).body, b"%d" % count)
+            self.refused(self.s3.get(self.k, expires=60), 400, "InvalidRequest")
+
+    def test_a_refusal_stores_nothing_and_quotes_no_key(self):
+        s3, k = self.s3, self.b + "/refused"
+        stranger = endpoint_of(self.cluster.master, account=(ROOT[0], "another-secret"))
+        cases = [(s3.put(k, b"v", expires=60, **{ALGORITHM: "AES256"}), 400, "InvalidArgument"),
+                 (s3.put(k, b"v", {**keyed(), SSE: "AES256"}), 400, "InvalidArgument"),
+                 (s3.put(k, b"v", {**keyed(), SSE: "aws:kms"}), 501, "NotImplemented"),
+                 (s3.put(k, b"v", {**keyed(), ALGORITHM: b64(KEY)}), 400, "InvalidEncryptionAlgorithmError"),
+                 (s3.put(k, b"v", {KEY_HEADER + "s": b64(KEY)}), 501, "NotImplemented"),
+                 (s3.put(k, b"v", keyed(source=True)), 501, "NotImplemented"),
+                 (stranger.put(k, b"v", keyed()), 403, "SignatureDoesNotMatch"),
+                 (stranger.put(k, b"v", expires=60, **keyed()), 403, "SignatureDoesNotMatch"),
+                 (self.submit(k, {}, keyed()), 400, "InvalidArgument"),
+                 (self.submit(k, {}, **keyed()), 501, "NotImplemented")]
+        for name in KEY_HEADER, KEY_MD5:
+            policy = json.dumps({"expiration": "2100-01-01T00:00:00Z", "conditions": [{name: keyed()[name]}]})
+            cases.append((self.submit(k, {"policy": b64(policy.encode())}), 403, "AccessDenied"))
+        for case in cases:
+            self.refused(*case)
+        last = self.expect(s3.head(k), 404).headers["x-amz-request-id"]
+
+        def access_log():
+            files = pathlib.Path(self.cluster.path("access")).rglob("*")
+            return "".join(file.read_text() for file in files if file.is_file())
+        poll("the access log is written", 20 * SLOW, lambda: last in access_log())
+        seen = access_log() + self.cluster.master.log_text() + str([(r.headers, r.body) for r, *_ in cases])
+        for name in KEY_HEADER, KEY_MD5:
+            self.assertNotIn(max(re.findall(r"\w+", keyed()[name]), key=len), seen)
+
+    def test_a_bucket_blocks_only_new_encrypted_objects(self):
+        s3, k = self.s3, self.k
+        upload = self.create(k)
+        self.ok(self.block(b"SSE-C"))
+        self.assertIn(b"SSE-C", self.ok(s3.get(self.b, encryption="")).body)
+        self.ok(s3.copy(k, k + "2", keyed(source=True)))
+        for response in (s3.put(k, b"v", keyed()), s3.copy(k + "2", k, keyed()), self.submit(k, keyed()),
+                         s3.post(k, None, keyed(), uploads=""),
+                         s3.put(k, b"v", keyed(), uploadId=upload, partNumber=1)):
+            self.refused(response, 403, "AccessDenied")
+        self.reads(k, b"")
+        self.ok(self.block(b"NONE"))
+        self.confirmed(s3.put(k, b"v", keyed()))
+
+    def test_a_policy_demands_a_key(self):
+        self.expect(self.s3.put(self.b, json.dumps({"Statement": {
+            "Effect": "Deny", "Principal": "*", "Action": "s3:PutObject",
+            "Resource": f"arn:aws:s3:::{self.b[1:]}/*",
+            "Condition": {"Null": {"s3:" + ALGORITHM: True}}}}).encode(), policy=""), 204)
+        self.refused(self.s3.put(self.k, b"v"), 403, "AccessDenied")
+        self.refused(self.s3.post(self.k, uploads=""), 403, "AccessDenied")
+        upload = self.create(self.k)
+        self.send_parts(self.k, upload, [b"v"])
+        self.ok(self.complete(self.k, upload))
+        self.reads(self.k, b"v")
+
+    def test_lifecycle_rules_see_the_plain_size(self):
+        self.put("four", b"1234", keyed())
+        self.put("three", b"123", keyed())
+        self.set_rules(lifecycle_rule(PAST, terms="<ObjectSizeLessThan>4</ObjectSizeLessThan>"))
+        self.wait_listed(["four"])
+
+
+class OtherStores(KeyedTest, ShardedS3Test):
+    def test_without_the_option(self):
+        self.store(volumes=1)
+        for response in self.s3.put(self.b + "/k", b"v", keyed()), self.block(b"NONE"):
+            self.refused(response, 501, "NotImplemented")
+            self.assertIn("--client-keys", text(response, "Message"))
+
+    def test_a_key_overrides_default_encryption(self):
+        self.store("--client-keys", volumes=1, volume_options=["--encrypted-disks"])
+        self.await_keys(self.b + "/k")
+        self.ok(self.s3.put(self.b, DEFAULT_ENCRYPTION, encryption=""))
+        self.confirmed(self.s3.put(self.b + "/k", b"v", keyed()))
+        self.reads(self.b + "/k", b"v")
+
+    def test_shards(self):
+        self.sharded(1, "--client-keys").join(["--client-keys"])
+        here, there = (next(self.keys_at(shard, [1, 2])) for shard in (1, 2))
+        self.await_keys(here)
+        self.await_keys(there)
+        self.check_writes(here, there)
+        self.check_writes(there, here)
+
+
+class Follower(KeyedTest, DepositTest):
+    def test_deposits_and_forwards(self):
+        receiver = Receiver(self)
+        options = ["--client-keys", "--webhooks", targets_file(app=receiver)]
+        self.use(self.new_masters(master_options=options, subvolumes=2))
+        self.await_deposits()
+        self.await_keys(self.k)
+        self.ok(self.s3.put(self.b, document(rule("app")), notification=""))
+        with self.counting(adopted=1):
+            digests = {"Content-MD5": b64(hashlib.md5(BODY).digest()), CRC: crc32(BODY)}
+            self.confirmed(self.s3.put(self.k, BODY, {**keyed(), **digests}))
+        self.refused(self.s3.put(self.k, BODY, {**keyed(), "Content-MD5": b64(bytes(16))}), 400, "BadDigest")
+        self.reads(self.k, BODY)
+        upload = self.create(self.k + "2")
+        with self.counting(adopted=2):
+            self.send_parts(self.k + "2", upload, [PART, BODY])
+        self.ok(self.complete(self.k + "2", upload))
+        self.reads(self.k + "2", PART + BODY)
+        for key in self.k, self.k + "2":
+            self.assertEqual({BODY[:32] in pathlib.Path(file).read_bytes()
+                              for file in files_of(self.c, key)}, {False})
+        self.assertEqual([event.object["size"] for event in receiver.wait(2)], [len(BODY), len(PART + BODY)])
+        self.check_writes(self.k, self.k + "2")
+
+
+class WithoutTls(NetworkTest, KeyedTest, ShardedS3Test):
+    HOST = "10.9.0.254"  # The test's own address in its network namespace.
+
+    def test_clients_and_proxies(self):
+        for proxy, scheme, status in (("10.9.0.1", "https", 400), (self.HOST, "http", 400),
+                                      (self.HOST, "https", 200)):
+            self.store("--client-keys", "--listen=0.0.0.0", "--trusted-proxy", proxy, volumes=1)
+            self.await_keys(self.b + "/k")
+            head = self.s3.request_head("GET", self.b + "/k", None, {**keyed(), "X-Forwarded-Proto": scheme})
+            with Raw(self.s3.port, host=self.HOST) as connection:
+                response = self.expect(connection.send(head).answer(), status)
+            self.assertEqual(b"without TLS" in response.body, status == 400)
+
+    def test_a_key_is_not_forwarded(self):
+        store = self.sharded(1, "--client-keys")
+        shard = store.new_shard(["--client-keys", "--listen=0.0.0.0"])
+        shard.argv += ["--advertise", f"{self.HOST}:{shard.port}"]
+        shard.start()
+        store.wait_settled()
+        there = next(self.keys_at(2, [1, 2]))
+        self.ok(self.s3.put(there, b"v"))
+        for response in self.s3.put(there, b"v", keyed()), self.s3.copy(there, there, keyed(source=True)):
+            self.refused(response, 400, "InvalidRequest")
+            self.assertIn("cannot be forwarded", text(response, "Message"))
