@@ -88,9 +88,11 @@ class Clients(ClientTest):
     def test_mc(self):
         os.environ["SSL_CERT_FILE"] = CA.cert
         mc, (a, b) = self.mc(), (f"store/{self.bucket}/{folder}/" for folder in "ab")
-        keys = ["--enc-c", f"{a}={KEY.hex()}", "--enc-c", f"{b}={OTHER_KEY.hex()}"]
-        for source, target in ("up/", a), (a, b), (b, "down/"):
+        key_a, key_b = f"--enc-c={a}={KEY.hex()}", f"--enc-c={b}={OTHER_KEY.hex()}"
+        files = {**FILES, "large": value(65 * MIB)}  # mc copies in parts from 64 MiB.
+        self.write("up", files)
+        for source, target, *keys in ("up/", a, key_a), (a, b, key_a, key_b), (b, "down/", key_b):
             self.program(*mc, "cp", "--recursive", *keys, source, target)
-        self.expect_files("down", FILES)
-        self.assertIn("SSE-C", self.program(*mc, "stat", *keys, a + "large"))
-        self.expect_encrypted("b", OTHER_KEY)
+        self.expect_files("down", files)
+        self.assertIn("SSE-C", self.program(*mc, "stat", key_a, a + "large"))
+        self.expect_encrypted("b", OTHER_KEY, files)
