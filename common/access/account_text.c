@@ -64,6 +64,11 @@ void account_text_mark_permissions(struct account_text *account)
         buf_truncate(&account->prefixes, 0);
         buf_adds(&account->prefixes, " " DETAILS_PREFIX);
     }
+    if (account->permissions & RIGHT_CIPHERTEXT) {
+        account->permissions &= ~(unsigned)RIGHT_CIPHERTEXT;
+        buf_addf(&account->prefixes, "%s " CREDENTIALS_CIPHERTEXT_MARK,
+                 account->prefixes.len ? "" : " /");
+    }
     if (!(account->permissions & RIGHT_METRICS))
         return;
     account->permissions &= ~(unsigned)RIGHT_METRICS;
@@ -256,6 +261,7 @@ static bool parse_prefixes(struct account_text *account, const struct json *list
         last = account->prefixes.len;
         buf_addc(&account->prefixes, ' ');
         key_encode(&account->prefixes, bytes, (size_t)len);
+        credentials_take_ciphertext_mark(&account->permissions, &account->prefixes, last);
     }
     if (account->permissions && buf_ok(&account->prefixes) &&
         strcmp(buf_text(&account->prefixes) + last, " " CREDENTIALS_METRICS_MARK) == 0)
@@ -302,7 +308,8 @@ const char *account_text_parse_json(struct account_text *account, const struct j
     const char *expires = string_member(json, "expires");
     const char *secret = string_member(json, "secret_key");
     if (!parse_permissions(account, json_member(json, "permissions")))
-        return "'permissions' must be a list of download, read, write, admin, keys or metrics";
+        return "'permissions' must be a list of download, read, write, admin, keys, metrics or "
+               "ciphertext";
     if (!parse_prefixes(account, json_member(json, "prefixes")))
         return "'prefixes' must be a list of percent-encoded prefixes, such as /bucket/folder/";
     if (!parse_details(account, json))

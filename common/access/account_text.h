@@ -36,8 +36,8 @@ bool account_text_ok(const struct account_text *account) MUST_CHECK;
 void account_text_free(struct account_text *account); /* Leaves a zeroed struct. */
 #define SCOPED_ACCOUNT_TEXT __attribute__((cleanup(account_text_free))) struct account_text
 
-/* Replaces RIGHT_METRICS and RIGHT_POLICY with the prefixes that stand for them, for readers that
- * may be of an earlier release. account_text_parse_json() reverses that. */
+/* Replaces RIGHT_METRICS, RIGHT_CIPHERTEXT and RIGHT_POLICY with the prefixes that stand for them,
+ * for readers that may be of an earlier release. account_text_parse_json() reverses that. */
 void account_text_mark_permissions(struct account_text *account);
 
 /* Returns NULL, or the reason why `wanted` cannot be combined with `old`, which may be zeroed. */

@@ -121,6 +121,8 @@ void credentials_add_permissions(struct buf *out, unsigned permissions)
     add_permissions_for_keys(out, permissions);
     if (permissions == RIGHT_POLICY)
         buf_adds(out, "policy");
+    if (permissions & RIGHT_CIPHERTEXT)
+        buf_adds(out, ",ciphertext");
     if (permissions & RIGHT_METRICS)
         buf_adds(out, permissions == RIGHT_METRICS ? "metrics" : ",metrics");
 }

@@ -37,6 +37,8 @@ static void add_object(struct buf *out, const struct catalog_entry *entry)
         json_put_bool(out, "marker", entry->marker);
     }
     json_put_uint(out, "size", entry->size);
+    if (entry->encrypted_size)
+        json_put_uint(out, "encrypted_size", entry->encrypted_size);
     json_put_uint(out, "time", entry->time_ms);
     json_put_text(out, "md5", entry->marker ? "" : entry->md5);
     json_close_object(out);

@@ -18,6 +18,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/text.h"
 #include "common/format/network/url.h"
 #include "common/protocol/routes.h"
 #include "master/context.h"
@@ -48,8 +49,9 @@ static enum status read_page(void *arg)
 /* The value of a row is "SIZE TIME MD5,ETAG" for an object, "/" for a folder, and empty for a key
  * without metadata. In a listing of versions, a row's key is its position, and the value starts
  * with '+' if the version is the latest that its shard has. If the request asks for checksums, an
- * object that has one ends with " ALGORITHM TYPE". */
-enum { ROW_MAX = 72 + MD5_HEX + META_ETAG };
+ * object that has one ends with " ALGORITHM TYPE". An encrypted object, which no earlier release
+ * can meet, ends with ";STORED-SIZE". */
+enum { ROW_MAX = 96 + MD5_HEX + META_ETAG };
 
 void catalog_add_rows(const struct catalog *page, struct buf *rows)
 {
@@ -64,6 +66,9 @@ void catalog_add_rows(const struct catalog *page, struct buf *rows)
             (void)snprintf(text + strlen(text), sizeof text - strlen(text), " %s %s",
                            checksum_name(entry->algorithm),
                            checksum_type_name(entry->checksum_type));
+        if (entry->encrypted_size)
+            (void)snprintf(text + strlen(text), sizeof text - strlen(text), ";%" PRIu64,
+                           entry->encrypted_size);
         buf_truncate(&key, 0);
         buf_add(&key, entry->key, entry->len);
         if (entry->version.kind)
@@ -105,6 +110,9 @@ static bool add_merged_row(void *arg, const struct entry_op *row)
         page, row->key, row->key_len, *text == '/');
     if (!entry)
         return false;
+    char *semicolon = strchr(text, ';');
+    if (semicolon && decimal_parse(semicolon + 1, &entry->encrypted_size))
+        *semicolon = 0;
     /* While a key is moving, two shards may each have some of its versions. */
     entry->latest = *text == '+' && !repeats_key(page);
     if (comma && sscanf(text + (*text == '+'), "%" SCNu64 " %" SCNu64 " %32[^,]", &entry->size,

@@ -32,6 +32,7 @@ struct catalog_entry {
     const char *key; /* The NUL-terminated key or folder name. */
     size_t len;
     uint64_t size, time_ms;
+    uint64_t encrypted_size; /* The stored size of an encrypted object, and otherwise 0. */
     char md5[MD5_HEX + 1], etag[META_ETAG];
     enum checksum_algorithm algorithm; /* The algorithm of the S3 checksum, or CHECKSUM_NONE. */
     enum checksum_type checksum_type;

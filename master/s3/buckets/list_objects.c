@@ -13,6 +13,7 @@
 #include "master/objects/catalog.h"
 #include "master/s3/allows.h"
 #include "master/s3/names.h"
+#include "master/s3/objects/ciphertext.h"
 #include "master/s3/objects/versions.h"
 #include "master/s3/operations.h"
 #include "master/s3/s3.h"
@@ -92,7 +93,9 @@ static void add_entry(const struct list *list, const struct catalog_entry *entry
     }
     if (list->kind != UPLOADS && !entry->marker) {
         s3_xml(s3, "ETag", entry->etag);
-        s3_xml_number(s3, "Size", entry->size);
+        bool is_ciphertext =
+            entry->encrypted_size && s3_sees_ciphertext(s3, entry->key, entry->len);
+        s3_xml_number(s3, "Size", is_ciphertext ? entry->encrypted_size : entry->size);
     }
     if (entry->algorithm) {
         s3_xml(s3, "ChecksumAlgorithm", checksum_name(entry->algorithm));

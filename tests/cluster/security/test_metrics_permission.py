@@ -83,7 +83,9 @@ class StoredKeys(ServerTest):
                       store.larder("key", "add", "scraper", "--update", "--bucket", "photos", status=1))
         self.assertIn("--prefix /",
                       store.larder("key", "add", "scraper", "--update", "--permissions", "read", status=1))
+        backup = add("backup", "--permissions", "ciphertext,metrics", "--bucket", "photos")
         keys = listed()
+        self.assertEqual(keys["backup"], (["read", "ciphertext", "metrics"], ["/photos/"]))
         self.assertEqual((keys["scraper"], keys["both"]), ((["metrics"], []), (["read", "metrics"], ["/"])))
         earlier_list = [earlier, "--store", store.home, "key", "list"]
         self.assertIn(b"scraper", subprocess.check_output(earlier_list))
@@ -92,6 +94,8 @@ class StoredKeys(ServerTest):
         self.assertEqual(allowed(store.url, scraper), [])
         self.assertEqual(allowed(store.url, both), allowed(store.url, reader))
         self.assertEqual(status(store.url, reader, "GET", "/photos/?list"), 200)
+        self.assertEqual(allowed(store.url, backup), allowed(store.url, reader))
+        add("backup", "--rotate")
         scraper = add("scraper", "--rotate")
 
         restart(current)

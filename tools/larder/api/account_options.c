@@ -58,8 +58,8 @@ bool account_options_permissions(const struct option_list *words, unsigned *perm
         unsigned named = credentials_permission(word);
         if (!named) {
             buf_addf(why,
-                     "'%s' is not a permission; use download, read, write, admin, keys or metrics, "
-                     "separated by commas",
+                     "'%s' is not a permission; use download, read, write, admin, keys, metrics "
+                     "or ciphertext, separated by commas",
                      word);
             return false;
         }

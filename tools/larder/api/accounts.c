@@ -149,6 +149,10 @@ bool accounts_apply(struct client *client, const struct account_change *change,
     if (!json && client_status(client) == 400 && change->wanted->permissions & RIGHT_METRICS)
         buf_adds(why, ". An earlier release does not know the metrics permission; upgrade all "
                       "masters first");
+    else if (!json && client_status(client) == 400 &&
+             change->wanted->permissions & RIGHT_CIPHERTEXT)
+        buf_adds(why, ". Releases up to 1.4.0 have no encrypted objects, so leave out the "
+                      "ciphertext permission there");
     const char *fault = account_text_parse_json(stored, json);
     bool ok = json && !fault;
     if (fault)

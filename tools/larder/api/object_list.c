@@ -81,6 +81,7 @@ bool object_list_parse(const struct json *item, struct listed_object *object)
     const char *key = json_text(json_is_map(item) ? json_member(item, "key") : item);
     const char *md5 = json_text(json_member(item, "md5"));
     object->size = (uint64_t)json_int(json_member(item, "size"), 0);
+    object->encrypted_size = (uint64_t)json_int(json_member(item, "encrypted_size"), 0);
     object->time_ms = (uint64_t)json_int(json_member(item, "time"), 0);
     (void)snprintf(object->md5, sizeof object->md5, "%s", md5 ? md5 : "");
     object->latest = json_bool(json_member(item, "latest"), false);

@@ -29,7 +29,8 @@ struct object_list {
 struct listed_object {
     struct key key;
     uint64_t size, time_ms;
-    char md5[MD5_HEX + 1]; /* The MD5 in hex, or "" if it is not known. */
+    uint64_t encrypted_size; /* The stored size of an encrypted object, and otherwise 0. */
+    char md5[MD5_HEX + 1];   /* The MD5 in hex, or "" if it is not known. */
     /* These members are set only in a listing of versions. */
     struct version_id version;
     bool latest, marker;

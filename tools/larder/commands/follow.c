@@ -552,15 +552,15 @@ static bool accept_source(struct follower *follower, const struct extras *extras
 }
 
 /* If the survey fails, nothing is copied either, because the index may serve outdated objects. */
-static enum comparison make_equal(struct follower *follower, struct extras *extras)
+static enum comparison make_equal(struct follower *follower, struct extras *extras,
+                                  struct source_survey *survey)
 {
-    struct source_survey survey;
     if (!rclone_settle(&follower->remotes) || !update_history(follower) ||
         !extras_list_source(extras, follower->remotes.source) ||
-        !source_survey(follower->master, &follower->prefix, extras, &survey))
+        !source_survey(follower->master, &follower->prefix, extras, survey))
         return COMPARISON_FAILED;
-    follower->has_impossible_key = survey.impossible_keys > 0;
-    follower->listings_disagree = survey.disagrees;
+    follower->has_impossible_key = survey->impossible_keys > 0;
+    follower->listings_disagree = survey->disagrees;
     follower->is_accepted = false;
     if (!history_is_reported(&follower->history))
         history_doubt(&follower->history);
@@ -600,6 +600,10 @@ static enum comparison make_equal(struct follower *follower, struct extras *extr
     bool has_deleted = rclone_delete(&follower->remotes, &extras->seen) &&
                        rclone_delete(&follower->remotes, &extras->unseen);
     bool has_copied = is_empty || rclone_copy_all(&follower->remotes, RCLONE_OVERWRITE);
+    if (!has_copied && survey->encrypted.len)
+        log_event(LOG_WARN, "follow",
+                  "event=has_encrypted why=\"SOURCE has encrypted objects, so its access key needs "
+                  "the permission 'ciphertext'; see larder-offsite(7)\"");
     return has_deleted && has_copied ? COMPARED : COMPARISON_FAILED;
 }
 
@@ -612,7 +616,11 @@ static enum comparison compare(struct follower *follower)
     struct backlog backlog = {.follower = follower};
     struct extras extras = {.saw_deletion = saw_deletion, .arg = &backlog};
     backlog.extras = &extras;
-    enum comparison result = make_equal(follower, &extras);
+    struct source_survey survey = {0};
+    enum comparison result = make_equal(follower, &extras, &survey);
+    if (result == COMPARED && !rclone_check_labels(&follower->remotes, &survey.encrypted))
+        result = COMPARISON_FAILED;
+    buf_free(&survey.encrypted);
     extras_free(&extras);
     free_backlog(&backlog);
     uint64_t now_ms = loop_now_ms(), rest_ms = (now_ms - start_ms) * REST_FACTOR;

@@ -1006,7 +1006,7 @@ int key_run(int argc, char **argv)
          "sign requests with the cluster secret in FILE (default: LARDER_SECRET_FILE, otherwise "
          "that of the store on this machine)"},
         {"permissions", 0, OPTION_LIST, &key.permissions, 0, 0, NULL, "LIST",
-         "download, read, write, admin, keys or metrics (default: read,write)"},
+         "download, read, write, admin, keys, metrics or ciphertext (default: read,write)"},
         {"bucket", 0, OPTION_LIST, &key.buckets, 0, 0, NULL, "LIST",
          "limit the access key to these buckets (default: all buckets)"},
         {"prefix", 0, OPTION_LIST, &key.prefixes, 0, 0, NULL, "LIST",

@@ -22,12 +22,14 @@ static const struct choice permissions[] = {
     {"metrics", "metrics: only the metrics, for Prometheus"},
     {NULL, NULL}};
 
-/* The master lists the metrics permission as a last prefix, which is not shown. */
+/* The master lists the permissions ciphertext and metrics as last prefixes, which are not shown. */
 static void add_scope(struct buf *out, const struct json *prefixes, unsigned rights)
 {
     struct key key;
     size_t count = json_count(prefixes);
     if (count && rights & RIGHT_METRICS)
+        count--;
+    if (count && rights & RIGHT_CIPHERTEXT)
         count--;
     for (size_t i = 0; i < count; i++)
         if (page_read_key(json_item(prefixes, i), "/", &key))

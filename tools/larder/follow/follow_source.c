@@ -14,7 +14,7 @@
 #include "tools/larder/follow/follow_extras.h"
 #include "tools/larder/follow/rclone.h"
 
-enum { LOGGED_KEYS_MAX = 100 };
+enum { LOGGED_KEYS_MAX = 100, ENCRYPTED_SAMPLES = 32 };
 
 enum source_key source_classify(const struct buf *prefix, const char *name, uint64_t size)
 {
@@ -57,13 +57,15 @@ static bool survey_objects(struct client *client, const struct buf *prefix,
 {
     struct object_list list = {.client = client, .prefix = prefix, .retry = true};
     struct listed_object object;
-    size_t count = 0, common = 0;
+    size_t count = 0, common = 0, encrypted = 0;
     enum status st;
     while (!(st = object_list_next(&list, &object))) {
         const char *name = object.key.bytes + prefix->len;
         enum source_key kind = source_classify(prefix, name, object.size);
         count += kind == SOURCE_KEY_PLAIN || kind == SOURCE_KEY_ENCODED;
         common += kind == SOURCE_KEY_ENCODED || extras_source_has(listed, name);
+        if (kind == SOURCE_KEY_PLAIN && object.encrypted_size && encrypted++ < ENCRYPTED_SAMPLES)
+            buf_addf(&survey->encrypted, "%s\n", name);
         if (kind == SOURCE_KEY_IMPOSSIBLE && survey->impossible_keys++ < LOGGED_KEYS_MAX)
             source_log_skipped(prefix, name, SOURCE_RENAME_ADVICE);
     }

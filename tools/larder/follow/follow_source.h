@@ -7,8 +7,8 @@
 #include <stdint.h>
 
 #include "common/base/attr.h"
+#include "common/base/buf.h"
 
-struct buf;
 struct extras;
 
 /* In these functions, `prefix` is that of the source's keys, and `name` is the rest of a key. */
@@ -30,6 +30,7 @@ struct source_survey {
     /* The master and rclone list mostly different keys, so they may not mean the same store. */
     bool disagrees;
     size_t impossible_keys;
+    struct buf encrypted; /* The names of a few encrypted objects, as lines. The caller frees it. */
 };
 
 /* Lists the source, and logs the first few keys that rclone cannot copy. Prints an error and

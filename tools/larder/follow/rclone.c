@@ -8,6 +8,7 @@
 
 #include "common/base/json.h"
 #include "common/base/text.h"
+#include "common/protocol/ciphertext.h"
 #include "tools/larder/follow/rclone_run.h"
 #include "tools/larder/terminal/interrupt.h"
 #include "tools/larder/terminal/output.h"
@@ -107,6 +108,8 @@ bool rclone_find_prefix(struct rclone_remotes *remotes, struct buf *prefix)
         problem = "SOURCE and TARGET overlap; choose a TARGET outside SOURCE";
     if (problem)
         output_error("%s", problem);
+    remotes->drops_metadata =
+        !json_bool(json_member(json_member(target, "Features"), "UserMetadata"), false);
     if (target && needs_staging(target))
         buf_addf(&remotes->staging, "%s%s" RCLONE_STAGING, remotes->target,
                  strcmp(remotes->target + strcspn(remotes->target, ":/"), ":") ? "/" : "");
@@ -328,6 +331,31 @@ static bool run_on_names(const struct rclone_remotes *remotes, const struct buf 
             return false;
     }
     return true;
+}
+
+bool rclone_check_labels(const struct rclone_remotes *remotes, const struct buf *names)
+{
+    bool good = buf_ok(names);
+    for (const char *at = buf_text(names); good && *at;) {
+        SCOPED_BUF output = BUF_INIT;
+        struct rclone_run run = take_names(remotes, &at);
+        run.output = &output;
+        good = rclone_run(&run, WORDS("lsjson", "--recursive", "--files-only", "--metadata", "--",
+                                      remotes->target));
+        SCOPED_JSON *list = good ? json_parse(buf_text(&output), output.len, NULL) : NULL;
+        good = list != NULL;
+        for (size_t i = 0; i < json_count(list); i++) {
+            const struct json *item = json_item(list, i);
+            if (json_member(json_member(item, "Metadata"), CIPHERTEXT_LABEL))
+                continue;
+            output_error("the copy of the encrypted object %s cannot be restored, because it lacks "
+                         "its metadata. Make TARGET keep user metadata, and delete the copies of "
+                         "encrypted objects there",
+                         string_member(item, "Path"));
+            good = false;
+        }
+    }
+    return good;
 }
 
 static void add_upstream(struct buf *option, const char *name, const char *remote)

@@ -27,7 +27,8 @@ struct rclone_remotes {
     /* If rclone would overwrite the target's files in place, this is the path of a folder in the
      * target where new versions are completed first. rclone_find_prefix() sets it. */
     struct buf staging;
-    bool is_settled; /* That folder is known not to exist. */
+    bool is_settled;     /* That folder is known not to exist. */
+    bool drops_metadata; /* rclone knows that the target keeps no user metadata. */
 };
 
 /* Sets `names_max`. Prints an error and returns false if rclone is missing or too old. */
@@ -72,6 +73,10 @@ typedef void rclone_timed(void *arg, const char *name, time_t stored);
 bool rclone_list_times(const char *remote, rclone_timed *each, void *arg) MUST_CHECK;
 /* Lists the buckets of the source's store with their creation times, if its access key may. */
 void rclone_list_buckets(const char *source, rclone_timed *each, void *arg);
+
+/* Prints an error and returns false if the target has one of these encrypted objects without its
+ * label. */
+bool rclone_check_labels(const struct rclone_remotes *remotes, const struct buf *names) MUST_CHECK;
 
 /* Calls `each`, once or twice, for every object that rclone_copy_all() would copy. */
 bool rclone_list_differences(const struct rclone_remotes *remotes, rclone_listed *each,

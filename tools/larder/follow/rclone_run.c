@@ -13,6 +13,7 @@
 
 #include "common/base/loop.h"
 #include "common/base/quantity.h"
+#include "common/protocol/ciphertext.h"
 #include "common/protocol/headers.h"
 #include "tools/larder/server/processes/child.h"
 #include "tools/larder/terminal/interrupt.h"
@@ -160,6 +161,8 @@ bool rclone_run(struct rclone_run *run, const char *const *words)
     }
     if (run->changes && run->changes->staging.len && !run->names)
         child_add(&child, "--exclude=/" RCLONE_STAGING "{,/**}");
+    if (run->changes && run->changes->drops_metadata)
+        child_add(&child, "--header-download=" HEADER_DROPS_METADATA ":true");
     if (run->is_immutable)
         child_add(&child, "--immutable");
     if (run->checkers)

@@ -1,0 +1,199 @@
+/* Implements ciphertext.h. */
+#include "master/s3/objects/ciphertext.h"
+
+#include <stdio.h>
+#include <string.h>
+#include <strings.h>
+#include <sys/param.h>
+
+#include "common/access/credentials.h"
+#include "common/encryption/frames.h"
+#include "common/format/objects/meta.h"
+#include "common/format/objects/stored_headers.h"
+#include "common/protocol/ciphertext.h"
+#include "master/context.h"
+#include "master/s3/s3.h"
+#include "master/shards/old_servers.h"
+
+#define LABEL STORED_USER_PREFIX CIPHERTEXT_LABEL
+/* rclone stores the MD5 of its uploads as metadata, and compares its downloads with it. The plain
+ * text's MD5 therefore travels under another name, and a restore drops the ciphertext's. */
+#define RCLONE_MD5 STORED_USER_PREFIX "md5chksum"
+#define PLAIN_MD5  STORED_USER_PREFIX "lardermd5" /* This name has the same length. */
+
+static const char *find(const char *lines, const char *name)
+{
+    size_t len;
+    return stored_headers_find(lines, name, &len);
+}
+
+/* --- Reading --- */
+
+bool s3_sees_ciphertext(const struct s3 *s3, const char *key, size_t len)
+{
+    return s3->signer.account && !s3->client_key.is_set &&
+           account_may(s3->signer.account, RIGHT_CIPHERTEXT, key, len);
+}
+
+const char *ciphertext_why_withheld(const struct s3 *s3, const struct meta *meta)
+{
+    struct cipher_label label;
+    struct segment_cursor unused;
+    if (!cipher_label_parse(&label, find(meta->headers, STORED_ENCRYPTED)) ||
+        !cipher_label_segments(&label, meta->stored_size, &unused))
+        return status_text(ST_ALTERED);
+    if (s3_header(s3, HEADER_DROPS_METADATA))
+        return "The object is encrypted, and cannot be restored from a TARGET that drops user "
+               "metadata. Choose a TARGET that keeps it, such as S3";
+    if (find(meta->headers, LABEL) || find(meta->headers, PLAIN_MD5))
+        return "The object is encrypted, and its copy needs the names " LABEL " and " PLAIN_MD5
+               ". Store the object without such metadata";
+    return s3_has_parameter(s3, "partNumber")
+               ? "Ciphertext cannot be read by partNumber. Use Range, or send the encryption key"
+               : NULL;
+}
+
+const char *ciphertext_header_name(const char *name)
+{
+    if (!strcmp(name, STORED_ENCRYPTED))
+        return LABEL;
+    return strcmp(name, RCLONE_MD5) ? name : PLAIN_MD5;
+}
+
+/* --- Restoring --- */
+
+bool ciphertext_is_label(const char *name, const char *value)
+{
+    struct cipher_label label;
+    return !strcasecmp(name, LABEL) && cipher_label_parse(&label, value);
+}
+
+static struct restore refusal(enum s3_error error, const char *why)
+{
+    struct restore result = {.error = error};
+    (void)snprintf(result.why, sizeof result.why, "Cannot restore the encrypted object: %s", why);
+    return result;
+}
+
+/* No line grows, so the lines stay within their limit. */
+static void restore_lines(struct buf *lines)
+{
+    struct buf restored = BUF_INIT;
+    char *at = lines->data;
+    for (const char *name, *value; stored_headers_next(&at, &name, &value);)
+        if (!strcmp(name, LABEL))
+            buf_addf(&restored, STORED_ENCRYPTED ": %s\n", value);
+        else if (strcmp(name, RCLONE_MD5) != 0 && strcmp(name, STORED_CHECKSUM) != 0)
+            buf_addf(&restored, "%s: %s\n", strcmp(name, PLAIN_MD5) ? name : RCLONE_MD5, value);
+    restored.failed |= !buf_ok(lines);
+    buf_free(lines);
+    *lines = restored;
+}
+
+struct restore ciphertext_restore(const struct s3 *s3, struct buf *lines, const int64_t *size)
+{
+    const char *text = find(buf_text(lines), LABEL);
+    struct cipher_label label;
+    struct segment_cursor unused;
+    char why[OLD_SERVERS_WHY];
+    bool is_valid = text && cipher_label_parse(&label, text);
+    bool has_name = is_valid && cipher_label_has_name(&label, &s3->key);
+    bool is_permitted = text && s3_sees_ciphertext(s3, s3->key.bytes, s3->key.len);
+    if (!has_name && !is_permitted)
+        return (struct restore){0};
+    if (find(buf_text(lines), STORED_ENCRYPTED))
+        return refusal(S3_InvalidRequest, "it would be encrypted twice. Send no encryption key");
+    if (!is_permitted)
+        return refusal(S3_AccessDenied, "the access key lacks the permission 'ciphertext'");
+    if (!is_valid || label.kind == CIPHER_UPLOAD)
+        return refusal(S3_InvalidArgument, LABEL " is not the label of an object");
+    if (!has_name)
+        return refusal(S3_InvalidArgument,
+                       "it needs its original bucket and name. To keep a mere copy here, use an "
+                       "access key without the permission 'ciphertext'");
+    if (!old_servers_allow_client_keys(s3->worker->master, why))
+        return refusal(S3_NotImplemented, why);
+    if (size && (*size < 0 || !cipher_label_segments(&label, (uint64_t)*size, &unused)))
+        return refusal(S3_InvalidArgument, "its size is not declared, or does not match " LABEL);
+    if (size)
+        restore_lines(lines);
+    return buf_ok(lines) ? (struct restore){.is_restore = true}
+                         : refusal(S3_InternalError, status_text(ST_NO_MEMORY));
+}
+
+/* --- Comparing a body with its label --- */
+
+/* A frame has no magic number, but its ID and salt are 32 random bytes. Those have fewer than 20
+ * different values with a probability below one in a hundred million. */
+static bool resembles_frame(const struct frame_head *head, const unsigned char *end, int64_t length)
+{
+    unsigned values = 0;
+    for (const unsigned char *at = head->id; at < end; at++)
+        values += !memchr(head->id, *at, (size_t)(at - head->id));
+    return values >= 20 && (head->length == FRAME_TEXT ||
+                            (head->is_last && (int64_t)head->length + FRAME_OVERHEAD == length));
+}
+
+static void check_ended(void *arg, enum status st)
+{
+    struct label_check *check = arg;
+    struct frame_head head;
+    bool has_head = check->len == FRAME_HEAD && frame_read_head(&head, check->head);
+    if (!st && check->has_label && (!has_head || memcmp(head.id, check->id, OBJECT_ID_SIZE) != 0))
+        check->why = "Cannot restore the encrypted object: " LABEL " belongs to other content";
+    else if (!st && !check->has_label && has_head &&
+             resembles_frame(&head, check->head + FRAME_HEAD, check->source.length))
+        check->why = "Cannot restore the encrypted object: " LABEL " is missing. Copy it with its "
+                     "metadata (rclone --metadata). To store these bytes as a plain object, use an "
+                     "access key without the permission 'ciphertext'";
+    check->sink->end(check->arg, check->why ? ST_BAD_REQUEST : st);
+}
+
+static size_t check_data(void *arg, const char *data, size_t len)
+{
+    struct label_check *check = arg;
+    size_t wanted = MIN(len, FRAME_HEAD - check->len);
+    bool is_gone = false;
+    memcpy(check->head + check->len, data, wanted);
+    check->is_gone = &is_gone;
+    size_t taken = check->sink->data(check->arg, data, len);
+    if (!is_gone) {
+        check->is_gone = NULL;
+        check->len += MIN(taken, wanted);
+    }
+    return taken;
+}
+
+static void check_read(struct http_source *source, const struct http_body_sink *sink, void *arg)
+{
+    static const struct http_body_sink own = {check_data, check_ended};
+    struct label_check *check = (struct label_check *)source;
+    check->sink = sink;
+    check->arg = arg;
+    check->body->read(check->body, &own, check);
+}
+
+static void check_resume(struct http_source *source)
+{
+    struct http_source *body = ((struct label_check *)source)->body;
+    body->resume(body);
+}
+
+struct http_source *label_check_begin(struct label_check *check, struct http_source *body,
+                                      const char *lines)
+{
+    struct cipher_label label;
+    const char *text = find(lines, find(lines, LABEL) ? LABEL : STORED_ENCRYPTED);
+    *check = (struct label_check){.source = {body->length, check_read, check_resume},
+                                  .body = body,
+                                  .has_label = text && cipher_label_parse(&label, text)};
+    if (check->has_label)
+        memcpy(check->id, label.id, OBJECT_ID_SIZE);
+    return &check->source;
+}
+
+void label_check_clear(struct label_check *check)
+{
+    if (check->is_gone)
+        *check->is_gone = true;
+}

@@ -1,0 +1,58 @@
+/*
+ * The permission `ciphertext` lets an S3 client back up and restore encrypted objects without their
+ * encryption keys. The client reads the stored bytes, and gets the label as user metadata.
+ *
+ * A write whose metadata has a label for the object's own name is a *restore*, and needs the
+ * permission. A label for another name is ordinary metadata to access keys without the permission,
+ * because the store may hold another store's off-site copy.
+ */
+#ifndef LARDER_MASTER_S3_CIPHERTEXT_H
+#define LARDER_MASTER_S3_CIPHERTEXT_H
+
+#include "common/encryption/cipher_label.h"
+#include "common/http/http_source.h"
+#include "master/s3/errors.h"
+#include "master/shards/old_servers.h"
+
+struct s3;
+
+/* Returns whether the request gets the stored bytes and size of `key`, if that is encrypted. */
+bool s3_sees_ciphertext(const struct s3 *s3, const char *key, size_t len) MUST_CHECK;
+
+/* Returns why the request cannot have this object's ciphertext, or NULL. */
+const char *ciphertext_why_withheld(const struct s3 *s3, const struct meta *meta);
+/* Returns the name under which a stored header accompanies the ciphertext. */
+const char *ciphertext_header_name(const char *name);
+/* Returns whether a request's header is a label, which the limit on user metadata ignores. */
+bool ciphertext_is_label(const char *name, const char *value) MUST_CHECK;
+
+struct restore {
+    enum s3_error error;
+    char why[OLD_SERVERS_WHY + 64];
+    bool is_restore;
+};
+
+/* Judges the stored headers `lines` of a new object or upload. `size` is NULL for an upload.
+ * Otherwise it points to the object's stored size, and a restore's lines are rewritten into those
+ * of an encrypted object. */
+struct restore ciphertext_restore(const struct s3 *s3, struct buf *lines, const int64_t *size);
+
+/* Passes on the body of an object or of its first part. It fails at the end if the body begins like
+ * ciphertext but has no label, or has the label of other bytes. */
+struct label_check {
+    struct http_source source, *body;
+    const struct http_body_sink *sink;
+    void *arg;
+    bool has_label;
+    unsigned char id[OBJECT_ID_SIZE], head[FRAME_HEAD];
+    size_t len;
+    bool *is_gone;   /* This is set while the sink runs, which may end the request. */
+    const char *why; /* This is set if the check has failed. */
+};
+
+/* `lines` are the stored headers of the object or of its upload. */
+struct http_source *label_check_begin(struct label_check *check, struct http_source *body,
+                                      const char *lines);
+void label_check_clear(struct label_check *check);
+
+#endif

@@ -1,0 +1,71 @@
+"""`larder follow` copies encrypted objects without their keys, and rclone restores them."""
+import hashlib
+import os
+import shutil
+
+from access import file_with
+from client_keys import keyed
+from following import FollowCase
+from s3 import b64, endpoint_of, text, with_endpoint
+
+ACCOUNTS = "anonymous - read,write\nbackup pw write,ciphertext\n"
+BACKUP = {"RCLONE_CONFIG_STORE_ACCESS_KEY_ID": "backup", "RCLONE_CONFIG_STORE_SECRET_ACCESS_KEY": "pw"}
+VAULT = {"RCLONE_CONFIG_VAULT_TYPE": "crypt", "RCLONE_CONFIG_VAULT_REMOTE": "copy:copy",
+         "RCLONE_CONFIG_VAULT_PASSWORD": "A" * 32}
+
+
+class EncryptedTest(FollowCase):
+    def setUp(self):
+        self.options = "--client-keys", "--credentials", file_with(ACCOUNTS)
+        self.start_stores(*self.options)
+
+    def once(self, status, target, **variables):
+        job = self.follow("--once", "store:", target, **variables)
+        self.assertEqual(job.exit_status(), status, job.log())
+        return job
+
+    def put_joined(self, path, parts):
+        upload, listed = self.upload(path, fields=keyed()), ""
+        for number, part in enumerate(parts, 1):
+            etag = self.s3.put(path, part, keyed(), uploadId=upload, partNumber=number).headers["etag"]
+            listed += f"<Part><PartNumber>{number}</PartNumber><ETag>{etag}</ETag></Part>"
+        document = f"<CompleteMultipartUpload>{listed}</CompleteMultipartUpload>".encode()
+        self.assertTrue(text(self.s3.post(path, document, uploadId=upload), "ETag"))
+
+    def test_a_new_store_gets_the_objects(self):
+        objects = {"/photos/empty": b"", "/photos/single": os.urandom(70000)}
+        for path, plain in objects.items():
+            md5 = b64(hashlib.md5(plain).digest())
+            self.ok(self.s3.put(path, plain, {**keyed(), "x-amz-meta-md5chksum": md5}))
+        joined = objects["/photos/joined"] = os.urandom(6000000)
+        self.put_joined("/photos/joined", [joined[:5500000], joined[5500000:]])
+        for target, cutoff in ("vault:", "200M"), ("copy:plain", "1M"):
+            job = self.once(0, target, **BACKUP, **VAULT)
+            new = endpoint_of(self.new_cluster(**with_endpoint(*self.options, volumes=1)).master)
+            job.env["RCLONE_CONFIG_STORE_ENDPOINT"] = "http://" + new.host
+            job.run_rclone("copy", "--metadata", "--s3-upload-cutoff", cutoff, target, "store:")
+            job.run_rclone("check", "--download", target, "store:")
+            for path, plain in objects.items():
+                self.assertTrue(self.ok(new.get(path, keyed())).body == plain, path)
+                self.expect(new.get(path), 400)
+            got = new.get("/photos/joined", {**keyed(), "Range": "bytes=5499990-5500009"})
+            self.assertEqual(got.body, joined[5499990:5500010])
+            self.assertNotIn("x-amz-meta-md5chksum", got.headers)
+
+    def test_the_stamp_ages_without_the_permission(self):
+        self.put("plain")
+        service = self.follow("store:", "copy:copy")
+        service.wait_for_stamp(1)
+        self.put("a", fields=keyed())
+        service.wait("it names the cause", lambda: "permission 'ciphertext'" in service.log())
+        self.assertEqual(service.log().count("event=compared"), 1)
+
+    def test_a_target_that_drops_metadata(self):
+        self.put("a", fields=keyed())
+        self.assertIn("drops user metadata", self.once(1, ":memory:copy", RCLONE_RETRIES="1", **BACKUP).log())
+        script = self.home / "rclone"
+        script.write_text('#!/bin/bash\ncase " $* " in *" copy "*) set -- "${@/--metadata/--quiet}"\nesac\n'
+                          f'exec {shutil.which("rclone")} "$@"\n')
+        script.chmod(0o755)
+        job = self.once(1, "copy:copy", PATH=f"{self.home}:{os.environ['PATH']}", **BACKUP)
+        self.assertIn("photos/a cannot be restored", job.log())

@@ -1,0 +1,110 @@
+"""The permission `ciphertext` reads encrypted objects as they are stored, and restores them."""
+import hashlib
+import json
+import os
+
+from access import file_with
+from client_keys import FRAME_OVERHEAD, keyed
+from harness import fetch
+from s3 import S3Test, b64, endpoint_of, text, texts, with_endpoint
+from shards import ShardsTest
+
+LABEL, MD5 = "x-amz-meta-larder-encrypted", "x-amz-meta-md5chksum"
+ROOT, BACKUP = ("root", "pw"), ("backup", "pw")
+ACCOUNTS = "root pw keys\nbackup pw read,write / /admin/ciphertext /admin/metrics\n"
+PART = 5 << 20
+
+
+class CiphertextTest(S3Test):
+    def start(self, *options):
+        c = self.new_cluster(**with_endpoint("--credentials", file_with(ACCOUNTS), *options, volumes=1))
+        self.root, self.s3 = endpoint_of(c.master, account=ROOT), endpoint_of(c.master, account=BACKUP)
+        self.ok(self.root.put("/files"))
+
+    def setUp(self):
+        self.start("--client-keys")
+
+    def back_up(self, plain, fields=None):
+        self.ok(self.root.put("/files/a", plain, {**keyed(), **(fields or {})}))
+        got = self.ok(self.s3.get("/files/a"))
+        return got.body, {name: value for name, value in got.headers.items() if "-meta-" in name}
+
+    def test_only_the_permission_shows_ciphertext(self):
+        stored, _ = self.back_up(b"plain")
+        for client, size in (self.root, 5), (self.s3, 5 + FRAME_OVERHEAD):
+            self.assertEqual(texts(client.get("/files"), "Contents/Size"), [str(size)])
+            self.assertEqual(texts(client.get("/files", versions=""), "Version/Size"), [str(size)])
+            got = self.ok(client.get("/files/a", keyed()))
+            self.assertEqual((got.body, got.headers.get(LABEL)), (b"plain", None))
+        got = self.s3.get("/files/a", {"Range": "bytes=50-"})
+        self.assertEqual((got.body, got.headers["content-range"]), (stored[50:], "bytes 50-60/61"))
+        self.refused(self.root.get("/files/a"), 400, "InvalidRequest")
+        self.refused(self.s3.get("/files/a", partNumber=1), 400, "InvalidRequest")
+
+    def test_full_metadata_survives_and_no_checksum_of_ciphertext_does(self):
+        own = {MD5: "plain", "x-amz-meta-a": "x" * 2033}
+        stored, fields = self.back_up(b"plain", own)
+        self.assertNotIn(MD5, fields)
+        fields["x-amz-checksum-sha256"] = b64(hashlib.sha256(stored).digest())
+        self.ok(self.s3.put("/files/a", stored, fields))
+        got = self.ok(self.root.get("/files/a", {**keyed(), "x-amz-checksum-mode": "ENABLED"}))
+        self.assertEqual(got.body, b"plain")
+        self.assertEqual({n: v for n, v in got.headers.items() if "-meta-" in n or "checksum" in n}, own)
+
+    def test_refused_restores(self):
+        other, _ = self.back_up(b"other")
+        stored, fields = self.back_up(b"plain")
+        marker = fields[LABEL] + " " + "0" * 64
+        for client, name, body, sent, status, why in [
+                (self.root, "a", stored, fields, 403, "lacks the permission"),
+                (self.s3, "b", stored, fields, 400, "original bucket and name"),
+                (self.s3, "a", stored, {}, 400, "is missing"),
+                (self.s3, "a", other, fields, 400, "other content"),
+                (self.s3, "a", stored[:50], fields, 400, "its size"),
+                (self.s3, "a", stored, {LABEL: marker + " 6 1x6"}, 400, "its size"),
+                (self.s3, "a", stored, {LABEL: marker}, 400, "not the label"),
+                (self.s3, "a", stored, {LABEL: "1 x"}, 400, "not the label"),
+                (self.s3, "a", stored, {**fields, **keyed()}, 400, "twice")]:
+            with self.subTest(why):
+                response = self.expect(client.put("/files/" + name, body, sent), status)
+                self.assertIn(why, text(response, "Message"))
+                self.assertEqual(self.root.get("/files/a", keyed()).body, b"plain")
+        self.ok(self.s3.put("/files/similar", stored[:8] + bytes(len(stored) - 8)))
+        self.start()
+        self.refused(self.s3.put("/files/a", stored, fields), 501, "NotImplemented")
+
+    def test_a_copy_under_another_name_can_be_copied_back(self):
+        stored, fields = self.back_up(b"plain")
+        self.ok(self.root.put("/files/copy", stored, fields))
+        self.has("/files/copy", stored, fields)
+        self.refused(self.root.copy("/files/copy", "/files/a"), 403, "AccessDenied")
+        self.ok(self.s3.copy("/files/copy", "/files/a"))
+        self.assertEqual(self.root.get("/files/a", keyed()).body, b"plain")
+
+    def test_a_restore_in_parts(self):
+        plain = os.urandom(PART + 9)
+        stored, fields = self.back_up(plain)
+        parts = [stored[:PART], stored[PART:]]
+        self.refused(self.root.post("/files/a", None, fields, uploads=""), 403, "AccessDenied")
+        self.refused(self.s3.put("/files/a", parts[0], uploadId=self.upload("/files/a"), partNumber=1),
+                     400, "InvalidArgument")
+        upload = self.upload("/files/a", parts, {**fields, "x-amz-checksum-algorithm": "CRC32"})
+        self.refused(self.root.complete("/files/a", upload, parts), 403, "AccessDenied")
+        for _ in range(2):
+            self.ok(self.s3.complete("/files/a", upload, parts, {"x-amz-mp-object-size": str(len(stored))}))
+        got = self.ok(self.root.get("/files/a", {**keyed(), "x-amz-checksum-mode": "ENABLED"}))
+        self.assertTrue(got.body == plain)
+        self.assertNotIn("x-amz-checksum-crc32", got.headers)
+        self.refused(self.root.get("/files/a", keyed(), partNumber=2), 501, "NotImplemented")
+
+
+class ListingTest(S3Test, ShardsTest):
+    def test_other_shards_report_both_sizes(self):
+        c = self.new_store(**with_endpoint("--client-keys", volumes=1))
+        other = c.join(["--client-keys"])
+        c.wait_settled()
+        self.enter(c.master)
+        self.ok(self.s3.put(c.key_of(other, self.b + "/a"), b"plain", keyed()))
+        listed, = json.loads(fetch("GET", c.url + self.b + "/a?list&sizes").body)["values"]
+        self.assertEqual((listed["size"], listed["encrypted_size"]), (5, 5 + FRAME_OVERHEAD))
+        self.assertEqual(texts(self.s3.get(self.b), "Contents/ETag"), [f'"{listed["md5"]}"'])
