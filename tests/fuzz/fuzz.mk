@@ -29,6 +29,8 @@ build/fuzz/answer: build/fuzz/obj/tools/larder/bench/response_parser.o
 build/fuzz/compact_attribute: $(patsubst %,build/fuzz/obj/volume/%.o,disk/compact_attribute objects/attribute_fields)
 build/fuzz/bucket_values: build/fuzz/obj/tools/larder/api/buckets/bucket_values.o
 build/fuzz/control_filter: build/fuzz/obj/tools/larder/terminal/control_filter.o
+build/fuzz/decrypt_inputs: $(patsubst %,build/fuzz/obj/tools/larder/%.o,terminal/key_file recovery/ciphertext \
+	terminal/output terminal/control_filter)
 build/fuzz/membership: $(patsubst %,build/fuzz/obj/tools/larder/server/%.o,disks/membership failover/role)
 build/fuzz/selection: $(patsubst %,build/fuzz/obj/tools/larder/%.o,console/objects/selection console/objects/preview \
 	console/html files/media_type terminal/output terminal/control_filter)

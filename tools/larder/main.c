@@ -64,6 +64,7 @@ static const struct command commands[] = {
     {"restore", "restore the index from a backup", restore_run},
     {"rebuild", "create a new index from the files on the volumes", rebuild_run},
     {"recover", "bring lost objects back from an old disk", recover_run},
+    {"decrypt", "decrypt an object's files with the client's key, without a store", decrypt_run},
     {"confirm-clock", "tell a master that its clock is right", confirm_clock_run},
     {"reload", "make a local server reload its credentials and certificates", reload_run},
     {"bench", "measure the performance of a store", bench_run},

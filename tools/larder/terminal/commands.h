@@ -49,6 +49,7 @@ int backup_run(int argc, char **argv);
 int restore_run(int argc, char **argv);
 int rebuild_run(int argc, char **argv);
 int recover_run(int argc, char **argv);
+int decrypt_run(int argc, char **argv);
 int rebalance_run(int argc, char **argv);
 int lost_run(int argc, char **argv);
 int verify_run(int argc, char **argv);

@@ -1,0 +1,123 @@
+"""`larder decrypt` and the independent decrypter read a fixed vector, which pins the format."""
+import base64
+import os
+import pathlib
+import pty
+import tempfile
+import unittest
+
+import decrypter
+from ciphertexts import FIELDS, CiphertextTest, larder_decrypt
+from client_keys import KEY, OTHER_KEY
+from coding import files_of
+from layout import file_path, mkv_path
+
+# Never change this vector, because stored objects have its format.
+NAME, TEXT = "/photos/a/cat???.jpg", b"first part, last part"
+FIRST = bytes.fromhex(
+    "010100010000000c000102030405060708090a0b0c0d0e0f101112131415161718191a1b1c1d1e1f"
+    "de73f1fa552ee71c71bacf604345fe9547476147daad7cb0a661b3a1")
+LAST = bytes.fromhex(
+    "0101000700000009000102030405060708090a0b0c0d0e0f707172737475767778797a7b7c7d7e7f"
+    "30eff9f4dfd9f315086dac23883d9753315ac3a517988db980")
+LABEL = (
+    "1 000102030405060708090a0b0c0d0e0f b57517f2bbaa182ee0c268a444575b292f088f5cddf03"
+    "c34964e0d8d9582737b 56f62f86678460ab 3452e6099d50a941fefc35151816f42515426f799b9"
+    "656adb92de2e8e1677b72 21 1x12 7:1x9")
+STORED = FIRST + LAST
+
+
+class Vector(unittest.TestCase):
+    def setUp(self):
+        self.folder = self.enterContext(tempfile.TemporaryDirectory())
+
+    def file(self, name=NAME, stored=STORED):
+        path = pathlib.Path(self.folder + name)
+        path.parent.mkdir(parents=True, exist_ok=True)
+        path.write_bytes(stored)
+        return path
+
+    def reads(self, *args, **options):
+        done = larder_decrypt(*args, **options)
+        self.assertEqual((done.returncode, done.stdout), (0, TEXT), (options, done))
+        return done.stderr.decode()
+
+    def refuses(self, why, *args, status=1, **options):
+        before = set(os.listdir(self.folder))
+        done = larder_decrypt("-o", self.folder + "/out", *args, **options)
+        self.assertIn(why, done.stderr.decode())
+        self.assertEqual((done.returncode, set(os.listdir(self.folder))), (status, before))
+
+    def test_the_independent_decrypter(self):
+        self.assertEqual(decrypter.decrypt(KEY, NAME, STORED, LABEL), TEXT)
+        self.assertRaises(AssertionError, decrypter.decrypt, KEY, NAME, STORED[:-1] + b"?", LABEL)
+
+    def test_key_files(self):
+        encoded = base64.b64encode(KEY).decode()
+        for text in (KEY.decode(), encoded, encoded[:-1], KEY.hex().upper(), KEY.hex("\n", -30)):
+            for end, encoding in (("", "ascii"), ("\n", "ascii"), ("\r\n", "utf-8-sig"), ("\r\n", "utf-16"),
+                                  ("", "utf-16-be")):
+                self.reads(self.file(), key=(text + end).encode(encoding))
+        for key in (b"", KEY[1:], KEY + b"x", KEY * 2, b"0" * 65, b"A" * 44):
+            self.refuses("found no key", self.file(), key=key, status=2)
+        for key in (OTHER_KEY, b"\xff\xfe" + bytes(29) + b"\n"):
+            self.refuses("the key or the name is wrong", self.file(), key=key)
+        self.refuses("another key", self.file(), "--label", LABEL, key=OTHER_KEY)
+
+    def test_names(self):
+        for name in (NAME, file_path(NAME), mkv_path(NAME), file_path(NAME, 17) + "v", file_path(NAME)[6:]):
+            path = self.file(name)
+            self.reads(path)
+            self.reads(path.name, "--label", LABEL, cwd=path.parent)
+        self.refuses("--name", self.file("/renamed"))
+        self.refuses("another name", self.file(), "--name", "photos/dog", "--label", LABEL)
+        self.reads("-", "--name", NAME[1:], input=STORED)
+
+    def test_only_the_label_shows_a_missing_part(self):
+        self.assertRegex(self.reads(self.file()), "completeness is unverified.* 21 bytes, parts 1 7\n")
+        self.assertEqual(self.reads(self.file(), "--label", LABEL + "\r\n"), "")
+        self.refuses("--label must be", self.file(), "--label", "nonsense")
+        for attribute, value in ((FIELDS, f"Larder-Encrypted: {LABEL}\n"), ("user.larder-encrypted", LABEL)):
+            os.setxattr(self.file(), attribute, value.encode())
+            self.assertEqual(self.reads(self.file()), "")
+            self.assertIn("unverified", self.reads(self.file(), "--label", "none"))
+            self.refuses("incomplete", self.file(stored=FIRST))
+            self.refuses("altered", self.file(stored=LAST))
+            self.file().unlink()
+
+    def test_bad_files_without_a_label(self):
+        for stored, why in ((b"", "does not begin"), (TEXT * 9, "does not begin"), (FIRST[:56], "incomplete"),
+                            (STORED[:-1], "corrupt"), (STORED + b"\0", "continues"),
+                            (STORED * 2, "continues"), (LAST + FIRST, "continues")):
+            self.refuses(why, self.file(stored=stored))
+        self.refuses("No such file", self.file(), self.folder + "/missing")
+        self.refuses("Is a directory", self.folder)
+
+    def test_fragments(self):
+        one, two, parity = (self.file(f"{file_path(NAME)}.{n}of2+1", stored)
+                            for n, stored in enumerate((STORED[:67], STORED[67:], b"parity"), 1))
+        self.reads(parity, two, one)
+        self.refuses("fragment 2 is missing", one, parity)
+        self.refuses("given twice", one, two, one)
+
+    def test_outputs(self):
+        output = self.file("/out", b"old")
+        self.refuses("continues", self.file(stored=STORED + b"x"))
+        self.assertEqual(output.read_bytes(), b"old")
+        self.assertEqual(larder_decrypt(self.file(), "-o", output).returncode, 0)
+        self.assertEqual(output.read_bytes(), TEXT)
+        self.refuses("also an input", self.file(), "-o", self.file())
+        self.refuses("No space", self.file(), "-o", "/dev/full")
+        screen, terminal = pty.openpty()
+        with open(screen), open(terminal):
+            self.refuses("is a terminal", self.file(), "-o", "-", stdout=terminal)
+
+
+class Replicas(CiphertextTest):
+    def test_versions_with_a_long_name(self):
+        c = self.keyed_store()
+        name = self.b + "/" + "é?" * 300
+        document = b"<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>"
+        self.ok(self.s3.put(self.b, document, versioning=""))
+        values = [self.put_keyed(name, value) for value in (b"old", b"new")]
+        self.assertEqual([larder_decrypt(file.path).stdout for file in files_of(c, name)], values)

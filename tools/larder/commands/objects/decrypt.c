@@ -1,0 +1,220 @@
+/* Implements `larder decrypt`, which reads an encrypted object from its files, one frame at a time.
+ * The object's name is part of the frames' keys, so the first frame shows which name is right. */
+#include <fcntl.h>
+#include <inttypes.h>
+#include <limits.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "common/base/text.h"
+#include "common/encryption/cipher_label.h"
+#include "common/encryption/frames.h"
+#include "tools/larder/recovery/ciphertext.h"
+#include "tools/larder/terminal/arguments.h"
+#include "tools/larder/terminal/commands.h"
+#include "tools/larder/terminal/destination.h"
+#include "tools/larder/terminal/interrupt.h"
+#include "tools/larder/terminal/key_file.h"
+#include "tools/larder/terminal/output.h"
+
+struct decrypt {
+    char *name_option, *label_option, *output_option;
+    struct client_key key;
+    struct key name;
+    bool has_label;
+    struct cipher_label label;
+    uint64_t layout_size;
+    struct ciphertext input;
+    struct destination output;
+    struct frames *frames;
+    struct buf parts; /* The part numbers so far, as text. */
+    struct frame_head head;
+    unsigned char frame[FRAME_MAX], trial[FRAME_MAX];
+};
+
+static const char incomplete[] = "the object is incomplete. Try another replica";
+static const char bad_label[] =
+    "its label is corrupt, or belongs to other data. Try another replica, or --label none";
+
+static bool fail(const struct decrypt *job, const char *why)
+{
+    if (!job->input.failed)
+        output_file_error("could not decrypt", job->input.paths[job->input.opened - 1], why);
+    return false;
+}
+
+enum found { FOUND_FRAME, FOUND_END, FOUND_CUT_FRAME, FOUND_OTHER };
+
+static enum found read_frame(struct decrypt *job)
+{
+    size_t len = ciphertext_read(&job->input, job->frame, FRAME_HEAD);
+    if (len < FRAME_HEAD || !frame_read_head(&job->head, job->frame))
+        return len || job->input.failed ? FOUND_OTHER : FOUND_END;
+    len = job->head.length + FRAME_TAG;
+    return ciphertext_read(&job->input, job->frame + FRAME_HEAD, len) == len ? FOUND_FRAME
+                                                                             : FOUND_CUT_FRAME;
+}
+
+static bool read_label(struct decrypt *job)
+{
+    const char *text =
+        job->label_option ? text_trim(job->label_option) : ciphertext_label(&job->input);
+    job->has_label = text && !text_is_one_of("none", text);
+    if (job->has_label && !cipher_label_parse(&job->label, text))
+        return fail(job,
+                    job->label_option
+                        ? "--label must be 'none', or a label's whole value, which begins with '1 '"
+                        : bad_label);
+    return true;
+}
+
+static bool name_fits(void *arg)
+{
+    struct decrypt *job = arg;
+    if (job->has_label)
+        return cipher_label_has_name(&job->label, &job->name);
+    struct frames *frames = frames_new(&job->key, &job->name, job->head.id);
+    bool fits = frames && frames_open(frames, memcpy(job->trial, job->frame, FRAME_MAX));
+    frames_free(frames);
+    return fits;
+}
+
+/* Tries the path as it was typed too, because a bucket's directory may be a symbolic link. */
+static bool find_name(struct decrypt *job)
+{
+    char path[PATH_MAX];
+    if (job->name_option)
+        return name_fits(job);
+    (void)snprintf(path, sizeof path, "/%s", job->input.paths[0]);
+    return ciphertext_find_name(path, &job->name, name_fits, job) ||
+           (realpath(job->input.paths[0], path) &&
+            ciphertext_find_name(path, &job->name, name_fits, job));
+}
+
+/* Verifies the label, and makes the frames follow its layout. */
+static bool apply_label(struct decrypt *job)
+{
+    enum cipher_verdict verdict = cipher_label_verify(&job->label, &job->key, &job->name);
+    struct frame_span span = {.cursor.runs = job->label.layout};
+    if (verdict == CIPHER_OTHER_KEY)
+        return fail(job, "its label shows that it was encrypted with another key");
+    if (verdict != CIPHER_VALID || memcmp(job->label.id, job->head.id, OBJECT_ID_SIZE) != 0)
+        return fail(job, bad_label);
+    if (!job->label.layout)
+        return !job->head.part || fail(job, bad_label);
+    if (!decimal_next(&span.cursor.runs, &job->layout_size) || !segments_next(&span.cursor))
+        return fail(job, bad_label);
+    frames_expect(job->frames, &span);
+    return true;
+}
+
+/* Reads the first frame, and checks the key, the name and the label. */
+static bool begin(struct decrypt *job)
+{
+    enum found found = read_frame(job);
+    if (found != FOUND_FRAME)
+        return fail(job, found == FOUND_CUT_FRAME ? incomplete
+                                                  : "it does not begin like an encrypted object");
+    if (!read_label(job))
+        return false;
+    if (!find_name(job))
+        return fail(
+            job,
+            job->has_label
+                ? "its label is for another name. Give the original name with --name BUCKET/NAME"
+                : "the key or the name is wrong, or the file is corrupt. Check the key, and give "
+                  "the original name with --name BUCKET/NAME");
+    job->frames = frames_new(&job->key, &job->name, job->head.id);
+    if (!job->frames)
+        return fail(job, status_text(ST_NO_MEMORY));
+    return !job->has_label || apply_label(job);
+}
+
+static bool copy_frames(struct decrypt *job)
+{
+    enum found found = FOUND_FRAME;
+    for (; found == FOUND_FRAME && frames_open(job->frames, job->frame); found = read_frame(job)) {
+        if (!destination_write(&job->output, (char *)job->frame + FRAME_HEAD, job->head.length) ||
+            interrupt_seen())
+            return interrupt_seen() && fail(job, "interrupted");
+        if (job->head.is_last && job->head.part)
+            buf_addf(&job->parts, " %u", job->head.part);
+    }
+    if (!frames_may_end(job->frames))
+        return fail(job, found == FOUND_END || found == FOUND_CUT_FRAME
+                             ? incomplete
+                             : "it is corrupt or has been altered. Try another replica");
+    if (found != FOUND_END)
+        return fail(job, "it continues with bytes that are corrupt or not part of the object. Name "
+                         "only one replica, or try another");
+    return !job->label.layout || job->output.written == job->layout_size || fail(job, bad_label);
+}
+
+/* Refuses a terminal, and an output that would replace the key or the ciphertext. */
+static bool open_output(struct decrypt *job, char *const *args, int count)
+{
+    const char *path = job->output_option ? job->output_option : "-";
+    struct stat output, input;
+    for (int i = 0; i < count; i++)
+        if (!stat(path, &output) && !stat(args[i], &input) && output.st_dev == input.st_dev &&
+            output.st_ino == input.st_ino) {
+            output_file_error("will not overwrite", path, "it is also an input");
+            return false;
+        }
+    return destination_open(&job->output, path, AT_FDCWD, NULL) &&
+           (!isatty(job->output.fd) ||
+            fail(job, "the output is a terminal. Use -o FILE, or a pipe"));
+}
+
+static int decrypt(void *arg, char *const *args, int count)
+{
+    struct decrypt *job = arg;
+    if ((job->name_option && !arguments_key(job->name_option, false, &job->name)) ||
+        !key_file_read(&job->key, args[0]))
+        return EXIT_TROUBLE;
+    interrupt_watch();
+    bool ok = ciphertext_open(&job->input, args + 1, count - 1) && begin(job) &&
+              open_output(job, args, count) && copy_frames(job) && destination_finish(&job->output);
+    if (ok && !job->has_label && job->head.part)
+        output_error("completeness is unverified, because only the label shows whether whole parts "
+                     "are missing. Give --label, or check these figures: %" PRIu64
+                     " bytes, parts%s",
+                     job->output.written, buf_text(&job->parts));
+    destination_close(&job->output);
+    ciphertext_close(&job->input);
+    frames_free(job->frames);
+    buf_free(&job->parts);
+    return ok ? EXIT_OK : EXIT_FAILED;
+}
+
+static const char summary[] =
+    "Decrypts one object that was stored with a client's key (SSE-C), without a store. KEYFILE\n"
+    "contains the key's 32 bytes, either raw, in base64 or in hex. FILE is a replica, a copy\n"
+    "from 'larder follow', or standard input ('-'). For an erasure-coded object, name all its\n"
+    "data fragments, in any order.\n\n"
+    "Every byte is verified before it is written. Only the object's label shows whether whole\n"
+    "parts of a multipart upload are missing, so the command warns if such an object has no\n"
+    "label; see larder-files(5), 'Encrypted objects'.\n\n"
+    "Exit status: 0 the object is decrypted, 1 it is not, 2 usage error.\n\n"
+    "Examples:\n"
+    "  # Decrypt the off-site copy of cat.jpg in the bucket photos.\n"
+    "  larder decrypt my.key /mnt/offsite/photos/cat.jpg -o cat.jpg\n"
+    "  # Decrypt a file whose path does not show the object's name.\n"
+    "  larder decrypt my.key download.bin --name photos/cat.jpg -o cat.jpg";
+
+int decrypt_run(int argc, char **argv)
+{
+    struct decrypt job = {.parts = BUF_INIT};
+    const struct option_spec options[] = {
+        {"output", 'o', OPTION_TEXT, &job.output_option, 0, 0, NULL, "FILE",
+         "file to write; a failure leaves it unchanged (default: standard output)"},
+        {"name", 0, OPTION_TEXT, &job.name_option, 0, 0, NULL, "BUCKET/NAME",
+         "original name of the object, written as in a URL (default: from the path)"},
+        {"label", 0, OPTION_TEXT, &job.label_option, 0, 0, NULL, "TEXT",
+         "label of the object, or 'none' (default: from the file's attributes)"},
+    };
+    const struct option_program program = {"larder decrypt", "KEYFILE FILE...", summary, options,
+                                           sizeof options / sizeof options[0]};
+    return arguments_run(&program, argc, argv, 2, INT_MAX, decrypt, &job);
+}

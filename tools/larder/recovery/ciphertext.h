@@ -1,0 +1,33 @@
+/* Reads the files of one encrypted object as a single stream, and finds its name and label. */
+#ifndef LARDER_TOOLS_CIPHERTEXT_H
+#define LARDER_TOOLS_CIPHERTEXT_H
+
+#include <stdint.h>
+#include <stdio.h>
+
+#include "common/format/objects/key.h"
+#include "common/format/objects/stored_headers.h"
+
+struct ciphertext {
+    char *const *paths;
+    int count, opened;
+    FILE *file;
+    bool failed; /* An error has been printed. */
+    char *fragments[UINT8_MAX + 1];
+    char fields[STORED_HEADERS_MAX + 1];
+};
+
+/* If the files are named like fragments, this picks the data fragments in their order. It prints an
+ * error if one is missing. */
+bool ciphertext_open(struct ciphertext *input, char *const *paths, int count) MUST_CHECK;
+void ciphertext_close(struct ciphertext *input);
+/* Returns less than `len` only at the end of the last file, or after a failure. */
+size_t ciphertext_read(struct ciphertext *input, unsigned char *to, size_t len);
+/* Returns the label in the files' attributes, or NULL. */
+const char *ciphertext_label(struct ciphertext *input);
+
+/* Sets `name` to each name that a suffix of the path could stand for, until `fits` accepts it. */
+bool ciphertext_find_name(const char *path, struct key *name, bool (*fits)(void *),
+                          void *arg) MUST_CHECK;
+
+#endif

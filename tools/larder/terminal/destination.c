@@ -1,0 +1,151 @@
+/* Implements destination.h with a temporary file and a rename. */
+#include "tools/larder/terminal/destination.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <limits.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/random.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "common/base/buf.h"
+#include "tools/larder/files/tree.h"
+#include "tools/larder/terminal/interrupt.h"
+#include "tools/larder/terminal/output.h"
+
+bool destination_fail(struct destination *output, const char *what)
+{
+    output->full = errno == ENOSPC || errno == EDQUOT;
+    output_file_error(what, output->shown, strerror(errno));
+    return false;
+}
+
+/* Creates the temporary file in the destination's directory, so that the rename stays within one
+ * file system. Its name starts with the destination's name, unless that is too long. It gets the
+ * permissions of the file that it replaces, so that a private file stays private. */
+static bool open_temp(struct destination *output)
+{
+    uint32_t suffix;
+    char *temp;
+    size_t name_len = strlen(tree_name(output->file));
+    size_t len = strlen(output->file) - (name_len > NAME_MAX / 2 ? name_len : 0);
+    if (getrandom(&suffix, sizeof suffix, 0) < 0 ||
+        asprintf(&temp, "%.*s.larder-%08" PRIx32, (int)len, output->file, suffix) < 0)
+        return destination_fail(output, "could not write");
+    struct stat old;
+    bool replaces =
+        fstatat(output->dir, output->file, &old, AT_SYMLINK_NOFOLLOW) == 0 && S_ISREG(old.st_mode);
+    mode_t mode = replaces ? old.st_mode & 0777 : 0666;
+    output->fd = openat(output->dir, temp, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, mode);
+    if (output->fd < 0) {
+        free(temp);
+        return destination_fail(output, "could not create a temporary file for");
+    }
+    output->temp = temp;
+    /* openat() has applied the umask to the mode. Restore the old file's exact mode only if its
+     * owner and group can be preserved, because the same mode could otherwise give access to
+     * different users. */
+    if (replaces && fchown(output->fd, old.st_uid, old.st_gid) == 0)
+        (void)fchmod(output->fd, mode);
+    return true;
+}
+
+bool destination_open(struct destination *output, const char *file, int dir, const char *name)
+{
+    struct stat info;
+    *output = (struct destination){.fd = -1, .dir = AT_FDCWD, .shown = file};
+    if (name) {
+        output->dir = dir;
+        output->file = strdup(name);
+        return output->file ? open_temp(output) : destination_fail(output, "could not write");
+    }
+    if (strcmp(file, "-") == 0) {
+        output->fd = STDOUT_FILENO;
+        output->shown = "standard output";
+        return true;
+    }
+    output->file = realpath(file, NULL);
+    if (!output->file)
+        output->file = strdup(file);
+    if (!output->file)
+        return destination_fail(output, "could not write");
+    if (stat(output->file, &info) != 0 || S_ISREG(info.st_mode))
+        return open_temp(output);
+    output->fd = open(output->file, O_WRONLY | O_CLOEXEC);
+    return output->fd >= 0 || destination_fail(output, "could not open");
+}
+
+void destination_close(struct destination *output)
+{
+    if (output->temp)
+        (void)unlinkat(output->dir, output->temp, 0);
+    if (output->fd > STDERR_FILENO)
+        (void)close(output->fd);
+    free(output->temp);
+    free(output->file);
+}
+
+bool destination_write(struct destination *output, const char *data, size_t len)
+{
+    while (len) {
+        ssize_t n = write(output->fd, data, len);
+        if (n < 0 && errno == EINTR && !interrupt_seen())
+            continue;
+        if (n < 0)
+            return interrupt_seen() ? false : destination_fail(output, "could not write to");
+        data += n;
+        len -= (size_t)n;
+        output->written += (uint64_t)n;
+        if (len && interrupt_seen()) /* A signal has cut the write short. */
+            return false;
+    }
+    return true;
+}
+
+bool destination_show(struct destination *output, const char *data, size_t len)
+{
+    SCOPED_BUF shown = BUF_INIT;
+    uint64_t before = output->written;
+    if (data)
+        control_filter_add(&output->filter, data, len, &shown);
+    else
+        control_filter_end(&output->filter, &shown);
+    bool good = buf_ok(&shown) ? destination_write(output, shown.data, shown.len)
+                               : destination_fail(output, "could not write to");
+    output->written = before + len; /* This includes bytes that the filter has buffered. */
+    return good;
+}
+
+bool destination_can_rewind(const struct destination *output)
+{
+    return output->temp || output->written == 0;
+}
+
+bool destination_rewind(struct destination *output)
+{
+    if (output->written == 0)
+        return true;
+    if (!output->temp)
+        return false;
+    if (ftruncate(output->fd, 0) != 0 || lseek(output->fd, 0, SEEK_SET) < 0)
+        return destination_fail(output, "could not truncate");
+    output->written = 0;
+    return true;
+}
+
+bool destination_finish(struct destination *output)
+{
+    if (!output->temp)
+        return true;
+    int failed = close(output->fd);
+    output->fd = -1;
+    if (failed || renameat(output->dir, output->temp, output->dir, output->file) != 0)
+        return destination_fail(output, "could not save");
+    free(output->temp);
+    output->temp = NULL;
+    return true;
+}

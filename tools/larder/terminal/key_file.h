@@ -1,0 +1,12 @@
+/* Reads a client's key in the forms in which people save it. */
+#ifndef LARDER_TOOLS_KEY_FILE_H
+#define LARDER_TOOLS_KEY_FILE_H
+
+#include "common/encryption/client_key.h"
+
+/* Accepts the key's bytes, base64 or hex, in any encoding that text_decode() knows. */
+bool key_file_parse(struct client_key *key, const char *content, size_t len) MUST_CHECK;
+/* Prints its own errors. */
+bool key_file_read(struct client_key *key, const char *path) MUST_CHECK;
+
+#endif
