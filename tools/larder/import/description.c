@@ -139,7 +139,6 @@ static bool fetch_tags(struct description *object, struct remote *remote, const 
 static bool demands_key(struct remote *remote, struct remote_request request)
 {
     request.method = "GET";
-    request.headers = "Range: bytes=0-0\n";
     if (!remote->error && remote_send(remote, &request))
         return false;
     const char *message = xml_text(remote->error, "Message");
