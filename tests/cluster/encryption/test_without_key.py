@@ -6,7 +6,7 @@ import subprocess
 import tempfile
 
 import coding
-from access import Secret
+from access import Secret, file_with
 from client_keys import FRAME_OVERHEAD, keyed
 from console import Console
 from console_user import User, text_of
@@ -102,6 +102,7 @@ class WithoutKey(S3Test):
         self.assert_intact()
         self.ok(self.s3.put(self.key, b"plain"))
         self.run_tool("undo", self.key, status=1)
+        self.run_tool("undo", "--dry-run", self.key, status=1)
         self.assertIn("encrypted:", self.run_tool("stat", "--version-id", "null", self.key))
         self.ok(self.s3.put(self.key, TEXT, keyed()))
         self.run_tool("undo", self.key)
@@ -139,6 +140,15 @@ class OtherStores(ImportTest):
             stat = c.larder("stat", *secret, key)
             self.assertEqual((stat.returncode, b"%d bytes of plain" % len(value) in stat.stdout), (0, True))
             self.assertEqual(self.ok(self.s3.get(key, keyed())).body, value)
+
+    def test_import_does_not_copy_the_ciphertext_that_a_backup_may_read(self):
+        accounts = file_with("root pw keys\nbackup pw read / /admin/ciphertext\n")
+        source = self.store("--client-keys", "--credentials", accounts, account=("root", "pw"), volumes=1)
+        key, self.source = self.b + "/secret", endpoint_of(source.master, account=("backup", "pw"))
+        self.ok(self.s3.put(key, TEXT, keyed()))
+        self.ok(self.source.get(key))
+        self.master_url = self.store("--client-keys", volumes=1).url
+        self.assertRegex(self.run_import(status=1, copied=0), key + ".*" + WHY.decode())
 
     def test_import_names_encrypted_objects_and_keeps_their_copies(self):
         self.source = endpoint_of(self.new_cluster(**with_endpoint("--client-keys", volumes=1)).master)

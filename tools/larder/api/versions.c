@@ -5,6 +5,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/text.h"
+#include "common/protocol/encrypted_reads.h"
 #include "common/protocol/headers.h"
 #include "tools/larder/api/client.h"
 
@@ -38,6 +40,8 @@ bool versions_find(struct client *client, const struct key *key, struct version_
     const char *size = client_header(client, "Content-Length");
     const char *md5 = client_header(client, "Content-MD5");
     object->size = size ? strtoull(size, NULL, 10) : 0;
+    if (!decimal_parse(client_header(client, HEADER_ENCRYPTED_SIZE), &object->encrypted_size))
+        object->encrypted_size = 0;
     if (!md5 || md5_parse(md5, object->md5))
         object->md5[0] = 0;
     return true;

@@ -14,6 +14,7 @@
 #include "common/format/objects/tags.h"
 #include "common/format/xml.h"
 #include "common/http/client/http_fetch.h"
+#include "common/protocol/ciphertext.h"
 #include "tools/larder/import/remote.h"
 
 #define LOCK "x-amz-object-lock-"
@@ -175,6 +176,9 @@ bool description_fetch(struct description *object, struct remote *remote, const 
         return remote->http == 404 &&
                (*remote_header(remote, "x-amz-request-id") || !remote->endpoint.is_minio);
     }
+    /* An access key with the permission `ciphertext` gets the stored bytes instead of an error. */
+    if (*remote_header(remote, STORED_USER_PREFIX CIPHERTEXT_LABEL))
+        return reject_encrypted(object, remote);
     if (body) {
         const struct buf spare = *body;
         *body = remote->body;

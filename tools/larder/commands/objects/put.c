@@ -8,8 +8,6 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "common/http/client/http_client.h"
-#include "common/protocol/encrypted_reads.h"
 #include "tools/larder/api/batch.h"
 #include "tools/larder/api/client.h"
 #include "tools/larder/api/s3_url.h"
@@ -150,19 +148,6 @@ static void list_files(void *arg, struct batch *batch)
     }
 }
 
-/* An encrypted object has the MD5 of its ciphertext. An unchanged file would therefore seem to
- * differ, and replace the object with plain text. */
-static enum batch_result check_comparable(struct batch_job *job)
-{
-    const struct http_call_spec spec = {.method = "HEAD", .timeout_ms = 60 * 1000};
-    enum status st = client_send_retrying(job->client, &spec, &job->object->key, "?relay");
-    if (st || client_status(job->client) >= 500)
-        return batch_explain(job, st, "read the headers of", &job->object->key);
-    return client_header(job->client, HEADER_ENCRYPTED_SIZE)
-               ? batch_fail(job, "compare", status_text(ST_NEEDS_KEY))
-               : BATCH_DONE;
-}
-
 /* Compares a file with its object. Returns BATCH_SAME if they match, and BATCH_DONE if the file has
  * to be stored. If the index has no MD5, a file of the same size matches if it is older than the
  * object. */
@@ -177,13 +162,16 @@ static enum batch_result compare(struct batch_job *job, struct upload *upload)
     while (client_should_retry(job->client, st, &tries));
     if (found == OBJECT_UNKNOWN)
         return batch_explain(job, st, "look up", &job->object->key);
+    /* Even an unchanged file would seem to differ, and replace the object with plain text. */
+    if (found == OBJECT_FOUND && stored.encrypted_size)
+        return batch_fail(job, "compare", status_text(ST_NEEDS_KEY));
     if (found == OBJECT_ABSENT || stored.size != (uint64_t)upload->length)
         return BATCH_DONE;
     if (!stored.md5[0])
         return upload->modified_ms < stored.time_ms ? BATCH_SAME : BATCH_DONE;
     if (!upload_digest(upload, NULL))
         return BATCH_FAILED;
-    return strcmp(upload->md5, stored.md5) == 0 ? BATCH_SAME : check_comparable(job);
+    return strcmp(upload->md5, stored.md5) == 0 ? BATCH_SAME : BATCH_DONE;
 }
 
 /* Called if a PUT was refused because the key already has the same content. Returns BATCH_SAME if
@@ -384,6 +372,7 @@ int sync_run(int argc, char **argv)
         "larder sync", "DIR PREFIX/",
         "Stores the files under DIR that are missing from PREFIX/ or differ in size or MD5, and\n"
         "prints their keys. Nothing is deleted.\n"
+        "An object that is encrypted with a client's key is kept, and counts as a failure.\n"
         "A changed file replaces its object, unless the store refuses overwrites. 'larder server'\n"
         "allows them by default; a separate larder-master needs --overwrite.\n"
         "Exit status: 0 all files are in the store, 1 something failed, 2 usage error.\n"

@@ -14,11 +14,9 @@
 #include "common/base/buf.h"
 #include "common/base/json_writer.h"
 #include "common/base/options.h"
-#include "common/base/text.h"
 #include "common/format/json_key.h"
 #include "common/format/objects/key.h"
 #include "common/http/client/http_fetch.h"
-#include "common/protocol/encrypted_reads.h"
 #include "tools/larder/api/client.h"
 #include "tools/larder/api/info.h"
 #include "tools/larder/api/object_list.h"
@@ -49,8 +47,6 @@ struct probes {
     struct replica *replicas; /* In the order of the record. */
     size_t count;
     bool sizes_differ;
-    bool is_encrypted;
-    uint64_t plain_size; /* This is set only if the object is encrypted. */
 };
 
 /* Sends a HEAD request for one replica, and fills in `replica`, which must be zeroed. If the
@@ -68,11 +64,10 @@ static void probe_replica(struct http_fetcher *fetcher, const struct inventory *
     replica->responded = !volume_file_head(fetcher, &file, true, &replica->copy, replica->why);
 }
 
-/* Returns the size that the master lists for this version, or -1 if it is not known. */
-static int64_t find_size(struct client *client, const struct info *info)
+/* Returns the stored size that the master lists for this version, or -1 if it is not known. Sets
+ * *plain_size only if the object is encrypted. */
+static int64_t find_size(struct client *client, const struct info *info, int64_t *plain_size)
 {
-    if (info->record.manifest_count)
-        return (int64_t)info->record.manifests[0].size;
     struct listed_object object;
     struct key key;
     SCOPED_BUF why = BUF_INIT;
@@ -82,29 +77,13 @@ static int64_t find_size(struct client *client, const struct info *info)
                  (version.kind ? versions_find(client, &key, version, &object, &why)
                                : object_list_find(client, &key, &object, &st) == OBJECT_FOUND) &&
                  strcmp(object.md5, info->record.md5) == 0;
+    if (known && object.encrypted_size) {
+        *plain_size = (int64_t)object.size;
+        return (int64_t)object.encrypted_size;
+    }
+    if (info->record.manifest_count)
+        return (int64_t)info->record.manifests[0].size;
     return known ? (int64_t)object.size : -1;
-}
-
-/* Returns the size of the ciphertext if the object is encrypted, and otherwise the `listed` size.
- * The request would wait for a pending MD5, so it is then sent only if a replica has another size.
- */
-static int64_t find_stored_size(struct client *client, const struct info *info, int64_t listed,
-                                struct probes *probes)
-{
-    struct key key;
-    char query[VERSIONS_QUERY];
-    uint64_t stored;
-    struct version_id version = version_key_object(&key, &info->key);
-    bool asks = info->record.md5[0];
-    for (size_t i = 0; i < probes->count; i++)
-        asks |= probes->replicas[i].copy.size > (uint64_t)listed;
-    probes->is_encrypted =
-        asks && listed >= 0 &&
-        !client_key_request(client, "HEAD", &key,
-                            version.kind ? versions_query(version, query) : "?relay") &&
-        decimal_parse(client_header(client, HEADER_ENCRYPTED_SIZE), &stored) &&
-        decimal_parse(client_header(client, "Content-Length"), &probes->plain_size);
-    return probes->is_encrypted ? (int64_t)stored : listed;
 }
 
 static bool has_wrong_size(const struct replica *replica)
@@ -174,11 +153,9 @@ static bool sizes_differ(const struct replica *replicas, size_t count)
 
 /* Probes all replicas. Returns whether no problem was found. The caller frees `probes->replicas`.
  */
-static bool probe_replicas(struct client *client, struct http_fetcher *fetcher,
-                           const struct inventory *volumes, const struct info *info,
-                           struct probes *probes)
+static bool probe_replicas(struct http_fetcher *fetcher, const struct inventory *volumes,
+                           const struct info *info, int64_t size, struct probes *probes)
 {
-    int64_t size = find_size(client, info);
     const struct record *record = &info->record;
     struct replica *replicas = calloc(record->location_count + 1, sizeof *replicas);
     *probes = (struct probes){.replicas = replicas, .count = replicas ? record->location_count : 0};
@@ -188,7 +165,6 @@ static bool probe_replicas(struct client *client, struct http_fetcher *fetcher,
     }
     for (size_t i = 0; i < probes->count; i++)
         probe_replica(fetcher, volumes, info, i, &replicas[i]);
-    size = find_stored_size(client, info, size, probes);
     /* If the replicas differ in size, do not compare them with the size that the master lists. If
      * the index has no size for an object, the master gets the size from one replica, which may be
      * the corrupt one. */
@@ -329,13 +305,14 @@ static bool print_key(struct client *client, struct http_fetcher *fetcher,
     SCOPED_BUF out = BUF_INIT;
     struct probes probes;
     bool ok;
+    int64_t plain_size = -1;
     if (json) {
         add_record_json(info, &out);
         add_properties(client, info, true, &out);
-        ok = probe_replicas(client, fetcher, volumes, info, &probes);
-        if (probes.is_encrypted) {
+        ok = probe_replicas(fetcher, volumes, info, find_size(client, info, &plain_size), &probes);
+        if (plain_size >= 0) {
             json_put_text(&out, "encryption", "SSE-C");
-            json_put_uint(&out, "plain_size", probes.plain_size);
+            json_put_uint(&out, "plain_size", (uint64_t)plain_size);
         }
         add_replicas_json(&probes, &out);
         json_close_object(&out);
@@ -346,11 +323,11 @@ static bool print_key(struct client *client, struct http_fetcher *fetcher,
         say("%s", buf_text(&out));
         print_counts(&info->record);
         (void)fflush(stdout); /* A volume server may take seconds to respond. */
-        ok = probe_replicas(client, fetcher, volumes, info, &probes);
+        ok = probe_replicas(fetcher, volumes, info, find_size(client, info, &plain_size), &probes);
         print_replicas(&probes);
-        if (probes.is_encrypted)
-            say("encrypted:  with a client's key (SSE-C), %" PRIu64 " bytes of plain text\n",
-                probes.plain_size);
+        if (plain_size >= 0)
+            say("encrypted:  with a client's key (SSE-C), %" PRId64 " bytes of plain text\n",
+                plain_size);
         print_pending_work(info);
     }
     if (!buf_ok(&out)) {
