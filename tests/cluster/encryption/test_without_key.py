@@ -119,7 +119,8 @@ class WithoutKey(S3Test):
                     user.get(f"/zip?prefix={self.b}/"), user.post("/share" + query, seconds=900)]
         self.ok(self.s3.put(self.b, VERSIONING, versioning=""))
         self.ok(self.s3.put(self.key, b"plain"))
-        for response in *refusals, user.post("/restore" + query):
+        self.assertIn(WHY.decode(), text_of(self.expect(user.post("/restore" + query), 409)))
+        for response in refusals:
             self.assertIn(WHY.decode(), text_of(self.expect(response, 400)))
             self.assertNotIn("content-disposition", response.headers)
 
