@@ -5,6 +5,7 @@ import os
 
 from access import file_with
 from client_keys import FRAME_OVERHEAD, keyed
+from depositing import BODY, DepositTest, SecretMasters
 from harness import fetch
 from s3 import S3Test, b64, endpoint_of, text, texts, with_endpoint
 from shards import ShardsTest
@@ -108,3 +109,19 @@ class ListingTest(S3Test, ShardsTest):
         listed, = json.loads(fetch("GET", c.url + self.b + "/a?list&sizes").body)["values"]
         self.assertEqual((listed["size"], listed["encrypted_size"]), (5, 5 + FRAME_OVERHEAD))
         self.assertEqual(texts(self.s3.get(self.b), "Contents/ETag"), [f'"{listed["md5"]}"'])
+
+
+class FollowerTest(DepositTest):
+    @classmethod
+    def setUpClass(cls):
+        cls.cluster = SecretMasters(["--client-keys", "--credentials", file_with(ACCOUNTS)])
+
+    def test_a_restore_through_a_follower(self):
+        self.use(self.cluster, account=ROOT)
+        self.await_deposits()
+        self.ok(self.s3.put(self.k, BODY, keyed()))
+        self.s3.account = BACKUP
+        got = self.ok(self.s3.get(self.k))
+        self.refused(self.s3.put(self.k, got.body), 400, "InvalidArgument")
+        self.ok(self.s3.put(self.k, got.body, {LABEL: got.headers[LABEL]}))
+        self.assertTrue(self.s3.get(self.k, keyed()).body == BODY)
