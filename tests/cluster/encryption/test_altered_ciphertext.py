@@ -1,0 +1,134 @@
+"""Altered frames, parts and labels give no wrong byte and no false success, even if all MD5s match."""
+import os
+import pathlib
+import shutil
+
+from ciphertexts import FIELDS, CiphertextTest, label_of, larder_decrypt
+from client_keys import FRAME_TEXT, keyed
+from coding import content, files_of
+from corruption import strip
+from decrypter import split
+from harness import md5
+from s3 import PART, text
+
+SINGLE = content(1, 3 * FRAME_TEXT + 100)
+PARTS = [(1, PART), (2, b"the end")]
+EQUAL_PARTS = [(1, PART), (2, PART[::-1])]
+
+
+def flip(frame, at):
+    return frame[:at] + bytes([frame[at] ^ 1]) + frame[at + 1:]
+
+
+def edit(label, word):
+    words = label.split()
+    words[word] = "01"[words[word][0] == "0"] + words[word][1:]
+    return " ".join(words)
+
+
+# A case gets the segments of an object, and of an earlier object with the same name and key.
+# It returns the new frames.
+FRAME_CASES = {
+    **{f"flipped {at}": (SINGLE, lambda s, _, at=at: [s[0][0], flip(s[0][1], at), *s[0][2:]])
+       for at in (0, 1, 3, 5, 7, 8, 24, 40, FRAME_TEXT + 55)},
+    **{f"cut to {size}": (SINGLE, lambda s, _, size=size: [b"".join(s[0])[:size]])
+       for size in (0, 1, 56, 57, FRAME_TEXT + 56, FRAME_TEXT + 112, -1)},
+    "flipped empty": (b"", lambda s, _: [flip(s[0][0], 55)]),
+    "first frame dropped": (SINGLE, lambda s, _: s[0][1:]),
+    "frames swapped": (SINGLE, lambda s, _: [s[0][n] for n in (0, 2, 1, 3)]),
+    "frame repeated": (SINGLE, lambda s, _: [s[0][n] for n in (0, 0, 2, 3)]),
+    "frame spliced": (SINGLE, lambda s, old: [s[0][0], old[0][1], *s[0][2:]]),
+    "all frames spliced": (SINGLE, lambda _, old: old[0]),
+    "byte appended": (SINGLE, lambda s, _: [*s[0], b"\0"]),
+    "doubled": (SINGLE, lambda s, _: s[0] * 2),
+    "parts swapped": (EQUAL_PARTS, lambda s, _: s[1] + s[0]),
+    "part repeated": (EQUAL_PARTS, lambda s, _: s[0] * 2),
+    "part spliced": (PARTS, lambda s, old: s[0] + old[1]),
+    "last part dropped": (PARTS, lambda s, _: s[0]),
+    "first part dropped": (PARTS, lambda s, _: s[1]),
+}
+# A case gets the label and returns another. Only the first segment is kept.
+LABEL_CASES = {
+    **{f"word {n} edited": ([(1, SINGLE)], lambda label, n=n: edit(label, n)) for n in range(7)},
+    "layout shortened": (PARTS, lambda label: " ".join(label.split()[:5]) + " 5242880 1x5242880"),
+    "layout removed": (PARTS, lambda label: " ".join(label.split()[:5])),
+    "seal removed": (PARTS, lambda label: " ".join(label.split()[:4])),
+}
+
+
+def rewrite(path, frames, label):
+    """Leaves a file that the volume server takes for intact."""
+    stored = b"".join(frames)
+    fields = os.getxattr(path, FIELDS).replace(label_of(path).encode(), label.encode())
+    strip(path)
+    pathlib.Path(path).write_bytes(stored)
+    os.setxattr(path, FIELDS, fields)
+    created = os.stat(path).st_mtime_ns // 10 ** 6
+    os.setxattr(path, "user.larder.info", f"{md5(stored)} {len(stored)} {created}".encode())
+
+
+class Altered(CiphertextTest):
+    def path_of(self, case):
+        (file,) = files_of(self.c, f"{self.b}/{case}")
+        return file.path
+
+    def segments(self, case):
+        return split(self.read(self.path_of(case)))
+
+    def succeeds(self, answer, expected):
+        """Any bytes must be right, and a complete response must have them all."""
+        if not answer or answer.status >= 400:
+            return False
+        self.same(answer.body, expected[:len(answer.body)])
+        if len(answer.body) < int(answer.headers["content-length"]):
+            return False
+        self.same(answer.body, expected)
+        return True
+
+    def check(self, case, value, is_intact):
+        name, copy, output = f"{self.b}/{case}", f"{self.b}/copy of {case}", self.c.path(case)
+        self.assertEqual(self.succeeds(self.s3.get(name, keyed()), value), is_intact)
+        for first in (0, FRAME_TEXT - 1, FRAME_TEXT, 2 * FRAME_TEXT, len(PART) - 1, len(PART)):
+            answer = self.get_range(name, first, first + 1)
+            self.assertGreaterEqual(self.succeeds(answer, value[first:first + 2]), is_intact)
+        self.assertEqual(self.succeeds(self.get_range(name, 0, ""), value), is_intact)
+        self.succeeds(self.get_range(name, "", 3), value[-3:])
+        for fields in ({}, keyed()):
+            answer = self.s3.copy(name, copy, {**keyed(source=True), **fields})
+            self.assertEqual(bool(text(answer, "ETag")), is_intact, answer)
+            self.expect(self.s3.head(copy, fields), 200 if is_intact else 404)
+        answer = self.s3.copy(name, copy, keyed(source=True), uploadId=self.upload(copy), partNumber=1)
+        self.assertEqual(bool(text(answer, "ETag")), is_intact, answer)
+        done = larder_decrypt(self.path_of(case), "-o", output)
+        self.assertEqual((done.returncode, os.path.exists(output)), (0 if is_intact else 1, is_intact), done)
+
+    def test_after_a_rebuild(self):
+        c = self.c = self.keyed_store()
+        cases = {**FRAME_CASES, **LABEL_CASES, "moved": (SINGLE[::-1], None), "control": (PARTS, None)}
+        earlier, values = {}, {}
+        for case, (value, _) in cases.items():
+            if "spliced" in case:
+                self.put_keyed(f"{self.b}/{case}", SINGLE[::-1] if value is SINGLE else
+                               [(number, part[::-1]) for number, part in value])
+                earlier[case] = self.segments(case)
+            values[case] = self.put_keyed(f"{self.b}/{case}", value)
+        c.settle()
+        c.wait_idle()
+        c.master.stop()
+        c.volumes[0].stop()
+        for case in ("moved", "control"):
+            rewrite(self.path_of(case), sum(self.segments("control"), []), label_of(self.path_of("control")))
+        for case, (_, change) in FRAME_CASES.items():
+            path = self.path_of(case)
+            rewrite(path, change(self.segments(case), earlier.get(case)), label_of(path))
+        for case, (_, change) in LABEL_CASES.items():
+            path = self.path_of(case)
+            rewrite(path, self.segments(case)[0], change(label_of(path)))
+        shutil.rmtree(c.volumes[0].dir + "/.larder/checksums")
+        c.volumes[0].start()
+        self.rebuild(c)
+        self.assertTrue(self.verify(c)["ok"])  # Only the encryption can notice the changes.
+        for case, value in values.items():
+            with self.subTest(case):
+                self.assertIsNotNone(c.record(f"{self.b}/{case}"))
+                self.check(case, value, is_intact=case == "control")

@@ -1,0 +1,96 @@
+"""No file, attribute, log, backup, index or etcd has an encrypted object's text, digests or key."""
+import base64
+import hashlib
+import os
+import pathlib
+import tempfile
+import zlib
+
+from ciphertexts import CiphertextTest
+from client_keys import KEY, OTHER_KEY, keyed
+from coding import content
+from depositing import BODY, DepositTest, SecretMasters
+from s3 import b64
+
+
+def digests(value):
+    return {"md5": hashlib.md5(value).digest(), "sha256": hashlib.sha256(value).digest(),
+            "crc32": zlib.crc32(value).to_bytes(4, "big")}
+
+
+def spellings(secret):
+    """Four raw bytes would occur in ciphertext by chance."""
+    return [secret.hex().encode(), secret.hex().upper().encode(), base64.b64encode(secret).rstrip(b"="),
+            *([secret] if len(secret) > 4 else [])]
+
+
+class Leaks(CiphertextTest, DepositTest):
+    def write(self, name, key):
+        """Uploads in every way, and returns pairs of a kind of secret and its bytes."""
+        secrets = []
+        for way, algorithm in (("small", "sha256"), ("small", "crc32"), ("deposit", "sha256"),
+                               ("open", "sha256"), ("joined", "sha256"), ("joined", "crc32")):
+            path = f"{self.b}/{name}-{way}-{algorithm}"
+            value = content(path, 100 if way == "small" else len(BODY))
+            sums, query = digests(value), {}
+            secrets += [("text", value[:30]), ("text", value[-30:]), *sums.items(),
+                        ("composite", digests(sums[algorithm])[algorithm])]
+            fields = {**key, "Content-MD5": b64(sums["md5"]), "x-amz-content-sha256": sums["sha256"].hex(),
+                      "x-amz-checksum-" + algorithm: b64(sums[algorithm])}
+            if way in ("open", "joined"):
+                upload = self.upload(path, fields={**key, "x-amz-checksum-algorithm": algorithm.upper()})
+                query = {"uploadId": upload, "partNumber": 1}
+            if way == "deposit":
+                with self.counting(adopted=1):
+                    self.ok(self.s3.put(path, value, fields))
+            else:
+                tag = self.ok(self.s3.put(path, value, fields, **query)).headers["etag"]
+            self.refused(self.s3.put(path, value[::-1], {**key, "Content-MD5": b64(sums["md5"])}, **query),
+                         400, "BadDigest")
+            if way == "joined":
+                checksum = "<Checksum{0}>{1}</Checksum{0}>".format(algorithm.upper(), b64(sums[algorithm]))
+                self.join(path, upload, {1: f"<ETag>{tag}</ETag>{checksum}"}, key)
+            if way != "open":
+                self.same(self.ok(self.s3.get(path, {**key, "x-amz-checksum-mode": "ENABLED"})).body, value)
+            if way != "open" and key:
+                self.expect(self.s3.get(path, keyed(OTHER_KEY)), 403)
+                self.ok(self.s3.copy(path, path + "-copy", {**keyed(source=True), **keyed(OTHER_KEY),
+                                                            "x-amz-checksum-algorithm": algorithm.upper()}))
+        return secrets
+
+    def contents(self, folder):
+        """Returns the bytes and attributes of all files. etcd pads its log with megabytes of zeros."""
+        paths = [pathlib.Path(folder), *pathlib.Path(folder).rglob("*")]
+        return b"".join(path.read_bytes().rstrip(b"\0") +
+                        b"".join(os.getxattr(path, name) for name in os.listxattr(path))
+                        for path in paths if path.is_file())
+
+    def test_nothing_is_found_except_of_a_plain_control(self):
+        logs = self.enterContext(tempfile.TemporaryDirectory())
+        c = SecretMasters(["--client-keys", "--log-level=debug", "--access-log=all"], ["--log-level=debug"],
+                          volumes=1, subvolumes=1, start=False)
+        self.addCleanup(c.close)
+        for master in c.masters:
+            master.argv += ["--access-log-dir", f"{logs}/{master.name}"]
+        c.volumes[0].start()
+        c.start_master()
+        self.use(c)
+        self.await_deposits()
+        control, secrets = self.write("plain", {}), self.write("secret", keyed())
+        secrets += [("key", value) for key in (KEY, OTHER_KEY) for value in (key, digests(key)["md5"])]
+        c.settle()
+        self.backup(c)
+        # LevelDB's log has every change uncompressed, until a master stops.
+        places = {master.name: self.contents(master.dir) for master in c.masters}
+        for server in c.servers():
+            server.stop()
+        places.update({name: self.contents(c.path(name)) for name in os.listdir(c.dir)},
+                      access=self.contents(logs))
+
+        def found(place, wanted):
+            return {kind for kind, secret in wanted if any(s in places[place] for s in spellings(secret))}
+        self.assertEqual({place: kinds for place in places if (kinds := found(place, secrets))}, {})
+        for place in ("master1", "master2", "etcd1", "backup", "volume1"):
+            self.assertLessEqual({"md5", "sha256", "crc32", "composite"}, found(place, control), place)
+        self.assertIn("text", found("volume1", control))
+        self.assertIn(b"secret-deposit", places["access"])
