@@ -19,6 +19,7 @@ import rows_access_log
 import rows_background
 import rows_base
 import rows_churn
+import rows_client_keys
 import rows_cluster_cost
 import rows_cpu
 import rows_downloads
@@ -118,7 +119,7 @@ def main(wanted):
             rows.last_rows(bench)
             # These take long to set up, so each gets the whole time limit.
             for module in (rows_small_puts, rows_downloads, rows_status, rows_index, rows_background,
-                           rows_repair, rows_erasure, rows_churn):
+                           rows_repair, rows_erasure, rows_churn, rows_client_keys):
                 bench.start_clock()
                 module.all_rows(bench)
             rows_machines.link_rows(bench)

@@ -379,7 +379,7 @@ END_TEST
 /* The row's body is a lifecycle rule. An object of five bytes and an upload date from 2 January. */
 static void expiry(struct s3 *s3)
 {
-    const struct stored object = {.meta = {.size = 5, .time_ms = DAY_MS},
+    const struct stored object = {.meta = {.stored_size = 5, .time_ms = DAY_MS, .headers = ""},
                                   .in_history = row->is_noncurrent};
     struct setting_error error;
     struct key marker;

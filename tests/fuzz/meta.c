@@ -17,7 +17,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
     check(meta_size((const char *)bytes, len) >= 0, "a size is never negative");
     if (meta_decode(&meta, text.data, 0, "")) {
         meta_encode(&again, &meta, 0, "");
-        check(meta_decode(&read, again.data, 0, "") && read.size == meta.stored_size &&
+        check(meta_decode(&read, again.data, 0, "") && read.stored_size == meta.stored_size &&
                   read.time_ms == meta.time_ms && !strcmp(read.headers, meta.headers),
               "written again, it is the same");
         check(meta.stored_size > INT64_MAX ||

@@ -56,7 +56,7 @@ static void check_order(const struct example *example, size_t first, size_t step
             meta_votes_add(&votes, &example->replicas[i].meta, example->replicas[i].has_attributes);
     ck_assert_int_eq(meta_votes_count(&votes, &rec, &text, &meta, &verdict), ST_OK);
     ck_assert_int_eq(verdict, example->verdict);
-    ck_assert_uint_eq(meta.stored_size, example->result.size);
+    ck_assert_uint_eq(meta.stored_size, example->result.stored_size);
     ck_assert_uint_eq(meta.time_ms, example->result.time_ms);
     if (example->result.headers)
         ck_assert_str_eq(meta.headers, example->result.headers);

@@ -65,7 +65,7 @@ START_TEST(metadata_is_of_one_version)
                                   i % 3 ? "Expires: 0\n" : ""};
         meta_encode(&text, &meta, generation, md5);
         ck_assert(meta_decode(&read, text.data, generation, md5));
-        ck_assert(read.size == meta.stored_size && read.time_ms == meta.time_ms);
+        ck_assert(read.stored_size == meta.stored_size && read.time_ms == meta.time_ms);
         ck_assert_str_eq(read.headers, meta.headers);
         ck_assert(!meta_decode(&read, text.data, generation + 1, md5));
         ck_assert(!meta_decode(&read, text.data, generation, i % 2 ? "" : MD5_OF_EMPTY));
