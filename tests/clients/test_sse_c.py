@@ -1,9 +1,11 @@
 """boto3, aws, rclone and mc encrypt with their own key (SSE-C), over TLS and with their default settings."""
 import io
 import os
+import pathlib
+import re
 
 from client_keys import KEY, OTHER_KEY, keyed
-from harness import SLOW, poll
+from harness import ROOT, SLOW, poll
 from store import CA, MIB, ClientTest, Store, value
 
 # The large file is above the thresholds at which boto3, aws and mc use multipart uploads.
@@ -73,6 +75,12 @@ class Clients(ClientTest):
         copy(OTHER_KEY, self.uri + "/b", "down")
         self.expect_files("down", FILES)
         self.expect_encrypted("b", OTHER_KEY)
+
+    def test_the_manuals_example(self):
+        page = pathlib.Path(ROOT, "tools/manual/larder-encryption.7.md").read_text()
+        script, shown = re.findall(r"```\w+\n(.*?)```", page.partition("## Encrypt with the client")[2], re.S)
+        settings = f"export AWS_ENDPOINT_URL={self.cluster.s3_url} AWS_CA_BUNDLE={CA.cert}\n"
+        self.assertEqual(self.program("bash", "-ec", settings + script.replace("photos", self.bucket)), shown)
 
     def test_rclone(self):
         rclone = ["rclone", "--ca-cert", CA.cert, "--retries=1", "--low-level-retries=1",
