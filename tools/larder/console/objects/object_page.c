@@ -52,8 +52,7 @@ static void add_preview(struct buf *out, const struct object_page *object)
     static const char *const reasons[] = {
         [PREVIEW_NONE] = "Only images and text have a preview.",
         [PREVIEW_EMPTY] = "This object is empty.",
-        [PREVIEW_ENCRYPTED] = "This object is encrypted with a client's key (SSE-C). Read it with "
-                              "an S3 client that has that key.",
+        [PREVIEW_ENCRYPTED] = "This object is encrypted with a client's key. Read it through S3.",
         [PREVIEW_TOO_LARGE] = "This image is too large for a preview.",
         [PREVIEW_FAILED] = "The content could not be read. Download the object to see why."};
     html(out, "<section id=preview><h2>Preview</h2><div class=card>");
