@@ -13,14 +13,12 @@
 
 #include "common/base/buf.h"
 #include "common/base/text.h"
+#include "common/format/format_marks.h"
 #include "common/format/objects/key.h"
 
 enum {
     MAGIC_SIZE = 8,
-    VERSION = 1,
-    /* These are added to VERSION. The layout is the same, but older releases refuse it. */
-    WITH_VERSIONS = 1,
-    WITH_FRAGMENTS = 2,
+    VERSION = 1, /* The marks are added. The layout is the same, but older releases refuse it. */
     START_SIZE = MAGIC_SIZE + 4, /* The magic string and the version. */
     FRAME_SIZE = 1 + 4,          /* A block's type and length. */
     HEAD_SIZE = 2 * IDENTITY_SIZE + 8 + 8,
@@ -94,8 +92,7 @@ enum status checkpoint_begin(struct buf *out, const struct checkpoint_header *he
 {
     unsigned char payload[HEAD_SIZE];
     memset(point, 0, sizeof *point);
-    unsigned char added =
-        (head->has_versions ? WITH_VERSIONS : 0) | (head->has_fragments ? WITH_FRAGMENTS : 0);
+    unsigned char added = (unsigned char)head->marks;
     point->chain[0] = added; /* The digests thus cover the choice of version. */
     buf_add(out, magic, MAGIC_SIZE);
     add_number(out, 4, VERSION + (uint64_t)added);
@@ -173,10 +170,9 @@ static enum status check_start(struct checkpoint_reader *reader, const char *byt
     if (memcmp(bytes, magic, MAGIC_SIZE) != 0)
         return fault(reader, 0, "this is not a larder checkpoint");
     uint64_t added = version - VERSION;
-    reader->head.has_versions = added & WITH_VERSIONS;
-    reader->head.has_fragments = added & WITH_FRAGMENTS;
+    reader->head.marks = added & FORMAT_MARKS_ALL;
     reader->point.chain[0] = (unsigned char)added;
-    if (added <= WITH_VERSIONS + WITH_FRAGMENTS)
+    if (added <= FORMAT_MARKS_ALL)
         return ST_OK;
     (void)fault(reader, MAGIC_SIZE, "format version %" PRIu64 " is not supported", version);
     return ST_NOT_IMPLEMENTED;

@@ -61,8 +61,7 @@ struct checkpoint_header {
     char store[IDENTITY_SIZE + 1]; /* The ID of the index that the checkpoint was taken from. */
     uint64_t sequence;             /* The sequence number of the last change that is included. */
     uint64_t made_ms;              /* When the checkpoint was taken, in Unix milliseconds. */
-    bool has_versions;             /* The index has used versioning (INDEX_ID_VERSIONS). */
-    bool has_fragments;            /* It has used erasure coding (INDEX_ID_FRAGMENTS). */
+    unsigned marks;                /* The index's marks (format_marks.h). */
 };
 
 /* A position at the end of a block. Together with the last key, it is enough to resume the

@@ -27,6 +27,7 @@
 #include "common/base/json_writer.h"
 #include "common/base/loop.h"
 #include "common/checkpoint/checkpoint_fetch.h"
+#include "common/format/format_marks.h"
 #include "common/format/index_keys.h"
 #include "common/format/leveldb/ldb.h"
 
@@ -271,10 +272,8 @@ static enum status put_restore_entries(struct checkpoint_load *load)
         snprintf(text, sizeof text, "%" PRIu64 " %" PRIu64, load->head.made_ms, load->head.made_ms);
     if (!st && load->head.made_ms)
         st = put(load, INDEX_CLOCK, strlen(INDEX_CLOCK), text, (size_t)len);
-    char id[sizeof INDEX_ID_VERSIONS INDEX_ID_FRAGMENTS];
-    (void)snprintf(id, sizeof id, "%s%s", load->head.has_versions ? INDEX_ID_VERSIONS : "",
-                   load->head.has_fragments ? INDEX_ID_FRAGMENTS : "");
-    if (!st && id[0])
+    char id[FORMAT_MARKS_TEXT];
+    if (!st && *format_marks_text(load->head.marks, ' ', id))
         st = put(load, INDEX_ID, strlen(INDEX_ID), id, strlen(id));
     return st ? st : mark_restored(load);
 }

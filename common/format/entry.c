@@ -6,7 +6,9 @@
 #include "common/base/buf.h"
 #include "common/base/hashes/md5.h"
 #include "common/base/text.h"
+#include "common/format/format_marks.h"
 #include "common/format/index_keys.h"
+#include "common/format/objects/stored_headers.h"
 #include "common/format/objects/version.h"
 
 /* The offsets of the header's fields. The digest covers the fields before it and the operations. */
@@ -98,6 +100,20 @@ bool entry_op_uses_fragments(const struct entry_op *op)
     return memcmp(op->key, INDEX_WORK, 2) == 0 && memcmp(op->value, "W2\n", 3) == 0;
 }
 
+static bool uses_client_keys(const struct entry_op *op)
+{
+    return op->value && op->key_len > strlen(INDEX_META) &&
+           !memcmp(op->key, INDEX_META "/", strlen(INDEX_META "/")) &&
+           contains(op->value, op->value_len, "\n" STORED_ENCRYPTED ": ");
+}
+
+unsigned entry_op_marks(const struct entry_op *op)
+{
+    return (entry_op_uses_versions(op) ? FORMAT_VERSIONS : 0U) |
+           (entry_op_uses_fragments(op) ? FORMAT_FRAGMENTS : 0U) |
+           (uses_client_keys(op) ? FORMAT_CLIENT_KEYS : 0U);
+}
+
 /* --- Entries --- */
 
 uint64_t entry_long_skip(const struct entry *entry)
@@ -117,13 +133,14 @@ static char format_of(const struct entry *entry)
         return '3';
     const char *at = entry->ops;
     struct entry_op op;
-    bool has_versions = false;
-    while (entry->ops_len && entry_next_op(&at, entry->ops + entry->ops_len, &op)) {
-        if (entry_op_uses_fragments(&op))
-            return '4';
-        has_versions = has_versions || entry_op_uses_versions(&op);
-    }
-    return has_versions ? '2' : '1';
+    unsigned marks = 0;
+    while (entry->ops_len && entry_next_op(&at, entry->ops + entry->ops_len, &op))
+        marks |= entry_op_marks(&op);
+    if (marks & FORMAT_CLIENT_KEYS)
+        return '5';
+    if (marks & FORMAT_FRAGMENTS)
+        return '4';
+    return marks & FORMAT_VERSIONS ? '2' : '1';
 }
 
 enum status entry_encode(struct buf *out, const struct entry *entry)

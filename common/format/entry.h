@@ -64,5 +64,7 @@ bool entry_next_op(const char **at, const char *end, struct entry_op *op);
 bool entry_op_uses_versions(const struct entry_op *op);
 /* Likewise, returns true if the operation stores a record or work that has a fragment. */
 bool entry_op_uses_fragments(const struct entry_op *op);
+/* Returns the marks (format_marks.h) that an index needs once it has applied the operation. */
+unsigned entry_op_marks(const struct entry_op *op);
 
 #endif

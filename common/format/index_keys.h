@@ -111,13 +111,8 @@
 /* When INDEX_RESTORED was last removed, in Unix milliseconds. */
 #define INDEX_RECONCILED "!mreconciled"
 
-/* Follows the ID in the value of INDEX_ID once versioning has been used. Releases without
- * versioning would destroy versions, and refuse an index whose ID has the wrong length. They
- * also refuse its backups and its cluster's log. In a restored index, the value is only this suffix
- * until a master has chosen an ID. */
-#define INDEX_ID_VERSIONS " versions"
-/* Likewise, this ends the value once a record has had a fragment. */
-#define INDEX_ID_FRAGMENTS " fragments"
+/* In the value of INDEX_ID, the index's marks (format_marks.h) follow the ID. In a restored index,
+ * the value has only the marks until a master has chosen an ID. */
 
 /*
  * INDEX_RESTORED has one of four values:

@@ -29,6 +29,7 @@ const char *const roster_option_names[ROSTER_OPTIONS] = {
     [SHARED_DOWN_AFTER] = "down-after",
     [SHARED_REPAIR_SHARE] = "repair-share",
     [SHARED_ERASURE] = "erasure",
+    [SHARED_CLIENT_KEYS] = "client-keys",
 };
 
 static const char *const mode_names[] = {[ROSTER_SINGLE] = "single",

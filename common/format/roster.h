@@ -63,6 +63,7 @@ enum roster_option {
     SHARED_DOWN_AFTER,
     SHARED_REPAIR_SHARE,
     SHARED_ERASURE,
+    SHARED_CLIENT_KEYS,
     ROSTER_OPTIONS
 };
 extern const char *const roster_option_names[ROSTER_OPTIONS];

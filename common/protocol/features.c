@@ -10,10 +10,11 @@ static const struct {
     enum feature feature;
     const char *name;
 } names[] = {
-    {FEATURE_TRAILERS, "trailers"}, {FEATURE_COPIES, "copies"},
-    {FEATURE_LATE_MD5, "late-md5"}, {FEATURE_BATCHED_HEAD, "batched-head"},
-    {FEATURE_VERSIONS, "versions"}, {FEATURE_LATE_CHECKSUM, "late-checksum"},
-    {FEATURE_DEPOSITS, "deposits"}, {FEATURE_FRAGMENTS, "fragments"},
+    {FEATURE_TRAILERS, "trailers"},       {FEATURE_COPIES, "copies"},
+    {FEATURE_LATE_MD5, "late-md5"},       {FEATURE_BATCHED_HEAD, "batched-head"},
+    {FEATURE_VERSIONS, "versions"},       {FEATURE_LATE_CHECKSUM, "late-checksum"},
+    {FEATURE_DEPOSITS, "deposits"},       {FEATURE_FRAGMENTS, "fragments"},
+    {FEATURE_CLIENT_KEYS, "client-keys"},
 };
 enum { NAMES = sizeof names / sizeof *names };
 

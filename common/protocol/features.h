@@ -20,8 +20,9 @@ enum feature {
     FEATURE_BATCHED_HEAD = 8,   /* A batch may contain HEAD requests. */
     FEATURE_VERSIONS = 16,      /* The files and tombstones of object versions are understood. */
     FEATURE_LATE_CHECKSUM = 32, /* The object's S3 checksum may follow the trailer of a PUT. */
-    FEATURE_DEPOSITS = 64,  /* An upload can wait in a temporary file until the leader adopts it. */
-    FEATURE_FRAGMENTS = 128 /* Fragments can be stored, computed and gathered. */
+    FEATURE_DEPOSITS = 64, /* An upload can wait in a temporary file until the leader adopts it. */
+    FEATURE_FRAGMENTS = 128,  /* Fragments can be stored, computed and gathered. */
+    FEATURE_CLIENT_KEYS = 256 /* The label of an encrypted object is stored. */
 };
 
 /* A GET with this parameter returns the intact blocks of a corrupt file

@@ -418,8 +418,12 @@ static void join_probed(struct join *join, const struct volume_report *report,
                     join->address);
     } else if (!known && join->responds && !(report->features & FEATURE_VERSIONS) &&
                any_bucket_is_versioned(join->worker->master)) {
-        volume_explain_no_versions(join->address, report->kind, why, sizeof why);
+        volume_explain_lack(join->address, report->kind, "object versions", why, sizeof why);
         join_finish(join, ST_CONFLICT, "this store uses versioning, but %s", why);
+    } else if (!known && join->responds && !(report->features & FEATURE_CLIENT_KEYS) &&
+               index_has_encrypted(join->worker->master->index)) {
+        volume_explain_lack(join->address, report->kind, "encrypted objects", why, sizeof why);
+        join_finish(join, ST_CONFLICT, "this store uses SSE-C, but %s", why);
     } else if ((!known && is_stale(join, report, why)) ||
                (brings_new_disks(join, known) &&
                 undeclared_refuse(join->worker->master, report, why))) {

@@ -131,8 +131,7 @@ enum status snapshots_take(struct snapshots *snapshots, struct snapshot **taken)
     st = index_snapshot_take(snapshots->timed.worker->master->index, &snapshot->index,
                              &snapshot->header.sequence);
     index_id(snapshots->timed.worker->master->index, snapshot->header.store);
-    snapshot->header.has_versions = index_has_versions(snapshots->timed.worker->master->index);
-    snapshot->header.has_fragments = index_has_fragments(snapshots->timed.worker->master->index);
+    snapshot->header.marks = index_format_marks(snapshots->timed.worker->master->index);
     snapshot->header.made_ms = loop_wall_ms();
     if (st)
         snapshots_release(snapshots, snapshot, false);

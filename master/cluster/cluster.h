@@ -92,6 +92,8 @@ bool cluster_old_master(struct cluster *cluster, char address[CLUSTER_ADDRESS_MA
 bool cluster_accepts_deposits(struct cluster *cluster);
 /* Likewise, returns true if all understand fragments. Accepts NULL. */
 bool cluster_knows_fragments(struct cluster *cluster);
+/* Likewise for objects that are encrypted with a client's key. */
+bool cluster_knows_client_keys(struct cluster *cluster);
 /* Returns the highest level of policies that all masters are known to understand. Accepts NULL. */
 enum policy_level cluster_policy_level(struct cluster *cluster);
 

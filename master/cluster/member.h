@@ -96,6 +96,7 @@ struct cluster {
     _Atomic bool all_honor_read_leases;     /* false if a master may run an older release */
     _Atomic bool all_accept_deposits;       /* see cluster_accepts_deposits() */
     _Atomic bool all_know_fragments;        /* see cluster_knows_fragments() */
+    _Atomic bool all_know_client_keys;      /* see cluster_knows_client_keys() */
     _Atomic enum policy_level policy_level; /* see cluster_policy_level() */
     _Atomic bool must_trim; /* true while etcd is too full to keep entries for other masters */
     /* true while etcd has no log, and --cluster-join forbids creating it */

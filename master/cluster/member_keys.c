@@ -32,9 +32,11 @@ enum {
 /* These say that it has POLICY_LEVEL_1_4 and POLICY_LEVEL_1_5. */
 #define KNOWS_CONDITIONS " conditions"
 #define KNOWS_IF_MATCH   " if-match"
+/* This says that it understands encrypted objects. */
+#define KNOWS_CLIENT_KEYS " client-keys"
 #define ABILITIES                                                                                  \
     KNOWS_VERSIONS HONORS_LEASES KNOWS_SKIPS ACCEPTS_DEPOSITS KNOWS_FRAGMENTS KNOWS_CONDITIONS     \
-        KNOWS_IF_MATCH
+        KNOWS_IF_MATCH KNOWS_CLIENT_KEYS
 
 struct publisher {
     struct cluster *cluster;
@@ -115,7 +117,7 @@ static int64_t read_releases(struct publisher *publisher)
         return 0;
     const struct etcd_response *response = etcd_last(publisher->etcd);
     const char *old = "";
-    bool all_honor = true, all_skip = true, all_accept = true, all_code = true;
+    bool all_honor = true, all_skip = true, all_accept = true, all_code = true, all_decrypt = true;
     enum policy_level level = POLICY_LEVEL_OWN;
     size_t own = response->count;
     for (size_t i = 0; i < response->count; i++) {
@@ -131,6 +133,7 @@ static int64_t read_releases(struct publisher *publisher)
         all_skip = all_skip && strstr(kv->value, KNOWS_SKIPS);
         all_accept = all_accept && strstr(kv->value, ACCEPTS_DEPOSITS);
         all_code = all_code && strstr(kv->value, KNOWS_FRAGMENTS);
+        all_decrypt = all_decrypt && strstr(kv->value, KNOWS_CLIENT_KEYS);
         if (!strstr(kv->value, KNOWS_CONDITIONS))
             level = POLICY_LEVEL_1_3;
         else if (!strstr(kv->value, KNOWS_IF_MATCH) && level > POLICY_LEVEL_1_4)
@@ -143,6 +146,7 @@ static int64_t read_releases(struct publisher *publisher)
     cluster->all_know_long_skips = all_skip;
     cluster->all_accept_deposits = all_accept;
     cluster->all_know_fragments = all_code;
+    cluster->all_know_client_keys = all_decrypt;
     cluster->policy_level = level;
     (void)pthread_mutex_lock(&cluster->lock);
     (void)snprintf(cluster->old_master, sizeof cluster->old_master, "%s", old);
@@ -175,6 +179,11 @@ bool cluster_accepts_deposits(struct cluster *cluster)
 bool cluster_knows_fragments(struct cluster *cluster)
 {
     return !cluster || cluster->all_know_fragments;
+}
+
+bool cluster_knows_client_keys(struct cluster *cluster)
+{
+    return !cluster || cluster->all_know_client_keys;
 }
 
 enum policy_level cluster_policy_level(struct cluster *cluster)

@@ -24,6 +24,7 @@
 #include "common/base/buf.h"
 #include "common/base/log.h"
 #include "common/base/planted.h"
+#include "common/encryption/cipher_label.h"
 #include "common/format/network/scheme.h"
 #include "common/format/objects/import_stamp.h"
 #include "common/format/objects/meta.h"
@@ -157,6 +158,15 @@ static bool targets_verify(const struct copy_spec *spec)
     for (size_t i = 0; i < spec->target_count && check; i++)
         check = volumes_kind(spec->worker->master->volumes, spec->targets[i]) == VOLUME_LARDER;
     return check;
+}
+
+/* Returns false if a target might drop the object's label. replicate.c skips such a target. */
+static bool targets_keep_label(const struct copy_spec *spec)
+{
+    for (size_t i = 0; i < spec->target_count; i++)
+        if (!volumes_support(spec->worker->master->volumes, spec->targets[i], FEATURE_CLIENT_KEYS))
+            return !spec->meta || !meta_is_encrypted(spec->meta);
+    return true;
 }
 
 static void take_index_headers(struct copy_job *job)
@@ -299,7 +309,7 @@ static void copy_replicated(void *arg, enum status st)
         return;
     }
     /* If the targets cannot store the headers either, their replicas are as good as the source. */
-    if (st == ST_NOT_IMPLEMENTED && job->index_headers) {
+    if (st == ST_NOT_IMPLEMENTED && job->index_headers && !meta_is_encrypted(job->spec.meta)) {
         job->index_headers_refused = true;
         job->next_source--;
         copy_from_next(job);
@@ -393,7 +403,7 @@ enum status copy_start(const struct copy_spec *spec)
     if (!st && !job->stored)
         st = ST_NO_MEMORY;
     if (!st)
-        st = spec->length > SMALL_OBJECT && targets_verify(spec) &&
+        st = spec->length > SMALL_OBJECT && targets_verify(spec) && targets_keep_label(spec) &&
                      volumes_kind(volumes, spec->sources[0]) == VOLUME_LARDER
                  ? check_source(job)
                  : call_source(job);

@@ -14,6 +14,7 @@
 #include "common/base/buf.h"
 #include "common/base/log.h"
 #include "common/base/loop.h"
+#include "common/encryption/cipher_label.h"
 #include "common/format/erasure/gather_plan.h"
 #include "common/format/network/scheme.h"
 #include "common/format/objects/meta.h"
@@ -359,7 +360,8 @@ static void send_request(struct fragment_call *call, const struct fragment_call_
 }
 
 /* Returns an error if the call must not be sent. A volume server without FEATURE_FRAGMENTS is
- * refused, because it would ignore the headers that make a pull safe. */
+ * refused, because it would ignore the headers that make a pull safe. One without
+ * FEATURE_CLIENT_KEYS would drop the label of an encrypted object. */
 static enum status check_spec(const struct fragment_call_spec *spec)
 {
     assert(spec->number <= code_fragments(spec->manifest->code));
@@ -367,7 +369,9 @@ static enum status check_spec(const struct fragment_call_spec *spec)
     assert(makes_unsealed_fragment(spec) ? !spec->unlinked : md5_of(spec, spec->number)[0]);
     if (!master_may_write(spec->worker->master))
         return ST_NOT_LEADER;
-    if (!volumes_support(spec->worker->master->volumes, spec->location, FEATURE_FRAGMENTS))
+    bool is_encrypted = spec->meta && meta_is_encrypted(spec->meta);
+    if (!volumes_support(spec->worker->master->volumes, spec->location,
+                         is_encrypted ? FEATURE_CLIENT_KEYS : FEATURE_FRAGMENTS))
         return ST_NOT_IMPLEMENTED;
     return makes_unsealed_fragment(spec) && !index_headers_fit(spec) ? ST_METADATA_TOO_LARGE
                                                                      : ST_OK;

@@ -122,6 +122,10 @@ enum status index_get_roster(struct index *index, struct buf *text) MUST_CHECK;
 bool index_has_versions(const struct index *index);
 /* Likewise, returns true once a record has had a fragment, even if only as an intent. */
 bool index_has_fragments(const struct index *index);
+/* Likewise, returns true once an object or an upload has been encrypted with a client's key. */
+bool index_has_encrypted(const struct index *index);
+/* Returns these three facts as marks (format_marks.h). */
+unsigned index_format_marks(const struct index *index);
 /* Returns false only if the key certainly has no history keys (version.h). Reads only memory. */
 bool index_may_have_history(const struct index *index, const struct key *key);
 /* Finds the newest of the key's version keys that is older than `generation`, without considering

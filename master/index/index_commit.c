@@ -258,10 +258,11 @@ void index_fill_batch(struct index *index, const char *ops, size_t len)
         bool is_key = op.key_len && *op.key == '/';
         if (!is_key && apply_internal(index, &op))
             continue;
-        if (!index->has_versions && entry_op_uses_versions(&op))
-            index->has_versions = index->id_lacks_suffix = true;
-        if (!index->has_fragments && entry_op_uses_fragments(&op))
-            index->has_fragments = index->id_lacks_suffix = true;
+        unsigned new_marks = entry_op_marks(&op) & ~index->format_marks;
+        if (new_marks) {
+            index->format_marks |= new_marks;
+            index->id_lacks_suffix = true;
+        }
         note_bucket(index, &op, is_key ? KEY_SETTINGS : INDEX_BUCKET);
         if (is_key && op.value && index->key_filter)
             key_filter_add(index->key_filter, op.key, op.key_len);

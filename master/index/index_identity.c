@@ -17,6 +17,7 @@
 
 #include "common/base/json.h"
 #include "common/base/log.h"
+#include "common/format/format_marks.h"
 #include "common/format/placement/placement.h"
 #include "master/index/index_state.h"
 
@@ -43,21 +44,10 @@ void index_put_number(struct index *index, const char *key, uint64_t number)
 
 void index_put_id(struct index *index, const char *id)
 {
-    char text[IDENTITY_SIZE + sizeof INDEX_ID_VERSIONS INDEX_ID_FRAGMENTS];
-    (void)snprintf(text, sizeof text, "%.*s%s%s", IDENTITY_SIZE, id,
-                   index->has_versions ? INDEX_ID_VERSIONS : "",
-                   index->has_fragments ? INDEX_ID_FRAGMENTS : "");
+    char marks[FORMAT_MARKS_TEXT], text[IDENTITY_SIZE + sizeof marks];
+    (void)snprintf(text, sizeof text, "%.*s%s", IDENTITY_SIZE, id,
+                   format_marks_text(index->format_marks, ' ', marks));
     index_put_text(index, INDEX_ID, text);
-}
-
-/* Removes `suffix` from the end of `text`. Returns false if it is not there. */
-static bool cut_suffix(struct buf *text, const char *suffix)
-{
-    size_t len = strlen(suffix);
-    if (text->len < len || memcmp(text->data + text->len - len, suffix, len) != 0)
-        return false;
-    buf_truncate(text, text->len - len);
-    return true;
 }
 
 static void remove_value(struct index *index, const char *key)
@@ -178,12 +168,16 @@ static enum status load_identity(struct index *index, struct buf *text)
         index_put_number(index, INDEX_BORN, index->born_ms);
     }
     bool exists = load_text(index, INDEX_ID, text, &st);
-    index->has_fragments = cut_suffix(text, INDEX_ID_FRAGMENTS);
-    index->has_versions = cut_suffix(text, INDEX_ID_VERSIONS);
-    if (index->has_versions || index->has_fragments)
-        exists = text->len > 0;
+    size_t len = strcspn(buf_text(text), " ");
+    const char *end = buf_text(text) + len;
+    index->format_marks = format_marks_read(&end, ' ');
+    if (end != buf_text(text) + text->len)
+        return ST_CORRUPT;
+    buf_truncate(text, len);
+    if (index->format_marks)
+        exists = len > 0;
     if (exists) {
-        if (text->len != IDENTITY_SIZE)
+        if (len != IDENTITY_SIZE)
             return ST_CORRUPT;
         memcpy(index->id, text->data, sizeof index->id);
     } else if (!st) {
@@ -341,12 +335,22 @@ uint64_t index_owning_ms(const struct index *index)
 
 bool index_has_fragments(const struct index *index)
 {
-    return index->has_fragments;
+    return index->format_marks & FORMAT_FRAGMENTS;
 }
 
 bool index_has_versions(const struct index *index)
 {
-    return index->has_versions;
+    return index->format_marks & FORMAT_VERSIONS;
+}
+
+bool index_has_encrypted(const struct index *index)
+{
+    return index->format_marks & FORMAT_CLIENT_KEYS;
+}
+
+unsigned index_format_marks(const struct index *index)
+{
+    return index->format_marks;
 }
 
 const char *index_path(const struct index *index)

@@ -34,8 +34,7 @@ struct index {
     _Atomic uint64_t owning_ms;
     _Atomic uint64_t restored_made_ms; /* When the restored backup was made, or 0 if unknown. */
     _Atomic enum index_mark mark;
-    _Atomic bool has_versions;  /* See index_has_versions(). */
-    _Atomic bool has_fragments; /* See index_has_fragments(). */
+    _Atomic unsigned format_marks; /* See index_format_marks(). */
 
     /* `suspicions` is incremented when the database is opened, and after a write that makes a key
      * suspect or marks a replica as bad. A scan that finds no such key copies `suspicions` to

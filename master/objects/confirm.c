@@ -326,7 +326,8 @@ static void send_step(struct confirmation *check, enum step step)
     check->directory_len = directory_len(file);
     buf_clear(&check->path);
     buf_add(&check->path, file->data, check->directory_len);
-    buf_adds(&check->path, head ? file->data + check->directory_len : "?meta&fragments");
+    buf_adds(&check->path,
+             head ? file->data + check->directory_len : "?meta&fragments&client-keys");
     if (!buf_ok(&check->path) ||
         !reach_call(check->worker, check->file.location, buf_text(&check->path), &spec))
         finish(check, ST_NO_MEMORY);

@@ -17,6 +17,7 @@
 #include "common/base/log.h"
 #include "common/base/table.h"
 #include "common/base/text.h"
+#include "common/encryption/cipher_label.h"
 #include "common/format/objects/meta_vote.h"
 #include "common/format/objects/stored_headers.h"
 #include "common/http/client/http_client.h"
@@ -39,6 +40,8 @@
 #include "master/volumes/volumes.h"
 
 #define IN_HISTORY "history\n"
+/* A shard of release 1.4.0 cannot decode this line. It would copy ciphertext as a plain object. */
+#define IS_ENCRYPTED "encrypted\n"
 
 enum { TIMEOUT_MS = 5000, VERSION_READS = 5 };
 
@@ -257,6 +260,8 @@ static void finish(struct lookup *lookup, enum status st)
 
 enum status stored_encode(const struct stored *object, struct buf *out)
 {
+    if (meta_is_encrypted(&object->meta))
+        buf_adds(out, IS_ENCRYPTED);
     if (object->in_history)
         buf_adds(out, IN_HISTORY);
     if (!record_encode(&object->rec, &object->key, out))
@@ -269,6 +274,8 @@ enum status stored_encode(const struct stored *object, struct buf *out)
 static enum status decode(struct stored *object, const char *text)
 {
     stored_free(object);
+    if (!strncmp(text, IS_ENCRYPTED, strlen(IS_ENCRYPTED)))
+        text += strlen(IS_ENCRYPTED);
     object->in_history = !strncmp(text, IN_HISTORY, strlen(IN_HISTORY));
     text += object->in_history ? strlen(IN_HISTORY) : 0;
     const char *end = strchr(text, '\n');

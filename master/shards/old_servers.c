@@ -6,6 +6,7 @@
 
 #include "master/cluster/cluster.h"
 #include "master/config.h"
+#include "master/index/index.h"
 #include "master/shards/map/state.h"
 #include "master/volumes/volumes.h"
 
@@ -16,7 +17,8 @@ static enum status check_volumes(struct volumes *volumes, char why[OLD_SERVERS_W
         if (volumes_is_removed(volumes, name) || volumes_support(volumes, name, FEATURE_VERSIONS))
             continue;
         if (volumes_has_responded(volumes, name)) {
-            volume_explain_no_versions(name, volumes_kind(volumes, name), why, OLD_SERVERS_WHY);
+            volume_explain_lack(name, volumes_kind(volumes, name), "object versions", why,
+                                OLD_SERVERS_WHY);
             return ST_CONFLICT;
         }
         (void)snprintf(
@@ -89,13 +91,14 @@ enum status old_servers_check(struct master *master, char why[OLD_SERVERS_WHY])
 
 /* What every master must have announced. */
 struct abilities {
-    bool fragments;
+    bool fragments, client_keys;
     enum policy_level policy_level;
 };
 
 static bool suffices(struct abilities announced, struct abilities needed)
 {
-    return announced.fragments >= needed.fragments && announced.policy_level >= needed.policy_level;
+    return announced.fragments >= needed.fragments && announced.client_keys >= needed.client_keys &&
+           announced.policy_level >= needed.policy_level;
 }
 
 /* Returns the name of another shard that has not announced the abilities, or 0. */
@@ -108,7 +111,9 @@ static unsigned shard_without(struct shards *shards, struct abilities needed)
     for (size_t i = 0; i < map->count && !name; i++) {
         const struct peer_status *status = &shards->peers[i].status;
         if (map->shards[i].name != map->self &&
-            !suffices((struct abilities){status->knows_fragments, status->policy_level}, needed))
+            !suffices((struct abilities){status->knows_fragments, status->knows_client_keys,
+                                         status->policy_level},
+                      needed))
             name = map->shards[i].name;
     }
     shards_release(shards);
@@ -121,6 +126,7 @@ static bool all_have(const struct master *master, struct abilities needed, const
     char where[32] = "this cluster";
     unsigned shard = shard_without(master->shards, needed);
     const struct abilities own = {cluster_knows_fragments(master->cluster),
+                                  cluster_knows_client_keys(master->cluster),
                                   cluster_policy_level(master->cluster)};
     if (shard)
         (void)snprintf(where, sizeof where, "shard %u", shard);
@@ -152,10 +158,34 @@ bool old_servers_allow_groups(const struct master *master, char why[OLD_SERVERS_
     return all_have(master, (struct abilities){.policy_level = POLICY_LEVEL_1_5}, "groups", why);
 }
 
+/* A volume that has not responded is no obstacle, because it receives no encrypted object until it
+ * has announced the feature (replicate.c). */
+static bool volumes_keep_labels(struct volumes *volumes, char why[OLD_SERVERS_WHY])
+{
+    for (size_t i = 0; i < volumes_count(volumes); i++) {
+        const char *name = volumes_name(volumes, i);
+        if (!volumes_is_removed(volumes, name) && volumes_has_responded(volumes, name) &&
+            !volumes_support(volumes, name, FEATURE_CLIENT_KEYS)) {
+            volume_explain_lack(name, volumes_kind(volumes, name), "encrypted objects", why,
+                                OLD_SERVERS_WHY);
+            return false;
+        }
+    }
+    return true;
+}
+
+/* Once the index is marked, an old server cannot turn encryption off again. An old volume is then
+ * read-only, and an old master can neither follow the log nor receive keys. */
 bool old_servers_allow_client_keys(const struct master *master, char why[OLD_SERVERS_WHY])
 {
+    const struct abilities needed = {.client_keys = true, .policy_level = POLICY_LEVEL_1_5};
+    if (master->config->client_keys)
+        return index_has_encrypted(master->index) ||
+               (volumes_keep_labels(master->volumes, why) &&
+                all_have(master, needed, "encrypted objects", why));
     (void)snprintf(why, OLD_SERVERS_WHY,
                    "encryption with a client's key (SSE-C) is off in this store: start 'larder "
-                   "server', or every larder-master, with --client-keys");
-    return master->config->client_keys;
+                   "server', or every larder-master, with --client-keys. In a container, set "
+                   "LARDER_CLIENT_KEYS=on");
+    return false;
 }

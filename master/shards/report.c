@@ -11,7 +11,7 @@
  * `old_master` names a master of its cluster whose release does not. While any bucket has
  * versioning, a master without `versions` cannot join, and no keys move if a shard lacks it.
  * `fragments` is true if all masters of the shard understand fragments. No keys move from an index
- * that has had fragments while a shard lacks it.
+ * that has had fragments while a shard lacks it. `client_keys` does the same for encrypted objects.
  *
  * If the first shard receives an outdated digest of the volume list, it includes the list in its
  * response. `buckets` is the digest of all bucket settings. A new or rebuilt shard serves no bucket
@@ -76,6 +76,7 @@ void report_write(struct shards *shards, const struct shard_report *requester, s
                                   .owning_ms = index_owning_ms(master->index)};
     report.knows_versions = true;
     report.knows_fragments = cluster_knows_fragments(master->cluster);
+    report.knows_client_keys = cluster_knows_client_keys(master->cluster);
     report.policy_level = cluster_policy_level(master->cluster);
     report.buckets_digest = master->buckets->list->digest;
     (void)cluster_old_master(master->cluster, report.old_master);
@@ -325,10 +326,11 @@ static void report_merged(void *arg, enum status st UNUSED)
     const struct shard_report *report = &incoming->report;
     struct shards *shards = incoming->change.shards;
     bool trusted = report->is_leader && is_same_store(shards, report);
-    /* No keys move while a shard is not ready, so one that is too old receives no versions or
-     * fragments. */
+    /* No keys move while a shard is not ready, so one that is too old receives no versions,
+     * fragments or encrypted objects. */
     if ((!report->knows_versions && any_bucket_is_versioned(shards->master)) ||
-        (!report->knows_fragments && index_has_fragments(shards->master->index)))
+        (!report->knows_fragments && index_has_fragments(shards->master->index)) ||
+        (!report->knows_client_keys && index_has_encrypted(shards->master->index)))
         incoming->report.ready = false;
     (void)pthread_rwlock_wrlock(&shards->lock);
     trusted = trusted && is_trusted(shards->map, report);

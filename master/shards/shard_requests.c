@@ -158,6 +158,11 @@ static enum status decide_join(void *arg, struct shard_map *map, struct index_ch
                       "this store uses erasure coding: run release 1.3.0 or later on %s, and on "
                       "all other masters of its shard",
                       report->address);
+    if (!report->knows_client_keys && index_has_encrypted(master->index))
+        return refuse(request, ST_SHARD_UNAVAILABLE,
+                      "this store has encrypted objects: run a release after 1.4.0 on %s, and on "
+                      "all other masters of its shard",
+                      report->address);
     if (any_bucket_policy_exceeds(master, report->policy_level))
         return refuse(request, ST_SHARD_UNAVAILABLE,
                       "a bucket of this store has a policy that release %s cannot read: run a "

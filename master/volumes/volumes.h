@@ -270,8 +270,9 @@ struct wake_hours volumes_wake_hours(struct volumes *volumes);
 /* Returns the time to add to a timeout because the disk at `location` may be asleep, or 0. If
  * `location` is NULL, the timeout is for any of the store's disks. */
 unsigned volumes_spin_up_ms(struct volumes *volumes, const char *location);
-/* Explains why a volume without FEATURE_VERSIONS cannot be used, and what to do. */
-void volume_explain_no_versions(const char *name, enum volume_kind kind, char *why, size_t size);
+/* Explains why a volume cannot store `what`, such as "object versions", and what to do. */
+void volume_explain_lack(const char *name, enum volume_kind kind, const char *what, char *why,
+                         size_t size);
 
 /* Returns true if a replica at this location counts towards --replicas. It does not count if its
  * volume is lost, draining, removed or foreign, or if its disk is lost or given up. A volume that

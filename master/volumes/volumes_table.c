@@ -297,13 +297,15 @@ bool volumes_has_responded(struct volumes *volumes, const char *location)
     return status_of(volumes, location).responded;
 }
 
-void volume_explain_no_versions(const char *name, enum volume_kind kind, char *why, size_t size)
+void volume_explain_lack(const char *name, enum volume_kind kind, const char *what, char *why,
+                         size_t size)
 {
-    (void)snprintf(why, size, "the volume %s %s", name,
+    (void)snprintf(why, size,
                    kind == VOLUME_LARDER
-                       ? "runs a larder-volume that is too old for object versions: upgrade it"
-                       : "is a WebDAV server, such as nginx, which cannot store object versions: "
-                         "replace it with larder-volume");
+                       ? "the volume %s runs a larder-volume that is too old for %s: upgrade it"
+                       : "the volume %s is a WebDAV server, such as nginx, which cannot store %s: "
+                         "replace it with larder-volume",
+                   name, what);
 }
 
 bool volumes_keeps(struct volumes *volumes, const char *location)

@@ -68,14 +68,9 @@ enum status index_snapshot_scan(struct index_snapshot *snapshot, const struct bu
     return ST_OK;
 }
 
-bool index_has_fragments(const struct index *index UNUSED)
+unsigned index_format_marks(const struct index *index UNUSED)
 {
-    return false;
-}
-
-bool index_has_versions(const struct index *index UNUSED)
-{
-    return false;
+    return 0;
 }
 
 void index_id(struct index *index UNUSED, char id[IDENTITY_SIZE + 1])

@@ -111,7 +111,7 @@ static void listing_is(const char *path, const char *text)
     struct http_call *call = calls.first;
     ck_assert_ptr_nonnull(call);
     char expected[64];
-    (void)snprintf(expected, sizeof expected, "%s&unsorted&fragments", path);
+    (void)snprintf(expected, sizeof expected, "%s&unsorted&fragments&client-keys", path);
     ck_assert_str_eq(call->url + strlen("http://v1:1"), expected);
     bool taken = call_brings(call, text);
     call_ends(call, taken ? ST_OK : ST_CLOSED, taken ? 200 : 0);

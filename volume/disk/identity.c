@@ -13,23 +13,25 @@
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <stdio.h>
 #include <string.h>
 #include <unistd.h>
 
 #include "common/base/buf.h"
+#include "common/format/format_marks.h"
 #include "volume/disk/disk.h"
 #include "volume/disk/path.h"
 #include "volume/disk/subvolume.h"
 
-#define FRAGMENT_MARK "\nfragments"
-
-static enum status read_id(int dir_fd, const char *file, char id[IDENTITY_SIZE + 1], bool *marked)
+static enum status read_id(int dir_fd, const char *file, char id[IDENTITY_SIZE + 1],
+                           unsigned *marks)
 {
     SCOPED_BUF text = BUF_INIT;
     enum status st = durable_read(dir_fd, file, &text);
     size_t len = strspn(buf_text(&text), "0123456789abcdef");
-    *marked = !strncmp(buf_text(&text) + len, FRAGMENT_MARK, strlen(FRAGMENT_MARK));
-    size_t end = *marked ? len + strlen(FRAGMENT_MARK) : len;
+    const char *rest = buf_text(&text) + len;
+    *marks = format_marks_read(&rest, '\n');
+    size_t end = (size_t)(rest - buf_text(&text));
     if (!st && (len != IDENTITY_SIZE || strspn(buf_text(&text) + end, "\r\n ") + end != text.len))
         st = ST_CORRUPT;
     if (!st) {
@@ -41,28 +43,29 @@ static enum status read_id(int dir_fd, const char *file, char id[IDENTITY_SIZE +
 
 enum status identity_read(int dir_fd, const char *file, char id[IDENTITY_SIZE + 1])
 {
-    bool marked;
-    return read_id(dir_fd, file, id, &marked);
+    unsigned marks;
+    return read_id(dir_fd, file, id, &marks);
 }
 
-bool identity_has_fragment_mark(int fd)
+unsigned identity_marks(int fd)
 {
     char id[IDENTITY_SIZE + 1];
-    bool marked;
-    return !read_id(fd, ".larder/id", id, &marked) && marked;
+    unsigned marks;
+    return read_id(fd, ".larder/id", id, &marks) ? 0 : marks;
 }
 
-enum status identity_mark_fragments(int fd)
+enum status identity_add_marks(int fd, unsigned marks)
 {
-    static const char mark[] = FRAGMENT_MARK "\n";
-    char text[IDENTITY_SIZE + sizeof mark];
+    char id[IDENTITY_SIZE + 1] = "", lines[FORMAT_MARKS_TEXT], text[sizeof id + sizeof lines];
+    unsigned present;
     int meta = openat(fd, ".larder", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (meta < 0)
         return status_of_errno(errno);
-    enum status st = identity_read(meta, "id", text);
-    memcpy(text + IDENTITY_SIZE, mark, sizeof mark);
+    enum status st = read_id(meta, "id", id, &present);
+    (void)snprintf(text, sizeof text, "%s%s\n", id,
+                   format_marks_text(present | marks, '\n', lines));
     if (!st)
-        st = durable_write(meta, "id", text, sizeof text - 1);
+        st = durable_write(meta, "id", text, strlen(text));
     (void)close(meta);
     return st;
 }

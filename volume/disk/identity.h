@@ -46,14 +46,13 @@ enum status identity_assign(int fd, const struct subvolume_home *home, const cha
                             char id[IDENTITY_SIZE + 1]) MUST_CHECK;
 
 /* Reads an identity from `file`, relative to `dir_fd`. The file must hold 32 hex digits, optionally
- * followed by the mark below and by white space. Returns ST_NOT_FOUND if it does not exist,
+ * followed by marks and by white space. Returns ST_NOT_FOUND if it does not exist,
  * ST_CORRUPT if it holds anything else, or the status of a failed read. */
 enum status identity_read(int dir_fd, const char *file, char id[IDENTITY_SIZE + 1]) MUST_CHECK;
 
-/* A disk that has ever had a fragment has the line "fragments" after the identity in .larder/id.
- * Earlier releases, which would take fragments for stray files, refuse such a disk. These functions
- * read the mark of the directory `fd`, and write it durably. */
-bool identity_has_fragment_mark(int fd) MUST_CHECK;
-enum status identity_mark_fragments(int fd) MUST_CHECK;
+/* In .larder/id, each of a disk's marks (format_marks.h) has a line after the identity. These
+ * functions read the marks of the directory `fd`, and add to them durably. */
+unsigned identity_marks(int fd) MUST_CHECK;
+enum status identity_add_marks(int fd, unsigned marks) MUST_CHECK;
 
 #endif

@@ -64,8 +64,8 @@ struct subvolume {
     atomic_uint_least64_t used_ms; /* loop_coarse_ms() of the last use, if the disk may sleep */
     struct disk exact_calls;       /* replaces the home's table while `ignores_case` is set */
     atomic_bool ignores_case;
-    atomic_bool has_fragment_mark; /* changes only with `check_lock` held */
-    atomic_bool saves_inodes;      /* likewise */
+    atomic_uint marks;        /* changes only with `check_lock` held */
+    atomic_bool saves_inodes; /* likewise */
     _Atomic unsigned sweep_position;
     pthread_mutex_t small_files;
     pthread_mutex_t check_lock; /* guards the next three members */
@@ -835,7 +835,7 @@ static void check_disk(struct subvolume *sub, bool rests)
         if (check.first) {
             subvolume_note_use(sub);
             clear_temp(sub, fd);
-            sub->has_fragment_mark = identity_has_fragment_mark(fd);
+            sub->marks = identity_marks(fd);
             check.quarantined = count_quarantined(fd, 0);
             /* A process that crashed may have renamed files without syncing their directories. */
             if (sub->home->sync && syncfs(fd))
@@ -1149,35 +1149,38 @@ int subvolume_enter(struct subvolume *sub, enum subvolume_use use, const char *r
     return -1;
 }
 
-bool subvolume_has_fragment_mark(const struct subvolume *sub)
+unsigned subvolume_marks(const struct subvolume *sub)
 {
-    return sub->has_fragment_mark;
+    return sub->marks;
 }
 
 /* The caller holds check_lock. */
-static enum status write_fragment_mark(struct subvolume *sub, int root, const char *request)
+static enum status write_mark(struct subvolume *sub, enum format_mark mark, int root,
+                              const char *request)
 {
     if (!subvolume_is_at(sub, root))
         return ST_UNAVAILABLE;
-    if (sub->has_fragment_mark)
+    if (sub->marks & mark)
         return ST_OK;
     struct disk_queue *queue = subvolume_queue(sub);
     uint64_t began = disk_queue_wait_begin(queue);
-    enum status st = identity_mark_fragments(root);
+    enum status st = identity_add_marks(root, mark);
     disk_queue_wait_end(queue, began);
-    sub->has_fragment_mark = !st;
+    if (!st)
+        sub->marks |= mark;
     log_event(
         st ? LOG_ERROR : LOG_INFO, "subvolume",
         "request=%s subvolume=\"%s\" doing=\"mark .larder/id, because earlier releases cannot "
-        "use a disk with fragments\" result=\"%s\"",
-        request, sub->name, status_text(st));
+        "use a disk with %s\" result=\"%s\"",
+        request, sub->name, mark == FORMAT_FRAGMENTS ? "fragments" : "encrypted objects",
+        status_text(st));
     return st;
 }
 
-enum status subvolume_mark_fragments(struct subvolume *sub, const char *request)
+enum status subvolume_add_mark(struct subvolume *sub, enum format_mark mark, const char *request)
 {
     enum status st;
-    if (sub->has_fragment_mark)
+    if (sub->marks & mark)
         return ST_OK;
     int root = subvolume_enter(sub, SUBVOLUME_DELETE, request, &st);
     if (root < 0)
@@ -1185,7 +1188,7 @@ enum status subvolume_mark_fragments(struct subvolume *sub, const char *request)
     st = ensure_identity(sub, root, request);
     (void)pthread_mutex_lock(&sub->check_lock);
     if (!st)
-        st = write_fragment_mark(sub, root, request);
+        st = write_mark(sub, mark, root, request);
     (void)pthread_mutex_unlock(&sub->check_lock);
     (void)sub->home->disk->close(root);
     return st;

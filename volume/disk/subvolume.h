@@ -18,6 +18,7 @@
 #include "common/base/attr.h"
 #include "common/base/durable.h"
 #include "common/base/status.h"
+#include "common/format/format_marks.h"
 #include "common/protocol/volume_health.h"
 #include "volume/disk/path.h"
 #include "volume/disk/write_stamp.h"
@@ -195,9 +196,10 @@ bool subvolume_saves_inodes(const struct subvolume *sub) MUST_CHECK;
 /* Returns the position of empty_directories.c, which is 0 for a disk that has just appeared. */
 _Atomic unsigned *subvolume_sweep_position(struct subvolume *sub);
 
-/* Gives the disk the mark of fragments (identity.h), unless it has it. Blocks. */
-enum status subvolume_mark_fragments(struct subvolume *sub, const char *request) MUST_CHECK;
-bool subvolume_has_fragment_mark(const struct subvolume *sub) MUST_CHECK;
+/* Gives the disk a mark (identity.h), unless it has it. Blocks. */
+enum status subvolume_add_mark(struct subvolume *sub, enum format_mark mark,
+                               const char *request) MUST_CHECK;
+unsigned subvolume_marks(const struct subvolume *sub) MUST_CHECK;
 
 /* Counts one more quarantined replica. */
 void subvolume_add_quarantined(struct subvolume *sub);

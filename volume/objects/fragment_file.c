@@ -5,7 +5,6 @@
 
 #include "volume/disk/path.h"
 #include "volume/disk/subvolume.h"
-#include "volume/disk/subvolumes.h"
 
 bool fragment_file_matches(const char *manifest, struct label label, const char *md5, uint64_t size)
 {
@@ -57,17 +56,9 @@ enum status fragment_file_seal(const struct store_op *op, const char *manifest)
     return store_update(op, seal, manifest);
 }
 
-/* Marks the disk as well as the volume, because the disk may be moved to another volume. */
-enum status fragment_file_mark_volume(const struct store_op *op)
-{
-    enum status st = subvolume_mark_fragments(subvolumes_find(op->disks, 0), op->request);
-    return st ? st
-              : subvolume_mark_fragments(subvolumes_find(op->disks, op->subvolume), op->request);
-}
-
 enum status fragment_file_prepare(struct subvolume *sub, const struct store_op *op)
 {
     struct subvolume_report disk;
     subvolume_report(sub, &disk);
-    return disk.no_attributes ? ST_NOT_IMPLEMENTED : fragment_file_mark_volume(op);
+    return disk.no_attributes ? ST_NOT_IMPLEMENTED : store_mark_volume(op, FORMAT_FRAGMENTS);
 }

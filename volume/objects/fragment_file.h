@@ -40,9 +40,6 @@ enum status fragment_file_read_seal(struct subvolume *sub, int fd, const struct 
  * further errors. */
 enum status fragment_file_seal(const struct store_op *op, const char *manifest) MUST_CHECK;
 
-/* Marks the operation's volume and disk as having fragments (volume/disk/identity.h). */
-enum status fragment_file_mark_volume(const struct store_op *op) MUST_CHECK;
-
 /* Must succeed before a fragment is written to the disk `sub`. Returns ST_NOT_IMPLEMENTED if the
  * disk has no extended attributes, because the fragment could never be sealed. */
 enum status fragment_file_prepare(struct subvolume *sub, const struct store_op *op) MUST_CHECK;

@@ -571,3 +571,10 @@ enum status store_unlink(const struct store_op *op)
 {
     return store_update(op, mark_unlinked, "1");
 }
+
+enum status store_mark_volume(const struct store_op *op, enum format_mark mark)
+{
+    enum status st = subvolume_add_mark(subvolumes_find(op->disks, 0), mark, op->request);
+    return st ? st
+              : subvolume_add_mark(subvolumes_find(op->disks, op->subvolume), mark, op->request);
+}

@@ -18,6 +18,7 @@
 #include "common/base/hashes/md5.h"
 #include "common/base/status.h"
 #include "common/format/erasure/fragment.h"
+#include "common/format/format_marks.h"
 #include "common/format/objects/meta.h"
 #include "common/format/objects/stored_headers.h"
 #include "common/format/owner.h"
@@ -211,5 +212,8 @@ enum status store_update(const struct store_op *op, store_updater *update,
  * ST_NOT_IMPLEMENTED if the file system has no extended attributes. See store_begin_change() for
  * further errors. */
 enum status store_unlink(const struct store_op *op) MUST_CHECK;
+
+/* Gives a mark to the volume, and also to the disk, which may be moved to another volume. */
+enum status store_mark_volume(const struct store_op *op, enum format_mark mark) MUST_CHECK;
 
 #endif

@@ -303,10 +303,14 @@ static bool needs_headers(const struct writing *w, const char *headers)
 }
 
 /* Saves the stored headers. If they do not fit, the write fails, because clients would otherwise
- * get back different metadata from what they stored. */
+ * get back different metadata from what they stored. Without its label, or to an earlier release,
+ * ciphertext would look like a plain object. */
 static enum status set_headers(struct writing *w, const char *headers)
 {
     enum status st = store_add_attribute(w->sub, w->fd, w->op, "user.larder.fields", headers);
+    size_t len;
+    if (stored_headers_find(headers, STORED_ENCRYPTED, &len))
+        return st ? st : store_mark_volume(w->op, FORMAT_CLIENT_KEYS);
     return st == ST_NOT_IMPLEMENTED && !needs_headers(w, headers) ? ST_OK : st;
 }
 

@@ -289,7 +289,8 @@ static void add_disks(struct volume_health *report, struct subvolumes *disks)
 /* The features that this volume server has. */
 enum {
     FEATURES = FEATURE_BATCHED_HEAD | FEATURE_TRAILERS | FEATURE_COPIES | FEATURE_LATE_MD5 |
-               FEATURE_VERSIONS | FEATURE_LATE_CHECKSUM | FEATURE_DEPOSITS | FEATURE_FRAGMENTS
+               FEATURE_VERSIONS | FEATURE_LATE_CHECKSUM | FEATURE_DEPOSITS | FEATURE_FRAGMENTS |
+               FEATURE_CLIENT_KEYS
 };
 
 /* This runs on the event loop. It takes the disks' locks, but those are never held during I/O. */

@@ -4,6 +4,7 @@
  * also adds the contents of subdirectories. `&headers` adds each file's stored headers, and
  * replaces `mtime` with `time` (listing.c). `&unsorted` gives up the order of the names.
  * A volume that has ever had a fragment responds with 412 unless the query has `fragments`.
+ * Likewise, a volume that has had an encrypted object demands `client-keys`.
  *
  *   list_fill      (on the pool) produces the next piece
  *   list_filled    sends the piece
@@ -32,7 +33,8 @@ struct list {
     struct flow flow;
     enum list_kind kind;
     enum listing_form form; /* Used only for LIST_DIRECTORY. */
-    bool with_headers, unsorted, allows_fragments;
+    bool with_headers, unsorted;
+    unsigned allowed_marks;
     /* Only one of the next three members is used, depending on `kind`. The first call of
      * list_fill() creates it. */
     struct listing *listing;
@@ -62,7 +64,8 @@ static void begin(struct service *service, struct http_request *req, struct path
                                                   : LISTING_META;
     list->with_headers = http_request_has(req, "headers");
     list->unsorted = http_request_has(req, "unsorted");
-    list->allows_fragments = http_request_has(req, "fragments");
+    list->allowed_marks = (http_request_has(req, "fragments") ? FORMAT_FRAGMENTS : 0U) |
+                          (http_request_has(req, "client-keys") ? FORMAT_CLIENT_KEYS : 0U);
     atomic_fetch_add(&service->counters.lists, 1);
     flow_run(&list->flow, flow_admit(&list->flow, SUBVOLUME_READ, 0), list_fill, list_filled);
 }
@@ -115,8 +118,8 @@ static void list_fill(void *arg)
             st = listing_begin(&list->listing, op, list->form);
         if (!st && list->with_headers)
             listing_include_headers(list->listing);
-        if (!st && list->allows_fragments)
-            listing_allow_fragments(list->listing);
+        if (!st)
+            listing_allow_marks(list->listing, list->allowed_marks);
         if (!st && list->unsorted)
             listing_use_inode_order(list->listing);
         if (!st)
@@ -181,9 +184,10 @@ static void list_finish(void *arg)
     if (list->started)
         http_reply_end(list->flow.req, list->flow.result == ST_OK);
     else if (list->flow.result == ST_CONDITION)
-        http_reply_status(list->flow.req, ST_CONDITION,
-                          "this volume has erasure-coded fragments, which the client may not "
-                          "understand; use larder 1.3.0 or later, or add ?fragments to the URL");
+        http_reply_status(
+            list->flow.req, ST_CONDITION,
+            "this volume has erasure-coded fragments or encrypted objects, which the client may "
+            "not understand; upgrade larder, or add ?fragments&client-keys to the URL");
     else
         flow_refuse(list->flow.req, list->flow.result);
     buf_free(&list->piece);

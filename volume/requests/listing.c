@@ -71,8 +71,9 @@ struct listing {
     const struct store_op *op; /* Owned by the caller. */
     struct subvolume *sub;
     enum listing_form form;
-    bool with_headers, by_inode, allows_fragments;
-    bool has_fragments;                   /* True once a fragment has been found. */
+    bool with_headers, by_inode;
+    unsigned allowed_marks;
+    unsigned found_marks;                 /* The marks that the files so far need. */
     char headers[STORED_HEADERS_MAX + 1]; /* The stored headers of the current file. */
     struct level outer, inner; /* The requested directory, and the subdirectory being listed. */
     bool begun;                /* True once the opening bracket has been written. */
@@ -155,9 +156,9 @@ void listing_include_headers(struct listing *l)
     l->with_headers = l->form != LISTING_PLAIN;
 }
 
-void listing_allow_fragments(struct listing *l)
+void listing_allow_marks(struct listing *l, unsigned marks)
 {
-    l->allows_fragments = true;
+    l->allowed_marks = marks;
 }
 
 void listing_use_inode_order(struct listing *l)
@@ -440,18 +441,20 @@ void listing_describe(struct store_object *object, struct buf *out)
     add_headers(&details, object->headers, out);
 }
 
-/* A fragment may have been copied in by hand. The listing from which a master learns of it
+/* A file may have been copied in by hand. The listing from which a master learns of it
  * therefore marks the volume. That may fail, as on a read-only disk, which must still be listed. */
-static void note_fragment(struct listing *l)
+static void note_mark(struct listing *l, enum format_mark mark)
 {
-    l->has_fragments = true;
-    enum status ignored UNUSED = fragment_file_mark_volume(l->op);
+    if (l->found_marks & mark)
+        return;
+    l->found_marks |= mark;
+    enum status ignored UNUSED = store_mark_volume(l->op, mark);
 }
 
 static bool is_refused(const struct listing *l)
 {
-    return !l->allows_fragments && (l->has_fragments || subvolume_has_fragment_mark(l->sub) ||
-                                    subvolume_has_fragment_mark(subvolumes_find(l->op->disks, 0)));
+    return ~l->allowed_marks & (l->found_marks | subvolume_marks(l->sub) |
+                                subvolume_marks(subvolumes_find(l->op->disks, 0)));
 }
 
 /* Writes one entry, unless it has been removed in the meantime. */
@@ -470,8 +473,11 @@ static enum status add_text(struct listing *l, struct level *level, const struct
         st = read_attributes(l, dir, name, &details);
     if (st)
         return st == ST_NOT_FOUND ? ST_OK : st;
-    if (!l->has_fragments && S_ISREG(details.info.st_mode) && label_is_fragment(path_label(name)))
-        note_fragment(l);
+    if (S_ISREG(details.info.st_mode) && label_is_fragment(path_label(name)))
+        note_mark(l, FORMAT_FRAGMENTS);
+    size_t len;
+    if (l->with_headers && stored_headers_find(l->headers, STORED_ENCRYPTED, &len))
+        note_mark(l, FORMAT_CLIENT_KEYS);
     add_details(l, level, name, &details, out);
     if (S_ISDIR(details.info.st_mode) && may_show_below(l, level))
         begin_below(l, name, out);

@@ -74,6 +74,8 @@ void shard_report_write(const struct shard_report *report, struct buf *out)
     json_put_bool(out, "versions", report->knows_versions);
     if (report->knows_fragments)
         json_put_bool(out, "fragments", true);
+    if (report->knows_client_keys)
+        json_put_bool(out, "client_keys", true);
     if (report->policy_level >= POLICY_LEVEL_1_4)
         json_put_bool(out, "conditions", true);
     if (report->policy_level >= POLICY_LEVEL_1_5)
@@ -187,6 +189,7 @@ bool shard_report_read(struct shard_report *report, const struct json *json)
     read_text(&parser, "settings", NULL, report->settings, SHARD_SETTINGS);
     report->knows_versions = json_bool(json_member(json, "versions"), false);
     report->knows_fragments = json_bool(json_member(json, "fragments"), false);
+    report->knows_client_keys = json_bool(json_member(json, "client_keys"), false);
     report->policy_level = json_bool(json_member(json, "if_match"), false)     ? POLICY_LEVEL_1_5
                            : json_bool(json_member(json, "conditions"), false) ? POLICY_LEVEL_1_4
                                                                                : POLICY_LEVEL_1_3;

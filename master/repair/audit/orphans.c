@@ -398,7 +398,7 @@ static void list_directory(struct lister *lister)
     buf_adds(&url, url_scheme());
     volumes_add_address(worker->master->volumes, lister->branch.volume, &url);
     key_encode(&url, buf_text(&lister->path), lister->path.len);
-    buf_adds(&url, "?meta&unsorted&fragments");
+    buf_adds(&url, "?meta&unsorted&fragments&client-keys");
     buf_clear(&lister->text);
     const struct http_call_spec spec = {
         .method = "GET",

@@ -13,6 +13,7 @@
 #include "common/base/log.h"
 #include "common/protocol/features.h"
 #include "master/buckets/any_versioned.h"
+#include "master/index/index.h"
 #include "master/index/trust.h"
 #include "master/volumes/checks/check_state.h"
 #include "master/volumes/owners/claims.h"
@@ -106,15 +107,22 @@ static void warn_if_open(struct check *check, const char *name, struct volume_re
         (void)snprintf(report->why, sizeof report->why, "%s", why);
 }
 
-/* In a store with versions, makes a volume that does not support them read-only. */
+/* In a store with versions or encrypted objects, makes a volume that does not support them
+ * read-only. */
 static void restrict_if_old(const struct master *master, const char *name,
                             struct volume_report *report)
 {
-    if (!report->responded || report->foreign || report->features & FEATURE_VERSIONS ||
-        !any_bucket_is_versioned(master))
+    if (!report->responded || report->foreign)
+        return;
+    const char *what;
+    if (!(report->features & FEATURE_VERSIONS) && any_bucket_is_versioned(master))
+        what = "object versions";
+    else if (!(report->features & FEATURE_CLIENT_KEYS) && index_has_encrypted(master->index))
+        what = "encrypted objects";
+    else
         return;
     report->waits = true;
-    volume_explain_no_versions(name, report->kind, report->why, sizeof report->why);
+    volume_explain_lack(name, report->kind, what, report->why, sizeof report->why);
 }
 
 /* A disk whose syncs take seconds would delay every write, so it counts as stalled. But if half of

@@ -121,6 +121,8 @@ static const struct effect {
     {"abandon-after", false, "Multipart uploads that have been open for longer will be deleted."},
     {"advertise", false,
      "Clients will be redirected to the IP address, and the certificate may lose the name."},
+    {"client-keys", false,
+     "S3 clients can then store encrypted objects, after which release 1.4.0 refuses the store."},
     {"cors", true, "Web pages can then use only the buckets whose own CORS rules allow that."},
     {"credentials", false,
      "The store keeps its access keys and still requires them, but editing this file will no "

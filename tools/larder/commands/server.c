@@ -161,7 +161,7 @@ static int configure(struct machine *machine)
 {
     if (!apply_store_options(machine) || !security_check_files(machine->members) ||
         !provisions_choose(machine) || !minio_options_apply(machine) ||
-        !encrypted_disks_check_variables(machine))
+        !encrypted_disks_check_variables(machine) || !shared_options_choose_client_keys(machine))
         return EXIT_TROUBLE;
     listed_name_follow(machine);
     if (!addresses_choose(machine))
@@ -470,6 +470,9 @@ static int parse_and_run(int argc, char **argv, bool only_parses)
         {"encrypted-disks", 0, OPTION_FLAG, &o.encrypted_disks, 0, 0, NULL, NULL,
          "declare that you have encrypted this machine's disks; LARDER_ENCRYPTED_DISKS=on does the "
          "same"},
+        {"client-keys", 0, OPTION_SWITCH, &o.client_keys, 0, 0, NULL, NULL,
+         "let S3 clients encrypt objects with their own keys (SSE-C); LARDER_CLIENT_KEYS=on does "
+         "the same (default: on, unless release 1.4.0 or earlier created the store)"},
         {"wake-hours", 0, OPTION_TEXT, &o.wake_hours, 0, 0, NULL, "FROM-TO",
          "let this machine's idle disks sleep, and wake them for the scrub and the audit only in "
          "these hours of local time, such as 2-6 (default: off)"},

@@ -41,7 +41,9 @@
 #include "common/base/json_writer.h"
 #include "common/base/loop.h"
 #include "common/checkpoint/checkpoint_load.h"
+#include "common/encryption/cipher_label.h"
 #include "common/format/entry.h"
+#include "common/format/format_marks.h"
 #include "common/format/index_keys.h"
 #include "common/format/leveldb/ldb.h"
 #include "common/format/objects/key.h"
@@ -62,9 +64,8 @@ struct newindex {
     bool fresh;      /* DIR holds no index, at most a lock file and info logs. */
     /* A backup is being restored. An old index must have no keys, and is not kept. */
     bool restores;
-    bool in_place;      /* The new index has been moved to DIR. */
-    bool has_versions;  /* A record has been added that needs support for versioning. */
-    bool has_fragments; /* The same, for erasure coding. */
+    bool in_place;  /* The new index has been moved to DIR. */
+    unsigned marks; /* The marks (format_marks.h) that the entries so far need. */
     struct checkpoint_load *load;
     char id[IDENTITY_SIZE + 1];
     uint64_t now_ms;   /* The start time, in Unix milliseconds. */
@@ -481,11 +482,15 @@ enum status newindex_add(struct newindex *index, const struct key *key, const st
     if (record_encode(record, key, &value))
         st = put(index, "", key->bytes, key->len, &value);
     const struct entry_op op = {key->bytes, key->len, buf_text(&value), value.len};
-    index->has_versions |= entry_op_uses_versions(&op);
-    index->has_fragments |= record_has_fragments(record);
+    if (entry_op_uses_versions(&op))
+        index->marks |= FORMAT_VERSIONS;
+    if (record_has_fragments(record))
+        index->marks |= FORMAT_FRAGMENTS;
     for (size_t i = 0; i < record->garbage.count; i++) {
-        index->has_versions |= record->garbage.list[i].naming == NAMING_NULL_MARKER;
-        index->has_fragments |= label_is_fragment(record->garbage.list[i].label);
+        if (record->garbage.list[i].naming == NAMING_NULL_MARKER)
+            index->marks |= FORMAT_VERSIONS;
+        if (label_is_fragment(record->garbage.list[i].label))
+            index->marks |= FORMAT_FRAGMENTS;
     }
     buf_clear(&value);
     if (!st && record_encode_work(record, &value))
@@ -497,6 +502,8 @@ enum status newindex_add_meta(struct newindex *index, const struct key *key,
                               const struct record *record, const struct meta *meta)
 {
     SCOPED_BUF value = BUF_INIT;
+    if (meta_is_encrypted(meta))
+        index->marks |= FORMAT_CLIENT_KEYS;
     meta_encode(&value, meta, record->generation, record->md5);
     return put(index, INDEX_META, key->bytes, key->len, &value);
 }
@@ -510,7 +517,8 @@ enum status newindex_add_settings(struct newindex *index, const char *bucket, ui
     buf_addf(&value, "%" PRIu64 " %s", generation, json);
     (void)snprintf(key, sizeof key, INDEX_BUCKET "%s", bucket);
     const struct entry_op op = {key, strlen(key), buf_text(&value), value.len};
-    index->has_versions |= entry_op_uses_versions(&op);
+    if (entry_op_uses_versions(&op))
+        index->marks |= FORMAT_VERSIONS;
     return put(index, "", op.key, op.key_len, &value);
 }
 
@@ -643,9 +651,8 @@ static enum status swap(struct newindex *index, char **old)
  * decide. For a restore, checkpoint_load.c takes care of this. */
 static enum status add_identity(struct newindex *index)
 {
-    char id[IDENTITY_SIZE + sizeof INDEX_ID_VERSIONS + sizeof INDEX_ID_FRAGMENTS];
-    (void)snprintf(id, sizeof id, "%s%s%s", index->id, index->has_versions ? INDEX_ID_VERSIONS : "",
-                   index->has_fragments ? INDEX_ID_FRAGMENTS : "");
+    char marks[FORMAT_MARKS_TEXT], id[IDENTITY_SIZE + sizeof marks];
+    (void)snprintf(id, sizeof id, "%s%s", index->id, format_marks_text(index->marks, ' ', marks));
     enum status st = put_text(index, INDEX_ID, "", id);
     uint64_t by_clock = index->now_ms * 1000 + 1;
     uint64_t by_disks = index->reported + SEQUENCE_UNREPORTED_MAX;

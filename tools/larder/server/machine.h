@@ -62,7 +62,7 @@ struct server_options {
     char *root_user, *root_password_file;
     char *variables[VARIABLES];
     char *name, *trusted_proxies, *buckets; /* Lists, separated by commas. */
-    enum option_switch tls, overwrite, relay, failover;
+    enum option_switch tls, overwrite, relay, failover, client_keys;
     bool rebalance, setup_only, sole_master, encrypted_disks, allow_loss;
     const char *log_level, *access_log;
     char *access_log_dir;

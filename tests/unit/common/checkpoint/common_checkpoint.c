@@ -320,8 +320,8 @@ START_TEST(what_is_none_is_refused_at_once)
     ck_assert_ptr_nonnull(strstr(checkpoint_reader_error(reader), "not a larder checkpoint"));
     ck_assert_int_eq(checkpoint_reader_feed(reader, "x", 1), ST_CORRUPT); /* it stays so */
     checkpoint_reader_reset(reader);
-    ck_assert_int_eq(checkpoint_reader_feed(reader, "LARDERCP\0\0\0\5", 12), ST_NOT_IMPLEMENTED);
-    ck_assert_ptr_nonnull(strstr(checkpoint_reader_error(reader), "version 5"));
+    ck_assert_int_eq(checkpoint_reader_feed(reader, "LARDERCP\0\0\0\11", 12), ST_NOT_IMPLEMENTED);
+    ck_assert_ptr_nonnull(strstr(checkpoint_reader_error(reader), "version 9"));
     checkpoint_reader_reset(reader);
     /* Before memory is taken for it. */
     ck_assert_int_eq(checkpoint_reader_feed(reader, huge, sizeof huge), ST_CORRUPT);

@@ -180,6 +180,7 @@ static bool read_record(const struct json *json, struct membership *m)
     m->needs_rebuild = read_flag(json, "needs_rebuild");
     m->needs_rebalance = read_flag(json, "needs_rebalance");
     m->needs_encryption = read_flag(json, "needs_encryption");
+    m->client_keys = read_flag(json, "client_keys");
     m->takes_over = read_flag(json, "takes_over");
     m->awaits_cluster = read_flag(json, "awaits_cluster");
     m->secrets_have_token = read_flag(json, "secrets_have_token");
@@ -306,6 +307,7 @@ void membership_format(const struct membership *membership, const char *self, st
     add_flag(out, "needs_encryption", m->needs_encryption);
     add_flag(out, "takes_over", m->takes_over);
     add_flag(out, "awaits_cluster", m->awaits_cluster);
+    add_flag(out, "client_keys", m->client_keys);
     add_erasure(m, out);
     if (m->secrets_at[0])
         json_put_text(out, "secrets_at", m->secrets_at);

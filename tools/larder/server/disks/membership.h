@@ -128,6 +128,7 @@ struct membership {
     /* The operator's choices that the roster has yet to receive. */
     bool has_new_replicas;
     bool has_new_erasure;
+    bool client_keys; /* The value of --client-keys while the roster has none. */
     bool has_new_name;
     char new_name[DISK_PATH_SIZE];
     enum roster_failover new_failover;

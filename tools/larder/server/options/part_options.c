@@ -131,7 +131,8 @@ static bool is_left_to_file(enum recipient to, const char *name)
 {
     if (to == TO_VOLUMES)
         return text_is_one_of("wake-hours|encrypted-disks|max-value", name);
-    return text_is_one_of("wake-hours|webhooks|relay|trusted-proxy|s3-url|erasure", name) ||
+    return text_is_one_of("wake-hours|webhooks|relay|trusted-proxy|s3-url|erasure|client-keys",
+                          name) ||
            strncmp(name, "oidc-", strlen("oidc-")) == 0;
 }
 

@@ -36,6 +36,7 @@ static enum option_kind kind_of(enum roster_option option)
     case SHARED_RELAY:
     case SHARED_PROTECT:
     case SHARED_MD5SUM:
+    case SHARED_CLIENT_KEYS:
         return OPTION_SWITCH;
     case SHARED_CORS:
     case SHARED_TRUSTED_PROXY:
@@ -129,6 +130,27 @@ bool shared_options_read(struct machine *machine)
     return false;
 }
 
+bool shared_options_choose_client_keys(struct machine *machine)
+{
+    struct membership *members = machine->members;
+    const char *variable = machine->options->variables[LARDER_CLIENT_KEYS];
+    const struct typed typed = {.flag = variable ? variables_switch(variable)
+                                                 : machine->options->client_keys};
+    if (variable && typed.flag == OPTION_UNSET) {
+        output_error("LARDER_CLIENT_KEYS is not valid. Set it to 'on' or 'off'");
+        return false;
+    }
+    if (!machine->given[SHARED_CLIENT_KEYS] && !take(machine, SHARED_CLIENT_KEYS, &typed)) {
+        output_error("out of memory");
+        return false;
+    }
+    if (machine->given[SHARED_CLIENT_KEYS])
+        members->client_keys = variables_switch(machine->given[SHARED_CLIENT_KEYS]) == OPTION_ON;
+    else if (machine->is_new)
+        members->client_keys = !members->joined && !members->needs_rebuild && !members->takes_over;
+    return true;
+}
+
 void shared_options_postpone(struct machine *machine)
 {
     machine->members->has_new_replicas |= has_replicas(machine->options);
@@ -142,12 +164,25 @@ void shared_options_free(struct machine *machine)
 
 /* --- Merging --- */
 
+/* Unlike the other options, this one is remembered even by a store with one master. */
+static const char *client_keys_value(const struct machine *machine)
+{
+    const struct roster *roster = machine->members->roster;
+    if (machine->given[SHARED_CLIENT_KEYS] && machine->has_new_options)
+        return machine->given[SHARED_CLIENT_KEYS];
+    if (roster && roster->options[SHARED_CLIENT_KEYS])
+        return roster->options[SHARED_CLIENT_KEYS];
+    return machine->members->client_keys ? "true" : machine->given[SHARED_CLIENT_KEYS];
+}
+
 /* As long as only one machine has ever run a master, that machine's options are the whole truth. */
 const char *shared_options_value(const struct machine *machine, enum roster_option option)
 {
     const struct membership *members = machine->members;
     const struct roster *roster = members->roster;
     const char *given = machine->given[option];
+    if (option == SHARED_CLIENT_KEYS)
+        return client_keys_value(machine);
     if (option == SHARED_ERASURE)
         return members->erasure[0] ? members->erasure : NULL;
     if (option == SHARED_NAME && members->has_new_name)

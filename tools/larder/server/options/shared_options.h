@@ -33,4 +33,8 @@ void shared_options_note_published(struct machine *machine, bool is_accepted);
 void shared_options_follow(struct machine *machine);
 void shared_options_free(struct machine *machine);
 
+/* Applies LARDER_CLIENT_KEYS, and records --client-keys, which is on in a new store. Call it once
+ * it is known whether the machine joins a store. Prints an error on failure. */
+bool shared_options_choose_client_keys(struct machine *machine) MUST_CHECK;
+
 #endif

@@ -16,6 +16,7 @@ enum variable {
     LARDER_ROOT_PASSWORD,
     LARDER_ROOT_PASSWORD_FILE,
     LARDER_BUCKETS,
+    LARDER_CLIENT_KEYS,
     LARDER_ENCRYPTED_DISKS,
     LARDER_MINIO_OPENID,
     LARDER_API_LINE, /* The images set this for MinIO's command; see banner_print_api(). */

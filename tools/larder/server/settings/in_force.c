@@ -46,6 +46,13 @@ static void find_shared(const struct machine *machine, enum roster_option option
     fact->overrides = given && strcmp(given, fact->value) != 0;
     if (*fact->value && (option != SHARED_ERASURE || strcmp(fact->value, "off") != 0))
         fact->keeper = FROM_STORE;
+    if (option == SHARED_CLIENT_KEYS) {
+        bool is_on = variables_switch(value) == OPTION_ON;
+        fact->value = is_on ? "on" : "off";
+        fact->keeper = is_on ? FROM_DEFAULT : FROM_STORE;
+        if (machine->options->variables[LARDER_CLIENT_KEYS])
+            fact->variable = variable_names[LARDER_CLIENT_KEYS];
+    }
     if (given && option == SHARED_CORS)
         fact->variable = variable_names[MINIO_API_CORS_ALLOW_ORIGIN];
     if (given && (option == SHARED_S3_DOMAIN || option == SHARED_S3_URL))

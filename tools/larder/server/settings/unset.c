@@ -79,6 +79,8 @@ void unset_begin(struct machine *machine)
         options->automatic_replicas = true;
     else if (strcmp(name, "failover") == 0)
         options->failover = OPTION_ON;
+    else if (strcmp(name, "client-keys") == 0)
+        options->client_keys = OPTION_ON;
     else if (strcmp(name, "erasure") == 0)
         options->erasure = off;
     else if (strcmp(name, "name") == 0)

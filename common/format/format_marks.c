@@ -1,0 +1,30 @@
+/* Converts marks to and from their names; see format_marks.h. */
+#include "common/format/format_marks.h"
+
+#include <string.h>
+
+static const char *const names[] = {"versions", "fragments", "client-keys"};
+enum { NAMES = sizeof names / sizeof *names };
+
+const char *format_marks_text(unsigned marks, char separator, char text[FORMAT_MARKS_TEXT])
+{
+    char *end = text;
+    *end = '\0';
+    for (size_t i = 0; i < NAMES; i++)
+        if (marks >> i & 1) {
+            *end++ = separator;
+            end = stpcpy(end, names[i]);
+        }
+    return text;
+}
+
+unsigned format_marks_read(const char **at, char separator)
+{
+    unsigned marks = 0;
+    for (size_t i = 0; i < NAMES; i++)
+        if (**at == separator && !strncmp(*at + 1, names[i], strlen(names[i]))) {
+            *at += 1 + strlen(names[i]);
+            marks |= 1U << i;
+        }
+    return marks;
+}
