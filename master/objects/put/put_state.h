@@ -57,7 +57,7 @@ struct put {
     struct loop_timer *crowding;
     /* The following members are used for yielding the key while the source pauses (put_yield.c). */
     struct loop_timer *pause;
-    uint64_t received_before; /* the value of `received` when `pause` was set */
+    uint64_t received_before; /* the progress of the body when `pause` was set */
     unsigned pauses;          /* the number of consecutive periods without data */
     bool backpressure;        /* The volumes caused the last pause, not the source. */
     uint64_t due;             /* the time after which the janitor may remove the intent's files */

@@ -34,6 +34,11 @@ enum {
     RELOCK_MS = 60000 /* the time that a yielded PUT's intent allows for locking the key again */
 };
 
+static uint64_t progress(const struct put *put)
+{
+    return put->received + (put->op.arrived ? *put->op.arrived : 0);
+}
+
 static void put_yielded(void *arg, enum status st)
 {
     struct put *put = arg;
@@ -56,7 +61,7 @@ static void put_paused(void *arg)
 {
     struct put *put = arg;
     bool stays = shards_may_change(put->edit.worker->master->shards, &put->edit.key);
-    bool stalled = put->received == put->received_before && (stays || !put->backpressure);
+    bool stalled = progress(put) == put->received_before && (stays || !put->backpressure);
     put->pauses = stalled ? put->pauses + 1 : 0;
     if (put->pauses < (stays ? 1 : MOVE_PAUSES)) {
         put_watch_pauses(put);
@@ -74,7 +79,7 @@ static void put_paused(void *arg)
  * locked. */
 void put_watch_pauses(struct put *put)
 {
-    put->received_before = put->received;
+    put->received_before = progress(put);
     if (put->pause || (put->pause = loop_timer_new(put->edit.worker->loop, put_paused, put)))
         loop_timer_set(put->pause, PAUSE_MS);
 }

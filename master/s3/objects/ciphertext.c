@@ -11,7 +11,9 @@
 #include "common/format/objects/meta.h"
 #include "common/format/objects/stored_headers.h"
 #include "common/protocol/ciphertext.h"
+#include "master/buckets/encryption.h"
 #include "master/context.h"
+#include "master/s3/buckets/bucket_settings.h"
 #include "master/s3/s3.h"
 #include "master/shards/old_servers.h"
 
@@ -111,6 +113,9 @@ struct restore ciphertext_restore(const struct s3 *s3, struct buf *lines, const 
         return refusal(S3_InvalidArgument,
                        "it needs its original bucket and name. To keep a mere copy here, use an "
                        "access key without the permission 'ciphertext'");
+    if (encryption_blocks_client_keys(s3_settings(s3)))
+        return refusal(S3_AccessDenied,
+                       "the bucket blocks SSE-C. Change its BlockedEncryptionTypes");
     if (!old_servers_allow_client_keys(s3->worker->master, why))
         return refusal(S3_NotImplemented, why);
     if (size && (*size < 0 || !cipher_label_segments(&label, (uint64_t)*size, &unused)))

@@ -54,7 +54,9 @@ enum status encrypting_wrap(struct encrypting *encrypting, struct s3 *s3, struct
                                          .name = &s3->key,
                                          .id = encrypting->id,
                                          .part = encrypting->part,
-                                         .md5 = put->md5};
+                                         .md5 = put->md5,
+                                         .arrived = &encrypting->arrived};
+    put->arrived = &encrypting->arrived;
     put->source = encrypting->source = cipher_source_encrypting(&spec);
     put->md5[0] = 0;
     return put->source ? ST_OK : ST_NO_MEMORY;

@@ -13,7 +13,8 @@ struct encrypting {
     struct cipher_label label;
     unsigned char id[OBJECT_ID_SIZE]; /* The ID in the frames. */
     unsigned part;                    /* The caller sets the number of a part. */
-    struct http_source *source;       /* The caller frees it with cipher_source_free(). */
+    uint64_t arrived;
+    struct http_source *source; /* The caller frees it with cipher_source_free(). */
 };
 
 /* Makes the label of an object or a part, and appends it to `headers`. `upload` is the marker of a
