@@ -149,12 +149,12 @@ static enum status set_members(const struct editing *editing)
 }
 
 /* A policy that the group has need not exist, so that a lost policy can be detached. */
-static bool set_policies(const struct editing *editing, struct account_text *group,
+static bool set_policies(const struct editing *editing, struct account_text *group, const char *old,
                          const struct group_names *policies, bool attaches)
 {
     for (size_t i = 0; i < policies->count; i++) {
         const char *name = policies->names[i];
-        if (!policy_list_has(group->details[DETAIL_POLICIES], name) &&
+        if (!policy_list_has(old, name) &&
             !account_links_check_policy(name, editing->table, editing->others, editing->why))
             return false;
         set_listed(group, DETAIL_POLICIES, name, attaches);
@@ -173,14 +173,16 @@ static enum status set_group(const struct editing *editing, const char *entry)
         buf_adds(&group.secret, random);
     if (st)
         return st;
+    SCOPED_BUF old = BUF_INIT;
+    buf_adds(&old, group.details[DETAIL_POLICIES] ? group.details[DETAIL_POLICIES] : "");
     if (change->has_policies || !group.details[DETAIL_POLICIES])
         account_text_set(&group, DETAIL_POLICIES, "");
     if (change->status && *change->status)
         account_text_set(&group, DETAIL_STATUS,
                          strcmp(change->status, STATUS_ENABLED) == 0 ? NULL : change->status);
-    bool ok = set_policies(editing, &group, &change->policies, true) &&
-              set_policies(editing, &group, &change->attach, true) &&
-              set_policies(editing, &group, &change->detach, false);
+    bool ok = set_policies(editing, &group, old.data, &change->policies, true) &&
+              set_policies(editing, &group, old.data, &change->attach, true) &&
+              set_policies(editing, &group, old.data, &change->detach, false);
     return ok ? save(editing, entry, &group) : ST_CONDITION;
 }
 
@@ -191,6 +193,23 @@ static enum status remove_group(const struct editing *editing, const char *entry
         return ST_CONDITION;
     account_table_set(editing->table, entry, NULL);
     return ST_OK;
+}
+
+/* A new group would unlock the members of a lost one, without the Deny that it may have had. */
+static bool check_new_name(const struct editing *editing, const char *entry)
+{
+    SCOPED_BUF use = BUF_INIT;
+    if (strcmp(editing->change->name, "none") == 0)
+        buf_adds(editing->why, "'--group none' means no groups, so choose another name");
+    else if (!account_links_check_unused(entry, editing->table, &use) ||
+             !account_links_check_unused(entry, editing->others, &use))
+        buf_addf(editing->why,
+                 "although it is missing, %s, by moving them to another group with 'larder key add "
+                 "NAME --update --group LIST'",
+                 buf_text(&use));
+    else
+        return true;
+    return false;
 }
 
 static bool check_entry(const struct editing *editing, const char *entry)
@@ -204,7 +223,7 @@ static bool check_entry(const struct editing *editing, const char *entry)
     else if (!editing->table->first && !editing->others->first)
         buf_adds(editing->why, "the store has no access key yet; add one with 'larder key add'");
     else
-        return true;
+        return account_table_line(editing->table, entry) || check_new_name(editing, entry);
     return false;
 }
 

@@ -246,6 +246,20 @@ static bool has_space_for(const struct account_table *table, const char *name, c
     return !table->size_limit || (stored && strlen(line) <= strlen(stored));
 }
 
+/* Returns whether a line without groups would replace a member that the file has not written. */
+static bool ends_membership(const struct merge *merge, const char *name, const char *line)
+{
+    const struct account_entry *entry = account_table_find(merge->table, name);
+    SCOPED_ACCOUNT_TEXT stored = {0};
+    if (merge->stamp.revision || !entry || !entry->line || !strstr(entry->line, GROUPS_MARK))
+        return false;
+    if (merge->rules == RULES_IMPORT &&
+        (entry->imported == account_line_digest(entry->line, ACCOUNT_LINE) ||
+         entry->imported == account_line_digest(line, ACCOUNT_LINE)))
+        return false;
+    return account_request_find(merge->table, name, &stored) || stored.details[DETAIL_GROUPS];
+}
+
 /* Every start of `larder server` writes its root key into the mirror, so a revoked one is no
  * request. That program reports it. */
 static void merge_line(struct merge *merge, const struct account *given,
@@ -255,6 +269,8 @@ static void merge_line(struct merge *merge, const struct account *given,
     bool is_root = merge->source == SOURCE_MIRROR && account_line_is_root(line);
     if (is_root && revives_secret(merge, name, line)) {
         merge->has_revoked_root = true;
+    } else if (!is_root && !account->details[DETAIL_GROUPS] && ends_membership(merge, name, line)) {
+        refuse(merge, name);
     } else if (merge->rules == RULES_SEPARATE) {
         account_table_import(merge->table, name, line);
     } else if (merge->rules != RULES_IMPORT) {

@@ -184,13 +184,20 @@ static bool check_grants(const struct oidc_options *options, struct buf *why)
     }
     for (size_t i = 0; i < options->subjects.count; i++) {
         const char *item = options->subjects.items[i], *end = item + strcspn(item, OIDC_ESCAPED);
-        if (*end != '=' || end == item || strchr(end + 1, '=') ||
-            account_text_check_name(end + 1)) {
+        if (*end != '=' || end == item || strchr(end + 1, '=') || !end[1]) {
             buf_addf(why,
                      "--oidc-subject: '%s' is not SUBJECT=POLICY. For several policies, repeat the "
                      "subject. A subject must be exact, without wildcards; in it, write ',' as "
                      "%%2C, '=' as %%3D and '*' as %%2A",
                      item);
+            return false;
+        }
+        const char *fault = account_text_check_name(end + 1);
+        if (fault) {
+            buf_addf(why,
+                     "--oidc-subject: '%s' cannot be a policy: %s. Give the name that 'larder key "
+                     "policy list' shows",
+                     end + 1, fault);
             return false;
         }
     }

@@ -404,6 +404,7 @@ static bool config_lines(const struct option_program *program, const char *text,
     bool ok = text_decode(&utf8, text, len) || fail(program, origin, "out of memory");
     char *line = utf8.data;
     const char *end = utf8.len ? line + utf8.len : line;
+    bool follows_backslash = false;
     for (unsigned number = 1; ok && line < end; number++) {
         char *stop = line + strcspn(line, "\r\n");
         if (!*stop && stop < end) {
@@ -414,7 +415,12 @@ static bool config_lines(const struct option_program *program, const char *text,
         }
         char *next = stop + (stop[0] == '\r' && stop[1] == '\n') + 1;
         *stop = 0;
+        bool has_backslash = stop > line && stop[-1] == '\\';
         ok = config_line(program, line, origin, number, subset);
+        if (!ok && follows_backslash)
+            ok = fail(program, origin,
+                      "a backslash does not continue a line; write the whole value on one line");
+        follows_backslash = has_backslash;
         line = next;
     }
     return ok;

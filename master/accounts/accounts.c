@@ -249,6 +249,10 @@ static bool compute(struct master *master)
     accounts->percent_full = account_space_percent(&stored.table, ACCOUNTS_TABLE_MAX);
     stored.table.is_doubtful = why != NULL;
     lines.failed = merge_file(master, &stored.table) != ST_OK;
+    if (stored.table.refused.len && master->config->credentials_role == SOURCE_SEPARATE)
+        log_event(LOG_WARN, "master", "event=accounts-refused accounts=\"%s\" error=\"%s\"",
+                  buf_text(&stored.table.refused),
+                  "they are in groups, so their lines in the credentials file need groups=");
     if (why || !stored.table.changed || master->config->credentials_role != SOURCE_MIRROR)
         accounts->unstored_since_ms = 0;
     else if (!accounts->unstored_since_ms)

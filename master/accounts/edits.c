@@ -1,6 +1,7 @@
 /* Implements edits.h. */
 #include "master/accounts/edits.h"
 
+#include <stdio.h>
 #include <string.h>
 
 #include "common/access/web_session.h"
@@ -30,6 +31,12 @@ bool accounts_check_policy(const char *document, const char *dialect, struct buf
     return !*problem;
 }
 
+static void move_entry(const char *name, struct account_table *table, struct account_table *others)
+{
+    account_table_set(table, name, account_table_line(others, name));
+    account_table_import(others, name, NULL);
+}
+
 /* Copies only the account `name` from the mirror (SOURCE_MIRROR) into the table, because the table
  * is too full for all of the mirror's unsaved edits. The remaining accounts go into `others`,
  * because they are in force on this master. */
@@ -37,8 +44,24 @@ static enum status merge_one_account(const struct master *master, const char *na
                                      struct account_table *table, struct account_table *others)
 {
     enum status st = accounts_read_all(master, others) ? ST_LAGGING : ST_OK;
-    account_table_set(table, name, account_table_line(others, name));
-    account_table_import(others, name, NULL);
+    move_entry(name, table, others);
+    return st;
+}
+
+/* Works like merge_one_account() for a group, and for the users that join or leave it. */
+static enum status merge_one_group(const struct master *master, const struct group_change *change,
+                                   struct account_table *table, struct account_table *others)
+{
+    char entry[GROUP_ENTRY_SIZE];
+    const struct group_names lists[] = {change->add_members, change->remove_members};
+    (void)snprintf(entry, sizeof entry, GROUP_ENTRY "%s", change->name);
+    enum status st = accounts_merge_file(master, table); /* This applies the removals. */
+    if (!st)
+        st = merge_one_account(master, entry, table, others);
+    for (size_t list = 0; list < sizeof lists / sizeof *lists; list++)
+        for (size_t i = 0; i < lists[list].count; i++)
+            if (account_table_line(others, lists[list].names[i])) /* A name may be repeated. */
+                move_entry(lists[list].names[i], table, others);
     return st;
 }
 
@@ -123,7 +146,9 @@ enum status accounts_apply_group(const struct master *master, struct account_tab
         return ST_CONDITION;
     struct account_table others = {0};
     bool is_mirror = master->config->credentials_role == SOURCE_MIRROR;
-    enum status st = accounts_merge_file(master, is_mirror ? table : &others);
+    enum status st = is_mirror && table->size_limit
+                         ? merge_one_group(master, change, table, &others)
+                         : accounts_merge_file(master, is_mirror ? table : &others);
     if (!st)
         st = account_groups_apply(change, table, &others, why);
     account_table_free(&others);

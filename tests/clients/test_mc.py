@@ -49,9 +49,15 @@ mc admin group disable store staff
 mc admin group add store staff idle
 mc admin policy list store --json
 mc admin policy info store app
+mc admin policy create store "Read All" read.json
+mc admin policy attach store "Read All" --user reader
+mc admin policy entities store --policy "Read All" | grep reader
 mc quota info store/uploads --json
 """
 REMOVALS = """
+mc admin policy detach store "Read All" --user reader
+mc admin policy remove store "Read All"
+mc admin policy info store "Read All"
 mc admin user enable store writer
 mc admin policy remove store app
 mc admin user remove store app

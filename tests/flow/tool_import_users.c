@@ -351,10 +351,12 @@ START_TEST(a_repeated_import_gives_no_member_more)
 {
     static const struct row rows[] = {
         {"no change", "add ann in g", SAME_G("enabled", "ann"), .old_keys = OLD_MEMBER},
-        {"removed on MinIO", "update g without ann; add ann", SAME_G("enabled", "bob"),
+        {"removed on MinIO", "add ann in g; update g without ann", SAME_G("enabled", "bob"),
          .old_keys = OLD_MEMBER, .says = "leaves the group"},
         {"a dry run", "", SAME_G("enabled", "bob"), .old_keys = OLD_MEMBER, .is_dry_run = true,
          .says = "leaves the group"},
+        {"a member with other rights", "", SAME_G("enabled", "bob"),
+         .old_keys = KEY("ann", "'policies':['own'],'groups':['g']"), .error = "left as it is"},
         {"removed in larder", "", SAME_G("enabled", "ann"), .old_keys = OLD_ANN,
          .error = "--group g"},
         {"a disabled group", "", SAME_G("disabled", "bob"), .old_keys = OLD_MEMBER,

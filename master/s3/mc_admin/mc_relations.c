@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/access/web_session.h"
 #include "common/base/json_writer.h"
 #include "common/base/loop.h"
 #include "common/format/network/query.h"
@@ -56,16 +57,19 @@ static void put_owners(struct mc_call *call, struct buf *pairs, owner_writer *pu
     buf_free(pairs);
 }
 
-/* Returns whether any of the parameters with this name has the value. */
+/* Returns whether any of the parameters with this name has the value. A policy also matches by its
+ * alias. */
 static bool asks_for(const struct mc_call *call, const char *name, const char *value)
 {
     const struct http_head *head = call->s3->head;
     struct parameter parameter;
-    char given[HTTP_URI_MAX];
+    char given[HTTP_URI_MAX], alias[POLICY_ALIAS_SIZE];
+    bool is_policy = !strcmp(name, "policy");
     for (size_t at = 0; query_next(head->query, head->query_len, &at, &parameter);) {
         size_t len = (size_t)(parameter.value + parameter.value_len - parameter.name);
-        if (key_query(parameter.name, len, name, given, sizeof given) == (long)strlen(value) &&
-            !strcmp(given, value))
+        long given_len = key_query(parameter.name, len, name, given, sizeof given);
+        if (given_len >= 0 && given_len == (long)strlen(given) &&
+            !strcmp(is_policy ? web_session_policy_name(given, alias) : given, value))
             return true;
     }
     return false;

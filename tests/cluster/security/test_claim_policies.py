@@ -26,9 +26,11 @@ class ClaimPolicies(WebIdentityTest):
     def test_home_folders(self):
         folder = "${jwt:preferred_username}/*"
         self.assertIn("WARNING: Some issuers", self.store(
+            statement("GetBucketLocation", "home"),
             statement("ListBucket", "home", Condition={"StringLike": {"s3:prefix": folder}}),
             statement("*Object", "home/" + folder)))
         ann = self.session(groups=["home"], preferred_username="ann")
+        self.assertEqual(texts(ann.get("/"), "Buckets/Bucket/Name"), ["home"])
         self.ok(ann.put("/home/ann/a/b", b"value"))
         self.assertEqual(texts(ann.get("/home", prefix="ann/"), "Contents/Key"), ["ann/a/b"])
         for name in ("bob", "*", "ann/a", "", None, ["ann"], "ann,bob", "ann" + " " * 3000):

@@ -94,6 +94,8 @@ class OneMaster(GroupTest, BackupTest):
         self.key("add bob --policy none")
         for command, status, message in (("group add staff bob job", 1, "'job': only an access key with"),
                                          ("group add staf --update", 1, "no group 'staf'"),
+                                         ("group add staf --status disabled", 1, "no group 'staf'"),
+                                         ("group disable staff", 2, "--status disabled"),
                                          ("group show staf", 1, "no group 'staf'"),
                                          ("group remove staff", 1, "still has the member 'ann'"),
                                          ("group remove staff --policy hidden", 2, "use 'group add"),
@@ -107,8 +109,11 @@ class OneMaster(GroupTest, BackupTest):
         self.assertEqual(json.loads(self.key("group show staff --json")), staff)
         self.assertRegex(self.key("group list"), "staff +enabled +1  readwrite,hidden\n")
         self.assertIn("(policies: none; groups: staff)", self.key("list"))
+        self.assertIn("no policy 'a,b'", self.key("policy show a,b", status=1))
         self.assertNotIn("#", self.key("list") + self.key("policy list"))
         self.check_changes([self.master])
+        self.key("group add staff --status disabled")
+        self.assertIn("'staff' is disabled", self.key("list"))
         self.key("add ann --update --group none")
         self.key("group remove staff")
         self.assertEqual(self.key("group list --json"), "[]\n")

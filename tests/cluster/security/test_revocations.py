@@ -83,6 +83,17 @@ class OneOrTwoMachines(ServerTest):
         store.until("the warning is gone",
                     lambda: "credentials file" not in store.larder("status", status=None))
 
+    def test_a_group_change_keeps_the_edits_of_a_mirror_that_is_too_large(self):
+        store = self.local_machine()
+        self.secured(store, "a")
+        add(store, "ann", "--policy", "readonly")
+        await_mirror(store, "admin", "ann")
+        edited = mirror(store).read_text().replace("policies=readonly", "policies=readonly status=disabled")
+        replace(mirror(store), edited + MANY)
+        await_answers(store, {f"user7:{'s' * 40}": 200})
+        store.larder("key", "group", "add", "staff", "ann", "ann")
+        self.assertRegex(store.larder("key", "list"), "ann .* disabled .*groups: staff")
+
     def test_old_files_and_an_old_root_password(self):
         def start(password):
             store.stop()

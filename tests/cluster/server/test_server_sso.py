@@ -192,6 +192,8 @@ class OneMachine(WithIssuer, ServerTest):
         store.more["master"] = ["--oidc-subject=job"]
         said = store.run("a", *self.issuer.options("--oidc-policies", "readonly"), status=2)
         self.assertIn("--oidc-subject: 'job' is not SUBJECT=POLICY", said)
+        store.more["master"] = ["--oidc-subject=job=a \\", "--audience=b"]
+        self.assertIn("a backslash does not continue", store.run("a", status=2))
 
     def test_minios_variables(self):
         store, trust = self.store(MINIO_ROOT), ["--oidc-ca", self.issuer.ca]
@@ -217,8 +219,7 @@ class OneMachine(WithIssuer, ServerTest):
                      *self.variables("_SSO", CLAIM_PREFIX="s3:", CLAIM_NAME="roles", SCOPES="openid, email")]
         said = store.restart("a", *trust, "--oidc-admin", "former", "--oidc-admin", "operators")
         self.assertIn("'operators' replaces 'former'", said)
-        self.assertCountEqual(ignored(said),
-                              ["CONFIG_URL_OLD", "CLIENT_ID_OLD", "CLIENT_SECRET_OLD", "ENABLE_OLD"])
+        self.assertCountEqual(ignored(said), ["CONFIG_URL_OLD", "CLIENT_ID_OLD", "CLIENT_SECRET_OLD"])
         self.assert_works(store, self.sign_in(store, **{"s3:roles": ["readwrite"]}))
         self.exchange(store, 403, policy="readwrite", roles="readwrite")
         self.assertLess({"admin": "operators", "scopes": "openid,email"}.items(),
@@ -272,6 +273,7 @@ class OneMachine(WithIssuer, ServerTest):
                  (self.variables(CLIENT_ID="larder,account"), "contains a comma"),
                  (self.variables(CLAIM_NAME="realm_access.roles"), "nested claim"),
                  (self.variables(CLIENT_ID=" "), "CLIENT_ID is not set"),
+                 (self.variables() + self.variables("_CI", CLIENT_ID=" "), "CONFIG_URL_CI is invalid"),
                  (self.variables(ENABLE="off"), "is enabled"),
                  (self.variables(ENABLE="perhaps"), "is enabled"))
         for variables, reason in cases:

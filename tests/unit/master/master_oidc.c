@@ -219,6 +219,7 @@ START_TEST(which_options_are_accepted)
         {"a pattern of subjects", .subjects = LIST("a=a", "repo:*=a"), .cause = "SUBJECT=POLICY"},
         {"an unescaped subject", .subjects = LIST("OU=x=a"), .cause = "SUBJECT=POLICY"},
         {"an empty subject", .subjects = LIST("=a"), .cause = "SUBJECT=POLICY"},
+        {"a policy with a space", .subjects = LIST("a=b c"), .cause = "'b c' cannot be a policy"},
         {"an empty policy", .subjects = LIST("a="), .cause = "SUBJECT=POLICY"},
     };
     FOR_EACH (row, rows) {

@@ -64,8 +64,9 @@ struct key_command {
 
     const char *verb;
     struct key_group group;
-    char *const *policy_args; /* The words after "policy". */
-    const char *output;       /* The FILE of "rotate-all". */
+    const struct json *stored_groups; /* This is set only while the access keys are listed. */
+    char *const *policy_args;         /* The words after "policy". */
+    const char *output;               /* The FILE of "rotate-all". */
     const char *name;
     const char *path;           /* The credentials file, or NULL if there is none. */
     const char *used_store;     /* The directory in --store or LARDER_STORE, if it is used. */
@@ -387,6 +388,17 @@ static void list_row(const struct key_command *key, const char *name, const char
     say("%s\n", prefixes);
 }
 
+static void mark_disabled_groups(const struct key_command *key, const char *groups, struct buf *out)
+{
+    char entry[GROUP_ENTRY_SIZE];
+    while (groups_next(&groups, entry)) {
+        const char *name = entry + strlen(GROUP_ENTRY);
+        const struct json *group = json_find(key->stored_groups, "group", name);
+        if (json_has_text(json_member(group, "status"), STATUS_DISABLED))
+            buf_addf(out, " (the group '%s' is disabled)", name);
+    }
+}
+
 static void list_account(void *arg, const struct account_line *line)
 {
     struct key_command *key = arg;
@@ -412,7 +424,11 @@ static void list_account(void *arg, const struct account_line *line)
             expires = account.expires_ms ? "expired" : "never";
         if (account.details[DETAIL_STATUS])
             expires = STATUS_DISABLED;
-        list_row(key, name, buf_text(&out), expires, shown_scope(&account, &scope));
+        SCOPED_BUF marked = BUF_INIT;
+        buf_adds(&marked, shown_scope(&account, &scope));
+        mark_disabled_groups(key, account.details[DETAIL_GROUPS], &marked);
+        out.failed |= !buf_ok(&marked);
+        list_row(key, name, buf_text(&out), expires, buf_text(&marked));
     }
     if (!account_text_ok(&account) || !buf_ok(&out))
         (void)out_of_memory(key);
@@ -437,7 +453,9 @@ static bool print_accounts(struct key_command *key)
 static bool list_accounts(struct key_command *key)
 {
     SCOPED_JSON *list = key->client ? call_store(key, (struct accounts_call){0}) : NULL;
+    key->stored_groups = json_member(list, "groups");
     bool ok = (key->client ? load_list(key, list) : load(key, true)) && print_accounts(key);
+    key->stored_groups = NULL;
     if (ok && key->json)
         say("\n");
     return ok;
@@ -1012,9 +1030,9 @@ int key_run(int argc, char **argv)
         {"prefix", 0, OPTION_LIST, &key.prefixes, 0, 0, NULL, "LIST",
          "limit it to these prefixes, such as s3://photos/2024/"},
         {"policy", 0, OPTION_LIST, &key.policies, 0, 0, NULL, "LIST",
-         "give it these named policies, or 'none', instead of permissions"},
+         "replace its policies or permissions with these named policies, or with 'none'"},
         {"group", 0, OPTION_LIST, &key.groups, 0, 0, NULL, "LIST",
-         "make it a member of exactly these groups, or of 'none'"},
+         "replace its groups with these, or with 'none'"},
         {"parent", 0, OPTION_TEXT, &key.parent, 0, 0, NULL, "NAME",
          "make it a service account of the access key NAME"},
         {"status", 0, OPTION_TEXT, &key.status, 0, 0, NULL, "WORD",

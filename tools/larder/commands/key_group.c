@@ -21,6 +21,9 @@ const char *key_group_check(const struct key_group *command)
 {
     int verb = verb_of(command), least = verb == LIST ? 1 : 2;
     char *const *details = command->wanted->details;
+    if (command->count && text_is_one_of("disable|enable", command->args[0]))
+        return "to disable or enable a group, use 'group add NAME' with '--status disabled' or "
+               "'--status enabled'";
     if (verb < 0 || command->count < least || (verb <= SHOW && command->count > least))
         return "'group' must be followed by 'add NAME [USER]...', 'remove NAME [USER]...', 'show "
                "NAME' or 'list'";
@@ -107,7 +110,8 @@ static bool change_group(struct client *client, const struct key_group *command,
     while (rest && *rest && change.policies.count <= POLICIES_ATTACHED_MAX)
         policies[change.policies.count++] = strsep(&rest, ",");
     if (verb_of(command) == ADD) {
-        change.action = exists || command->update ? GROUP_UPDATE : GROUP_ADD;
+        bool is_status_only = change.status && !change.has_policies && !users.count;
+        change.action = exists || is_status_only || command->update ? GROUP_UPDATE : GROUP_ADD;
         change.add_members = users;
     } else {
         change.action = users.count ? GROUP_UPDATE : GROUP_REMOVE;

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "common/access/rename_warning.h"
+#include "common/access/web_session.h"
 #include "common/base/file_advice.h"
 #include "common/base/json.h"
 #include "common/base/text.h"
@@ -34,7 +35,7 @@ const char *key_policy_check(char *const *args, int count, bool json)
         return "'policy set' and 'policy remove' have no --json";
     if (verb == SET && strcmp(args[1], NO_POLICIES) == 0)
         return "'--policy " NO_POLICIES "' means no policies, so choose another name";
-    return verb == LIST ? NULL : account_text_check_name(args[1]);
+    return verb <= SHOW ? NULL : account_text_check_name(args[1]);
 }
 
 static bool print_json(const struct json *value, struct buf *why)
@@ -124,6 +125,7 @@ bool key_policy_run(struct client *client, char *const *args, bool json, struct 
 {
     SCOPED_JSON *list = accounts_call(client, &(struct accounts_call){.retries = true}, why);
     const struct json *policies = json_member(list, "policies");
+    char alias[POLICY_ALIAS_SIZE];
     int verb = verb_of(args[0]);
     if (!list)
         return false;
@@ -134,7 +136,8 @@ bool key_policy_run(struct client *client, char *const *args, bool json, struct 
     }
     if (verb == LIST)
         return json ? print_json(policies, why) : print_list(policies);
+    const char *stored = web_session_policy_name(args[1], alias);
     if (verb == SHOW)
-        return show(list, args[1], json, why);
+        return show(list, accounts_find_policy(list, stored) ? stored : args[1], json, why);
     return change(client, list, args[1], verb == SET ? args[2] : NULL, why);
 }

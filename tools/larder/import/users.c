@@ -376,28 +376,40 @@ static bool only_allows(const struct run *run, const struct group *group)
     return !group->is_disabled;
 }
 
-/* Takes the current user out of those imported groups that it is not in on MinIO, and returns its
+/* Moves to `leaving` the imported groups that the current user is not in on MinIO, and returns its
  * other groups. A group that restricts the user stays, since it may have been joined in larder. */
-static struct name_set end_memberships(struct step *step, const struct name_set *groups)
+static struct name_set split_groups(const struct step *step, const struct name_set *groups,
+                                    struct name_set *leaving)
 {
-    struct run *run = step->run;
+    const struct run *run = step->run;
     struct name_set kept = {0};
-    SCOPED_BUF why = BUF_INIT;
     for (size_t i = 0; i < groups->count; i++) {
         const char *name = groups->names[i];
         const struct group *group = group_list_find(&run->stored_groups, name);
-        const struct group_change change = {
-            .action = GROUP_UPDATE, .name = name, .remove_members = {&step->name, 1}};
-        if (group && json_member(run->groups, name) &&
-            !users_export_is_member(&run->file, step->name, name) && only_allows(run, group) &&
-            change_group(step, &change, &why))
-            NOTE(run, say,
-                 "The user '%s' leaves the group '%s', because it is not a member on MinIO.\n",
-                 step->name, name);
-        else
-            name_set_add(&kept, name);
+        bool leaves = group && json_member(run->groups, name) &&
+                      !users_export_is_member(&run->file, step->name, name) &&
+                      only_allows(run, group);
+        name_set_add(leaves ? leaving : &kept, name);
     }
     return kept;
+}
+
+/* The user must equal MinIO's in everything else. All its other policies are then in MinIO's
+ * dialect too, so it keeps that dialect's stricter checks. */
+static bool end_memberships(struct step *step, const struct name_set *leaving)
+{
+    for (size_t i = 0; i < leaving->count; i++) {
+        const struct group_change change = {
+            .action = GROUP_UPDATE, .name = leaving->names[i], .remove_members = {&step->name, 1}};
+        if (!change_group(step, &change, &step->why)) {
+            step->present--;
+            return false;
+        }
+        NOTE(step->run, say,
+             "The user '%s' leaves the group '%s', because it is not a member on MinIO.\n",
+             step->name, change.name);
+    }
+    return true;
 }
 
 /* Refuses a user if the store has a different group under the name of one of its groups. */
@@ -525,17 +537,19 @@ static bool import_user(struct step *step, const struct json *user)
         grants_of_user(&run->file, step->name, run->policies, run->groups, &step->restriction);
     if (!buf_ok(&step->restriction))
         stop(run, status_text(ST_NO_MEMORY));
-    old.groups = end_memberships(step, &old.groups);
+    struct name_set leaving = {0};
+    struct grants kept = old;
+    kept.groups = split_groups(step, &old.groups, &leaving);
     if (!check_groups(step))
         return false;
     bool is_user = json_member(stored, "policies");
-    bool moves = is_user && wanted.groups.count && has_copies(step, &old);
-    bool is_same = moves || (is_user && grants_equal(&old, &wanted));
+    bool moves = is_user && wanted.groups.count && has_copies(step, &kept);
+    bool is_same = moves || (is_user && grants_equal(&kept, &wanted));
     struct buf body = BUF_INIT;
     begin_addition(&body, step->name);
     grants_put(&body, is_same ? &old : &wanted);
     bool ok = store_account(step, user, &body, stored, is_same) &&
-              (!moves || move_into_groups(step, &wanted));
+              end_memberships(step, &leaving) && (!moves || move_into_groups(step, &wanted));
     if (stored && !is_same)
         advise(&step->why, &wanted, &old);
     if (ok && !step->restriction.len)

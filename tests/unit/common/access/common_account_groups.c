@@ -105,7 +105,11 @@ START_TEST(lines_are_expanded)
          "ann" IAM "parent=/groups name=n document=D #+groups policies= groups=g\n" GROUP
          "policies=\n",
          "disabled"},
-        {"only a comment", BASE "ann" IAM "policies=a #+groups groups=g\n", "A"},
+        {"only a comment", BASE "ann" IAM "policies=a #+groups are planned\n", "A"},
+        {"no disguise", BASE "ann" IAM "policies=a #+groups groups=g\n", "disabled"},
+        {"no details", "ann s read #+groups groups=g\n", "disabled"},
+        {"early groups", "ann" IAM "parent=/groups groups=h #+groups policies= groups=g\n", NULL},
+        {"early policies", GROUP "policies=b #+groups policies=\n", NULL},
         {"permissions", "ann s admin #+iam groups=g\n", NULL},
         {"service account", "ann" IAM "parent=root groups=g\n", NULL},
         {"nested", GROUP "policies= groups=g\n", NULL},
@@ -159,6 +163,7 @@ START_TEST(refusals_name_the_cause)
         {"add", "'group':'g','status':false", "wrong type"},
         {"add", "'group':'g','status':'off'", "the status must be"},
         {"add", "'group':'g h'", "a name must"},
+        {"add", "'group':'none'", "another name"},
         {"add", "'group':'filed'", "credentials file"},
         {"add", "'group':'g','add_members':['filed']", "credentials file"},
         {"add", "'group':'g','add_members':['root']", "only an access key with policies"},
@@ -185,6 +190,35 @@ START_TEST(a_membership_ends_with_its_user)
 {
     ck_assert(!start(START) && post("remove", "'access_key':'ann'"));
     ck_assert(post("add", "'access_key':'ann','policies':[]") && ann_has(""));
+}
+END_TEST
+
+START_TEST(a_lost_line_unlocks_nobody)
+{
+    ck_assert(!start(BASE ANN) && !post("add", "'group':'g'") && strstr(why.data, "'ann'"));
+    ck_assert(!start(BASE ANN GROUP "policies=lost\n"));
+    ck_assert(post("update", "'group':'g','policies':['lost','b']") && ann_has("disabled"));
+}
+END_TEST
+
+START_TEST(members_expire_with_their_group)
+{
+    ck_assert(!start(BASE ANN GROUP "policies=b expires=1970-01-02\n"));
+    struct account *job = load("job");
+    ck_assert_uint_eq(account_expires_ms(job), 86400000);
+    account_release(job);
+}
+END_TEST
+
+START_TEST(a_file_ends_only_its_own_memberships)
+{
+    static const char file[] = BASE GROUP "policies=b\nann" IAM "policies=a\n";
+    ck_assert(!start(START) && !merge(&table, file) && ann_has("A"));
+    ck_assert(!start(BASE GROUP "policies=b\n"));
+    ck_assert(post("add", "'access_key':'ann','policies':[],'groups':['g']"));
+    ck_assert(!merge(&table, file) && !merge(&table, file) && ann_has("B") && table.refused.len);
+    ck_assert(post("update", "'access_key':'ann','groups':[]"));
+    ck_assert(!merge(&table, file) && ann_has("A"));
 }
 END_TEST
 
@@ -234,6 +268,9 @@ int main(void)
                                   changes_apply_and_are_noticed,
                                   refusals_name_the_cause,
                                   a_membership_ends_with_its_user,
+                                  a_lost_line_unlocks_nobody,
+                                  members_expire_with_their_group,
+                                  a_file_ends_only_its_own_memberships,
                                   a_file_cannot_bring_back_a_builtin_policy,
                                   the_limits_can_be_reached,
                                   NULL};

@@ -63,7 +63,9 @@ static const char *why_invalid(const struct minio_openid *openid, size_t provide
     return NULL;
 }
 
-static const char *why_unsupported(const struct minio_openid *openid, bool is_full)
+/* The result may point into `text`. */
+static const char *why_unsupported(const struct minio_openid *openid, bool is_full,
+                                   struct buf *text)
 {
     size_t count = openid->providers.count;
     if (!count || count > MINIO_PROVIDERS_MAX)
@@ -71,8 +73,11 @@ static const char *why_unsupported(const struct minio_openid *openid, bool is_fu
                      : "no provider has a CONFIG_URL and is enabled";
     for (size_t i = 0; i < count; i++) {
         const char *why = why_invalid(openid, i, is_full);
+        const char *suffix = openid->providers.suffixes[i];
+        if (why && (*suffix || count > 1))
+            buf_addf(text, "the provider of CONFIG_URL%s is invalid: %s", suffix, why);
         if (why)
-            return why;
+            return text->len ? text->data : why;
     }
     const char *secret = value_of(openid, CONSOLE, "CLIENT_SECRET"),
                *claim = buf_text(&openid->claim);
@@ -186,7 +191,8 @@ static bool translate(struct minio_openid *openid, const struct oidc_options *ty
     const char *usual = value_of(openid, CONSOLE, "ROLE_POLICY") ? "groups" : "policy";
     buf_addf(&openid->claim, "%s%s", prefix ? prefix : "", name ? name : usual);
     bool ok = buf_ok(&openid->claim) && options_list_add(&openid->scopes, scopes ? scopes : "");
-    if (why_unsupported(openid, true))
+    SCOPED_BUF text = BUF_INIT;
+    if (why_unsupported(openid, true, &text))
         return ok;
     for (size_t i = CONSOLE + 1; ok && i < openid->providers.count; i++)
         ok = add_extra_issuer(openid, i, typed->ca);
@@ -271,6 +277,12 @@ static void set_options(struct oidc_options *oidc, const struct minio_openid *op
         oidc->redirect_uri = openid->redirect_uri.data;
 }
 
+static bool disables_provider(const struct openid_variable *variable)
+{
+    return (!strcmp(variable->name, "ENABLE") || text_after_prefix(variable->name, "ENABLE_")) &&
+           variables_switch(variable->value) == OPTION_OFF;
+}
+
 bool minio_openid_apply(struct machine *machine)
 {
     const struct minio_openid *openid = &machine->options->minio_openid;
@@ -281,11 +293,14 @@ bool minio_openid_apply(struct machine *machine)
         members->minio_openid = members->minio_openid_full =
             members->secured && (members->minio_root || providers->variable_count);
     bool is_full = applies_in_full(machine);
-    const char *why = why_unsupported(openid, is_full);
-    if (sso->excludes_variables)
-        why = "an --oidc option is set that cannot be combined with the variables. Remove it, "
-              "or " USE_OPTIONS;
-    else if (!members->minio_openid && !is_full)
+    SCOPED_BUF text = BUF_INIT, conflict = BUF_INIT;
+    const char *why = why_unsupported(openid, is_full, &text);
+    if (sso->overriding) {
+        buf_addf(&conflict,
+                 "--%s cannot be combined with the variables. Remove it, or " USE_OPTIONS,
+                 sso->overriding);
+        why = buf_text(&conflict);
+    } else if (!members->minio_openid && !is_full)
         why = "the store was created before release 1.4.0, or without access keys or these "
               "variables. To use them, " OPT_IN;
     else if (sso->in_config)
@@ -295,7 +310,7 @@ bool minio_openid_apply(struct machine *machine)
         why = keep_main_issuer(openid, members);
     for (size_t i = 0; i < providers->variable_count; i++) {
         const char *reason = why ? why : why_unused(openid, &providers->variables[i], is_full);
-        if (reason)
+        if (reason && !disables_provider(&providers->variables[i]))
             output_error(MINIO_OPENID "%s is ignored, because %s", providers->variables[i].name,
                          reason);
     }
@@ -331,9 +346,10 @@ void minio_openid_report(const struct machine *machine)
 
 void minio_openid_free(struct minio_openid *openid)
 {
-    struct option_list *lists[] = {&openid->audiences, &openid->parties, &openid->role_policies,
-                                   &openid->scopes, &openid->extra_issuers};
-    for (size_t i = 0; i < sizeof lists / sizeof *lists; i++)
+    struct option_list *lists[] = {&openid->audiences,     &openid->parties,
+                                   &openid->role_policies, &openid->scopes,
+                                   &openid->extra_issuers, NULL};
+    for (size_t i = 0; lists[i]; i++)
         options_list_clear(lists[i]);
     buf_free(&openid->claim);
     buf_free(&openid->redirect_uri);

@@ -23,7 +23,8 @@ void sso_options_note_given(struct sso_options *sso, const struct option_program
     for (size_t i = 0; i < sizeof specs / sizeof *specs; i++)
         if (options_was_set(program, specs[i].name)) {
             sso->given |= 1U << i;
-            sso->excludes_variables |= !text_is_one_of(ADD_TO_VARIABLES, specs[i].name);
+            if (!sso->overriding && !text_is_one_of(ADD_TO_VARIABLES, specs[i].name))
+                sso->overriding = specs[i].name;
         }
 }
 

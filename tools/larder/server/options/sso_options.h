@@ -18,7 +18,7 @@ struct machine;
 struct sso_options {
     struct oidc_options oidc;
     unsigned given;            /* Bit N is set if row N of OIDC_OPTION_SPECS was given. */
-    bool excludes_variables;   /* An option was given that replaces MinIO's variables. */
+    const char *overriding;    /* A given option that replaces MinIO's variables, or NULL. */
     bool in_config;            /* --master-config has such options too, or is a pipe. */
     const char *client_secret; /* The secret in MinIO's variable, if that is used. */
 };

@@ -135,7 +135,7 @@ static void find_openid_variable(const struct machine *machine, const char *name
 {
     struct sso_options sso = machine->sso;
     const struct option_spec specs[] = {OIDC_OPTION_SPECS(sso.oidc)};
-    if (!sso.oidc.issuer || sso.excludes_variables)
+    if (!sso.oidc.issuer || sso.overriding)
         return;
     for (size_t i = 0; i < sizeof specs / sizeof *specs; i++) {
         if (strcmp(specs[i].name, name) != 0)
