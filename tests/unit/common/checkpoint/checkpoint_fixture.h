@@ -69,11 +69,8 @@ static inline void make_stream(char mark)
 {
     static const struct checkpoint_sink sink = {NULL, no_entry, note_block};
     const struct checkpoint_header head = {"0123456789abcdef0123456789abcdef",
-                                           "fedcba9876543210fedcba9876543210",
-                                           77,
-                                           1700000000000,
-                                           false,
-                                           false};
+                                           "fedcba9876543210fedcba9876543210", 77, 1700000000000,
+                                           0};
     struct checkpoint_position point;
     struct buf entries = BUF_INIT;
     buf_clear(&stream);

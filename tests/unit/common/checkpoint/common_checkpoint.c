@@ -68,11 +68,8 @@ static void add_entries(struct buf *entries, int block)
 }
 
 static const struct checkpoint_header some_head = {"0123456789abcdef0123456789abcdef",
-                                                   "fedcba9876543210fedcba9876543210",
-                                                   77,
-                                                   1700000000000ULL,
-                                                   false,
-                                                   false};
+                                                   "fedcba9876543210fedcba9876543210", 77,
+                                                   1700000000000ULL, 0};
 
 static struct buf make_stream(void)
 {
