@@ -165,6 +165,15 @@ class OneMaster(KeyedTest, LifecycleTest):
         self.assertEqual([text(shown, "ObjectSize"), text(shown, "ObjectParts/PartsCount")],
                          [str(len(PART) + 3), "2"])
 
+    def test_a_part_without_a_checksum_and_a_repeated_completion(self):
+        upload = self.create(self.k, headers={"x-amz-checksum-algorithm": "CRC32"})
+        etag = self.ok(self.s3.put(self.k, b"v", keyed(), uploadId=upload, partNumber=1)).headers["etag"]
+        body = (f"<CompleteMultipartUpload><Part><PartNumber>1</PartNumber><ETag>{etag}</ETag></Part>"
+                "</CompleteMultipartUpload>").encode()
+        for key, status in (KEY, 200), (KEY, 200), (OTHER_KEY, 403):
+            self.expect(self.s3.post(self.k, body, keyed(key), uploadId=upload), status)
+        self.reads(self.k, b"v")
+
     def test_each_version_keeps_its_key(self):
         self.versioning()
         old = self.put("k", b"old", keyed())
