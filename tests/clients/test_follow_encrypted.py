@@ -2,10 +2,12 @@
 import hashlib
 import os
 import shutil
+import subprocess
 
 from access import file_with
-from client_keys import keyed
+from client_keys import OTHER_KEY, keyed
 from following import FollowCase
+from harness import BIN
 from s3 import b64, endpoint_of, text, with_endpoint
 
 ACCOUNTS = "anonymous - read,write\nbackup pw write,ciphertext\n"
@@ -52,6 +54,20 @@ class EncryptedTest(FollowCase):
             self.assertEqual(got.body, joined[5499990:5500010])
             self.assertNotIn("x-amz-meta-md5chksum", got.headers)
 
+    def test_a_new_key_reaches_the_copy(self):
+        flat, local, key = ["a", "tab\there"], self.home / "local", self.home / "key"
+        key.write_bytes(OTHER_KEY)
+        for target, names in (f"{local}/", flat), ("vault:", [*flat, "a/b"]):
+            for fields in keyed(), keyed(OTHER_KEY):
+                for name in names:
+                    self.put(name, b"text", {**fields, "x-amz-meta-mtime": "1700000000"})
+                job = self.once(0, target, **BACKUP, **VAULT)
+            job.run_rclone("check", "--download", target, "store:")
+        plain = self.home / "plain"
+        subprocess.run([f"{BIN}/larder", "decrypt", key, local / "photos/a", "-o", plain],
+                       check=True, umask=0o022)
+        self.assertEqual((plain.read_bytes(), plain.stat().st_mode & 0o777), (b"text", 0o600))
+
     def test_the_stamp_ages_without_the_permission(self):
         self.put("plain")
         service = self.follow("store:", "copy:copy")
@@ -69,3 +85,8 @@ class EncryptedTest(FollowCase):
         script.chmod(0o755)
         job = self.once(1, "copy:copy", PATH=f"{self.home}:{os.environ['PATH']}", **BACKUP)
         self.assertIn("photos/a cannot be restored", job.log())
+        self.once(0, "copy:copy", **BACKUP)
+        service = self.follow("store:", "copy:copy", PATH=job.env["PATH"], **BACKUP)
+        service.wait_for_stamp(1)
+        self.put("b", fields=keyed())
+        service.wait("a batch is checked", lambda: "photos/b cannot be restored" in service.log())

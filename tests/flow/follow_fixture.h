@@ -356,6 +356,8 @@ bool rclone_run(struct rclone_run *run, const char *const *words)
         memset(objects, 0, KEYS * sizeof *objects);
     else if (find_word(words, "--dirs-only"))
         print_time(run, 'b', has("new-bucket") ? now_s() : world.store.created);
+    else if (!strcmp(*words, "lsjson") && find_word(words, "--metadata"))
+        buf_adds(run->output, "[]"); /* No object has a label. */
     else if (!strncmp(*words, "ls", 2))
         return list_objects(run, objects, !strcmp(*words, "lsjson"));
     else if (find_word(words, "--dry-run"))

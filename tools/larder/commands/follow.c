@@ -293,7 +293,8 @@ static void apply_batch(struct follower *follower, const char *const *events, si
                 buf_ok(&written) && rclone_copy(&follower->remotes, &written,
                                                 only_adds ? RCLONE_KEEP : RCLONE_OVERWRITE);
     }
-    if (has_deleted && has_copied && !only_adds)
+    if (has_deleted && has_copied && !only_adds &&
+        rclone_check_labels(&follower->remotes, &written))
         log_event(LOG_INFO, "follow", "event=batch keys=%zu", count);
     else
         follower->needs_comparison = true;
@@ -551,13 +552,21 @@ static bool accept_source(struct follower *follower, const struct extras *extras
     return true;
 }
 
+static void add_encoded_name(void *names, const char *name)
+{
+    if (rclone_classify(name) != RCLONE_NAME_PLAIN)
+        buf_addf(names, "%s\n", name);
+}
+
 /* If the survey fails, nothing is copied either, because the index may serve outdated objects. */
 static enum comparison make_equal(struct follower *follower, struct extras *extras,
                                   struct source_survey *survey)
 {
     if (!rclone_settle(&follower->remotes) || !update_history(follower) ||
         !extras_list_source(extras, follower->remotes.source) ||
-        !source_survey(follower->master, &follower->prefix, extras, survey))
+        !source_survey(follower->master, &follower->prefix, extras, survey) ||
+        (survey->has_encoded_encrypted &&
+         !rclone_list(follower->remotes.source, add_encoded_name, survey->encrypted)))
         return COMPARISON_FAILED;
     follower->has_impossible_key = survey->impossible_keys > 0;
     follower->listings_disagree = survey->disagrees;
@@ -600,7 +609,7 @@ static enum comparison make_equal(struct follower *follower, struct extras *extr
     bool has_deleted = rclone_delete(&follower->remotes, &extras->seen) &&
                        rclone_delete(&follower->remotes, &extras->unseen);
     bool has_copied = is_empty || rclone_copy_all(&follower->remotes, RCLONE_OVERWRITE);
-    if (!has_copied && survey->encrypted.len)
+    if (!has_copied && survey->encrypted->len)
         log_event(LOG_WARN, "follow",
                   "event=has_encrypted why=\"SOURCE has encrypted objects, so its access key needs "
                   "the permission 'ciphertext'; see larder-offsite(7)\"");
@@ -616,11 +625,9 @@ static enum comparison compare(struct follower *follower)
     struct backlog backlog = {.follower = follower};
     struct extras extras = {.saw_deletion = saw_deletion, .arg = &backlog};
     backlog.extras = &extras;
-    struct source_survey survey = {0};
+    struct source_survey survey = {.encrypted = &follower->remotes.encrypted};
     enum comparison result = make_equal(follower, &extras, &survey);
-    if (result == COMPARED && !rclone_check_labels(&follower->remotes, &survey.encrypted))
-        result = COMPARISON_FAILED;
-    buf_free(&survey.encrypted);
+    buf_free(survey.encrypted);
     extras_free(&extras);
     free_backlog(&backlog);
     uint64_t now_ms = loop_now_ms(), rest_ms = (now_ms - start_ms) * REST_FACTOR;

@@ -14,7 +14,7 @@
 #include "tools/larder/follow/follow_extras.h"
 #include "tools/larder/follow/rclone.h"
 
-enum { LOGGED_KEYS_MAX = 100, ENCRYPTED_SAMPLES = 32 };
+enum { LOGGED_KEYS_MAX = 100 };
 
 enum source_key source_classify(const struct buf *prefix, const char *name, uint64_t size)
 {
@@ -57,15 +57,16 @@ static bool survey_objects(struct client *client, const struct buf *prefix,
 {
     struct object_list list = {.client = client, .prefix = prefix, .retry = true};
     struct listed_object object;
-    size_t count = 0, common = 0, encrypted = 0;
+    size_t count = 0, common = 0;
     enum status st;
     while (!(st = object_list_next(&list, &object))) {
         const char *name = object.key.bytes + prefix->len;
         enum source_key kind = source_classify(prefix, name, object.size);
         count += kind == SOURCE_KEY_PLAIN || kind == SOURCE_KEY_ENCODED;
         common += kind == SOURCE_KEY_ENCODED || extras_source_has(listed, name);
-        if (kind == SOURCE_KEY_PLAIN && object.encrypted_size && encrypted++ < ENCRYPTED_SAMPLES)
-            buf_addf(&survey->encrypted, "%s\n", name);
+        if (kind == SOURCE_KEY_PLAIN && object.encrypted_size)
+            buf_addf(survey->encrypted, "%s\n", name);
+        survey->has_encoded_encrypted |= kind == SOURCE_KEY_ENCODED && object.encrypted_size;
         if (kind == SOURCE_KEY_IMPOSSIBLE && survey->impossible_keys++ < LOGGED_KEYS_MAX)
             source_log_skipped(prefix, name, SOURCE_RENAME_ADVICE);
     }
@@ -77,7 +78,7 @@ static bool survey_objects(struct client *client, const struct buf *prefix,
 bool source_survey(const char *masters, const struct buf *prefix, const struct extras *listed,
                    struct source_survey *survey)
 {
-    *survey = (struct source_survey){0};
+    *survey = (struct source_survey){.encrypted = survey->encrypted};
     struct client *client = client_new(masters);
     bool good =
         client && knows_all_keys(client, prefix) && survey_objects(client, prefix, listed, survey);

@@ -30,7 +30,8 @@ struct source_survey {
     /* The master and rclone list mostly different keys, so they may not mean the same store. */
     bool disagrees;
     size_t impossible_keys;
-    struct buf encrypted; /* The names of a few encrypted objects, as lines. The caller frees it. */
+    struct buf *encrypted; /* The caller sets this. It gets encrypted objects' names, as lines. */
+    bool has_encoded_encrypted; /* Some are left out, because rclone spells them differently. */
 };
 
 /* Lists the source, and logs the first few keys that rclone cannot copy. Prints an error and

@@ -13,7 +13,7 @@
 #include "tools/larder/terminal/interrupt.h"
 #include "tools/larder/terminal/output.h"
 
-enum { MINOR_VERSION_MIN = 60, CHECKERS = 32 };
+enum { MINOR_VERSION_MIN = 60, CHECKERS = 32, LABELS_PER_RUN = 500 };
 
 #define WORDS(...) ((const char *const[]){__VA_ARGS__, NULL})
 
@@ -301,18 +301,14 @@ static bool list_differences(const struct rclone_remotes *remotes, bool by_md5, 
            buf_ok(&line);
 }
 
-bool rclone_list_differences(const struct rclone_remotes *remotes, rclone_listed *each, void *arg)
-{
-    return list_differences(remotes, false, each, arg) &&
-           list_differences(remotes, true, each, arg);
-}
-
 /* --- Changes --- */
 
-/* Returns a run for as many names as rclone can take, and advances `at` past them. */
-static struct rclone_run take_names(const struct rclone_remotes *remotes, const char **at)
+/* Returns a run for as many names as rclone can take, and advances `at` past them. `max`
+ * applies if rclone has no limit. */
+static struct rclone_run take_names(const struct rclone_remotes *remotes, const char **at,
+                                    size_t max)
 {
-    size_t max = remotes->names_max ? remotes->names_max : SIZE_MAX;
+    max = remotes->names_max ? remotes->names_max : max;
     struct rclone_run run = {.changes = remotes, .names = *at, .checkers = remotes->names_max / 2};
     for (size_t count = 0; **at && count < max; count++) {
         *at += strcspn(*at, "\n");
@@ -326,36 +322,11 @@ static bool run_on_names(const struct rclone_remotes *remotes, const struct buf 
                          const char *const *words)
 {
     for (const char *at = buf_text(names); *at;) {
-        struct rclone_run run = take_names(remotes, &at);
+        struct rclone_run run = take_names(remotes, &at, SIZE_MAX);
         if (!rclone_run(&run, words))
             return false;
     }
     return true;
-}
-
-bool rclone_check_labels(const struct rclone_remotes *remotes, const struct buf *names)
-{
-    bool good = buf_ok(names);
-    for (const char *at = buf_text(names); good && *at;) {
-        SCOPED_BUF output = BUF_INIT;
-        struct rclone_run run = take_names(remotes, &at);
-        run.output = &output;
-        good = rclone_run(&run, WORDS("lsjson", "--recursive", "--files-only", "--metadata", "--",
-                                      remotes->target));
-        SCOPED_JSON *list = good ? json_parse(buf_text(&output), output.len, NULL) : NULL;
-        good = list != NULL;
-        for (size_t i = 0; i < json_count(list); i++) {
-            const struct json *item = json_item(list, i);
-            if (json_member(json_member(item, "Metadata"), CIPHERTEXT_LABEL))
-                continue;
-            output_error("the copy of the encrypted object %s cannot be restored, because it lacks "
-                         "its metadata. Make TARGET keep user metadata, and delete the copies of "
-                         "encrypted objects there",
-                         string_member(item, "Path"));
-            good = false;
-        }
-    }
-    return good;
 }
 
 static void add_upstream(struct buf *option, const char *name, const char *remote)
@@ -448,7 +419,7 @@ static bool copy_with_staging(struct rclone_remotes *remotes, const struct buf *
     SCOPED_BUF present = BUF_INIT;
     bool good = true, is_reachable = true;
     for (const char *at = buf_text(names); *at && is_reachable;) {
-        struct rclone_run run = take_names(remotes, &at);
+        struct rclone_run run = take_names(remotes, &at, SIZE_MAX);
         is_reachable = find_present(remotes->target, run, &present);
         if (is_reachable && present.len != run.names_len)
             good &= rclone_run(&run,
@@ -547,6 +518,104 @@ bool rclone_delete(struct rclone_remotes *remotes, const struct buf *names)
                                                         remotes->source, remotes->target));
 }
 
+/* --- Labels of encrypted objects --- */
+
+struct label_search {
+    bool only_missing; /* A copy with another label is not reported. */
+    rclone_listed *each;
+    void *arg;
+};
+
+/* Returns those of the run's objects that the remote has, or NULL on failure. */
+static struct json *list_metadata(const char *remote, struct rclone_run run)
+{
+    SCOPED_BUF output = BUF_INIT;
+    run.changes = NULL;
+    run.output = &output;
+    bool ran = rclone_run(
+        &run, WORDS("lsjson", "--recursive", "--files-only", "--metadata", "--", remote));
+    return ran ? json_parse(buf_text(&output), output.len, NULL) : NULL;
+}
+
+static const char *label_of(const struct json *object)
+{
+    return string_member(json_member(object, "Metadata"), CIPHERTEXT_LABEL);
+}
+
+static const struct json *find_object(const struct json *list, const char *name)
+{
+    for (size_t i = 0; i < json_count(list); i++)
+        if (!strcmp(string_member(json_item(list, i), "Path"), name))
+            return json_item(list, i);
+    return NULL;
+}
+
+static bool compare_labels(const struct rclone_remotes *remotes, struct rclone_run run,
+                           struct label_search search)
+{
+    SCOPED_JSON *originals = list_metadata(remotes->source, run);
+    SCOPED_JSON *copies = NULL;
+    for (size_t i = 0; i < json_count(originals); i++) {
+        const char *name = string_member(json_item(originals, i), "Path");
+        const char *label = label_of(json_item(originals, i));
+        if (!*label)
+            continue;
+        if (!copies)
+            copies = list_metadata(remotes->target, run);
+        if (!copies)
+            return false;
+        const struct json *copy = find_object(copies, name);
+        if (copy && (search.only_missing ? !*label_of(copy) : strcmp(label, label_of(copy)) != 0))
+            search.each(search.arg, name);
+    }
+    return originals != NULL;
+}
+
+/* Reports each of these objects that is encrypted and has a copy without the same label. */
+static bool search_labels(const struct rclone_remotes *remotes, const struct buf *names,
+                          struct label_search search)
+{
+    SCOPED_BUF level = BUF_INIT;
+    buf_add(&level, buf_text(names), names->len);
+    bool good = buf_ok(names) && buf_ok(&level);
+    while (good && level.len) {
+        struct buf nested = BUF_INIT;
+        good = split_nested(&level, &nested);
+        for (const char *at = buf_text(&level); good && *at;)
+            good = compare_labels(remotes, take_names(remotes, &at, LABELS_PER_RUN), search);
+        buf_free(&level);
+        level = nested;
+    }
+    return good;
+}
+
+static void report_missing_label(void *arg, const char *name)
+{
+    bool *is_missing = arg;
+    if (!*is_missing)
+        output_error("the copy of the encrypted object %s cannot be restored, because it lacks "
+                     "its metadata. Make TARGET keep user metadata",
+                     name);
+    *is_missing = true;
+}
+
+bool rclone_check_labels(const struct rclone_remotes *remotes, const struct buf *names)
+{
+    bool is_missing = false;
+    return search_labels(remotes, names,
+                         (struct label_search){true, report_missing_label, &is_missing}) &&
+           !is_missing;
+}
+
+/* --- Comparisons --- */
+
+bool rclone_list_differences(const struct rclone_remotes *remotes, rclone_listed *each, void *arg)
+{
+    return list_differences(remotes, false, each, arg) &&
+           list_differences(remotes, true, each, arg) &&
+           search_labels(remotes, &remotes->encrypted, (struct label_search){false, each, arg});
+}
+
 static void add_name(void *arg, const char *name)
 {
     if (has_valid_components(name) && !is_staging(name))
@@ -570,7 +639,7 @@ static bool copy_all_with_staging(struct rclone_remotes *remotes)
  * overwrites of the same size. A time has only seconds, and a client can set it. An MD5 is unknown
  * for a multipart upload, and in an encrypted remote. The second pass needs little more than
  * listings. */
-bool rclone_copy_all(struct rclone_remotes *remotes, enum rclone_existing existing)
+static bool copy_by_time_and_md5(struct rclone_remotes *remotes, enum rclone_existing existing)
 {
     if (remotes->staging.len && existing == RCLONE_OVERWRITE)
         return copy_all_with_staging(remotes);
@@ -580,4 +649,17 @@ bool rclone_copy_all(struct rclone_remotes *remotes, enum rclone_existing existi
     bool by_md5 = rclone_run(&run, WORDS("copy", "--metadata", "--no-unicode-normalization",
                                          "--checksum", "--", remotes->source, remotes->target));
     return by_time && by_md5;
+}
+
+/* An object that is encrypted again with a new key keeps its size, and may keep its time. */
+bool rclone_copy_all(struct rclone_remotes *remotes, enum rclone_existing existing)
+{
+    SCOPED_BUF stale = BUF_INIT;
+    bool good = copy_by_time_and_md5(remotes, existing);
+    good &=
+        search_labels(remotes, &remotes->encrypted, (struct label_search){false, add_name, &stale});
+    if (stale.len)
+        good &= existing == RCLONE_OVERWRITE && rclone_copy(remotes, &stale, existing) &&
+                rclone_check_labels(remotes, &stale);
+    return good && buf_ok(&stale);
 }

@@ -29,6 +29,8 @@ struct rclone_remotes {
     struct buf staging;
     bool is_settled;     /* That folder is known not to exist. */
     bool drops_metadata; /* rclone knows that the target keeps no user metadata. */
+    /* During a comparison, these lines include the names of all encrypted objects in the source. */
+    struct buf encrypted;
 };
 
 /* Sets `names_max`. Prints an error and returns false if rclone is missing or too old. */
@@ -74,11 +76,11 @@ bool rclone_list_times(const char *remote, rclone_timed *each, void *arg) MUST_C
 /* Lists the buckets of the source's store with their creation times, if its access key may. */
 void rclone_list_buckets(const char *source, rclone_timed *each, void *arg);
 
-/* Prints an error and returns false if the target has one of these encrypted objects without its
- * label. */
+/* Prints an error and returns false if the target has one of these objects without a label,
+ * although it is encrypted. */
 bool rclone_check_labels(const struct rclone_remotes *remotes, const struct buf *names) MUST_CHECK;
 
-/* Calls `each`, once or twice, for every object that rclone_copy_all() would copy. */
+/* Calls `each`, at least once, for every object that rclone_copy_all() would copy. */
 bool rclone_list_differences(const struct rclone_remotes *remotes, rclone_listed *each,
                              void *arg) MUST_CHECK;
 

@@ -162,6 +162,7 @@ static bool open_output(struct decrypt *job, char *const *args, int count)
             output_file_error("will not overwrite", path, "it is also an input");
             return false;
         }
+    (void)umask(S_IRWXG | S_IRWXO); /* Only its owner may read a new file with plain text. */
     return destination_open(&job->output, path, AT_FDCWD, NULL) &&
            (!isatty(job->output.fd) ||
             fail(job, "the output is a terminal. Use -o FILE, or a pipe"));
