@@ -325,9 +325,11 @@ static void copy_replicated(void *arg, enum status st)
 static void copy_fetched(void *arg, const struct fanout_response *responses, size_t count)
 {
     struct copy_job *job = arg;
-    bool any = false;
+    bool any = false, is_encrypted = job->spec.meta && meta_is_encrypted(job->spec.meta);
     for (size_t i = 0; i < count; i++) {
-        bool accepted = !responses[i].st && (responses[i].http == 201 || responses[i].http == 204);
+        bool accepted = !responses[i].st &&
+                        (responses[i].http == 201 || responses[i].http == 204) &&
+                        (responses[i].keeps_labels || !is_encrypted);
         job->stored[i] =
             accepted && (planted("skip-md5") || strcmp(responses[i].md5, job->spec.md5) == 0);
         if (accepted && !job->stored[i])

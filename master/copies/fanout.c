@@ -16,6 +16,7 @@
 #include "common/base/buf.h"
 #include "common/base/log.h"
 #include "common/base/loop.h"
+#include "common/format/objects/stored_headers.h"
 #include "common/http/client/http_client.h"
 #include "common/http/client/last_modified.h"
 #include "common/protocol/features.h"
@@ -66,6 +67,7 @@ static void read_response(struct fanout_response *response, const struct http_ca
     response->length = length ? strtoll(length, NULL, 10) : -1;
     if (!md5 || md5_parse(md5, response->md5))
         response->md5[0] = 0;
+    response->keeps_labels = http_call_header(call, STORED_ENCRYPTED);
     response->is_quarantined = http_call_header(call, HEADER_QUARANTINED);
     const char *seal = http_call_header(call, HEADER_MANIFEST);
     response->is_sealed = seal && manifest_parse(seal, strlen(seal), &response->manifest);

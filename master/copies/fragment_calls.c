@@ -67,6 +67,7 @@ struct fragment_call {
     char expected[MD5_HEX + 1]; /* The MD5 of the result, or "" if that is not known yet. */
     void (*done)(void *arg, const struct fragment_result *result);
     void *arg;
+    bool stores_label; /* The call writes a file of an encrypted object. */
 };
 
 void fragment_call_cancel(struct fragment_call *call)
@@ -173,6 +174,8 @@ static void responded(struct fragment_call *call, const struct http_call *http)
     bool has_md5 = read_md5(call, http, result.md5);
     if (has_md5 && call->expected[0] && strcmp(result.md5, call->expected) != 0)
         refused(call, status_http(ST_DIGEST), "");
+    else if (has_md5 && call->stores_label && !http_call_header(http, STORED_ENCRYPTED))
+        fail(call, FRAGMENT_FAILED, ST_PEER, "it is too old for encrypted objects");
     else if (has_md5)
         finish(call, &result);
     else if (unreachable)
@@ -386,6 +389,9 @@ enum status fragment_call_start(const struct fragment_call_spec *spec, struct fr
     if (!new)
         return ST_NO_MEMORY;
     *new = (struct fragment_call){.task = spec->task,
+                                  .stores_label = spec->task != FRAGMENT_PROVE &&
+                                                  spec->task != FRAGMENT_SEAL && spec->meta &&
+                                                  meta_is_encrypted(spec->meta),
                                   .votes = spec->vote,
                                   .volumes = spec->worker->master->volumes,
                                   .watch = loop_timer_new(spec->worker->loop, watch_volume, new),

@@ -422,6 +422,10 @@ void store_restore_attributes(const struct store_op *op, const struct store_obje
     struct stat info;
     enum status st;
     char size[32];
+    size_t len;
+    if (stored_headers_find(object->headers, STORED_ENCRYPTED, &len) &&
+        store_mark_volume(op, FORMAT_CLIENT_KEYS))
+        return;
     int root = store_enter(op, SUBVOLUME_DELETE, &sub, &st);
     if (root < 0)
         return;

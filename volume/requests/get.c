@@ -424,9 +424,21 @@ static void check_size(struct get *get)
     }
 }
 
+/* Only a master knows whether a file that has lost its attributes is encrypted. */
+static bool may_be_ciphertext(const struct get *get)
+{
+    const struct store_op *op = &get->flow.op;
+    return get->lookup.failed &&
+           subvolume_marks(subvolumes_find(op->disks, op->subvolume)) & FORMAT_CLIENT_KEYS;
+}
+
 static void get_plan(void *arg)
 {
     struct get *get = arg;
+    if (may_be_ciphertext(get) && response_is_for_client(get->flow.req)) {
+        get->flow.result = ST_UNAVAILABLE;
+        return;
+    }
     late_md5_recover_digest(&get->flow.op, &get->object);
     plan_response(&get->plan, get->flow.req, &get->object);
     if (get->lookup.found && !get->plan.sends)

@@ -49,4 +49,7 @@ void response_without_object(const struct response_plan *plan, struct http_reque
  */
 bool redirect_to_replica(struct flow *flow) MUST_CHECK;
 
+/* Returns false if another server has asked, which may read ciphertext. */
+bool response_is_for_client(const struct http_request *req);
+
 #endif

@@ -1,10 +1,12 @@
 """Release 1.4.0 can use a store until it has an encrypted object, and never afterwards."""
+import os
 import subprocess
 
 from client_keys import keyed
 from coded_recovery import Recovery
+from corruption import url_of
 from failover import FailoverTest
-from harness import BIN, SLOW, build_release, free_port, from_release, poll
+from harness import BIN, SLOW, build_release, fetch, free_port, from_release, poll
 from masters import MastersTest
 from s3 import S3Test, endpoint_of, files_of, with_endpoint
 from s3_stores import S3Masters, ShardedS3Test
@@ -32,8 +34,8 @@ def switch(server, programs, **how):
 
 
 class Fence(S3Test):
-    def await_stored(self, key):
-        poll("the object is stored", 60 * SLOW, lambda: self.s3.put(key, TEXT, keyed()).status == 200)
+    def await_stored(self, key, body=TEXT):
+        poll("the object is stored", 60 * SLOW, lambda: self.s3.put(key, body, keyed()).status == 200)
 
     def await_refusal(self, advice):
         """The body has the wrong MD5, so an early attempt does not mark the store."""
@@ -82,7 +84,7 @@ class OneMaster(Fence, Recovery):
         old.stop()
         c.master.stop()
         c.start_master(ready=False)
-        self.await_stored(key)  # The volume's release is now unknown.
+        self.await_stored(key, TEXT * 10000)  # The volume's release is now unknown.
         old.start()
         poll("the volume is read-only", 30 * SLOW, lambda: "too old" in str(c.admin("/admin/volumes")))
         c.request("REBALANCE", key)
@@ -94,6 +96,15 @@ class OneMaster(Fence, Recovery):
         switch(old, BIN)
         poll("the upgraded volume has a replica", 60 * SLOW, lambda: len(files_of(c, key)) == 3)
         self.refuses_downgrade(old, ".larder/id")
+
+    def test_a_file_without_attributes_is_not_served_without_a_master(self):
+        c = self.store("--client-keys", volumes=1)
+        self.ok(self.s3.put(self.b + "/k", TEXT, keyed()))
+        path, = files_of(c, self.b + "/k")
+        c.master.stop()
+        for name in os.listxattr(path):
+            os.removexattr(path, name)
+        self.expect(fetch("GET", url_of(c, path), follow=False), 302, 307, 503)
 
 
 class Followers(Fence, MastersTest):
