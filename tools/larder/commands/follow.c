@@ -108,6 +108,7 @@ struct follower {
     uint64_t daily_ms;         /* When the daily comparison is due, or 0 before the first one. */
     unsigned retry_ms;         /* The last pause after a failed comparison, or 0 after a success. */
     struct timespec unstamped; /* The time of the last news, or zero if the stamp has it. */
+    bool has_encrypted; /* The last comparison saw encrypted objects, so batches check labels. */
 };
 
 /* --- The watch's thread --- */
@@ -294,7 +295,7 @@ static void apply_batch(struct follower *follower, const char *const *events, si
                                                 only_adds ? RCLONE_KEEP : RCLONE_OVERWRITE);
     }
     if (has_deleted && has_copied && !only_adds &&
-        rclone_check_labels(&follower->remotes, &written))
+        (!follower->has_encrypted || rclone_check_labels(&follower->remotes, &written)))
         log_event(LOG_INFO, "follow", "event=batch keys=%zu", count);
     else
         follower->needs_comparison = true;
@@ -568,6 +569,7 @@ static enum comparison make_equal(struct follower *follower, struct extras *extr
         (survey->has_encoded_encrypted &&
          !rclone_list(follower->remotes.source, add_encoded_name, survey->encrypted)))
         return COMPARISON_FAILED;
+    follower->has_encrypted = survey->encrypted->len > 0;
     follower->has_impossible_key = survey->impossible_keys > 0;
     follower->listings_disagree = survey->disagrees;
     follower->is_accepted = false;
