@@ -48,7 +48,8 @@ class Growth(FailoverTest):
         first.more["master"] = ["--protect", "--cors=https://app.example", "--repair-share=50"]
         self.start_cluster(first, second, third)
         self.assertEqual(roster(third)["options"],
-                         {"protect": "true", "cors": "https://app.example", "repair-share": "50"})
+                         {"protect": "true", "cors": "https://app.example", "repair-share": "50",
+                          "client-keys": "true"})
 
         # Leaving an option out changes nothing, and a mistake stays on its machine.
         first.more["master"] = []
@@ -63,7 +64,8 @@ class Growth(FailoverTest):
             machine.until("the master has the new options", lambda m=machine: status(m).get("replicas") == 2)
         self.await_cluster(first, second, third)
         self.assertEqual(roster(first)["options"],
-                         {"protect": "true", "cors": "", "name": "store.example", "repair-share": "50"})
+                         {"protect": "true", "cors": "", "name": "store.example", "repair-share": "50",
+                          "client-keys": "true"})
         self.expect(second.request("DELETE", "/photos/0"), 403)
         curl = f"curl -s --cacert {first.home}/security/ca.pem https://store.example:3000/admin/health"
         for machine in (first, second, third):
