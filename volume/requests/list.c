@@ -186,8 +186,8 @@ static void list_finish(void *arg)
     else if (list->flow.result == ST_CONDITION)
         http_reply_status(
             list->flow.req, ST_CONDITION,
-            "this volume has erasure-coded fragments or encrypted objects, which the client may "
-            "not understand; upgrade larder, or add ?fragments&client-keys to the URL");
+            "this volume has erasure-coded fragments, which need larder 1.3.0, or encrypted "
+            "objects, which need 1.5.0; upgrade larder, or add ?fragments&client-keys to the URL");
     else
         flow_refuse(list->flow.req, list->flow.result);
     buf_free(&list->piece);

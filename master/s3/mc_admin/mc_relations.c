@@ -168,7 +168,8 @@ static void put_user(struct mc_call *call, const struct pair *pairs, size_t coun
     json_open_object(&call->out, NULL);
     json_put_text(&call->out, "user", pairs->owner);
     put_members(&call->out, "policies", false, pairs, count);
-    put_mappings(call, "memberOfMappings", &groups, put_group);
+    if (groups.len || !buf_ok(&groups))
+        put_mappings(call, "memberOfMappings", &groups, put_group);
     json_close_object(&call->out);
 }
 
