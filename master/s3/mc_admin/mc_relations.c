@@ -178,7 +178,8 @@ static void put_policy(struct mc_call *call, const struct pair *pairs, size_t co
     json_open_object(&call->out, NULL);
     json_put_text(&call->out, "policy", pairs->owner);
     put_members(&call->out, "users", false, pairs, count);
-    put_members(&call->out, "groups", true, pairs, count);
+    if (call->groups.count)
+        put_members(&call->out, "groups", true, pairs, count);
     json_close_object(&call->out);
 }
 

@@ -377,6 +377,9 @@ class Supervisor(ServerTest):
 
     def test_a_master_of_1_3_0_leaves_the_bucket_private(self):
         earlier, store = build_release("bcd1197c"), self.local_machine()
+        store.program = earlier + "/larder"  # A new store would give the old master --client-keys.
+        store.env = KEY
+        store.run("a", "--setup-only")
         store.program = shutil.copy(LARDER, store.root)
         for name in "larder-master", "larder-volume":
             (store.root / name).symlink_to(f"{earlier}/{name}")

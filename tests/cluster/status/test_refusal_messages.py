@@ -42,7 +42,6 @@ class RefusalMessages(RebuildTest):
         self.ok(self.s3.put("/minio"))
         for response, advice in ((self.s3.get(admin + "storageinfo", mc), "larder status"),
                                  (self.s3.get(admin + "temporary-account-info", mc), "larder key"),
-                                 (self.s3.put(admin + "update-group-members", b"x", mc), "attach --user"),
                                  (self.s3.put(admin + "set-remote-target", b"x", mc, bucket="b"),
                                   "larder follow"),
                                  (self.s3.put(self.b, b"<Replication/>", replication=""), "larder follow"),
