@@ -1,6 +1,7 @@
 /* The marks after the ID of an index or a disk. */
 #include "common/format/format_marks.h"
 
+#include "common/base/buf.h"
 #include "common/base/text.h"
 #include "tests/fuzz/fuzz.h"
 

@@ -36,6 +36,8 @@ build/fuzz/selection: $(patsubst %,build/fuzz/obj/tools/larder/%.o,console/objec
 	console/html files/media_type terminal/output terminal/control_filter)
 build/fuzz/token: $(patsubst %,build/fuzz/obj/tools/larder/%.o,server/joining/token server/disks/membership \
 	server/failover/role terminal/output terminal/control_filter)
+build/fuzz/membership build/fuzz/token: $(patsubst %,build/fuzz/obj/tools/larder/%.o,server/security/revocations \
+	server/security/certificates server/network/network terminal/output terminal/control_filter)
 build/fuzz/%: build/fuzz/obj/tests/fuzz/%.o build/fuzz/libcommon.a
 	$(if $(Q),@echo "  LINK $@")
 	$(Q)$(FUZZ_CC) $(FUZZ_FLAGS) -fsanitize=fuzzer,address,undefined -o $@ $(filter %.o,$^) $(filter-out %/libcommon.a,$(filter %.a,$^)) build/fuzz/libcommon.a $(LDLIBS)

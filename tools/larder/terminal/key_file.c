@@ -39,7 +39,7 @@ bool key_file_parse(struct client_key *key, const char *content, size_t len)
 {
     SCOPED_BUF text = BUF_INIT;
     key->is_set = parse_raw(key, content, len) ||
-                  (text_decode(&text, content, len) &&
+                  (len > CLIENT_KEY_SIZE && text_decode(&text, content, len) &&
                    (parse_raw(key, text.data, text.len) || parse_encoded(key, &text)));
     return key->is_set;
 }
