@@ -13,7 +13,7 @@ MC = os.path.join(os.path.dirname(VENV), "mc/bin")
 FILES = {"cat.jpg": value(48213), "monday.tar": value(10240), "documents/a.txt": b"hello\n",
          "site/index.html": b"<h1>Hi</h1>\n", "site/css/main.css": b"h1{}\n"}
 # Times, secret keys and the IDs of versions and snapshots.
-VARYING = re.compile(r"\d{4}-\d\d-\d\d[ T][\d:.]+|\b[0-9a-f]{8,}")
+VARYING = re.compile(r"\d{4}-\d\d-\d\d[ T][\d:.]+|\b[0-9a-f]{8,}|(?<= in )\d+:\d\d$")
 
 
 def blocks(page, heading):
