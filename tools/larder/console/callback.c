@@ -5,7 +5,9 @@
 
 #include "common/format/network/address.h"
 
-static const char *const paths[] = {"/sign-in/callback", "/oauth_callback"};
+#include "common/access/oidc_options.h"
+
+static const char *const paths[] = {OIDC_CALLBACK, OIDC_MINIO_CALLBACK};
 
 bool callback_is_path(const char *path, size_t len)
 {
