@@ -37,7 +37,8 @@ class CloneTest(unittest.TestCase):
                               env=self.env, stdin=subprocess.DEVNULL, capture_output=True, text=True,
                               timeout=self.SCRIPT_SECONDS * patience())
         logs = "".join(log.read_text()[-2000:] for log in self.clone.glob("*.log"))
-        self.assertEqual(done.returncode, 0, logs + done.stdout[-6000:] + done.stderr[-3000:])
+        ending = "".join(done.stdout.splitlines(True)[-3:])  # The summary of a failure shows its first lines.
+        self.assertEqual(done.returncode, 0, ending + logs + done.stdout[-6000:] + done.stderr[-3000:])
         return done.stdout
 
     def apart(self, script):

@@ -39,10 +39,11 @@ says()
     expect 0 "$@"
 }
 
+# The service saves its membership record through a temporary file whenever a rebalance ends.
 describe_machine()
 {
     cat /etc/larder/* /run/larder-server.pid 2>&1 | md5sum || true
-    find /mnt /srv -maxdepth 2 -printf '%p %u %m\n' | sort
+    find /mnt /srv -maxdepth 2 -ignore_readdir_race ! -name members.json.new -printf '%p %u %m\n' | sort
 }
 
 # Works like `expect`, and checks that the command has neither changed nor restarted anything.
