@@ -13,8 +13,9 @@
 
 enum { LABEL_MAX = 1024 };
 
-const char *const account_detail_names[DETAIL_COUNT] = {
-    "policies", "parent", "status", "name", "description", "dialect", "document", "groups"};
+const char *const account_detail_names[DETAIL_COUNT] = {"policies", "parent",      "status",
+                                                        "name",     "description", "dialect",
+                                                        "document", "groups",      "overrides"};
 
 bool account_details_parse_word(char *details[DETAIL_COUNT], char *word)
 {

@@ -57,9 +57,10 @@ enum account_detail {
     DETAIL_STATUS, /* STATUS_DISABLED, or STATUS_ENABLED, which is stored as absent. */
     DETAIL_NAME,   /* Only a service account has a name and a description. */
     DETAIL_DESCRIPTION,
-    DETAIL_DIALECT,  /* DIALECT_MINIO or absent. It is replaced whenever the document is. */
-    DETAIL_DOCUMENT, /* The text of a named policy, or of a service account's own. */
-    DETAIL_GROUPS,   /* The names of a user's groups, separated by commas. */
+    DETAIL_DIALECT,   /* DIALECT_MINIO or absent. It is replaced whenever the document is. */
+    DETAIL_DOCUMENT,  /* The text of a named policy, or of a service account's own. */
+    DETAIL_GROUPS,    /* The names of a user's groups, separated by commas. */
+    DETAIL_OVERRIDES, /* Only lines have this one, and JSON does not; see account_overrides.h. */
     DETAIL_COUNT
 };
 

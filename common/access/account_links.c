@@ -26,7 +26,7 @@ static bool check_unused(const char *used, const struct account_table *table, bo
     const char *group = group_entry_name(used);
     for (const struct account_entry *entry = table->first; entry; entry = entry->next) {
         SCOPED_ACCOUNT_TEXT user = {0};
-        if (!entry->line || (by_groups && !group_entry_name(entry->name)))
+        if (!entry->line || (by_groups && !strstr(entry->line, GROUPS_MARK " policies=")))
             continue;
         if (!account_request_read_line(&user, entry->line, why))
             return false;

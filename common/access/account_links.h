@@ -15,7 +15,8 @@ bool account_links_check_policy(const char *name, const struct account_table *ta
                                 const struct account_table *others, struct buf *why) MUST_CHECK;
 bool account_links_check_unused(const char *entry, const struct account_table *table,
                                 struct buf *why) MUST_CHECK;
-/* Returns whether removing the entry would give a group the built-in policy of the same name. */
+/* Returns whether removing the entry would give a group or member the built-in policy of the same
+ * name. */
 bool account_links_group_relies_on(const struct account_table *table, const char *entry) MUST_CHECK;
 /* Removes the service accounts of `parent`. If `parent` is NULL, removes every service account
  * whose parent is marked as removed in the table. */

@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "common/access/account_links.h"
+#include "common/access/account_overrides.h"
 #include "common/access/account_stamp.h"
 #include "common/access/account_text.h"
 #include "common/access/credentials.h"
@@ -72,6 +73,12 @@ static bool must_stay(const struct account_table *table, const char *name)
 
 /* --- A file without a stamp --- */
 
+static bool is_as_imported(const struct account_entry *entry)
+{
+    return entry->line && (entry->imported == account_line_digest(entry->line, ACCOUNT_LINE) ||
+                           entry->imported == account_overrides_digest(entry->line));
+}
+
 static bool revives_secret(const struct merge *merge, const char *name, const char *line)
 {
     const char *stored = account_table_line(merge->table, name);
@@ -112,7 +119,7 @@ static void import_absence(const struct merge *merge, struct account_entry *entr
         refuse(merge, entry->name);
         return;
     }
-    if (entry->line && account_line_digest(entry->line, ACCOUNT_LINE) == entry->imported)
+    if (is_as_imported(entry))
         entry->imported = 0;
     entry->was_listed = false;
     merge->table->changed = true;
@@ -254,8 +261,7 @@ static bool ends_membership(const struct merge *merge, const char *name, const c
     if (merge->stamp.revision || !entry || !entry->line || !strstr(entry->line, GROUPS_MARK))
         return false;
     if (merge->rules == RULES_IMPORT &&
-        (entry->imported == account_line_digest(entry->line, ACCOUNT_LINE) ||
-         entry->imported == account_line_digest(line, ACCOUNT_LINE)))
+        (is_as_imported(entry) || entry->imported == account_line_digest(line, ACCOUNT_LINE)))
         return false;
     return account_request_find(merge->table, name, &stored) || stored.details[DETAIL_GROUPS];
 }

@@ -5,6 +5,7 @@
 #include <strings.h>
 
 #include "common/access/account_links.h"
+#include "common/access/account_overrides.h"
 #include "common/access/credentials.h"
 #include "common/access/web_session.h"
 #include "common/base/durable.h"
@@ -164,6 +165,12 @@ static bool read_old(const struct account_request *request, const char *present,
     return true;
 }
 
+static bool is_repeated(const char *present, const char *line)
+{
+    return !strcmp(present, line) ||
+           account_overrides_digest(present) == account_line_digest(line, ACCOUNT_LINE);
+}
+
 /* With `force`, adding the same account again succeeds, so that a client can repeat its request. A
  * new account does not adopt the service accounts that an earlier one of its name has left behind.
  */
@@ -179,7 +186,7 @@ static enum status edit(const struct account_request *request, struct account_ta
     const char *conflict = account_text_check_change(&request->wanted, &old);
     if (line.len && buf_ok(&line))
         st = request->action == ACCOUNT_ADD && present &&
-                     !(request->force && strcmp(present, line.data) == 0)
+                     !(request->force && is_repeated(present, line.data))
                  ? ST_CONDITION
                  : ST_OK;
     if (st == ST_CONDITION && policy_entry_name(name))

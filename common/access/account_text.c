@@ -233,7 +233,7 @@ void account_text_add_json(struct buf *out, const struct account_text *account)
     for (enum account_detail i = 0; i < DETAIL_COUNT; i++)
         if (account->details[i] && is_list(i))
             add_words(out, account_detail_names[i], account->details[i]);
-        else if (account->details[i])
+        else if (account->details[i] && i != DETAIL_OVERRIDES)
             json_put_text(out, account_detail_names[i], account->details[i]);
     out->failed |= !buf_ok(&permissions) || !account_text_ok(account);
 }
@@ -290,7 +290,8 @@ static bool parse_names(struct account_text *account, enum account_detail detail
 static bool parse_details(struct account_text *account, const struct json *json)
 {
     for (enum account_detail i = 0; i < DETAIL_COUNT; i++) {
-        const struct json *value = json_member(json, account_detail_names[i]);
+        const struct json *value =
+            i == DETAIL_OVERRIDES ? NULL : json_member(json, account_detail_names[i]);
         account_text_set(account, i, json_text(value));
         if (value && !(is_list(i) ? parse_names(account, i, value) : json_text(value) != NULL))
             return false;

@@ -3,6 +3,7 @@
 
 #include <string.h>
 
+#include "common/access/account_overrides.h"
 #include "common/access/account_space.h"
 #include "common/access/secret.h"
 #include "common/base/idle.h"
@@ -112,9 +113,11 @@ static void attempt(void *arg)
     if (!st && change->edit)
         st = change->edit(change->arg, &change->table, &why);
     buf_free(&change->expired);
-    if (!st && change->table.changed)
+    if (!st && change->table.changed) {
+        account_overrides_update(&change->table);
         account_space_reclaim(&change->table, ACCOUNTS_TABLE_MAX,
                               clock_earliest_ms(change->worker->master), &change->expired);
+    }
     if (!st && change->table.failed)
         st = ST_NO_MEMORY;
     bool must_store = change->table.changed || stored.needs_reencryption;

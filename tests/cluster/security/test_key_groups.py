@@ -170,6 +170,23 @@ class OneMaster(GroupTest, BackupTest):
         self.assertEqual((self.key("list --json"), self.key("group list --json")), before)
         self.check(users, 200, 403)
 
+    def test_release_1_4_removes_a_policy_that_replaces_a_built_in_one(self):
+        c = self.secured()
+        only_open = policy(statement("s3:*", "arn:aws:s3:::docs/open"))
+        self.key("policy set readwrite -", only_open)
+        self.key("group add staff --policy readwrite")
+        users, current = self.users(c.master), c.master.argv
+        for argv, command in ((from_release(build_release(RELEASE_1_4), current), "policy remove readwrite"),
+                              (current, "group show staff")):
+            c.master.stop()
+            c.master.argv = argv
+            c.start_master()
+            self.key(command)
+        for user in users:
+            self.expect(user.get("/docs/hidden"), 400, 403)
+        self.key("policy set readwrite -", only_open)
+        self.check(users, 200, 403)
+
 
 class Files(ServerTest):
     def start(self, *options):

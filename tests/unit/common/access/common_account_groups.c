@@ -5,6 +5,7 @@
 
 #include "common/access/account_groups.h"
 #include "common/access/account_merge.h"
+#include "common/access/account_overrides.h"
 #include "common/access/account_request.h"
 #include "common/access/credentials.h"
 #include "tests/unit/rows.h"
@@ -31,7 +32,9 @@ static enum status merge(struct account_table *into, const char *lines)
     buf_adds(&file, lines);
     for (struct account_entry *entry = into->first; entry; entry = entry->next)
         entry->in_file = false;
-    return account_merge(into, &file, SOURCE_IMPORT, &why);
+    enum status st = account_merge(into, &file, SOURCE_IMPORT, &why);
+    account_overrides_update(into);
+    return st;
 }
 
 static enum status start(const char *lines)
@@ -60,6 +63,7 @@ static bool post(const char *action, const char *members)
     buf_adds(&why, fault ? fault : "");
     bool ok = !fault && !(is_group ? account_groups_apply(&change, &table, &others, &why)
                                    : account_request_apply(&request, &table, &others, &why));
+    account_overrides_update(&table);
     account_request_free(&request);
     wire_memory_free(&memory);
     return ok;
@@ -230,6 +234,47 @@ START_TEST(a_file_cannot_bring_back_a_builtin_policy)
 }
 END_TEST
 
+#define OVERRIDE  "policy#readonly" IAM "document=R\n"
+#define BY_GROUP  BASE ANN GROUP "policies=readonly\n"
+#define BY_MEMBER BASE GROUP "policies=b\nann" IAM "policies=readonly groups=g\n"
+
+START_TEST(a_builtin_policy_does_not_replace_a_removed_override)
+{
+    static const struct {
+        const char *lines, *name, *expected;
+    } rows[] = {
+        {BY_GROUP, "'group':'g','status':'enabled','attach':['b']", "disabled"},
+        {BY_GROUP, "'group':'g','detach':['readonly']", "A"},
+        {BY_GROUP, "'group':'g','remove_members':['ann']", "A"},
+        {BY_GROUP, "'policy':'readonly','document':'S'", "AS"},
+        {BY_MEMBER, "'access_key':'ann','rotate':true", "disabled"},
+        {BY_MEMBER, "'access_key':'ann','groups':[]", "disabled"},
+        {BY_MEMBER, "'group':'g','remove_members':['ann']", "disabled"},
+        {BY_MEMBER, "'access_key':'ann','policies':['a']", "AB"},
+        {BY_MEMBER, "'policy':'readonly','document':'S'", "SB"},
+    };
+    FOR_EACH (row, rows) {
+        ck_row(!start(row->lines) && post("update", "'policy':'readonly','document':'R'"));
+        account_table_set(&table, "policy#readonly", NULL); /* Release 1.4.0 allows this. */
+        ck_row(ann_has("disabled") && post("update", row->name) && ann_has(row->expected));
+        const char *line = account_table_line(&table, "ann");
+        ck_row(strstr(line, GROUPS_MARK) || !strstr(line, "overrides="));
+    }
+}
+END_TEST
+
+START_TEST(a_line_with_overrides_counts_as_unchanged)
+{
+    const char *ben = "'access_key':'ben','secret_key':'ben-secret','policies':['readonly'],"
+                      "'groups':['g'],'force':true";
+    ck_assert(!start(BY_MEMBER OVERRIDE) && post("add", ben) && post("add", ben));
+    ck_assert(!merge(&table, BASE OVERRIDE GROUP "policies=b\n") && !load("ann"));
+    ck_assert(!merge(&table, BY_MEMBER OVERRIDE) && ann_has("RB"));
+    ck_assert(!merge(&table, BASE OVERRIDE GROUP "policies=b\nann" IAM "policies=readonly\n"));
+    ck_assert(ann_has("R") && !table.refused.len);
+}
+END_TEST
+
 START_TEST(the_limits_can_be_reached)
 {
     SCOPED_BUF file = BUF_INIT, expected = BUF_INIT;
@@ -272,6 +317,8 @@ int main(void)
                                   members_expire_with_their_group,
                                   a_file_ends_only_its_own_memberships,
                                   a_file_cannot_bring_back_a_builtin_policy,
+                                  a_builtin_policy_does_not_replace_a_removed_override,
+                                  a_line_with_overrides_counts_as_unchanged,
                                   the_limits_can_be_reached,
                                   NULL};
     Suite *suite = suite_create("account_groups");

@@ -5,6 +5,7 @@
 #include <string.h>
 #include <sys/stat.h>
 
+#include "common/access/account_overrides.h"
 #include "common/access/account_stamp.h"
 #include "common/access/credentials.h"
 #include "common/access/secret_cipher.h"
@@ -55,7 +56,10 @@ static void rewrite_account(void *arg, const struct account_line *given)
     rewrite->number++;
     if (stored)
         buf_addf(&rewrite->out, "%s\n", is_same ? line : stored);
-    if (!is_same && strcmp(name, WEB_SECRET_ENTRY) != 0)
+    bool has_applied =
+        is_same ||
+        (stored && own && account_overrides_digest(stored) == account_overrides_digest(own));
+    if (!has_applied && strcmp(name, WEB_SECRET_ENTRY) != 0)
         note_undone(rewrite->mirror, name);
 }
 
