@@ -70,6 +70,20 @@ bool frame_read_head(struct frame_head *head, const unsigned char *frame)
            (head->is_last ? head->length <= FRAME_TEXT : head->length == FRAME_TEXT);
 }
 
+/* A frame has no magic number, but its ID and salt are 32 random bytes. Those have fewer than 20
+ * different values with a probability below one in a hundred million. */
+bool frames_are_likely(const unsigned char *start, int64_t size)
+{
+    struct frame_head head;
+    unsigned values = 0;
+    if (!frame_read_head(&head, start))
+        return false;
+    for (const unsigned char *at = head.id; at < start + FRAME_HEAD; at++)
+        values += !memchr(head.id, *at, (size_t)(at - head.id));
+    return values >= 20 && (head.length == FRAME_TEXT ||
+                            (head.is_last && (int64_t)head.length + FRAME_OVERHEAD == size));
+}
+
 static bool begin_segment(struct frames *frames, bool encrypts)
 {
     const struct derivation how = {"larder frames 1", frames->salt, sizeof frames->salt,

@@ -25,6 +25,8 @@ struct frame_head {
 
 /* Parses the first FRAME_HEAD bytes of a frame. Only frames_open() verifies them. */
 bool frame_read_head(struct frame_head *head, const unsigned char *frame) MUST_CHECK;
+/* Guesses from the first FRAME_HEAD bytes whether a file of this size is an encrypted object. */
+bool frames_are_likely(const unsigned char *start, int64_t size) MUST_CHECK;
 
 /* `name` is the object's name for clients. Returns NULL if memory runs out. */
 struct frames *frames_new(const struct client_key *key, const struct key *name,

@@ -43,6 +43,7 @@
 #include <unistd.h>
 
 #include "common/base/buf.h"
+#include "common/encryption/frames.h"
 #include "common/format/objects/key.h"
 #include "common/http/server/http_server.h"
 #include "common/http/server/http_unsent.h"
@@ -424,12 +425,20 @@ static void check_size(struct get *get)
     }
 }
 
-/* Only a master knows whether a file that has lost its attributes is encrypted. */
+/* Only a master knows whether a file that has lost its attributes is encrypted. If no master can be
+ * asked, the file's first bytes decide. */
 static bool may_be_ciphertext(const struct get *get)
 {
     const struct store_op *op = &get->flow.op;
-    return get->lookup.failed &&
-           subvolume_marks(subvolumes_find(op->disks, op->subvolume)) & FORMAT_CLIENT_KEYS;
+    const struct store_object *object = &get->object;
+    unsigned char start[FRAME_HEAD];
+    if (store_content_hash(&object->attributes)[0] ||
+        !(subvolume_marks(subvolumes_find(op->disks, op->subvolume)) & FORMAT_CLIENT_KEYS))
+        return false;
+    return get->lookup.failed ||
+           (object->size >= sizeof start &&
+            (check_read(op, object, 0, (char *)start, sizeof start) != CHECK_GOOD ||
+             frames_are_likely(start, (int64_t)object->size)));
 }
 
 static void get_plan(void *arg)

@@ -128,17 +128,6 @@ struct restore ciphertext_restore(const struct s3 *s3, struct buf *lines, const 
 
 /* --- Comparing a body with its label --- */
 
-/* A frame has no magic number, but its ID and salt are 32 random bytes. Those have fewer than 20
- * different values with a probability below one in a hundred million. */
-static bool resembles_frame(const struct frame_head *head, const unsigned char *end, int64_t length)
-{
-    unsigned values = 0;
-    for (const unsigned char *at = head->id; at < end; at++)
-        values += !memchr(head->id, *at, (size_t)(at - head->id));
-    return values >= 20 && (head->length == FRAME_TEXT ||
-                            (head->is_last && (int64_t)head->length + FRAME_OVERHEAD == length));
-}
-
 static void check_ended(void *arg, enum status st)
 {
     struct label_check *check = arg;
@@ -147,7 +136,7 @@ static void check_ended(void *arg, enum status st)
     if (!st && check->has_label && (!has_head || memcmp(head.id, check->id, OBJECT_ID_SIZE) != 0))
         check->why = "Cannot restore the encrypted object: " LABEL " belongs to other content";
     else if (!st && !check->has_label && has_head &&
-             resembles_frame(&head, check->head + FRAME_HEAD, check->source.length))
+             frames_are_likely(check->head, check->source.length))
         check->why = "Cannot restore the encrypted object: " LABEL " is missing. Copy it with its "
                      "metadata (rclone --metadata). To store these bytes as a plain object, use an "
                      "access key without the permission 'ciphertext'";

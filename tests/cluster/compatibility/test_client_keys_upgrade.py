@@ -1,10 +1,9 @@
 """Release 1.4.0 can use a store until it has an encrypted object, and never afterwards."""
-import os
 import subprocess
 
 from client_keys import keyed
 from coded_recovery import Recovery
-from corruption import url_of
+from corruption import strip, url_of
 from failover import FailoverTest
 from harness import BIN, SLOW, build_release, fetch, free_port, from_release, poll
 from masters import MastersTest
@@ -102,9 +101,20 @@ class OneMaster(Fence, Recovery):
         self.ok(self.s3.put(self.b + "/k", TEXT, keyed()))
         path, = files_of(c, self.b + "/k")
         c.master.stop()
-        for name in os.listxattr(path):
-            os.removexattr(path, name)
+        strip(path)
         self.expect(fetch("GET", url_of(c, path), follow=False), 302, 307, 503)
+
+    def test_a_volume_that_knows_no_master_recognizes_ciphertext(self):
+        c = self.store("--client-keys", volumes=1, subvolumes=1)
+        self.ok(self.s3.put(self.b + "/k", TEXT, keyed()))
+        self.ok(self.s3.put(self.b + "/plain", TEXT * 10))
+        encrypted, plain = (files_of(c, self.b + name)[0] for name in ("/k", "/plain"))
+        c.master.stop()
+        c.volumes[0].stop()
+        strip(encrypted, plain)
+        c.volumes[0].start()
+        self.expect(fetch("GET", url_of(c, encrypted), follow=False), 503)
+        self.assertEqual(fetch("GET", url_of(c, plain)).body, TEXT * 10)
 
 
 class Followers(Fence, MastersTest):
