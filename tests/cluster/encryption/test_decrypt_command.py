@@ -71,7 +71,8 @@ class Vector(unittest.TestCase):
             self.reads(path.name, "--label", LABEL, cwd=path.parent)
         self.refuses("--name", self.file("/renamed"))
         self.refuses("another name", self.file(), "--name", "photos/dog", "--label", LABEL)
-        self.reads("-", "--name", NAME[1:], input=STORED)
+        for name in NAME[1:], "s3:/" + NAME:
+            self.reads("-", "--name", name, input=STORED)
 
     def test_only_the_label_shows_a_missing_part(self):
         self.assertRegex(self.reads(self.file()), "completeness is unverified.* 21 bytes, parts 1 7\n")

@@ -171,8 +171,10 @@ static bool open_output(struct decrypt *job, char *const *args, int count)
 static int decrypt(void *arg, char *const *args, int count)
 {
     struct decrypt *job = arg;
-    if ((job->name_option && !arguments_key(job->name_option, false, &job->name)) ||
-        !key_file_read(&job->key, args[0]))
+    const char *name = job->name_option;
+    if (name && text_after_prefix(name, "s3://"))
+        name += strlen("s3://");
+    if ((name && !arguments_key(name, false, &job->name)) || !key_file_read(&job->key, args[0]))
         return EXIT_TROUBLE;
     interrupt_watch();
     bool ok = ciphertext_open(&job->input, args + 1, count - 1) && begin(job) &&
