@@ -12,3 +12,9 @@ def keyed(key=KEY, source=False):
     prefix = f"x-amz-{'copy-source-' if source else ''}server-side-encryption-customer-"
     return {prefix + "algorithm": "AES256", prefix + "key": b64(key),
             prefix + "key-md5": b64(hashlib.md5(key).digest())}
+
+
+def blocking(kind):
+    """Returns a bucket's encryption setting that blocks b"SSE-C" or b"NONE"."""
+    return (b"<ServerSideEncryptionConfiguration><Rule><BlockedEncryptionTypes><EncryptionType>%s"
+            b"</EncryptionType></BlockedEncryptionTypes></Rule></ServerSideEncryptionConfiguration>" % kind)

@@ -107,6 +107,14 @@ def single_sign_on_templates():
     options, mounts = pod_with(issuer + "oidc.audiences={a},oidc.ca=null")
     assert list(options) == ["--oidc-audience", "--oidc-issuer"], options
     assert "oidc" not in str(mounts), mounts
+    extra = "https://k8s.example audience=a ca=/run/secrets/cluster-ca/ca.crt"
+    options, mounts = pod_with(issuer + "oidc.parties={a,b},oidc.rolePolicies={readonly},"
+                               f"oidc.extraIssuers={{{extra}}},"
+                               "oidc.redirectUri=https://c.example/cb,oidc.otherAddress=true")
+    assert options == {"--oidc-issuer": "https://id.example/a", "--oidc-party": "a,b",
+                       "--oidc-role-policies": "readonly", "--oidc-extra-issuer": extra,
+                       "--oidc-redirect-uri": "https://c.example/cb", "--oidc-other-address": "true"}, options
+    assert mounts["/run/secrets/cluster-ca"]["configMap"]["name"] == "kube-root-ca.crt", mounts
     expect_refusal(issuer + "oidc.claim=roles", "oidc.clientId")
     expect_refusal(issuer + details + ",oidc.ca.secret=roots", "only one")
     expect_refusal("oidc.issuer=http://id.example,oidc.clientId=a", "issuer")

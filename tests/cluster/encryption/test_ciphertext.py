@@ -4,7 +4,7 @@ import json
 import os
 
 from access import file_with
-from client_keys import FRAME_OVERHEAD, keyed
+from client_keys import FRAME_OVERHEAD, blocking, keyed
 from depositing import BODY, DepositTest, SecretMasters
 from harness import fetch
 from s3 import S3Test, b64, endpoint_of, text, texts, with_endpoint
@@ -71,6 +71,8 @@ class CiphertextTest(S3Test):
                 self.assertIn(why, text(response, "Message"))
                 self.assertEqual(self.root.get("/files/a", keyed()).body, b"plain")
         self.ok(self.s3.put("/files/similar", stored[:8] + bytes(len(stored) - 8)))
+        self.ok(self.root.put("/files", blocking(b"SSE-C"), encryption=""))
+        self.refused(self.s3.put("/files/a", stored, fields), 403, "AccessDenied")
         self.start()
         self.refused(self.s3.put("/files/a", stored, fields), 501, "NotImplemented")
 

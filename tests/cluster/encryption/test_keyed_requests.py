@@ -6,7 +6,7 @@ import re
 import zlib
 
 from access import file_with
-from client_keys import FRAME_TEXT, KEY, OTHER_KEY, keyed
+from client_keys import FRAME_TEXT, KEY, OTHER_KEY, blocking, keyed
 from depositing import BODY, DepositTest
 from harness import SLOW, Cluster, Raw, poll
 from lifecycles import PAST, SHORT_DAY, LifecycleTest, rule as lifecycle_rule
@@ -65,9 +65,7 @@ class KeyedTest(S3Test):
         return S3(self.s3.port).post(self.b, body.encode(), headers, **query)
 
     def block(self, kind):
-        return self.s3.put(self.b, b"<ServerSideEncryptionConfiguration><Rule><BlockedEncryptionTypes>"
-                           b"<EncryptionType>%s</EncryptionType></BlockedEncryptionTypes></Rule>"
-                           b"</ServerSideEncryptionConfiguration>" % kind, encryption="")
+        return self.s3.put(self.b, blocking(kind), encryption="")
 
     def check_writes(self, source, target):
         self.confirmed(self.submit(target, keyed()), status=204)
