@@ -60,7 +60,7 @@ enum account_detail {
     DETAIL_DIALECT,   /* DIALECT_MINIO or absent. It is replaced whenever the document is. */
     DETAIL_DOCUMENT,  /* The text of a named policy, or of a service account's own. */
     DETAIL_GROUPS,    /* The names of a user's groups, separated by commas. */
-    DETAIL_OVERRIDES, /* Only lines have this one, and JSON does not; see account_overrides.h. */
+    DETAIL_OVERRIDES, /* JSON omits this detail; see account_overrides.h. */
     DETAIL_COUNT
 };
 

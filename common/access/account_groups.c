@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "common/access/account_links.h"
+#include "common/access/account_overrides.h"
 #include "common/base/durable.h"
 
 /* --- Listing --- */
@@ -183,6 +184,9 @@ static enum status set_group(const struct editing *editing, const char *entry)
     bool ok = set_policies(editing, &group, old.data, &change->policies, true) &&
               set_policies(editing, &group, old.data, &change->attach, true) &&
               set_policies(editing, &group, old.data, &change->detach, false);
+    if (ok && (change->has_policies || change->attach.count))
+        ok = account_overrides_check(editing->table, entry, group.details[DETAIL_POLICIES],
+                                     editing->why);
     return ok ? save(editing, entry, &group) : ST_CONDITION;
 }
 
@@ -204,7 +208,8 @@ static bool check_new_name(const struct editing *editing, const char *entry)
     else if (!account_links_check_unused(entry, editing->table, &use) ||
              !account_links_check_unused(entry, editing->others, &use))
         buf_addf(editing->why,
-                 "although it is missing, %s, by moving them to another group with 'larder key add "
+                 "cannot create the group. Although it is missing, %s, by moving them to another "
+                 "group with 'larder key add "
                  "NAME --update --group LIST'",
                  buf_text(&use));
     else

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "common/access/account_overrides.h"
 #include "common/access/credentials.h"
 
 static void explain_use(const char *used, const char *user, struct buf *why)
@@ -89,6 +90,8 @@ bool account_links_check(const struct account_request *request, const struct acc
     if (policy && (request->action == ACCOUNT_REMOVE ||
                    (request->action == ACCOUNT_ADD && !account_table_line(table, name))))
         return check_unused(name, table, false, why) && check_unused(name, others, false, why);
+    if (list && !account_overrides_check(table, name, list, why))
+        return false;
     while (policy_list_next(&list, entry))
         if (!account_links_check_policy(entry + strlen(POLICY_ENTRY), table, others, why))
             return false;

@@ -183,7 +183,7 @@ static void request_edit(const struct merge *merge, const char *name, const char
 static void mirror_line(const struct merge *merge, const char *name, const char *line)
 {
     const struct account_entry *entry = account_table_find(merge->table, name);
-    if (entry && entry->line && strcmp(entry->line, line) == 0)
+    if (entry && entry->line && account_overrides_match(entry->line, line))
         return;
     if (merge->rules == RULES_EDITS && !account_stamp_has(&merge->stamp, line, ACCOUNT_LINE))
         request_edit(merge, name, line);
@@ -284,6 +284,7 @@ static void merge_line(struct merge *merge, const struct account *given,
     } else if (import_line(merge, name, line)) {
         SCOPED_BUF imported = BUF_INIT;
         account->permissions |= is_first_admin(merge, given) ? RIGHT_KEYS : 0;
+        account_overrides_keep(merge->table, name, account);
         account_text_compose(&imported, name, account, account);
         if (is_root)
             account_table_set(merge->table, name, buf_text(&imported));
@@ -335,6 +336,19 @@ static void merge_account(void *arg, const struct account_line *given)
     table->failed |= !buf_ok(&line);
 }
 
+static void merge_absences(const struct merge *merge, bool of_overrides)
+{
+    for (struct account_entry *entry = merge->table->first; entry; entry = entry->next) {
+        if (!strcmp(entry->name, WEB_SECRET_ENTRY) ||
+            account_entry_is_override(entry) != of_overrides)
+            continue;
+        if (!entry->in_file && merge->rules == RULES_IMPORT)
+            import_absence(merge, entry);
+        else if (!entry->in_file && entry->line && merge->stamp.revision)
+            mirror_absence(merge, entry);
+    }
+}
+
 static enum status merge_accounts(struct merge *merge, const struct buf *content, struct buf *why)
 {
     struct account_table *table = merge->table;
@@ -344,14 +358,8 @@ static enum status merge_accounts(struct merge *merge, const struct buf *content
         credentials_scan_eager(content, "the credentials file", merge_account, merge, why);
     if (st || !merge->accounts)
         return st;
-    for (struct account_entry *entry = table->first; entry; entry = entry->next) {
-        if (!strcmp(entry->name, WEB_SECRET_ENTRY))
-            continue;
-        if (!entry->in_file && merge->rules == RULES_IMPORT)
-            import_absence(merge, entry);
-        else if (!entry->in_file && entry->line && merge->stamp.revision)
-            mirror_absence(merge, entry);
-    }
+    merge_absences(merge, false);
+    merge_absences(merge, true); /* An override may have lost its last user just now. */
     if (merge->source != SOURCE_SEPARATE)
         account_links_remove_children(table, NULL);
     if (replaces_table(merge)) {

@@ -165,12 +165,6 @@ static bool read_old(const struct account_request *request, const char *present,
     return true;
 }
 
-static bool is_repeated(const char *present, const char *line)
-{
-    return !strcmp(present, line) ||
-           account_overrides_digest(present) == account_line_digest(line, ACCOUNT_LINE);
-}
-
 /* With `force`, adding the same account again succeeds, so that a client can repeat its request. A
  * new account does not adopt the service accounts that an earlier one of its name has left behind.
  */
@@ -186,7 +180,7 @@ static enum status edit(const struct account_request *request, struct account_ta
     const char *conflict = account_text_check_change(&request->wanted, &old);
     if (line.len && buf_ok(&line))
         st = request->action == ACCOUNT_ADD && present &&
-                     !(request->force && is_repeated(present, line.data))
+                     !(request->force && account_overrides_match(present, line.data))
                  ? ST_CONDITION
                  : ST_OK;
     if (st == ST_CONDITION && policy_entry_name(name))
@@ -202,7 +196,7 @@ static enum status edit(const struct account_request *request, struct account_ta
     }
     if (!st && (!present || request->action == ACCOUNT_REMOVE))
         account_links_remove_children(table, name);
-    if (!st)
+    if (!st && !(present && request->action == ACCOUNT_ADD))
         account_table_set(table, name, request->action == ACCOUNT_REMOVE ? NULL : line.data);
     table->changed = true;
     table->follows_mirror = false;

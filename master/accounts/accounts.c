@@ -9,6 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/access/account_overrides.h"
 #include "common/access/account_rotation.h"
 #include "common/access/account_space.h"
 #include "common/access/credentials.h"
@@ -238,6 +239,16 @@ static void suspend_builtin_policies(const struct account_table *table, struct b
     }
 }
 
+static void report_lost_override(const struct account_table *table)
+{
+    SCOPED_BUF why = BUF_INIT;
+    const struct account_entry *entry = table->first;
+    while (entry && account_overrides_check(table, entry->name, NULL, &why))
+        entry = entry->next;
+    if (entry)
+        log_event(LOG_WARN, "master", "event=policy-missing error=\"%s\"", buf_text(&why));
+}
+
 /* Stored accounts that may be outdated grant nothing, but they still keep an old file from reviving
  * what they know to be removed. Returns false if memory runs out, which leaves no account. */
 static bool compute(struct master *master)
@@ -257,6 +268,7 @@ static bool compute(struct master *master)
         accounts->unstored_since_ms = 0;
     else if (!accounts->unstored_since_ms)
         accounts->unstored_since_ms = loop_now_ms();
+    report_lost_override(&stored.table);
     account_table_add_lines(&stored.table, why != NULL, &lines);
     if (why && lines.len && master->config->credentials_role != SOURCE_MIRROR)
         suspend_builtin_policies(&stored.table, &lines);

@@ -32,9 +32,8 @@ static void describe_claim(struct credentials *credentials, const struct http_tr
     if (!credentials || !credentials_find(credentials, claim, &account))
         claim_conceal(claim);
     else if (trace->failure == ST_NO_ACCOUNT && credentials_have_expired(credentials, account, 0))
-        entry->reason = account_is_disabled(account)
-                            ? "the access key is disabled, or its parent is disabled or removed"
-                            : "the access key has expired";
+        entry->reason =
+            account_is_disabled(account) ? ACCOUNT_DISABLED : "the access key has expired";
     account_release(account);
 }
 

@@ -184,6 +184,8 @@ class OneMaster(GroupTest, BackupTest):
             self.key(command)
         for user in users:
             self.expect(user.get("/docs/hidden"), 400, 403)
+        for said in c.master.log_text(), self.key("group add staff --policy readwrite", status=1):
+            self.assertIn("the group 'staff' is locked out", said)
         self.key("policy set readwrite -", only_open)
         self.check(users, 200, 403)
 

@@ -231,6 +231,8 @@ START_TEST(a_file_cannot_bring_back_a_builtin_policy)
     ck_assert(!start(BASE ANN GROUP "policies=readonly\npolicy#readonly" IAM "document=R\n"));
     ck_assert(!merge(&table, BASE ANN GROUP "policies=readonly\n"));
     ck_assert(ann_has("AR") && table.refused.len);
+    ck_assert(!start("policy#readonly" IAM "document=R\n" BASE GROUP "policies=readonly\n"));
+    ck_assert(!merge(&table, BASE) && !table.refused.len);
 }
 END_TEST
 
@@ -243,13 +245,13 @@ START_TEST(a_builtin_policy_does_not_replace_a_removed_override)
     static const struct {
         const char *lines, *name, *expected;
     } rows[] = {
-        {BY_GROUP, "'group':'g','status':'enabled','attach':['b']", "disabled"},
+        {BY_GROUP, "'group':'g','status':'enabled'", "disabled"},
         {BY_GROUP, "'group':'g','detach':['readonly']", "A"},
         {BY_GROUP, "'group':'g','remove_members':['ann']", "A"},
         {BY_GROUP, "'policy':'readonly','document':'S'", "AS"},
         {BY_MEMBER, "'access_key':'ann','rotate':true", "disabled"},
-        {BY_MEMBER, "'access_key':'ann','groups':[]", "disabled"},
-        {BY_MEMBER, "'group':'g','remove_members':['ann']", "disabled"},
+        {BY_MEMBER, "'access_key':'ann','groups':[]", ""},
+        {BY_MEMBER, "'group':'g','remove_members':['ann']", ""},
         {BY_MEMBER, "'access_key':'ann','policies':['a']", "AB"},
         {BY_MEMBER, "'policy':'readonly','document':'S'", "SB"},
     };
@@ -272,6 +274,23 @@ START_TEST(a_line_with_overrides_counts_as_unchanged)
     ck_assert(!merge(&table, BY_MEMBER OVERRIDE) && ann_has("RB"));
     ck_assert(!merge(&table, BASE OVERRIDE GROUP "policies=b\nann" IAM "policies=readonly\n"));
     ck_assert(ann_has("R") && !table.refused.len);
+}
+END_TEST
+
+START_TEST(overrides_stay_recorded)
+{
+    const char *ann = "'access_key':'ann','secret_key':'new-secret','policies':['readonly'],"
+                      "'groups':['g'],'force':true";
+    SCOPED_BUF stored = BUF_INIT;
+    ck_assert(!start(BY_MEMBER));
+    account_table_commit(&table, 1, &stored);
+    table.size_limit = stored.len;
+    ck_assert(post("update", "'policy':'readonly','document':'R'"));
+    table.size_limit = 0;
+    account_table_set(&table, "policy#readonly", NULL);
+    ck_assert(!merge(&table, BASE GROUP
+                     "policies=b\nann new-secret download #+iam policies=readonly groups=g\n"));
+    ck_assert(!post("add", ann) && strstr(why.data, "is locked out") && ann_has("disabled"));
 }
 END_TEST
 
@@ -319,6 +338,7 @@ int main(void)
                                   a_file_cannot_bring_back_a_builtin_policy,
                                   a_builtin_policy_does_not_replace_a_removed_override,
                                   a_line_with_overrides_counts_as_unchanged,
+                                  overrides_stay_recorded,
                                   the_limits_can_be_reached,
                                   NULL};
     Suite *suite = suite_create("account_groups");

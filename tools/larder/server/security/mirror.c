@@ -155,11 +155,10 @@ static void report_refusal(const struct mirror *mirror, const char *names, const
                      "the changes that you need with 'larder key', and delete that copy",
                      mirror->path, len, names, copy->data);
     else
-        output_error(
-            "the store has refused %.*s in %s, because it has revoked those secret keys. "
-            "Give those lines new ones, or delete them. It also refuses a line that lacks the "
-            "groups= of a stored member, or the removal of a policy that is still needed",
-            len, names, mirror->path);
+        output_error("the store has refused %.*s in %s. If it has revoked those secret keys, give "
+                     "those lines new ones, or delete them. It also refuses a line that lacks the "
+                     "groups= of a stored member, or the removal of a policy that is still needed",
+                     len, names, mirror->path);
 }
 
 bool mirror_exchange(struct mirror *mirror)
