@@ -26,9 +26,11 @@
 #include "common/base/json.h"
 #include "common/base/log.h"
 #include "common/base/loop.h"
+#include "common/format/entry.h"
 #include "common/format/objects/key.h"
 #include "common/format/objects/meta.h"
 #include "common/format/objects/record.h"
+#include "common/format/objects/stored_headers.h"
 #include "common/format/objects/version.h"
 #include "common/http/server/http_server.h"
 #include "common/protocol/headers.h"
@@ -296,12 +298,13 @@ static enum status update_meta(struct reconcile *reconcile, const struct key *ke
 }
 
 /* Keeps the metadata that the index has for a version, which may be moving between the object's key
- * and its version key. */
+ * and its version key. The command does not know how long an INDEXED_LABEL is, so that label is
+ * dropped if the batch might not fit into a log entry. */
 static enum status keep_meta(struct reconcile *reconcile, const struct key *key,
                              const struct record *rec)
 {
     struct index *index = reconcile->worker->master->index;
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = BUF_INIT, headers = BUF_INIT;
     struct meta meta;
     struct key other;
     enum status st = index_get_meta(index, key, rec, &text, &meta);
@@ -312,6 +315,12 @@ static enum status keep_meta(struct reconcile *reconcile, const struct key *key,
                 : !version_key(&other, key, version_id_of(rec->generation, rec->naming));
         if (has_other)
             st = index_get_meta(index, &other, rec, &text, &meta);
+        if (!st && reconcile->change.ops.len > ENTRY_MAX / 4) {
+            stored_headers_omit_indexed(&headers, meta.headers);
+            if (!buf_ok(&headers))
+                return ST_NO_MEMORY;
+            meta.headers = buf_text(&headers);
+        }
         index_change_meta(&reconcile->change, key, rec, st ? NULL : &meta);
     }
     return st == ST_NOT_FOUND ? ST_OK : st;

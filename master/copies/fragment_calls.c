@@ -80,22 +80,14 @@ void fragment_call_cancel(struct fragment_call *call)
     free(call);
 }
 
-/* Returns the line that only the index has of an encrypted object, or the end of the headers. */
-static const char *find_indexed_label(const struct meta *meta, size_t *len)
-{
-    const char *value = stored_headers_find(meta->headers, INDEXED_LABEL, len);
-    *len = value ? *len + strlen(INDEXED_LABEL ": \n") : 0;
-    return value ? value - strlen(INDEXED_LABEL ": ") : strchr(meta->headers, 0);
-}
-
 bool fragment_headers_fit(const struct meta *meta, struct code code)
 {
     size_t len = strlen(meta->headers), lines = 0, omitted;
     size_t manifest = MANIFEST_TEXT - (FRAGMENTS_MAX - code_fragments(code)) * (1 + MD5_HEX);
     for (size_t i = 0; i < len; i++)
         lines += meta->headers[i] == '\n';
-    (void)find_indexed_label(meta, &omitted);
-    len -= omitted;
+    if (stored_headers_find(meta->headers, INDEXED_LABEL, &omitted))
+        len -= omitted + strlen(INDEXED_LABEL ": \n");
     return lines <= STORED_LINES_MAX && len <= STORED_HEADERS_MAX &&
            len + manifest <= ATTRIBUTE_BYTES;
 }
@@ -314,10 +306,8 @@ static void add_attributes(struct buf *lines, const struct fragment_call_spec *s
     if (spec->meta)
         buf_addf(lines, HEADER_TIME ": %" PRIu64 "\n", spec->meta->time_ms);
     if (index_headers_fit(spec)) {
-        size_t len;
-        const char *headers = spec->meta->headers, *omitted = find_indexed_label(spec->meta, &len);
-        buf_addf(lines, HEADER_COPY_HEADERS ": request\n%.*s%s", (int)(omitted - headers), headers,
-                 omitted + len);
+        buf_adds(lines, HEADER_COPY_HEADERS ": request\n");
+        stored_headers_omit_indexed(lines, spec->meta->headers);
     }
 }
 

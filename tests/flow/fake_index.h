@@ -35,6 +35,7 @@ static struct {
     bool knows;    /* Reads count as cache hits, with `stamp`. */
     uint64_t stamp;
     const struct meta *meta;
+    bool meta_is_of_version; /* Only version keys have `meta`. */
     /* If `version` is set, every version key has these two entries. Their lines end with '\n'. */
     const char *version, *version_work;
 } fake_index;
@@ -151,11 +152,12 @@ void index_change_record(struct index_change *change, const struct key *key,
 }
 
 /* Unless a test sets `meta`, the fake has none, like an index from minikeyvalue. */
-enum status index_get_meta(struct index *index UNUSED, const struct key *key UNUSED,
+enum status index_get_meta(struct index *index UNUSED, const struct key *key,
                            const struct record *rec UNUSED, struct buf *text UNUSED,
                            struct meta *meta)
 {
-    if (!fake_index.meta)
+    if (!fake_index.meta ||
+        (fake_index.meta_is_of_version && !key_is_internal(key->bytes, key->len)))
         return ST_NOT_FOUND;
     if (memory_is_short())
         return ST_NO_MEMORY;
@@ -163,9 +165,11 @@ enum status index_get_meta(struct index *index UNUSED, const struct key *key UNU
     return ST_OK;
 }
 
-void index_change_meta(struct index_change *change UNUSED, const struct key *key UNUSED,
-                       const struct record *rec UNUSED, const struct meta *meta UNUSED)
+void index_change_meta(struct index_change *change, const struct key *key UNUSED,
+                       const struct record *rec UNUSED, const struct meta *meta)
 {
+    if (meta && fake_index.meta_is_of_version)
+        buf_adds(&change->ops, meta->headers);
 }
 
 /* Records the event at once, so that a test can see which commit it belongs to. */

@@ -1,4 +1,6 @@
 /* Who may bring a restored index and the volumes together, over fakes: one at a time. */
+#include "common/format/entry.h"
+#include "common/format/objects/stored_headers.h"
 #include "master/admin/admin.h"
 #include "master/repair/janitor.h"
 #include "master/shards/restored.h"
@@ -186,12 +188,39 @@ START_TEST(begin_waits_for_unchecked_volumes)
 }
 END_TEST
 
+START_TEST(long_labels_fit_into_a_log_entry)
+{
+    SCOPED_BUF headers = BUF_INIT, body = BUF_INIT;
+    buf_addf(&headers, STORED_ENCRYPTED ": 1\n" INDEXED_LABEL ": %0130000d\nExpires: 0\n", 1);
+    const struct meta meta = {.headers = headers.data};
+    fake_index.meta = &meta;
+    fake_index.meta_is_of_version = true;
+    for (int i = 0; i < 20; i++)
+        buf_addf(&body,
+                 "%s{\"key\":\"/b/%d\",\"value\":\"L1 live 9 larder - v1:1\",\"known\":true}",
+                 i ? "," : "{\"records\":[", i);
+    buf_adds(&body, "]}");
+    client.query = "";
+    client.length = (int64_t)body.len;
+    reconcile_start(&fake_worker, client_asks());
+    (void)client_sends(body.data, body.len);
+    client_ends(ST_OK);
+    const struct buf *ops = &fake_index.pending->ops;
+    const char *last = STORED_ENCRYPTED ": 1\nExpires: 0\n";
+    ck_assert(ops->len > headers.len && ops->len <= ENTRY_OPS_MAX);
+    ck_assert_str_eq(ops->data + ops->len - strlen(last), last);
+    index_commits();
+    ck_assert_int_eq(client.status, 204);
+}
+END_TEST
+
 int main(void)
 {
     const struct played tests[] = {{one_at_a_time, 1},
                                    {one_that_says_nothing_is_forgotten, 1},
                                    {without_a_name, 1},
                                    {begin_waits_for_unchecked_volumes, 1},
+                                   {long_labels_fit_into_a_log_entry, 1},
                                    {NULL, 0}};
     return play_all("master_reconcile", tests, setup, client_free);
 }
