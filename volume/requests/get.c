@@ -425,29 +425,30 @@ static void check_size(struct get *get)
     }
 }
 
-/* Only a master knows whether a file that has lost its attributes is encrypted. If no master can be
- * asked, the file's first bytes decide. */
-static bool may_be_ciphertext(const struct get *get)
+/* Only a master knows whether a file that has lost its attributes is encrypted. If the lookup was
+ * skipped or found nothing, the file's first bytes decide. */
+static bool may_be_ciphertext(struct get *get)
 {
     const struct store_op *op = &get->flow.op;
     const struct store_object *object = &get->object;
     unsigned char start[FRAME_HEAD];
     if (store_content_hash(&object->attributes)[0] ||
-        !(subvolume_marks(subvolumes_find(op->disks, op->subvolume)) & FORMAT_CLIENT_KEYS))
+        !(subvolume_marks(subvolumes_find(op->disks, op->subvolume)) & FORMAT_CLIENT_KEYS) ||
+        !response_is_for_client(get->flow.req))
         return false;
-    return get->lookup.failed ||
-           (object->size >= sizeof start &&
-            (check_read(op, object, 0, (char *)start, sizeof start) != CHECK_GOOD ||
-             frames_are_likely(start, (int64_t)object->size)));
+    if (get->lookup.failed || object->size < sizeof start)
+        return get->lookup.failed;
+    apply_check_result(get, check_read(op, object, 0, (char *)start, sizeof start));
+    return !get->flow.result && frames_are_likely(start, (int64_t)object->size);
 }
 
 static void get_plan(void *arg)
 {
     struct get *get = arg;
-    if (may_be_ciphertext(get) && response_is_for_client(get->flow.req)) {
+    if (may_be_ciphertext(get))
         get->flow.result = ST_UNAVAILABLE;
+    if (get->flow.result)
         return;
-    }
     late_md5_recover_digest(&get->flow.op, &get->object);
     plan_response(&get->plan, get->flow.req, &get->object);
     if (get->lookup.found && !get->plan.sends)

@@ -105,7 +105,7 @@ class OneMaster(Fence, Recovery):
         self.expect(fetch("GET", url_of(c, path), follow=False), 302, 307, 503)
 
     def test_a_volume_that_knows_no_master_recognizes_ciphertext(self):
-        c = self.store("--client-keys", volumes=1, subvolumes=1)
+        c = self.store("--client-keys", volumes=1, subvolumes=2)
         self.ok(self.s3.put(self.b + "/k", TEXT, keyed()))
         self.ok(self.s3.put(self.b + "/plain", TEXT * 10))
         encrypted, plain = (files_of(c, self.b + name)[0] for name in ("/k", "/plain"))
