@@ -60,8 +60,8 @@ class S3:
 
     service, region = "s3", "anywhere"
 
-    def __init__(self, port, account=None, host=None, skew=0):
-        self.port, self.account, self.skew = port, account, skew
+    def __init__(self, port, account=None, host=None, skew=0, tls=False):
+        self.port, self.account, self.skew, self.tls = port, account, skew, tls
         self.host = host or "127.0.0.1:%d" % port
 
     def request_head(self, method, path, body=None, fields=None, expires=None, **query):
@@ -104,7 +104,7 @@ class S3:
 
     def begin(self, *request, **query):
         """A connection on which the head of a request was sent, and not its body."""
-        return Raw(self.port, 60).send(self.request_head(*request, **query))
+        return Raw(self.port, 60, tls=self.tls).send(self.request_head(*request, **query))
 
     def request(self, method, path, body=None, fields=None, **query):
         with self.begin(method, path, body, fields, **query) as connection:

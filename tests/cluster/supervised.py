@@ -53,8 +53,8 @@ class Endpoint(S3):
     """An S3 client for the endpoint at a URL."""
 
     def __init__(self, url, account):
-        self.tls, address = url.startswith("https:"), url.partition("//")[2]
-        super().__init__(int(address.rpartition(":")[2]), account, address)
+        address = url.partition("//")[2]
+        super().__init__(int(address.rpartition(":")[2]), account, address, tls=url.startswith("https:"))
 
     def begin(self, *request, **query):
         connection = Raw(self.port, 60, self.host.rpartition(":")[0], tls=self.tls)

@@ -1,4 +1,5 @@
 """Encrypted transfers draw new salts, verify digests, survive stalls and aborts, and need little memory."""
+import os
 import resource
 
 from ciphertexts import CiphertextTest, larder_decrypt
@@ -49,6 +50,15 @@ class Streams(CiphertextTest):
                     fields = {**keyed(), header: b64(b"x" * length)}
                     self.refused(self.s3.put(self.k, PART[:size], fields, **query), 400, "BadDigest")
         self.assertEqual(texts(self.ok(self.s3.get(self.k, keyed(), uploadId=upload)), "Part/Size"), [])
+        self.stores_nothing()
+
+    def test_a_copy_does_not_encrypt_a_wrong_replica(self):
+        """The replica has the attributes of its content, so only the index's MD5 exposes it."""
+        right, wrong = self.b + "/right", self.b + "/wrong"
+        for name in right, wrong:
+            self.ok(self.s3.put(name, name.encode()))
+        os.replace(files_of(self.c, wrong)[0].path, files_of(self.c, right)[0].path)
+        self.assertEqual(texts(self.s3.copy(right, self.k, keyed()), "ETag"), [])
         self.stores_nothing()
 
     def test_stalled_and_aborted_uploads(self):

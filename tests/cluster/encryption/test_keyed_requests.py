@@ -6,6 +6,7 @@ import re
 import zlib
 
 from access import file_with
+from certificates import Authority
 from client_keys import FRAME_TEXT, KEY, OTHER_KEY, blocking, keyed
 from depositing import BODY, DepositTest
 from harness import SLOW, Cluster, Raw, poll
@@ -62,7 +63,7 @@ class KeyedTest(S3Test):
         body = "".join('--B\r\nContent-Disposition: form-data; name="%s"\r\n\r\n%s\r\n' % field
                        for field in fields.items()) + "--B--\r\n"
         headers = {"Content-Type": "multipart/form-data; boundary=B", **(headers or {})}
-        return S3(self.s3.port).post(self.b, body.encode(), headers, **query)
+        return S3(self.s3.port, tls=self.s3.tls).post(self.b, body.encode(), headers, **query)
 
     def block(self, kind):
         return self.s3.put(self.b, blocking(kind), encryption="")
@@ -298,6 +299,16 @@ class Follower(KeyedTest, DepositTest):
             self.assertEqual({BODY[:32] in pathlib.Path(file).read_bytes()
                               for file in files_of(self.c, key)}, {False})
         self.assertEqual([event.object["size"] for event in receiver.wait(2)], [len(BODY), len(PART + BODY)])
+        self.check_writes(self.k, self.k + "2")
+
+    def test_with_tls(self):
+        tls = Authority().options()
+        self.use(self.new_masters(master_options=["--client-keys", *tls], volume_options=tls), tls=True)
+        self.await_deposits()
+        self.await_keys(self.k)
+        with self.counting(adopted=1):
+            self.confirmed(self.s3.put(self.k, BODY, keyed()))
+        self.reads(self.k, BODY)
         self.check_writes(self.k, self.k + "2")
 
 
