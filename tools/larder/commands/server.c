@@ -472,7 +472,8 @@ static int parse_and_run(int argc, char **argv, bool only_parses)
          "same"},
         {"client-keys", 0, OPTION_SWITCH, &o.client_keys, 0, 0, NULL, NULL,
          "let S3 clients encrypt objects with their own keys (SSE-C); LARDER_CLIENT_KEYS=on does "
-         "the same (default: on, unless release 1.4.0 or earlier created the store)"},
+         "the same. The store remembers this, and a store from before 1.5.0 begins with "
+         "--no-client-keys (default: on)"},
         {"wake-hours", 0, OPTION_TEXT, &o.wake_hours, 0, 0, NULL, "FROM-TO",
          "let this machine's idle disks sleep, and wake them for the scrub and the audit only in "
          "these hours of local time, such as 2-6 (default: off)"},

@@ -594,7 +594,7 @@ static void report_missing_label(void *arg, const char *name)
     bool *is_missing = arg;
     if (!*is_missing)
         output_error("the copy of the encrypted object %s cannot be restored, because it lacks "
-                     "its metadata. Make TARGET keep user metadata",
+                     "its metadata. Choose a TARGET that keeps user metadata, such as S3",
                      name);
     *is_missing = true;
 }
