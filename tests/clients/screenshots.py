@@ -68,6 +68,8 @@ class Screenshots(NetworkTest):
                 store.larder("put", f"{bucket}/{name}", data=bytes(sizes.randrange(200_000, 3_000_000)))
         store.larder("key", "add", "gallery", "--bucket", "photos")
         store.larder("key", "add", "auditor", "--permissions", "read", "--expires", "90d")
+        store.larder("key", "group", "add", "staff", "--policy", "readonly")
+        store.larder("key", "add", "ann", "--group", "staff")
         store.larder("scrub", "--wait")
         store.larder("repair", "--wait")
         store.until("the buckets are counted", lambda: '"current":true' in store.larder("bucket", "--json"))
