@@ -460,11 +460,14 @@ enum status http_head_parse(struct http_head *head, char *bytes, size_t len)
     return ST_BAD_REQUEST;
 }
 
-/* A linear search is enough, because there are at most 100 headers and few lookups. */
+/* A linear search is enough, because there are at most 100 headers. An S3 request looks up dozens
+ * of absent headers. Comparing the first letters, without the bit for their case, saves most calls.
+ */
 const char *http_head_header(const struct http_head *head, const char *name)
 {
     for (size_t i = 0; i < head->header_count; i++)
-        if (strcasecmp(head->headers[i].name, name) == 0)
+        if ((*head->headers[i].name | 0x20) == (*name | 0x20) &&
+            strcasecmp(head->headers[i].name, name) == 0)
             return head->headers[i].value;
     return NULL;
 }
