@@ -209,8 +209,7 @@ static bool check_new_name(const struct editing *editing, const char *entry)
              !account_links_check_unused(entry, editing->others, &use))
         buf_addf(editing->why,
                  "cannot create the group. Although it is missing, %s, by moving them to another "
-                 "group with 'larder key add "
-                 "NAME --update --group LIST'",
+                 "group with 'larder key add NAME --update --group LIST'",
                  buf_text(&use));
     else
         return true;
