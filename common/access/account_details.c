@@ -206,3 +206,9 @@ const char *builtin_policy(const char *name)
         policy++;
     return policy->document;
 }
+
+bool policy_entry_has_builtin_name(const char *entry_name)
+{
+    const char *policy = policy_entry_name(entry_name);
+    return policy && builtin_policy(policy);
+}

@@ -99,5 +99,6 @@ extern const struct builtin_policy {
     const char *name, *document;
 } builtin_policies[];
 const char *builtin_policy(const char *name); /* Returns the document, or NULL. */
+bool policy_entry_has_builtin_name(const char *entry_name) MUST_CHECK;
 
 #endif

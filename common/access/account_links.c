@@ -48,9 +48,8 @@ bool account_links_check_unused(const char *entry, const struct account_table *t
 
 bool account_links_group_relies_on(const struct account_table *table, const char *entry)
 {
-    const char *policy = policy_entry_name(entry);
     SCOPED_BUF why = BUF_INIT;
-    return policy && builtin_policy(policy) && account_table_line(table, entry) &&
+    return policy_entry_has_builtin_name(entry) && account_table_line(table, entry) &&
            !check_unused(entry, table, true, &why);
 }
 

@@ -340,7 +340,7 @@ static void merge_absences(const struct merge *merge, bool of_overrides)
 {
     for (struct account_entry *entry = merge->table->first; entry; entry = entry->next) {
         if (!strcmp(entry->name, WEB_SECRET_ENTRY) ||
-            account_entry_is_override(entry) != of_overrides)
+            policy_entry_has_builtin_name(entry->name) != of_overrides)
             continue;
         if (!entry->in_file && merge->rules == RULES_IMPORT)
             import_absence(merge, entry);

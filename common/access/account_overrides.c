@@ -52,19 +52,13 @@ static bool has_changed(const struct account_table *table, const struct account_
     return entry->line && entry->revision > table->revision;
 }
 
-bool account_entry_is_override(const struct account_entry *entry)
-{
-    const char *policy = policy_entry_name(entry->name);
-    return policy && builtin_policy(policy);
-}
-
 /* In a full table, only the lines that a change affects may grow, so that a removal succeeds. */
 void account_overrides_update(struct account_table *table)
 {
     const struct account_entry *entry;
     bool updates_all = !table->size_limit;
     for (entry = table->first; entry && !updates_all; entry = entry->next)
-        updates_all = has_changed(table, entry) && account_entry_is_override(entry);
+        updates_all = has_changed(table, entry) && policy_entry_has_builtin_name(entry->name);
     for (entry = table->first; entry; entry = entry->next)
         if (entry->line && (updates_all || has_changed(table, entry)) &&
             (strstr(entry->line, GROUPS_MARK) || strstr(entry->line, OVERRIDES_WORD)) &&

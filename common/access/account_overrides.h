@@ -11,9 +11,6 @@
 
 struct account_text;
 
-/* The result is also true if the override has been removed. */
-bool account_entry_is_override(const struct account_entry *entry) MUST_CHECK;
-
 /* Brings DETAIL_OVERRIDES up to date in all lines. Call it before a table is stored. A user that
  * has left its last group cannot keep that detail, so an override that is gone gets the name of a
  * missing policy, such as "readonly-removed". */

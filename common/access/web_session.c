@@ -58,7 +58,7 @@ bool web_session_grants_to_subject(const char *policy)
 bool web_session_relies_on(const struct account_table *table, const char *entry)
 {
     const char *policy = policy_entry_name(entry);
-    if (!options || !policy || !builtin_policy(policy) || !account_table_line(table, entry))
+    if (!options || !policy_entry_has_builtin_name(entry) || !account_table_line(table, entry))
         return false;
     return web_session_grants_to_subject(policy) || web_session_may_claim(policy);
 }
