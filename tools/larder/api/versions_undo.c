@@ -205,10 +205,11 @@ static enum undo_result copy_version(struct undo *undo, const struct plan *plan)
 {
     char condition[128] = "If-None-Match: *", id[VERSION_ID_TEXT];
     struct listed_object current;
-    if (plan->wanted.encrypted_size)
-        return refuse(undo, ": the earlier version is encrypted with a client's key (SSE-C). Find "
-                            "its ID with 'larder ls --versions', and copy it onto the object with "
-                            "an S3 client that sends that encryption key");
+    if (plan->wanted.encrypted_size) {
+        buf_addf(&undo->why, ": %s", status_text(ST_NEEDS_KEY));
+        return refuse(undo, ". Find the version's ID with 'larder ls --versions', and copy that "
+                            "version onto the object with an S3 client");
+    }
     if (!plan->newest.marker) {
         if (!versions_find(undo->client, undo->key, plan->newest.version, &current, &undo->why))
             return UNDO_FAILED;
