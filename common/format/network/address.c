@@ -104,7 +104,11 @@ static const char *parse_authority(struct address *address, const char *text, si
     int url_len = snprintf(url, sizeof url, "%s%.*s", scheme ? "" : "http://",
                            (int)scheme + address->authority_len, text);
     char *host = url + url_len - address->authority_len;
-    host = strrchr(host, '@') ? strrchr(host, '@') + 1 : host;
+    host = strchr(host, '@') ? strchr(host, '@') + 1 : host;
+    /* libcurl 7.81 would take the rest of such a password for a part of the host's name. */
+    if (strchr(host, '@'))
+        return "it has more than one '@'";
+
     const char *colon = strrchr(host, ':');
     size_t len = colon && !strchr(colon, ']') ? (size_t)(colon - host) : strlen(host);
     if (len == 0 || len >= sizeof address->host)

@@ -1027,19 +1027,30 @@ static bool set_request(struct http_transfer *transfer)
            (!spec->has_body || set_body(transfer, spec));
 }
 
+/* Sets the options that differ in Ubuntu 22.04's libcurl 7.81. Without QUICK_EXIT, a timeout can
+ * wait for a lookup to end. That affects only the command with a proxy, because libcurl resolves no
+ * other names. */
+static bool set_versioned_options(struct http_transfer *transfer)
+{
+#if CURL_AT_LEAST_VERSION(7, 87, 0)
+    return SET(QUICK_EXIT, 1L) && SET(PROTOCOLS_STR, "http,https");
+#else
+    return SET(PROTOCOLS, (long)(CURLPROTO_HTTP | CURLPROTO_HTTPS));
+#endif
+}
+
 /* Setting PROXY and NOPROXY keeps libcurl from reading them from the environment. The CA
  * certificates come from http_tls_trust(), because libcurl would load them for each connection. */
 static bool set_fixed_options(struct http_transfer *transfer)
 {
     return SET(PRIVATE, transfer) && SET(ERRORBUFFER, transfer->error) && SET(NOSIGNAL, 1L) &&
-           SET(QUICK_EXIT, 1L) && SET(PROTOCOLS_STR, "http,https") &&
-           SET(HTTP_VERSION, (long)CURL_HTTP_VERSION_1_1) && SET(PROXY, proxy ? proxy : "") &&
-           SET(NOPROXY, "") && SET(SUPPRESS_CONNECT_HEADERS, 1L) &&
-           SET(MAXAGE_CONN, (long)IDLE_SECONDS) && SET(CAINFO, NULL) && SET(CAPATH, NULL) &&
-           SET(SSL_SESSIONID_CACHE, 0L) && SET(SSLVERSION, (long)CURL_SSLVERSION_TLSv1_2) &&
-           SET(SSL_CTX_FUNCTION, on_tls_setup) && SET(SSL_CTX_DATA, transfer) &&
-           SET(OPENSOCKETFUNCTION, on_open_socket) && SET(OPENSOCKETDATA, transfer) &&
-           SET(CLOSESOCKETFUNCTION, on_close_socket) &&
+           set_versioned_options(transfer) && SET(HTTP_VERSION, (long)CURL_HTTP_VERSION_1_1) &&
+           SET(PROXY, proxy ? proxy : "") && SET(NOPROXY, "") &&
+           SET(SUPPRESS_CONNECT_HEADERS, 1L) && SET(MAXAGE_CONN, (long)IDLE_SECONDS) &&
+           SET(CAINFO, NULL) && SET(CAPATH, NULL) && SET(SSL_SESSIONID_CACHE, 0L) &&
+           SET(SSLVERSION, (long)CURL_SSLVERSION_TLSv1_2) && SET(SSL_CTX_FUNCTION, on_tls_setup) &&
+           SET(SSL_CTX_DATA, transfer) && SET(OPENSOCKETFUNCTION, on_open_socket) &&
+           SET(OPENSOCKETDATA, transfer) && SET(CLOSESOCKETFUNCTION, on_close_socket) &&
            SET(CLOSESOCKETDATA, &transfer->all->sockets) && SET(PREREQFUNCTION, on_connected) &&
            SET(PREREQDATA, transfer) && SET(READFUNCTION, on_read) && SET(READDATA, transfer) &&
            SET(HEADERFUNCTION, on_header) && SET(HEADERDATA, transfer) &&
