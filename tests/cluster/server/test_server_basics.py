@@ -106,7 +106,8 @@ class BasicsTest(ServerTest):
     def test_a_second_supervisor(self):
         store, second = self.local_machine(), self.local_machine()
         store.start("data")
-        self.assertIn("another 'larder server' is using", second.run(store / "data", status=1))
+        self.assertRegex(second.run(store / "data", status=1),
+                         f"another 'larder server' is using .* 'kill {store.server.pid}'")
         self.assert_refused(second, ["data", *store.options], f"cannot listen on port {store.port}")
         self.expect(store.request("PUT", "/key", b"x"), 201)
 

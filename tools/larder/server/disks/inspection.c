@@ -14,6 +14,7 @@
 #include <unistd.h>
 
 #include "tools/larder/server/disks/bucket_folders.h"
+#include "tools/larder/server/disks/lock_holder.h"
 #include "tools/larder/server/disks/mounts.h"
 #include "tools/larder/server/disks/probe.h"
 #include "tools/larder/server/files.h"
@@ -130,6 +131,18 @@ static bool is_used_over_nfs(int dir_fd)
     return is_used;
 }
 
+/* A store outlives its terminal, so its user may have no other way to find it. */
+static void report_other_server(int dir_fd, const char *path)
+{
+    pid_t holder = lock_holder_find(dir_fd);
+    if (holder)
+        output_error("another 'larder server' is using %s. Stop it first, with its service "
+                     "manager or with 'kill %d'",
+                     path, (int)holder);
+    else
+        output_error("another 'larder server' is using %s. Stop it first", path);
+}
+
 int inspection_open(const char *path)
 {
     int fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
@@ -141,7 +154,7 @@ int inspection_open(const char *path)
                      "crashed, wait for the NFS server to release its locks",
                      path);
     else if (fd >= 0 && errno == EWOULDBLOCK)
-        output_error("another 'larder server' is using %s. Stop it first", path);
+        report_other_server(fd, path);
     else if (errno == EIO)
         output_error("cannot open %s: %s. If the disk has failed, add '--without %s'", path,
                      strerror(errno), path);
