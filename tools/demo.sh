@@ -161,6 +161,9 @@ start()
 start_etcds()
 {
     local n tries cluster ports
+    if [[ $(etcd --version 2>/dev/null) == *"etcd Version: 3."[0-3].* ]]; then
+        fail "--masters needs etcd 3.4 or later; download it from etcd.io, and copy it to /usr/local/bin"
+    fi
     for ((tries = 0; tries < 5; tries++)); do
         cluster= etcds= ports=()
         for n in 0 1 2; do

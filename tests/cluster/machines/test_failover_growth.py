@@ -145,6 +145,9 @@ class WithoutEtcd(FailoverTest):
         self.join(third, first)
         first.until("the status names the cause",
                     lambda: "install the package etcd-server" in first.larder("status", status=None))
+        self.give_etcd(third, "echo etcd Version: 3.3.25")
+        first.until("the status advises a later release than the package's",
+                    lambda: "but 3.3.25; download a later release" in first.larder("status", status=None))
         self.await_sole(first, second, third)
         self.give_etcd(third, f'exec {ETCD} "$@"')
         self.await_cluster(*machines)

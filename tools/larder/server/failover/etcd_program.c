@@ -72,11 +72,13 @@ static void read_version(struct etcd_program *etcd)
                    version);
     child_free(&child);
     etcd->minor = strncmp(etcd->version, "3.", 2) == 0 ? strtoul(etcd->version + 2, NULL, 10) : 0;
+
     etcd->problem[0] = 0;
     if (etcd->minor < OLDEST_MINOR)
-        (void)snprintf(
-            etcd->problem, sizeof etcd->problem,
-            "'etcd --version' does not show 3.4 or later; install the package etcd-server");
+        (void)snprintf(etcd->problem, sizeof etcd->problem,
+                       "'etcd --version' does not show 3.4 or later, but %s; download a later "
+                       "release from etcd.io, and copy its program etcd to /usr/local/bin",
+                       etcd->version[0] ? etcd->version : "no version");
 }
 
 /* A failed attempt is repeated, because a busy machine may only have been too slow. */
