@@ -11,7 +11,7 @@ import time
 import unittest
 from concurrent.futures import ThreadPoolExecutor
 
-from harness import SLOW, build_release, fetch, from_release, poll
+from harness import BIN, SLOW, build_release, fetch, from_release, poll
 from locks import MODE, LockTest, configuration
 from masters import MastersTest
 from s3 import S3Test, endpoint_of, with_endpoint
@@ -243,6 +243,18 @@ class LeftMarkTest(LockTest, MastersTest):
         done = c.larder("rebuild", "--db", c.path("index"), "--replicas", "1", "--subvolumes", "2",
                         "--volumes", c.names()[0], master=False)
         self.assertEqual(done.returncode, 0, done)
+        c.start_master()
+        self.await_undo(c.master)
+
+    def test_an_upgraded_master_finds_the_mark_of_1_5_0(self):
+        c = self.store(volumes=1)
+        c.master.stop()
+        c.master.argv = from_release(build_release("4fd1e56f"), c.master.argv)
+        c.start_master()
+        self.leave_mark(c.master)
+
+        c.master.kill()
+        c.master.argv = from_release(BIN, c.master.argv)
         c.start_master()
         self.await_undo(c.master)
 

@@ -391,3 +391,9 @@ class CodingUpgradeTest(VersionedUpgradeTest):
     ATTRIBUTES = FailoverUpgradeTest.ATTRIBUTES
     VOLUME_OPTIONS = FailoverUpgradeTest.VOLUME_OPTIONS
     SETTINGS = FailoverUpgradeTest.SETTINGS
+
+
+class EncryptingUpgradeTest(CodingUpgradeTest):
+    """test_encrypting_release.py covers this release's secrets, groups and sessions."""
+
+    EARLIER = "4fd1e56f"

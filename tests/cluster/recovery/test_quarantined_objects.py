@@ -87,18 +87,28 @@ class OneDisk(RebuildTest):
         self.rebuild(c, 1)
         self.assertEqual(self.lost(), [f"unreadable {self.k}, version {self.locked}"])
 
+    def run_volume_of(self, programs):
+        [volume] = self.c.volumes
+        volume.stop()
+        volume.argv = from_release(programs, volume.argv)
+        self.start_volumes(self.c, [volume])
+        self.c.master.stop()
+        self.c.start_master()
+
+    def test_the_quarantine_of_release_1_5(self):
+        c = self.c = self.store(volumes=1, subvolumes=1)
+        self.run_volume_of(build_release("4fd1e56f"))
+        self.corrupt_objects()
+        self.run_volume_of(BIN)
+        self.rebuild(c, 1)
+        self.check_remembered()
+
     def test_the_quarantine_of_release_1_4(self):
-        def run_volume_of(programs):
-            volume.stop()
-            volume.argv = from_release(programs, volume.argv)
-            self.start_volumes(c, [volume])
-            c.master.stop()
-            c.start_master()
         c = self.c = self.store(volumes=1, subvolumes=1)
         [volume] = c.volumes
-        run_volume_of(build_release("7081097b"))
+        self.run_volume_of(build_release("7081097b"))
         self.corrupt_objects()
-        run_volume_of(BIN)
+        self.run_volume_of(BIN)
         self.assertNotIn("uncertain", run(self, c, 0, "lost"))  # This index knows of the deletion.
         self.patiently(lambda: self.s3.delete(self.k, versionId=self.old), 204)
 

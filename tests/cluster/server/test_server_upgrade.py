@@ -7,6 +7,7 @@ import threading
 
 from access import basic
 from access_logs import await_line, lines
+from client_keys import keyed
 from coding import content, labels_of
 from failover import FailoverTest, roster
 from harness import build_release, fetch
@@ -254,6 +255,22 @@ class ThreeMachines(EarlierStore, FailoverTest):
             self.assertFalse((machine / "a/index.old").exists())
         first.until("the store is intact", lambda: "all is well" in first.larder(
             "verify", "--deep", status=None))
+
+
+class EncryptingMachines(ThreeMachines):
+    """An encrypted object raises the version of the log in etcd."""
+
+    EARLIER = "4fd1e56f"
+
+    def furnish(self, machine):
+        super().furnish(machine)
+        s3 = Endpoint(machine.settings["s3"], ROOT)
+        machine.until("the upload works", lambda: s3.put("/photos/secret", b"text", keyed()).status == 200)
+
+    def assert_furnished(self, machine):
+        super().assert_furnished(machine)
+        s3 = Endpoint(machine.settings["s3"], ROOT)
+        self.assertEqual(self.patiently(lambda: s3.get("/photos/secret", keyed()), 200).body, b"text")
 
 
 class ListedMachines(EarlierStore, FailoverTest):

@@ -1,0 +1,98 @@
+"""The secrets, groups, sessions and backups of 4fd1e56f, the first release with SSE-C, keep their meaning."""
+import json
+import shutil
+from unittest import mock
+
+import imported_users
+from access import file_with
+from client_keys import keyed
+from harness import BIN, Cluster, build_release, from_release
+from imported_users import ImportsUsers, export
+from s3 import endpoint_of, with_endpoint
+from sessions import policy, statement
+from store_secrets import ROOT, VARIABLES, private_files
+from supervised import LARDER, Endpoint, ServerTest
+from web_identity import ARN, WebIdentityTest
+
+EARLIER = "4fd1e56f"
+
+
+class OneMachine(ServerTest):
+    def furnish(self, store):
+        """Stores an encrypted object and a member of a group, and then rotates all secret keys."""
+        self.expect(store.s3().put("/photos"), 200, 409)
+        self.expect(store.s3().put("/photos/secret", b"confidential", keyed()), 200)
+
+        store.larder("key", "group", "add", "staff", "--policy", "readonly")
+        ann = json.loads(store.larder("key", "add", "ann", "--group", "staff", "--json"))
+        self.revoked = [ROOT, ("ann", ann["secret_key"])]
+
+        store.larder("key", "rotate-all", store / "rotated")
+        rotated = dict(line.split() for line in (store / "rotated").read_text().splitlines()[1:])
+        self.member = "ann", rotated["ann"]
+
+    def assert_furnished(self, store):
+        member = Endpoint(store.settings["s3"], self.member)
+        store.until("the member can read", lambda: member.get("/photos/secret", keyed()).status == 200)
+        self.assertEqual(member.get("/photos/secret", keyed()).body, b"confidential")
+        self.expect(member.get("/photos/secret"), 400)
+        self.expect(member.put("/photos/new", b"refused"), 403)
+        for account in self.revoked:
+            self.expect(Endpoint(store.settings["s3"], account).get("/photos/secret", keyed()), 403)
+
+    def test_the_directories_and_a_backup(self):
+        store = self.local_machine()
+        store.program = build_release(EARLIER) + "/larder"
+        store.start("a", "--secrets-dir", "keys", "--zone", "cellar", env=VARIABLES)
+        with mock.patch("supervised.LARDER", store.program):
+            self.furnish(store)
+            store.larder("backup", store / "backup")
+        self.assertRegex(store.larder("config"), "zone +cellar")
+        store.stop()
+        secret = (store / "keys/security/secret").read_text()
+
+        store.program = LARDER
+        store.start("a", env=VARIABLES)
+        self.assert_furnished(store)
+        self.assertEqual((store / "keys/security/secret").read_text(), secret)
+        self.assertEqual(private_files(store / "a"), [])
+
+        store.stop()
+        shutil.rmtree(store / "a/index")
+        store.larder("restore", store / "backup", "--db", store / "a/index")
+        store.start("a", env=VARIABLES)
+        store.larder("verify", "--repair")
+        self.assert_furnished(store)
+
+
+class SingleSignOn(WebIdentityTest):
+    run_import, accounts = ImportsUsers.run_import, ImportsUsers.accounts
+
+    def run_master_of(self, programs):
+        self.master.stop()
+        self.master.argv = from_release(programs, self.master.argv)
+        self.c.start_master()
+
+    def import_policies(self, programs, policies):
+        source = Cluster(**with_endpoint("--credentials", file_with("minio its-secret admin\n"), volumes=1))
+        self.addCleanup(source.close)
+        self.source = endpoint_of(source.master, account=("minio", "its-secret"))
+        documents = {name: json.loads(policy(rule)) for name, rule in policies.items()}
+        with mock.patch.object(imported_users, "BIN", programs):
+            self.run_import(export(policies=documents))
+
+    def test_a_session_keeps_its_claims_and_the_aliases_of_its_policies(self):
+        earlier = build_release(EARLIER)
+        self.serve("--oidc-policies", "*")
+        self.ok(self.s3.put("/home"))
+        self.run_master_of(earlier)
+        self.import_policies(earlier, {"home": statement("s3:*", ARN + "home/${jwt:preferred_username}/*"),
+                                       "no deletes": statement("s3:DeleteObject", ARN + "*", "Deny")})
+        claims = {"groups": ["home", "no deletes"], "preferred_username": "ann"}
+        earlier_session = self.session(**claims)
+
+        self.run_master_of(BIN)
+        for session in earlier_session, self.session(**claims):
+            self.ok(session.put("/home/ann/a", b"value"))
+            self.expect(session.put("/home/bob/a", b"value"), 403)
+            self.expect(session.delete("/home/ann/a"), 403)
