@@ -1,7 +1,13 @@
-#!/bin/bash
+#!/bin/sh
+# shellcheck shell=bash
 # Goes from a fresh clone to a running store; see usage().
 set -eu
 clone=$(dirname "$(dirname "$(readlink -f "$0")")")
+
+# This script begins in sh, so that a machine without bash also learns what it lacks.
+"$clone/tools/internal/check-machine.sh" || exit
+[ -n "${BASH_VERSION:-}" ] || exec bash "$0" "$@"
+set +o posix
 
 usage()
 {

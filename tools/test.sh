@@ -1,4 +1,5 @@
-#!/bin/bash
+#!/bin/sh
+# shellcheck shell=bash
 # Tests larder, from a bare Debian on. It installs what is missing, compiles, and runs the tests with fixed
 # seeds. The last line is "N passed, N failed", followed by ", N skipped" if any were. A check of the style
 # or a run under ThreadSanitizer counts as one test. A failed test is never retried.
@@ -8,6 +9,10 @@
 # programs have AddressSanitizer and UBSan in them, except in the fault suite, the client tests and the
 # tests that cannot run with a sanitizer. ThreadSanitizer runs the tests with the most concurrency once more.
 set -u
+# This script begins in sh, so that a machine without bash also learns what it lacks.
+"$(dirname "$0")/internal/check-machine.sh" || exit
+[ -n "${BASH_VERSION:-}" ] || exec bash "$0" "$@"
+set +o posix
 cd "$(dirname "${BASH_SOURCE[0]}")/.." || exit 1
 logs=build/logs
 mkdir -p "$logs" || exit 1
@@ -199,7 +204,10 @@ finish()
 }
 
 unset MAKELEVEL # After `make check`, each log would otherwise end with a line about the directory.
-export WERROR=${WERROR-1}
+# A newer compiler or library may add a warning, which must not keep a user from testing.
+if [[ ! ${CI:-} =~ ^(|0|[Ff]alse)$ ]] || wanted format tidy; then
+    export WERROR=${WERROR-1}
+fi
 jobs=-j$(nproc)
 # The sanitizers map much memory at fixed places; without randomized addresses they always find them.
 plain_addresses=()
@@ -271,7 +279,7 @@ compute()
 # Runs the chosen steps of the first tier. The fault tests have short leases, so they wait for less load.
 first_tier()
 {
-    wanted quick-unit && step needed quick-unit-build make "$jobs" unit-build
+    wanted quick-unit && step needed quick-unit-build tools/internal/make-with-progress.sh "$jobs" unit-build 3>&1
     start unit counted quick-unit nice -n 5 make unit
     CLUSTER_JOBS=${CLUSTER_JOBS:-$((8 * $(nproc)))} suite counted quick-cluster release cluster quick
     start suite counted quick-faults release faults quick
@@ -292,7 +300,7 @@ fi
 echo "Installing any missing packages, building and testing. Steps overlap, and some take minutes."
 echo "The logs in $logs show their progress."
 step needed deps tools/deps.sh "$packages"
-step needed build make "$jobs" programs
+step needed build tools/internal/make-with-progress.sh "$jobs" programs 3>&1
 [[ "$only" != *" quick-"* ]] || first_tier
 step one format make -s format-check
 step one includes make includes

@@ -7,7 +7,8 @@ cd "$(dirname "$0")/../.."
 tools/deps.sh "${1:-build}"
 make --question --no-print-directory >/dev/null 2>&1 && exit
 echo "Building larder…"
-if ! output=$(make -j"$(nproc)" 2>&1); then
+exec 3>&1
+if ! output=$(tools/internal/make-with-progress.sh -j"$(nproc)" 2>&1); then
     printf '%s\n' "$output" "build.sh: the build failed; the lines above give the reason" |
         grep -vE '^  (CC|LINK) ' >&2
     exit 1

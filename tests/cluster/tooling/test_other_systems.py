@@ -1,0 +1,104 @@
+"""The README's two commands explain what a machine lacks, before they install or compile anything."""
+import os
+import pathlib
+import pty
+import shutil
+import subprocess
+import tempfile
+import unittest
+
+from harness import ROOT
+
+SCRIPTS = ("tools/start.sh", "tools/test.sh", "tools/deps.sh", "tools/internal/check-machine.sh",
+           "tools/internal/check-requirements.sh", "tools/internal/build.sh",
+           "tools/internal/make-with-progress.sh")
+# Each row has the system, the processor, the bits of a long, the version of glibc, and the message.
+UNSUPPORTED = [
+    ("Darwin", "arm64", 64, None, "needs Linux, and this system is Darwin.\nRun it in a container"),
+    ("Linux", "x86_64", 64, None, "such as musl.\nRun it in a container"),
+    ("Linux", "armv7l", 32, "2.36", "has 32 bits.\nInstall a 64-bit system"),
+    ("Linux", "aarch64", 32, "2.36", "has 32 bits.\nThe kernel has 64 bits"),
+    ("Linux", "x86_64", 64, "2.31", "older than Debian 12 and Ubuntu 22.04.\nRun it in a container"),
+]
+
+
+class OtherSystems(unittest.TestCase):
+    """The scripts find only a few harmless programs, and those that a test fakes."""
+
+    def setUp(self):
+        # Programs may not be allowed to run below TMPDIR.
+        self.top = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory(dir="/var/tmp")))
+        (self.top / "tools/internal").mkdir(parents=True)
+        for script in SCRIPTS:
+            shutil.copy(f"{ROOT}/{script}", self.top / script)
+
+        (self.top / "path").mkdir()
+        self.provide("dirname", "readlink", "tr")
+        self.pretend("Linux", "x86_64", 64, "2.35")
+
+    def provide(self, *names):
+        for name in names:
+            (self.top / "path" / name).symlink_to(shutil.which(name))
+
+    def fake(self, name, script=""):
+        (self.top / "path" / name).write_text("#!/bin/sh\n" + script)
+        (self.top / "path" / name).chmod(0o755)
+
+    def pretend(self, system, processor, bits, glibc):
+        version = f"echo glibc {glibc}" if glibc else "false"
+        self.fake("uname", f"if [ $1 = -s ]; then echo {system}; else echo {processor}; fi")
+        self.fake("getconf", f"if [ $1 = LONG_BIT ]; then echo {bits}; else {version}; fi")
+
+    def command(self, *argv, status, stdout=subprocess.PIPE):
+        done = subprocess.run(argv, cwd=self.top, env={"PATH": f"{self.top}/path"}, stdout=stdout,
+                              stderr=subprocess.PIPE, text=True)
+        self.assertEqual(done.returncode, status, done.stderr)
+        return done
+
+    def test_an_unsupported_system_is_told_what_works(self):
+        self.fake("apt-get", "echo installing")
+        for *machine, message in UNSUPPORTED:
+            self.pretend(*machine)
+            for script in "tools/start.sh", "tools/test.sh", "tools/deps.sh":
+                with self.subTest(machine=machine, script=script):
+                    done = self.command(script, status=1)
+                    self.assertIn(message, done.stderr)
+                    self.assertEqual(done.stdout, "")
+
+    def test_a_failed_sudo_is_not_repeated(self):
+        self.fake("dpkg-query")
+        self.fake("apt-get")
+        self.fake("id", "echo 1000")
+        self.fake("sudo", "echo wrong password >&2; false")
+
+        said = self.command("tools/deps.sh", "build", status=1).stderr
+        self.assertEqual(said.count("wrong password"), 1)
+        self.assertIn("Run as root: apt-get install", said)
+
+    def test_a_missing_static_leveldb_is_explained(self):
+        self.fake("cc")
+        self.fake("pkg-config")
+        self.fake("make", "echo libleveldb.a")
+        self.assertRegex(self.command("tools/deps.sh", "build", status=1).stderr, "(?s)cmake -B.* container")
+
+    def test_a_build_shows_its_progress_only_on_a_terminal(self):
+        self.provide("make", "grep", "nproc", "echo")
+        (self.top / "tools/deps.sh").write_text("#!/bin/sh\n")
+        (self.top / "Makefile").write_text('all: a b\na b:\n\t@echo "  CC   $@.c"\n')
+        self.assertNotIn("Compiling", self.command("tools/internal/build.sh", status=0).stdout)
+
+        screen, terminal = pty.openpty()
+        with open(screen, "rb") as shown:
+            self.command("tools/internal/build.sh", status=0, stdout=terminal)
+            os.close(terminal)
+            self.assertIn(b"Building", shown.readline())
+            self.assertEqual(shown.readline(), b"\rCompiling file 1 of 2\rCompiling file 2 of 2\r\n")
+
+    @unittest.skipUnless(shutil.which("git"), "needs git")
+    def test_git_keeps_the_line_ends_of_scripts(self):
+        self.provide("git")
+        shutil.copy(f"{ROOT}/.gitattributes", self.top)
+        self.command("git", "init", status=0)
+        self.command("git", "add", ".gitattributes", "tools", status=0)
+        self.command("git", "-c", "core.autocrlf=true", "checkout-index", "-a", "--prefix=clone/", status=0)
+        self.assertNotIn(b"\r", (self.top / "clone/tools/start.sh").read_bytes())
