@@ -7,8 +7,10 @@ import re
 import signal
 import subprocess
 import time
+import unittest
 
 from harness import BIN, SLOW, patience, poll
+from prerequisites import version_of
 from s3 import S3Test, endpoint_of, with_endpoint
 from shards import ShardsTest
 
@@ -72,6 +74,7 @@ class Follower:
         self.process.wait()
 
 
+@unittest.skipIf(version_of("rclone") < (1, 60), "needs rclone 1.60 or later")
 class FollowCase(S3Test, ShardsTest):
     def start_stores(self, *master_options):
         self.source = self.new_store(**with_endpoint(*master_options, volumes=1))

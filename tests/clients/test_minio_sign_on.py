@@ -144,7 +144,7 @@ class Comparison(NetworkTest):
                        **options).retrieve()
             session = Session(port, key.access_key, key.secret_key, key.session_token)
             self.assertEqual(self.readable(session), USUAL)
-            expiry = key.expiration.replace(tzinfo=datetime.UTC).timestamp()
+            expiry = key.expiration.replace(tzinfo=datetime.timezone.utc).timestamp()
             self.assertEqual(round((expiry - time.time()) / HOUR), hours)
 
     def test_a_claim(self):

@@ -1,11 +1,11 @@
 """Responses have the members that clients read, harmless input is accepted, and extensions are refused."""
-import datetime
 import io
 import os
 import time
 from xml.etree import ElementTree
 
 from harness import ROOT
+from prerequisites import seconds_of
 from s3 import S3, text
 from sessions import Session, ask, policy, statement
 from store import KEY, MIB, SECRET, VENV, ClientTest, value
@@ -64,7 +64,7 @@ class Dialects(ClientTest):
         for how in ({}, {"expires": 60}):
             response = self.expect(self.raw.get("/", **how), 403)
             for name, ahead in (("ServerTime", 0), ("RequestTime", 7200)):
-                found = datetime.datetime.fromisoformat(text(response, name)).timestamp()
+                found = seconds_of(text(response, name))
                 self.assertAlmostEqual(found, time.time() + ahead, delta=900)
 
     def test_writes_ignore_response_parameters(self):

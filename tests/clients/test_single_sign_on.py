@@ -374,7 +374,7 @@ class WorkloadTest(SiteTest):
             s3.put_object(**target, Body=b"value")
 
         # boto3 renews a key that has less than 15 of its 60 minutes left. It has two references to its clock.
-        later = lambda: datetime.datetime.now(datetime.UTC) + datetime.timedelta(minutes=46)
+        later = lambda: datetime.datetime.now(datetime.timezone.utc) + datetime.timedelta(minutes=46)
         with (mock.patch("botocore.credentials._local_now", later),
               mock.patch.object(session.get_credentials(), "_time_fetcher", later)):
             s3.put_object(**target, Body=b"value")
@@ -387,7 +387,7 @@ class WorkloadTest(SiteTest):
         """Makes aws believe that its key has expired, and returns that key."""
         cache, = (self.home / ".aws/cli/cache").iterdir()
         cached = json.loads(cache.read_text())
-        cached["Credentials"]["Expiration"] = datetime.datetime.now(datetime.UTC).isoformat()
+        cached["Credentials"]["Expiration"] = datetime.datetime.now(datetime.timezone.utc).isoformat()
         cache.write_text(json.dumps(cached))
         return cached["Credentials"]["AccessKeyId"]
 

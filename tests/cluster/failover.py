@@ -8,6 +8,7 @@ import shutil
 import threading
 
 from harness import SLOW, patience
+from masters import have_etcd
 from namespaces import NetworkTest, ip
 from supervised import objects
 from timing import racing
@@ -95,8 +96,8 @@ class FailoverTest(NetworkTest):
     NAMESPACES = ["--net", "--uts"]
 
     def setUp(self):
-        if not ETCD:
-            self.skipTest("etcd is not installed")
+        if not have_etcd():
+            self.skipTest("needs etcd 3.4 or later")
         super().setUp()
 
     def new_hosts(self, count):

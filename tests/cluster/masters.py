@@ -2,7 +2,6 @@
 import base64
 import json
 import os
-import shutil
 import socket
 import threading
 import time
@@ -11,10 +10,11 @@ import unittest
 import harness
 from harness import (BIN, SLOW, Cluster, ClusterTest, Server, curl, fetch, free_port, poll,
                      start_together)
+from prerequisites import version_of
 
 
 def have_etcd():
-    return shutil.which("etcd") is not None
+    return version_of("etcd") >= (3, 4)
 
 
 def base64_of(text):
@@ -226,7 +226,7 @@ class Load(threading.Thread):
         self.join(30)
 
 
-@unittest.skipUnless(have_etcd(), "etcd is not installed (tools/deps.sh test installs it)")
+@unittest.skipUnless(have_etcd(), "needs etcd 3.4 or later")
 class MastersTest(ClusterTest):
     cluster_class = Masters
 

@@ -39,8 +39,8 @@ class OrchestratedTest(FailoverTest):
         try:
             poll("the machines pass the probe", 90 * SLOW, lambda: all(map(passes, machines)), every=0.1)
         except AssertionError as error:
-            error.add_note(str({machine.host: probe(machine) for machine in machines}))
-            raise
+            responses = {machine.host: probe(machine) for machine in machines}
+            raise AssertionError(f"{error}\n{responses}") from error
 
     def install(self, machines):
         self.pods = machines

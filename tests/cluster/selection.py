@@ -8,6 +8,7 @@ import unittest
 
 import ci_tier
 import costs
+import prerequisites  # noqa: F401  It adds the methods of TestCase that Python 3.10 lacks.
 import timing
 from inventory import files_in, is_among
 

@@ -292,7 +292,7 @@ class Machine:
             return poll(what, 40 * SLOW, holds, every=0.1)
         except AssertionError as error:
             if getattr(self, "server", None):
-                error.add_note(self.server.log_tail())
+                raise AssertionError(f"{error}\n{self.server.log_tail()}") from error
             raise
 
 

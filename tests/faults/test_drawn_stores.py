@@ -154,8 +154,7 @@ class DrawnStores(DrawnStoreTest):
             self.fail(f"more space does not end the wait until {what}")
         except AssertionError as error:
             free = {disk.name: disk.free() // MIB for disk in self.all_disks()}
-            error.add_note(f"{advice()}\nfree MiB: {free}\n{self.status()[1]}")
-            raise
+            raise AssertionError(f"{error}\n{advice()}\nfree MiB: {free}\n{self.status()[1]}") from error
 
     def has_full_disk(self):
         """A disk counts as full if the largest object does not fit."""

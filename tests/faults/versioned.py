@@ -1,7 +1,6 @@
 """Stores with versioning, and their final check. One bucket also has object lock and a lifecycle rule. In
 the other, versioning is suspended from time to time."""
 import collections
-import datetime
 import shutil
 import time
 from xml.etree import ElementTree
@@ -10,6 +9,7 @@ import means  # noqa: F401  first: it says where the harness is
 from harness import SLOW, fetch, free_port, poll, start_together
 from layout import key_of_path
 from minikeyvalue import write_index
+from prerequisites import seconds_of
 from s3 import text
 
 import copies
@@ -144,7 +144,7 @@ class Versioned:
                                   versionId=entry.findtext("{*}VersionId"))
                 if entry.tag.endswith("Marker") or not any(lock_of(answer.headers)):
                     return False
-            replaced = datetime.datetime.fromisoformat(entry.findtext("{*}LastModified")).timestamp()
+            replaced = seconds_of(entry.findtext("{*}LastModified"))
         return True
 
     def contents(self):

@@ -48,8 +48,7 @@ class StatusTest(CodedTest, ShardsTest):
             poll(f"the status has {wanted}", 30 * SLOW, lambda: found() == wanted and page["census"]["whole"],
                  every=0.1)
         except AssertionError as error:
-            error.add_note(str(found()))
-            raise
+            raise AssertionError("%s\n%s" % (error, found())) from error
         return page
 
     def says(self, c, args, status, *texts):

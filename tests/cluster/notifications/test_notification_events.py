@@ -1,12 +1,12 @@
 """Which changes cause which events, and what an event contains."""
 import os
 import time
-from datetime import datetime
 
 from harness import SLOW, fetch, md5, poll
 from lifecycles import MARKERS, PAST, SHORT_DAY, noncurrent
 from lifecycles import rule as lifecycle_rule
 from notifying import NotificationTest
+from prerequisites import seconds_of
 from receivers import rule
 from s3 import PART, delete_document, files_of, joined_etag, text, texts
 
@@ -145,7 +145,7 @@ class Events(NotificationTest):
         put, joined, deleted = self.all_events(c.master)
         self.assertEqual((put.path, put.headers["content-type"]), ("/hook", "application/json"))
         self.assertEqual((put.json["EventName"], put.json["Key"]), ("s3:" + PUT, bucket + "/a b/c+d"))
-        happened = datetime.fromisoformat(put.record["eventTime"]).timestamp()
+        happened = seconds_of(put.record["eventTime"])
         self.assertTrue(began - 1 < happened < time.time() + 1)
         self.assertEqual(put.record["s3"], {
             "s3SchemaVersion": "1.0", "configurationId": 'a "rule" <1>',

@@ -1,5 +1,4 @@
 """A wrong clock may delay expiry, but never destroys data, ends a lock, reorders writes or reuses an ID."""
-import datetime
 import os
 import re
 import shutil
@@ -12,15 +11,12 @@ from harness import BIN, SLOW, fetch, poll
 from lifecycles import LifecycleTest, days, noncurrent, rule
 from locks import MODE, UNTIL, LockTest, configuration
 from masters import MastersTest
+from prerequisites import seconds_of
 from s3 import text, texts, with_endpoint
 from timing import racing
 
 ONE_YEAR = configuration("<Mode>COMPLIANCE</Mode><Years>1</Years>")
 EXPIRY = rule(days(30) + noncurrent(NoncurrentDays=1))
-
-
-def seconds(iso):
-    return datetime.datetime.fromisoformat(iso).timestamp()
 
 
 class OneMaster(LockTest, LifecycleTest):
@@ -78,7 +74,7 @@ class OneMaster(LockTest, LifecycleTest):
         self.clock.shift(0)
         self.wait_trusted()
         self.put()
-        self.assertLess(seconds(self.listed("Version/LastModified")[0]), time.time() + 60)
+        self.assertLess(seconds_of(self.listed("Version/LastModified")[0]), time.time() + 60)
 
     def test_ordinary_downtime_counts_and_a_long_one_needs_confirming(self):
         self.start()

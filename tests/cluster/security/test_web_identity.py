@@ -1,8 +1,8 @@
 """AssumeRoleWithWebIdentity: which tokens the master accepts, and what it says about the others."""
 import time
-from datetime import datetime
 
 from issuer import ALGORITHMS, CURVES, b64url, ec_key, encode, mint, rsa_key
+from prerequisites import seconds_of
 from s3 import S3, text
 from sessions import FORM, policy, statement
 from web_identity import GRANTS, WebIdentityTest, failed_check
@@ -11,7 +11,7 @@ TOKEN_MAX = 20000
 
 
 def expiration(response):
-    return datetime.fromisoformat(text(response, "*/Credentials/Expiration")).timestamp()
+    return seconds_of(text(response, "*/Credentials/Expiration"))
 
 
 class Quick(WebIdentityTest):

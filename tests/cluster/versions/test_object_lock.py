@@ -1,5 +1,4 @@
 """Object lock: retention, legal hold and the default retention, through S3 and the native API."""
-import datetime
 import json
 import shutil
 import time
@@ -10,6 +9,7 @@ from access import Secret, basic, file_with
 from harness import SLOW, Cluster, poll
 from locks import BYPASS, EARLY, HOLD, LATE, MODE, UNTIL, LockTest, configuration, versioning
 from masters import have_etcd
+from prerequisites import seconds_of
 from s3 import endpoint_of, text, texts, with_endpoint
 from s3_stores import S3Masters
 from shards import Joining, ShardsTest
@@ -105,7 +105,7 @@ class Requests(LockTest):
         for name in ("-s3", "-copy", "-parts", "-native", "-from"):
             mode, until, hold = self.lock_of(self.k + name)
             self.assertEqual((mode, hold), ("COMPLIANCE", None), name)
-            self.assertAlmostEqual(datetime.datetime.fromisoformat(until).timestamp(),
+            self.assertAlmostEqual(seconds_of(until),
                                    time.time() + 2 * 86400, delta=600)
         self.put_in_parts(self.k, [b"part"], {MODE: "GOVERNANCE", UNTIL: LATE, HOLD: "ON"})
         self.assertEqual(self.lock_of(self.k), ("GOVERNANCE", LATE, "ON"))
