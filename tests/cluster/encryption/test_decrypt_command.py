@@ -3,6 +3,7 @@ import base64
 import os
 import pathlib
 import pty
+import subprocess
 import tempfile
 import unittest
 
@@ -10,6 +11,7 @@ import decrypter
 from ciphertexts import FIELDS, CiphertextTest, larder_decrypt
 from client_keys import KEY, OTHER_KEY
 from coding import files_of
+from harness import BIN
 from layout import file_path, mkv_path
 
 # Never change this vector, because stored objects have its format.
@@ -63,6 +65,14 @@ class Vector(unittest.TestCase):
         for key in (OTHER_KEY, b"\xff\xfe" + bytes(29) + b"\n"):
             self.refuses("the key or the name is wrong", self.file(), key=key)
         self.refuses("another key", self.file(), "--label", LABEL, key=OTHER_KEY)
+
+    def test_a_key_in_place_of_its_file_is_not_repeated(self):
+        for key in KEY.hex(), KEY.hex()[:-1], KEY.decode(), base64.b64encode(KEY).decode():
+            for args in [key], [self.file(), key], [key, self.file()]:
+                done = subprocess.run([BIN + "/larder", "decrypt", *args], capture_output=True, text=True)
+                self.assertEqual(done.returncode, 2)
+                self.assertNotIn(key[:16], done.stdout + done.stderr)
+            self.assertIn("not the key itself", done.stderr)
 
     def test_names(self):
         for name in (NAME, file_path(NAME), mkv_path(NAME), file_path(NAME, 17) + "v", file_path(NAME)[6:]):

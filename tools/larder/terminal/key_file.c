@@ -50,7 +50,11 @@ bool key_file_read(struct client_key *key, const char *path)
     FILE *file = fopen(path, "rbe");
     size_t len = file ? fread(content, 1, sizeof content, file) : 0;
     key->is_set = false;
-    if (!file || ferror(file))
+    if (!file) /* The message omits the path, which may be the key itself. */
+        output_error("could not open the key file: %s. KEYFILE must be the path of a file that "
+                     "contains the key, and not the key itself",
+                     strerror(errno));
+    else if (ferror(file))
         output_file_error("could not read the key file", path, strerror(errno));
     else if (!key_file_parse(key, content, len))
         output_file_error("found no key in", path,
