@@ -68,6 +68,13 @@ class EncryptedTest(FollowCase):
                        check=True, umask=0o022)
         self.assertEqual((plain.read_bytes(), plain.stat().st_mode & 0o777), (b"text", 0o600))
 
+    def test_the_marker_of_a_folder(self):
+        for name, value in ("a/", b""), ("a/b", b"text"), ("empty/", b""):
+            self.ok(self.s3.put("/photos/" + name, value, keyed()))
+        local = self.home / "local"
+        self.once(0, f"{local}/", **BACKUP).run_rclone("check", "--download", str(local), "store:")
+        self.assertEqual([path for path in local.rglob("*") if path.is_file()], [local / "photos/a/b"])
+
     def test_the_stamp_ages_without_the_permission(self):
         self.put("plain")
         service = self.follow("store:", "copy:copy")
@@ -78,7 +85,9 @@ class EncryptedTest(FollowCase):
 
     def test_a_target_that_drops_metadata(self):
         self.put("a", fields=keyed())
-        self.assertIn("drops user metadata", self.once(1, ":memory:copy", RCLONE_RETRIES="1", **BACKUP).log())
+        log = self.once(1, ":memory:copy", RCLONE_RETRIES="1", **BACKUP).log()
+        self.assertIn("drops user metadata", log)
+        self.assertNotIn("permission 'ciphertext'", log)
         script = self.home / "rclone"
         script.write_text('#!/bin/bash\ncase " $* " in *" copy "*) set -- "${@/--metadata/--quiet}"\nesac\n'
                           f'exec {shutil.which("rclone")} "$@"\n')

@@ -93,8 +93,10 @@ static void add_entry(const struct list *list, const struct catalog_entry *entry
     }
     if (list->kind != UPLOADS && !entry->marker) {
         s3_xml(s3, "ETag", entry->etag);
+        /* Backup programs recognize a folder's marker only if its size is 0. */
+        bool is_folder = !entry->size && entry->key[entry->len - 1] == '/';
         bool is_ciphertext =
-            entry->encrypted_size && s3_sees_ciphertext(s3, entry->key, entry->len);
+            entry->encrypted_size && !is_folder && s3_sees_ciphertext(s3, entry->key, entry->len);
         s3_xml_number(s3, "Size", is_ciphertext ? entry->encrypted_size : entry->size);
     }
     if (entry->algorithm) {

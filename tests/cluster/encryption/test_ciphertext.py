@@ -42,6 +42,11 @@ class CiphertextTest(S3Test):
         self.refused(self.root.get("/files/a"), 400, "InvalidRequest")
         self.refused(self.s3.get("/files/a", partNumber=1), 400, "InvalidRequest")
 
+    def test_the_marker_of_a_folder_is_listed_as_empty(self):
+        for name, value in ("empty", b""), ("folder/", b""), ("full/", b"x"):
+            self.ok(self.root.put("/files/" + name, value, keyed()))
+        self.assertEqual(texts(self.s3.get("/files"), "Contents/Size"), ["56", "0", "57"])
+
     def test_full_metadata_survives_and_no_checksum_of_ciphertext_does(self):
         own = {MD5: "plain", "x-amz-meta-a": "x" * 2033}
         stored, fields = self.back_up(b"plain", own)

@@ -611,10 +611,11 @@ static enum comparison make_equal(struct follower *follower, struct extras *extr
     bool has_deleted = rclone_delete(&follower->remotes, &extras->seen) &&
                        rclone_delete(&follower->remotes, &extras->unseen);
     bool has_copied = is_empty || rclone_copy_all(&follower->remotes, RCLONE_OVERWRITE);
-    if (!has_copied && survey->encrypted->len)
+    if (!has_copied && survey->encrypted->len && !rclone_reads_ciphertext(&follower->remotes))
         log_event(LOG_WARN, "follow",
-                  "event=has_encrypted why=\"SOURCE has encrypted objects, so its access key needs "
-                  "the permission 'ciphertext'; see larder-offsite(7)\"");
+                  "event=has_encrypted why=\"rclone cannot read an encrypted object. Check that "
+                  "SOURCE's access key has the permission 'ciphertext', and run 'larder verify'; "
+                  "see larder-offsite(7)\"");
     return has_deleted && has_copied ? COMPARED : COMPARISON_FAILED;
 }
 

@@ -607,6 +607,14 @@ bool rclone_check_labels(const struct rclone_remotes *remotes, const struct buf 
            !is_missing;
 }
 
+bool rclone_reads_ciphertext(const struct rclone_remotes *remotes)
+{
+    const char *names = buf_text(&remotes->encrypted);
+    const struct rclone_run run = {.names = names, .names_len = strcspn(names, "\n")};
+    SCOPED_JSON *objects = list_metadata(remotes->source, run);
+    return *label_of(json_item(objects, 0));
+}
+
 /* --- Comparisons --- */
 
 bool rclone_list_differences(const struct rclone_remotes *remotes, rclone_listed *each, void *arg)

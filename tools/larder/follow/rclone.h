@@ -79,6 +79,9 @@ void rclone_list_buckets(const char *source, rclone_timed *each, void *arg);
 /* Prints an error and returns false if the target has one of these objects without a label,
  * although it is encrypted. */
 bool rclone_check_labels(const struct rclone_remotes *remotes, const struct buf *names) MUST_CHECK;
+/* Returns whether the source shows the label of its first encrypted object, which proves that its
+ * access key has the permission `ciphertext`. */
+bool rclone_reads_ciphertext(const struct rclone_remotes *remotes) MUST_CHECK;
 
 /* Calls `each`, at least once, for every object that rclone_copy_all() would copy. */
 bool rclone_list_differences(const struct rclone_remotes *remotes, rclone_listed *each,
