@@ -1,9 +1,11 @@
 """The native API, the commands and the console cannot send a client's key, so they never get ciphertext."""
+import io
 import json
 import os
 import pathlib
 import subprocess
 import tempfile
+import zipfile
 
 import coding
 from access import Secret, file_with
@@ -123,6 +125,27 @@ class WithoutKey(S3Test):
         for response in refusals:
             self.assertIn(WHY.decode(), text_of(self.expect(response, 400)))
             self.assertNotIn("content-disposition", response.headers)
+
+    def test_a_zip_download_is_refused_before_it_begins(self):
+        user, prefix = User(self.enterContext(Console(self.c))), self.b + "/"
+        self.ok(self.s3.put(prefix + "a/", b"", keyed()))
+        self.ok(self.s3.put(prefix + "a/large", PART))
+        self.ok(self.s3.put(prefix + "large", PART))
+        self.ok(self.s3.put(prefix + "z/secret.png", TEXT, keyed()))
+
+        for response in (user.get("/zip?prefix=" + prefix),
+                         user.post("/zip", prefix=prefix, folder="a/", object="secret.png"),
+                         user.post("/zip", prefix=prefix, object="large", folder="z/")):
+            self.assertRegex(text_of(self.expect(response, 400)), "secret.png.*" + WHY.decode())
+
+        archive = zipfile.ZipFile(io.BytesIO(self.ok(user.get(f"/zip?prefix={prefix}a/")).body))
+        self.assertEqual((archive.namelist(), archive.testzip()), (["a/", "a/large"], None))
+
+    def test_an_encrypted_marker_does_not_stop_the_download_of_its_folder(self):
+        self.ok(self.s3.put(self.b + "/a/b/", b"", keyed()))
+        self.ok(self.s3.put(self.b + "/a/b/plain", TEXT))
+        self.run_tool("get", "-r", self.b + "/a", self.dir)
+        self.assertEqual([path.read_bytes() for path in self.dir.rglob("plain")], [TEXT])
 
 
 class OtherStores(ImportTest):

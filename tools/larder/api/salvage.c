@@ -145,6 +145,14 @@ bool salvage_run(const struct download *download)
     struct salvage salvage = {.download = download};
     if (!find_object(download, &salvage.object))
         return false;
+    if (salvage.object.encrypted_size) {
+        output_error(
+            "could not salvage the object, because it is encrypted with a client's key (SSE-C).\n"
+            "An S3 client with that key can still read the ranges before and after a corrupt\n"
+            "block, for example with 'aws s3api get-object --range bytes=FIRST-LAST'.");
+        return false;
+    }
+
     /* An existing file may be a better copy, so it is never replaced. */
     salvage.fd = open(download->file, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0666);
     if (salvage.fd < 0) {

@@ -3,7 +3,8 @@
  * time in the visitor's session, so the master checks the permission for each object.
  *
  * Any failure ends the whole download. Before the first bytes have been sent, the visitor gets an
- * error page. Afterwards, the response is aborted, and the reason goes to the log.
+ * error page. Afterwards, the response is aborted, and the reason goes to the log. The console
+ * can never read an encrypted object, so it searches the listings for one before it sends anything.
  */
 #include <string.h>
 
@@ -109,7 +110,48 @@ static bool add_object(struct archive *archive, const struct key *key, bool is_l
     return (archive->has_entry || add_chunk(archive, "", 0)) && zip_writer_end(&archive->zip);
 }
 
-static bool add_folder(struct archive *archive, const char *folder)
+static bool is_folder_marker(const struct listed_object *object)
+{
+    return !object->size && object->key.bytes[object->key.len - 1] == '/';
+}
+
+/* An encrypted marker of a folder cannot be read, but the listing has all that its entry needs. */
+static bool add_listed(struct archive *archive, const struct listed_object *object,
+                       const struct key *next)
+{
+    const struct key *key = &object->key;
+    archive->is_taken = next && may_precede_folder(key, next) && is_also_folder(archive, key);
+    if (!object->encrypted_size || !is_folder_marker(object))
+        return add_object(archive, key, true);
+
+    if (!zip_writer_begin(&archive->zip, key->bytes + archive->above, archive->is_taken, 0,
+                          (time_t)(object->time_ms / 1000)))
+        return false;
+    return zip_writer_end(&archive->zip);
+}
+
+/* Fails if the object is encrypted. */
+static bool check_listed(struct archive *archive, const struct listed_object *object,
+                         const struct key *next UNUSED)
+{
+    struct session *session = &archive->visit->session;
+    if (!object->encrypted_size || is_folder_marker(object))
+        return true;
+
+    buf_adds(&archive->doing, "read ");
+    key_encode(&archive->doing, object->key.bytes, object->key.len);
+    session->status = 400;
+    buf_clear(&session->why);
+    buf_addf(&session->why, ": %s. To get a ZIP file, select only the other objects",
+             status_text(ST_NEEDS_KEY));
+    return false;
+}
+
+/* Handles an object of a folder, and returns false on failure. `next` is NULL for the last one. */
+typedef bool listed_action(struct archive *archive, const struct listed_object *object,
+                           const struct key *next);
+
+static bool walk_folder(struct archive *archive, const char *folder, listed_action *action)
 {
     struct client *client = archive->visit->session.client;
     SCOPED_BUF prefix = BUF_INIT;
@@ -119,17 +161,34 @@ static bool add_folder(struct archive *archive, const char *folder)
     enum status st = buf_ok(&prefix) ? object_list_next(&list, &object) : ST_NO_MEMORY;
     bool ok = true;
     while (!st && ok) {
-        const struct key key = object.key;
+        const struct listed_object current = object;
         st = object_list_next(&list, &object);
-        archive->is_taken =
-            !st && may_precede_folder(&key, &object.key) && is_also_folder(archive, &key);
-        ok = (!st || st == ST_NOT_FOUND) && add_object(archive, &key, true);
+        if (!st || st == ST_NOT_FOUND)
+            ok = action(archive, &current, st ? NULL : &object.key);
     }
     object_list_free(&list);
     if (!st || st == ST_NOT_FOUND)
         return ok;
     bool is_refused = st == ST_PEER && client_status(client) >= 400;
     return fail_request(archive, is_refused ? ST_OK : st, "list", folder);
+}
+
+/* Fails if the selection has an encrypted object. If a single object cannot be looked up, reading
+ * it will show the reason. */
+static bool check_selection(struct archive *archive, struct selection selection)
+{
+    struct client *client = archive->visit->session.client;
+    struct selected row;
+    struct listed_object object;
+    enum status unused;
+    bool ok = true;
+    while (ok && selection_next(&selection, &row)) {
+        if (row.folder)
+            ok = walk_folder(archive, row.key.bytes, check_listed);
+        else if (object_list_find(client, &row.key, &object, &unused) == OBJECT_FOUND)
+            ok = check_listed(archive, &object, NULL);
+    }
+    return ok;
 }
 
 static bool add_selection(struct archive *archive, struct selection *selection)
@@ -140,7 +199,7 @@ static bool add_selection(struct archive *archive, struct selection *selection)
         has_folder = row.folder;
     while (selection_next(selection, &row)) {
         archive->is_taken = has_folder && !row.folder && is_also_folder(archive, &row.key);
-        if (!(row.folder ? add_folder(archive, row.key.bytes)
+        if (!(row.folder ? walk_folder(archive, row.key.bytes, add_listed)
                          : add_object(archive, &row.key, false)))
             return false;
     }
@@ -182,7 +241,13 @@ static void send_archive(struct visit *visit, struct selection *selection)
     buf_adds(&request->disposition, "attachment; filename*=UTF-8''");
     key_encode(&request->disposition, name, strcspn(name, "/"));
     buf_adds(&request->disposition, strcspn(name, "/") ? ".zip" : "objects.zip");
-    bool ok = selection ? add_selection(&archive, selection) : add_folder(&archive, visit->key);
+
+    bool ok = selection ? check_selection(&archive, *selection)
+                        : walk_folder(&archive, visit->key, check_listed);
+    if (ok)
+        ok = selection ? add_selection(&archive, selection)
+                       : walk_folder(&archive, visit->key, add_listed);
+
     if (ok && !archive.zip.count)
         visit_refuse(visit, 404, "Nothing to download", "The folder has no objects.");
     else if (!ok || !zip_writer_finish(&archive.zip))
