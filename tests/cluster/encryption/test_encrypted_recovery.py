@@ -7,6 +7,7 @@ import decrypter
 from ciphertexts import CiphertextTest, label_of, larder_decrypt
 from client_keys import FRAME_TEXT, KEY, keyed
 from coding import PAUSED, convert, files_of, labels_of, wait_labels
+from corruption import flip_in_file
 from harness import seed
 from s3 import PART, texts
 
@@ -100,3 +101,22 @@ class Recovery(CiphertextTest):
         self.add("/unequal", [(1000 + 2 * n, self.part(n)) for n in range(22)])
         self.assertNotIn("x", label_of(files_of(self.c, self.b + "/unequal")[0].path))
         self.assertIn(b"Larder-Segments: ", self.go_through_life(ranges=5))
+
+        # The master has learned the sizes, so a range no longer needs the start of the object.
+        name = self.b + "/unequal"
+        for file in files_of(self.c, name):
+            flip_in_file(file.path, 100)
+        self.same(self.expect(self.get_range(name, "", 9), 206).body, PART[-9:])
+
+    def test_ranges_salvage_a_corrupt_object(self):
+        name = self.b + "/corrupt"
+        value = self.put_keyed(name, self.part(1))
+        self.c.settle()
+        for file in files_of(self.c, name):
+            flip_in_file(file.path, 2 << 20)
+        self.c.larder("scrub", "--wait")
+
+        done = self.run_tool(self.c, 1, "get", "--salvage", name, self.c.path("out"))
+        self.assertIn(b"--range", done.stderr)
+        self.same(self.get_range(name, 0, 999999).body, value[:1000000])
+        self.same(self.get_range(name, 3 << 20, "").body, value[3 << 20:])

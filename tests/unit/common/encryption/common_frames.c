@@ -3,6 +3,7 @@
 
 #include "common/encryption/cipher_label.h"
 #include "common/encryption/frames.h"
+#include "common/encryption/layout_cache.h"
 #include "common/format/objects/key.h"
 #include "common/format/objects/meta.h"
 #include "tests/unit/rows.h"
@@ -216,6 +217,111 @@ START_TEST(drawn_ranges)
 }
 END_TEST
 
+/* An object whose layout has no sizes. */
+struct unsized {
+    struct buf stored, plain, layout;
+    struct segment_cursor first;
+};
+
+static struct unsized draw_unsized(void)
+{
+    enum { COUNT = 12 };
+    struct unsized object = {0};
+    struct segment segments[COUNT];
+    for (unsigned i = 0; i < COUNT; i++) {
+        segments[i] = (struct segment){2 * i + 1, FRAME_TEXT * (1 + below(4)) - 1 + below(3)};
+        add_segment(&object.stored, &object.plain, segments[i]);
+    }
+
+    segments_add_layout(&object.layout, segments, COUNT, false);
+    ck_assert(segments_read_layout(&object.first, object.layout.data, object.stored.len));
+    return object;
+}
+
+static void free_unsized(struct unsized *object)
+{
+    buf_free(&object->stored);
+    buf_free(&object->plain);
+    buf_free(&object->layout);
+}
+
+/* Reads a range through the cache, checks its text, and returns its span. */
+static struct frame_span read_cached(const struct unsized *object, struct layout_id layout_id,
+                                     size_t offset, size_t length)
+{
+    struct layout_read read = {.id = layout_id};
+    const struct frame_span span = layout_cache_span(&read, object->first, offset, length);
+    struct frames *frames = frames_new(&key, &name, id);
+    SCOPED_BUF text = BUF_INIT;
+    frames_expect(frames, &span);
+
+    for (uint64_t at = span.offset; text.len < span.skip + length;) {
+        struct frame_head head;
+        ck_assert(open_at(frames, &object->stored, &at, &text));
+        ck_assert_uint_le(at, span.end);
+        ck_assert(frame_read_head(&head, frame));
+        layout_cache_learn(&read, &head);
+    }
+
+    ck_assert(!memcmp(text.data + span.skip, object->plain.data + offset, length));
+    frames_free(frames);
+    return span;
+}
+
+START_TEST(no_frame_is_skipped_twice)
+{
+    struct unsized object = draw_unsized();
+    for (unsigned char round = 0; round < 8; round++) {
+        const struct layout_id layout_id = {.seal = {1, round}, .stored = object.stored.len};
+        size_t reached = 0;
+        for (int i = 0; i < 20; i++) {
+            size_t offset = below(object.plain.len);
+            size_t length = 1 + below(object.plain.len - offset) % 200000;
+            struct frame_span span = read_cached(&object, layout_id, offset, length);
+
+            ck_assert(span.skip < FRAME_TEXT || offset - span.skip >= reached);
+            if (offset + length <= reached)
+                ck_assert_uint_lt(span.end - span.offset, length + (size_t)3 * FRAME_MAX);
+            else
+                reached = offset + length;
+        }
+    }
+    free_unsized(&object);
+}
+END_TEST
+
+START_TEST(the_cache_keeps_objects_apart)
+{
+    struct unsized object = draw_unsized();
+    const size_t stored = object.stored.len, last = object.plain.len - 1;
+    const struct {
+        const char *name;
+        struct layout_id id;
+        bool is_known;
+    } rows[] = {
+        {"the first read", {{2}, "a", stored}, false},
+        {"another seal", {{3}, "a", stored}, false},
+        {"another MD5", {{2}, "b", stored}, false},
+        {"another size", {{2}, "a", stored + 1}, false},
+        {"the second read", {{2}, "a", stored}, true},
+    };
+    FOR_EACH (row, rows)
+        ck_row((read_cached(&object, row->id, last, 1).offset > 0) == row->is_known);
+
+    /* A read whose object is evicted must not teach the object that takes its slot. */
+    struct layout_read evicted = {.id = {{4}, "", stored}}, other = evicted;
+    (void)layout_cache_span(&evicted, object.first, 0, 1);
+    for (int i = 0; i < LAYOUT_CACHE_OBJECTS; i++) {
+        other.id.stored++;
+        (void)layout_cache_span(&other, object.first, 0, 1);
+    }
+    ck_assert_uint_eq(other.slot, evicted.slot);
+    layout_cache_learn(&evicted, &(struct frame_head){.is_last = true, .length = 1});
+    ck_assert_uint_eq(read_cached(&object, other.id, last, 1).offset, 0);
+    free_unsized(&object);
+}
+END_TEST
+
 int main(void)
 {
     const TTest *const tests[] = {which_layouts_are_valid,
@@ -223,6 +329,8 @@ int main(void)
                                   a_frame_is_bound_to_its_object,
                                   no_changed_label_is_valid,
                                   drawn_ranges,
+                                  no_frame_is_skipped_twice,
+                                  the_cache_keeps_objects_apart,
                                   NULL};
     Suite *suite = suite_create("frames");
     suite_case(suite, "frames", tests);
