@@ -6,6 +6,10 @@
  * stored size. The label itself is withheld, because it lets its reader test guesses of the key. */
 #define HEADER_ENCRYPTED_SIZE "Larder-Encrypted-Size"
 
+/* Marks a volume server's response to another server's HEAD, if the file has lost its attributes
+ * and begins like ciphertext; see common/encryption/lost_label.h. */
+#define HEADER_LOST_LABEL "Larder-Lost-Label"
+
 /* A master repeats this parameter of a request in its redirect. It shows the volume server that the
  * request is a client's, although `larder get` sends HEADER_INTERNAL. */
 #define REDIRECT_PARAMETER "redirect"

@@ -18,10 +18,12 @@
 #include "common/base/table.h"
 #include "common/base/text.h"
 #include "common/encryption/cipher_label.h"
+#include "common/encryption/lost_label.h"
 #include "common/format/objects/meta_vote.h"
 #include "common/format/objects/stored_headers.h"
 #include "common/http/client/http_client.h"
 #include "common/http/client/last_modified.h"
+#include "common/protocol/encrypted_reads.h"
 #include "common/protocol/headers.h"
 #include "master/buckets/settings.h"
 #include "master/context.h"
@@ -387,6 +389,8 @@ static void add_vote(struct lookup *lookup, const struct http_call *call)
     bool has_attributes = !unverified && (md5 || http_call_header(call, HEADER_DIGEST));
     SCOPED_BUF lines = BUF_INIT;
     http_call_each_header(call, stored_headers_collect, &lines);
+    if (!lines.len && http_call_header(call, HEADER_LOST_LABEL))
+        buf_adds(&lines, LOST_LABEL_LINE);
     meta_add_type(&lines, http_call_header(call, "Content-Type"));
     meta.headers = buf_text(&lines);
     meta_votes_add(&lookup->votes, &meta, has_attributes);

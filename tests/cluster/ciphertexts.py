@@ -52,8 +52,9 @@ class CiphertextTest(S3Test, BackupTest):
     def same(self, found, expected, what=""):
         self.assertTrue(found == expected, f"{what}: {len(found)} bytes differ from {len(expected)} expected")
 
-    def rebuild(self, c):
+    def rebuild(self, c, status=0):
         self.lose_index(c)
-        self.run_tool(c, 0, "rebuild", "--db", c.path("index"), "--replicas", str(c.replicas),
-                      "--subvolumes", str(c.subvolumes), "--volumes", ",".join(c.names()))
+        done = self.run_tool(c, status, "rebuild", "--db", c.path("index"), "--replicas", str(c.replicas),
+                             "--subvolumes", str(c.subvolumes), "--volumes", ",".join(c.names()))
         c.start_master()
+        return done.stdout

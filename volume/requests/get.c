@@ -47,6 +47,7 @@
 #include "common/format/objects/key.h"
 #include "common/http/server/http_server.h"
 #include "common/http/server/http_unsent.h"
+#include "common/protocol/encrypted_reads.h"
 #include "common/protocol/headers.h"
 #include "volume/config.h"
 #include "volume/disk/disk.h"
@@ -115,6 +116,7 @@ struct get {
     bool needs_lookup;           /* True if planning must wait for the MD5 from a master. */
     bool suspect;                /* True if the object is corrupt or could not be read. */
     bool can_salvage;            /* True if a HEAD has found the file in the quarantine. */
+    bool lost_label;             /* True if the file has no label, but begins like ciphertext. */
     bool started;                /* True once the response headers have been sent. */
 };
 
@@ -426,27 +428,32 @@ static void check_size(struct get *get)
 }
 
 /* Only a master knows whether a file that has lost its attributes is encrypted. If the lookup was
- * skipped or found nothing, the file's first bytes decide. */
-static bool may_be_ciphertext(struct get *get)
+ * skipped or found nothing, the file's first bytes decide. A client is refused such a file. A
+ * server's HEAD gets the verdict, from which a master restores missing metadata. */
+static void detect_ciphertext(struct get *get)
 {
     const struct store_op *op = &get->flow.op;
     const struct store_object *object = &get->object;
     unsigned char start[FRAME_HEAD];
     if (store_content_hash(&object->attributes)[0] ||
-        !(subvolume_marks(subvolumes_find(op->disks, op->subvolume)) & FORMAT_CLIENT_KEYS) ||
-        !response_is_for_client(get->flow.req))
-        return false;
-    if (get->lookup.failed || object->size < sizeof start)
-        return get->lookup.failed;
-    apply_check_result(get, check_read(op, object, 0, (char *)start, sizeof start));
-    return !get->flow.result && frames_are_likely(start, (int64_t)object->size);
+        !(subvolume_marks(subvolumes_find(op->disks, op->subvolume)) & FORMAT_CLIENT_KEYS))
+        return;
+
+    bool is_for_client = response_is_for_client(get->flow.req);
+    bool is_head = http_request_method(get->flow.req) == HTTP_HEAD;
+    if ((is_for_client || is_head) && object->size >= sizeof start) {
+        apply_check_result(get, check_read(op, object, 0, (char *)start, sizeof start));
+        get->lost_label = !get->flow.result && frames_are_likely(start, (int64_t)object->size);
+    }
+
+    if (is_for_client && (get->lost_label || get->lookup.failed))
+        get->flow.result = ST_UNAVAILABLE;
 }
 
 static void get_plan(void *arg)
 {
     struct get *get = arg;
-    if (may_be_ciphertext(get))
-        get->flow.result = ST_UNAVAILABLE;
+    detect_ciphertext(get);
     if (get->flow.result)
         return;
     late_md5_recover_digest(&get->flow.op, &get->object);
@@ -800,6 +807,8 @@ static void get_send_file(struct get *get)
     free_chunks(get);
     limit_unsent(get);
     response_headers(plan, req, &get->object);
+    if (get->lost_label)
+        http_reply_header(req, HEADER_LOST_LABEL, "1");
     /* The file's size could not be confirmed, and the file may be truncated. This header tells a
      * master not to record that size in the index. */
     if (get->lookup.failed || (get->lookup.found && !get->lookup.has_size))

@@ -32,6 +32,8 @@
 #include "common/base/log.h"
 #include "common/base/loop.h"
 #include "common/base/table.h"
+#include "common/encryption/frames.h"
+#include "common/encryption/lost_label.h"
 #include "common/format/objects/key.h"
 #include "common/http/conditions.h"
 #include "volume/disk/disk.h"
@@ -86,7 +88,8 @@ struct listing {
 struct details {
     struct stat info;
     struct store_attributes attributes; /* Set only for files, and only if requested. */
-    bool unreadable;                    /* True if permission to open the file was denied. */
+    bool unreadable;                    /* True if the file may not be opened, or a read failed. */
+    bool lost_label;                    /* See lost_label.h. */
 };
 
 /* Starts reading a directory. Takes ownership of `fd`, even on failure. */
@@ -295,6 +298,24 @@ static enum status read_run(struct listing *l, struct level *level)
 
 /* --- Reading attributes --- */
 
+/* Finds out whether the current file seems to be encrypted, but has no usable label. */
+static void detect_lost_label(const struct listing *l, int fd, const char *name,
+                              struct details *details)
+{
+    unsigned char start[FRAME_HEAD];
+    if (l->headers[0] || store_content_hash(&details->attributes)[0]) {
+        details->lost_label = lost_label_is_in(l->headers);
+        return;
+    }
+    if (details->info.st_size < FRAME_OVERHEAD || label_is_fragment(path_label(name)))
+        return;
+
+    if (subvolume_disk(l->sub)->read(fd, start, sizeof start, 0) == FRAME_HEAD)
+        details->lost_label = frames_are_likely(start, details->info.st_size);
+    else
+        details->unreadable = true;
+}
+
 /* Reads the attributes of one file. If permission is denied, the file is listed as unreadable and
  * the listing continues. The file may have been replaced since its status was read, so it is opened
  * without following a link or waiting on a FIFO. */
@@ -304,10 +325,14 @@ static enum status read_attributes(struct listing *l, int dir, const char *name,
     const struct disk *disk = subvolume_disk(l->sub);
     int fd = disk->open(dir, name, O_RDONLY | O_NOFOLLOW | O_NONBLOCK, 0);
     if (fd >= 0) {
-        enum status st = store_read_attributes(l->sub, fd, l->op, &details->attributes,
-                                               l->with_headers ? l->headers : NULL);
+        bool has_client_keys = subvolume_marks(l->sub) & FORMAT_CLIENT_KEYS;
+        enum status st =
+            store_read_attributes(l->sub, fd, l->op, &details->attributes,
+                                  l->with_headers || has_client_keys ? l->headers : NULL);
         if (!st)
             st = fragment_file_read_seal(l->sub, fd, l->op, path_label(name), &details->attributes);
+        if (!st && has_client_keys)
+            detect_lost_label(l, fd, name, details);
         (void)disk->close(fd);
         return st;
     }
@@ -331,6 +356,8 @@ static void add_meta(const struct details *details, struct buf *out)
     const struct store_attributes *attributes = &details->attributes;
     if (details->unreadable)
         buf_adds(out, ", \"unreadable\":true");
+    if (details->lost_label)
+        buf_adds(out, ", \"lost_label\":true");
     if (attributes->md5[0])
         buf_addf(out, ", \"md5\":\"%s\"", attributes->md5);
     if (attributes->digest[0])

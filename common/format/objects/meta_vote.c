@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "common/base/planted.h"
+#include "common/encryption/lost_label.h"
 #include "common/format/objects/properties.h"
 
 void meta_votes_add(struct meta_votes *votes, const struct meta *meta, bool has_attributes)
@@ -11,11 +12,12 @@ void meta_votes_add(struct meta_votes *votes, const struct meta *meta, bool has_
     struct object_lock lock;
     if (votes->count == RECORD_REPLICAS_MAX)
         return;
-    votes->list[votes->count++] = (struct meta_vote){
-        .size = meta->stored_size,
-        .time_ms = meta->time_ms,
-        .headers = votes->text.len,
-        .has_attributes = has_attributes && object_lock_read(&lock, meta->headers)};
+    votes->list[votes->count++] =
+        (struct meta_vote){.size = meta->stored_size,
+                           .time_ms = meta->time_ms,
+                           .headers = votes->text.len,
+                           .has_attributes = has_attributes && !lost_label_is_in(meta->headers) &&
+                                             object_lock_read(&lock, meta->headers)};
     buf_add(&votes->text, meta->headers, strlen(meta->headers) + 1);
 }
 

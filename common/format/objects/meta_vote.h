@@ -4,7 +4,8 @@
  *
  * - Headers get lost, but do not appear from nowhere. A replica therefore supports every replica of
  *   the same size that has all its headers, and the one with the most support wins.
- * - A replica without intact attributes wins only if there is no other.
+ * - A replica without intact attributes wins only if there is no other. So does a replica with a
+ *   lost label (lost_label.h), which a repair has copied from such a replica.
  * - A copy is never older than its original, so the object's time is the earliest.
  *
  * The module does no I/O.

@@ -8,6 +8,7 @@
 
 #include "common/access/credentials.h"
 #include "common/encryption/frames.h"
+#include "common/encryption/lost_label.h"
 #include "common/format/objects/meta.h"
 #include "common/format/objects/stored_headers.h"
 #include "common/protocol/ciphertext.h"
@@ -41,6 +42,8 @@ const char *ciphertext_why_withheld(const struct s3 *s3, const struct meta *meta
 {
     struct cipher_label label;
     struct segment_cursor unused;
+    if (lost_label_is_in(meta->headers)) /* It must not replace a copy that has the label. */
+        return LOST_LABEL_WHY;
     if (!cipher_label_parse(&label, find(meta->headers, STORED_ENCRYPTED)) ||
         !cipher_label_segments(&label, meta->stored_size, &unused))
         return status_text(ST_ALTERED);

@@ -253,6 +253,7 @@ static void parse_attributes(const struct json *entry, struct listing_item *item
     item->headers = json_text(json_member(entry, "headers"));
     if (with_headers && !item->headers && !item->unreadable)
         item->headers = "";
+    item->lost_label = json_bool(json_member(entry, "lost_label"), false);
     item->bad_headers = json_bool(json_member(entry, "bad_headers"), false);
     item->modified = with_headers ? json_unsigned(entry, "time")
                                   : parse_date(json_text(json_member(entry, "mtime")));

@@ -5,6 +5,7 @@
 #include <sys/xattr.h>
 
 #include "common/base/text.h"
+#include "common/encryption/lost_label.h"
 #include "common/format/erasure/fragment.h"
 #include "tools/larder/terminal/output.h"
 
@@ -98,7 +99,8 @@ const char *ciphertext_label(struct ciphertext *input)
     for (int i = 0; i < input->count && !label; i++) {
         if (read_attribute(input, input->paths[i], "user.larder-encrypted"))
             label = input->fields; /* rclone stores the user metadata of an off-site copy there. */
-        else if (read_attribute(input, input->paths[i], "user.larder.fields"))
+        else if (read_attribute(input, input->paths[i], "user.larder.fields") &&
+                 !lost_label_is_in(input->fields))
             label = stored_headers_find(input->fields, STORED_ENCRYPTED, &unused);
     }
     return label;

@@ -25,6 +25,7 @@
 
 #include "common/base/buf.h"
 #include "common/base/table.h"
+#include "common/encryption/lost_label.h"
 #include "common/format/network/url.h"
 #include "common/http/client/http_fetch.h"
 #include "common/protocol/routes.h"
@@ -40,8 +41,8 @@
 
 const char *problem_name(enum problem problem)
 {
-    static const char *const words[PROBLEM_COUNT] = {"missing", "extra",     "size",   "md5",
-                                                     "few",     "tombstone", "unknown"};
+    static const char *const words[PROBLEM_COUNT] = {"missing", "extra",     "size",    "md5",
+                                                     "few",     "tombstone", "unknown", "label"};
     return words[problem];
 }
 
@@ -211,6 +212,26 @@ static void check_count(struct comparison *comparison)
                     record->location_count);
 }
 
+/* Adds a finding if the object seems encrypted, and neither the index nor a file has its label. A
+ * record that was rebuilt from files without attributes has no MD5. No file is marked as bad. */
+static void check_label(struct comparison *comparison)
+{
+    const struct record *record = comparison->record;
+    bool index_knows = record->md5[0] || record->md5_pending;
+    bool is_lost = false;
+    for (size_t i = 0; i < record->location_count; i++) {
+        const struct scan_file *file = find_file(comparison->group, record, i);
+        if (!file)
+            continue;
+        if (file->has_expected && !file->lost_label)
+            return;
+        is_lost |= file->lost_label && (file->has_expected || !index_knows);
+    }
+
+    if (is_lost)
+        add_finding(comparison, PROBLEM_LABEL, replica_at(""), record->generation, LOST_LABEL_WHY);
+}
+
 /* Checks each file in the record, and fills in the report for the master. A replica at an
  * excluded location keeps the state that the record gives it. */
 static void check_files(struct comparison *comparison)
@@ -326,6 +347,7 @@ enum status examine_compare(const struct inventory *inventory, struct version_re
         findings->at_alternate = comparison.record != records.home;
         check_files(&comparison);
         check_count(&comparison);
+        check_label(&comparison);
         check_tombstones(&comparison);
     }
     for (size_t i = 0; i < group->files.count; i++) {
@@ -656,6 +678,7 @@ bool examiner_repair(struct examiner *examiner, const struct key *key,
     key = record_key(key, findings, &alternate);
     for (size_t i = 0; i < findings->count; i++)
         repairable |= findings->list[i].problem != PROBLEM_EXTRA &&
+                      findings->list[i].problem != PROBLEM_LABEL &&
                       findings->list[i].problem != PROBLEM_TOMBSTONE;
     return repairable && !client_key_request(examiner->client, "REBALANCE", key, "") &&
            client_status(examiner->client) == 204;

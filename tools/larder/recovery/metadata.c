@@ -6,6 +6,7 @@
 
 #include "common/base/buf.h"
 #include "common/base/json_writer.h"
+#include "common/encryption/lost_label.h"
 #include "common/format/objects/guard_keys.h"
 #include "common/format/objects/meta_vote.h"
 #include "common/format/objects/version.h"
@@ -127,11 +128,14 @@ static void add_vote(void *arg, const struct scan_file *file)
     uint64_t size = file->size;
     if (label_is_fragment(file->label) && !(size = coded_size(metadata, file->label.code)))
         return;
-    const struct meta meta = {size, file->modified, file->headers ? file->headers : ""};
+    struct meta meta = {size, file->modified, file->headers ? file->headers : ""};
     bool has_attributes = file->md5[0] || file->has_expected || meta.headers[0];
     if (file->has_expected ? file->expected != file->size
                            : !file->size && !metadata->is_empty && !file->is_needed)
         return;
+
+    if (file->lost_label && !lost_label_is_in(meta.headers))
+        meta.headers = LOST_LABEL_LINE;
     metadata->evidence.unlisted |= file->unreadable || (has_attributes && !file->headers);
     metadata->evidence.on_larder |= inventory_volume(metadata->inventory, file->volume)->is_larder;
     metadata->evidence.bad_headers |= file->bad_headers;
@@ -149,6 +153,14 @@ static bool has_sidecar(struct metadata *metadata, const struct key *object, uin
     return found;
 }
 
+static const char *why_lost(const struct meta *meta, enum meta_verdict verdict)
+{
+    if (lost_label_is_in(meta->headers))
+        return LOST_LABEL_WHY;
+    return verdict == META_DISPUTED ? "its replicas have different headers"
+                                    : "no replica has intact attributes";
+}
+
 static void note_loss(struct metadata *metadata, const struct key *object,
                       const struct record *record, enum meta_verdict verdict, bool held)
 {
@@ -162,15 +174,13 @@ static void note_loss(struct metadata *metadata, const struct key *object,
     if (!naming_is_null(record->naming))
         buf_addf(notes, ", version %s",
                  version_id_text(version_id_of(record->generation, record->naming), id));
-    buf_addf(notes, ": %s%s\n",
-             verdict == META_DISPUTED ? "its replicas have different headers"
-                                      : "no replica has intact attributes",
+    buf_addf(notes, ": %s%s\n", why_lost(&metadata->meta, verdict),
              held ? "; it has a legal hold now" : "");
 }
 
 /* Handles an object whose headers are not certain. Delete markers and internal objects do not need
  * theirs, and WebDAV volumes never had any. A file of generation 0 that has no attributes at all
- * may come from minikeyvalue, so it does not count as a loss. */
+ * may come from minikeyvalue, so it does not count as a loss, unless it seems encrypted. */
 static enum status handle_doubt(struct metadata *metadata, const struct key *key,
                                 const struct record *record, enum meta_verdict verdict)
 {
@@ -179,7 +189,9 @@ static enum status handle_doubt(struct metadata *metadata, const struct key *key
     if (!key_is_client_object(key) || naming_is_marker(record->naming) ||
         !metadata->evidence.on_larder)
         return ST_OK;
-    if (verdict == META_NO_ATTRIBUTES && !record->generation && !metadata->evidence.bad_headers) {
+
+    bool had_headers = metadata->evidence.bad_headers || lost_label_is_in(metadata->meta.headers);
+    if (verdict == META_NO_ATTRIBUTES && !record->generation && !had_headers) {
         metadata->without_attributes++;
         return ST_OK;
     }

@@ -73,8 +73,8 @@ struct scan_file {
      * is never set for sidecars and settings, which have their own rule in resolve.h. */
     bool is_needed;
     bool is_empty_object; /* Set by resolve() if the file lacks attributes but is rightly empty. */
-    bool bad_headers, unreadable, is_draft; /* See struct listing_item. */
-    char md5[MD5_HEX + 1];                  /* The MD5 according to the file's attribute, or "". */
+    bool bad_headers, lost_label, unreadable, is_draft; /* See struct listing_item. */
+    char md5[MD5_HEX + 1];    /* The MD5 according to the file's attribute, or "". */
     struct manifest manifest; /* It is valid only if `has_manifest` is set, and must come last. */
 };
 

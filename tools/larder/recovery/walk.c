@@ -176,6 +176,7 @@ static void describe_file(struct scan_file *file, const struct listing_item *ite
     file->is_draft = item->is_draft;
     file->unlinked = item->unlinked;
     file->bad_headers = item->bad_headers;
+    file->lost_label = item->lost_label;
     file->unreadable = item->unreadable;
     memcpy(file->md5, item->md5, sizeof file->md5);
     if (label_is_fragment(file->label))

@@ -5,6 +5,8 @@
 #define TYPE  "Content-Type: text/odd\n"
 #define LOCK  "Larder-Retention: COMPLIANCE 5000\n"
 #define OTHER "Larder-Retention: COMPLIANCE 1000\n"
+#define LOST  "Larder-Encrypted: lost\n"
+#define LABEL "Larder-Encrypted: 1 a b c\n"
 
 enum { REPLICAS = 3 };
 
@@ -40,6 +42,15 @@ static const struct example {
      {5, 9, LOCK}},
     {{{{3, 9, ""}, false}, {{5, 0, ""}, false}}, 0, META_NO_ATTRIBUTES, {5, 9, ""}},
     {{{{5, 99, ""}, false}}, 8, META_NO_ATTRIBUTES, {5, 8, ""}},
+    {{{{5, 9, ""}, false}, {{5, 9, ""}, false}, {{5, 9, LOST}, false}},
+     0,
+     META_NO_ATTRIBUTES,
+     {5, 9, LOST}},
+    {{{{5, 9, LOST}, false}, {{5, 9, ""}, true}}, 0, META_CERTAIN, {5, 9, ""}},
+    {{{{5, 9, LOST}, true}, {{5, 9, LOST}, true}, {{5, 9, LABEL}, true}},
+     0,
+     META_CERTAIN,
+     {5, 9, LABEL}},
 };
 
 /* Adds the replicas starting at `first`, and going up or down. */

@@ -1,0 +1,110 @@
+"""Disks lose their attributes, and the index is rebuilt. No client may then get ciphertext as the object."""
+import os
+import pathlib
+
+from access import file_with
+from ciphertexts import CiphertextTest, label_of, larder_decrypt
+from client_keys import FRAME_TEXT, keyed
+from coding import content, files_of, wait_labels
+from corruption import strip
+from s3 import endpoint_of, texts
+
+WHY = b"has lost its label"
+ACCOUNTS = "anonymous - read,write,admin\nbackup pw read,ciphertext\n"
+
+
+class LostLabels(CiphertextTest):
+    def setUp(self):
+        self.c = self.keyed_store("--credentials", file_with(ACCOUNTS), volumes=2, replicas=2)
+        self.name = self.b + "/secret"
+        self.value = self.put_keyed(self.name, content(1, FRAME_TEXT + 1))
+
+    def paths(self, name):
+        self.c.settle()
+        return [file.path for file in files_of(self.c, name)]
+
+    def assert_refused(self, name):
+        backup = endpoint_of(self.c.master, account=("backup", "pw"))
+        self.assertIn(WHY, self.expect(self.s3.get(name), 400).body)
+        self.assertIn(WHY, self.expect(self.s3.get(name, keyed()), 500).body)
+        self.assertIn(WHY, self.expect(backup.get(name), 400).body)
+        self.assertIn(WHY, self.s3.copy(name, name + " copy").body)
+        self.assertGreaterEqual(self.c.get(name).status, 400)
+
+    def findings(self):
+        return sorted((found["problem"], found["key"]) for found in self.verify(self.c, 1)["findings"])
+
+    def test_the_objects_are_refused_until_they_are_stored_again(self):
+        others = {self.b + "/empty": b"", self.b + "/joined": [(3, b"part")]}
+        values = {name: self.put_keyed(name, value) for name, value in others.items()}
+        values[self.name] = self.value
+        plain = self.b + "/text"
+        self.ok(self.s3.put(plain, self.value))
+        for name in *values, plain:
+            strip(*self.paths(name))
+
+        self.assertEqual(self.rebuild(self.c, status=1).count(WHY), len(values))
+        self.assertEqual(self.findings(), [("label", name) for name in values])
+        self.assertEqual(texts(self.s3.get(self.b), "Contents/Size"),
+                         [str(len(value)) for value in (*values.values(), self.value)])
+        self.has(plain, self.value)
+
+        for name, value in values.items():
+            self.assert_refused(name)
+            self.put_keyed(name, larder_decrypt(self.paths(name)[0]).stdout)
+            self.same(self.ok(self.s3.get(name, keyed())).body, value)
+        self.assertTrue(self.verify(self.c)["ok"])
+
+    def test_a_repair_keeps_the_doubt_and_the_original_attributes_end_it(self):
+        kept, repaired = self.paths(self.name)
+        original = {name: os.getxattr(kept, name) for name in os.listxattr(kept)}
+        strip(kept, repaired)
+        self.rebuild(self.c, status=1)
+
+        os.remove(repaired)
+        self.repair(self.c, "--settle", "1ms", status=1)
+        wait_labels(self.c, self.name, ["replica"] * 2)
+        self.assertEqual(label_of(repaired), "lost")
+        self.same(larder_decrypt(repaired).stdout, self.value)
+
+        self.rebuild(self.c, status=1)
+        self.assert_refused(self.name)
+        self.assertEqual(self.findings(), [("label", self.name)])
+
+        strip(kept)
+        for name, value in original.items():
+            os.setxattr(kept, name, value)
+        self.rebuild(self.c)
+        self.same(self.ok(self.s3.get(self.name, keyed())).body, self.value)
+        self.assertTrue(self.verify(self.c)["ok"])
+
+    def test_a_master_that_asks_the_volumes_for_the_metadata(self):
+        paths = self.paths(self.name)
+        stored = self.read(paths[0])
+        strip(*paths)
+        for path in paths:
+            os.truncate(path, 0)  # The rebuild then records no metadata.
+        self.assertNotIn(WHY, self.rebuild(self.c, status=1))
+
+        for path in paths:
+            pathlib.Path(path).write_bytes(stored)
+        self.assert_refused(self.name)
+
+    def test_the_index_knows_better(self):
+        strip(*self.paths(self.name))
+        self.run_tool(self.c, 0, "verify")
+        self.same(self.ok(self.s3.get(self.name, keyed())).body, self.value)
+
+    def test_a_plain_object_that_looks_like_ciphertext(self):
+        stored = self.read(self.paths(self.name)[0])
+        self.ok(self.s3.put(self.b + "/copy", stored))
+        strip(self.paths(self.b + "/copy")[0])
+        self.rebuild(self.c)
+        self.has(self.b + "/copy", stored)
+
+        # These disks have never had an encrypted object.
+        self.c = self.keyed_store()
+        self.ok(self.s3.put(self.b + "/copy", stored))
+        strip(*self.paths(self.b + "/copy"))
+        self.rebuild(self.c)
+        self.has(self.b + "/copy", stored)
