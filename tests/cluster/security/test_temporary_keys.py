@@ -80,7 +80,7 @@ class OneMaster(SessionTest):
                     policy({**everything, "Condition": {"Bool": {"aws:Unknown": "true"}}})):
             self.sts_refused(ask(s3, Policy=bad), 400, "MalformedPolicyDocument")
         self.sts_refused(ask(s3, RoleArn="x" * 16384), 400, "MaxMessageLengthExceeded")
-        self.sts_refused(ask(s3, Action="GetCallerIdentity"), 501, "NotImplemented")
+        self.sts_refused(ask(s3, Action="GetFederationToken"), 501, "NotImplemented")
 
         body = b"Action=AssumeRole"
         for claimed in ("UNSIGNED-PAYLOAD", sha256(b"other")):
@@ -92,6 +92,19 @@ class OneMaster(SessionTest):
         self.sts_refused(s3.post("/", body, FORM, expires=60), 403, "AccessDenied")
         self.sts_refused(ask(S3(s3.port, (ROOT[0], "wrong"))), 403, "SignatureDoesNotMatch")
         self.expect(anonymous.post("/", body, {**FORM, **basic(":".join(ROOT))}), 403)
+
+    def test_the_callers_identity(self):
+        master, action = self.secured().master, "GetCallerIdentity"
+        reader = endpoint_of(master, account=READER)
+        session = Session.of(reader, Policy=policy(statement("s3:*", "*", "Deny")))
+        for client, arn in ((reader, "arn:aws:iam::000000000000:user/reader"),
+                            (session, "arn:aws:sts::000000000000:assumed-role/larder/" + session.key)):
+            response = self.ok(ask(client, Action=action))
+            self.assertEqual(text(response, action + "Result/Arn"), arn)
+            self.assertEqual(text(response, action + "Result/Account"), "000000000000")
+
+        self.sts_refused(ask(endpoint_of(master), Action=action), 403, "AccessDenied")
+        self.sts_refused(ask(session.but(secret="wrong"), Action=action), 403, "SignatureDoesNotMatch")
 
     def test_the_service_and_a_byte_order_mark(self):
         self.secured()
@@ -179,6 +192,7 @@ class OneMaster(SessionTest):
     def test_a_store_without_credentials(self):
         self.store(volumes=1)
         self.sts_refused(ask(self.s3), 501, "NotImplemented", "--credentials")
+        self.ok(ask(self.s3, Action="GetCallerIdentity"))
 
     def test_a_policy_for_one_table(self):
         self.secured()
