@@ -1,5 +1,6 @@
 """minio-py's admin client and mc's listings have the same results on larder as on a real MinIO."""
 import json
+import re
 import subprocess
 import tempfile
 
@@ -10,6 +11,7 @@ from supervised import Endpoint, ServerTest
 
 from minio import MinioAdmin  # on the path by way of `real_minio`
 from minio.credentials import StaticProvider
+from minio.error import MinioAdminException
 
 SECRET = "the/secret+key"
 LISTINGS = ("accesskey ls store", "accesskey ls store app nobody idle --svcacc-only", "policy entities store",
@@ -64,6 +66,11 @@ class AdminClients(ServerTest):
         seen[0]["app"]["policyName"] = sorted(seen[0]["app"]["policyName"].split(","))
         self.assertEqual(json.loads(admin.info())["mode"], "online")
         self.assertIn("Uptime", self.mc(url, "info store"))
+
+        # Terraform's provider recognizes a missing service account by this whole message.
+        with self.assertRaises(MinioAdminException) as missing:
+            admin.get_service_account("missing")
+        seen.append(re.search(r'Message(?:":"|>)([^"<]+)', str(missing.exception))[1])
         return admin, seen
 
     def test_same_results_as_on_minio(self):
