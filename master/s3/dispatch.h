@@ -40,7 +40,8 @@ struct s3_operation {
     const char *parameters, *headers;
 };
 
-/* Sets s3->operation. Returns false if the request was refused. */
+/* Sets s3->operation, and removes from s3->head the headers that are meant for other operations.
+ * Returns false if the request was refused. */
 bool s3_dispatch(struct s3 *s3) MUST_CHECK;
 
 #endif

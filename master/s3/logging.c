@@ -12,6 +12,7 @@
 #include "master/http/request_log.h"
 #include "master/s3/dispatch.h"
 #include "master/s3/objects/post_object.h"
+#include "master/s3/objects/properties.h"
 #include "master/s3/objects/receipt.h"
 #include "master/s3/operations.h"
 #include "master/s3/s3.h"
@@ -44,6 +45,7 @@ static const char *irregular_name(const struct s3 *s3)
                  {s3_complete_upload, "CompleteMultipartUpload"},
                  {s3_abort_upload, "AbortMultipartUpload"},
                  {s3_list_parts, "ListParts"},
+                 {s3_list_annotations, "ListObjectAnnotations"},
                  {s3_list_uploads, "ListMultipartUploads"},
                  {s3_list_versions, "ListObjectVersions"},
                  {s3_list_objects, "ListObjects"},

@@ -20,7 +20,7 @@ IMPLEMENTED = set("""
 UNSET = {
     200: """GetBucketAccelerateConfiguration GetBucketAcl GetBucketLocation GetBucketLogging
         GetBucketNotification GetBucketNotificationConfiguration GetBucketRequestPayment GetBucketVersioning
-        GetObjectAcl""",
+        GetObjectAcl ListObjectAnnotations""",
     204: """DeleteBucketCors DeleteBucketEncryption DeleteBucketLifecycle DeleteBucketOwnershipControls
         DeleteBucketPolicy DeleteBucketReplication DeleteBucketTagging DeleteBucketWebsite
         DeletePublicAccessBlock""",

@@ -55,6 +55,20 @@ void s3_find_properties_eager(struct s3 *s3,
     s3_find_version_eager(s3, &request->object, looked_up, request);
 }
 
+static void send_no_annotations(struct s3 *s3, const struct stored *object UNUSED)
+{
+    s3_xml_begin(s3, "ListObjectAnnotationsOutput");
+    s3_xml(s3, "Annotations", "");
+    s3_xml_number(s3, "AnnotationCount", 0);
+    s3_respond(s3, 200);
+}
+
+/* No object has annotations, but clients list them in order to copy all of its properties. */
+void s3_list_annotations(struct s3 *s3)
+{
+    s3_find_properties_eager(s3, send_no_annotations);
+}
+
 /* --- Changing a property --- */
 
 static void changed(void *arg, enum status st, const char *why, const char *md5 UNUSED)

@@ -43,6 +43,7 @@ bool s3_collect_properties(struct s3 *s3, const struct stored *original, struct 
                            struct buf *tags) MUST_CHECK;
 /* Adds the headers that describe the properties among `lines` to a GET's or HEAD's response. */
 void s3_property_headers(const struct s3 *s3, const char *lines);
+void s3_list_annotations(struct s3 *s3);
 
 /* --- tagging.c --- */
 void s3_get_object_tagging(struct s3 *s3);
@@ -58,6 +59,9 @@ void s3_get_legal_hold(struct s3 *s3);
 void s3_put_legal_hold(struct s3 *s3);
 /* This is the part of s3_collect_properties() that concerns the lock. */
 bool s3_collect_lock(struct s3 *s3, struct buf *lines) MUST_CHECK;
+/* Only CreateMultipartUpload can lock an upload, but some clients repeat its headers when they
+ * complete it. Refuses the request and returns false if it asks for more than `upload` has. */
+bool s3_check_repeated_lock(struct s3 *s3, const struct stored *upload) MUST_CHECK;
 /* Enables versioning and object lock in `settings`, if a CreateBucket request asks for that.
  * Returns false if it has refused the request. */
 bool s3_initial_lock(struct s3 *s3, struct settings_change *settings) MUST_CHECK;

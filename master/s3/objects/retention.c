@@ -91,6 +91,34 @@ bool s3_collect_lock(struct s3 *s3, struct buf *lines)
     return s3_check(s3, st ? st : stored_headers_add(lines, PROPERTY_LEGAL_HOLD, hold), NULL);
 }
 
+static bool retention_covers(const struct retention *retention, const char *mode, const char *until)
+{
+    uint64_t until_ms;
+    return mode && until && retention->mode && retention->mode == retention_mode_of(mode) &&
+           iso_time_parse(until, &until_ms) && until_ms <= retention->until_ms;
+}
+
+bool s3_check_repeated_lock(struct s3 *s3, const struct stored *upload)
+{
+    const char *mode = s3_nonempty_header(s3, S3_LOCK_MODE);
+    const char *until = s3_nonempty_header(s3, S3_LOCK_UNTIL);
+    const char *hold = s3_nonempty_header(s3, S3_LOCK_LEGAL_HOLD);
+    bool wants_retention = mode || until, wants_hold = hold && strcasecmp(hold, "OFF") != 0;
+    if (!wants_retention && !wants_hold)
+        return true;
+
+    struct object_lock lock;
+    if (!read_lock(s3, upload, &lock))
+        return false;
+
+    if ((wants_retention && !retention_covers(&lock.retention, mode, until)) ||
+        (wants_hold && lock.hold != LEGAL_HOLD_ON))
+        return refuse(s3, S3_InvalidRequest,
+                      "The request asks for a lock that the upload does not have. Send the "
+                      "x-amz-object-lock- headers with CreateMultipartUpload");
+    return true;
+}
+
 bool s3_initial_lock(struct s3 *s3, struct settings_change *settings)
 {
     const char *wanted = s3_header(s3, S3_BUCKET_LOCK);

@@ -333,6 +333,7 @@ class WithoutTls(NetworkTest, KeyedTest, ShardedS3Test):
         store.wait_settled()
         there = next(self.keys_at(2, [1, 2]))
         self.ok(self.s3.put(there, b"v"))
-        for response in self.s3.put(there, b"v", keyed()), self.s3.copy(there, there, keyed(source=True)):
+        for response in (self.s3.put(there, b"v", keyed()), self.s3.copy(there, there, keyed(source=True)),
+                         self.s3.delete(there, keyed())):
             self.refused(response, 400, "InvalidRequest")
             self.assertIn("cannot be forwarded", text(response, "Message"))

@@ -44,9 +44,9 @@ class AllowListTest(S3Test):
 
     def test_unknown_operations(self):
         s3, k = self.s3, self.k
-        for name in ("annotation", "inventedNextYear"):
+        for name, more in (("annotation", {"annotationName": "a"}), ("inventedNextYear", {})):
             for answer in (s3.put(k, b"label", **{name: ""}), s3.delete(k, **{name: ""}),
-                           s3.get(k, **{name: ""}), s3.get(self.b, **{name: ""}),
+                           s3.get(k, **{name: ""}, **more), s3.get(self.b, **{name: ""}),
                            s3.put(self.b + "-new", **{name: ""}), s3.delete(self.b, **{name: "1"})):
                 self.unsupported(answer, name)
         self.unsupported(s3.delete(k, partNumber=1), "partNumber")
@@ -59,7 +59,8 @@ class AllowListTest(S3Test):
                             ("x-amz-copy-source-range", "bytes=0-1"), ("range", "bytes=0-1"),
                             ("x-amz-metadata-directive", "MERGE")):
             self.unsupported(s3.put(k, b"other", {name: value}), name)
-            self.unsupported(s3.post(k, None, {name: value}, uploads=""), name)
+            if name != "x-amz-copy-source-range":  # CreateMultipartUpload copies nothing.
+                self.unsupported(s3.post(k, None, {name: value}, uploads=""), name)
             self.unsupported(s3.copy(k, self.b + "/copy", {name: value}), name)
         self.unsupported(s3.put(self.b + "-new", None, {"x-amz-bucket-object-lock-enabled": "maybe"}), "lock")
         self.refused(s3.get(k, {"x-amz-server-side-encryption-customer-key": "k"}), 400, "InvalidArgument")
@@ -112,6 +113,7 @@ class AllowListTest(S3Test):
         for query in ({"v": "2"}, {"utm": "mail"}, {"1699999999": ""}, {"3fa9c1": ""}, {"download": ""}):
             self.assertEqual(self.ok(s3.get(k, headers, **query)).body, b"new")
         self.ok(s3.get(k, {"User-Agent": "Mozilla/5.0"}, debug=""))
+        self.assertEqual(self.ok(s3.get(k, {"User-Agent": "Mozilla/5.0"}, annotation="")).body, b"new")
         empty = {"x-amz-checksum-crc32": "AAAAAA=="}
         self.refused(s3.put(k, b"other", empty), 400, "BadDigest")
         self.expect(s3.delete(k, {**headers, **empty}, versionId="null"), 204)

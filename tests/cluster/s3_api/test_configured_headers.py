@@ -1,0 +1,86 @@
+"""Clients may send their configured headers with every request, without gaining a right or losing a lock."""
+from access import file_with
+from client_keys import OTHER_KEY, blocking, keyed
+from harness import SLOW, Cluster, Raw, poll
+from locks import EARLY, HOLD, LATE, MODE, UNTIL, LockTest
+from s3 import delete_document, endpoint_of, text, texts, with_endpoint
+from s3_stores import ROOT
+from sessions import Session, policy, statement
+
+ALGORITHM = "x-amz-server-side-encryption-customer-algorithm"
+
+
+class ConfiguredHeaders(LockTest):
+    @classmethod
+    def setUpClass(cls):
+        accounts = file_with("%s %s admin\n" % ROOT)
+        cls.cluster = Cluster(**with_endpoint("--client-keys", "--credentials", accounts, volumes=1))
+
+    def setUp(self):
+        self.enter(self.cluster.master, account=ROOT)
+        poll("the store accepts keys", 30 * SLOW, lambda: self.s3.put(self.k, b"old", keyed()).status == 200)
+
+    def send_unsigned(self, unsigned, method, body=None, signed=None, **query):
+        head = self.s3.request_head(method, self.k, body, signed, **query)
+        lines = "".join("%s: %s\r\n" % header for header in unsigned.items())
+        with Raw(self.s3.port, 60) as connection:
+            return connection.send(head[:-2] + lines.encode() + b"\r\n" + (body or b"")).answer(method)
+
+    def test_a_delete_with_a_key_is_no_upload(self):
+        s3 = self.s3
+        for name in "a", "b":
+            self.ok(s3.put(f"{self.b}/{name}", b"", keyed()))
+        self.ok(s3.put(self.b, blocking(b"SSE-C"), keyed(), encryption=""))
+        self.assertEqual(texts(self.ok(s3.get(self.b, keyed())), "Contents/Key"), ["a", "b", "k"])
+
+        self.expect(s3.delete(self.k, keyed(OTHER_KEY)), 204)
+        self.expect(s3.delete(self.b + "/a", expires=600, **keyed()), 204)
+        self.ok(s3.post(self.b, delete_document(["b"]), keyed(), delete=""))
+        self.assertEqual(texts(self.ok(s3.get(self.b)), "Contents/Key"), [])
+
+    def test_an_ignored_header_satisfies_no_policy(self):
+        only_copies = statement("s3:*", "*", Condition={"StringLike": {"s3:x-amz-copy-source": "*/k"}})
+        session = Session.of(self.s3, Policy=policy(only_copies))
+        self.ok(session.copy(self.k, self.k + "2", keyed(source=True)))
+        self.denied(session.post(self.k, None, {"x-amz-copy-source": self.k}, uploads=""))
+        self.denied(session.delete(self.k, {"x-amz-copy-source": self.k}))
+
+    def test_a_lock_may_be_repeated_but_not_added(self):
+        s3, k, lock = self.s3, self.k, {MODE: "GOVERNANCE", UNTIL: EARLY}
+        self.refused(s3.complete(k, self.upload(k, [b"v"]), [b"v"], lock), 400, "InvalidRequest")
+
+        upload = self.upload(k, fields=lock)
+        self.ok(s3.put(k, b"v", lock, uploadId=upload, partNumber=1))
+        for _ in "first attempt", "retry":
+            for more in {MODE: "COMPLIANCE"}, {UNTIL: LATE}, {UNTIL: ""}, {HOLD: "ON"}:
+                self.refused(s3.complete(k, upload, [b"v"], lock | more), 400, "InvalidRequest")
+            self.ok(s3.complete(k, upload, [b"v"], lock))
+        self.assertEqual(self.lock_of(k), ("GOVERNANCE", EARLY, None))
+
+    def test_a_url_may_sign_only_the_algorithm(self):
+        key = keyed(OTHER_KEY)
+        algorithm = {ALGORITHM: key.pop(ALGORITHM)}
+        self.ok(self.send_unsigned(key, "PUT", b"new", algorithm, expires=600))
+
+        for unsigned, signed, expires in ((key, {}, 600), (key | algorithm, {}, 600),
+                                          (key, {ALGORITHM: ""}, 600), (key, algorithm, None),
+                                          (key | {"x-amz-acl": "public-read"}, algorithm, 600),
+                                          (key | keyed(source=True), algorithm, 600)):
+            self.denied(self.send_unsigned(unsigned, "PUT", b"other", signed, expires=expires))
+        self.expect(self.send_unsigned(key, "PUT", b"other", expires=600, **keyed()), 400, 403)
+        self.assertEqual(self.ok(self.send_unsigned(key, "GET", expires=600, **algorithm)).body, b"new")
+
+    def test_a_copy_onto_itself(self):
+        metadata = {"content-type": "text/odd", "x-amz-meta-colour": "blue"}
+        self.put(metadata)
+        for name, value in ("x-amz-storage-class", "STANDARD_IA"), ("x-amz-server-side-encryption", "AES256"):
+            self.refused(self.s3.copy(self.k, self.k, {name: ""}), 400, "InvalidRequest")
+            self.ok(self.s3.copy(self.k, self.k, {name: value}))
+            self.has(self.k, b"value", metadata)
+
+    def test_an_object_has_no_annotations(self):
+        s3, k, version = self.s3, self.k, self.put()
+        self.assertEqual(text(self.ok(s3.get(k, annotation="", versionId=version)), "AnnotationCount"), "0")
+        self.refused(s3.get(k + "2", annotation=""), 404, "NoSuchKey")
+        self.denied(endpoint_of(self.cluster.master).get(k, annotation=""))
+        self.assertEqual(self.ok(s3.get(k, annotation="7")).body, b"value")
