@@ -65,7 +65,9 @@ static void log_request(const struct master *master, struct http_request *req)
     const struct http_head *head = http_request_head(req);
     char key[KEY_CAPACITY], operation[REQUEST_LOG_OPERATION], version[VERSION_ID_TEXT];
     bool is_admin = key_is_admin(head->path, head->path_len);
-    if (is_admin && !trace->user[0] && !request_log_is_refusal(trace) && is_between_servers(req))
+    /* The reason for an invalid admin request may quote its body, which can contain a secret. */
+    bool has_reason = is_admin ? request_log_is_denial(trace) : request_log_is_refusal(trace);
+    if (is_admin && !trace->user[0] && !has_reason && is_between_servers(req))
         return;
     if (trace->user[0] || trace->by_secret)
         entry.access_key = trace->by_secret ? REQUEST_LOG_BY_SECRET : trace->user;
@@ -87,7 +89,7 @@ static void log_request(const struct master *master, struct http_request *req)
     if (!request_log_is_read(head) && !is_maintenance(head))
         entry.stream = request_log_stream(
             master, &entry, head->method == HTTP_DELETE || head->method == HTTP_UNLINK);
-    if (request_log_is_refusal(trace)) {
+    if (has_reason) {
         char claim[CLAIM_SIZE];
         claim_read(head, claim);
         request_log_add_refusal(master, trace, entry, claim);

@@ -15,7 +15,7 @@ void request_log_count(const struct http_trace *trace, const struct http_head *h
 {
     if (!request->access_key)
         request->access_key =
-            request_log_is_refusal(trace) ? "(not authenticated)" : "(no access key)";
+            request_log_is_denial(trace) ? "(not authenticated)" : "(no access key)";
     request->figures[TRAFFIC_REQUESTS] = 1;
     request->figures[TRAFFIC_ERRORS] =
         trace->status >= 400 && (trace->status != 404 || !request_log_is_read(head));

@@ -28,15 +28,17 @@ static inline bool request_log_is_read(const struct http_head *head)
     return head->method == HTTP_GET || head->method == HTTP_HEAD || head->method == HTTP_OPTIONS;
 }
 
-static inline bool request_log_is_denial(int status)
+/* Returns whether the sender was not authenticated, or lacks a permission. */
+static inline bool request_log_is_denial(const struct http_trace *trace)
 {
-    return status == 401 || status == 403;
+    return trace->status == 401 || trace->status == 403 || trace->has_bad_credentials ||
+           trace->failure == ST_AUTHORIZATION;
 }
 
+/* Returns whether the request was denied, is invalid, or is not supported. */
 static inline bool request_log_is_refusal(const struct http_trace *trace)
 {
-    return request_log_is_denial(trace->status) || trace->has_bad_credentials ||
-           trace->failure == ST_AUTHORIZATION;
+    return request_log_is_denial(trace) || trace->status == 400 || trace->status == 501;
 }
 
 /* Notes that the response comes from the master at `address`, which counts the request. */
