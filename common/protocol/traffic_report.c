@@ -134,6 +134,11 @@ bool traffic_refusals_alike(const struct traffic_refusal *a, const struct traffi
     return true;
 }
 
+void traffic_refusal_add(struct traffic_refusal *latest, const struct traffic_refusal *earlier)
+{
+    latest->count += earlier->count;
+}
+
 static int newest_first(const void *left, const void *right)
 {
     const struct traffic_refusal *a = left, *b = right;
@@ -151,7 +156,7 @@ static void merge_refusals(struct traffic_report *report)
         while (at < kept && !traffic_refusals_alike(&list[at], &list[i]))
             at++;
         if (at < kept)
-            list[at].count += list[i].count;
+            traffic_refusal_add(&list[at], &list[i]);
         else if (kept < TRAFFIC_REFUSALS)
             list[kept++] = list[i];
     }

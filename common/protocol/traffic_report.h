@@ -85,6 +85,8 @@ void traffic_rows_rank(struct traffic_rows *rows, enum traffic_figure figure, si
 /* Returns whether two refusals differ at most in their times and objects. */
 bool traffic_refusals_alike(const struct traffic_refusal *a,
                             const struct traffic_refusal *b) MUST_CHECK;
+/* Counts an earlier refusal that is alike as part of `latest`. */
+void traffic_refusal_add(struct traffic_refusal *latest, const struct traffic_refusal *earlier);
 
 static inline void traffic_figures_add(uint64_t *restrict sum, const uint64_t *restrict figures)
 {
