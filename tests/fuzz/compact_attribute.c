@@ -1,6 +1,6 @@
 /* The attribute user.larder.info: any value is either malformed or has a valid MD5 and size, and an
  * attribute that is written from those is read back with the same ones. Packing loses nothing. */
-#include "volume/disk/compact_attribute.h"
+#include "common/format/objects/compact_attribute.h"
 
 #include <string.h>
 #include <strings.h>

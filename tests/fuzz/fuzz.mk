@@ -26,7 +26,7 @@ build/fuzz/import_page: build/fuzz/obj/tools/larder/import/page.o
 build/fuzz/minio_policy: $(patsubst %,build/fuzz/obj/tools/larder/import/%.o,policy_translation minio_policy)
 build/fuzz/users_export: $(patsubst %,build/fuzz/obj/tools/larder/import/users_%.o,export canonical)
 build/fuzz/answer: build/fuzz/obj/tools/larder/bench/response_parser.o
-build/fuzz/compact_attribute: $(patsubst %,build/fuzz/obj/volume/%.o,disk/compact_attribute objects/attribute_fields)
+build/fuzz/compact_attribute: build/fuzz/obj/volume/objects/attribute_fields.o
 build/fuzz/bucket_values: build/fuzz/obj/tools/larder/api/buckets/bucket_values.o
 build/fuzz/control_filter: build/fuzz/obj/tools/larder/terminal/control_filter.o
 build/fuzz/decrypt_inputs: $(patsubst %,build/fuzz/obj/tools/larder/%.o,terminal/key_file recovery/ciphertext \

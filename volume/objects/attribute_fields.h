@@ -4,7 +4,7 @@
 
 #include <stdbool.h>
 
-#include "volume/disk/compact_attribute.h"
+#include "common/format/objects/compact_attribute.h"
 #include "volume/objects/store.h"
 
 /* Sets `md5`, `has_size`, `size`, `created`, `no_epoch` and `malformed` in `attributes`. A separate

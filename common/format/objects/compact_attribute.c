@@ -1,5 +1,5 @@
 /* Encodes and decodes the two forms of the compact attribute (compact_attribute.h). */
-#include "volume/disk/compact_attribute.h"
+#include "common/format/objects/compact_attribute.h"
 
 #include <inttypes.h>
 #include <stdio.h>

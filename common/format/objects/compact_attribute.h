@@ -23,8 +23,8 @@
  * Earlier releases read the value as a string, so they take the packed form for a missing attribute
  * and ask a master for the MD5. With any other first byte, they would quarantine the file.
  */
-#ifndef LARDER_VOLUME_COMPACT_ATTRIBUTE_H
-#define LARDER_VOLUME_COMPACT_ATTRIBUTE_H
+#ifndef LARDER_COMMON_COMPACT_ATTRIBUTE_H
+#define LARDER_COMMON_COMPACT_ATTRIBUTE_H
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -52,8 +52,8 @@ struct compact_content {
 };
 
 /* Writes the text form for an object that is created now. `has_epoch` is true if the request has an
- * epoch (owner.h). Returns false if the object needs separate attributes, because it is large or
- * `md5` is empty. */
+ * epoch (common/format/owner.h). Returns false if the object needs separate attributes, because it
+ * is large or `md5` is empty. */
 bool compact_attribute_format(char text[COMPACT_ATTRIBUTE_SIZE], const char *md5, uint64_t size,
                               bool has_epoch);
 
