@@ -15,7 +15,7 @@
  * The query key=K&extra=LOCATION&generation=N&written=MS does the same for a file in larder's
  * naming that may be superseded (superseded.h). For a fragment, it also has label=LABEL.
  *
- * arrivals.c handles the query with arrival=LOCATION.
+ * arrivals.c handles the query with arrival=LOCATION, and revivals.c the query with revival.
  */
 #include <stdio.h>
 #include <stdlib.h>
@@ -26,6 +26,7 @@
 #include "common/protocol/headers.h"
 #include "master/admin/admin.h"
 #include "master/admin/arrivals.h"
+#include "master/admin/revivals.h"
 #include "master/context.h"
 #include "master/copies/fanout.h"
 #include "master/copies/surplus.h"
@@ -194,6 +195,8 @@ void findings_start(struct worker *worker, struct http_request *req)
         return;
     if (http_request_has(req, "arrival"))
         route_by_key(worker, req, &key, arrivals_start);
+    else if (http_request_has(req, "revival"))
+        route_by_key(worker, req, &key, revivals_start);
     else if (http_request_has(req, "extra"))
         route_by_key(worker, req, &key, findings_remove);
     else

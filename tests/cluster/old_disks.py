@@ -1,9 +1,12 @@
 """A base class for tests of `larder recover`."""
+import base64
 import os
 import pathlib
+import re
 import shutil
 
 from coded_recovery import Recovery
+from harness import SLOW, poll
 
 RSYNC_STEPS = "tools/manual/internals/larder-by-hand.7.md", "Copy files from an old disk with rsync"
 
@@ -48,6 +51,37 @@ class OldDiskTest(Recovery):
         said = (done.stderr + done.stdout).decode()
         self.assertEqual("You may erase" in said, status == 0 and "--dry-run" not in arguments, said)
         return said
+
+    def erase(self, said):
+        """Erases exactly what a verdict has named."""
+        for directory in re.search(r"You may erase (.*)\. The store", said)[1].split(", "):
+            self.assertTrue(directory.startswith(self.c.dir + "/"), said)
+            shutil.rmtree(directory)
+
+    def keys_in(self, disk):
+        """Returns the key and the path of each file."""
+        def key_of(path):
+            name = "/".join(path.relative_to(disk).parts[2:]).split(".")[0]
+            return base64.b64decode(name.replace("-/", "").replace("_", "/")).decode()
+        return [(key_of(path), path) for path in pathlib.Path(disk).glob("??/??/**/*") if path.is_file()]
+
+    def wait_for_owners(self):
+        """Waits until each disk has saved an owner after its last file, which dates its departure."""
+        def is_saved(disk):
+            saved = max((owner.stat().st_mtime for owner in disk.glob(".larder/owner*")
+                         if owner.suffix != ".new"), default=0)
+            return all(path.stat().st_ctime + 0.02 < saved for _, path in self.keys_in(disk))
+
+        def are_saved():
+            # An owner is saved only if the index has changed.
+            self.c.put("/tick", "x")
+            self.c.delete("/tick")
+            try:
+                return all(is_saved(state.parent) for volume in self.c.volumes
+                           for state in pathlib.Path(volume.dir).rglob(".larder"))
+            except FileNotFoundError:
+                return False
+        poll("the disks have saved their owners", 60 * SLOW, are_saved)
 
     def survives_a_rebuild(self, *deleted):
         self.is_intact()

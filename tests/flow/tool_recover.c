@@ -125,7 +125,7 @@ FAKE(struct verify_result, verify_unreadable, const struct verify_plan *plan, ve
 }
 
 FAKE(struct verify_result, verify_old_disks, const struct verify_plan *plan UNUSED,
-     char *const *dirs UNUSED, int count UNUSED)
+     char *const *dirs UNUSED, int count UNUSED, const struct old_disk_hooks *hooks UNUSED)
 {
     struct verify_result result = row->last_check;
     result.is_complete = !row->last_check_fails;

@@ -22,6 +22,7 @@ class Replicas(OldDiskTest):
         self.put()
         self.expect(c.request("UNLINK", "/unlinked"), 204)
         del self.values["/unlinked"]
+        self.wait_for_owners()
         old = self.give_up(c.volumes[0])
         self.forget("/deleted")
         self.forget("/reused")
@@ -30,9 +31,10 @@ class Replicas(OldDiskTest):
         before = snapshot(old)
         self.assertRegex(self.recovers(0, "--dry-run", old + "/larder/"), r"(?s)found +/large\n.*would copy")
         self.assertEqual(files_of(c, "/large"), [])
-        said = self.recovers(1, old)
-        self.assertRegex(said, r"(?s)Recovered \d+ objects.*unknown +/deleted .*Keep .* listed as 'unknown'")
+        said = self.recovers(0, old)
+        self.assertRegex(said, r"(?s)Recovered \d+ objects.*1 file of objects that were deleted")
         self.assertEqual(snapshot(old), before)
+        self.erase(said)
         self.survives_a_rebuild("/deleted", "/unlinked")
         self.assertEqual(c.list(what="unlinked")["keys"], ["/unlinked"])
         self.is_locked(held)
@@ -87,6 +89,7 @@ class Fragments(OldDiskTest):
     def test_one_disk_after_the_other(self):
         c = self.begin()
         self.write_coded("/coded", "/" + "long" * 100, "/deleted")
+        self.wait_for_owners()
         first, second, third = (self.copy_of(volume, "old-" + volume.name) for volume in c.volumes)
         for path in pathlib.Path(second).glob(file_path("/coded")[1:] + "*"):
             flip_in_file(str(path), 7)
@@ -97,7 +100,7 @@ class Fragments(OldDiskTest):
         c.start_master()
         self.forget("/deleted")
         self.assertRegex(self.recovers(1, first, second), "(?s)fragment is corrupt.*cannot read 1 object")
-        self.assertRegex(self.recovers(1, third), "(?s)Recovered 1 object.*listed as 'unknown'")
+        self.assertRegex(self.recovers(0, third), "(?s)Recovered 1 object.*were deleted")
         self.survives_a_rebuild("/deleted")
 
 

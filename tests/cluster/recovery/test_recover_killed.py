@@ -16,6 +16,7 @@ class Killed(OldDiskTest):
     def lose(self, *keys):
         c = self.one_replica()
         self.upload(*keys)
+        self.wait_for_owners()
         self.old = self.give_up(c.volumes[0])
         return c
 
@@ -62,7 +63,7 @@ class Killed(OldDiskTest):
                     self.kill(process)
             self.forget(key)
             self.assertEqual(files_of(c, key), [])
-        self.assertIn("listed as 'unknown'", self.recovers(1, self.old))
+        self.erase(self.recovers(0, self.old))
         self.survives_a_rebuild(*("/deleted-" + step for step in steps))
 
     def test_a_deletion_overtakes_the_copy(self):

@@ -1,10 +1,34 @@
 """`larder recover` never permits erasing what the store uses, and root follows no other user's link."""
 import os
+import re
 import shutil
 import unittest
 
 from coding import files_of
 from old_disks import OldDiskTest
+from supervised import ServerTest
+
+
+class Secrets(ServerTest):
+    def test_the_secrets_directory_is_never_erased(self):
+        store, args = self.local_machine(), ["a", "--tls", "--secrets-dir", "home/secrets"]
+        (store / "home").mkdir()
+        store.start(*args)
+        store.larder("put", "/key", "-", data=b"value")
+        store.stop()
+        shutil.copytree(store / "a/volume", store / "home", dirs_exist_ok=True)
+        store.start(*args)
+        self.assertRegex(store.larder("recover", store / "home", status=1), r"not objects, such as\s.*/secrets/")
+
+        for entry in [*(store / "home").glob("??"), store / "home/.larder"]:
+            os.renames(entry, store / "home/store/volume" / entry.name)
+        named = re.search(r"You may erase (.*)\. The store", store.larder("recover", store / "home"))[1]
+        self.assertEqual(named, str(store / "home/store/volume"))
+        shutil.rmtree(named)
+
+        store.stop()
+        store.start(*args)
+        self.assertEqual(store.larder("get", "/key"), "value")
 
 
 class Verdicts(OldDiskTest):

@@ -15,10 +15,12 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "common/format/objects/guard_keys.h"
 #include "common/format/placement/placement.h"
 #include "tools/larder/api/info.h"
 #include "tools/larder/recovery/examine.h"
 #include "tools/larder/recovery/inventory.h"
+#include "tools/larder/recovery/old_attributes.h"
 #include "tools/larder/recovery/scan.h"
 #include "tools/larder/terminal/interrupt.h"
 #include "tools/larder/terminal/output.h"
@@ -26,6 +28,7 @@
 enum { LOCATIONS_MAX = 4096 };
 
 struct comparison {
+    const struct old_disk_hooks *hooks;
     struct scan_reader *store;
     struct scan_group group;
     struct scan *unknown;
@@ -52,12 +55,24 @@ static enum status skip(struct comparison *comparison, const char *path, const c
 
 /* Returns true if `a` was written before `b`. If either has generation 0, their times decide,
  * because a key that was removed completely starts again at that generation. The times are compared
- * in whole seconds, because a listing is no more precise. */
+ * in whole seconds, because a listing may be no more precise, unless the files clearly differ. */
 static bool is_older(const struct scan_file *a, const struct scan_file *b)
 {
+    const char *a_md5 = scan_object_md5(a), *b_md5 = scan_object_md5(b);
+    if (!a->generation && !b->generation && *a_md5 && *b_md5 && strcmp(a_md5, b_md5) != 0)
+        return a->modified < b->modified;
     if ((a->generation && b->generation) || a->modified / 1000 == b->modified / 1000)
         return a->generation < b->generation;
     return a->modified < b->modified;
+}
+
+const struct scan_file *old_disk_newest(const struct scan_list *files)
+{
+    const struct scan_file *newest = files->items;
+    for (size_t i = 1; i < files->count; i++)
+        if (is_older(newest, &files->items[i]))
+            newest = &files->items[i];
+    return newest;
 }
 
 /* Returns true if the store has a visible object with a file that is at least as new as `old`.
@@ -70,6 +85,56 @@ static bool is_known(const struct scan_group *store, const struct scan_file *old
             return true;
     }
     return false;
+}
+
+/* Returns true if `ours` lacks a header that `theirs` has. Replicas need not agree on the checksum.
+ */
+static bool lacks_header(const char *ours, const char *theirs)
+{
+    for (const char *end; (end = strchr(theirs, '\n')); theirs = end + 1) {
+        bool is_checksum = !strncmp(theirs, STORED_CHECKSUM, strlen(STORED_CHECKSUM));
+        if (!is_checksum && !memmem(ours, strlen(ours), theirs, strcspn(theirs, " \n")))
+            return true;
+    }
+    return false;
+}
+
+struct header_search {
+    const struct scan_file *old;
+    bool are_safe;
+};
+
+static void search_headers(void *arg, const struct scan_file *file)
+{
+    struct header_search *search = arg;
+    const char *md5 = scan_object_md5(file), *old_md5 = scan_object_md5(search->old);
+    bool is_successor = *md5 && *old_md5 && strcmp(md5, old_md5) != 0;
+    bool is_unlisted = *md5 && !file->headers; /* An older volume server lists no headers. */
+    if (is_successor || is_unlisted ||
+        !lacks_header(file->headers ? file->headers : "", search->old->headers))
+        search->are_safe = true;
+}
+
+/* Finds out whether the old file of a known object is still needed for its headers. It is, if the
+ * store's disks were copied without their attributes, or if someone has uploaded the bare file. */
+static enum status compare_headers(struct comparison *comparison, const struct scan_file *old,
+                                   bool *is_needed)
+{
+    const struct scan_group *store = &comparison->group;
+    struct header_search search = {.old = old};
+    if (!old->headers[0] || old->generation != store->record.generation ||
+        !key_is_client_object(&store->key) || naming_is_marker(old->naming))
+        return ST_OK;
+
+    /* If both namings give the same path, a decoded record has minikeyvalue's, but a scan does not.
+     */
+    struct record listed = store->record;
+    if (listed.naming == NAMING_MKV && name_is_same_in_both(&store->key))
+        listed.naming = NAMING_LARDER;
+    enum status st =
+        scan_each_replica(comparison->store, &store->key, &listed, search_headers, &search);
+    *is_needed = !search.are_safe;
+    return st;
 }
 
 /* Makes the first `len` bytes of `path` the last location. */
@@ -89,30 +154,64 @@ static enum status enter_location(struct comparison *comparison, const char *pat
     return ST_OK;
 }
 
-/* Records a file of the old disk, unless the store has that object or a newer one. Each tail of the
- * path is tried as "/aa/bb/NAME". */
+/* Records a file of the last location, unless the store has that object or a newer one. */
+static enum status compare_object(struct comparison *comparison, const struct key *key,
+                                  struct scan_file *file)
+{
+    const struct old_disk_hooks *hooks = comparison->hooks;
+    struct key space;
+    const struct key *home = scan_home_key(&space, key, file->generation, file->naming);
+    enum status st = scan_lookup(comparison->store, home, &comparison->group);
+    if (st)
+        return st;
+
+    bool is_absent = !is_known(&comparison->group, file), is_needed = is_absent;
+    if (!is_absent)
+        st = compare_headers(comparison, file, &is_needed);
+    if (st || !is_needed)
+        return st;
+
+    uint32_t location = comparison->location_count - 1;
+    file->location = comparison->locations[location].name;
+    if (hooks && hooks->is_obsolete(hooks->arg, home, file, is_absent))
+        return ST_OK;
+    return scan_add(comparison->unknown, SCAN_FILE, key, location, file);
+}
+
+static enum status note_stray(struct comparison *comparison, const char *path)
+{
+    if (strstr(path, "/lost+found/"))
+        return skip(comparison, path, "fsck could not recover its name");
+    if (comparison->hooks)
+        comparison->hooks->stray(comparison->hooks->arg, path);
+    return ST_OK;
+}
+
+/* Each tail of the file's path is tried as "/aa/bb/NAME". */
 static enum status compare_file(struct comparison *comparison, const FTSENT *entry)
 {
-    struct scan_file file = {.modified = (uint64_t)entry->fts_statp->st_mtime * 1000};
-    struct key key, home;
+    const struct timespec time = entry->fts_statp->st_mtim;
+    struct scan_file file = {.size = (uint64_t)entry->fts_statp->st_size,
+                             .modified =
+                                 (uint64_t)time.tv_sec * 1000 + (uint64_t)time.tv_nsec / 1000000};
+    struct key key;
     enum status st = ST_NOT_FOUND;
     const char *path = entry->fts_path, *tail = strchr(path + comparison->dir_len, '/');
     while (tail && (st = name_parse(tail, strlen(tail), &key, &file.generation, &file.naming,
                                     &file.label)) == ST_NOT_FOUND)
         tail = strchr(tail + 1, '/');
     if (!tail)
-        return strstr(path, "/lost+found/")
-                   ? skip(comparison, path, "fsck could not recover its name")
-                   : ST_OK;
+        return note_stray(comparison, path);
+
     comparison->has_objects = true;
     if (!st)
-        st =
-            scan_lookup(comparison->store, scan_home_key(&home, &key, file.generation, file.naming),
-                        &comparison->group);
-    if (st || is_known(&comparison->group, &file) ||
-        (st = enter_location(comparison, path, (size_t)(tail - path))))
+        st = enter_location(comparison, path, (size_t)(tail - path));
+    if (st)
         return st;
-    return scan_add(comparison->unknown, SCAN_FILE, &key, comparison->location_count - 1, &file);
+
+    SCOPED_BUF headers = BUF_INIT;
+    old_attributes_read(path, &file, &headers);
+    return compare_object(comparison, &key, &file);
 }
 
 /* --- One directory --- */
@@ -161,7 +260,7 @@ static enum status visit(struct comparison *comparison, FTS *tree, FTSENT *entry
     }
 }
 
-static enum status walk(struct comparison *comparison, char *dir, bool accepts_empty)
+static enum status walk(struct comparison *comparison, char *dir)
 {
     FTS *tree = fts_open((char *[]){dir, NULL}, FTS_LOGICAL, NULL);
     if (!tree)
@@ -179,7 +278,7 @@ static enum status walk(struct comparison *comparison, char *dir, bool accepts_e
     (void)fts_close(tree);
     if (st || comparison->has_objects || comparison->is_incomplete)
         return st;
-    if (accepts_empty && comparison->has_volume) {
+    if (comparison->hooks && comparison->has_volume) {
         say("The volume in %s has no objects.\n", dir);
         return ST_OK;
     }
@@ -191,8 +290,7 @@ static enum status walk(struct comparison *comparison, char *dir, bool accepts_e
 
 /* --- The report --- */
 
-/* Returns false for a delete marker, a duplicate, or a file that has been overwritten. Uploading an
- * overwritten file would hide the loss of its successor. */
+/* Returns false for a duplicate, or a file that has been overwritten. */
 static bool is_worth_naming(const struct scan_list *files, size_t i)
 {
     const struct scan_file *file = &files->items[i];
@@ -204,30 +302,97 @@ static bool is_worth_naming(const struct scan_list *files, size_t i)
             label_equal(other->label, file->label))
             return false;
     }
-    return !naming_is_marker(file->naming);
+    return true;
 }
 
-static void report_group(const struct old_disks *disks, const struct scan_group *group)
+enum status old_disk_find_version(struct scan_reader *reader, const struct key *sidecar,
+                                  struct scan_group *group)
 {
-    for (size_t i = 0; i < group->files.count; i++) {
+    struct key object, space;
+    uint64_t generation = version_key_object(&object, sidecar).generation;
+    enum status st = ST_OK;
+    scan_group_clear(group);
+    if (generation)
+        st = scan_lookup(reader, scan_home_key(&space, &object, generation, NAMING_VERSION), group);
+    if (!st && !group->files.count)
+        st = scan_lookup(reader, &object, group);
+    if (st)
+        return st;
+
+    bool is_found = group->files.count && old_disk_newest(&group->files)->generation == generation;
+    return is_found ? ST_OK : ST_NOT_FOUND;
+}
+
+/* Returns true if the group is the sidecar of an object that a later upload has replaced. */
+static bool is_replaced_sidecar(struct comparison *comparison, struct scan_reader *unknown,
+                                const struct scan_group *group)
+{
+    struct scan_group *found = &comparison->group;
+    struct key object;
+    struct version_id id = version_key_object(&object, &group->key);
+    if (id.kind != VERSION_SIDECAR ||
+        old_disk_find_version(unknown, &group->key, found) != ST_NOT_FOUND)
+        return false;
+    if (id.generation &&
+        old_disk_find_version(comparison->store, &group->key, found) != ST_NOT_FOUND)
+        return false;
+
+    if (scan_lookup(comparison->store, &object, found) || !info_is_visible(&found->record))
+        return false;
+    return found->files.count &&
+           old_disk_newest(&found->files)->modified > old_disk_newest(&group->files)->modified;
+}
+
+static const char *describe(const struct scan_group *store, const struct scan_file *file)
+{
+    if (is_known(store, file))
+        return "the store has this object, but lacks some of its headers";
+    if (key_is_settings(&store->key))
+        return "the store lacks these bucket settings or access keys, so set them again";
+    if (key_is_sidecar(&store->key))
+        return "the store lacks this change to a version's tags, lock or ACL";
+    if (naming_is_marker(file->naming))
+        return "the store has lost or removed this delete marker";
+    return "the store has lost or deleted this object";
+}
+
+static enum status report_group(const struct old_disks *disks, struct comparison *comparison,
+                                const struct scan_group *group)
+{
+    enum status st = scan_lookup(comparison->store, &group->key, &comparison->group);
+    for (size_t i = 0; i < group->files.count && !st; i++) {
         const struct scan_file *file = &group->files.items[i];
+        if (!is_worth_naming(&group->files, i) || (naming_is_marker(file->naming) && !disks->hooks))
+            continue;
+
         struct finding finding = {.problem = PROBLEM_UNKNOWN,
                                   .generation = file->generation,
                                   .naming = file->naming,
-                                  .label = file->label,
-                                  .detail = "the store has lost or deleted this object"};
+                                  .label = file->label};
         (void)snprintf(finding.location, sizeof finding.location, "%s", file->location);
-        if (is_worth_naming(&group->files, i))
-            disks->report(disks->arg, &group->key, &finding);
+        (void)snprintf(finding.detail, sizeof finding.detail, "%s",
+                       describe(&comparison->group, file));
+        disks->report(disks->arg, &group->key, &finding);
     }
+    return st;
 }
 
 static enum status report(const struct old_disks *disks, struct comparison *comparison)
 {
+    /* The readable part of a failing disk is worth taking. */
+    if (disks->hooks && disks->hooks->take)
+        return disks->hooks->take(disks->hooks->arg, comparison->unknown);
+
     struct scan_reader *reader = scan_reader_new(comparison->unknown);
-    enum status st = reader ? ST_OK : ST_NO_MEMORY;
-    while (!st && !(st = scan_next(reader, &comparison->group)))
-        report_group(disks, &comparison->group);
+    struct scan_reader *lookup = scan_reader_new(comparison->unknown);
+    struct scan_group group = {0};
+    enum status st = reader && lookup ? ST_OK : ST_NO_MEMORY;
+    while (!st && !(st = scan_next(reader, &group)))
+        if (!is_replaced_sidecar(comparison, lookup, &group))
+            st = report_group(disks, comparison, &group);
+
+    scan_group_free(&group);
+    scan_reader_free(lookup);
     scan_reader_free(reader);
     if (st != ST_NOT_FOUND)
         return st;
@@ -239,13 +404,14 @@ enum status old_disks_compare(const struct old_disks *disks, const struct scan *
     struct comparison *comparison = calloc(1, sizeof *comparison);
     if (!comparison)
         return ST_NO_MEMORY;
+    comparison->hooks = disks->hooks;
     comparison->store = scan_reader_new(store);
     enum status st = ST_NO_MEMORY;
     if (comparison->store)
         st = scan_open_temporary(&comparison->unknown, disks->scratch, comparison->locations,
                                  LOCATIONS_MAX);
     for (size_t i = 0; i < disks->count && !st; i++)
-        st = walk(comparison, disks->dirs[i], disks->accepts_empty);
+        st = walk(comparison, disks->dirs[i]);
     if (!st && !(st = scan_flush(comparison->unknown)))
         st = report(disks, comparison);
     scan_group_free(&comparison->group);

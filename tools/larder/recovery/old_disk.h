@@ -1,7 +1,7 @@
 /*
  * Finds the objects that only a replaced disk has. An index that was rebuilt or restored without
  * that disk does not know of them, so no comparison with the index can notice that they are gone.
- * Objects that were deleted since the disk left look the same, so the operator must decide.
+ * Objects that were deleted since the disk left look the same, unless the caller can tell.
  */
 #ifndef LARDER_TOOLS_OLD_DISK_H
 #define LARDER_TOOLS_OLD_DISK_H
@@ -15,6 +15,22 @@
 struct finding;
 struct key;
 struct scan;
+struct scan_file;
+struct scan_group;
+struct scan_list;
+struct scan_reader;
+
+/* What `larder recover` adds to the comparison. */
+struct old_disk_hooks {
+    /* Returns true if the index has certainly known the file, so that clients have made every
+     * difference. `is_absent` is false if the store lacks only the file's headers. */
+    bool (*is_obsolete)(void *arg, const struct key *home, const struct scan_file *file,
+                        bool is_absent);
+    void (*stray)(void *arg, const char *path); /* Receives each file that is no object. */
+    /* If this is not NULL, it receives the files that the store lacks, and nothing is reported. */
+    enum status (*take)(void *arg, const struct scan *unknown);
+    void *arg;
+};
 
 struct old_disks {
     char *const *dirs; /* Local directories, which may have their volumes at any depth. */
@@ -23,16 +39,25 @@ struct old_disks {
     /* `home` is the home key of the file's version (history.h). */
     void (*report)(void *arg, const struct key *home, struct finding *finding);
     void *arg;
-    bool
-        accepts_empty; /* A volume without objects is no error, because it may have been drained. */
+    /* This may be NULL. With hooks, delete markers are reported too, and a volume without objects
+     * is no error, because it may have been drained. */
+    const struct old_disk_hooks *hooks;
 };
+
+/* Returns the file that was written last. The list must not be empty. */
+const struct scan_file *old_disk_newest(const struct scan_list *files);
+
+/* Reads the group of the version that has a sidecar's generation, or returns ST_NOT_FOUND. */
+enum status old_disk_find_version(struct scan_reader *reader, const struct key *sidecar,
+                                  struct scan_group *group) MUST_CHECK;
 
 /* Returns true if a running volume server has locked the directory `relative` in `dir`. */
 bool old_disk_is_locked(const char *dir, const char *relative);
 
 /* Reports one replica, and each different fragment, of every version that the store neither has nor
- * has overwritten. `store` has the files of the volumes, and each version's record under its home
- * key. Prints an error and fails if the comparison is incomplete. It changes nothing. */
+ * has overwritten. `store` has the files of the volumes with their headers, and each version's
+ * record under its home key. Prints an error and fails if the comparison is incomplete. It changes
+ * nothing. */
 enum status old_disks_compare(const struct old_disks *disks, const struct scan *store) MUST_CHECK;
 
 #endif

@@ -1,7 +1,8 @@
 /*
  * Implements `larder recover`:
  *
- * 1. prepare() finds the store's disks and the old volumes.
+ * 1. prepare() finds the store's disks and the old volumes. If the user wants unknown objects back,
+ *    revive_unknown() gives them records, which makes them unreadable objects.
  * 2. copy_files() searches for unreadable objects as `larder verify --missing-files` does, and
  *    rescues their files (recovery/rescue/rescue.h).
  * 3. restore_replicas() waits until the master has taken those files back, and runs a repair.
@@ -12,11 +13,17 @@
  */
 #include <limits.h>
 #include <stdio.h>
+#include <stdlib.h>
 
 #include "common/protocol/arrival.h"
+#include "tools/larder/api/info.h"
 #include "tools/larder/commands/maintenance/repair.h"
 #include "tools/larder/commands/maintenance/verify.h"
+#include "tools/larder/recovery/old_disk.h"
 #include "tools/larder/recovery/rescue/rescue.h"
+#include "tools/larder/recovery/rescue/revive.h"
+#include "tools/larder/recovery/rescue/unbroken.h"
+#include "tools/larder/recovery/scan.h"
 #include "tools/larder/terminal/arguments.h"
 #include "tools/larder/terminal/commands.h"
 #include "tools/larder/terminal/interrupt.h"
@@ -26,7 +33,30 @@ struct recover {
     struct verify_plan plan;
     struct client *client;
     struct rescue rescue;
+    struct option_list unknown;
+    struct revive_choice choice;
+    struct buf names; /* What the verdict is about. */
+    struct buf stray; /* The first file in an old volume that is no object. */
+    /* The remaining members belong to the current comparison of the old disks with the store. */
+    struct buf span_volume;
+    struct unbroken_span span;
+    uint64_t deleted;
 };
+
+static bool parse_choice(struct recover *recover)
+{
+    struct revive_choice *choice = &recover->choice;
+    choice->named = calloc(recover->unknown.count + 1, sizeof *choice->named);
+    if (!choice->named) {
+        output_error("%s", status_text(ST_NO_MEMORY));
+        return false;
+    }
+    for (; choice->count < recover->unknown.count; choice->count++)
+        if (!arguments_key(recover->unknown.items[choice->count], false,
+                           &choice->named[choice->count].key))
+            return false;
+    return true;
+}
 
 static bool prepare(struct recover *recover, char *const *dirs, int count)
 {
@@ -34,7 +64,8 @@ static bool prepare(struct recover *recover, char *const *dirs, int count)
     enum status st = live_disks_find(&rescue->live, recover->client);
     for (int i = 0; i < count && !st; i++)
         st = old_volumes_add(&rescue->old, dirs[i], &rescue->live) ? ST_OK : ST_BAD_REQUEST;
-    if (!buf_ok(&rescue->old.paths) || !buf_ok(&rescue->old.names))
+    old_volumes_name(&rescue->old, &recover->names);
+    if (!buf_ok(&rescue->old.paths) || !buf_ok(&recover->names))
         st = ST_NO_MEMORY;
     if (st == ST_NO_MEMORY)
         output_error("%s", status_text(st));
@@ -48,6 +79,72 @@ static void say_step(const char *text)
     (void)fflush(stdout);
 }
 
+static bool index_lacks(struct client *client, const struct key *key, const struct scan_file *file)
+{
+    SCOPED_INFO info = {0};
+    enum status st = info_fetch(client, key, &info);
+    if (st)
+        return st == ST_NOT_FOUND;
+    return !info_is_visible(&info.record) || info.record.generation != file->generation;
+}
+
+static bool is_obsolete(void *arg, const struct key *home, const struct scan_file *file,
+                        bool is_absent)
+{
+    struct recover *recover = arg;
+    if (strcmp(buf_text(&recover->span_volume), file->location) != 0) {
+        buf_clear(&recover->span_volume);
+        buf_adds(&recover->span_volume, file->location);
+        recover->span = unbroken_find(recover->client, file->location);
+    }
+    if (!unbroken_covers(recover->span, file))
+        return false;
+    if (!is_absent)
+        return true;
+
+    /* The version may only have lost its files, or have moved while the index was listed. */
+    struct key alternate;
+    if (history_alternate_key(&alternate, home) && !index_lacks(recover->client, &alternate, file))
+        return false;
+    if (!index_lacks(recover->client, home, file))
+        return false;
+    recover->deleted++;
+    return true;
+}
+
+static void note_stray(void *arg, const char *path)
+{
+    struct recover *recover = arg;
+    if (!recover->stray.len && old_volumes_contain(&recover->rescue.old, path))
+        buf_adds(&recover->stray, path);
+}
+
+static struct verify_result compare(struct recover *recover, char *const *dirs, int count,
+                                    enum status (*take)(void *arg, const struct scan *unknown))
+{
+    const struct old_disk_hooks hooks = {is_obsolete, note_stray, take, recover};
+    buf_clear(&recover->span_volume);
+    recover->deleted = 0;
+    return verify_old_disks(&recover->plan, dirs, count, &hooks);
+}
+
+static enum status take_unknown(void *arg, const struct scan *unknown)
+{
+    struct recover *recover = arg;
+    return revive_run(&recover->rescue, recover->client, &recover->choice, unknown);
+}
+
+/* Returns false if this step was asked for, and is not complete. */
+static bool revive_unknown(struct recover *recover, char *const *dirs, int count)
+{
+    if (!recover->choice.all && !recover->choice.count)
+        return true;
+    output_error("warning: an unknown object may have been deleted on purpose, so deleted objects "
+                 "may return");
+    say_step("Verifying the unknown objects on the old disk.");
+    return compare(recover, dirs, count, take_unknown).is_complete;
+}
+
 static struct verify_result copy_files(struct recover *recover)
 {
     struct rescue *rescue = &recover->rescue;
@@ -58,7 +155,7 @@ static struct verify_result copy_files(struct recover *recover)
         progress_print(rescue->dry_run ? "# unreadable object~; would copy # file~ with # byte~"
                                        : "# unreadable object~; copied # file~ with # byte~",
                        (uint64_t[]){found.unreadable, rescue->files, rescue->bytes});
-    else if (found.is_complete)
+    else if (found.is_complete && !recover->choice.all && !recover->choice.count)
         say("No object is known to be unreadable, so there is nothing to copy.\n");
     return found;
 }
@@ -103,7 +200,11 @@ static struct verify_result run_steps(struct recover *recover, char *const *dirs
         return result;
     say_step("Reading every replica, and comparing the old disk with the store.");
     uint64_t known = result.unreadable;
-    result = verify_old_disks(&recover->plan, dirs, count);
+    result = compare(recover, dirs, count, NULL);
+    if (recover->deleted)
+        progress_print("The old disk has # file~ of objects that were deleted after it had left.",
+                       &recover->deleted);
+
     /* Another round cannot help the objects that this round has failed to recover. */
     *again = known ? result.unreadable > known : result.problems > result.unknown + result.extra;
     return result;
@@ -111,8 +212,9 @@ static struct verify_result run_steps(struct recover *recover, char *const *dirs
 
 /* Appends why the old disks must be kept, or nothing if they may be erased. */
 static void add_objection(struct buf *out, const struct verify_result *result,
-                          const struct rescue *rescue)
+                          const struct recover *recover)
 {
+    const struct rescue *rescue = &recover->rescue;
     const char *unavailable = rescue->live.unavailable;
     if (!result->is_complete)
         buf_adds(out, "the check is not complete.\nRemove the cause, and run this command again.");
@@ -135,26 +237,37 @@ static void add_objection(struct buf *out, const struct verify_result *result,
                       "using that directory.");
     else if (rescue->old.doubt)
         buf_adds(out, rescue->old.doubt);
+    else if (result->unknown && recover->choice.all)
+        buf_adds(out, "the store still lacks what is listed as 'unknown'.\nThe lines above say "
+                      "why. See larder-recovery(7), 'Bring back unknown objects'.");
     else if (result->unknown)
-        buf_adds(out, "the store lacks the objects that are listed as 'unknown'.\nIf clients have "
-                      "deleted all of them, you may erase it. Otherwise, first\nupload those that "
-                      "you need with 'larder put KEY FILE'.");
+        buf_adds(out, "the store lacks the objects that are listed as 'unknown'.\nThey were either "
+                      "lost or deleted. To bring them back, run this command again "
+                      "with\n--all-unknown, or with --unknown KEY for those that you need.");
+    else if (recover->stray.len || !buf_ok(&recover->stray))
+        buf_addf(out,
+                 "it has files that are not objects, such as\n%s. larder cannot tell whether they "
+                 "are needed.\nMove them away, or give only the volume's directory, and run this "
+                 "command again.",
+                 buf_text(&recover->stray));
 }
 
-static int give_verdict(const struct rescue *rescue, const struct verify_result *result)
+static int give_verdict(const struct recover *recover, const struct verify_result *result)
 {
-    const char *names = buf_text(&rescue->old.names);
+    const struct rescue *rescue = &recover->rescue;
+    const char *names = buf_text(&recover->names);
     SCOPED_BUF why = BUF_INIT;
     if (rescue->dry_run && result->is_complete) {
         say("Nothing was changed. Keep %s until you have run this command without --dry-run.\n",
             names);
         return EXIT_OK;
     }
-    add_objection(&why, result, rescue);
+    add_objection(&why, result, recover);
     if (why.len || !buf_ok(&why)) {
         say("Keep %s, because %s\n", names, buf_text(&why));
         return result->is_complete ? EXIT_FAILED : EXIT_TROUBLE;
     }
+    say("Only volumes were examined, and no index, secrets or other files beside them.\n");
     say("You may erase %s. The store needs no object from there.\n", names);
     return EXIT_OK;
 }
@@ -164,16 +277,23 @@ static int run(void *arg, char *const *dirs, int count)
     struct recover *recover = arg;
     int status = EXIT_TROUBLE;
     client_raise_fd_limit();
-    recover->client = client_new(recover->plan.master);
+    if (parse_choice(recover))
+        recover->client = client_new(recover->plan.master);
     if (recover->client && prepare(recover, dirs, count)) {
-        bool again;
+        /* Even after a failure, the objects that have got records need their files. */
+        bool again, is_revived = revive_unknown(recover, dirs, count);
         struct verify_result result = run_steps(recover, dirs, count, &again);
         if (again && !interrupt_seen())
             result = run_steps(recover, dirs, count, &again);
-        status = give_verdict(&recover->rescue, &result);
+        result.is_complete &= is_revived;
+        status = give_verdict(recover, &result);
     }
+
     buf_free(&recover->rescue.old.paths);
-    buf_free(&recover->rescue.old.names);
+    buf_free(&recover->names);
+    buf_free(&recover->stray);
+    buf_free(&recover->span_volume);
+    free(recover->choice.named);
     live_disks_free(&recover->rescue.live);
     client_free(recover->client);
     return output_flush() ? status : EXIT_TROUBLE;
@@ -181,18 +301,22 @@ static int run(void *arg, char *const *dirs, int count)
 
 static const char summary[] =
     "Copies the objects that the store cannot read from old disks, restores their replicas,\n"
-    "and says whether you may erase those disks. Run it as root on any machine of the store,\n"
-    "before you erase a disk that you have replaced or removed.\n\n"
+    "and says whether you may erase the volumes on those disks. Run it as root on any machine\n"
+    "of the store, before you erase a disk that you have replaced or removed.\n\n"
     "OLD_DIR is the old disk's mount point, its larder directory, or a directory such as\n"
-    "volume or volume.old-TIME. The command never writes there, and never brings back a\n"
-    "deleted object. Its last step reads every replica in the store, which can take hours.\n"
-    "Clients can keep using the store. If you interrupt the command, run it again to continue.\n"
-    "See larder-recovery(7), 'Recover objects from an old disk'.\n\n"
-    "Exit status: 0 you may erase OLD_DIR (with --dry-run: the search is complete), 1 keep it,\n"
-    "2 usage error, wrong directory, or the check is incomplete.\n\n"
+    "volume or volume.old-TIME. The command never writes there. Its last step reads every\n"
+    "replica in the store, which can take hours. Clients can keep using the store. If you\n"
+    "interrupt the command, run it again to continue.\n\n"
+    "An object is listed as unknown if the index lacks it, and may have lost it. Such objects\n"
+    "return only with --unknown or --all-unknown, because they may also have been deleted.\n"
+    "See larder-recovery(7), 'Before you erase an old disk'.\n\n"
+    "Exit status: 0 you may erase the directories in the last line (with --dry-run: the search\n"
+    "is complete), 1 keep them, 2 usage error, wrong directory, or the check is incomplete.\n\n"
     "Examples:\n"
     "  # Recover what only the disk at /mnt/old has, and find out whether it may be erased.\n"
     "  larder recover /mnt/old\n"
+    "  # Also bring back an object that was listed as unknown.\n"
+    "  larder recover --unknown photos/a.jpg /mnt/old\n"
     "  # Show what would be copied from two disks.\n"
     "  larder recover --dry-run /mnt/old1 /mnt/old2";
 
@@ -203,6 +327,11 @@ int recover_run(int argc, char **argv)
         MASTER_OPTION(recover.plan.master),
         {"dry-run", 'n', OPTION_FLAG, &recover.rescue.dry_run, 0, 0, NULL, NULL,
          "list the objects that would be copied, and change nothing"},
+        {"unknown", 0, OPTION_LIST, &recover.unknown, 0, 0, NULL, "KEY,...",
+         "bring back these unknown objects with all their versions; write each KEY as it is "
+         "listed"},
+        {"all-unknown", 0, OPTION_FLAG, &recover.choice.all, 0, 0, NULL, NULL,
+         "bring back all unknown objects; deleted objects may return"},
         {"scratch", 0, OPTION_TEXT, &recover.plan.scratch, 0, 0, NULL, "DIR",
          "directory for the scratch database (default: TMPDIR or /tmp)"},
     };

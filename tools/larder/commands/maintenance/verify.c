@@ -278,12 +278,12 @@ static void finish_text(const struct verify *verify, bool complete)
     if (verify->by_problem[PROBLEM_EXTRA])
         buf_adds(&text,
                  "Extra files can bring deleted keys back in a restore or rebuild, so run\n"
-                 "'larder scrub --wait'. Any that remain may be an object's only copy. Save\n"
-                 "those that you need, and then remove the files, not the keys. Their paths\n"
-                 "are relative to their disk's directory, such as DIR/volume.\n");
+                 "'larder scrub --wait'. Any that remain may be an object's only copy. Before you\n"
+                 "remove the files, not the keys, see larder-recovery(7), 'Files in doubt'. Their\n"
+                 "paths are relative to their disk's directory, such as DIR/volume.\n");
     if (verify->uncertain)
         buf_adds(&text, "For the unknown objects in quarantine, see " UNCERTAIN_HELP ".\n");
-    if (verify->by_problem[PROBLEM_UNKNOWN] > verify->uncertain)
+    if (verify->by_problem[PROBLEM_UNKNOWN] > verify->uncertain && !verify->old_disks.hooks)
         buf_adds(&text,
                  "Unless you have deleted the unknown objects, recover them before you\n"
                  "erase the old disk; see larder-recovery(7), 'Before you erase an old disk'.\n");
@@ -612,6 +612,9 @@ static enum status verify_keys(struct verify *verify)
     enum status st = verify_compare(verify);
     if (st)
         return st;
+    if (verify->old_disks.hooks && verify->old_disks.hooks->take)
+        return old_disks_compare(&verify->old_disks, verify->scan);
+
     verify->has_results = !verify->visit;
     if (verify->json)
         say("{\"findings\":[");
@@ -709,7 +712,7 @@ static bool take_old_disks(struct verify *verify, char *const *dirs, int count)
     }
     verify->deep = true;
     verify->old_disks =
-        (struct old_disks){dirs, (size_t)count, verify->scratch, report_unknown, verify, false};
+        (struct old_disks){dirs, (size_t)count, verify->scratch, report_unknown, verify, NULL};
     return true;
 }
 
@@ -724,8 +727,8 @@ static int verify_store(struct verify *verify)
     verify->throttle = throttle_new(verify->rate);
     enum status st = verify->throttle ? verify_begin(verify) : ST_NO_MEMORY;
     if (!st)
-        st = walk_run(verify->inventory, verify->threads, verify->reconciler, verify->scan,
-                      &verify->found);
+        st = walk_run(verify->inventory, verify->threads,
+                      verify->reconciler || verify->has_old_disks, verify->scan, &verify->found);
     if (!st && verify->reconciler)
         st = reconcile_run(verify->reconciler, verify->scan, verify->found.files, &healthy);
     else if (!st)
@@ -777,11 +780,12 @@ struct verify_result verify_unreadable(const struct verify_plan *plan, verify_vi
     return run_plan(&verify, plan);
 }
 
-struct verify_result verify_old_disks(const struct verify_plan *plan, char *const *dirs, int count)
+struct verify_result verify_old_disks(const struct verify_plan *plan, char *const *dirs, int count,
+                                      const struct old_disk_hooks *hooks)
 {
-    struct verify verify = {VERIFY_DEFAULTS, .deep = true, .has_old_disks = true};
+    struct verify verify = {VERIFY_DEFAULTS, .deep = !hooks->take, .has_old_disks = true};
     verify.old_disks =
-        (struct old_disks){dirs, (size_t)count, plan->scratch, report_unknown, &verify, true};
+        (struct old_disks){dirs, (size_t)count, plan->scratch, report_unknown, &verify, hooks};
     return run_plan(&verify, plan);
 }
 

@@ -10,6 +10,7 @@
 struct client;
 struct findings;
 struct key;
+struct old_disk_hooks;
 
 struct verify_plan {
     char *master, *scratch;
@@ -32,7 +33,9 @@ typedef void verify_visit(void *arg, struct client *client, const struct key *ho
 struct verify_result verify_unreadable(const struct verify_plan *plan, verify_visit *visit,
                                        void *arg);
 
-/* Works like --old-disk, but accepts a volume without objects. */
-struct verify_result verify_old_disks(const struct verify_plan *plan, char *const *dirs, int count);
+/* Works like --old-disk. If the hooks take the unknown files, it reads no replica, and reports no
+ * problem. */
+struct verify_result verify_old_disks(const struct verify_plan *plan, char *const *dirs, int count,
+                                      const struct old_disk_hooks *hooks);
 
 #endif

@@ -22,8 +22,7 @@ enum { DEPTH_MAX = 8 }; /* This finds "var/lib/larder/volume/sv00/aa/bb" on an o
 struct search {
     struct old_volumes *old;
     const struct live_disks *live;
-    struct buf names;
-    bool has_live, is_refused;
+    bool is_found, has_live, is_refused;
     int error;
 };
 
@@ -82,7 +81,7 @@ static void add_volume(struct search *search, FTSENT *dir, const char *path)
     if (dir->fts_number++)
         return;
     buf_addf(&search->old->paths, "%.*s%c", len, path, 0);
-    buf_addf(&search->names, "%s%.*s", search->names.len ? ", " : "", len, path);
+    search->is_found = true;
     buf_addf(&name, "%.*s", len, path);
     int fd, error = trusted_path_open(buf_text(&name), &fd);
     if (error) {
@@ -155,12 +154,28 @@ bool old_volumes_add(struct old_volumes *old, char *dir, const struct live_disks
     }
     if (tree)
         (void)fts_close(tree);
-    bool is_found = search.names.len;
-    if (!is_found)
+    if (!search.is_found)
         explain_none(&search, dir);
-    buf_addf(&old->names, "%s%s", old->names.len ? ", " : "",
-             search.has_live ? buf_text(&search.names) : dir);
-    old->names.failed |= !buf_ok(&search.names);
-    buf_free(&search.names);
-    return is_found && !search.is_refused;
+    return search.is_found && !search.is_refused;
+}
+
+bool old_volumes_contain(const struct old_volumes *old, const char *path)
+{
+    const char *volume = buf_text(&old->paths);
+    for (const char *end = volume + old->paths.len; volume < end; volume += strlen(volume) + 1) {
+        size_t len = strlen(volume);
+        while (len && volume[len - 1] == '/')
+            len--;
+        if (!strncmp(path, volume, len) && path[len] == '/' && path[len + strspn(path + len, "/")])
+            return true;
+    }
+    return false;
+}
+
+void old_volumes_name(const struct old_volumes *old, struct buf *out)
+{
+    const char *volume = buf_text(&old->paths);
+    for (const char *end = volume + old->paths.len; volume < end; volume += strlen(volume) + 1)
+        if (!old_volumes_contain(old, volume))
+            buf_addf(out, "%s%s", out->len ? ", " : "", volume);
 }

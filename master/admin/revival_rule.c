@@ -1,0 +1,77 @@
+/* The conditions under which a version or a sidecar may return. See revival_rule.h. */
+#include "master/admin/revival_rule.h"
+
+#include "common/format/objects/properties.h"
+
+static bool is_same(const struct record *present, const struct record *offered)
+{
+    return present->generation == offered->generation &&
+           (!present->md5[0] || !strcmp(present->md5, offered->md5));
+}
+
+static bool may_be_locked(const struct revival_part *part)
+{
+    struct object_lock lock;
+    if (!part->rec.location_count)
+        return false;
+    return !object_lock_read(&lock, part->meta.headers) || lock.hold == LEGAL_HOLD_ON ||
+           lock.retention.mode != RETENTION_NONE;
+}
+
+static const char *version_refusal(const struct record *rec, const struct revival_facts *facts)
+{
+    if (facts->version && is_same(facts->version, rec))
+        return NULL;
+
+    /* An unlinked object is always its key's only version. */
+    if (facts->version || facts->is_unlinked || (facts->has_versions && rec->state == KEY_UNLINKED))
+        return "the store has another object with this key. To get both, first rename that object";
+    if (facts->has_versions && rec->generation >= facts->newest)
+        return "it would supersede the key's current version or delete marker. First write or "
+               "delete the key again, so that this version can return as an older one";
+
+    bool needs_versioning = !naming_is_null(rec->naming) || naming_is_marker(rec->naming);
+    if (needs_versioning && !facts->has_versioning)
+        return "its bucket has no versioning. First give the bucket its settings again";
+    return NULL;
+}
+
+static const char *sidecar_refusal(const struct revival *revival, const struct revival_facts *facts)
+{
+    bool has_own_version = revival->version.rec.location_count;
+    if (facts->sidecar && !is_same(facts->sidecar, &revival->sidecar.rec))
+        return "the store has other tags, another lock or another ACL for this version. Set those "
+               "again";
+    if (has_own_version)
+        return NULL;
+
+    /* Generation 0 is used again after a deletion, so the times must tell its objects apart. */
+    bool may_be_successor =
+        !revival->generation &&
+        (!facts->version_ms || facts->version_ms > revival->sidecar.meta.time_ms);
+    if (!facts->version || may_be_successor)
+        return "the store lacks the version to which these tags, lock and ACL belong";
+    return NULL;
+}
+
+const char *revival_refusal(const struct revival *revival, const struct revival_facts *facts)
+{
+    if (facts->is_settings)
+        return "access keys and bucket settings never return, because they may have been revoked. "
+               "Set them again";
+
+    const char *why = NULL;
+    if (revival->version.rec.location_count)
+        why = version_refusal(&revival->version.rec, facts);
+    if (!why && revival->sidecar.rec.location_count)
+        why = sidecar_refusal(revival, facts);
+    if (why)
+        return why;
+
+    if (!facts->has_lock && (may_be_locked(&revival->version) || may_be_locked(&revival->sidecar)))
+        return "it is locked, but its bucket has no object lock. First give the bucket its "
+               "settings again";
+    if (facts->is_removing)
+        return "the store is still removing earlier files of this key. Try again later";
+    return NULL;
+}

@@ -1,0 +1,281 @@
+/*
+ * Handles a revival:
+ *
+ * 1. body_read() parses the request.
+ * 2. try_locks() locks the object's own key, and then the history keys that matter.
+ * 3. decide() applies the rule (revival_rule.h).
+ * 4. commit() stores the version and its sidecar together, so no version appears without its lock.
+ */
+#include "master/admin/revivals.h"
+
+#include <stdlib.h>
+
+#include "common/encryption/cipher_label.h"
+#include "common/format/objects/guard_keys.h"
+#include "common/http/server/http_server.h"
+#include "master/admin/admin.h"
+#include "master/admin/revival_rule.h"
+#include "master/buckets/deletion_mark.h"
+#include "master/http/input.h"
+#include "master/repair/locked_record.h"
+#include "master/volumes/disks.h"
+#include "master/volumes/volumes.h"
+
+enum { PAUSE_MS = 50, TRIES = 200 };
+
+/* The keys in the order in which they are locked. An internal object has only the first. */
+enum slot { OWN, NULL_VERSION, NUMBERED_VERSION, SIDECAR, SLOTS };
+
+struct job {
+    struct master *master;
+    struct http_request *req;
+    struct revival revival;
+    struct locked_record slots[SLOTS];
+    size_t slot_count;
+    struct loop_message retry;
+};
+
+static void try_locks(void *arg);
+static void decide(struct job *job);
+static void commit(struct job *job, const struct revival_facts *facts);
+
+static void job_free(struct job *job)
+{
+    for (size_t i = SLOTS; i-- > 0;)
+        locked_record_close(&job->slots[i]);
+    revival_free(&job->revival);
+    free(job);
+}
+
+static void fail(struct job *job, enum status st, const char *why)
+{
+    http_reply_status(job->req, st, why);
+    job_free(job);
+}
+
+/* --- Step 1 --- */
+
+/* A record must have the volume's name, and not its address. */
+static bool is_on_members(struct volumes *volumes, const struct record *rec)
+{
+    for (size_t i = 0; i < rec->location_count; i++) {
+        const char *location = rec->locations[i];
+        char name[VOLUME_NAME_MAX + 1];
+        if (!volumes_find(volumes, location, name) && !disks_find(volumes, location, name))
+            return false;
+        if (strncmp(location, name, strlen(name)) != 0)
+            return false;
+    }
+    return true;
+}
+
+/* Returns false if the revival does not suit the key. */
+static bool name_slots(struct job *job, struct worker *worker, const struct key *key)
+{
+    const struct revival *revival = &job->revival;
+    bool is_marker = revival->version.rec.naming == NAMING_MARKER;
+    const struct version_id ids[SLOTS] = {
+        [NULL_VERSION] = {VERSION_NULL, 0},
+        [NUMBERED_VERSION] = {is_marker ? VERSION_MARKER : VERSION_OBJECT, revival->generation},
+        [SIDECAR] = {VERSION_SIDECAR, revival->generation}};
+
+    job->slots[job->slot_count++] = (struct locked_record){.worker = worker, .key = *key};
+    if (key_is_internal(key->bytes, key->len)) {
+        struct version_parts parts;
+        return !version_key_split(key->bytes, key->len, &parts) &&
+               !revival->sidecar.rec.location_count;
+    }
+
+    for (; job->slot_count < SLOTS; job->slot_count++) {
+        struct locked_record *slot = &job->slots[job->slot_count];
+        slot->worker = worker;
+        if (version_key(&slot->key, key, ids[job->slot_count]))
+            return false;
+    }
+    return true;
+}
+
+static void body_read(struct worker *worker, struct http_request *req, enum status st,
+                      const struct buf *text, int context UNUSED)
+{
+    struct key key;
+    if (!findings_accept_key(worker, req, &key))
+        return;
+    struct job *job = st ? NULL : calloc(1, sizeof *job);
+    if (!job) {
+        http_reply_status(req, st ? st : ST_NO_MEMORY, NULL);
+        return;
+    }
+    job->master = worker->master;
+    job->req = req;
+    job->retry = (struct loop_message){.fn = try_locks, .arg = job};
+
+    if (!revival_read(&job->revival, buf_text(text), text->len))
+        fail(job, ST_BAD_REQUEST, "the body is not a revival");
+    else if (!is_on_members(job->master->volumes, &job->revival.version.rec) ||
+             !is_on_members(job->master->volumes, &job->revival.sidecar.rec))
+        fail(job, ST_BAD_REQUEST, "the records must name disks of the store");
+    else if (!name_slots(job, worker, &key))
+        fail(job, ST_BAD_REQUEST, "key= must be an object's own key");
+    else
+        try_locks(job);
+}
+
+void revivals_start(struct worker *worker, struct http_request *req, const struct key *key UNUSED)
+{
+    input_body(worker, req, REVIVAL_BODY_MAX, body_read, 0, "send a revival as the body");
+}
+
+/* --- Step 2 --- */
+
+/* No numbered version has generation 0, and no shard would own the key of such a version. */
+static bool needs_lock(const struct job *job, size_t slot)
+{
+    return !job->slots[slot].locked && (slot != NUMBERED_VERSION || job->revival.generation);
+}
+
+static void try_locks(void *arg)
+{
+    struct job *job = arg;
+    enum status st = ST_OK;
+    for (size_t i = 0; i < job->slot_count && !st; i++)
+        if (needs_lock(job, i))
+            st = locked_record_open(&job->slots[i]);
+
+    if (st == ST_BUSY && locked_record_retry(&job->slots[OWN], &job->retry, TRIES, PAUSE_MS))
+        return;
+    if (st)
+        fail(job, st, NULL);
+    else
+        decide(job);
+}
+
+/* --- Step 3 --- */
+
+/* Returns true if a tombstone or the janitor could take a revived file for an obsolete one. */
+static bool is_removing(const struct record *rec)
+{
+    for (size_t i = 0; i < rec->garbage.count; i++)
+        if (!rec->location_count || rec->garbage.list[i].generation != rec->generation)
+            return true;
+    return rec->has_tombstone;
+}
+
+static void note_generation(struct revival_facts *facts, uint64_t generation)
+{
+    facts->has_versions = true;
+    if (generation > facts->newest)
+        facts->newest = generation;
+}
+
+static void note_version(const struct job *job, const struct locked_record *slot,
+                         struct revival_facts *facts)
+{
+    const struct record *rec = &slot->rec, *offered = &job->revival.version.rec;
+    bool matches = rec->generation == job->revival.generation;
+    if (offered->location_count)
+        matches = version_id_equal(version_id_of(rec->generation, rec->naming),
+                                   version_id_of(offered->generation, offered->naming));
+    note_generation(facts, rec->generation);
+    if (!matches)
+        return;
+
+    SCOPED_BUF text = BUF_INIT;
+    struct meta meta;
+    facts->version = rec;
+    if (index_get_meta(job->master->index, &slot->key, rec, &text, &meta) == ST_OK)
+        facts->version_ms = meta.time_ms;
+}
+
+static enum status gather_facts(const struct job *job, struct revival_facts *facts)
+{
+    const struct key *key = &job->slots[OWN].key;
+    facts->is_settings = key_is_settings(key);
+    facts->is_unlinked = job->slots[OWN].rec.state == KEY_UNLINKED;
+    for (size_t i = 0; i < job->slot_count; i++) {
+        const struct locked_record *slot = &job->slots[i];
+        facts->is_removing |= is_removing(&slot->rec);
+        if (slot->rec.location_count && i == SIDECAR)
+            facts->sidecar = &slot->rec;
+        else if (slot->rec.location_count)
+            note_version(job, slot, facts);
+    }
+
+    /* An open upload has its object's lock among its headers, but is not locked itself. */
+    if (key_is_internal(key->bytes, key->len)) {
+        facts->has_lock = true;
+        return ST_OK;
+    }
+
+    const struct bucket_settings *settings = bucket_settings_of(job->master, key->bytes, key->len);
+    if (settings->unknown)
+        return ST_LAGGING;
+    if (deletion_mark_of(settings))
+        return ST_BUSY;
+    facts->has_versioning = settings->versioning != VERSIONING_NEVER;
+    facts->has_lock = settings->text[SETTING_OBJECT_LOCK];
+
+    struct version_id newest;
+    enum status st = index_version_before(job->master->index, key, UINT64_MAX, &newest);
+    if (!st)
+        note_generation(facts, newest.generation);
+    return st == ST_NOT_FOUND ? ST_OK : st;
+}
+
+static void decide(struct job *job)
+{
+    struct revival_facts facts = {0};
+    enum status st = gather_facts(job, &facts);
+    const char *why = st ? NULL : revival_refusal(&job->revival, &facts);
+    if (st || why) {
+        fail(job, st ? st : ST_CONDITION, why);
+        return;
+    }
+
+    bool is_news = !facts.version || (job->revival.sidecar.rec.location_count && !facts.sidecar);
+    if (is_news && !job->revival.dry_run) {
+        commit(job, &facts);
+        return;
+    }
+    http_reply(job->req, is_news ? 204 : 200, NULL, 0);
+    job_free(job);
+}
+
+/* --- Step 4 --- */
+
+static void add_part(struct job *job, enum slot slot, struct revival_part *part)
+{
+    struct locked_record *own = &job->slots[OWN];
+    part->rec.term = own->rec.term;
+    for (size_t i = 0; i < part->rec.location_count; i++)
+        part->rec.bad.missing |= UINT64_C(1) << i;
+
+    index_change_record(&own->change, &job->slots[slot].key, &part->rec);
+    index_change_meta(&own->change, &job->slots[slot].key, &part->rec, &part->meta);
+    if (slot == OWN && part->rec.state == KEY_LIVE && key_is_client_object(&own->key))
+        index_change_event(&own->change, CHANGES_PUT, &own->key, meta_client_size(&part->meta),
+                           part->rec.md5);
+}
+
+static void committed(void *arg, enum status st)
+{
+    struct job *job = arg;
+    http_reply_outcome(job->req, st);
+    job_free(job);
+}
+
+static void commit(struct job *job, const struct revival_facts *facts)
+{
+    struct locked_record *own = &job->slots[OWN];
+    enum naming naming = job->revival.version.rec.naming;
+    enum slot slot = OWN;
+    if (facts->has_versions || naming_is_marker(naming))
+        slot = naming_is_null(naming) ? NULL_VERSION : NUMBERED_VERSION;
+
+    index_change_begin(&own->change, own->worker->loop, committed, job);
+    if (!facts->version)
+        add_part(job, slot, &job->revival.version);
+    if (!facts->sidecar && job->revival.sidecar.rec.location_count)
+        add_part(job, SIDECAR, &job->revival.sidecar);
+    index_commit(job->master->index, &own->change);
+}

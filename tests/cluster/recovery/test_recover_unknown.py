@@ -1,0 +1,284 @@
+"""`larder recover` brings back the objects that the index has forgotten, and tells them from deleted ones."""
+import os
+import pathlib
+import shutil
+
+import procedures
+from client_keys import keyed
+from coding import files_of
+from corruption import flip_in_file
+from harness import SLOW, fetch, file_path, poll
+from locks import HOLD, LATE, MODE, UNTIL, configuration, versioning
+from old_disks import OldDiskTest, snapshot
+from rebuilds import tagging
+from s3 import text, texts
+from shards import ShardsTest
+
+PAGE = "tools/manual/larder-recovery.7.md"
+HEADERS = {"content-type": "text/plain", "x-amz-meta-colour": "blue", "x-amz-tagging": "t=first"}
+
+
+class UnknownTest(OldDiskTest):
+    def lose(self, *keys):
+        """Copies the disks, and rebuilds the index without these objects. Returns the copies' directory."""
+        c = self.c
+        c.catch_up()
+        self.lose_index(c)
+        for volume in c.volumes:
+            self.copy_of(volume, "mount/" + volume.name)
+            for key, path in self.keys_in(volume.dir):
+                if key.removeprefix("/admin/s3/h").split("\1")[0] in keys or key in keys:
+                    path.unlink()
+        self.run_tool(c, 0, *self.rebuild_options(), "--replicas", str(c.replicas))
+        c.start_master()
+        return c.path("mount")
+
+    def versions(self, bucket):
+        return self.read_back(bucket, versions="").body
+
+    def view(self, key, fields=None, **query):
+        response = self.patiently(lambda: self.s3.get(key, fields, **query), 200)
+        headers = {name: value for name, value in response.headers.items()
+                   if name != "date" and "request-id" not in name}
+        return response.body, headers, self.read_back(key, tagging="", **query).body
+
+
+class Objects(UnknownTest):
+    def put_encrypted_parts(self, key, parts):
+        upload = text(self.ok(self.s3.post(key, None, keyed(), uploads="")), "UploadId")
+        listed = ""
+        for number, part in enumerate(parts, 1):
+            etag = self.ok(self.s3.put(key, part, keyed(), uploadId=upload, partNumber=number)).headers["etag"]
+            listed += f"<Part><PartNumber>{number}</PartNumber><ETag>{etag}</ETag></Part>"
+        self.ok(self.s3.post(key, f"<CompleteMultipartUpload>{listed}</CompleteMultipartUpload>".encode(),
+                             uploadId=upload))
+        poll("the upload's files are gone", 30 * SLOW, lambda: not any(
+            upload in name for name, _ in self.keys_in(self.c.volumes[0].dir)))
+
+    def test_objects_return_as_they_were(self):
+        c = self.one_replica("--client-keys")
+        self.plain_bucket("/plain")
+        sent = {"/plain/headers": HEADERS, "/plain/" + "long" * 200: HEADERS, "/plain/???": {},
+                "/plain/packed": {"content-type": "a/b", "x-amz-checksum-crc32": "HXdYNA=="}}
+        for key, fields in {**sent, "/plain/secret": keyed(), "/plain/unlinked": {}}.items():
+            self.ok(self.s3.put(key, b"value", fields))
+        self.ok(self.s3.put("/plain/folder/", b""))
+        self.ok(self.s3.put("/plain/headers", tagging("later"), tagging=""))
+        self.put_encrypted_parts("/plain/parts", [os.urandom(5 << 20), b"end"])
+        self.expect(c.request("UNLINK", "/plain/unlinked"), 204)
+        reads = {**dict.fromkeys([*sent, "/plain/folder/"]), "/plain/secret": keyed(), "/plain/parts": keyed()}
+
+        retained, held = self.put({MODE: "COMPLIANCE", UNTIL: LATE}), self.put()
+        self.ok(self.hold("ON"))
+        self.expect(self.s3.delete(self.k), 204)
+
+        def everything():
+            return ([self.view(key, fields) for key, fields in reads.items()],
+                    [self.view(self.k, versionId=version) for version in (retained, held)],
+                    self.versions("/plain"), self.versions(self.b), c.list(what="unlinked")["keys"])
+        before = everything()
+        old = self.lose(*reads, "/plain/unlinked", self.k)
+        files = snapshot(old)
+
+        self.assertIn("--all-unknown", self.recovers(1, old))
+        self.assertRegex(self.recovers(0, "--dry-run", "--all-unknown", old), "found +/plain/secret")
+        self.expect(self.s3.get("/plain/secret", keyed()), 404)
+
+        said = self.recovers(0, "--all-unknown", old)
+        self.assertIn("deleted objects may return", said)
+        self.assertEqual(snapshot(old), files)
+        self.erase(said)
+        self.assertTrue(everything() == before)
+
+        self.survives_a_rebuild(self.k)
+        self.assertTrue(everything() == before)
+        self.expect(self.s3.get("/plain/secret"), 400)
+        self.is_locked(retained)
+        self.is_locked(held)
+
+    def test_only_named_and_intact_objects_return(self):
+        c = self.one_replica()
+        keys = "/a,b", "/unwanted", "/flipped", "/bare", "/rewritten"
+        self.upload(*keys)
+        old = self.lose(*keys) + "/" + c.volumes[0].name
+        self.upload("/rewritten")
+        flip_in_file(old + file_path("/flipped"), 7)
+        os.removexattr(old + file_path("/bare"), "user.larder.info")
+
+        said = self.recovers(1, "--unknown", "a%2Cb,flipped,bare", "--unknown", "/rewritten", old)
+        for line in "/flipped: the file is corrupt", "/bare: no attribute", "/rewritten: no unknown object":
+            self.assertIn(line, said)
+        for key in keys[1:4]:
+            self.expect(c.get(key), 404)
+            del self.values[key]
+        self.survives_a_rebuild(*keys[1:4])
+
+    def test_fragments_need_enough_disks(self):
+        c = self.begin()
+        keys = "/coded", "/" + "long" * 100
+        self.write_coded(*keys)
+        old = self.lose(*keys)
+        first, second, _ = (f"{old}/{volume.name}" for volume in c.volumes)
+
+        self.assertIn("too few of its fragments", self.recovers(1, "--all-unknown", first))
+        self.expect(c.get("/coded"), 404)
+        self.erase(self.recovers(0, "--all-unknown", first, second))
+        self.survives_a_rebuild()
+
+    def test_a_disk_with_the_only_headers_is_kept(self):
+        c = self.one_replica("--client-keys")
+        key = self.plain_bucket("/plain") + "/secret"
+        self.ok(self.s3.put(key, b"value", keyed()))
+        before, ciphertext = self.view(key, keyed()), pathlib.Path(files_of(c, key)[0].path).read_bytes()
+        old = self.lose(key)
+        self.soon(lambda: c.put(key, ciphertext), 201)
+        self.assertIn("lacks some of its headers", self.recovers(1, old))
+
+        self.values[key] = ciphertext
+        self.forget(key)
+        self.erase(self.recovers(0, "--unknown", key, old))
+        self.assertEqual(self.view(key, keyed()), before)
+
+    def test_a_file_in_doubt(self):
+        c = self.one_replica()
+        key = self.plain_bucket("/plain") + "/k"
+        self.ok(self.s3.put(key, b"served", HEADERS))
+        before, path = self.view(key), file_path(key)
+        old = self.copy_of(c.volumes[0])
+        self.upload(key)
+        poll("the first file is gone", 30 * SLOW, lambda: len(files_of(c, key)) == 1)
+        c.catch_up()
+        os.renames(old + path, c.volumes[0].dir + path)
+
+        self.erase(procedures.run(c, PAGE, "Files in doubt", {
+            "DIR": c.volumes[0].dir, "FILE": path[1:], "ASIDE": c.path("aside"), "KEY": key}))
+        self.values = {key + ".served": self.values[key]}
+        self.survives_a_rebuild()
+        self.assertEqual(self.view(key), before)
+
+    def test_malformed_revivals(self):
+        c = self.one_replica()
+
+        def body(location):
+            return ('{"version":{"value":"HASH%s%s","meta":"I1 0 1 1 00000000%%0A"}}' % ("0" * 32, location))
+        good = body(c.volumes[0].address)
+        for key, sent, status in (("/k", "{}", 400), ("/k", body("nowhere:1"), 400),
+                                  ("/admin/s3/h/k%01" + "0" * 17, good, 400), ("/admin/s3/c/admin", good, 412),
+                                  ("/k", good, 204), ("/k", good, 200)):
+            self.expect(fetch("POST", f"{c.url}/admin/findings?revival&key={key}", sent.encode()), status)
+
+
+class Versions(UnknownTest):
+    def test_versions_return_below_what_the_store_has(self):
+        self.one_replica()
+        bucket = self.plain_bucket("/mixed")
+        keys = hidden, suspended, corrupt = [f"{bucket}/{name}" for name in ("hidden", "suspended", "corrupt")]
+        self.ok(self.s3.put(hidden, b"null"))
+        self.ok(self.s3.put(bucket, versioning("Enabled"), versioning=""))
+        for key in *keys, corrupt:
+            newest = self.ok(self.s3.put(key, b"numbered")).headers["x-amz-version-id"]
+        self.ok(self.s3.put(bucket, versioning("Suspended"), versioning=""))
+        self.ok(self.s3.put(suspended, b"null"))
+        self.ok(self.s3.put(bucket, versioning("Enabled"), versioning=""))
+        before = texts(self.read_back(bucket, versions=""), "Version/VersionId")
+
+        old = self.lose(*keys)
+        flip_in_file(f"{old}/{self.c.volumes[0].name}{file_path(corrupt)}.{newest}", 1)
+        self.patiently(lambda: self.s3.delete(hidden), 204)
+        self.assertIn("a newer version was skipped", self.recovers(1, "--all-unknown", old))
+        self.has(suspended, b"null")
+        self.expect(self.s3.get(hidden), 404)
+        self.expect(self.s3.get(corrupt), 404)
+
+        self.recovers(1, "--unknown", corrupt, old)
+        self.assertEqual(texts(self.read_back(bucket, versions=""), "Version/VersionId"), before[1:])
+
+    def test_a_delete_marker_is_not_superseded(self):
+        c = self.one_replica()
+        self.expect(self.s3.delete(self.k), 204)
+        version = self.put()
+        old = self.copy_of(c.volumes[0])
+        os.unlink(f"{c.volumes[0].dir}{file_path(self.k)}.{version}")
+        self.rebuild(c)
+        self.assertIn("delete the key again", self.recovers(1, "--all-unknown", old))
+
+        self.expect(self.s3.delete(self.k), 204)
+        self.erase(self.recovers(0, "--all-unknown", old))
+        self.expect(self.s3.get(self.k), 404)
+        self.assertEqual(self.view(self.k, versionId=version)[0], b"value")
+
+    def test_a_lock_returns_to_its_version(self):
+        c = self.one_replica()
+        version = self.put()
+        self.ok(self.hold("ON"))
+        old = self.lose(*(key for key, _ in self.keys_in(c.volumes[0].dir) if "\1" in key))
+        self.assertIn("tags, lock or ACL", self.recovers(1, old))
+        self.erase(self.recovers(0, "--unknown", self.k, old))
+        self.is_locked(version)
+
+    def test_settings_must_be_set_again(self):
+        self.one_replica()
+        version = self.put({HOLD: "ON"})
+        old = self.lose(self.k, "/admin/s3/c" + self.b, "/admin/s3/b" + self.b)
+        self.assertRegex(self.recovers(1, "--all-unknown", old), "(?s)settings never return.*has no versioning")
+        self.expect(self.s3.get(self.k), 404)
+
+        self.ok(self.s3.put(self.b, versioning("Enabled"), versioning=""))
+        self.ok(self.s3.put(self.b, configuration(), object_lock=""))
+        self.erase(self.recovers(0, "--all-unknown", old))
+        self.is_locked(version)
+
+
+class Deletions(UnknownTest):
+    def test_only_an_unbroken_history_proves_a_deletion(self):
+        c = self.one_replica()
+        self.upload("/deleted", "/kept")
+        self.wait_for_owners()
+        old, spare = self.copy_of(c.volumes[0]), self.copy_of(c.volumes[0], "spare")
+        self.forget("/deleted")
+        self.erase(self.recovers(0, "--all-unknown", old))
+
+        self.run_tool(c, 0, "verify", "--repair", "--adopt")
+        self.assertRegex(self.recovers(1, spare), "unknown +/deleted")
+        self.survives_a_rebuild("/deleted")
+        self.assertRegex(self.recovers(1, spare), "unknown +/deleted")
+
+    def test_a_rollback_is_no_deletion(self):
+        c = self.one_replica()
+        volume = c.volumes[0]
+
+        def while_stopped(change):
+            c.client.close()
+            c.master.stop()
+            volume.stop()
+            for directory in volume.dir, c.path("index"):
+                change(directory)
+            volume.start()
+            c.start_master()
+
+        def roll_back(directory):
+            os.rename(directory, directory + ".old")
+            os.rename(directory + ".snapshot", directory)
+
+        while_stopped(lambda directory: shutil.copytree(directory, directory + ".snapshot"))
+        self.upload("/later")
+        while_stopped(roll_back)
+        self.assertRegex(self.recovers(1, volume.dir + ".old"), "unknown +/later")
+
+
+class Shards(UnknownTest, ShardsTest):
+    def test_each_shard_takes_its_objects(self):
+        c = self.c = self.new_store(shards=2, volumes=1)
+        self.values = {}
+        self.upload(*("/k%d" % i for i in range(12)))
+        self.wait_for_owners()
+        old, values = self.copy_of(c.volumes[0]), dict(self.values)
+        for key in values:
+            self.forget(key)
+        self.assertIn("12 files of objects that were deleted", self.recovers(0, old))
+
+        for owner in pathlib.Path(old).rglob("owner.2"):
+            owner.unlink()
+        self.erase(self.recovers(0, "--all-unknown", old))
+        self.values = values
+        self.is_intact()
