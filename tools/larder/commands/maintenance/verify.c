@@ -826,6 +826,7 @@ static const char summary[] =
     "  md5        a replica's MD5 differs from the index (only --deep computes it)\n"
     "  few        the object is under-replicated\n"
     "  tombstone  a volume records an existing object as deleted\n"
+    "  label      an encrypted object has lost its label, so clients cannot read it\n"
     "  unknown    only an --old-disk or a quarantine has the object, so it was deleted or lost\n\n"
     "With --missing-files, prints only the paths of the files that unreadable objects need,\n"
     "for 'rsync --files-from'. To bring those objects back, use 'larder recover'.\n\n"
