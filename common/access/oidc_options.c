@@ -251,8 +251,8 @@ bool oidc_options_read_secret(const struct oidc_options *options, struct buf *se
         return false;
     }
     if (st && st != ST_CORRUPT) {
-        buf_addf(why, "--oidc-client-secret-file: cannot read %s: %s", path,
-                 file_advice_unreadable(path, error));
+        buf_addf(why, "--oidc-client-secret-file: cannot read %s: %s",
+                 file_advice_secret_name(path), file_advice_unreadable(path, error));
         return false;
     }
     const char *line = !st && text_decode(&text, buf_text(&content), content.len) && text.len

@@ -329,7 +329,8 @@ static bool read_key(const char *option, const char *path, unsigned char derived
         error = file_advice_unreadable(path, errno);
     if (error)
         (void)snprintf(
-            why, SECRET_WHY, "%s: cannot use the file %s: %s%s", option, path, error,
+            why, SECRET_WHY, "%s: cannot use the file %s: %s%s", option,
+            file_advice_secret_name(path), error,
             (st && st != ST_NOT_FOUND) || derived == previous_key
                 ? ""
                 : ". If the store already has a secret, copy it from one of its servers; "

@@ -87,6 +87,39 @@ const char *file_advice_unreadable(const char *path, int err)
     return text;
 }
 
+/* Undoes the conversion of a relative path to an absolute one. */
+static const char *without_working_directory(const char *path)
+{
+    char here[PATH_MAX];
+    if (!getcwd(here, sizeof here))
+        return path;
+
+    size_t len = strcmp(here, "/") == 0 ? 0 : strlen(here);
+    return strncmp(path, here, len) == 0 && path[len] == '/' ? path + len + 1 : path;
+}
+
+/* A secret in base64 can have slashes, but it has capitals too, and starts with no file's name. */
+static bool is_surely_path(const char *text)
+{
+    if (*text == '/' && !text[strspn(text, "abcdefghijklmnopqrstuvwxyz0123456789/._-")])
+        return true;
+
+    char first[PATH_MAX];
+    struct stat info;
+    size_t slashes = strspn(text, "/");
+    (void)snprintf(first, sizeof first, "%.*s", (int)(slashes + strcspn(text + slashes, "/")),
+                   text);
+    return lstat(first, &info) == 0;
+}
+
+const char *file_advice_secret_name(const char *path)
+{
+    int saved = errno;
+    bool is_shown = !*path || is_surely_path(without_working_directory(path));
+    errno = saved;
+    return is_shown ? path : "*** (hidden, in case it is a secret instead of a file's name)";
+}
+
 /* --- Data directories --- */
 
 struct diagnosis {

@@ -16,6 +16,10 @@ struct buf;
  * remains valid until this thread calls the function again. */
 const char *file_advice_unreadable(const char *path, int err);
 
+/* Returns what a message calls a file that should contain a secret. That is `path`, unless the user
+ * may have typed the secret itself in its place. It preserves errno. */
+const char *file_advice_secret_name(const char *path);
+
 /* Examines the data directory `dir` after opening it has failed with `st`, and appends the cause
  * and the remedy. Returns false, and appends nothing, if the file system shows no cause. `subdir`
  * is the subdirectory in which the program keeps its own files, or NULL if they are in `dir`

@@ -153,6 +153,6 @@ bool webhook_targets_read(struct webhook_targets *targets, const char *path, str
         buf_adds(&cause, file_advice_unreadable(path, errno));
     bool valid = !st && webhook_targets_parse(targets, buf_text(&text), text.len, &cause);
     if (!valid)
-        buf_addf(why, "%s: %s", path, buf_text(&cause));
+        buf_addf(why, "%s: %s", file_advice_secret_name(path), buf_text(&cause));
     return valid;
 }

@@ -213,7 +213,7 @@ bool files_absolute(const char *typed, bool resolve, char path[DISK_PATH_SIZE])
 {
     const char *why = files_make_absolute(typed, resolve, path);
     if (why)
-        output_file_error("cannot use", typed, why);
+        output_file_error("cannot use", file_advice_secret_name(typed), why);
     return !why;
 }
 

@@ -78,7 +78,8 @@ static bool read_file(const char *path)
     found = found && *secret;
     decode_secret();
     if (!found)
-        output_error("--credentials or LARDER_CREDENTIALS: cannot use %s: %s", path, why);
+        output_error("--credentials or LARDER_CREDENTIALS: cannot use %s: %s",
+                     file_advice_secret_name(path), why);
     return found;
 }
 

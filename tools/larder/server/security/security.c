@@ -83,7 +83,8 @@ static bool read_path(const char *path, struct buf *content)
     buf_clear(content);
     if (durable_read(AT_FDCWD, path, content) == ST_OK)
         return true;
-    output_file_error("cannot read", path, file_advice_unreadable(path, errno));
+    output_file_error("cannot read", file_advice_secret_name(path),
+                      file_advice_unreadable(path, errno));
     return false;
 }
 
