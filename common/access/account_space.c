@@ -1,4 +1,4 @@
-/* Implements account_space.h. */
+/* Adds up the lines of a table, and removes the service accounts that expired long ago. */
 #include "common/access/account_space.h"
 
 #include <string.h>
@@ -6,6 +6,8 @@
 #include "common/access/account_request.h"
 
 #define EXPIRED_MS (UINT64_C(1000) * 60 * 60 * 24 * ACCOUNTS_EXPIRED_DAYS)
+
+enum { GENERATED_SECRET_MAX = 40 }; /* mc generates secret keys of this length. */
 
 unsigned account_space_percent(const struct account_table *table, size_t limit)
 {
@@ -15,6 +17,34 @@ unsigned account_space_percent(const struct account_table *table, size_t limit)
             size += strlen(entry->line) + sizeof "1234567890123 0 0 " +
                     (entry->imported ? sizeof "234567890123456789" : 0);
     return (unsigned)(size * 100 / limit);
+}
+
+static size_t length_if_enabled(const struct account_table *table,
+                                const struct account_entry *entry)
+{
+    SCOPED_ACCOUNT_TEXT account = {0};
+    if (!strstr(entry->line, STATUS_DISABLED) || account_request_find(table, entry->name, &account))
+        return strlen(entry->line);
+
+    SCOPED_BUF line = BUF_INIT;
+    account_text_set(&account, DETAIL_STATUS, NULL);
+    account_text_compose(&line, entry->name, &account, &account);
+    return buf_ok(&line) ? line.len : strlen(entry->line);
+}
+
+size_t account_space_demand(const struct account_table *table)
+{
+    size_t demand = 0;
+    for (const struct account_entry *entry = table->first; entry; entry = entry->next) {
+        if (!entry->line)
+            continue;
+
+        size_t secret = account_line_length(entry->line, ACCOUNT_SECRET) - strlen(entry->name) - 1;
+        demand += length_if_enabled(table, entry);
+        if (secret < GENERATED_SECRET_MAX)
+            demand += GENERATED_SECRET_MAX - secret;
+    }
+    return demand;
 }
 
 /* An ordinary user stays, because an admin may extend it. */

@@ -21,7 +21,8 @@ struct worker;
 /* The largest table fits into the largest document after encryption and base64. */
 enum {
     ACCOUNTS_DOCUMENT_MAX = SETTINGS_BYTES_MAX - 64,
-    ACCOUNTS_TABLE_MAX = ACCOUNTS_DOCUMENT_MAX / 4 * 3 - 64
+    ACCOUNTS_TABLE_MAX = ACCOUNTS_DOCUMENT_MAX / 4 * 3 - 64,
+    ACCOUNTS_WITH_RESERVE_MAX = SETTINGS_WITH_RESERVE_MAX / 4 * 3 - 128
 };
 
 /* Sets master->accounts, and loads the file like credentials_open(). */

@@ -10,8 +10,9 @@
 
 struct buf;
 
-/* The size limit of the stored form. A copy must fit in one entry of a cluster's log. */
-enum { SETTINGS_BYTES_MAX = 512 * 1024 };
+/* The size limits of the stored form. A copy must fit in one entry of a cluster's log. Only the
+ * stored accounts can exceed the first limit, and only through revocations (account_space.h). */
+enum { SETTINGS_BYTES_MAX = 512 * 1024, SETTINGS_WITH_RESERVE_MAX = 960 * 1024 };
 
 /* Appends the stored form. An element of `text` is NULL if that setting is not configured. */
 void settings_encode(struct buf *out, uint64_t number, const char *const text[SETTING_COUNT]);

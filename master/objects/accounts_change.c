@@ -83,19 +83,26 @@ static enum status read_table(const struct accounts_change *change, struct store
     return ST_OK;
 }
 
-/* Remembered removals always give way to accounts, whether a request or a file has added those. */
-static enum status store(struct accounts_change *change, uint64_t base, struct buf *why)
+/* Remembered removals always give way to accounts, whether a request or a file has added those.
+ * The reserve is used only if the accounts alone need it, because earlier releases have none. */
+static enum status store(struct accounts_change *change, uint64_t base, bool may_use_reserve,
+                         struct buf *why)
 {
     SCOPED_BUF text = BUF_INIT, document = BUF_INIT;
-    change->table.size_limit = ACCOUNTS_TABLE_MAX;
+    bool is_over_limit = account_space_percent(&change->table, ACCOUNTS_TABLE_MAX) >= 100;
+    change->table.size_limit =
+        may_use_reserve && is_over_limit ? ACCOUNTS_WITH_RESERVE_MAX : ACCOUNTS_TABLE_MAX;
     account_table_commit(&change->table, clock_latest_ms(change->worker->master), &text);
     change->table.size_limit = change->is_full ? ACCOUNTS_TABLE_MAX : 0;
+
     if (!accounts_encrypt(&document, base, &text))
         return ST_NO_MEMORY;
-    if (document.len > ACCOUNTS_DOCUMENT_MAX) {
+    if (may_use_reserve ? text.len > ACCOUNTS_WITH_RESERVE_MAX
+                        : document.len > ACCOUNTS_DOCUMENT_MAX) {
         buf_adds(why, ACCOUNTS_TOO_LARGE);
         return ST_TOO_LARGE;
     }
+
     const struct settings_change update = {.text[SETTING_ACCOUNTS] = document.data};
     return settings_change(change->worker, change->request_id, ACCOUNTS_BUCKET, &update, changed,
                            change);
@@ -110,6 +117,8 @@ static void attempt(void *arg)
     account_table_free(&change->table);
     change->table = stored.table;
     change->table.size_limit = change->is_full ? ACCOUNTS_TABLE_MAX : 0;
+
+    size_t old_demand = account_space_demand(&change->table);
     if (!st && change->edit)
         st = change->edit(change->arg, &change->table, &why);
     buf_free(&change->expired);
@@ -120,9 +129,11 @@ static void attempt(void *arg)
     }
     if (!st && change->table.failed)
         st = ST_NO_MEMORY;
+
+    bool may_use_reserve = account_space_demand(&change->table) <= old_demand;
     bool must_store = change->table.changed || stored.needs_reencryption;
     if (!st && must_store)
-        st = store(change, stored.number, &why);
+        st = store(change, stored.number, may_use_reserve, &why);
     if (st == ST_TOO_LARGE && !change->is_full) { /* A removal must succeed even so. */
         change->is_full = true;
         loop_timer_set(change->timer, 0);

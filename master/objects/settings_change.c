@@ -146,7 +146,9 @@ static enum status validate(struct changing *changing, const struct bucket_setti
 {
     struct setting_error *error = &changing->error;
     bool deletes = changing->change.clear || changing->change.text[SETTING_DELETING];
-    if (changing->value.len > SETTINGS_BYTES_MAX + (deletes ? DELETION_MARK_BYTES : 0)) {
+    size_t limit =
+        changing->change.text[SETTING_ACCOUNTS] ? SETTINGS_WITH_RESERVE_MAX : SETTINGS_BYTES_MAX;
+    if (changing->value.len > limit + (deletes ? DELETION_MARK_BYTES : 0)) {
         (void)setting_refuse(error, "MaxMessageLengthExceeded",
                              "The settings of a bucket may not exceed %d KiB in total",
                              SETTINGS_BYTES_MAX / 1024);

@@ -9,7 +9,6 @@
 #include "common/base/idle.h"
 #include "common/base/log.h"
 #include "common/format/index_keys.h"
-#include "master/buckets/deletion_mark.h"
 #include "master/buckets/table.h"
 #include "master/context.h"
 #include "master/objects/reader.h"
@@ -79,7 +78,7 @@ static void found(void *arg, enum status st)
 {
     struct settings_refill *refill = arg;
     uint64_t size = refill->object.meta.stored_size;
-    if (!st && (!size || size > SETTINGS_BYTES_MAX + DELETION_MARK_BYTES))
+    if (!st && (!size || size > SETTINGS_WITH_RESERVE_MAX))
         st = ST_CORRUPT;
     if (st || !(refill->reader = reader_collect(refill->timed.worker, "settings", &refill->object,
                                                 &refill->json, ended, refill)))

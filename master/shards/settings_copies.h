@@ -9,7 +9,7 @@
 #include "master/shards/map/shards.h"
 
 /* The size limit of the lines in one request. */
-enum { SETTINGS_COPIES_MAX = SETTINGS_BYTES_MAX + 1024 };
+enum { SETTINGS_COPIES_MAX = SETTINGS_WITH_RESERVE_MAX + 1024 };
 
 /* The functions below call this once, unless they return an error. */
 typedef void settings_copied(void *arg, enum status st);

@@ -5,7 +5,7 @@
 #include "common/access/account_merge.h"
 #include "common/access/account_space.h"
 #include "common/access/account_stamp.h"
-#include "tests/unit/suite.h"
+#include "tests/unit/rows.h"
 
 #define DAY_MS    UINT64_C(86400000)
 #define EXPIRY_MS UINT64_C(1893456000000)
@@ -108,10 +108,35 @@ START_TEST(removals_are_bounded)
 }
 END_TEST
 
+START_TEST(no_revocation_raises_the_demand)
+{
+    static const struct {
+        const char *name, *before, *after;
+        bool raises;
+    } rows[] = {
+        {"a rotation", "a 1 read", "a 0123456789abcdef0123456789abcdef read", false},
+        {"disabling", "a 1 read", "a 1 read,expires=1970-01-01T00:00:01Z #+iam status=disabled",
+         false},
+        {"a removal", "a 1 read", NULL, false},
+        {"a long secret key", "a 1 read", "a 0123456789abcdef0123456789abcdef012345678 read", true},
+        {"another prefix", "a 1 read /a/", "a 1 read /a/ /b/", true},
+        {"a new access key", NULL, "a 1" DETAILS "policies= status=disabled", true},
+    };
+    FOR_EACH (row, rows) {
+        account_table_set(&table, "a", row->before);
+        size_t before = account_space_demand(&table);
+        account_table_set(&table, "a", row->after);
+        ck_row((account_space_demand(&table) > before) == row->raises);
+        clear();
+    }
+}
+END_TEST
+
 int main(void)
 {
     const TTest *const tests[] = {only_old_service_accounts_leave_a_crowded_table,
-                                  no_old_file_brings_them_back, removals_are_bounded, NULL};
+                                  no_old_file_brings_them_back, removals_are_bounded,
+                                  no_revocation_raises_the_demand, NULL};
     Suite *suite = suite_create("account_space");
     suite_case(suite, "account_space", tests);
     return suite_run(suite);
