@@ -294,17 +294,17 @@ static void merge_line(struct merge *merge, const struct account *given,
     }
 }
 
-/* An earlier release may have changed the parts of a line that its details replace. The stored line
- * would then never equal the normalized one of a mirror. */
+/* An earlier release may have changed the parts of a line that its details replace, or stored a
+ * mistyped mark. The stored line would then never equal the normalized one of a mirror. */
 static void normalize_stored(struct account_table *table, const char *name, const char *given)
 {
     const char *stored = account_table_line(table, name);
     SCOPED_ACCOUNT_TEXT account = {0};
     SCOPED_BUF line = BUF_INIT;
-    if (stored && strstr(stored, DETAILS_MARK) && strcmp(stored, given) != 0 &&
-        !account_request_find(table, name, &account))
+    if (stored && (strstr(stored, DETAILS_MARK) || strstr(given, DETAILS_PREFIX)) &&
+        strcmp(stored, given) != 0 && !account_request_find(table, name, &account))
         account_text_compose(&line, name, &account, &account);
-    if (line.len && buf_ok(&line))
+    if (line.len && buf_ok(&line) && has_space_for(table, name, line.data))
         account_table_import(table, name, line.data);
 }
 

@@ -273,7 +273,7 @@ enum status account_request_apply(const struct account_request *request,
     else if (before.admins && !after.admins && !request->force)
         buf_addf(why,
                  "'%s' is the last access key that can administer the store. Add another one first "
-                 "with 'larder key add NAME --permissions admin', or use --force",
+                 "with 'larder key add NAME --permissions keys', or use --force",
                  name);
     else if (before.key_managers && !after.key_managers && !request->force)
         buf_addf(why,

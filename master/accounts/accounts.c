@@ -9,6 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/access/account_marks.h"
 #include "common/access/account_overrides.h"
 #include "common/access/account_rotation.h"
 #include "common/access/account_space.h"
@@ -87,6 +88,19 @@ static void free_policy(void *policy)
 
 static const struct policy_reader policy_reader = {parse_policy, free_policy};
 
+static void report_if_mistyped(void *arg UNUSED, const struct account_line *line)
+{
+    if (line->is_mistyped)
+        log_event(LOG_WARN, "master", "event=account-mistyped error=\"'%s' " MISTYPED_MARK "\"",
+                  account_name(line->account));
+}
+
+static void report_mistyped_marks(const struct buf *lines)
+{
+    SCOPED_BUF why = BUF_INIT;
+    (void)!credentials_scan_eager(lines, "", report_if_mistyped, NULL, &why);
+}
+
 /* --- The file --- */
 
 static enum status load_file(struct master *master, bool is_reload, struct buf *why)
@@ -97,6 +111,7 @@ static enum status load_file(struct master *master, bool is_reload, struct buf *
     enum status st =
         credentials_read(master->config->credentials, is_reload, is_optional, &text, why);
     if (!st && text.len) {
+        report_mistyped_marks(&text);
         (void)pthread_mutex_lock(&accounts->lock);
         struct buf old = accounts->file;
         accounts->file = text;
@@ -270,6 +285,7 @@ static bool compute(struct master *master)
         accounts->unstored_since_ms = loop_now_ms();
     report_lost_override(&stored.table);
     account_table_add_lines(&stored.table, why != NULL, &lines);
+    report_mistyped_marks(&lines);
     if (why && lines.len && master->config->credentials_role != SOURCE_MIRROR)
         suspend_builtin_policies(&stored.table, &lines);
     if (why && why != accounts->logged && find_settings(master))

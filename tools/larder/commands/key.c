@@ -14,11 +14,13 @@
 #include <unistd.h>
 
 #include "common/access/account_links.h"
+#include "common/access/account_marks.h"
 #include "common/access/account_request.h"
 #include "common/access/account_stamp.h"
 #include "common/access/credentials.h"
 #include "common/access/credentials_edit.h"
 #include "common/access/secret.h"
+#include "common/base/file_advice.h"
 #include "common/base/json.h"
 #include "common/base/json_writer.h"
 #include "common/base/loop.h"
@@ -145,7 +147,8 @@ static bool load(struct key_command *key, bool must_exist)
         return false;
     if (key->edited.exists || !must_exist)
         return survey_content(key, &key->edited.content, &key->before);
-    buf_addf(&key->why, "%s does not exist; 'larder key add NAME' creates it", key->path);
+    buf_addf(&key->why, "%s does not exist; 'larder key add NAME' creates it",
+             file_advice_secret_name(key->path));
     return false;
 }
 
@@ -178,7 +181,7 @@ static bool is_acceptable(struct key_command *key, bool removing)
     else if (before->admins && !after->admins && !key->force)
         buf_addf(&key->why,
                  "'%s' is the last access key that can administer the store. Add another one first "
-                 "with 'larder key add NAME --permissions admin', or use --force",
+                 "with 'larder key add NAME --permissions keys', or use --force",
                  key->name);
     else
         return true;
@@ -406,6 +409,8 @@ static void list_account(void *arg, const struct account_line *line)
     SCOPED_BUF out = BUF_INIT, scope = BUF_INIT;
     char time[ISO_TIME_TEXT];
     const char *name = account_name(line->account);
+    if (line->is_mistyped)
+        output_error("warning: %s, line %u: '%s' " MISTYPED_MARK, place(key), line->number, name);
     if (policy_entry_name(name))
         return;
     account_text_read(&account, line);
@@ -605,7 +610,7 @@ static void note_missing_admin(const struct key_command *key)
 {
     SCOPED_BUF note = BUF_INIT;
     buf_adds(&note, "No access key can administer the store yet. Add one with 'larder key add "
-                    "admin --permissions admin");
+                    "admin --permissions keys");
     add_option(&note, "--store", key->used_store);
     add_option(&note, "--file", key->file ? key->file : default_file);
     buf_adds(&note, "'.");
@@ -1060,8 +1065,8 @@ int key_run(int argc, char **argv)
         "   or: larder key rotate-all FILE [--json]\n"
         "   or: larder key end-sessions\n   or: larder key discard --force",
         "Manages the store's access keys. 'add' creates the access key NAME and prints its secret\n"
-        "key once. To let anyone download from a bucket, run 'larder key add anonymous --bucket\n"
-        "BUCKET'. 'discard' gives up stored access keys that can no longer be read.\n"
+        "key once. To let anyone download from a bucket, run 'larder bucket NAME --public on'.\n"
+        "'discard' gives up stored access keys that can no longer be read.\n"
         "'group add' creates or changes a group, whose members get its policies. 'group remove'\n"
         "takes the USERs out of the group, or removes an empty group if you name no USER.\n"
         "'end-sessions' signs out everyone who has used single sign-on, and needs only admin.\n"

@@ -1,0 +1,102 @@
+/* Compares the parts of a line with the marks, while ignoring case, white space and '+'. */
+#include "common/access/account_marks.h"
+
+#include <ctype.h>
+#include <string.h>
+
+#include "common/access/credentials.h"
+#include "common/base/text.h"
+
+static const char *skip_ignored(const char *at)
+{
+    while (*at == '+' || text_space(at))
+        at += *at == '+' ? 1 : text_space(at);
+    return at;
+}
+
+/* If the text starts with some spelling of `mark`, returns what follows. Otherwise returns NULL. */
+static const char *after_mark(const char *at, const char *mark)
+{
+    for (; *mark; mark = skip_ignored(mark + 1)) {
+        at = skip_ignored(at);
+        if (tolower((unsigned char)*at) != *mark)
+            return NULL;
+        at++;
+    }
+    return at;
+}
+
+static bool starts_with_detail(const char *at)
+{
+    for (enum account_detail i = 0; i < DETAIL_COUNT; i++) {
+        const char *rest = after_mark(at, account_detail_names[i]);
+        if (rest && after_mark(rest, "="))
+            return true;
+    }
+    return after_mark(at, CREDENTIALS_EXPIRES) != NULL;
+}
+
+/* Returns whether the text starts with a mark that has details after it. Without a '+', only a
+ * known detail counts, because "# IAM role=backup" is an ordinary comment. */
+static bool introduces_details(const char *at)
+{
+    if (*at != '#')
+        return false;
+
+    const char *rest = after_mark(at, DETAILS_MARK);
+    if (!rest)
+        rest = after_mark(at, GROUPS_MARK);
+    if (!rest)
+        return false;
+
+    bool has_plus = memchr(at, '+', (size_t)(rest - at)) != NULL;
+    return has_plus ? strchr(rest, '=') != NULL : starts_with_detail(rest);
+}
+
+/* Returns whether the next words spell the prefix `mark`, but not exactly. */
+static bool misspells_prefix(const char *at, const char *mark)
+{
+    const char *rest = after_mark(at, mark);
+    if (!rest)
+        return false;
+
+    rest += strspn(rest, "+");
+    bool ends_word = !*rest || *rest == '#' || text_space(rest);
+    return ends_word && !text_equals(at, (size_t)(rest - at), mark);
+}
+
+static bool starts_false_prefix(const char *word)
+{
+    return (*word == '+' && after_mark(word, CREDENTIALS_KEYS_MARK)) ||
+           misspells_prefix(word, CREDENTIALS_METRICS_MARK) ||
+           misspells_prefix(word, CREDENTIALS_CIPHERTEXT_MARK);
+}
+
+bool account_marks_mistyped_in_name(const char *name)
+{
+    return after_mark(name, POLICY_ENTRY) && !policy_entry_name(name);
+}
+
+bool account_marks_mistyped_in_prefixes(const char *text)
+{
+    for (const char *at = text;;) {
+        while (text_space(at))
+            at += text_space(at);
+        if (!*at || *at == '#')
+            return false;
+        if (starts_false_prefix(at))
+            return true;
+
+        for (; *at && !text_space(at); at++)
+            if (introduces_details(at))
+                return true;
+    }
+}
+
+bool account_marks_mistyped_in_comment(const char *comment)
+{
+    for (const char *at = comment; *at; at++)
+        if (introduces_details(at))
+            return true;
+    return false;
+}

@@ -1,0 +1,25 @@
+/*
+ * Finds mistyped marks in a line of the credentials file (credentials.h).
+ *
+ * Marks look like comments and prefixes, so that earlier releases can read them. If one differs in
+ * case, spacing or '+', the line stays valid, but loses the restrictions that the mark stood for.
+ */
+#ifndef LARDER_COMMON_ACCOUNT_MARKS_H
+#define LARDER_COMMON_ACCOUNT_MARKS_H
+
+#include <stdbool.h>
+
+#include "common/base/attr.h"
+
+/* In a warning, this follows the name in such a line. */
+#define MISTYPED_MARK                                                                              \
+    "grants nothing, because a mark such as '#+iam' is mistyped or misplaced in its line. Check "  \
+    "the mark's case, spaces and '+'; see larder-access-keys(7)"
+
+bool account_marks_mistyped_in_name(const char *name) MUST_CHECK;
+/* Examines the text after the permissions, up to the first word that starts with '#'. */
+bool account_marks_mistyped_in_prefixes(const char *text) MUST_CHECK;
+/* Examines the text that the parser has taken for a comment. */
+bool account_marks_mistyped_in_comment(const char *comment) MUST_CHECK;
+
+#endif
