@@ -1,4 +1,6 @@
 /* Who may send which request, on both APIs (larder-policies(7), larder-minio-policies(7)). */
+#include "common/format/objects/properties.h"
+#include "common/format/objects/tags.h"
 #include "common/protocol/routes.h"
 #include "master/s3/acls.h"
 #include "master/s3/importing.h"
@@ -23,6 +25,7 @@
 #define OPEN(a)     ALLOW(ANYONE TO(a) ON("*"))
 #define SHUT(a)     DENY(ANYONE TO(a) ON("*"))
 #define IF_RED      PROVIDED("StringEquals", "s3:ExistingObjectTag/team", "red")
+#define LOST_TAGS   PROPERTY_TAGS ": " TAGS_LOST "\n"
 #define IF_SENT_RED PROVIDED("StringEquals", "s3:RequestObjectTag/team", "red")
 #define IF_ROLE     PROVIDED("StringEquals", "aws:PrincipalType", "AssumedRole")
 #define ALGORITHM   "x-amz-server-side-encryption-customer-algorithm"
@@ -567,6 +570,16 @@ START_TEST(conditions_see_the_request_and_the_object)
          .lookup = ST_UNAVAILABLE},
         {"unreadable tags and a key's Allow", LATER, GET, .aws = ALLOW(ALL IF_RED),
          .lookup = ST_UNAVAILABLE},
+        {"lost tags and a Deny", REFUSED, GET, "root", .policy = DENY(ANYONE ALL IF_RED),
+         .object = LOST_TAGS, .api = BOTH},
+        {"lost tags and a key's Deny", REFUSED, GET, .aws = ALLOW(ALL) DENY(ALL IF_RED),
+         .object = LOST_TAGS, .api = BOTH, .why = "tags were lost"},
+        {"lost tags and MinIO's Deny", REFUSED, GET, .minio = ALLOW(ALL) DENY(ALL IF_SENT_RED),
+         .object = LOST_TAGS},
+        {"lost tags and a negated Allow", REFUSED, GET,
+         .aws = ALLOW(ALL PROVIDED("StringNotEquals", "s3:ExistingObjectTag/team", "red")),
+         .object = LOST_TAGS},
+        {"lost tags that no policy reads", ALLOWED, GET, .aws = ALLOW(ALL), .object = LOST_TAGS},
         {"an unreadable ACL", REFUSED, GET, .lookup = ST_UNAVAILABLE},
         {"a form", ALLOWED, PUT, .aws = ALLOW(ALL PROVIDED("StringEquals", "s3:authType", "POST")),
          .is_form = true},

@@ -2,6 +2,7 @@
  * it from being destroyed. */
 #include "common/format/objects/import_stamp.h"
 #include "common/format/objects/properties.h"
+#include "common/format/objects/tags.h"
 #include "master/buckets/settings.h"
 #include "master/index/clock.h"
 #include "master/index/index_object.h"
@@ -25,6 +26,7 @@
 #define RELEASED   PROPERTY_LEGAL_HOLD ": OFF\n"
 #define LOST       PROPERTY_LEGAL_HOLD ": " SIDECAR_LOST "\n"
 #define TAGGED     PROPERTY_TAGS ": a=1\n"
+#define LOST_TAGS  PROPERTY_TAGS ": " TAGS_LOST "\n"
 #define OTHER      "Cache-Control: no-cache\n"
 #define STAMP      "0123456789abcdef0123456789abcdef"
 #define NEXT_STAMP "fedcba9876543210fedcba9876543210"
@@ -34,12 +36,11 @@
 
 enum { GENERATION = 7 };
 
-static char document[] = "s3:ExistingObjectTag/a";
+static char document[] = "a document";
 static const struct bucket_settings locked = {.versioning = VERSIONING_ENABLED,
                                               .parsed[SETTING_OBJECT_LOCK] = document};
 static const struct bucket_settings versioned = {.versioning = VERSIONING_ENABLED};
 static const struct bucket_settings unknown = {.unknown = true, .versioning = VERSIONING_ENABLED};
-static const struct bucket_settings with_tag_policy = {.text[SETTING_POLICY] = document};
 static const struct bucket_settings plain;
 
 /* The fakes respond as the current row says. */
@@ -341,6 +342,8 @@ START_TEST(a_property_changes_only_as_the_lock_allows)
 
         {"lost: tags do not unlock", LOST, TAG("a=1"), .result = LOST TAGGED},
         {"lost: tags without object lock", LOST, TAG("a=1"), TAGGED, .bucket = &versioned},
+        {"lost: the tags stay lost", LOST LOST_TAGS, HOLD("OFF"), .result = LOST_TAGS RELEASED},
+        {"lost: delete the tags", LOST LOST_TAGS, TAG(""), .result = LOST},
         {"lost: set the hold", COMPLIANT LOST, HOLD("OFF"), .result = COMPLIANT RELEASED},
         {"lost: repeat the retention", COMPLIANT LOST, RETAIN("COMPLIANCE 101"),
          .result = COMPLIANT},
@@ -415,9 +418,7 @@ START_TEST(a_sidecar_overrides_the_version)
          .st = ST_UNAVAILABLE},
         {"lost, but in the index", "", .sidecar = HELD, .is_lost = true, .result = HELD},
         {"lost", OTHER TAGGED COMPLIANT RELEASED, .sidecar = HELD, .only_in_body = true,
-         .is_lost = true, .result = OTHER COMPLIANT LOST},
-        {"lost, and a policy needs the tags", "", .sidecar = TAGGED, .only_in_body = true,
-         .is_lost = true, .bucket = &with_tag_policy, .st = ST_UNAVAILABLE},
+         .is_lost = true, .result = OTHER COMPLIANT LOST LOST_TAGS},
         {"still on another shard", "", .is_on_its_way = true, .st = ST_SHARD_UNAVAILABLE},
         {"arrived from another shard", "", .sidecar = HELD, .is_on_its_way = true, .result = HELD},
     };

@@ -16,6 +16,10 @@ struct buf;
  * bytes in UTF-8. */
 enum { TAGS_PER_OBJECT = 10, TAG_KEY_MAX = 128, TAG_VALUE_MAX = 256, TAG_UNIT_BYTES = 3 };
 
+/* The text of a set whose tags have been lost. It reads as an empty set, also in earlier releases,
+ * but a policy must not take it for one. */
+#define TAGS_LOST "&"
+
 struct tag {
     char key[TAG_KEY_MAX * TAG_UNIT_BYTES + 1];
     char value[TAG_VALUE_MAX * TAG_UNIT_BYTES + 1];

@@ -7,7 +7,7 @@
 #include "common/format/objects/import_stamp.h"
 #include "common/format/objects/properties.h"
 #include "common/format/objects/stored_headers.h"
-#include "master/buckets/settings.h"
+#include "common/format/objects/tags.h"
 #include "master/context.h"
 #include "master/index/index_object.h"
 #include "master/objects/failed_write.h"
@@ -66,8 +66,7 @@ bool sidecar_lock_is_lost(const struct stored *object)
 }
 
 /* Returns ST_NO_METADATA unless the sidecar is lost. The retention with which the version was
- * stored is kept, because only a bypass can have shortened it. Without its tags, the version
- * could escape a Deny that depends on them, so it is then unavailable. */
+ * stored is kept, because only a bypass can have shortened it. */
 static enum status override_if_lost(const struct master *master, struct stored *object,
                                     const struct key *sidecar)
 {
@@ -76,16 +75,14 @@ static enum status override_if_lost(const struct master *master, struct stored *
     record_free(&rec);
     if (!is_lost)
         return ST_NO_METADATA;
-    const char *policy =
-        bucket_settings_of(master, object->key.bytes, object->key.len)->text[SETTING_POLICY];
-    if (policy && strcasestr(policy, "ExistingObjectTag"))
-        return ST_UNAVAILABLE;
+
     SCOPED_BUF lines = BUF_INIT;
     size_t len;
     const char *retention = stored_headers_find(object->meta.headers, PROPERTY_RETENTION, &len);
     if (retention)
         buf_addf(&lines, PROPERTY_RETENTION ": %.*s\n", (int)len, retention);
     buf_adds(&lines, PROPERTY_LEGAL_HOLD ": " SIDECAR_LOST "\n");
+    buf_adds(&lines, PROPERTY_TAGS ": " TAGS_LOST "\n");
     return buf_ok(&lines) ? override(object, buf_text(&lines)) : ST_NO_MEMORY;
 }
 

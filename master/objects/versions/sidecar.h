@@ -12,8 +12,8 @@
  * In the index, a sidecar can also have an import's stamp, which replaces that of the version.
  *
  * A sidecar is *lost* if neither the index nor a volume has its content. The version then has no
- * tags and no ACL, and its legal hold reads as SIDECAR_LOST, which makes the lock unreadable. That
- * lasts until its hold or its retention is set again.
+ * ACL, and its legal hold reads as SIDECAR_LOST, which makes the lock unreadable. That lasts until
+ * its hold or its retention is set again. Its tags are TAGS_LOST until they are set or deleted.
  */
 #ifndef LARDER_MASTER_SIDECAR_H
 #define LARDER_MASTER_SIDECAR_H

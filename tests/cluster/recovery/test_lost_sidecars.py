@@ -2,11 +2,13 @@
 import glob
 import os
 
+from access import file_with
 from harness import SLOW, key_of_path, poll, start_together
 from locks import versioning
 from rebuilds import RebuildTest, tagging
 from s3 import damage, endpoint_of, files_of, text
 from s3_stores import ROOT, credentials
+from sessions import policy, statement
 
 SETTINGS, SIDECARS = "/admin/s3/c/", "/admin/s3/h"
 
@@ -82,6 +84,31 @@ class LostSidecars(RebuildTest):
         admin = endpoint_of(c.master, account=ROOT)
         self.patiently(lambda: admin.delete(self.other, lifecycle=""), 204)
         self.ok(admin.get(self.other, versioning=""))
+
+    def test_lost_tags_do_not_lift_a_users_deny(self):
+        c = self.c
+        c.master.stop()
+        self.quarantine(self.files)
+        self.wait_gone(self.files)
+        self.rebuild(c, 1)
+
+        secret = {"StringEquals": {"s3:ExistingObjectTag/t": "secret"}}
+        rules = policy(statement("s3:*", "*"), statement("s3:GetObject", "*", Effect="Deny", Condition=secret))
+        c.master.stop()
+        c.master.argv += ["--credentials", file_with(
+            "root pw admin\nann pw download #+iam policies=p\n"
+            f"policy#p unused download #+iam document={rules.replace(' ', '')}\n")]
+        c.start_master()
+        self.s3, ann = (endpoint_of(c.master, account=(name, "pw")) for name in ("root", "ann"))
+
+        self.assertEqual(self.read_back(self.k).body, b"value")
+        self.assertIn(b"tags were lost", self.expect(ann.get(self.k), 403).body)
+        self.ok(self.hold("OFF"))
+        self.ok(self.s3.put(self.k + "-copy", None, {"x-amz-copy-source": self.k}))
+        self.assertEqual([ann.get(key).status for key in (self.k, self.k + "-copy")], [403, 403])
+
+        self.ok(self.s3.put(self.k, tagging("open"), tagging=""))
+        self.assertEqual(self.ok(ann.get(self.k)).body, b"value")
 
     def test_a_restore_finds_that_they_have_vanished(self):
         backup, _ = self.backup(self.c)
